@@ -18,6 +18,14 @@ export type Effect =
       readonly resourceVersion: string;
       readonly spec: VirtualIPSpec;
     }
+  /** Refused in the same way, so also when a speaker has taken the address meanwhile. Comes after a `confirm-service`. */
+  | {
+      readonly type: "delete-vip";
+      readonly name: string;
+      readonly uid: string;
+      readonly resourceVersion: string;
+      readonly address: string;
+    }
   /** One patch of the Service's status subresource, refused unless uid and resourceVersion are those of the snapshot (or of the last write of this pass). */
   | ServiceWrite
   /** A consistent read must show the Service as the snapshot has it (gone, if the snapshot has none); else the pass ends. */

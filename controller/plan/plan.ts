@@ -21,7 +21,16 @@ import type { Effect, PassOutcome, Plan, ServiceWrite } from "./effects.ts";
 import { decideFamilies, keepOnly } from "./families.ts";
 import { entryIn, type FamilyDecision, fulfilledWish, hasRivals, isDeleting, isUnderWay, ownVips } from "./holding.ts";
 import type { World } from "./problems.ts";
-import { dropAll, externalWish, giveVip, lostAddresses, notShared, putAside, stillAlone } from "./vip-effects.ts";
+import {
+  dropAll,
+  dropOrDelete,
+  externalWish,
+  giveVip,
+  lostAddresses,
+  notShared,
+  putAside,
+  stillAlone,
+} from "./vip-effects.ts";
 
 export interface PlanInput {
   readonly key: string;
@@ -36,8 +45,10 @@ export interface PlanInput {
 export function planService(input: PlanInput): Plan {
   const { service } = input;
   const stale = staleVips(input);
-  if (service === undefined)
-    return { effects: confirmed(dropAll(stale, input.key)), outcome: "released", waiting: false };
+  if (service === undefined) {
+    const effects = confirmed(stale.flatMap((vip) => dropOrDelete(vip, input.key, input.world)));
+    return { effects, outcome: "released", waiting: false };
+  }
   if (!isOurs(service, input.classLess)) return planRelease(service, stale, input);
   return planGive(service, stale, input);
 }

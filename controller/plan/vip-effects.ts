@@ -12,6 +12,7 @@ import { findJoinable } from "../rules/sharing.ts";
 import type { Effect, Told } from "./effects.ts";
 import { entryIn, type FamilyDecision, fulfilledWish, isLost } from "./holding.ts";
 import type { World } from "./problems.ts";
+import { holderOf } from "./vip-release.ts";
 import { entryOf, specFor, withoutService } from "./vip-spec.ts";
 
 /** What brings the VirtualIP of a decision to where it should be: made, or its copy of Service and pool brought up to date. */
@@ -141,6 +142,14 @@ export function dropAll(vips: readonly VirtualIP[], key: string): readonly Effec
     const { name, uid, resourceVersion } = vip.meta;
     return { type: "update-vip", name, uid, resourceVersion, spec: withoutService(vip, key) };
   });
+}
+
+/** Of a Service that is gone. A VirtualIP is emptied in order to wait for somebody: where there is nobody, that write is saved. */
+export function dropOrDelete(vip: VirtualIP, key: string, { ledger }: World): readonly Effect[] {
+  const { name, uid, resourceVersion, finalizers } = vip.meta;
+  const isWanted = withoutService(vip, key).services.length > 0 || ledger.claims.has(name);
+  if (isWanted || holderOf(vip) !== undefined || finalizers.length > 0) return dropAll([vip], key);
+  return [{ type: "delete-vip", name, uid, resourceVersion, address: vip.address }];
 }
 
 /** Both sides are built by the same code, so their keys stand in the same order; `usedBy` is built anew in both, so it is compared as it stands. */

@@ -88,6 +88,7 @@ export class Controller {
       warn: ({ meta }, reason, message) =>
         deps.warn({ kind: "Service", apiVersion: "v1", meta, reason, action: "AssignAddress", message }),
       told: (service) => this.#logTold(service),
+      released: (address) => this.#noteReleased(address, "released"),
     };
   }
 
@@ -330,17 +331,20 @@ export class Controller {
 
   /** The address is free when the object is gone: not before its holder is silent. */
   async #release(vip: VirtualIP): Promise<Outcome> {
-    const { api, clock, log } = this.#deps;
+    const { api, clock } = this.#deps;
     const node = holderOf(vip);
     const because = node === undefined ? "released" : await this.#holders.look(node, clock.monotonicMs());
     if (because === "holding") return { type: "requeue", afterMs: HOLDER_CHECK_MS };
     if (!this.#executor.isLeader()) return DONE;
     const isDeleting = vip.meta.deletionTimestamp !== undefined;
     const outcome = await this.#unlessChanged(isDeleting ? unmarkVip(api, vip) : deleteVip(api, vip.meta));
-    if (outcome.type !== "done") return outcome;
+    if (outcome.type === "done") this.#noteReleased(vip.address, because, node);
+    return outcome;
+  }
+
+  #noteReleased(address: string, because: string, holder = ""): void {
     metrics.released.inc({ because });
-    log.info({ address: vip.address, reason: because, holder: node ?? "" }, "address released");
-    return DONE;
+    this.#deps.log.info({ address, reason: because, holder }, "address released");
   }
 
   #nowText(): string {

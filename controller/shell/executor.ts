@@ -5,7 +5,7 @@ import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { assertNever, BerthError } from "../../lib/runtime/errors.ts";
 import { taken, writes } from "../metrics.ts";
 import type { Effect } from "../plan/effects.ts";
-import { createVip, readService, readVip, updateVip, writeService } from "./writes.ts";
+import { createVip, deleteVip, readService, readVip, updateVip, writeService } from "./writes.ts";
 
 export interface ExecutorDeps {
   readonly api: KubeApi;
@@ -20,6 +20,8 @@ export interface ExecutorDeps {
   warn(service: Service, reason: string, message: string): void;
   /** Its status was written. */
   told(service: Service): void;
+  /** Its VirtualIP was deleted. The address is free when the watch says so. */
+  released(address: string): void;
 }
 
 export type Seen =
@@ -68,6 +70,11 @@ async function perform(
     case "update-vip":
       return orMoved(deps, effect, async () => {
         saw({ type: "vip", name: effect.name, vip: await updateVip(api, effect, effect.spec) });
+      });
+    case "delete-vip":
+      return orMoved(deps, effect, async () => {
+        await deleteVip(api, effect);
+        deps.released(effect.address);
       });
     case "confirm-service":
       return confirm(deps, key, current);

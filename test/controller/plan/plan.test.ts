@@ -63,6 +63,8 @@ function lines(effects: readonly Effect[]): readonly string[] {
         return isEmptied(effect.spec)
           ? `empty ${effect.spec.address}`
           : `update ${effect.spec.address} of ${effect.spec.pool}`;
+      case "delete-vip":
+        return `delete ${effect.address}`;
       case "confirm-service":
         return "confirm";
       case "warn":
@@ -446,6 +448,25 @@ const RELEASING: typeof GIVING = [
     name: "gone: the VirtualIP goes after a look at the API server",
     service: undefined,
     vips: [vipOf("10.0.0.2", web)],
+    effects: ["confirm", "delete 10.0.0.2"],
+  },
+  {
+    name: "gone: it waits for its holder",
+    service: undefined,
+    vips: [vipOf("10.0.0.2", web, { holder: { node: "n1" } })],
+    effects: ["confirm", "empty 10.0.0.2"],
+  },
+  {
+    name: "gone: it waits for another Service that shows the address",
+    service: undefined,
+    others: [serviceOf("other", done)],
+    vips: [vipOf("10.0.0.2", web)],
+    effects: ["confirm", "empty 10.0.0.2"],
+  },
+  {
+    name: "gone: what a finalizer keeps does not name it any more",
+    service: undefined,
+    vips: [vipOf("10.0.0.2", web, { finalizers: ["example.com/backup"] })],
     effects: ["confirm", "empty 10.0.0.2"],
   },
   {
