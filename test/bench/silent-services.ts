@@ -1,10 +1,13 @@
 /** Hundreds of Services that nobody answers for: each is the controller's work, and none of the speakers' business. */
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Berth } from "../e2e/berth.ts";
 import { namespace, pool } from "../e2e/manifests.ts";
 import { type Figure, percentile, runs, tenths } from "./figures.ts";
 
 const NAME = "bench-silent";
 const APPLIED_AT_ONCE = 250;
+/** The conditions and events of their creation are no part of their deletion. */
+const SETTLE_MS = 5_000;
 
 /** Node ports are fewer than what a large cluster has of Services. */
 function silentService(name: string, spec: object): object {
@@ -43,6 +46,7 @@ export async function createSilentServices(
 
 /** The seconds until their namespace is gone and their addresses are free. */
 export async function deleteSilentServices(berth: Berth): Promise<number> {
+  await sleep(SETTLE_MS);
   const startedAt = performance.now();
   await berth.clear(NAME);
   await untilGiven(berth, 0);
@@ -57,7 +61,7 @@ export const deleteFigure: Figure = {
   unit: "s",
   async measure(berth) {
     const [samples, ideal]: [number[], number[]] = [[], []];
-    for (let round = 0; round < runs(3); round += 1) {
+    for (let round = 0; round < runs(5); round += 1) {
       await create(berth, 500, { loadBalancerClass: "example.com/nobody" });
       ideal.push(await deleteSilentServices(berth));
       await createSilentServices(berth, 500, {});

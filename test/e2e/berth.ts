@@ -121,10 +121,8 @@ export class Berth {
 
   /** Deletes a namespace with hundreds of Services, and returns when all of it is gone: the API server takes them one by one. */
   async clear(namespace: string): Promise<void> {
-    await this.kubectl("delete", "namespace", namespace, "--wait=false");
-    const isGone = async () =>
-      (await this.kubectl("get", "namespace", "-o", "name")).includes(`/${namespace}\n`) ? undefined : true;
-    await this.lab.waitFor(`the namespace ${namespace} to be gone`, isGone, { timeoutMs: 480_000, everyMs: 1_000 });
+    const output = await this.lab.kubectl(["delete", "namespace", namespace], { timeoutMs: 480_000 });
+    if (output.code !== 0) throw new Error(`the namespace ${namespace} is not gone: ${output.stderr}`);
   }
 
   rollout(name: string, namespace = "default"): Promise<string> {

@@ -45,7 +45,12 @@ async function measure(size: number, actors: readonly Actor[]): Promise<void> {
   const median = (actor: Actor): number | undefined =>
     rounds[actor].length === 0 ? undefined : medianOf(rounds[actor], ({ seconds }) => seconds);
   const others = { bare: median("bare"), ideal: median("ideal") };
-  const compared = { bare: {}, ideal: { bare: others.bare }, berth: others, asked: { berth: median("berth") } };
+  const compared = {
+    bare: {},
+    ideal: { bare: others.bare },
+    berth: others,
+    asked: { ideal: others.ideal, berth: median("berth") },
+  };
   for (const actor of actors) {
     const name = burstName(actor, size);
     if (!wanted.has(name)) continue;

@@ -32,7 +32,7 @@ describe("the names", () => {
     expect(actorsFor(1_000, new Set([burstName("bare", 1_000)]))).toEqual(["bare"]);
     expect(actorsFor(1_000, new Set([RESTART]))).toEqual([]);
     expect(actorsFor(10_000, new Set([RESTART]))).toEqual(["berth"]);
-    expect(actorsFor(1_000, new Set([burstName("asked", 1_000)]))).toEqual(["berth", "asked"]);
+    expect(actorsFor(1_000, new Set([burstName("asked", 1_000)]))).toEqual(["ideal", "berth", "asked"]);
     expect(actorsFor(1_000, new Set(burstNames))).toEqual(["bare", "ideal", "berth", "asked"]);
   });
 });

@@ -37,7 +37,7 @@ export function actorsFor(size: number, wanted: ReadonlySet<string>): readonly A
   const asked = wanted.has(burstName("asked", size));
   return ACTORS.filter((actor) => {
     if (wanted.has(burstName(actor, size))) return true;
-    return actor === "berth" ? restarts || asked : berth && actor !== "asked";
+    return { bare: berth, ideal: berth || asked, berth: restarts || asked, asked }[actor];
   });
 }
 
