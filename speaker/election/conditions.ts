@@ -12,7 +12,10 @@ const NODES_NAMED_MAX = 8;
 
 export function wantConditions(d: Draft): void {
   if (!d.view.acting || !d.view.hasApi || d.s.deleting) return;
-  const claims = [announced(d), conflict(d), unreachable(d)].filter((claim) => claim !== undefined);
+  const said = announced(d);
+  const claims = [said, conflict(d), said?.status === "False" ? notAnnounced(d) : unreachable(d)].filter(
+    (claim) => claim !== undefined,
+  );
   const open: { claim: ConditionClaim; atMs: number }[] = [];
   for (const claim of claims) {
     const before = d.s.posted.find((one) => sameClaim(one.claim, claim));
@@ -116,6 +119,14 @@ function unreachable(d: Draft): ConditionClaim | undefined {
     };
   if (findCondition(conditions, type)?.status !== "True") return undefined;
   return { type, status: "False", reason: "Reachable", message: `${d.view.node} takes what is sent to ${address}` };
+}
+
+/** What the last holder found ends with its answers. */
+function notAnnounced({ s }: Draft): ConditionClaim | undefined {
+  const type = "Unreachable";
+  if (findCondition(s.conditions, type)?.status !== "True") return undefined;
+  const message = `no node answers for ${s.address}: the condition Announced says why`;
+  return { type, status: "False", reason: "NotAnnounced", message };
 }
 
 function sameClaim(left: ConditionClaim, right: ConditionClaim): boolean {

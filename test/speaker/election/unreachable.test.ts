@@ -26,6 +26,12 @@ test("the holder says so, with the way out, and takes it back when it is mended"
   expect(claims(mended)).toEqual([expect.stringMatching(/^False a takes what is sent/)]);
 });
 
+test("who says that nobody answers takes back what the last holder found", () => {
+  const condition = { type: "Unreachable", status: "True", reason: "ReversePathFilter", message: "" } as const;
+  const shown = { ...vip(), conditions: [{ ...condition, lastTransitionTime: "", observedGeneration: 1 }] };
+  expect(claims(play(shown, { place: place("") }))).toEqual([expect.stringMatching(/^False no node answers/)]);
+});
+
 test("who does not hold the address says nothing", () => {
   expect(claims(play(vip(holder("b", 3)), { place: deaf(place()) }))).toEqual([]);
 });
