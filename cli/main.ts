@@ -9,7 +9,7 @@ import { wholeNumber } from "../lib/runtime/flags.ts";
 import { version } from "../lib/runtime/version.ts";
 import { placeOf, wordsToComplete } from "./completion/place.ts";
 import { HOW_TO_LOAD, SCRIPTS, type Shell } from "./completion/scripts.ts";
-import { examine } from "./doctor/checks.ts";
+import { examine, unreachedWayOut } from "./doctor/checks.ts";
 import { explainAddress } from "./explain/address.ts";
 import { explainService } from "./explain/service.ts";
 import { importFrom, type Product } from "./import/import.ts";
@@ -82,7 +82,7 @@ program
   .action(async ({ output }: Output) => {
     const { api } = session();
     const [cluster, around] = await Promise.all([readCluster(api, true), readSurroundings(api)]);
-    const findings = [...examine(cluster, around), ...(await tryAddresses(cluster.services))];
+    const findings = [...examine(cluster, around), ...(await tryAddresses(cluster.services, unreachedWayOut(around)))];
     print(output, findings, () => findingsText(findings, paint));
     if (findings.some((one) => !one.isGood)) process.exitCode = UNWELL;
   });

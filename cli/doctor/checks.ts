@@ -1,7 +1,7 @@
 /** What stands in Berth's way in this cluster: before it is installed, and as its speakers see it afterwards. */
 
 import { runs } from "../../controller/pools/interval-set.ts";
-import { otherWriterMessage, otherWriterWayOut } from "../../controller/rules/other-writers.ts";
+import { END_SERVICELB, otherWriterMessage, otherWriterWayOut } from "../../controller/rules/other-writers.ts";
 import { statusOf } from "../../controller/view/status.ts";
 import { formatRange } from "../../lib/address/range.ts";
 import { serviceKey } from "../../lib/model/service.ts";
@@ -41,8 +41,7 @@ const NAMED_MAX = 8;
 const OTHERS: readonly { readonly mark: RegExp; readonly problem: string }[] = [
   {
     mark: /\/svclb-/,
-    problem:
-      "ServiceLB of k3s writes its own addresses into every Service: start every server with --disable=servicelb",
+    problem: `ServiceLB writes its own addresses into every Service: ${END_SERVICELB}`,
   },
   {
     mark: /^[^=]*metallb[^=]*speaker/,
@@ -56,6 +55,22 @@ const OTHERS: readonly { readonly mark: RegExp; readonly problem: string }[] = [
   { mark: /\/openelb-speaker/, problem: "OpenELB's speakers answer for addresses: remove it when Berth takes over" },
   { mark: /\/lbnodeagent/, problem: "PureLB puts addresses on the nodes: remove it when Berth takes over" },
 ];
+
+/** These take kube-proxy's place on some interfaces alone. Nothing in the API shows on which, but an address elsewhere is dead. */
+const DATA_PLANES: readonly { readonly mark: RegExp; readonly setting: string }[] = [
+  { mark: /\/cilium$/, setting: "Cilium without kube-proxy needs the nodes' interface in its setting devices" },
+  {
+    mark: /\/calico-node$/,
+    setting: "Calico with eBPF needs the nodes' interface in bpfDataIfacePattern of its FelixConfiguration",
+  },
+];
+
+/** What to look at in this cluster when an address is not reached. */
+export function unreachedWayOut({ daemonSets = [] }: Surroundings): string {
+  const found = DATA_PLANES.filter(({ mark }) => daemonSets.some(({ name }) => mark.test(name)));
+  const settings = found.map(({ setting }) => `${setting}; `).join("");
+  return `is this machine on the nodes' network? ${settings}kubectl berth explain says what stands in the way otherwise`;
+}
 
 export function examine(snapshot: Snapshot, around: Surroundings): readonly Finding[] {
   const before = [version(around), proxy(around), ...others(around), ...writers(snapshot, around)];

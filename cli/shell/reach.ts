@@ -9,17 +9,20 @@ const TIMEOUT_MS = 2_000;
 const TRIED_MAX = 5;
 
 /** The first TCP port of the first Services that have an address of Berth's. */
-export function tryAddresses(services: readonly Service[]): Promise<readonly Finding[]> {
+export function tryAddresses(services: readonly Service[], wayOut: string): Promise<readonly Finding[]> {
   const tries = services.flatMap((service) => {
     const port = service.ports.find((one) => one.protocol === "TCP")?.port;
     const isOurs = service.conditions.some(({ type }) => type === ASSIGNED_CONDITION);
     const ip = service.ingress[0]?.ip ?? "";
     return isOurs && ip !== "" && port !== undefined ? [{ name: serviceKey(service.meta), ip, port }] : [];
   });
-  return Promise.all(tries.slice(0, TRIED_MAX).map(tryOne));
+  return Promise.all(tries.slice(0, TRIED_MAX).map((one) => tryOne(one, wayOut)));
 }
 
-async function tryOne({ name, ip, port }: { name: string; ip: string; port: number }): Promise<Finding> {
+async function tryOne(
+  { name, ip, port }: { name: string; ip: string; port: number },
+  wayOut: string,
+): Promise<Finding> {
   const error = await new Promise<string>((resolve) => {
     const socket = connect({ host: ip, port, timeout: TIMEOUT_MS });
     const end = (text: string): void => {
@@ -32,6 +35,5 @@ async function tryOne({ name, ip, port }: { name: string; ip: string; port: numb
   });
   const subject = `${name}: ${ip} port ${port}`;
   if (error === "") return { isGood: true, message: `${subject} is reached from here` };
-  const wayOut = "is this machine on the nodes' network? kubectl berth explain says what stands in the way otherwise";
   return { isGood: false, message: `${subject} is not reached from here (${error}): ${wayOut}` };
 }

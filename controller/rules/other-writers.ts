@@ -3,6 +3,8 @@
 /** The name by which Berth's controller writes. */
 export const FIELD_MANAGER = "berth-controller";
 
+export const END_SERVICELB = "start every k3s server with --disable=servicelb (RKE2: without --enable-servicelb)";
+
 interface OtherWriter {
   /** The name by which it writes. */
   readonly manager: RegExp;
@@ -13,8 +15,8 @@ interface OtherWriter {
 const WRITERS: readonly OtherWriter[] = [
   {
     manager: /^(k3s|rke2)/,
-    program: "ServiceLB, the load balancer that comes with k3s,",
-    wayOut: "start every k3s server with --disable=servicelb",
+    program: "ServiceLB, the load balancer that comes with k3s and RKE2,",
+    wayOut: END_SERVICELB,
   },
   {
     manager: /^controller$/,
@@ -63,7 +65,7 @@ export function otherWriterMessage(manager: string | undefined, isRepeated: bool
   if (known === undefined && !isRepeated) return undefined;
   const gap = "Berth sets it right each time, and until then new connections may fail";
   if (manager === undefined) {
-    return `Somebody empties the addresses in the status of this Service. ${gap}. On k3s that is ServiceLB: start every server with --disable=servicelb`;
+    return `Somebody empties the addresses in the status of this Service. ${gap}. On k3s that is ServiceLB: ${END_SERVICELB}`;
   }
   const who = known === undefined ? `"${manager}"` : `${known.program} writing as "${manager}"`;
   return `Not Berth alone writes the addresses in the status of this Service, but also ${who}. ${gap}. The way out: ${otherWriterWayOut(manager)}`;

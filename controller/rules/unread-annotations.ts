@@ -8,13 +8,13 @@ import { IPS_SOURCES, isAny, POOL_SOURCES, RENUMBER_ANNOTATION, SHARING_SOURCES 
 /** What can be asked for: the names that are read, Berth's own first, and what people call it as well. */
 const WISHES: readonly { readonly sources: readonly string[]; readonly words: readonly string[] }[] = [
   { sources: IPS_SOURCES, words: ["ip", "address", "addresses", "ip-address", "loadBalancerIP"] },
-  { sources: POOL_SOURCES, words: ["ip-pool", "address-pools"] },
+  { sources: POOL_SOURCES, words: ["pools", "ip-pool", "address-pools"] },
   { sources: SHARING_SOURCES, words: ["share", "shared-ip", "allow-shared"] },
   { sources: [RENUMBER_ANNOTATION], words: [] },
 ];
 const DOMAINS = ["berth.dev", "metallb.io", "metallb.universe.tf"];
 const WORDS: ReadonlySet<string> = new Set(
-  WISHES.flatMap(({ sources }) => sources.map((source) => wordOf(source).toLowerCase())),
+  WISHES.flatMap(({ sources, words }) => [...sources.map(wordOf), ...words].map((word) => word.toLowerCase())),
 );
 /** MetalLB's own note on a Service; it asks for nothing. */
 const NOTES = ["ip-allocated-from-pool"];
@@ -24,6 +24,7 @@ const FOREIGN: ReadonlyMap<string, readonly string[]> = new Map([
   ["kube-vip.io/loadbalancerIPs", IPS_SOURCES],
   ["lbipam.cilium.io/ips", IPS_SOURCES],
   ["io.cilium/lb-ipam-ips", IPS_SOURCES],
+  ["projectcalico.org/loadBalancerIPs", IPS_SOURCES],
   ["purelb.io/addresses", IPS_SOURCES],
   ["eip.openelb.kubesphere.io/v1alpha1", IPS_SOURCES],
   ["eip.openelb.kubesphere.io/v1alpha2", POOL_SOURCES],
@@ -74,7 +75,7 @@ function unread(service: Service, name: string): string | undefined {
   const meant = DOMAINS.find((one) => slips(one, domain) <= DOMAIN_SLIPS_MAX);
   if (meant === undefined) return undefined;
   const nearest = nearestOf(meant, word);
-  // Another domain may be somebody else's: only a word that is read counts there.
+  // Another domain may be somebody else's: only a known word counts there.
   if (meant !== domain && nearest.distance > 0) return undefined;
   return `there is no annotation ${name}: the nearest one that exists is ${nearest.name}`;
 }

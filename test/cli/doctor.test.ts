@@ -1,6 +1,6 @@
 /** What `doctor` finds in a cluster, with the way out. */
 import { expect, test } from "@jest/globals";
-import { examine, type Surroundings } from "../../cli/doctor/checks.ts";
+import { examine, type Surroundings, unreachedWayOut } from "../../cli/doctor/checks.ts";
 import { readCluster } from "../../cli/shell/cluster.ts";
 import { readSurroundings } from "../../cli/shell/surroundings.ts";
 import { KubeError } from "../../lib/kube/errors.ts";
@@ -25,6 +25,14 @@ async function faults(changes: Lists, around: Partial<Surroundings> = {}): Promi
 
 const written = (writer: string, ip = "10.0.0.10", spec: object = {}): Json =>
   service("web", { ip, writer, spec, told: ["Assigned", "10.0.0.10 from IPPool lan"] });
+
+test.each([
+  ["kube-system/cilium", /Cilium.*devices/],
+  ["calico-system/calico-node", /Calico.*bpfDataIfacePattern/],
+  ["kube-system/kube-proxy", /network\? kubectl berth explain/],
+])("an address that is not reached beside %s: what to look at", (name, wayOut) => {
+  expect(unreachedWayOut({ ...AROUND, ...running(name) })).toMatch(wayOut);
+});
 
 test("a healthy cluster has no fault", async () => {
   expect(await faults({ services: [written("berth-controller")] })).toEqual([]);

@@ -136,13 +136,17 @@ describe("what an address survives", () => {
     const address = await tenant.address("firm");
     await berth.holder(address);
     const { metadata } = await berth.vip(address);
+    const asK3s = ["--subresource=status", "--field-manager=k3s"];
     const wrong = [{ ip: "192.0.2.1" }];
     for (const ingress of [wrong, [], [...wrong, { ip: address }]]) {
-      await tenant.patch("service", "firm", { status: { loadBalancer: { ingress } } }, "--subresource=status");
+      await tenant.patch("service", "firm", { status: { loadBalancer: { ingress } } }, ...asK3s);
       const back = async () =>
         (await berth.ingress("firm", ns)).map(({ ip }) => ip).join() === address ? true : undefined;
       await lab.waitFor("the status to be Berth's again", back, { timeoutMs: 10_000 });
     }
+    expect((await berth.events("firm", "StatusOverwritten", ns)).map(({ message }) => message)).toContainEqual(
+      expect.stringMatching(/writing as "k3s".*--disable=servicelb/),
+    );
     await tenant.patch("virtualip", metadata.name, { spec: { services: [], pool: "nosuch" } });
     const whole = async () =>
       (await berth.vip(address)).spec.services.map(({ name }) => name).join() === "firm" ? true : undefined;

@@ -153,6 +153,9 @@ describe("who writes there as well is named on the Service", () => {
 
   test.each([
     ["k3s", /ServiceLB.*--disable=servicelb/],
+    ["rke2-cloud-controller-manager", /ServiceLB.*without --enable-servicelb/],
+    ["controller", /MetalLB.*delete deployment/],
+    ["kube-controllers", /Calico.*allowedUses/],
     ["kube-vip-cloud-provider", /kube-vip.*svc_enable/],
     ["cilium-operator-generic", /Cilium.*ciliumloadbalancerippools/],
     ["acme-cloud-controller-manager", /cloud's controller.*berth\.dev\/l2/],
