@@ -46,6 +46,12 @@ export function factsOfVip(vip: VirtualIP, nowMs: number, wallMs: number): reado
   });
 }
 
+/** Of every address while no speaker works: nobody is there to write that into its conditions, or to keep them true. */
+export function noSpeakerFact({ address }: VirtualIP, namespace: string, nowMs: number): Fact {
+  const message = `${address} may not be answered, since no speaker runs or none reaches the API server: kubectl -n ${namespace} describe daemonset,pods`;
+  return { reason: "NoSpeaker", message, dueMs: nowMs };
+}
+
 function factOf({ reason, message }: Told): Told {
   // As an event has it: what is cut later was the same text.
   return { reason, message: bounded(message, NOTE_MAX_BYTES) };

@@ -16,7 +16,7 @@ import { ipOfName } from "../books/vip-names.ts";
 import * as metrics from "../metrics.ts";
 import { creations, vipWrites } from "../plan/effects.ts";
 import type { Warning } from "../plan/events.ts";
-import { factsOfService, factsOfVip } from "../plan/facts.ts";
+import { factsOfService, factsOfVip, noSpeakerFact } from "../plan/facts.ts";
 import { isOurs, isRepair, planService } from "../plan/plan.ts";
 import { planVipCondition } from "../plan/vip-condition.ts";
 import { HOLDER_CHECK_MS, holderOf, judgeRelease } from "../plan/vip-release.ts";
@@ -55,6 +55,8 @@ const DONE: Outcome = { type: "done" };
 const REPAIR_PERIOD_MS = 1_000;
 /** So long it is remembered that it was: who does it again is no slip of somebody's hand. */
 const REPAIR_KEPT_MS = 600_000;
+/** Several renewals, and longer than the only speaker of a cluster takes to start again. */
+const NO_SPEAKER_MS = 30_000;
 
 export class Controller {
   readonly #deps: ControllerDeps;
@@ -69,6 +71,9 @@ export class Controller {
   /** When the status of a Service was last set right. BOUNDED: forgotten by the sweep. */
   readonly #repaired = new Map<string, number>();
   #active = false;
+  /** When the Lease of any speaker last changed, or this process began to lead. */
+  #speakerSeenMs = 0;
+  #lacksSpeakers = false;
   /** So many times the API server's store went back. */
   #rollbacks = 0;
 
@@ -95,6 +100,8 @@ export class Controller {
   /** Call it on becoming leader, once the caches are complete: nothing is given before every use is known. */
   begin(): void {
     this.#active = true;
+    this.#speakerSeenMs = this.#deps.clock.monotonicMs();
+    this.#lacksSpeakers = false;
     this.#cluster.open();
   }
 
@@ -131,6 +138,7 @@ export class Controller {
   }
 
   onLease(key: string): void {
+    this.#speakerSeenMs = this.#deps.clock.monotonicMs();
     if (this.#active) this.#cluster.onLease(key);
   }
 
@@ -153,7 +161,20 @@ export class Controller {
     for (const [key, at] of this.#repaired) if (now - at >= REPAIR_KEPT_MS) this.#repaired.delete(key);
     if (!this.#active) return;
     this.#cluster.sweep(now);
+    const lacksSpeakers = now - this.#speakerSeenMs >= NO_SPEAKER_MS && this.#deps.nodes.list().length > 0;
+    if (lacksSpeakers !== this.#lacksSpeakers) {
+      this.#lacksSpeakers = lacksSpeakers;
+      for (const name of this.#cluster.ledger.vips.keys()) this.#noteFacts(name);
+    }
     for (const { key, fact } of this.#reminders.due(now)) this.#remind(key, fact);
+  }
+
+  #noteFacts(name: string): void {
+    const { clock, namespace } = this.#deps;
+    const [vip, now] = [this.#cluster.vips.get(name), clock.monotonicMs()];
+    const facts =
+      vip && (this.#lacksSpeakers ? [noSpeakerFact(vip, namespace, now)] : factsOfVip(vip, now, clock.wallMs()));
+    this.#reminders.note(`vip:${name}`, facts ?? []);
   }
 
   /** Of an address every Service that has it is told. */
@@ -268,8 +289,7 @@ export class Controller {
 
   async #reconcileVip(name: string): Promise<Outcome> {
     const vip = this.#cluster.vips.get(name);
-    const { clock } = this.#deps;
-    this.#reminders.note(`vip:${name}`, vip === undefined ? [] : factsOfVip(vip, clock.monotonicMs(), clock.wallMs()));
+    this.#noteFacts(name);
     if (vip === undefined) return DONE;
     const verdict = judgeRelease(vip);
     switch (verdict.type) {

@@ -71,6 +71,20 @@ describe("removing Berth", () => {
     expect(await had()).toEqual(before);
   }, 400_000);
 
+  test("in another order, the speakers first: Services are told that there is none, and nothing waits for them", async () => {
+    const before = await shop.address("b");
+    await berth.kubectl("-n", berthNamespace, "delete", "daemonset/berth-speaker");
+    const told = async () =>
+      (await berth.events("b", "NoSpeaker", shop.ns)).find(({ message }) => message.startsWith(before));
+    await lab.waitFor("the event NoSpeaker", told, { timeoutMs: 90_000, everyMs: 1_000 });
+    await berth.kubectl("delete", "namespace", berthNamespace, "--timeout=60s");
+    await berth.kubectl("delete", "-f", manifestPath, "--ignore-not-found", "--timeout=60s");
+    await berth.install();
+    await berth.apply(POOL);
+    await shop.serves(before);
+    expect(await shop.address("b")).toBe(before);
+  }, 400_000);
+
   test("the command of docs/install.md takes the addresses out of the Services, and they have them again all the same", async () => {
     const before = await shop.address("b");
     expect(await remove()).toBeLessThan(60);

@@ -217,9 +217,11 @@ export class Process {
     call.settle();
   }
 
-  /** Housekeeping that comes every ten seconds. */
-  sweep(): void {
-    if (!this.dead) this.#controller.sweep();
+  /** Housekeeping that comes every ten seconds. `isSpeakerAlive`: one that plays no other part has just been heard of. */
+  sweep(isSpeakerAlive = true): void {
+    if (this.dead) return;
+    if (isSpeakerAlive) this.#controller.onLease("berth-system/berth-speaker-elsewhere");
+    this.#controller.sweep();
   }
 
   /** Another one is the leader now, and this one has learned it. */

@@ -29,6 +29,8 @@ export class Scene {
   now = 1_000;
   /** The flag `--class-less` of whichever controller starts next. */
   classLess = true;
+  /** False: no Lease is renewed but by `renew`. */
+  isSpeakerAlive = true;
   /** Writes of the controller so far. */
   written = 0;
   /** Called before a write of the controller goes on its way, with its number; "done" if it has seen to that itself. */
@@ -195,7 +197,7 @@ export class Scene {
       const { wakeAt } = this.#process;
       if (this.now >= until) return;
       this.now = wakeAt !== undefined && wakeAt > this.now ? Math.min(wakeAt, until) : until;
-      if (this.now === until) this.#process.sweep();
+      if (this.now === until) this.#process.sweep(this.isSpeakerAlive);
     }
     throw new Error("the controller does not come to rest");
   }

@@ -18,6 +18,9 @@ describe("an annotation that nobody reads is told with the nearest one that exis
     ["berth.dev/share", "is berth.dev/sharing-key"],
     ["berth.dev/sharing_key", "is berth.dev/sharing-key"],
     ["berth.dev/re-number", "is berth.dev/renumber"],
+    ["berth.io/ip", "is berth.dev/ips"],
+    ["metalb.io/loadBalancerIP", "is metallb.io/loadBalancerIPs"],
+    ["projectcalico.org/loadBalancerIPs", "is not read: write berth.dev/ips"],
     ["berth.io/ips", "is berth.dev/ips"],
     ["metallb.universe.tf/loadBalancerIP", "is metallb.universe.tf/loadBalancerIPs"],
     ["metallb.io/allow-shared", "is metallb.io/allow-shared-ip"],
@@ -102,6 +105,44 @@ describe("a state that lasts is told again before its event is gone", () => {
     scene.annotate("web", { "example.com/touched": "yes" });
     await scene.settle(31 * MINUTE_MS);
     expect(told(scene, "web")).toEqual([says("10.0.0.1", "mail")]);
+  });
+});
+
+describe("speakers cannot tell that there is none", () => {
+  const missing = expect.stringMatching(/^NoSpeaker: 10\.0\.0\.1 .*kubectl -n berth-system describe/);
+
+  function cluster(): Scene {
+    const scene = new Scene({ isBlind: true });
+    scene.isSpeakerAlive = false;
+    scene.node("n1", "10.0.0.11");
+    scene.pool("first", ["10.0.0.1-10.0.0.9"]);
+    scene.service("web");
+    return scene;
+  }
+
+  async function renewFor(scene: Scene, minutes: number): Promise<void> {
+    for (let renewal = 0; renewal < minutes * 6; renewal++) {
+      scene.renew("n1", {});
+      await scene.settle(MINUTE_MS / 6);
+    }
+  }
+
+  test("none has ever started", async () => {
+    const scene = cluster();
+    await scene.settle(MINUTE_MS);
+    expect(told(scene, "web")).toEqual([missing]);
+  });
+
+  test("the last one ends: told until one is back", async () => {
+    const scene = cluster();
+    scene.speaker("n1", ["10.0.0.0/24"]);
+    await renewFor(scene, 2);
+    expect(told(scene, "web")).toEqual([]);
+    await scene.settle(MINUTE_MS);
+    await scene.settle(31 * MINUTE_MS);
+    expect(told(scene, "web")).toEqual([missing, missing]);
+    await renewFor(scene, 31);
+    expect(told(scene, "web")).toHaveLength(2);
   });
 });
 
