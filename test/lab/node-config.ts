@@ -60,6 +60,9 @@ export function podNetwork(node: LabNode): string {
           routes: [{ dst: "0.0.0.0/0" }, { dst: "::/0" }],
         },
       },
+      // Pods keep nothing in TIME_WAIT. kube-proxy masquerades to a random port, and a SYN that meets such a socket twice in a row waits a second:
+      // one of 1,200 at 330 connections a second, also on a NodePort. A test would count it as lost.
+      { type: "tuning", dataDir: join(dir, "tuning"), sysctl: { "net.ipv4.tcp_max_tw_buckets": "0" } },
     ],
   });
 }

@@ -112,12 +112,7 @@ const planned: readonly Row[] = [
   },
 ];
 
-/**
- * Seen now and then in `freeze-60`, `notready` and `local-endpoint`: one new connection to an address of policy Cluster without a SYN-ACK within a second, at
- * a moment in which nothing happened. To look for: captures at the client, the holder and the backend's node, and `insert_failed` in
- * /proc/net/stat/nf_conntrack before and after, since two connections that are translated to one source port at the same moment cost one of them its SYN.
- * `api-slow` took 1,500 ms once, in a run of the whole matrix, and 361 ms at most in 28 runs since.
- */
+/** `api-slow` took 1,500 ms once, in a run of the whole matrix, and 361 ms at most in 28 runs since. */
 export const rows: readonly Row[] = [
   ...sudden,
   frozen(1, 20, "none"),
