@@ -56,6 +56,19 @@ describe("nodes with two interfaces", () => {
     await berth.kubectl("patch", "ippool", ns, "--type=merge", "-p", JSON.stringify({ spec: { l2 } }));
   }
 
+  /** Runs the command of the condition Unreachable on that node, and waits until the condition is taken back. */
+  async function mendAsTold(address: string, node: string): Promise<void> {
+    const told = (status: string) => async (): Promise<string | undefined> => {
+      const conditions = (await berth.vip(address)).status?.conditions ?? [];
+      return conditions.find((one) => one.type === "Unreachable" && one.status === status)?.message;
+    };
+    const message = await lab.waitFor(`${address} to say what is in the way`, told("True"), { timeoutMs: 30_000 });
+    expect(message).toContain(`the kernel of ${node}`);
+    const [command = ""] = /sysctl -w [^,]+/.exec(message) ?? [];
+    await lab.exec(node, command.split(" "));
+    await lab.waitFor(`${address} to be reachable again`, told("False"), { timeoutMs: 30_000 });
+  }
+
   function macOf(node: string, device: string): string {
     return device === FIRST ? lab.node(node).mac : secondEnd(lab.node(node)).mac;
   }
@@ -109,16 +122,20 @@ describe("nodes with two interfaces", () => {
   test("strict reverse path filtering on it: the address says who is not heard, and the command that it names mends that", async () => {
     const [address = ""] = addresses;
     const node = await recorded(address, secondDevice);
-    const told = (status: string) => async (): Promise<string | undefined> => {
-      const conditions = (await berth.vip(address)).status?.conditions ?? [];
-      return conditions.find((one) => one.type === "Unreachable" && one.status === status)?.message;
-    };
     const strict = ["net.ipv4.conf.all.rp_filter=0", `net.ipv4.conf.${secondDevice}.rp_filter=1`];
     await lab.exec(node, ["sysctl", "-w", ...strict]);
-    const message = await lab.waitFor(`${address} to say who is not heard`, told("True"), { timeoutMs: 30_000 });
-    const [command = ""] = /sysctl -w [\w.=]+/.exec(message) ?? [];
-    await lab.exec(node, command.split(" "));
-    await lab.waitFor(`${address} to be heard again`, told("False"), { timeoutMs: 30_000 });
+    await mendAsTold(address, node);
+  });
+
+  test("proxy ARP on another node: it answers as well, and the command that the address names ends that", async () => {
+    const [address = ""] = addresses;
+    const holder = await recorded(address, secondDevice);
+    const other = holder === "n1" ? "n2" : "n1";
+    const proxy = [`net.ipv4.conf.${secondDevice}.proxy_arp=1`, `net.ipv4.neigh.${secondDevice}.proxy_delay=0`];
+    await lab.exec(other, ["sysctl", "-w", ...proxy]);
+    expect(await berth.answerers(address, "c1", 2, secondDevice)).toContain(macOf(other, secondDevice));
+    await mendAsTold(address, other);
+    expect(await berth.answerers(address, "c1", 2, secondDevice)).toEqual([macOf(holder, secondDevice)]);
   });
 
   test("34: the pool names both: answered on both, by one node", async () => {
