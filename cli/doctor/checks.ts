@@ -56,7 +56,7 @@ const OTHERS: readonly { readonly mark: RegExp; readonly problem: string }[] = [
   { mark: /\/lbnodeagent/, problem: "PureLB puts addresses on the nodes: remove it when Berth takes over" },
 ];
 
-/** These take kube-proxy's place on some interfaces alone. Nothing in the API shows on which, but an address elsewhere is dead. */
+/** These take kube-proxy's place on some interfaces alone. Berth does not read on which; an address elsewhere is dead. */
 const DATA_PLANES: readonly { readonly mark: RegExp; readonly setting: string }[] = [
   { mark: /\/cilium$/, setting: "Cilium without kube-proxy needs the nodes' interface in its setting devices" },
   {
