@@ -136,6 +136,14 @@ async function waitAlive<T>(what: string, probe: () => Promise<T | undefined>, t
   throw new BerthError("os", `${outcome.dead} ended while the lab waited for ${what}:\n${tail}`);
 }
 
+/** Whatever its root directory, each kubelet makes this socket anew in /var/lib/kubelet. Of two that do so at the same moment, one ends. */
+async function kubeletListens({ name, namespace }: LabNode): Promise<void> {
+  await waitAlive(`kubelet-${name} to listen`, async () => {
+    const sockets = await must(inNamespace(namespace, ["ss", "--unix", "--listening"]));
+    return sockets.includes("device-plugins/kubelet.sock") ? true : undefined;
+  });
+}
+
 async function proxyHealthy(node: LabNode): Promise<boolean> {
   const probe = ["curl", "--silent", "--fail", "--max-time", "1", `http://${node.ipv4}:10256/healthz`];
   return (await run(inNamespace(node.namespace, probe))).code === 0;
@@ -184,7 +192,10 @@ async function bringUp(state: LabState, say: Say): Promise<void> {
     },
   );
   await together([containerds.then(() => say("containerd up on all nodes, images loaded")), api]);
-  for (const node of plan.nodes) nodePrograms(state, node).forEach(start);
+  for (const node of plan.nodes) {
+    nodePrograms(state, node).forEach(start);
+    await kubeletListens(node);
+  }
   await waitForNodes(state, say);
   // The Node admission lets no kubelet give itself this label.
   const labelled = plan.nodes.filter((node) => node.controlPlane).map((node) => node.name);
