@@ -39,7 +39,7 @@ export const OTHERS: Readonly<Record<string, number>> = {
   /** Half of it builds the release. */
   release: 240,
   ui: 90,
-  uninstall: 110,
+  uninstall: 130,
   /** Half of it builds the released image, where that has not been done on the machine. */
   update: 480,
   uplink: 120,

@@ -204,15 +204,22 @@ function checkPublished(world: World, key: string, raw: Json | undefined): void 
   world.published.set(uid, before);
 }
 
-/** A VirtualIP loses its last Service first, and goes only when its holder has written its silence. */
+/** The object as it was just before the event that is being checked. */
+function storedBefore({ api, checked }: World, resource: string, key: string): Json | undefined {
+  return api.events.slice(0, checked).findLast((one) => one.resource === resource && one.key === key)?.object;
+}
+
+/** A VirtualIP goes only when it names no Service that exists, and its holder has written its silence. */
 function checkRelease(world: World, { key, object }: StoredEvent): void {
-  const raw = world.api.events
-    .slice(0, world.checked)
-    .findLast((one) => one.resource === "virtualips" && one.key === key)?.object;
+  const raw = storedBefore(world, "virtualips", key);
   const before = raw === undefined ? undefined : must(parseVirtualIP(raw));
   if (before === undefined || world.deletedByHand.has(before.meta.uid)) return;
   if (object === undefined) {
-    const { services: named, holder } = before;
+    const { holder } = before;
+    const named = before.services.filter(({ namespace, name, uid }) => {
+      const service = storedBefore(world, "services", `${namespace}/${name}`);
+      return service !== undefined && must(parseService(service)).meta.uid === uid;
+    });
     expect({ key, named, holder: holder?.node ?? "" }).toEqual({ key, named: [], holder: "" });
   } else if (must(parseVirtualIP(object)).services.length === 0) checkUnwanted(world, before);
 }
