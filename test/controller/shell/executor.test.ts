@@ -2,6 +2,7 @@
 import { describe, expect, test } from "@jest/globals";
 import type { Effect } from "../../../controller/plan/effects.ts";
 import { type ExecutorDeps, execute, type Seen } from "../../../controller/shell/executor.ts";
+import { deleteVip } from "../../../controller/shell/writes.ts";
 import { parseVirtualIP, virtualIPJson } from "../../../lib/model/virtual-ip.ts";
 import { must, serviceOf } from "../objects.ts";
 import { clientOf, ScriptedApi } from "../scripted-api.ts";
@@ -56,8 +57,10 @@ describe("a VirtualIP that somebody else has changed since the plan", () => {
   test("is not deleted", async () => {
     const { store, deps, current } = build();
     const deletion = (): Effect => ({ type: "delete-vip", ...current().meta, address: NAME });
+    const { meta } = current();
     const outdated = deletion();
     join(store);
+    await expect(deleteVip(deps.api, meta)).rejects.toMatchObject({ code: "conflict" });
     expect(await execute(deps, "default/a", undefined, [outdated])).toBe("again");
     expect(current().services).toHaveLength(2);
     expect(await execute(deps, "default/a", undefined, [deletion()])).toBe("done");
