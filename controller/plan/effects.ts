@@ -4,6 +4,13 @@ import type { ConditionClaim } from "../../lib/model/conditions.ts";
 import type { Ingress } from "../../lib/model/service.ts";
 import type { VirtualIPSpec } from "../../lib/model/virtual-ip.ts";
 
+/** The version of an object that a plan was made from. */
+export interface Version {
+  readonly name: string;
+  readonly uid: string;
+  readonly resourceVersion: string;
+}
+
 export type Effect =
   /** A name that exists already is the API server's "no": the shell reads that object and plans again. */
   | { readonly type: "create-vip"; readonly name: string; readonly spec: VirtualIPSpec }
@@ -11,21 +18,9 @@ export type Effect =
    * Refused unless the object is still the one that the plan was made from: two Services may write to it at once. One that takes the Service out
    * comes after a `write-service` or `confirm-service`, so that a stale cache takes nothing away.
    */
-  | {
-      readonly type: "update-vip";
-      readonly name: string;
-      readonly uid: string;
-      readonly resourceVersion: string;
-      readonly spec: VirtualIPSpec;
-    }
+  | (Version & { readonly type: "update-vip"; readonly spec: VirtualIPSpec })
   /** Refused in the same way, so also when a speaker has taken the address meanwhile. Comes after a `confirm-service`. */
-  | {
-      readonly type: "delete-vip";
-      readonly name: string;
-      readonly uid: string;
-      readonly resourceVersion: string;
-      readonly address: string;
-    }
+  | (Version & { readonly type: "delete-vip"; readonly address: string })
   /** One patch of the Service's status subresource, refused unless uid and resourceVersion are those of the snapshot (or of the last write of this pass). */
   | ServiceWrite
   /** A consistent read must show the Service as the snapshot has it (gone, if the snapshot has none); else the pass ends. */

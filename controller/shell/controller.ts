@@ -164,14 +164,14 @@ export class Controller {
     const lacksSpeakers = now - this.#speakerSeenMs >= NO_SPEAKER_MS && this.#deps.nodes.list().length > 0;
     if (lacksSpeakers !== this.#lacksSpeakers) {
       this.#lacksSpeakers = lacksSpeakers;
-      for (const name of this.#cluster.ledger.vips.keys()) this.#noteFacts(name);
+      for (const name of this.#cluster.ledger.vips.keys()) this.#noteFacts(name, this.#cluster.vips.get(name));
     }
     for (const { key, fact } of this.#reminders.due(now)) this.#remind(key, fact);
   }
 
-  #noteFacts(name: string): void {
+  #noteFacts(name: string, vip: VirtualIP | undefined): void {
     const { clock, namespace } = this.#deps;
-    const [vip, now] = [this.#cluster.vips.get(name), clock.monotonicMs()];
+    const now = clock.monotonicMs();
     const facts =
       vip && (this.#lacksSpeakers ? [noSpeakerFact(vip, namespace, now)] : factsOfVip(vip, now, clock.wallMs()));
     this.#reminders.note(`vip:${name}`, facts ?? []);
@@ -289,7 +289,7 @@ export class Controller {
 
   async #reconcileVip(name: string): Promise<Outcome> {
     const vip = this.#cluster.vips.get(name);
-    this.#noteFacts(name);
+    this.#noteFacts(name, vip);
     if (vip === undefined) return DONE;
     const verdict = judgeRelease(vip);
     switch (verdict.type) {

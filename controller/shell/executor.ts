@@ -4,7 +4,7 @@ import type { Service } from "../../lib/model/service.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { assertNever, BerthError } from "../../lib/runtime/errors.ts";
 import { taken, writes } from "../metrics.ts";
-import type { Effect } from "../plan/effects.ts";
+import type { Effect, Version } from "../plan/effects.ts";
 import { createVip, deleteVip, readService, readVip, updateVip, writeService } from "./writes.ts";
 
 export interface ExecutorDeps {
@@ -110,11 +110,7 @@ async function orTaken(deps: ExecutorDeps, name: string, create: () => Promise<v
  * The VirtualIP changed or went since the snapshot: it is read again and the plan thrown away. A JSON patch whose test fails
  * is answered 422, as is a spec that the API server refuses; whether it was the former, the version tells.
  */
-async function orMoved(
-  deps: ExecutorDeps,
-  effect: { readonly name: string; readonly uid: string; readonly resourceVersion: string },
-  write: () => Promise<void>,
-): Promise<Step> {
+async function orMoved(deps: ExecutorDeps, effect: Version, write: () => Promise<void>): Promise<Step> {
   try {
     await write();
     return "done";

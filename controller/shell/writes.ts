@@ -21,7 +21,7 @@ import {
 } from "../../lib/model/virtual-ip.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { ASSIGNED_CONDITION } from "../books/published.ts";
-import type { ServiceWrite } from "../plan/effects.ts";
+import type { ServiceWrite, Version } from "../plan/effects.ts";
 import { parseNarrowService } from "../rules/narrow-service.ts";
 import { FIELD_MANAGER } from "../rules/other-writers.ts";
 
@@ -52,13 +52,6 @@ export async function readVip(api: KubeApi, name: string): Promise<VirtualIP | u
 /** Rejects with "conflict" if the name, and so the address, is taken. */
 export async function createVip(api: KubeApi, name: string, spec: VirtualIPSpec): Promise<VirtualIP> {
   return required(await api.create(vipPath(), virtualIPJson(name, spec), MANAGER), parseVirtualIP);
-}
-
-/** The version of an object that a plan was made from. */
-export interface Version {
-  readonly name: string;
-  readonly uid: string;
-  readonly resourceVersion: string;
 }
 
 /** Replaces the spec of exactly this version: another worker or controller may add a Service to it at the same time. */
