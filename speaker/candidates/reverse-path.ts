@@ -1,10 +1,16 @@
 /**
  * Which clients' packets the kernel of this node drops on an interface although it is answered for addresses there: with strict reverse path
  * filtering (rp_filter 1, the default of the RHEL family; RFC 3704) whoever would be answered through another interface is not heard.
+ *
+ * On an unnumbered interface (one without any IPv4 address) loose mode, rp_filter 2, drops the same packets as strict
+ * mode: see `no_addr` in Linux's __fib_validate_source.
  */
+import type { Link } from "./link.ts";
 
 /** Those of the interface's own network as well, or only those behind a router. */
-export type Unheard = "everybody" | "routed";
+type Clients = "everybody" | "routed";
+/** An unnumbered interface needs a different remedy. */
+export type Unheard = Clients | `${Clients}-unnumbered`;
 
 interface Route {
   readonly interface: string;
@@ -13,6 +19,7 @@ interface Route {
   readonly metric: number;
 }
 
+const OFF = 0;
 const STRICT = 1;
 export const DEFAULT = "00000000 00000000";
 
@@ -20,16 +27,26 @@ export const DEFAULT = "00000000 00000000";
  * @param routes4 /proc/net/route
  * @param filters what rp_filter amounts to, by interface
  */
-export function unheardOn(routes4: string, filters: ReadonlyMap<string, number>): Readonly<Record<string, Unheard>> {
+export function unheardOn(
+  routes4: string,
+  filters: ReadonlyMap<string, number>,
+  links: readonly Pick<Link, "name" | "addresses">[],
+): Readonly<Record<string, Unheard>> {
   const routes = parseRoutes(routes4);
   const wayBack = bestRoutes(routes);
   const way = wayBack.get(DEFAULT)?.interface;
   const unheard: Record<string, Unheard> = {};
   for (const [name, filter] of filters) {
-    if (filter !== STRICT) continue;
+    const addresses = links.find((link) => link.name === name)?.addresses ?? [];
+    const isUnnumbered = addresses.every(({ address }) => address.includes(":"));
+    const isStrict = isUnnumbered ? filter !== OFF : filter === STRICT;
+    if (!isStrict) continue;
     const own = routes.filter((one) => one.interface === name && one.network !== DEFAULT);
-    if (own.some((one) => wayBack.get(one.network)?.interface !== name)) unheard[name] = "everybody";
-    else if (way !== undefined && way !== name) unheard[name] = "routed";
+    const suffix = isUnnumbered ? "-unnumbered" : "";
+    const hasNoRoute = isUnnumbered && own.length === 0 && way !== name;
+    if (hasNoRoute || own.some((one) => wayBack.get(one.network)?.interface !== name))
+      unheard[name] = `everybody${suffix}`;
+    else if (way !== undefined && way !== name) unheard[name] = `routed${suffix}`;
   }
   return unheard;
 }
@@ -56,9 +73,19 @@ function parseRoute(line: string): readonly Route[] {
 
 /** What the user of the address is told, with the way out. */
 export function unheardMessage(who: Unheard, at: { readonly node: string; readonly interface: string }): string {
-  const whom = who === "everybody" ? "its clients" : "clients behind a router";
+  const whom = who.startsWith("everybody") ? "its clients" : "clients behind a router";
   // A dot in a name, as in eth0.7, is a slash to sysctl.
-  const command = `sysctl -w net.ipv4.conf.${at.interface.replaceAll(".", "/")}.rp_filter=2`;
+  const setting = `net.ipv4.conf.${at.interface.replaceAll(".", "/")}.rp_filter`;
+  if (who.endsWith("-unnumbered")) {
+    // The kernel uses the larger of the two values, so both have to be 0.
+    return (
+      `the kernel of ${at.node} drops what ${whom} send on ${at.interface}, since the interface has no IPv4 address ` +
+      "and no route back to them (reverse path filtering, also in loose mode): on that node run " +
+      `sysctl -w net.ipv4.conf.all.rp_filter=0 ${setting}=0, and write it into /etc/sysctl.d; ` +
+      `or give ${at.interface} an IPv4 address and set its rp_filter to 2`
+    );
+  }
+  const command = `sysctl -w ${setting}=2`;
   return (
     `the kernel of ${at.node} drops what ${whom} send on ${at.interface}, since it would answer them through another interface ` +
     `(strict reverse path filtering): on that node run ${command}, and write it into /etc/sysctl.d`

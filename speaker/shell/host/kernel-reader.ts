@@ -40,7 +40,7 @@ export class KernelReader {
     this.#tell({ type: "arp-ignore", byInterface: arpIgnore }, [...arpIgnore]);
     const gateways = gatewaysOf(routes4, routes6);
     this.#tell({ type: "gateways", byInterface: gateways }, [...gateways]);
-    const unheard = unheardOn(routes4, readKernelSetting("rp_filter", interfaces));
+    const unheard = unheardOn(routes4, readKernelSetting("rp_filter", interfaces), this.#links);
     this.#tell({ type: "unheard", byInterface: unheard }, unheard);
     if (this.#readings++ % TRIE_EVERY === 0) {
       const networks = localRoutesOf(readTrie4(), localAddresses(this.#links));

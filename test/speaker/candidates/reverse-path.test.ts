@@ -13,6 +13,13 @@ const FACTORY = "0002A8C0";
 const WIRE = [byDefault("eth0", 100), network("eth0", HOME, 100)];
 const WIFI = [byDefault("wlan0", 600), network("wlan0", HOME, 600)];
 
+/** Every interface in `filters` has the addresses `own`. */
+function droppedClients(routes: readonly string[], filters: Readonly<Record<string, number>>, own: readonly string[]) {
+  const addresses = own.map((address) => ({ address, prefixLength: 24, metric: 0 }));
+  const links = Object.keys(filters).map((name) => ({ name, addresses }));
+  return unheardOn([HEAD, ...routes, ""].join("\n"), new Map(Object.entries(filters)), links);
+}
+
 test.each<[string, readonly string[], Readonly<Record<string, number>>, Readonly<Record<string, Unheard>>]>([
   ["one interface hears everybody", WIRE, { eth0: 1 }, {}],
   [
@@ -33,7 +40,26 @@ test.each<[string, readonly string[], Readonly<Record<string, number>>, Readonly
   ["loose (2) and off (0) drop nothing", [...WIRE, ...WIFI], { eth0: 2, wlan0: 2, eth1: 0 }, {}],
   ["no routes", [], { eth0: 1 }, {}],
 ])("%s", (_, routes, filters, unheard) => {
-  expect(unheardOn([HEAD, ...routes, ""].join("\n"), new Map(Object.entries(filters)))).toEqual(unheard);
+  expect(droppedClients(routes, filters, ["192.168.1.2"])).toEqual(unheard);
+});
+
+test.each<[string, readonly string[], number, readonly string[], Unheard | undefined]>([
+  ["loose mode drops every client", WIRE, 2, [], "everybody-unnumbered"],
+  ["strict mode drops every client", WIRE, 1, [], "everybody-unnumbered"],
+  ["a node without a default route drops every client", [], 2, [], "everybody-unnumbered"],
+  ["an IPv6 address does not help", WIRE, 2, ["fe80::1"], "everybody-unnumbered"],
+  ["a subnet route helps only that subnet", [...WIRE, network("vlan7", FACTORY, 0)], 2, [], "routed-unnumbered"],
+  ["a default route helps every client", [byDefault("vlan7", 0)], 2, [], undefined],
+  ["adding any IPv4 address makes loose mode work", WIRE, 2, ["169.254.0.1"], undefined],
+  ["nothing is dropped with the filter off", WIRE, 0, [], undefined],
+])("on an unnumbered interface, %s", (_, routes, filter, addresses, expected) => {
+  expect(droppedClients(routes, { vlan7: filter }, addresses)["vlan7"]).toBe(expected);
+});
+
+test("the remedy for an unnumbered interface turns off both settings that apply to it", () => {
+  expect(unheardMessage("everybody-unnumbered", { node: "n1", interface: "eth0.7" })).toContain(
+    "sysctl -w net.ipv4.conf.all.rp_filter=0 net.ipv4.conf.eth0/7.rp_filter=0,",
+  );
 });
 
 test("the user is told the command that mends it, and on which node", () => {
