@@ -27,6 +27,11 @@ export interface LinksState {
   readonly removals: number;
   /** How often each link came back, or moved to another port of a switch: switches behind it have to be told of groups anew. BOUNDED by the links. */
   readonly rejoins: ReadonlyMap<number, number>;
+  /**
+   * How often the path to each link changed while it had carrier, as in a bond failover. Neighbours may then have a
+   * stale MAC or switch port for its addresses. BOUNDED by the links.
+   */
+  readonly failovers: ReadonlyMap<number, number>;
   /** BOUNDED by what the kernel has: by index, and by index and address. */
   readonly links: ReadonlyMap<number, Entry<LinkMessage>>;
   readonly addresses: ReadonlyMap<string, Entry<LinkAddress & { readonly index: number }>>;
@@ -45,7 +50,15 @@ export type LinksInput =
   | { readonly type: "resync" };
 
 export function createLinks(): LinksState {
-  return { dump: 0, phase: "settled", removals: 0, rejoins: new Map(), links: new Map(), addresses: new Map() };
+  return {
+    dump: 0,
+    phase: "settled",
+    removals: 0,
+    rejoins: new Map(),
+    failovers: new Map(),
+    links: new Map(),
+    addresses: new Map(),
+  };
 }
 
 export function stepLinks(state: LinksState, input: LinksInput): LinksStep {
@@ -54,7 +67,8 @@ export function stepLinks(state: LinksState, input: LinksInput): LinksStep {
       return resync(state);
     case "link": {
       const links = new Map(state.links).set(input.index, { value: input, dump: state.dump });
-      return { state: { ...state, links, rejoins: rejoinsAfter(state, input) }, effects: [] };
+      const failovers = failoversAfter(state, input.index, input);
+      return { state: { ...state, links, rejoins: rejoinsAfter(state, input), failovers }, effects: [] };
     }
     case "link-gone":
       return { state: withoutLink(state, input.index), effects: [] };
@@ -89,6 +103,34 @@ function rejoinsAfter(state: LinksState, { index, flags, isMoved }: LinkMessage)
   return new Map(state.rejoins).set(index, (state.rejoins.get(index) ?? 0) + 1);
 }
 
+/** @param after the new state of the link with this index; undefined if it was removed */
+function failoversAfter(state: LinksState, index: number, after?: LinkMessage): ReadonlyMap<number, number> {
+  const affected = [...(after?.isMoved === true ? [index] : []), ...linksAffectedByMember(state, index, after)];
+  if (affected.length === 0) return state.failovers;
+  const failovers = new Map(state.failovers);
+  for (const one of affected) {
+    // After a loss of carrier another node may hold the addresses, so the election decides what to announce.
+    if (hasCarrier(state.links.get(one)?.value.flags ?? 0)) failovers.set(one, (failovers.get(one) ?? 0) + 1);
+  }
+  return failovers;
+}
+
+/**
+ * A balance-alb bond gives some clients the MAC of a member instead of its own. That MAC stops working when the member
+ * fails, leaves or takes over the bond's MAC, and the kernel may raise no event on the bond. Returns the indexes of the
+ * bond and of the VLANs and bridges that share its MAC, if this is such a change.
+ */
+function linksAffectedByMember({ links }: LinksState, index: number, after?: LinkMessage): readonly number[] {
+  const before = links.get(index)?.value;
+  if (before === undefined || !hasCarrier(before.flags)) return [];
+  const bond = links.get(before.master)?.value;
+  if (bond?.kind !== "bond" || before.mac === bond.mac) return [];
+  if (after?.master === before.master && after.mac === before.mac && hasCarrier(after.flags)) return [];
+  return [...links.values()].flatMap(({ value }) =>
+    value.mac === bond.mac && value.master !== bond.index ? [value.index] : [],
+  );
+}
+
 function hasCarrier(flags: number): boolean {
   return (flags & IFF_UP) !== 0 && (flags & IFF_LOWER_UP) !== 0;
 }
@@ -121,7 +163,8 @@ function withoutLink(state: LinksState, index: number): LinksState {
   links.delete(index);
   const addresses = new Map([...state.addresses].filter(([, entry]) => entry.value.index !== index));
   const rejoins = new Map([...state.rejoins].filter(([other]) => other !== index));
-  return { ...state, removals: state.removals + 1, rejoins, links, addresses };
+  const failovers = new Map([...failoversAfter(state, index)].filter(([other]) => other !== index));
+  return { ...state, removals: state.removals + 1, rejoins, failovers, links, addresses };
 }
 
 function keyOf(message: { readonly index: number; readonly address: string; readonly prefixLength: number }): string {

@@ -32,6 +32,7 @@ export class Rtnetlink {
   readonly #buffer = new Uint8Array(new ArrayBuffer(BUFFER_BYTES));
   #state: LinksState = createLinks();
   #told = "";
+  #takenFailovers = this.#state.failovers;
 
   /** Needs no capability. Throws BerthError `os`. */
   constructor() {
@@ -64,7 +65,8 @@ export class Rtnetlink {
     const links = linksOf(this.#state);
     if (links === undefined) return undefined;
     // After a removal, and after lost events, the same links may be others: whoever has sockets on them must look.
-    const text = `${this.#state.dump} ${this.#state.removals} ${[...this.rejoins].join()} ${JSON.stringify(links)}`;
+    const { dump, removals, rejoins, failovers } = this.#state;
+    const text = JSON.stringify([dump, removals, [...rejoins], [...failovers], links]);
     if (text === this.#told) return undefined;
     this.#told = text;
     return links;
@@ -73,6 +75,13 @@ export class Rtnetlink {
   /** How often each link came back or moved, by index. */
   get rejoins(): ReadonlyMap<number, number> {
     return this.#state.rejoins;
+  }
+
+  /** The indexes of the links that had a failover since the last call. */
+  takeFailovers(): readonly number[] {
+    const before = this.#takenFailovers;
+    this.#takenFailovers = this.#state.failovers;
+    return [...this.#takenFailovers].flatMap(([index, count]) => (count === before.get(index) ? [] : [index]));
   }
 
   #datagram(length: number): void {

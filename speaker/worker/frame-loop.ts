@@ -165,6 +165,10 @@ export class FrameLoop {
     this.#knownLinks = links;
     this.#siblings.forget();
     this.#reconcile();
+    // After a bond failover the kernel announces only addresses that are configured on the interface.
+    const failovers = this.#links.takeFailovers();
+    for (const { index, name } of this.#wire.stations())
+      if (failovers.includes(index)) this.#announce(this.#table.heldOn(name));
     this.#post({ type: "links", links });
   }
 
