@@ -10,8 +10,10 @@ import { startHealthServer } from "../lib/runtime/health.ts";
 import { createLogger, type ProgramLogger } from "../lib/runtime/log.ts";
 import { systemRandom } from "../lib/runtime/random.ts";
 import { onShutdown } from "../lib/runtime/shutdown.ts";
+import { type StartupSteps, startProgram } from "../lib/runtime/startup.ts";
 import { type ControllerFlags, readControllerFlags } from "./flags.ts";
 import { App } from "./shell/app.ts";
+import { controllerPreflight } from "./shell/preflight.ts";
 
 const flags = readControllerFlags(process.argv);
 const log = createLogger({ name: "berth-controller", level: flags.logLevel });
@@ -39,16 +41,19 @@ async function start(options: ControllerFlags, log: ProgramLogger): Promise<void
     // Not even loaded unless somebody wants it.
     startPage: options.ui ? (await import("./shell/page.ts")).startPage : undefined,
   });
-  const health = await startHealthServer({
+  const health = {
     port: options.healthPort,
     host: options.healthHost,
     ready: () => app.notReady(),
     alive: () => undefined,
     log,
-  });
-  onShutdown(async () => {
-    await app.stop();
-    await health.close();
-  }, log);
-  app.start();
+  };
+  onShutdown(() => app.stop(), log);
+  const steps: StartupSteps = {
+    preflight: () => controllerPreflight(api, namespace),
+    join: () => app.start(),
+    notReady: health.ready,
+    listen: async () => void (await startHealthServer(health)),
+  };
+  await startProgram(options.startupSocket, steps, log);
 }

@@ -800,6 +800,15 @@ spec:
             - { name: POD_UID, valueFrom: { fieldRef: { fieldPath: metadata.uid } } }
             - { name: POD_NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
             - { name: NODE_NAME, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
+            - { name: BERTH_STARTUP_SOCKET, valueFrom: { fieldRef: { fieldPath: metadata.uid } } }
+          # Lets `kubectl berth doctor` show why the container exited.
+          terminationMessagePolicy: FallbackToLogsOnError
+          # Passes once this pod could take over, like the speaker's.
+          startupProbe:
+            exec: { command: [/usr/local/bin/node, /app/startup-probe.js] }
+            periodSeconds: 2
+            timeoutSeconds: 30
+            failureThreshold: 60
           readinessProbe:
             httpGet: { path: /readyz, port: 7472 }
             periodSeconds: 5
@@ -869,13 +878,20 @@ spec:
             - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: POD_UID, valueFrom: { fieldRef: { fieldPath: metadata.uid } } }
             - { name: POD_NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
-          # Not the port of the metrics, 7473: another program of the node may have that one.
-          # During an update the old speaker shares the port and may answer for the new one, so the first question waits until that one has
-          # started. minReadySeconds would do the same, but Kubernetes loses count of it when a second update follows within seconds: the old
-          # speaker then stays until something else happens to the DaemonSet.
+            - { name: BERTH_STARTUP_SOCKET, valueFrom: { fieldRef: { fieldPath: metadata.uid } } }
+          # Lets `kubectl berth doctor` show why the container exited.
+          terminationMessagePolicy: FallbackToLogsOnError
+          # Passes once this pod itself could take over, so a broken update stalls while the old speakers keep serving.
+          # Each attempt waits up to 20 s. Restarts are thus 20 minutes apart, and an API outage builds up no back-off.
+          startupProbe:
+            exec: { command: [/usr/local/bin/node, /app/startup-probe.js] }
+            periodSeconds: 2
+            timeoutSeconds: 30
+            failureThreshold: 60
+          # The old and the new speaker share this port during an update. It is separate from the metrics port, 7473,
+          # which another program on the node may be using.
           readinessProbe:
             httpGet: { path: /readyz, host: 127.0.0.1, port: 17473 }
-            initialDelaySeconds: 5
             periodSeconds: 5
           livenessProbe:
             httpGet: { path: /healthz, host: 127.0.0.1, port: 17473 }

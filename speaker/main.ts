@@ -1,6 +1,7 @@
 /** Berth's speaker: reads its flags, starts the parts, and hands everything over when told to go. */
 import { randomUUID } from "node:crypto";
 import { networkInterfaces } from "node:os";
+import type { KubeApi } from "../lib/kube/api.ts";
 import { createKubeApi } from "../lib/kube/client.ts";
 import { loadKubeConfig } from "../lib/kube/kubeconfig.ts";
 import { levelByNode } from "../lib/kube/log-level.ts";
@@ -11,6 +12,7 @@ import { startHealthServer } from "../lib/runtime/health.ts";
 import { createLogger, type Logger, type ProgramLogger } from "../lib/runtime/log.ts";
 import { systemRandom } from "../lib/runtime/random.ts";
 import { onShutdown } from "../lib/runtime/shutdown.ts";
+import { type StartupSteps, startProgram } from "../lib/runtime/startup.ts";
 import { uplinkTargets } from "./candidates/uplink.ts";
 import { readSpeakerFlags, type SpeakerFlags } from "./flags.ts";
 import { createHeartbeat, type Heartbeat, type HeartbeatNews } from "./lease/heartbeat-loop.ts";
@@ -19,9 +21,11 @@ import { startUplinkMonitor } from "./shell/host/uplink-monitor.ts";
 import { LeaseOwner } from "./shell/lease-owner.ts";
 import { serveMetrics } from "./shell/metrics-port.ts";
 import { newsInputs } from "./shell/news.ts";
+import { speakerPreflight, takeOverProblem } from "./shell/preflight.ts";
 import { SpeakerShell } from "./shell/speaker-shell.ts";
 import { createWatches, type Watches } from "./shell/watches.ts";
 import { endProcess } from "./sockets/libc.ts";
+import { tryPacketSocket } from "./sockets/packet-socket.ts";
 import { FramePort } from "./worker/frame-port.ts";
 
 const ARP_IGNORE_POLL_MS = 5_000;
@@ -73,10 +77,7 @@ async function start(options: SpeakerFlags, log: ProgramLogger): Promise<void> {
     post: (input) => shell.post(input),
     onLogLevel: levelByNode(log, node),
     onLease: (name: string, lease: SpeakerLease | undefined) => {
-      shell.post({
-        type: "lease",
-        input: lease === undefined ? { type: "gone", node: name } : { type: "lease", lease },
-      });
+      shell.post({ type: "lease", input: lease ? { type: "lease", lease } : { type: "gone", node: name } });
       if (name !== node) return;
       heartbeat.observed(lease);
       leaseOwner.observed(lease);
@@ -87,10 +88,6 @@ async function start(options: SpeakerFlags, log: ProgramLogger): Promise<void> {
     await frames.close();
     endProcess(1);
   });
-  const health = { ready: () => shell.notReady(), alive: () => shell.notAlive(), log };
-  await startHealthServer({ ...health, port: options.probePort, host: "127.0.0.1" });
-  const { healthHost: host, healthPort: port, namespace, podName, podUid } = options;
-  serveMetrics({ ...health, host, port, api, clock: systemClock, pod: { namespace, name: podName, uid: podUid } });
   const proxy = watchKernel(shell, log);
   if (options.announceEvery > 0) setInterval(() => shell.announceAgain(), options.announceEvery * 1_000);
   onShutdown(async () => {
@@ -98,7 +95,20 @@ async function start(options: SpeakerFlags, log: ProgramLogger): Promise<void> {
     await frames.close();
   }, log);
   log.info({ node, instance, namespace: options.namespace }, "the speaker starts");
-  watches.start();
+  const steps: StartupSteps = {
+    preflight: () => speakerPreflight({ ...own, tryPacketSocket }),
+    join: () => watches.start(),
+    notReady: () => takeOverProblem(instance, heartbeat.lease, shell.notReady()),
+    listen: () => openPorts(options, shell, api, log),
+  };
+  await startProgram(options.startupSocket, steps, log);
+}
+
+async function openPorts(options: SpeakerFlags, shell: SpeakerShell, api: KubeApi, log: Logger): Promise<void> {
+  const health = { ready: () => shell.notReady(), alive: () => shell.notAlive(), log };
+  await startHealthServer({ ...health, port: options.probePort, host: "127.0.0.1" });
+  const { healthHost: host, healthPort: port, namespace, podName, podUid } = options;
+  serveMetrics({ ...health, host, port, api, clock: systemClock, pod: { namespace, name: podName, uid: podUid } });
 }
 
 /** The Lease is asked for after the step that learns what was lost before this process: it must not say that such an uplink is whole. */

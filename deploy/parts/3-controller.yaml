@@ -53,6 +53,15 @@ spec:
             - { name: POD_UID, valueFrom: { fieldRef: { fieldPath: metadata.uid } } }
             - { name: POD_NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
             - { name: NODE_NAME, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
+            - { name: BERTH_STARTUP_SOCKET, valueFrom: { fieldRef: { fieldPath: metadata.uid } } }
+          # Lets `kubectl berth doctor` show why the container exited.
+          terminationMessagePolicy: FallbackToLogsOnError
+          # Passes once this pod could take over, like the speaker's.
+          startupProbe:
+            exec: { command: [/usr/local/bin/node, /app/startup-probe.js] }
+            periodSeconds: 2
+            timeoutSeconds: 30
+            failureThreshold: 60
           readinessProbe:
             httpGet: { path: /readyz, port: 7472 }
             periodSeconds: 5

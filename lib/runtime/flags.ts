@@ -1,6 +1,7 @@
 /** The flags that both programs have, each also an environment variable; and what flags are parsed with. */
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { LOG_LEVELS, type LogLevel } from "./log.ts";
+import { STARTUP_SOCKET_VARIABLE } from "./startup-socket.ts";
 import { version } from "./version.ts";
 
 export interface CommonFlags {
@@ -11,6 +12,7 @@ export interface CommonFlags {
   readonly logLevel: LogLevel;
   readonly healthHost: string;
   readonly healthPort: number;
+  readonly startupSocket: string;
 }
 
 /** Adds the common flags. `podUid` says what the program uses the uid for. */
@@ -55,6 +57,14 @@ export function addCommonFlags(
         .env("BERTH_HEALTH_PORT")
         .default(program.healthPort)
         .argParser((text) => wholeNumber(text, 1, 65_535)),
+    )
+    .addOption(
+      new Option(
+        "--startup-socket <name>",
+        "name of the startup probe's socket, unique to the pod (downward API: metadata.uid); when empty, the startup checks are skipped",
+      )
+        .env(STARTUP_SOCKET_VARIABLE)
+        .default(""),
     )
     .allowExcessArguments(false);
 }

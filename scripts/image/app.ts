@@ -16,6 +16,7 @@ const programs: Readonly<Record<string, string>> = {
   controller: "controller/main.ts",
   speaker: "speaker/main.ts",
   "frame-worker": "speaker/worker/frame-worker.ts",
+  "startup-probe": "lib/runtime/startup-probe.ts",
 };
 
 /** Files of the packages that are not bundled, since they load native code by its path. */

@@ -28,6 +28,15 @@ const SOCKADDR_LL_BYTES = 20;
  */
 const RECEIVE_BUFFER_BYTES = 256 * 1024;
 
+function openUnbound(): number {
+  return check("socket(AF_PACKET)", libc.socket(AF_PACKET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+}
+
+/** Throws BerthError `os` when this process may not open packet sockets. */
+export function tryPacketSocket(): void {
+  libc.close(openUnbound());
+}
+
 export class PacketSocket {
   readonly fd: number;
 
@@ -36,7 +45,7 @@ export class PacketSocket {
    * Throws BerthError `os` without NET_RAW or when the interface is gone.
    */
   constructor(etherType: number, interfaceIndex: number, filter: Uint8Array) {
-    this.fd = check("socket(AF_PACKET)", libc.socket(AF_PACKET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+    this.fd = openUnbound();
     try {
       const room = new Uint8Array(4);
       new DataView(room.buffer).setInt32(0, RECEIVE_BUFFER_BYTES, true);

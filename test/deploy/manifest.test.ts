@@ -94,8 +94,19 @@ describe.each([
     expect(container?.ports).toBeUndefined();
   });
 
+  test("has a startup probe that only its own process can answer", () => {
+    expect(container).toMatchObject({
+      startupProbe: { exec: { command: ["/usr/local/bin/node", "/app/startup-probe.js"] } },
+    });
+    expect(container?.env).toContainEqual({
+      name: "BERTH_STARTUP_SOCKET",
+      valueFrom: { fieldRef: { fieldPath: "metadata.uid" } },
+    });
+  });
+
   test("is told who it is and is not throttled", () => {
     expect(container?.env.map((each) => each.name).sort()).toEqual([
+      "BERTH_STARTUP_SOCKET",
       "NODE_NAME",
       "POD_NAME",
       "POD_NAMESPACE",

@@ -127,6 +127,7 @@ export const programs: readonly string[] = [
   "controller/main.ts",
   "speaker/main.ts",
   "speaker/worker/frame-worker.ts",
+  "lib/runtime/startup-probe.ts",
   "cli/main.ts",
 ];
 

@@ -1,0 +1,83 @@
+/**
+ * Checks that the installed CRDs can store what Berth writes: the API server silently drops a field that an old CRD
+ * lacks. It uses discovery and OpenAPI, which every service account may read, unlike the CRDs themselves.
+ */
+import type { KubeApi } from "../kube/api.ts";
+import { KubeError } from "../kube/errors.ts";
+import { fields, items, type Json } from "../model/decode.ts";
+import { API_VERSION } from "../model/meta.ts";
+
+export interface RequiredCrd {
+  readonly kind: string;
+  readonly plural: string;
+  /** Field names by the dotted path of their parent. */
+  readonly fields: Readonly<Record<string, readonly string[]>>;
+}
+
+export const VIRTUAL_IP_CRD: RequiredCrd = {
+  kind: "VirtualIP",
+  plural: "virtualips",
+  fields: {
+    spec: ["address", "pool", "usedBy", "services", "sharingKey", "quarantine", "inUseBefore", "l2"],
+    "spec.l2": ["interfaces", "nodeSelector", "preferred"],
+    status: ["holder", "conditions"],
+    "status.holder": ["node", "instance", "epoch", "since", "interface", "mac", "reason", "from"],
+  },
+};
+
+export const IP_POOL_CRD: RequiredCrd = {
+  kind: "IPPool",
+  plural: "ippools",
+  fields: {
+    status: [
+      "observedGeneration",
+      "addresses",
+      "lastValidSpec",
+      "conditions",
+      ...["total", "assigned", "available"].flatMap((count) => [`${count}IPv4`, `${count}IPv6`]),
+    ],
+  },
+};
+
+const SCHEMA_PREFIX = "dev.berth.v1alpha1.";
+const REMEDY = "apply the CRDs of this version";
+
+/** One message for each CRD that is missing or too old. Rejects when discovery fails. */
+export async function checkCrds(api: KubeApi, required: readonly RequiredCrd[]): Promise<readonly string[]> {
+  const [served, schemas] = await Promise.all([readServedResources(api), readSchemas(api)]);
+  return required.flatMap((crd) => {
+    const name = `CRD ${crd.plural}.berth.dev`;
+    if (!served.includes(crd.plural)) return [`${name} is not installed or does not serve ${API_VERSION}: ${REMEDY}`];
+    const schema = fields(schemas)[SCHEMA_PREFIX + crd.kind];
+    const missing = [
+      ...(served.includes(`${crd.plural}/status`) ? [] : ["the status subresource"]),
+      ...(schema === undefined ? [] : missingFields(schema, crd)),
+    ];
+    return missing.length === 0 ? [] : [`${name} is out of date and lacks ${missing.join(", ")}: ${REMEDY}`];
+  });
+}
+
+function missingFields(schema: Json, crd: RequiredCrd): readonly string[] {
+  const child = (parent: Json | undefined, name: string) => fields(fields(parent)["properties"])[name];
+  const paths = Object.entries(crd.fields).flatMap(([parent, names]) => names.map((name) => `${parent}.${name}`));
+  return paths.filter((path) => path.split(".").reduce(child, schema) === undefined);
+}
+
+async function readServedResources(api: KubeApi): Promise<readonly (Json | undefined)[]> {
+  try {
+    return items(fields(await api.get(`/apis/${API_VERSION}`))["resources"]).map((one) => fields(one)["name"]);
+  } catch (thrown) {
+    if (thrown instanceof KubeError && thrown.code === "not-found") return [];
+    throw thrown;
+  }
+}
+
+/** An API server that has just started may not publish OpenAPI yet. That must not delay a cluster's recovery. */
+async function readSchemas(api: KubeApi): Promise<Json | undefined> {
+  try {
+    return fields(fields(await api.get(`/openapi/v3/apis/${API_VERSION}`))["components"])["schemas"];
+  } catch (thrown) {
+    if (thrown instanceof KubeError && thrown.status !== undefined) return undefined;
+    throw thrown;
+  }
+}

@@ -1,0 +1,87 @@
+/** The order in which a program starts, so that a pod that cannot work never replaces one that does. */
+import { BerthError } from "./errors.ts";
+import type { Logger } from "./log.ts";
+import { type Scheduler, systemScheduler } from "./scheduler.ts";
+import { serveStartupSocket } from "./startup-socket.ts";
+
+export interface StartupSteps {
+  /** Finds what would keep the program from working, without side effects. Repeated until it finds nothing. */
+  preflight(): Promise<readonly string[]>;
+  /** Joins the election. From here on, the old pod may hand its work over to this process. */
+  join(): void;
+  /** Why the program could not take over now; undefined when it could. */
+  notReady(): string | undefined;
+  /** Opens the TCP ports. This comes last: on a shared port, a broken pod would fail the healthy pod's probes. */
+  listen(): Promise<void>;
+}
+
+const PREFLIGHT_RETRY_MS = 2_000;
+const POLL_MS = 250;
+/**
+ * A program must stay ready this long, which catches a crash soon after the start. minReadySeconds would do the same,
+ * but Kubernetes loses track of it when a second update follows within seconds, and then leaves the old pod running.
+ */
+const STABLE_MS = 5_000;
+
+/** @param socketName empty when the manifest has no startup probe: then nothing is checked and the ports open first */
+export async function startProgram(socketName: string, steps: StartupSteps, log: Logger): Promise<void> {
+  if (socketName === "") {
+    await steps.listen();
+    steps.join();
+    return;
+  }
+  const startup = new Startup(steps, log, systemScheduler);
+  await serveStartupSocket(socketName, () => startup.problem);
+  await startup.run();
+}
+
+export class Startup {
+  /** Why the startup probe fails; undefined for good once the program has started. */
+  problem: string | undefined = "waiting for the API server to answer the startup checks";
+  readonly #steps: StartupSteps;
+  readonly #log: Logger;
+  readonly #scheduler: Scheduler;
+
+  constructor(steps: StartupSteps, log: Logger, scheduler: Scheduler) {
+    this.#steps = steps;
+    this.#log = log;
+    this.#scheduler = scheduler;
+  }
+
+  /** Waits for as long as there is a problem. Rejects when a port cannot be opened. */
+  async run(): Promise<void> {
+    await this.#passPreflight();
+    this.#steps.join();
+    await this.#stayReady();
+    await this.#steps.listen();
+    this.problem = undefined;
+    this.#log.info({}, "startup checks passed");
+  }
+
+  async #passPreflight(): Promise<void> {
+    for (;;) {
+      const problems = await this.#steps
+        .preflight()
+        .catch((thrown) => [`a request to the API server failed: ${BerthError.from(thrown).message}`]);
+      if (problems.length === 0) return;
+      const reason = problems.join("; ");
+      if (reason !== this.problem) this.#log.error({ reason }, "startup checks failed, retrying");
+      this.problem = reason;
+      await this.#sleep(PREFLIGHT_RETRY_MS);
+    }
+  }
+
+  async #stayReady(): Promise<void> {
+    let readyMs = 0;
+    while (readyMs < STABLE_MS) {
+      await this.#sleep(POLL_MS);
+      const reason = this.#steps.notReady();
+      readyMs = reason === undefined ? readyMs + POLL_MS : 0;
+      this.problem = reason ?? `the program has been ready for less than ${STABLE_MS / 1_000} s`;
+    }
+  }
+
+  #sleep(delayMs: number): Promise<void> {
+    return new Promise((resolve) => this.#scheduler.after(delayMs, resolve));
+  }
+}
