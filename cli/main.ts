@@ -25,6 +25,7 @@ import { tryAddresses } from "./shell/reach.ts";
 import { type Connection, connect, find, type Session } from "./shell/session.ts";
 import { readSurroundings } from "./shell/surroundings.ts";
 import { showPage } from "./shell/ui.ts";
+import { examineWorkloads } from "./shell/workloads.ts";
 
 /** The command could not do what it was asked. */
 const FAILED = 1;
@@ -81,8 +82,16 @@ program
   .addOption(new Option("-o, --output <form>", "the form of the answer").choices(["json", "yaml"]))
   .action(async ({ output }: Output) => {
     const { api } = session();
-    const [cluster, around] = await Promise.all([readCluster(api, true), readSurroundings(api)]);
-    const findings = [...examine(cluster, around), ...(await tryAddresses(cluster.services, unreachedWayOut(around)))];
+    const [cluster, around, workloads] = await Promise.all([
+      readCluster(api, true),
+      readSurroundings(api),
+      examineWorkloads(api),
+    ]);
+    const findings = [
+      ...examine(cluster, around),
+      ...workloads,
+      ...(await tryAddresses(cluster.services, unreachedWayOut(around))),
+    ];
     print(output, findings, () => findingsText(findings, paint));
     if (findings.some((one) => !one.isGood)) process.exitCode = UNWELL;
   });

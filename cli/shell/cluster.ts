@@ -110,7 +110,7 @@ async function leasesOf(api: KubeApi): Promise<readonly Json[]> {
   }
 }
 
-async function itemsOf(
+export async function itemsOf(
   api: KubeApi,
   path: string,
   query: Readonly<Record<string, string>> = {},

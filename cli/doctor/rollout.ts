@@ -1,0 +1,100 @@
+/** Why pods of Berth do not start, which is what stalls an update. */
+import { asInteger, asText, fields, items, type Json, parseMeta } from "../../lib/model/decode.ts";
+import type { Finding } from "./checks.ts";
+
+/** Berth's own objects, as the API server lists them. */
+export interface Workloads {
+  readonly daemonSets: readonly Json[];
+  readonly deployments: readonly Json[];
+  readonly pods: readonly Json[];
+  /** The Warning events of their namespace. */
+  readonly warnings: readonly Json[];
+}
+
+const COMPONENT_LABEL = "app.kubernetes.io/component";
+const OUTPUT_CHARACTERS_MAX = 500;
+
+/** A pod that is still starting and has shown no fault yet is not reported. */
+export function checkRollouts({ daemonSets, deployments, pods, warnings }: Workloads): readonly Finding[] {
+  const check = (kind: "daemonset" | "deployment", workload: Json): readonly Finding[] => {
+    const meta = parseMeta(workload);
+    if (meta === undefined) return [];
+    const own = pods.filter((pod) => parseMeta(pod)?.labels[COMPONENT_LABEL] === meta.labels[COMPONENT_LABEL]);
+    const unready = own.filter((pod) => condition(pod, "Ready")["status"] !== "True" && !hasEnded(pod));
+    const problems = unready.flatMap((pod) => describePod(pod, warnings));
+    const refusal = unready.length === 0 ? creationFailure(workload, warnings) : undefined;
+    if (refusal !== undefined) problems.push(`${kind}/${meta.name} cannot create a pod: ${refusal}`);
+    const undo = `. To undo the update: kubectl -n ${meta.namespace} rollout undo ${kind}/${meta.name}`;
+    return problems.map((problem) => ({ isGood: false, message: isUpdating(workload) ? problem + undo : problem }));
+  };
+  return [
+    ...daemonSets.flatMap((one) => check("daemonset", one)),
+    ...deployments.flatMap((one) => check("deployment", one)),
+  ];
+}
+
+/** Whether pods of an earlier revision are left. DaemonSets and Deployments name their counters differently. */
+function isUpdating(workload: Json): boolean {
+  const count = (name: string): number => asInteger(statusOf(workload)[name]) ?? 0;
+  return (
+    count("updatedNumberScheduled") < count("currentNumberScheduled") || count("updatedReplicas") < count("replicas")
+  );
+}
+
+/** A Deployment reports a refused pod in a condition. A DaemonSet only emits an event, which outlives the fault. */
+function creationFailure(workload: Json, warnings: readonly Json[]): string | undefined {
+  const { updatedNumberScheduled, desiredNumberScheduled } = statusOf(workload);
+  const lacksPods = (asInteger(updatedNumberScheduled) ?? 0) < (asInteger(desiredNumberScheduled) ?? 0);
+  return lacksPods ? latestWarning(workload, warnings) : asText(condition(workload, "ReplicaFailure")["message"]);
+}
+
+function describePod(pod: Json, warnings: readonly Json[]): readonly string[] {
+  const cause =
+    containerFailure(pod) ?? asText(condition(pod, "PodScheduled")["message"]) ?? latestWarning(pod, warnings);
+  if (cause === undefined) return [];
+  const node = asText(fields(fields(pod)["spec"])["nodeName"]);
+  return [`pod ${parseMeta(pod)?.name}${node === undefined ? "" : ` on node ${node}`} is not ready: ${cause}`];
+}
+
+function containerFailure(pod: Json): string | undefined {
+  const { state, lastState } = fields(items(statusOf(pod)["containerStatuses"])[0]);
+  const waiting = fields(fields(state)["waiting"]);
+  const exit = fields(waiting["reason"] === "CrashLoopBackOff" ? lastState : state)["terminated"];
+  if (exit === undefined)
+    return waiting["message"] ? `${waiting["reason"]}: ${oneLine(waiting["message"])}` : undefined;
+  const { exitCode, reason, message } = fields(exit);
+  const output = message === undefined ? "" : `: ${lastOutput(message)}`;
+  return `its container exited with code ${exitCode} (${reason})${output}`;
+}
+
+/** The termination message is the end of the log. Routine lines and stack frames would crowd out the error. */
+function lastOutput(log: Json): string {
+  const lines = (asText(log) ?? "").split("\n").filter((line) => !/^\s+at |^\{"level":"(debug|info)"/.test(line));
+  return oneLine(lines.join(" ")).slice(-OUTPUT_CHARACTERS_MAX);
+}
+
+function latestWarning(object: Json, warnings: readonly Json[]): string | undefined {
+  const uid = parseMeta(object)?.uid;
+  const own = warnings.map(fields).filter(({ involvedObject }) => fields(involvedObject)["uid"] === uid);
+  const timeOf = (event: (typeof own)[number]): string => asText(event["lastTimestamp"] ?? event["eventTime"]) ?? "";
+  const latest = own.toSorted((a, b) => timeOf(a).localeCompare(timeOf(b))).at(-1);
+  return latest && oneLine(latest["message"]);
+}
+
+/** Evicted pods, and those of a node that was shut down, remain listed after they have been replaced. */
+function hasEnded(pod: Json): boolean {
+  const { phase } = statusOf(pod);
+  return phase === "Failed" || phase === "Succeeded" || "deletionTimestamp" in fields(fields(pod)["metadata"]);
+}
+
+function condition(object: Json, type: string) {
+  return fields(items(statusOf(object)["conditions"]).find((one) => fields(one)["type"] === type));
+}
+
+function statusOf(object: Json) {
+  return fields(fields(object)["status"]);
+}
+
+function oneLine(text: Json | undefined): string {
+  return (asText(text) ?? "").replace(/[\s\p{Cc}]+/gu, " ").trim();
+}
