@@ -24,6 +24,7 @@ export const USUAL: Readonly<Record<string, number>> = {
 export const OTHERS: Readonly<Record<string, number>> = {
   admission: 60,
   announcing: 60,
+  "broken-update": 260,
   cli: 90,
   examples: 75,
   failover: 125,

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
 import { archivePath, root } from "../../scripts/image/names.ts";
 import { chartPath, type Helm, prepareHelm } from "../lab/helm.ts";
 import type { Lab } from "../lab/lab.ts";
-import { RELEASED, type Release, releasedBerth } from "../lab/released.ts";
+import { RELEASED_COMMITS, type Release, releasedBerth } from "../lab/released.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, berthNamespace, manifestPath, target } from "./berth.ts";
 import { backend, namespace, pool, service } from "./manifests.ts";
@@ -13,6 +13,7 @@ import { undisturbed } from "./undisturbed.ts";
 
 /** The life of an installation by the chart, with the commands of its README. */
 
+const [BEFORE_THE_CHART] = RELEASED_COMMITS;
 const ns = "helm";
 const annotations = { "berth.dev/pool": ns };
 const CRDS = ["ippools", "virtualips"].map((name) => `customresourcedefinition.apiextensions.k8s.io/${name}.berth.dev`);
@@ -45,7 +46,7 @@ describe("the chart", () => {
 
   beforeAll(async () => {
     readme = await readFile(join(root, "charts/berth/README.md"), "utf8");
-    released = await releasedBerth(RELEASED);
+    released = await releasedBerth(BEFORE_THE_CHART);
     shared = await withLab();
     lab = shared.lab;
     helm = await prepareHelm(lab.kubeconfigPath);
@@ -116,7 +117,7 @@ describe("the chart", () => {
     expect(await berth.kubectl("get", "secret", "-A", "-l", "owner=helm", "-o", "name")).toBe("");
   }, 200_000);
 
-  test(`${RELEASED}, installed by kubectl apply, moves to the chart unnoticed, and is upgraded from there`, async () => {
+  test(`${BEFORE_THE_CHART}, installed by kubectl apply, moves to the chart unnoticed, and is upgraded from there`, async () => {
     await lab.loadImage(released.archivePath);
     await lab.apply(released.manifestPath);
     await berth.ready();

@@ -1,17 +1,18 @@
+import { readFile } from "node:fs/promises";
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
+import { imageName } from "../../scripts/image/names.ts";
 import type { Lab } from "../lab/lab.ts";
-import { RELEASED, type Release, releasedBerth } from "../lab/released.ts";
+import { RELEASED_COMMITS, type Release, releasedBerth } from "../lab/released.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth, manifestPath, target } from "./berth.ts";
+import { Berth, berthNamespace, manifestPath, target } from "./berth.ts";
 import { backend, namespace, pool, service } from "./manifests.ts";
 import { undisturbed } from "./undisturbed.ts";
 
-/** A cluster whose Services were given their addresses by the released version. */
+/** A cluster whose Services were given their addresses by a released version. */
 
-const ns = "update";
-const annotations = { "berth.dev/pool": ns };
-
-describe(`an update from ${RELEASED}`, () => {
+describe.each(RELEASED_COMMITS)("an update from %s", (commit) => {
+  const ns = `update-${commit}`;
+  const annotations = { "berth.dev/pool": ns };
   let shared: SharedLab;
   let lab: Lab;
   let berth: Berth;
@@ -27,7 +28,7 @@ describe(`an update from ${RELEASED}`, () => {
     undisturbed({ berth, ns, annotations, addresses }, name, change);
 
   beforeAll(async () => {
-    released = await releasedBerth(RELEASED);
+    released = await releasedBerth(commit);
     shared = await withLab();
     lab = shared.lab;
     berth = new Berth(lab);
@@ -60,9 +61,9 @@ describe(`an update from ${RELEASED}`, () => {
   }, 1_500_000);
 
   afterAll(async () => {
-    await berth.install();
     await berth.leave(ns);
     await berth.kubectl("delete", "ippool", ns);
+    if (commit === RELEASED_COMMITS.at(-1)) await berth.install();
     await shared.release();
   }, 400_000);
 
@@ -74,5 +75,15 @@ describe(`an update from ${RELEASED}`, () => {
 
   test("can be taken back, and goes unnoticed again", async () => {
     await during("after-return", installReleased);
+  }, 400_000);
+
+  test("the released manifest works with the new image", async () => {
+    const manifest = await readFile(released.manifestPath, "utf8");
+    await during("after-new-image", async () => {
+      await lab.apply(manifest.replaceAll(`localhost/berth:${commit}`, imageName));
+      await berth.ready();
+    });
+    const images = await berth.kubectl("-n", berthNamespace, "get", "daemonset,deployment", "-o", "jsonpath={..image}");
+    expect(images).toBe(`${imageName} ${imageName}`);
   }, 400_000);
 });

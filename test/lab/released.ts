@@ -6,8 +6,8 @@ import { root } from "../../scripts/image/names.ts";
 import { cacheDir } from "./paths.ts";
 import { must } from "./run.ts";
 
-/** The commit that users have. */
-export const RELEASED = "2b0f25c";
+/** The commits that users have, oldest first. */
+export const RELEASED_COMMITS = ["2b0f25c", "462cd09"] as const;
 
 export interface Release {
   readonly archivePath: string;
