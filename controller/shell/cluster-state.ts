@@ -128,10 +128,12 @@ export class ClusterState {
     const before = this.pools.get(name);
     this.rememberPool(name);
     const after = this.pools.get(name);
-    this.#deps.enqueue(`pool:${name}`);
     // The controller's own writes to the status come back as changes too; they alter nothing here.
-    if (before?.compiled === after?.compiled && isLeaving(before) === isLeaving(after)) return;
-    this.#changed();
+    const isSame = before?.compiled === after?.compiled && isLeaving(before) === isLeaving(after);
+    // An idle worker reconciles a key inside `enqueue`, so the allocator must be marked stale first.
+    if (!isSame) this.#changed();
+    this.#deps.enqueue(`pool:${name}`);
+    if (isSame) return;
     for (const [pool, use] of this.ledger.uses) {
       // The VirtualIPs of this pool carry a copy of its rules; those that their pool does not have may find a home in it.
       const own = this.pools.get(pool);

@@ -1,13 +1,14 @@
 /** Which changes make which keys be looked at. */
 import { describe, expect, test } from "@jest/globals";
 import { reserve } from "../../../controller/books/ledger.ts";
+import { planPoolStatus } from "../../../controller/plan/pool-status.ts";
 import { ClusterState } from "../../../controller/shell/cluster-state.ts";
 import { type Ip, parseIp } from "../../../lib/address/ip.ts";
 import { parseConditions } from "../../../lib/model/conditions.ts";
 import type { IPPool } from "../../../lib/model/ip-pool.ts";
 import type { Service } from "../../../lib/model/service.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
-import { noCache, poolOf, serviceOf, vipOf } from "../objects.ts";
+import { must, noCache, poolOf, serviceOf, vipOf } from "../objects.ts";
 
 const ip = (text: string): Ip => {
   const parsed = parseIp(text);
@@ -15,7 +16,7 @@ const ip = (text: string): Ip => {
   return parsed.value;
 };
 
-function stage() {
+function stage(onEnqueue: (key: string) => void = () => {}) {
   const services = new Map<string, Service>();
   const vips = new Map<string, VirtualIP>();
   const pools = new Map<string, IPPool>();
@@ -32,7 +33,10 @@ function stage() {
       nodes: noCache,
       leases: noCache,
       clock: { monotonicMs: () => 0 },
-      enqueue: (key) => told.push(key),
+      enqueue: (key) => {
+        told.push(key);
+        onEnqueue(key);
+      },
     },
     () => [],
   );
@@ -173,4 +177,19 @@ describe("an edited pool", () => {
     const services = queued().filter((key) => key.startsWith("service:"));
     expect(services).toEqual(["service:default/homeless", "service:default/own", "service:default/stray"]);
   });
+});
+
+test("a worker that starts inside enqueue computes a pool's first status from the new or edited pool", () => {
+  const totals: number[] = [];
+  const { pools, cluster } = stage((key) => {
+    if (key !== "pool:lan") return;
+    const world = cluster.world();
+    totals.push(planPoolStatus(must(world.pools.get("lan")), world.ledger, "").status.totalIPv4);
+  });
+  cluster.open();
+  for (const generation of [1, 2]) {
+    pools.set("lan", poolOf("lan", [`10.0.0.1-10.0.0.${generation}`], { generation }));
+    cluster.onPool("lan");
+    expect(totals.splice(0)[0]).toBe(generation);
+  }
 });
