@@ -16,6 +16,12 @@ import { familyOfName, ipOfName } from "./vip-names.ts";
 
 export interface Ledger {
   allocator: Allocator;
+  /** Like `allocator`, but addresses that a Service requests by name count as used. */
+  unrequested: Allocator;
+  /** The addresses that each Service requests by name, by `namespace/name`. BOUNDED by the Services. */
+  readonly requests: Map<string, readonly Ip[]>;
+  /** The Services that request an address, by VirtualIP name. */
+  readonly requesters: NameIndex;
   /** VirtualIPs by name, those being deleted included. BOUNDED by the objects of the cluster, as are the maps below. */
   readonly vips: Map<string, VirtualIP>;
   /** Names of the VirtualIPs that name a Service, by `namespace/name`. */
@@ -90,6 +96,9 @@ export type Owner =
 export function createLedger(): Ledger {
   return {
     allocator: buildAllocator([], []),
+    unrequested: buildAllocator([], []),
+    requests: new Map(),
+    requesters: new Map(),
     vips: new Map(),
     vipsOf: new Map(),
     claims: new Map(),
@@ -113,6 +122,7 @@ export function setPools(ledger: Ledger, pools: readonly ActivePool[]): void {
     pools,
     [...names].map((name) => ipOfName(name)).filter((ip) => ip !== undefined),
   );
+  ledger.unrequested = [...ledger.requests.values()].flat().reduce(occupy, ledger.allocator);
   ledger.drawn.clear();
   for (const use of ledger.uses.values()) use.strays.clear();
   for (const vip of ledger.vips.values()) noteStray(ledger, vip);
@@ -164,6 +174,17 @@ export function setService(ledger: Ledger, key: string, service: Service | undef
   if (names.length === 0) ledger.claimsOf.delete(key);
   else ledger.claimsOf.set(key, names);
   return [...new Set([...before, ...names])].map((name) => settle(ledger, name)).includes(true);
+}
+
+/** Records the addresses that the Service requests by name, so that other Services get them last. */
+export function setRequests(ledger: Ledger, key: string, ips: readonly Ip[]): void {
+  const before = (ledger.requests.get(key) ?? []).map(virtualIpName);
+  const after = ips.map(virtualIpName);
+  if (ips.length === 0) ledger.requests.delete(key);
+  else ledger.requests.set(key, ips);
+  for (const name of before) unlink(ledger.requesters, name, key);
+  for (const name of after) link(ledger.requesters, name, key);
+  for (const name of new Set([...before, ...after])) settle(ledger, name);
 }
 
 /** What the Service has to do with sharing, as it is now; undefined if nothing. True if that is something else than before. */
@@ -261,6 +282,8 @@ function settle(ledger: Ledger, name: string): boolean {
   const inUse = ledger.vips.has(name) || ledger.claims.has(name) || ledger.reserved.has(name);
   const before = ledger.allocator;
   ledger.allocator = inUse ? occupy(before, ip) : vacate(before, ip);
+  const isWanted = inUse || ledger.requesters.has(name);
+  ledger.unrequested = isWanted ? occupy(ledger.unrequested, ip) : vacate(ledger.unrequested, ip);
   return !inUse;
 }
 

@@ -1,12 +1,12 @@
 /** Which address a Service has or gets in each of its families. Pure: it reads the ledger and changes nothing. */
 import { type Family, formatIp, type Ip } from "../../lib/address/ip.ts";
 import type { Service } from "../../lib/model/service.ts";
-import { choose, poolOf } from "../books/allocator.ts";
+import { poolOf } from "../books/allocator.ts";
 import { ownerOf } from "../books/ledger.ts";
 import { hadIps } from "../books/prior-status.ts";
 import { waitingText } from "../books/published.ts";
 import { ipOfName } from "../books/vip-names.ts";
-import { type Decided, drawOrder, roomIn } from "../rules/pool-rules.ts";
+import type { Decided } from "../rules/pool-rules.ts";
 import { sourceOf } from "../rules/pool-source.ts";
 import { conflictText, judgeConflict } from "../rules/quarantine.ts";
 import { type AddressRequest, familiesOf } from "../rules/requests.ts";
@@ -23,6 +23,7 @@ import {
 } from "./holding.ts";
 import { keepTogether } from "./keep-together.ts";
 import { explainNoChoice, explainRequestedIp, type Problem, type World } from "./problems.ts";
+import { chooseRequestedLast, findRequestedBySharer } from "./requested.ts";
 
 /** One decision per family of the Service, in its order. */
 export function decideFamilies(world: World, service: Service, request: AddressRequest): readonly FamilyDecision[] {
@@ -70,13 +71,14 @@ function allocate(
     const { vip } = findJoinable(now(), service, family, request.sharingKey, request.pools);
     const ip = vip && ipOfName(vip.meta.name);
     const joined = vip !== undefined && ip !== undefined ? ({ type: "join", ip, vip } as const) : undefined;
-    const found = joined ?? (held.get(family) === undefined ? findFormer(now(), service, family, request) : undefined);
+    const found =
+      joined ??
+      findRequestedBySharer(now(), service, family, request) ??
+      (held.get(family) === undefined ? findFormer(now(), service, family, request) : undefined);
     if (found !== undefined) result.set(family, found);
   }
   const rest = families.filter((family) => !result.has(family));
-  const order = drawOrder(world, service, request.pools);
-  const before = now();
-  const choices = choose(world.ledger.allocator, order, rest, (space, some) => roomIn(before, service, space, some));
+  const choices = chooseRequestedLast(now(), service, rest, request);
   for (const [family, choice] of choices) result.set(family, { type: "create", ...choice });
   for (const family of rest) {
     if (!choices.has(family)) result.set(family, { problem: explainNoChoice(now(), service, family, request.pools) });

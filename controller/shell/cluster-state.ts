@@ -1,4 +1,6 @@
 /** What the controller knows: the ledger and the pools, fed from the caches and from its own writes. */
+
+import type { Ip } from "../../lib/address/ip.ts";
 import type { IPPool } from "../../lib/model/ip-pool.ts";
 import type { Namespace } from "../../lib/model/namespace.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
@@ -7,14 +9,24 @@ import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { poolOf } from "../books/allocator.ts";
 import { type AssumeCache, createAssumeCache } from "../books/assume-cache.ts";
 import { macOf } from "../books/foreign-host.ts";
-import { createLedger, type Ledger, setPools, setService, setSharer, setVip, vipsOfService } from "../books/ledger.ts";
+import {
+  createLedger,
+  type Ledger,
+  setPools,
+  setRequests,
+  setService,
+  setSharer,
+  setVip,
+  vipsOfService,
+} from "../books/ledger.ts";
 import { ipOfName } from "../books/vip-names.ts";
+import { isOurs } from "../plan/plan.ts";
 import type { World } from "../plan/problems.ts";
 import { externalLimits } from "../pools/off-limits.ts";
 import { activePools, type PoolEntry, type Pools, setPool } from "../pools/pools.ts";
 import { isLeft, isOthers, mayServe, outsiders } from "../queue/wakes.ts";
 import { judgedAnew } from "../rules/quarantine.ts";
-import { askedKey } from "../rules/requests.ts";
+import { askedKey, parseRequest } from "../rules/requests.ts";
 import { sharerOf } from "../rules/sharing.ts";
 import type { Seen } from "./executor.ts";
 import { type OffLimitCaches, OffLimitSource } from "./off-limit-source.ts";
@@ -75,6 +87,7 @@ export class ClusterState {
     for (const vip of vips.list()) setVip(this.ledger, vip.meta.name, vip);
     for (const service of services.list()) {
       setService(this.ledger, serviceKey(service.meta), service);
+      setRequests(this.ledger, serviceKey(service.meta), requestedIps(service));
       this.#noteSharer(serviceKey(service.meta), service);
     }
     for (const { name, addresses } of nodes.list()) this.#read.set(`node/${name}`, addresses.join());
@@ -234,6 +247,7 @@ export class ClusterState {
   }
 
   #refreshService(key: string): void {
+    setRequests(this.ledger, key, requestedIps(this.services.get(key)));
     this.#refreshSharer(key);
     this.#refreshExternal(key);
     const before = this.ledger.claimsOf.get(key) ?? [];
@@ -285,6 +299,12 @@ export function worldOf(caches: Caches): World {
   const state = new ClusterState({ ...caches, enqueue: () => undefined }, () => []);
   state.open();
   return state.world();
+}
+
+function requestedIps(service: Service | undefined): readonly Ip[] {
+  if (service === undefined || !isOurs(service, true)) return [];
+  const request = parseRequest(service);
+  return request.ok ? [...request.value.ips.values()] : [];
 }
 
 function toldBy({ text, hosts }: NetworksText): string {
