@@ -1,8 +1,16 @@
 /** The commands that change something: each tells what has become of it. */
-import { straysOf } from "../../controller/books/ledger.ts";
+import { vipsOfPool, vipsOfService } from "../../controller/books/ledger.ts";
 import { ASSIGNED_CONDITION } from "../../controller/books/published.ts";
-import { IPS_ANNOTATION, parseRequest, RENUMBER_ANNOTATION } from "../../controller/rules/requests.ts";
-import { formatIp } from "../../lib/address/ip.ts";
+import { familyOfName } from "../../controller/books/vip-names.ts";
+import { isOutsidePool } from "../../controller/rules/pool-source.ts";
+import {
+  asksByName,
+  IPS_ANNOTATION,
+  parseRequest,
+  RENUMBER_ANNOTATION,
+  renumberPrefix,
+} from "../../controller/rules/requests.ts";
+import { type Family, formatIp } from "../../lib/address/ip.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
 import { findCondition } from "../../lib/model/conditions.ts";
@@ -93,20 +101,23 @@ export async function pin({ api, namespace }: Session, isEverywhere: boolean, te
 /** Services with addresses that the pool does not have any more ask for others. Throws "api-timeout" where one gets none. */
 export async function renumber({ api, sleep }: Session, pool: string, tell: Tell): Promise<void> {
   const before = await readCluster(api);
-  if (!before.world.pools.has(pool)) {
+  if (!before.world.pools.has(pool) && !before.world.ledger.uses.has(pool)) {
     const names = [...before.world.pools.keys()].join(", ") || "none at all";
     throw new BerthError("not-found", `there is no IPPool ${pool}, but ${names}`);
   }
   const concerned = outside(before, pool);
-  const [asking, free] = [concerned.filter(asksByName), concerned.filter((one) => !asksByName(one))];
-  for (const service of free) await annotate(api, pathOf(service), RENUMBER_ANNOTATION, now());
+  const asking = concerned.filter((one) => lostFamilies(before, pool, one).some((family) => asksByName(one, family)));
+  const toChange = (snapshot: Snapshot, service: Service) =>
+    lostFamilies(snapshot, pool, service).filter((family) => !asksByName(service, family));
+  const free = concerned.filter((one) => toChange(before, one).length > 0);
+  for (const service of free)
+    await annotate(api, pathOf(service), RENUMBER_ANNOTATION, renumberValue(service, toChange(before, service)));
   let after = before;
   const has = (snapshot: Snapshot, service: Service) => vipsOf(snapshot, { service }).map((one) => one.address);
   let late = free;
   const isDone = async (): Promise<boolean> => {
     after = await readCluster(api);
-    const still = new Set(outside(after, pool).map(({ meta }) => serviceKey(meta)));
-    late = free.filter((one) => still.has(serviceKey(one.meta)) || has(after, one).length === 0);
+    late = free.filter((one) => toChange(after, one).length > 0 || has(after, one).length === 0);
     return late.length === 0;
   };
   const isInTime = await comesTrue(sleep, "waiting for the new addresses", isDone, RENUMBER_MS);
@@ -122,7 +133,24 @@ export async function renumber({ api, sleep }: Session, pool: string, tell: Tell
 }
 
 function outside(snapshot: Snapshot, pool: string): readonly Service[] {
-  return usersOf(snapshot, straysOf(snapshot.world.ledger, pool));
+  const { world } = snapshot;
+  return usersOf(
+    snapshot,
+    vipsOfPool(world.ledger, pool).filter((vip) => isOutsidePool(vip, world)),
+  );
+}
+
+/** The families in which the Service has an address that is no longer in this pool. */
+function lostFamilies({ world }: Snapshot, pool: string, { meta }: Service): readonly Family[] {
+  const lost = vipsOfService(world.ledger, serviceKey(meta)).filter(
+    (vip) => vip.pool === pool && isOutsidePool(vip, world),
+  );
+  return [...new Set(lost.map((vip) => familyOfName(vip.meta.name)))];
+}
+
+function renumberValue({ ipFamilies }: Service, families: readonly Family[]): string {
+  const [family] = families;
+  return family !== undefined && families.length < ipFamilies.length ? `${renumberPrefix(family)}${now()}` : now();
 }
 
 function usersOf({ services }: Snapshot, vips: readonly VirtualIP[]): readonly Service[] {
@@ -135,11 +163,6 @@ function asksForMore(service: Service, addresses: readonly string[]): boolean {
   const request = parseRequest(service);
   if (!request.ok || findCondition(service.conditions, ASSIGNED_CONDITION)?.reason === "RequestNotMet") return true;
   return [...request.value.ips.values()].some((ip) => !addresses.includes(formatIp(ip)));
-}
-
-function asksByName(service: Service): boolean {
-  const request = parseRequest(service);
-  return request.ok && request.value.ips.size > 0;
 }
 
 function pathOf({ meta }: Service): string {

@@ -29,7 +29,7 @@ import { skippedIn } from "../pools/pools.ts";
 import { asksFor } from "../rules/pool-rules.ts";
 import type { PoolSource } from "../rules/pool-source.ts";
 import { judgeConflict } from "../rules/quarantine.ts";
-import { type AddressRequest, askedKey } from "../rules/requests.ts";
+import { type AddressRequest, askedKey, renumberPrefix } from "../rules/requests.ts";
 import { goesWith, shareConflict, shareRefusal } from "../rules/sharing.ts";
 import type { Problem, World } from "./problems.ts";
 
@@ -246,6 +246,8 @@ export function fulfilledWish(
   request: AddressRequest | undefined,
 ): string {
   const wish = request?.renumber ?? "";
+  // The other family records the value too, so a controller that ignores the prefix changes nothing after a rollback.
+  if (wish.startsWith(renumberPrefix(ip.family === 4 ? 6 : 4))) return wish;
   const asked = request?.ips.get(ip.family);
   if (wish !== "" && asked !== undefined && sameIp(asked, ip)) return wish;
   const record = recordOf(service, ip);

@@ -6,7 +6,7 @@ import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { poolOf, spaceOf } from "../books/allocator.ts";
 import type { Ledger } from "../books/ledger.ts";
 import { ipOfName } from "../books/vip-names.ts";
-import { hasAddress } from "../pools/pools.ts";
+import { hasAddress, type Pools } from "../pools/pools.ts";
 import { asksFor } from "./pool-rules.ts";
 
 /** What a VirtualIP takes from its pool. */
@@ -39,4 +39,12 @@ export function isMoving(vip: VirtualIP, serviceOf: (key: string) => Service | u
     const service = serviceOf(serviceKey(one));
     return service?.meta.uid === one.uid && sourceOf(vip, service, ledger).name !== vip.pool;
   });
+}
+
+/** Whether the pool that the VirtualIP names no longer has its address, or was deleted. */
+export function isOutsidePool(
+  { pool, meta }: VirtualIP,
+  { ledger, pools }: { readonly ledger: Ledger; readonly pools: Pools },
+): boolean {
+  return !pools.has(pool) || ledger.uses.get(pool)?.strays.has(meta.name) === true;
 }

@@ -42,6 +42,11 @@ export function familiesOf(service: Service): readonly Family[] {
   return service.ipFamilies.map((family) => (family === "IPv4" ? 4 : 6));
 }
 
+/** A value of `berth.dev/renumber` with this prefix changes only this family. Any other value changes both. */
+export function renumberPrefix(family: Family): string {
+  return `only-IPv${family}:`;
+}
+
 /** The request, or what is wrong with it, in words that name the annotation or field and the way out. */
 export function parseRequest(service: Service): Result<AddressRequest> {
   const { annotations } = service.meta;
@@ -56,6 +61,12 @@ export function parseRequest(service: Service): Result<AddressRequest> {
   const sharingKey = parseSharingKey(annotations);
   if (!sharingKey.ok) return sharingKey;
   return ok({ pools: pools.value, ips: ips.value, renumber, sharingKey: sharingKey.value });
+}
+
+/** Whether the Service requests a specific address in this family, which `berth.dev/renumber` cannot change. */
+export function asksByName(service: Service, family: Family): boolean {
+  const request = parseRequest(service);
+  return request.ok && request.value.ips.has(family);
 }
 
 /** The pools that the Service names; none if it names none, undefined if what it says cannot be read. */

@@ -133,3 +133,30 @@ test.each<readonly [string, ServiceParts]>([
   expect(written).toEqual([]);
   expect(told).toEqual([expect.stringContaining("default/web is not pinned")]);
 });
+
+test.each<[string, string, Readonly<Record<string, string>>, RegExp]>([
+  ["only the family that left the pool", "10.0.0.10", {}, /"only-IPv6:2/],
+  ["IPv6 beside an IPv4 address requested by name", "10.0.0.10", { "berth.dev/ips": "10.0.0.10" }, /"only-IPv6:2/],
+  ["both families when both left", "10.0.0.20", {}, /renumber":"2/],
+])("renumber changes %s", async (_name, v4, annotations, value) => {
+  const changes = {
+    ippools: [pool("lan", [v4, "fd0b::1"])],
+    services: [service("web", { annotations, spec: { ipFamilies: ["IPv4", "IPv6"] } })],
+    virtualips: [vip("10.0.0.10", "web"), vip("fd0a::1", "web")],
+  };
+  const { session, written, told, tell } = scene(changes, (lists) => {
+    lists["virtualips"] = [vip(v4, "web"), vip("fd0b::1", "web")];
+  });
+  await renumber(session, "lan", tell);
+  expect(written).toEqual([expect.stringMatching(value)]);
+  expect(told).toEqual([`default/web: 10.0.0.10, fd0a::1 → ${v4}, fd0b::1`]);
+});
+
+test("renumber accepts a deleted pool whose addresses are still in use", async () => {
+  const { session, told, tell } = scene({ ippools: [pool("new", ["10.0.0.20"])] }, (lists) => {
+    const moved = fields(vip("10.0.0.20", "web"));
+    lists["virtualips"] = [{ ...moved, spec: { ...fields(moved["spec"]), pool: "new" } }];
+  });
+  await renumber(session, "lan", tell);
+  expect(told).toEqual(["default/web: 10.0.0.10 → 10.0.0.20"]);
+});
