@@ -129,14 +129,16 @@ function writers(snapshot: Snapshot, { isInstalled }: Surroundings): readonly Fi
 /** A pool on none of the nodes' networks, whose addresses nobody announces. */
 function pools(snapshot: Snapshot): readonly Finding[] {
   const speakers = nodesOf(snapshot).flatMap(({ speaker }) => speaker?.interfaces ?? []);
-  return snapshot.world.ledger.allocator.pools.map(({ name, whole, l2 }) => {
+  return snapshot.world.ledger.allocator.pools.map(({ name, whole, l2, problems }) => {
     const ranges = ([4, 6] as const).flatMap((family) => runs(whole[family]).map((run) => ({ family, ...run })));
     const far = ranges.filter(
       ({ family, first }) => interfacesFor(speakers, l2.interfaces, { family, value: first }).length === 0,
     );
     const isGood = far.length === 0;
     const wayOut = `no node has an interface for ${listed(far.map(formatRange), NAMED_MAX)}: use a range of the nodes' network, or name the interface in spec.l2.interfaces`;
-    return { isGood, message: `IPPool ${name}: ${isGood ? "on the nodes' network" : wayOut}` };
+    const podOverlap = problems.find(({ reason }) => reason === "PodCIDROverlap");
+    const note = podOverlap === undefined ? "on the nodes' network" : `warning: ${podOverlap.message}`;
+    return { isGood, message: `IPPool ${name}: ${isGood ? note : wayOut}` };
   });
 }
 

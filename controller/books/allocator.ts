@@ -4,7 +4,7 @@
  */
 import type { Family, Ip } from "../../lib/address/ip.ts";
 import { add, contains, type IntervalSet, lowest, remove, runs } from "../pools/interval-set.ts";
-import type { ActivePool } from "../pools/pools.ts";
+import { type ActivePool, skippedIn } from "../pools/pools.ts";
 import { type BitSet, bitSet, common, flipped } from "./bit-set.ts";
 import { entryAt, type PersistentList, persistentList, withEntry } from "./persistent-list.ts";
 
@@ -103,6 +103,13 @@ export function vacate(allocator: Allocator, ip: Ip): Allocator {
 export function poolOf(allocator: Allocator, ip: Ip): ActivePool | undefined {
   const at = find(allocator.homes[ip.family], ip.value);
   return at === undefined ? undefined : allocator.pools[at];
+}
+
+/** What the cluster itself uses this address of a pool for, to end the sentence "ADDRESS is …". */
+export function clusterUseOf(allocator: Allocator, ip: Ip | undefined): string | undefined {
+  const pool = ip && poolOf(allocator, ip);
+  const limit = ip && pool && skippedIn(pool, ip);
+  return limit?.isUsedByCluster === true ? limit.what : undefined;
 }
 
 export function spaceOf(allocator: Allocator, name: string): PoolSpace | undefined {

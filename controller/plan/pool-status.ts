@@ -16,10 +16,11 @@ import { bounded, byteLength, listed } from "../../lib/model/text.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { spaceOf } from "../books/allocator.ts";
 import { type Ledger, straysOf, vipsOfPool } from "../books/ledger.ts";
+import { ipOfName } from "../books/vip-names.ts";
 import { size } from "../pools/interval-set.ts";
-import { NODE_PORT_HINT } from "../pools/off-limits.ts";
+import { NODE_PORT_HINT, type OffLimit } from "../pools/off-limits.ts";
 import { isNote, type PoolProblem } from "../pools/pool-config.ts";
-import { type ActivePool, isInvalid, type PoolEntry } from "../pools/pools.ts";
+import { type ActivePool, isInvalid, type PoolEntry, skippedIn } from "../pools/pools.ts";
 import { quarantineTexts } from "../rules/quarantine.ts";
 import { isReleased } from "./vip-release.ts";
 
@@ -77,7 +78,15 @@ export function planPoolStatus(entry: PoolEntry, ledger: Ledger, nowText: string
     metadata: { name, uid, ...exactly },
     status: { ...status, ...(lastValidSpec === undefined ? {} : { lastValidSpec }), conditions },
   };
-  return { status, apply, warning: said || ready.status === "True" ? undefined : ready };
+  return { status, apply, warning: said ? undefined : warningOf(ready, entry, ledger) };
+}
+
+/** An overlap with pod CIDRs leaves the pool Ready, and is still worth an event. */
+function warningOf(ready: ConditionClaim, { pool }: PoolEntry, ledger: Ledger): ConditionClaim | undefined {
+  if (ready.status !== "True") return ready;
+  const active = spaceOf(ledger.allocator, pool.meta.name)?.pool;
+  const overlap = active?.problems.find(({ reason }) => reason === "PodCIDROverlap");
+  return overlap && { ...ready, ...overlap };
 }
 
 /**
@@ -113,10 +122,10 @@ function readyClaim(entry: PoolEntry, ledger: Ledger): ConditionClaim {
 /** What is wrong with the pool in this cluster, whatever its own spec says. */
 function worldProblems(active: ActivePool | undefined, ledger: Ledger): readonly PoolProblem[] {
   if (active === undefined) return [];
-  const clashes = active.skipped.flatMap(({ ip, what, isGuess, mac }) => {
+  const clashes = [...active.skipped, ...usedInServiceCidrs(active, ledger)].flatMap(({ ip, what, isGuess, mac }) => {
     const vip = ledger.vips.get(virtualIpName(ip));
     // A foreign host beside a Service is told by the condition of their address.
-    return vip === undefined || isGuess === true || mac !== undefined
+    return vip === undefined || vip.services.length === 0 || isGuess === true || mac !== undefined
       ? []
       : [`${formatIp(ip)} of ${usersOf(vip)} is ${what}`];
   });
@@ -124,7 +133,7 @@ function worldProblems(active: ActivePool | undefined, ledger: Ledger): readonly
   if (active.leaving) problems.unshift({ reason: "Deleting", message: DELETING_TEXT });
   const isDry = size(active.spaces[4]) + size(active.spaces[6]) === 0n;
   const given = size(active.whole[4]) + size(active.whole[6]);
-  if (isDry && given > 0n) {
+  if (isDry && given > 0n && active.serviceCidrs.length === 0) {
     const own = active.skipped.some(({ isNodesOwn }) => isNodesOwn === true);
     const instead = own ? NODE_PORT_HINT : "";
     const message = `no address of the pool can be given out: add others that no node or router has${instead}`;
@@ -135,6 +144,15 @@ function worldProblems(active: ActivePool | undefined, ledger: Ledger): readonly
     problems.unshift({ reason: "ReservedAddressInUse", message });
   }
   return problems;
+}
+
+function usedInServiceCidrs(active: ActivePool, ledger: Ledger): readonly OffLimit[] {
+  if (active.serviceCidrs.length === 0) return [];
+  return vipsOfPool(ledger, active.name).flatMap(({ meta }) => {
+    const ip = ipOfName(meta.name);
+    const limit = ip && skippedIn(active, ip);
+    return limit === undefined || active.skipped.includes(limit) ? [] : [limit];
+  });
 }
 
 /** What stays in use although the spec does not have it any more. */

@@ -184,8 +184,9 @@ function explainBare(world: World, config: PoolConfig, pool: ActivePool, family:
   const reserved = pool.skipped
     .filter(({ ip }) => ip.family === family)
     .map(({ ip, what }) => `${formatIp(ip)} is ${what}`);
+  const cidrs = pool.serviceCidrs.filter((one) => one.family === family).map((one) => `it overlaps ${one.description}`);
   const isLeftOut = config.spaces[family] === undefined;
-  const causes = isLeftOut ? [LEFT_OUT[family]] : [...wonTexts(world, config, pool, family), ...reserved];
+  const causes = isLeftOut ? [LEFT_OUT[family]] : [...wonTexts(world, config, pool, family), ...cidrs, ...reserved];
   const message = `no IPv${family} address of the IPPool ${pool.name} can be given out, since ${listed(causes, NAMED_MAX)}: add others, or ask for another pool`;
   return { reason: "PoolExhausted", message };
 }

@@ -18,6 +18,8 @@ export interface OffLimit {
    * them there, and leaves them until it is removed.
    */
   readonly isNodesOwn?: true;
+  /** A ClusterIP, an address in a Service CIDR, or a gateway: a Service on it takes traffic that the cluster needs. */
+  readonly isUsedByCluster?: true;
   /** The Node whose address it is, or whose speaker has found it in use; undefined for what belongs to a subnet. */
   readonly node?: string;
   /** Of the host outside the cluster that has answered for it. */

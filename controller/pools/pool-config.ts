@@ -41,6 +41,8 @@ export type PoolProblemReason =
   | "OverlapWon"
   /** Addresses of Nodes and the ends of subnets. */
   | "Skipped"
+  | "ServiceCIDROverlap"
+  | "PodCIDROverlap"
   | "ReservedAddressInUse"
   | "Deleting";
 
@@ -70,7 +72,7 @@ export function isFatal(reason: PoolProblemReason): boolean {
 
 /** What is worth knowing and no fault. */
 export function isNote(reason: PoolProblemReason): boolean {
-  return reason === "Duplicate" || reason === "OverlapWon" || reason === "Skipped";
+  return reason === "Duplicate" || reason === "OverlapWon" || reason === "Skipped" || reason === "PodCIDROverlap";
 }
 
 export function compilePool(name: string, pool: IPPoolSpec): CompiledPool {

@@ -1,7 +1,8 @@
 /** All pools together: the order, who wins an overlap, and the last configuration that could be followed. */
 import { type Family, formatIp, type Ip, sameIp } from "../../lib/address/ip.ts";
-import { formatRange } from "../../lib/address/range.ts";
+import { formatRange, rangeContains } from "../../lib/address/range.ts";
 import type { IPPool, IPPoolSpec } from "../../lib/model/ip-pool.ts";
+import { type ClusterRange, type ClusterRanges, overlapProblems, overlappingRanges } from "./cluster-ranges.ts";
 import { addAll, contains, type IntervalSet, lowest, overlap, type Run, remove, runs, size } from "./interval-set.ts";
 import { type Blindness, guessedLimits, type OffLimit } from "./off-limits.ts";
 import {
@@ -33,9 +34,11 @@ export type Pools = ReadonlyMap<string, PoolEntry>;
 
 /** A pool as the allocator sees it: without what an earlier pool has. */
 export interface ActivePool extends PoolConfig {
-  /** What is its own, whether or not it is given out; `spaces` is this less `skipped`. */
+  /** What is its own, whether or not it is given out; `spaces` is this less `skipped` and `serviceCidrs`. */
   readonly whole: Spaces;
   readonly skipped: readonly OffLimit[];
+  /** The Service CIDRs that it overlaps. */
+  readonly serviceCidrs: readonly ClusterRange[];
   /** Being deleted: it keeps what is in use and gives nothing out. */
   readonly leaving: boolean;
   readonly problems: readonly PoolProblem[];
@@ -83,6 +86,7 @@ export function activePools(
   pools: Pools,
   offLimits: readonly OffLimit[] = [],
   blind?: Blindness,
+  ranges: ClusterRanges = { services: [], pods: [] },
 ): readonly ActivePool[] {
   const earlier: { readonly entry: Ordered; readonly won: PoolProblem[] }[] = [];
   let taken: Spaces = { 4: undefined, 6: undefined };
@@ -96,9 +100,14 @@ export function activePools(
     const known = offLimits.filter(({ ip }) => hasAddress({ whole }, ip));
     const guessed = blind === undefined ? [] : guessedLimits(runs(whole[4]), blind);
     const skipped = [...known, ...guessed.filter(({ ip }) => !known.some((one) => sameIp(one.ip, ip)))];
-    const spaces = { 4: less(whole[4], 4, skipped), 6: less(whole[6], 6, skipped) };
+    const overlaps = overlappingRanges(ranges, whole);
+    const serviceCidrs = overlaps.services;
+    const allocatable = (family: Family) =>
+      serviceCidrs.filter((one) => one.family === family).reduce(remove, less(whole[family], family, skipped));
+    const spaces = { 4: allocatable(4), 6: allocatable(6) };
+    const allProblems = [...problems, ...overlapProblems(overlaps)];
     const won: PoolProblem[] = [];
-    active.push({ pool: { ...config, spaces, whole, skipped, leaving, problems }, won });
+    active.push({ pool: { ...config, spaces, whole, skipped, serviceCidrs, leaving, problems: allProblems }, won });
     earlier.push({ entry, won });
     taken = { 4: addAll(taken[4], runs(config.spaces[4])), 6: addAll(taken[6], runs(config.spaces[6])) };
   }
@@ -112,6 +121,8 @@ export function hasAddress({ whole }: Pick<ActivePool, "whole">, ip: Ip): boolea
 
 /** Why the pool gives this address to nobody new, if it leaves it out by itself. */
 export function skippedIn(pool: ActivePool, ip: Ip): OffLimit | undefined {
+  const cidr = pool.serviceCidrs.find((one) => rangeContains(one, ip));
+  if (cidr !== undefined) return { ip, what: `in ${cidr.description}`, isUsedByCluster: true };
   return pool.skipped.find((one) => sameIp(one.ip, ip));
 }
 

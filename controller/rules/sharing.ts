@@ -7,7 +7,7 @@ import { compareIps, type Family, type Ip } from "../../lib/address/ip.ts";
 import { sortedJson } from "../../lib/model/decode.ts";
 import { type Service, type ServicePort, serviceKey } from "../../lib/model/service.ts";
 import type { VirtualIP, VirtualIPService } from "../../lib/model/virtual-ip.ts";
-import { poolOf, spaceOf } from "../books/allocator.ts";
+import { clusterUseOf, poolOf, spaceOf } from "../books/allocator.ts";
 import { foreignMac } from "../books/foreign-host.ts";
 import type { Ledger, Sharer } from "../books/ledger.ts";
 import { familyOfName, ipOfName } from "../books/vip-names.ts";
@@ -134,6 +134,8 @@ export function poolRefusal(
   if (!isByIp && (ip === undefined || !hasAddress(space.pool, ip))) {
     return `the IPPool ${name} does not have it any more, so only a Service that asks for it by name (berth.dev/ips) is added`;
   }
+  const clusterUse = clusterUseOf(world.ledger.allocator, ip);
+  if (clusterUse !== undefined) return `it is ${clusterUse}`;
   if (pools === undefined && !isByIp && !space.pool.autoAssign) {
     return `the IPPool ${name} gives only to Services that name it (autoAssign: false), in the annotation berth.dev/pool`;
   }

@@ -59,6 +59,7 @@ export class App {
         this.#controller.onNode(name);
       },
       onLease: (key: string) => this.#controller.onLease(key),
+      onServiceCidr: () => this.#controller.onServiceCidr(),
       onSynced: () => {
         this.#page?.onSynced();
         this.#workIfDue();

@@ -1,9 +1,11 @@
 /** What the controller knows: the ledger and the pools, fed from the caches and from its own writes. */
 
-import type { Ip } from "../../lib/address/ip.ts";
+import { type Ip, parseIp } from "../../lib/address/ip.ts";
 import type { IPPool } from "../../lib/model/ip-pool.ts";
 import type { Namespace } from "../../lib/model/namespace.ts";
+import type { NodeAddressList } from "../../lib/model/node.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
+import type { ServiceCidr } from "../../lib/model/service-cidr.ts";
 import { type NetworksText, speakerLeaseName } from "../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { poolOf } from "../books/allocator.ts";
@@ -22,6 +24,7 @@ import {
 import { ipOfName } from "../books/vip-names.ts";
 import { isOurs } from "../plan/plan.ts";
 import type { World } from "../plan/problems.ts";
+import { clusterIpLimits, clusterRanges } from "../pools/cluster-ranges.ts";
 import { externalLimits } from "../pools/off-limits.ts";
 import { activePools, type PoolEntry, type Pools, setPool } from "../pools/pools.ts";
 import { isLeft, isOthers, mayServe, outsiders } from "../queue/wakes.ts";
@@ -37,6 +40,8 @@ export interface Caches extends OffLimitCaches {
   readonly vips: Cache<VirtualIP>;
   readonly pools: Cache<IPPool>;
   readonly namespaces: Cache<Namespace>;
+  /** Empty or absent where the API is unavailable. */
+  readonly serviceCidrs?: Cache<ServiceCidr>;
 }
 
 export interface ClusterStateDeps extends Caches {
@@ -59,6 +64,8 @@ export class ClusterState {
 
   /** The externalIPs of Services that have some, by `namespace/name`. BOUNDED by these. */
   readonly #external = new Map<string, readonly string[]>();
+  /** The same for ClusterIPs. */
+  readonly #clusterIps = new Map<string, readonly string[]>();
 
   /** `asking` names the Services that wait for the address of a VirtualIP, by `namespace/name`. */
   constructor(deps: ClusterStateDeps, asking: (name: string) => readonly string[]) {
@@ -88,9 +95,10 @@ export class ClusterState {
     for (const service of services.list()) {
       setService(this.ledger, serviceKey(service.meta), service);
       setRequests(this.ledger, serviceKey(service.meta), requestedIps(service));
+      this.#noteSpecAddresses(serviceKey(service.meta), service);
       this.#noteSharer(serviceKey(service.meta), service);
     }
-    for (const { name, addresses } of nodes.list()) this.#read.set(`node/${name}`, addresses.join());
+    for (const node of nodes.list()) this.#read.set(`node/${node.name}`, nodeFingerprint(node));
     for (const lease of leases.list()) this.#read.set(`lease/${speakerLeaseName(lease.node)}`, toldBy(lease));
     for (const { name, labels } of namespaces.list()) this.#read.set(`namespace/${name}`, JSON.stringify(labels));
     this.#rebuild();
@@ -106,6 +114,7 @@ export class ClusterState {
     this.ledger = createLedger();
     this.#offLimits.forget();
     this.#external.clear();
+    this.#clusterIps.clear();
     this.#read.clear();
   }
 
@@ -164,7 +173,12 @@ export class ClusterState {
   }
 
   onNode(name: string): void {
-    if (this.#differs(`node/${name}`, this.#deps.nodes.get(name)?.addresses.join())) this.#changed();
+    const node = this.#deps.nodes.get(name);
+    if (this.#differs(`node/${name}`, node && nodeFingerprint(node))) this.#changed();
+  }
+
+  onServiceCidr(): void {
+    this.#changed();
   }
 
   onLease(key: string): void {
@@ -209,7 +223,9 @@ export class ClusterState {
     this.#stale = false;
     const before = outsiders(this.ledger);
     const { limits, blind } = this.#offLimits.read();
-    setPools(this.ledger, activePools(this.pools, [...limits, ...externalLimits(this.#external)], blind));
+    const ranges = clusterRanges(this.#deps.serviceCidrs?.list() ?? [], this.#deps.nodes.list());
+    const all = [...clusterIpLimits(this.#clusterIps, ranges), ...limits, ...externalLimits(this.#external)];
+    setPools(this.ledger, activePools(this.pools, all, blind, ranges));
     const after = outsiders(this.ledger);
     for (const name of after.keys()) if (!before.has(name)) this.#wakeUsers(name);
     // Their condition InPool, unless another pool has taken them over by then; what it says is another thing where the pool went.
@@ -237,19 +253,20 @@ export class ClusterState {
     return before !== text;
   }
 
-  #refreshExternal(key: string): void {
-    const before = this.#external.get(key) ?? [];
-    const after = this.services.get(key)?.externalIPs ?? [];
-    if (before.join() === after.join()) return;
-    if (after.length === 0) this.#external.delete(key);
-    else this.#external.set(key, after);
-    this.#changed();
+  /** Records the Service's externalIPs and ClusterIPs. True if the allocator must be rebuilt. */
+  #noteSpecAddresses(key: string, service: Service | undefined): boolean {
+    const external = replaceAddresses(this.#external, key, service?.externalIPs ?? []);
+    const clusterIps = replaceAddresses(this.#clusterIps, key, service?.clusterIPs ?? []).map((text) => parseIp(text));
+    // Nearly every Service has a ClusterIP, so only one inside a pool may cost a rebuild.
+    return (
+      external.length > 0 || clusterIps.some((ip) => ip.ok && poolOf(this.ledger.allocator, ip.value) !== undefined)
+    );
   }
 
   #refreshService(key: string): void {
     setRequests(this.ledger, key, requestedIps(this.services.get(key)));
+    if (this.#noteSpecAddresses(key, this.services.get(key))) this.#changed();
     this.#refreshSharer(key);
-    this.#refreshExternal(key);
     const before = this.ledger.claimsOf.get(key) ?? [];
     if (setService(this.ledger, key, this.services.get(key))) this.#deps.enqueue("freed");
     const after = this.ledger.claimsOf.get(key) ?? [];
@@ -305,6 +322,22 @@ function requestedIps(service: Service | undefined): readonly Ip[] {
   if (service === undefined || !isOurs(service, true)) return [];
   const request = parseRequest(service);
   return request.ok ? [...request.value.ips.values()] : [];
+}
+
+/** Returns the old and new addresses if they differ, else none. */
+function replaceAddresses(
+  byService: Map<string, readonly string[]>,
+  key: string,
+  after: readonly string[],
+): readonly string[] {
+  const before = byService.get(key) ?? [];
+  if (after.length === 0) byService.delete(key);
+  else byService.set(key, after);
+  return before.join() === after.join() ? [] : [...before, ...after];
+}
+
+function nodeFingerprint({ addresses, podCIDRs }: NodeAddressList): string {
+  return [...addresses, ...podCIDRs].join();
 }
 
 function toldBy({ text, hosts }: NetworksText): string {

@@ -137,6 +137,10 @@ export class Controller {
     if (this.#active) this.#cluster.onNode(name);
   }
 
+  onServiceCidr(): void {
+    if (this.#active) this.#cluster.onServiceCidr();
+  }
+
   onLease(key: string): void {
     this.#speakerSeenMs = this.#deps.clock.monotonicMs();
     if (this.#active) this.#cluster.onLease(key);

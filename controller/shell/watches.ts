@@ -1,5 +1,5 @@
 /** The lists that the controller watches. */
-import type { Informer, KubeApi } from "../../lib/kube/api.ts";
+import type { Informer, InformerOptions, KubeApi } from "../../lib/kube/api.ts";
 import { createInformer, type InformerDeps } from "../../lib/kube/informer.ts";
 import { apiPath } from "../../lib/kube/path.ts";
 import type { Json } from "../../lib/model/decode.ts";
@@ -8,6 +8,7 @@ import { API_VERSION } from "../../lib/model/meta.ts";
 import { type Namespace, parseNamespace } from "../../lib/model/namespace.ts";
 import { type Node, type NodeAddressList, parseNode, parseNodeAddresses } from "../../lib/model/node.ts";
 import type { Service } from "../../lib/model/service.ts";
+import { parseServiceCidr, SERVICE_CIDR_API, type ServiceCidr } from "../../lib/model/service-cidr.ts";
 import {
   type NetworksText,
   parseNetworksText,
@@ -34,6 +35,7 @@ export interface ListHandlers {
   onNamespace(name: string): void;
   onNode(name: string): void;
   onLease(key: string): void;
+  onServiceCidr(): void;
   /** All lists are complete; called once. */
   onSynced(): void;
 }
@@ -45,6 +47,7 @@ export interface Watches {
   readonly namespaces: Informer<Namespace>;
   readonly nodes: Informer<Kept<NodeAddressList, Node>>;
   readonly leases: Informer<Kept<NetworksText, SpeakerLease>>;
+  readonly serviceCidrs: Informer<ServiceCidr>;
   /** The lists that have not arrived yet, by resource. */
   missing(): readonly string[];
   start(): void;
@@ -63,7 +66,7 @@ export function createWatches(
   deps: InformerDeps,
   isShown = false,
 ): Watches {
-  let open = 6;
+  let open = 7;
   const onSynced = (): void => {
     open -= 1;
     if (open === 0) handlers.onSynced();
@@ -72,9 +75,9 @@ export function createWatches(
     path: string,
     parse: (raw: Json) => T | undefined,
     onChange: (key: string) => void,
-    query: Readonly<Record<string, string>> = {},
+    options: Pick<InformerOptions<T>, "query" | "isOptional"> = {},
   ): Informer<T> {
-    return createInformer<T>(api, { path, query, parse, onChange, onSynced }, deps);
+    return createInformer<T>(api, { ...options, path, parse, onChange, onSynced }, deps);
   }
   const services = informer(apiPath("v1", "services"), parseNarrowService, (key) => handlers.onService(key));
   const vips = informer(apiPath(API_VERSION, "virtualips"), parseVirtualIP, (key) => handlers.onVip(key));
@@ -85,8 +88,10 @@ export function createWatches(
   const leasePath = apiPath("coordination.k8s.io/v1", "leases", { namespace });
   const onLease = (key: string) => handlers.onLease(key);
   const readLease = isShown ? withWhole(parseNetworksText, parseSpeakerLease) : parseNetworksText;
-  const leases = informer(leasePath, readLease, onLease, { labelSelector: SPEAKER_LEASE_SELECTOR });
-  const named = { services, virtualips: vips, ippools: pools, namespaces, nodes, leases };
+  const leases = informer(leasePath, readLease, onLease, { query: { labelSelector: SPEAKER_LEASE_SELECTOR } });
+  const cidrPath = apiPath(SERVICE_CIDR_API, "servicecidrs");
+  const serviceCidrs = informer(cidrPath, parseServiceCidr, () => handlers.onServiceCidr(), { isOptional: true });
+  const named = { services, virtualips: vips, ippools: pools, namespaces, nodes, leases, servicecidrs: serviceCidrs };
   const all: readonly Pick<Informer<unknown>, "start" | "stop" | "relist" | "retryNow">[] = Object.values(named);
   return {
     services,
@@ -95,6 +100,7 @@ export function createWatches(
     namespaces,
     nodes,
     leases,
+    serviceCidrs,
     missing: () => Object.entries(named).flatMap(([resource, one]) => (one.synced ? [] : [resource])),
     start: () => all.forEach((one) => void one.start()),
     stop: () => all.forEach((one) => void one.stop()),

@@ -57,6 +57,8 @@ export interface Informer<T> {
 export interface InformerOptions<T> {
   readonly path: string;
   readonly query?: Readonly<Record<string, string>>;
+  /** If the resource is missing or forbidden, the informer counts as synced and quietly retries once a minute. */
+  readonly isOptional?: boolean;
   /** Narrows the object; undefined for one that Berth cannot read (logged and counted, the last good one stays). */
   readonly parse: (raw: Json) => T | undefined;
   /** Called with the key of each object that came, changed or went; for those of the first list before onSynced. */

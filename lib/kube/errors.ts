@@ -61,6 +61,11 @@ export function isForbidden(thrown: unknown): boolean {
   return thrown instanceof KubeError && thrown.status === 403;
 }
 
+/** True when the API server does not serve the resource, or not to this account. */
+export function isMissingOrForbidden(thrown: unknown): boolean {
+  return isForbidden(thrown) || BerthError.from(thrown).code === "not-found";
+}
+
 /** True when nothing was answered: the connection may be dead, and whether a write took effect is not known. */
 export function isUnanswered(error: BerthError): boolean {
   return error.code === "api-timeout" || error.code === "api-unreachable";

@@ -8,7 +8,7 @@ import { OneAtATime } from "../runtime/one-at-a-time.ts";
 import { type Random, randomSeed } from "../runtime/random.ts";
 import { Alarm, type Scheduler, systemScheduler } from "../runtime/scheduler.ts";
 import type { Informer, InformerOptions, KubeApi, WatchHandle } from "./api.ts";
-import { errorFromStatus } from "./errors.ts";
+import { errorFromStatus, isMissingOrForbidden } from "./errors.ts";
 import { ObjectCache } from "./object-cache.ts";
 import { initialReflector, stepReflector } from "./reflector.ts";
 import { type Delivery, failureOf, type ReflectorEffect, type ReflectorInput } from "./reflector-types.ts";
@@ -24,6 +24,8 @@ const unreadable = counter(
   ["resource"],
 );
 const objects = gauge("berth_informer_objects", "Objects in the cache.", ["resource"]);
+
+const UNAVAILABLE_RETRY_MS = 60_000;
 
 export interface InformerDeps {
   readonly clock: Clock;
@@ -49,6 +51,8 @@ class ReflectorInformer<T> implements Informer<T> {
   readonly #inbox = new OneAtATime<ReflectorInput>((input) => this.#handle(input));
   #state;
   #synced = false;
+  /** The resource is optional, and its last list was refused as missing or forbidden. */
+  #unavailable = false;
   /** What the gauge shows: most deliveries change an object and not their number. */
   #toldSize = -1;
   #watch: { readonly number: number; readonly handle: WatchHandle } | undefined;
@@ -114,7 +118,7 @@ class ReflectorInformer<T> implements Informer<T> {
       case "restarted":
         restarts.inc({ resource: this.#resource, reason: effect.reason });
         // The end of each watch's time, and the silence of a resource in which nothing happens: counted, not told.
-        if (effect.reason === "closed" || effect.reason === "idle") return;
+        if (effect.reason === "closed" || effect.reason === "idle" || this.#unavailable) return;
         this.#log.info({ reason: effect.reason, delayMs: Math.round(effect.delayMs) }, "watch begins again");
         return;
       default:
@@ -125,6 +129,7 @@ class ReflectorInformer<T> implements Informer<T> {
   #list({ request, query, timeoutMs }: Extract<ReflectorEffect, { type: "list" }>): void {
     this.#api.get(this.#options.path, { query: { ...this.#options.query, ...query }, timeoutMs }).then(
       (answer) => {
+        this.#unavailable = false;
         const meta = fields(fields(answer)["metadata"]);
         this.#inbox.put({
           type: "listed",
@@ -136,10 +141,21 @@ class ReflectorInformer<T> implements Informer<T> {
       },
       (thrown) => {
         const error = BerthError.from(thrown);
+        if (this.#options.isOptional === true && isMissingOrForbidden(error))
+          return this.#continueWithout(request, error);
         this.#log.warn({ error }, "list failed");
         this.#inbox.put({ type: "list-failed", request, failure: failureOf(error) });
       },
     );
+  }
+
+  #continueWithout(request: number, error: BerthError): void {
+    if (!this.#unavailable) this.#log.info({ reason: error.message }, "continuing without this optional resource");
+    this.#unavailable = true;
+    this.#inbox.put({ type: "list-failed", request, failure: { kind: "refused", retryAfterMs: UNAVAILABLE_RETRY_MS } });
+    if (this.#synced) return;
+    this.#synced = true;
+    this.#tell(() => this.#options.onSynced());
   }
 
   #openWatch(watch: number, query: Readonly<Record<string, string>>): void {

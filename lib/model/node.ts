@@ -1,5 +1,5 @@
 import { parseConditions } from "./conditions.ts";
-import { asText, fields, items, type Json, parseMeta } from "./decode.ts";
+import { asText, fields, items, type Json, parseMeta, texts } from "./decode.ts";
 import type { ObjectMeta } from "./meta.ts";
 
 /** A Node has this label when load balancers are to leave it out (KEP-1143); installers set it on control planes. */
@@ -65,6 +65,7 @@ export interface NodeAddressList {
   readonly name: string;
   /** status.addresses without their types; host names are among them. */
   readonly addresses: readonly string[];
+  readonly podCIDRs: readonly string[];
   /** Of the annotation berth.dev/log-level. */
   readonly logLevel: string | undefined;
 }
@@ -77,6 +78,7 @@ export function parseNodeAddresses(raw: Json): NodeAddressList | undefined {
   return {
     name,
     addresses: addresses.flatMap((item) => asText(fields(item)["address"]) ?? []),
+    podCIDRs: texts(fields(fields(raw)["spec"])["podCIDRs"]),
     logLevel: asText(fields(meta["annotations"])[LOG_LEVEL_ANNOTATION]),
   };
 }

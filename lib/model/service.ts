@@ -41,6 +41,8 @@ export interface Service {
   readonly loadBalancerIP: string;
   /** Addresses that kube-proxy serves on every node for whoever brings the traffic there; nobody announces them. */
   readonly externalIPs: readonly string[];
+  /** `["None"]` for a headless Service. */
+  readonly clusterIPs: readonly string[];
   /** Set by the API server for every Service but ExternalName ones, in the user's order. */
   readonly ipFamilies: readonly IpFamily[];
   readonly ipFamilyPolicy: IpFamilyPolicy;
@@ -65,6 +67,7 @@ export function parseService(raw: Json): Service | undefined {
     loadBalancerClass: asText(spec["loadBalancerClass"]),
     loadBalancerIP: asText(spec["loadBalancerIP"]) ?? "",
     externalIPs: texts(spec["externalIPs"]),
+    clusterIPs: texts(spec["clusterIPs"]),
     ipFamilies: texts(spec["ipFamilies"]).filter((family) => family === "IPv4" || family === "IPv6"),
     ipFamilyPolicy: parsePolicy(spec["ipFamilyPolicy"]),
     externalTrafficPolicy: spec["externalTrafficPolicy"] === "Local" ? "Local" : "Cluster",

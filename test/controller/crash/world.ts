@@ -13,6 +13,7 @@ import { fields, type Json } from "../../../lib/model/decode.ts";
 import { parseIPPool } from "../../../lib/model/ip-pool.ts";
 import { parseNamespace } from "../../../lib/model/namespace.ts";
 import { parseNodeAddresses } from "../../../lib/model/node.ts";
+import { parseServiceCidr } from "../../../lib/model/service-cidr.ts";
 import { parseNetworksText } from "../../../lib/model/speaker-lease.ts";
 import { parseVirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { BerthError } from "../../../lib/runtime/errors.ts";
@@ -39,6 +40,7 @@ const parsers: Readonly<Record<string, (raw: Json) => unknown>> = {
   namespaces: parseNamespace,
   nodes: parseNodeAddresses,
   leases: parseNetworksText,
+  servicecidrs: parseServiceCidr,
 };
 
 /** One process: its caches as far as the watch has brought them, its queue, its calls under way. */
@@ -83,6 +85,7 @@ export class Process {
       namespaces: this.#cache("namespaces"),
       nodes: this.#cache("nodes"),
       leases: this.#cache("leases"),
+      serviceCidrs: this.#cache("servicecidrs"),
       enqueue: (key) => this.#queue.add(key, now()),
       clock: { monotonicMs: now, wallMs: () => Date.UTC(2026, 5, 1) + now() },
       isLeader: () => this.leader && !this.dead,
@@ -243,6 +246,7 @@ export class Process {
     else if (resource === "ippools") controller.onPool(key);
     else if (resource === "namespaces") controller.onNamespace(key);
     else if (resource === "nodes") controller.onNode(key);
+    else if (resource === "servicecidrs") controller.onServiceCidr();
     else controller.onLease(key);
   }
 

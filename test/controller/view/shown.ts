@@ -37,7 +37,13 @@ export async function show(lists: Lists): Promise<Shown> {
   const onVip = (name: string) => page.onVip(name);
   const deps = { clock: systemClock, random: systemRandom, log: silentLogger };
   const api = { ...apiOf(lists), watch };
-  const watches = createWatches(api, "berth-system", { ...handlers, onVip, onSynced }, deps, true);
+  const watches = createWatches(
+    api,
+    "berth-system",
+    { ...handlers, onServiceCidr: nothing, onVip, onSynced },
+    deps,
+    true,
+  );
   let silentMs = 0;
   const seen = () => {
     const renewTime = new Date(systemClock.wallMs() - silentMs).toISOString();

@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, test } from "@jest/globals";
 import type { Informer } from "../../../lib/kube/api.ts";
-import { KubeError } from "../../../lib/kube/errors.ts";
+import { errorFromStatus, KubeError } from "../../../lib/kube/errors.ts";
 import { createInformer } from "../../../lib/kube/informer.ts";
 import { asText, fields, type Json } from "../../../lib/model/decode.ts";
-import { silentLogger } from "../../../lib/runtime/log.ts";
+import { type Logger, silentLogger } from "../../../lib/runtime/log.ts";
 import { renderMetrics } from "../../../lib/runtime/metrics.ts";
 import { seededRandom } from "../../../lib/runtime/random.ts";
 import { FakeApi, FakeTime } from "./fakes.ts";
@@ -226,5 +226,41 @@ describe("the informer", () => {
     await api.last.answer(listOf("10", widget("a", "1", "x"), widget("b", "2", "x")));
     expect(told).toEqual(["ns/a", "ns/b", "synced"]);
     expect([api.last.verb, watch().closed]).toEqual(["get", true]);
+  });
+});
+
+describe.each([403, 404])("a list that is refused with %i", (status) => {
+  const refusal = errorFromStatus(status, undefined);
+
+  test("leaves a required resource unsynced", async () => {
+    informer.start();
+    await api.last.refuse(refusal);
+    expect(informer.synced).toBe(false);
+  });
+
+  test("blocks nothing if the resource is optional, is logged once, and is retried once a minute", async () => {
+    const record = () => void told.push("logged");
+    const log: Logger = { ...silentLogger, info: record, warn: record, child: () => log };
+    const optional = createInformer(
+      api,
+      {
+        path: "/api/v1/widgets",
+        isOptional: true,
+        parse: (raw) => raw,
+        onChange: (key) => told.push(key),
+        onSynced: () => told.push("synced"),
+      },
+      { clock: time, random: seededRandom(1), log, scheduler: time },
+    );
+    optional.start();
+    for (let lists = 1; lists <= 3; lists++) {
+      await api.last.refuse(refusal);
+      optional.retryNow();
+      await time.advance(59_000);
+      expect([optional.synced, api.calls.length]).toEqual([true, lists]);
+      await time.advance(1_000);
+    }
+    await api.last.answer(listOf("10", widget("a", "1", "red")));
+    expect(told).toEqual(["logged", "synced", "ns/a"]);
   });
 });

@@ -1,0 +1,78 @@
+/** The address ranges that Kubernetes uses for Services and pods, and what an overlap with a pool means. */
+import { parseIp } from "../../lib/address/ip.ts";
+import { cidrRange, type IpRange, parseCidr, rangeContains } from "../../lib/address/range.ts";
+import type { NodeAddressList } from "../../lib/model/node.ts";
+import type { ServiceCidr } from "../../lib/model/service-cidr.ts";
+import { listed } from "../../lib/model/text.ts";
+import { overlap } from "./interval-set.ts";
+import type { OffLimit } from "./off-limits.ts";
+import type { PoolProblem, Spaces } from "./pool-config.ts";
+
+export interface ClusterRange extends IpRange {
+  /** For messages: "the Service CIDR 10.96.0.0/16 (ServiceCIDR kubernetes)". */
+  readonly description: string;
+}
+
+export interface ClusterRanges {
+  /** Never allocated. */
+  readonly services: readonly ClusterRange[];
+  /** Only reported: some CNIs ignore `spec.podCIDRs`, and the common 192.168.0.0/16 covers home networks. */
+  readonly pods: readonly ClusterRange[];
+}
+
+const MAX_RANGES_PER_MESSAGE = 3;
+
+export function clusterRanges(serviceCidrs: readonly ServiceCidr[], nodes: readonly NodeAddressList[]): ClusterRanges {
+  return {
+    services: serviceCidrs.flatMap(({ name, cidrs }) => parseRanges(cidrs, "Service", `ServiceCIDR ${name}`)),
+    pods: nodes.flatMap(({ name, podCIDRs }) => parseRanges(podCIDRs, "pod", `Node ${name}`)),
+  };
+}
+
+/** The ClusterIPs outside the known Service CIDRs: all of them where the ServiceCIDR API is unavailable. */
+export function clusterIpLimits(
+  byService: ReadonlyMap<string, readonly string[]>,
+  { services }: ClusterRanges,
+): readonly OffLimit[] {
+  return [...byService.keys()].sort().flatMap((key) =>
+    (byService.get(key) ?? []).flatMap((text): readonly OffLimit[] => {
+      const ip = parseIp(text);
+      if (!ip.ok || services.some((range) => rangeContains(range, ip.value))) return [];
+      return [{ ip: ip.value, what: `the ClusterIP of the Service ${key}`, isUsedByCluster: true }];
+    }),
+  );
+}
+
+/** The ranges that have an address in common with a pool. */
+export function overlappingRanges({ services, pods }: ClusterRanges, pool: Spaces): ClusterRanges {
+  const overlaps = (range: ClusterRange) => overlap(pool[range.family], range).length > 0;
+  return { services: services.filter(overlaps), pods: pods.filter(overlaps) };
+}
+
+/** What a pool reports about the ranges that it overlaps. */
+export function overlapProblems({ services, pods }: ClusterRanges): readonly PoolProblem[] {
+  const problems: PoolProblem[] = [];
+  if (services.length > 0) {
+    const message = `spec.addresses overlaps ${describe(services)}, whose addresses are never allocated: use a free range of the nodes' network`;
+    problems.push({ reason: "ServiceCIDROverlap", message });
+  }
+  if (pods.length > 0) {
+    const message = `spec.addresses overlaps ${describe(pods)}: use another range, unless your CNI ignores spec.podCIDRs`;
+    problems.push({ reason: "PodCIDROverlap", message });
+  }
+  return problems;
+}
+
+function describe(ranges: readonly ClusterRange[]): string {
+  return listed(
+    ranges.map(({ description }) => description),
+    MAX_RANGES_PER_MESSAGE,
+  );
+}
+
+function parseRanges(cidrs: readonly string[], kind: string, source: string): readonly ClusterRange[] {
+  return cidrs.flatMap((text) => {
+    const cidr = parseCidr(text);
+    return cidr.ok ? [{ ...cidrRange(cidr.value), description: `the ${kind} CIDR ${text} (${source})` }] : [];
+  });
+}

@@ -1,0 +1,15 @@
+import { fields, type Json, parseMeta, texts } from "./decode.ts";
+
+/** Serves ServiceCIDRs since Kubernetes 1.33. */
+export const SERVICE_CIDR_API = "networking.k8s.io/v1";
+
+/** Ranges from which the API server allocates ClusterIPs. */
+export interface ServiceCidr {
+  readonly name: string;
+  readonly cidrs: readonly string[];
+}
+
+export function parseServiceCidr(raw: Json): ServiceCidr | undefined {
+  const meta = parseMeta(raw);
+  return meta && { name: meta.name, cidrs: texts(fields(fields(raw)["spec"])["cidrs"]) };
+}
