@@ -8,12 +8,13 @@ import { assertNever } from "../../lib/runtime/errors.ts";
 import type { Snapshot } from "../snapshot.ts";
 import { type Chain, chainOf, type Link } from "./chain.ts";
 import { holderLink } from "./holder.ts";
-import { controllerLink } from "./service.ts";
+import { controllerLink, warningLink } from "./service.ts";
 
 export function explainAddress(snapshot: Snapshot, ip: Ip): Chain {
   const { ledger } = snapshot.world;
   const owner = ownerOf(ledger, ip);
-  const links = [poolLink(snapshot, ip), controllerLink(snapshot), useLink(owner)];
+  const warning = owner.type === "vip" ? warningLink(snapshot, owner.vip) : undefined;
+  const links = [warning ?? poolLink(snapshot, ip), controllerLink(snapshot), useLink(owner)];
   const subject = `Address ${formatIp(ip)}`;
   if (owner.type !== "vip") return chainOf(subject, links, "a Service that asks for it by berth.dev/ips gets it");
   const users = owner.vip.services.map(serviceKey);

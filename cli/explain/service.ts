@@ -3,14 +3,17 @@
 import { vipsOfService } from "../../controller/books/ledger.ts";
 import { withoutPrior } from "../../controller/books/prior-status.ts";
 import { ASSIGNED_CONDITION } from "../../controller/books/published.ts";
+import { addressWarning } from "../../controller/plan/address-warnings.ts";
+import { findSplitKeys } from "../../controller/plan/split-keys.ts";
 import { otherWriterMessage } from "../../controller/rules/other-writers.ts";
 import { familiesOf } from "../../controller/rules/requests.ts";
 import { unreadAnnotations } from "../../controller/rules/unread-annotations.ts";
 import { isLed, NO_CONTROLLER } from "../../controller/view/view.ts";
-import { findCondition } from "../../lib/model/conditions.ts";
+import { findCondition, isTrouble } from "../../lib/model/conditions.ts";
 import { LB_CLASS } from "../../lib/model/meta.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
 import { listed } from "../../lib/model/text.ts";
+import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { serviceEndpoints } from "../../speaker/candidates/endpoints.ts";
 import { isOverwritten, type Snapshot } from "../snapshot.ts";
 import { type Chain, chainOf, type Link } from "./chain.ts";
@@ -25,7 +28,9 @@ export function explainService(snapshot: Snapshot, service: Service): Chain {
   const links = [
     kind,
     controllerLink(snapshot),
+    ...vips.flatMap((vip) => warningLink(snapshot, vip) ?? []),
     addressLink(snapshot, service),
+    ...sharingLinks(snapshot, vips),
     ...(isOverwritten(snapshot, service) ? [statusLink(service)] : []),
     endpointsLink(snapshot, service),
     ...vips.map((vip) => holderLink(snapshot, vip)),
@@ -86,6 +91,20 @@ function addressLink({ world }: Snapshot, service: Service): Link {
     lines: [told.message, ...pools],
     wayOut: told.message,
   };
+}
+
+/** Set for an address that left its pool or that the cluster itself uses. */
+export function warningLink({ world }: Snapshot, vip: VirtualIP): Link | undefined {
+  const warning = addressWarning(vip, world);
+  if (warning === undefined) return undefined;
+  const stillWorks = warning.reason === "AddressOutsidePool" && !vip.conditions.some(isTrouble);
+  return { what: "Pool", state: stillWorks ? "open" : "broken", lines: [warning.message], wayOut: warning.message };
+}
+
+function sharingLinks({ world }: Snapshot, vips: readonly VirtualIP[]): readonly Link[] {
+  const splits = findSplitKeys(world);
+  const messages = vips.flatMap(({ meta }) => splits.get(meta.name)?.message ?? []);
+  return messages.map((message) => ({ what: "Sharing", state: "open", lines: [message], wayOut: message }));
 }
 
 function statusLink({ ingress, ingressWriter }: Service): Link {

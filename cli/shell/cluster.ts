@@ -4,7 +4,7 @@ import { LEADER_LEASE, readLease } from "../../controller/leader/leader-loop.ts"
 import { worldOf } from "../../controller/shell/cluster-state.ts";
 import type { Cache } from "../../controller/shell/watches.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
-import { isForbidden } from "../../lib/kube/errors.ts";
+import { isForbidden, isMissingOrForbidden } from "../../lib/kube/errors.ts";
 import { apiPath, objectKey } from "../../lib/kube/path.ts";
 import { fields, items, type Json, parseMeta } from "../../lib/model/decode.ts";
 import { parseEndpointSlice, SERVICE_NAME_LABEL } from "../../lib/model/endpoint-slice.ts";
@@ -13,6 +13,7 @@ import { API_VERSION, type ObjectMeta } from "../../lib/model/meta.ts";
 import { parseNamespace } from "../../lib/model/namespace.ts";
 import { parseNode, parseNodeAddresses } from "../../lib/model/node.ts";
 import { parseService, type Service } from "../../lib/model/service.ts";
+import { parseServiceCidr, SERVICE_CIDR_API, type ServiceCidr } from "../../lib/model/service-cidr.ts";
 import { LEASE_SELECTOR, parseNetworksText, parseSpeakerLease } from "../../lib/model/speaker-lease.ts";
 import { parseVirtualIP } from "../../lib/model/virtual-ip.ts";
 import { systemClock } from "../../lib/runtime/clock.ts";
@@ -38,8 +39,9 @@ export async function readCluster(api: KubeApi, isOptional = false): Promise<Sna
     list("v1", "nodes"),
     list("v1", "namespaces"),
     leasesOf(api),
+    serviceCidrsOf(api),
   ]);
-  const [pools, vips, services, nodes, namespaces, leases] = await during("reading the cluster", lists);
+  const [pools, vips, services, nodes, namespaces, leases, serviceCidrs] = await during("reading the cluster", lists);
   const parsed = {
     pools: pools.flatMap((raw) => parseIPPool(raw) ?? []),
     vips: vips.flatMap((raw) => parseVirtualIP(raw) ?? []),
@@ -61,6 +63,7 @@ export async function readCluster(api: KubeApi, isOptional = false): Promise<Sna
       ({ name }) => name,
     ),
     leases: cacheOf(networks, ({ node }) => node),
+    serviceCidrs: cacheOf(serviceCidrs, ({ name }) => name),
     clock: systemClock,
   });
   return {
@@ -95,6 +98,15 @@ async function listOf(api: KubeApi, apiVersion: string, resource: string): Promi
     throw new BerthError("not-found", "Berth is not installed in this cluster: kubectl apply -f deploy/berth.yaml", {
       cause: thrown,
     });
+  }
+}
+
+async function serviceCidrsOf(api: KubeApi): Promise<readonly ServiceCidr[]> {
+  try {
+    return (await listOf(api, SERVICE_CIDR_API, "servicecidrs")).flatMap((raw) => parseServiceCidr(raw) ?? []);
+  } catch (thrown) {
+    if (isMissingOrForbidden(thrown)) return [];
+    throw thrown;
   }
 }
 

@@ -7,7 +7,10 @@ import { withoutPrior } from "../books/prior-status.ts";
 import { ASSIGNED_CONDITION } from "../books/published.ts";
 import { type Fact, REMIND_MS } from "../queue/reminders.ts";
 import { unreadAnnotations } from "../rules/unread-annotations.ts";
+import { addressWarning } from "./address-warnings.ts";
 import type { Plan, Told } from "./effects.ts";
+import type { World } from "./problems.ts";
+import { findSplitKeys } from "./split-keys.ts";
 
 /** An event lives an hour; the speaker writes one when an address falls silent. */
 const AFTER_SPEAKER_MS = 3_480_000;
@@ -37,13 +40,30 @@ export function factsOfService(service: Service, plan: Plan, nowMs: number): rea
 }
 
 /** Of an address: why nobody answers for it, or who else does. `wallMs`: the same moment as `nowMs`, since 1970. */
-export function factsOfVip(vip: VirtualIP, nowMs: number, wallMs: number): readonly Fact[] {
+export function factsOfVip(vip: Pick<VirtualIP, "conditions">, nowMs: number, wallMs: number): readonly Fact[] {
   return vip.conditions.filter(isTrouble).map((condition) => {
     const sinceMs = Date.parse(condition.lastTransitionTime);
     const ageMs = Number.isNaN(sinceMs) ? 0 : Math.max(0, wallMs - sinceMs);
     const restMs = (EXPECTED.has(condition.reason) ? EXPECTED_MS : AFTER_SPEAKER_MS) - ageMs;
     return { ...factOf(condition), dueMs: nowMs + Math.max(0, restMs) };
   });
+}
+
+/** The warnings about assigned addresses, by VirtualIP name. Many objects affect them, so the sweep recomputes them. */
+export function addressFacts(world: World, nowMs: number): ReadonlyMap<string, readonly Fact[]> {
+  const splits = findSplitKeys(world);
+  const facts = new Map<string, readonly Fact[]>();
+  for (const [name, vip] of world.ledger.vips) {
+    const split = splits.get(name);
+    const notShared = split?.isReported === false ? { reason: "NotShared", message: split.message } : undefined;
+    const warnings = [addressWarning(vip, world), notShared].filter((one) => one !== undefined);
+    if (warnings.length > 0)
+      facts.set(
+        name,
+        warnings.map((one) => ({ ...factOf(one), dueMs: nowMs })),
+      );
+  }
+  return facts;
 }
 
 /** Of every address while no speaker works: nobody is there to write that into its conditions, or to keep them true. */

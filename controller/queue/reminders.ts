@@ -34,6 +34,14 @@ export class Reminders {
     this.#standing.set(key, kept);
   }
 
+  /** Like `note` for all keys with this prefix at once: those that `byName` lacks have nothing to report. */
+  noteAll(prefix: string, byName: ReadonlyMap<string, readonly Fact[]>): void {
+    for (const key of this.#standing.keys()) {
+      if (key.startsWith(prefix) && !byName.has(key.slice(prefix.length))) this.#standing.delete(key);
+    }
+    for (const [name, facts] of byName) this.note(`${prefix}${name}`, facts);
+  }
+
   /** What is to be told now; it comes again after REMIND_MS. */
   due(nowMs: number): readonly { readonly key: string; readonly fact: Fact }[] {
     const found: { key: string; fact: Fact }[] = [];

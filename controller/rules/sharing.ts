@@ -93,7 +93,8 @@ export function findJoinable(
   return { vip: undefined, refusal: near ?? far };
 }
 
-function joinRefusal(
+/** Why the Service cannot join this VirtualIP without requesting its address; undefined if it can. */
+export function joinRefusal(
   world: DrawWorld,
   service: Service,
   key: string,

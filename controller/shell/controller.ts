@@ -14,9 +14,10 @@ import { nextAddressesIn } from "../books/next-addresses.ts";
 import { ASSIGNED_CONDITION } from "../books/published.ts";
 import { ipOfName } from "../books/vip-names.ts";
 import * as metrics from "../metrics.ts";
+import { speakerTroubles } from "../plan/address-warnings.ts";
 import { creations, vipWrites } from "../plan/effects.ts";
 import type { Warning } from "../plan/events.ts";
-import { factsOfService, factsOfVip, noSpeakerFact } from "../plan/facts.ts";
+import { addressFacts, factsOfService, factsOfVip, noSpeakerFact } from "../plan/facts.ts";
 import { isOurs, isRepair, planService } from "../plan/plan.ts";
 import { planVipCondition } from "../plan/vip-condition.ts";
 import { HOLDER_CHECK_MS, holderOf, judgeRelease } from "../plan/vip-release.ts";
@@ -170,14 +171,17 @@ export class Controller {
       this.#lacksSpeakers = lacksSpeakers;
       for (const name of this.#cluster.ledger.vips.keys()) this.#noteFacts(name, this.#cluster.vips.get(name));
     }
+    this.#reminders.noteAll("address:", addressFacts(this.#cluster.world(), now));
     for (const { key, fact } of this.#reminders.due(now)) this.#remind(key, fact);
   }
 
   #noteFacts(name: string, vip: VirtualIP | undefined): void {
     const { clock, namespace } = this.#deps;
     const now = clock.monotonicMs();
+    const conditions = vip === undefined ? [] : speakerTroubles(vip, this.#cluster.world());
     const facts =
-      vip && (this.#lacksSpeakers ? [noSpeakerFact(vip, namespace, now)] : factsOfVip(vip, now, clock.wallMs()));
+      vip &&
+      (this.#lacksSpeakers ? [noSpeakerFact(vip, namespace, now)] : factsOfVip({ conditions }, now, clock.wallMs()));
     this.#reminders.note(`vip:${name}`, facts ?? []);
   }
 
@@ -185,7 +189,7 @@ export class Controller {
   #remind(key: string, { reason, message }: Fact): void {
     const { services, vips } = this.#cluster;
     const name = key.slice(key.indexOf(":") + 1);
-    const keys = key.startsWith("vip:") ? (vips.get(name)?.services ?? []).map(serviceKey) : [name];
+    const keys = key.startsWith("service:") ? [name] : (vips.get(name)?.services ?? []).map(serviceKey);
     for (const service of keys.map((one) => services.get(one))) {
       if (service !== undefined) this.#executor.warn(service, reason, message);
     }

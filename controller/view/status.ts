@@ -1,7 +1,7 @@
 /** The whole of Berth on one screen: what is wrong first. */
 
 import type { Family } from "../../lib/address/ip.ts";
-import { findCondition, isTrouble } from "../../lib/model/conditions.ts";
+import { findCondition } from "../../lib/model/conditions.ts";
 import type { IPPool } from "../../lib/model/ip-pool.ts";
 import { isDrained, isExcluded, isOutOfService, type Node } from "../../lib/model/node.ts";
 import type { Service } from "../../lib/model/service.ts";
@@ -9,6 +9,7 @@ import { usedByText } from "../../lib/model/virtual-ip.ts";
 import { type PoolSpace, spaceOf } from "../books/allocator.ts";
 import { withoutPrior } from "../books/prior-status.ts";
 import { ASSIGNED_CONDITION } from "../books/published.ts";
+import { outsidePoolWarning, speakerTroubles } from "../plan/address-warnings.ts";
 import { isOurs } from "../plan/plan.ts";
 import { size } from "../pools/interval-set.ts";
 import { isLed, lateness, NO_CONTROLLER, type View } from "./view.ts";
@@ -78,13 +79,17 @@ function problemsOf(view: View, nodes: readonly NodeRow[]): readonly string[] {
     ...(view.pools.length === 0 ? ["there is no IPPool: create one with addresses of your network"] : []),
     ...(isLed(view) ? [] : [NO_CONTROLLER]),
     ...speakers,
+    ...view.vips.flatMap((vip) => {
+      const warning = outsidePoolWarning(vip, view.world);
+      return warning === undefined ? [] : [`${usedByText(vip.services)}: ${warning.message}`];
+    }),
     ...view.pools.flatMap(({ meta, conditions }) => {
       const ready = findCondition(conditions, "Ready");
       return ready?.status === "False" ? [`ippool/${meta.name}: ${ready.message}`] : [];
     }),
     ...view.services.flatMap(serviceProblem),
-    ...view.vips.flatMap(({ address, services, conditions }) =>
-      conditions.filter(isTrouble).map((one) => `${address} (${usedByText(services)}): ${one.message}`),
+    ...view.vips.flatMap((vip) =>
+      speakerTroubles(vip, view.world).map((one) => `${vip.address} (${usedByText(vip.services)}): ${one.message}`),
     ),
   ];
 }

@@ -26,7 +26,8 @@ describe("addresses that MetalLB gave stay", () => {
     await scene.settle();
     expect(addressesOf(scene, "a", "b", "c", "d", "e")).toEqual(HAD);
     expect(scene.table()).toHaveLength(3);
-    expect(scene.warnings).toEqual([]);
+    // The one key is on two addresses.
+    expect(scene.warnings.map(({ reason }) => reason)).toEqual(Array(4).fill("NotShared"));
   });
 
   test("and while there is no pool yet", async () => {

@@ -80,7 +80,7 @@ test.each([
   use();
   await scene.settle();
   expect(scene.poolSays("lan")).toMatch(/^False ReservedAddressInUse: 10.96.0.1 of default\/web is /);
-  expect(warnings()).toEqual(["IPPool ReservedAddressInUse"]);
+  expect(warnings()).toEqual(["IPPool ReservedAddressInUse", "Service ReservedAddressInUse"]);
   scene.service("tls", { annotations, ports: [443] });
   scene.service("named", { annotations, ports: [53], loadBalancerIP: "10.96.0.1" });
   await scene.settle();

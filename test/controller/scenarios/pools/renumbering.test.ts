@@ -26,3 +26,32 @@ test.each([
   // An older controller would renumber every family that has not recorded the value.
   expect(scene.vips().map(({ services }) => services[0]?.renumber)).toEqual([value, value]);
 });
+
+const HOUR_MS = 3_600_000;
+const takeWarnings = (scene: Scene) => scene.warnings.splice(0).map(({ reason, message }) => `${reason}: ${message}`);
+
+test("after a range is corrected the address stays, and events give the command until it is run", async () => {
+  const scene = await served();
+  const condition = { type: "Announced", status: "False", reason: "NoInterface", message: "set l2.interfaces" };
+  scene.vipStatus("10.0.0.1", { conditions: [condition] });
+  scene.editPool("lan", { addresses: ["10.9.0.1"] });
+  for (const waitMs of [10_000, HOUR_MS]) {
+    await scene.settle(waitMs);
+    expect(takeWarnings(scene)).toEqual([
+      "AddressOutsidePool: 10.0.0.1 is no longer in the IPPool lan: to get a new address, run kubectl berth renumber lan",
+    ]);
+  }
+  expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
+  scene.annotate("web", { "berth.dev/renumber": "1" });
+  await scene.settle(HOUR_MS);
+  expect([scene.addresses("web"), takeWarnings(scene)]).toEqual([["10.9.0.1"], []]);
+});
+
+test("the event mentions a deleted pool, and a request that would defeat the command", async () => {
+  const scene = await served({ loadBalancerIP: "10.0.0.3" });
+  scene.deletePool("lan");
+  await scene.settle();
+  expect(takeWarnings(scene)).toEqual([
+    expect.stringContaining("lan, which was deleted: default/web requests it by name"),
+  ]);
+});

@@ -1,0 +1,56 @@
+/** What `explain` and `doctor` report about addresses that stay assigned although something is wrong with them. */
+import { expect, test } from "@jest/globals";
+import { examine } from "../../cli/doctor/checks.ts";
+import { explainAddress } from "../../cli/explain/address.ts";
+import { explainService } from "../../cli/explain/service.ts";
+import { readCluster } from "../../cli/shell/cluster.ts";
+import { fields } from "../../lib/model/decode.ts";
+import { apiOf, asked, type Lists, node, pool, service, vip, WELL } from "./cluster.ts";
+
+async function conclusion(changes: Lists, text = "svc/web"): Promise<string> {
+  const { snapshot, subject } = await asked({ ...WELL, ...changes }, text);
+  return ("service" in subject ? explainService(snapshot, subject.service) : explainAddress(snapshot, subject.ip))
+    .conclusion;
+}
+
+async function doctor(changes: Lists) {
+  const around = { version: "v1.36.0", proxy: undefined, daemonSets: [], isInstalled: true };
+  return examine(await readCluster(apiOf({ ...WELL, ...changes })), around);
+}
+
+const NO_INTERFACE = { type: "Announced", status: "False", reason: "NoInterface", message: "set l2.interfaces" };
+
+test.each([
+  ["still announced", { holder: "n1" }],
+  ["on no node's network", { conditions: [NO_INTERFACE] }],
+])("an address that left its pool and is %s is reported first, with the command", async (_name, parts) => {
+  const changes = { ippools: [pool("lan", ["10.0.0.80"])], virtualips: [vip("10.0.0.10", "web", parts)] };
+  const message = "10.0.0.10 is no longer in the IPPool lan: to get a new address, run kubectl berth renumber lan";
+  expect([await conclusion(changes), await conclusion(changes, "10.0.0.10")]).toEqual([message, message]);
+  const faults = (await doctor(changes)).filter(({ isGood }) => !isGood);
+  expect(faults.map((one) => one.message)).toEqual([`default/web: ${message}`]);
+});
+
+test("explain reports a sharing key on two addresses", async () => {
+  const annotations = { "berth.dev/sharing-key": "dns" };
+  const services = [
+    service("web", { annotations, ip: "10.0.0.10", told: ["Assigned", ""] }),
+    service("dns", { annotations, spec: { ports: [{ port: 53 }] } }),
+  ];
+  const virtualips = [vip("10.0.0.10", "web", { holder: "n1" }), vip("10.0.0.11", "dns")]
+    .map(fields)
+    .map((one) => ({ ...one, spec: { ...fields(one["spec"]), sharingKey: "dns" } }));
+  expect(await conclusion({ services, virtualips })).toMatch(/^the sharing key dns is split over .*berth.dev\/ips$/);
+});
+
+test("doctor warns of an overlap with a pod CIDR without failing", async () => {
+  const nodes = [{ ...fields(node("n1")), spec: { podCIDRs: ["10.0.0.0/24"] } }];
+  const message = expect.stringContaining("IPPool lan: warning: spec.addresses overlaps the pod CIDR 10.0.0.0/24");
+  expect(await doctor({ nodes })).toContainEqual({ isGood: true, message });
+});
+
+test("explain names the Service CIDR, for an assigned address and for a free one", async () => {
+  const servicecidrs = [{ metadata: { name: "kubernetes" }, spec: { cidrs: ["10.0.0.0/24"] } }];
+  expect(await conclusion({ servicecidrs })).toMatch(/^10.0.0.10 is in the Service CIDR .*berth.dev\/renumber$/);
+  expect(await conclusion({ servicecidrs }, "10.0.0.11")).toMatch(/Service CIDR .*no Service gets it$/);
+});
