@@ -5,6 +5,7 @@ import { addCommonFlags, type CommonFlags, trueOrFalse, wholeNumber } from "../l
 export interface ControllerFlags extends CommonFlags {
   readonly nodeName: string;
   readonly classLess: boolean;
+  readonly probeFreeAddresses: boolean;
   readonly concurrency: number;
   readonly ui: boolean;
 }
@@ -29,6 +30,15 @@ export function controllerCommand(): Command {
         "whether Services without loadBalancerClass get addresses; with false only those of the class berth.dev/l2 do",
       )
         .env("BERTH_CLASS_LESS")
+        .default(true)
+        .argParser(trueOrFalse),
+    )
+    .addOption(
+      new Option(
+        "--probe-free-addresses <true|false>",
+        "whether speakers probe the pools' free addresses for other hosts; turn it off where that counts as a network scan",
+      )
+        .env("BERTH_PROBE_FREE_ADDRESSES")
         .default(true)
         .argParser(trueOrFalse),
     )

@@ -36,6 +36,7 @@ async function start(options: ControllerFlags, log: ProgramLogger): Promise<void
     identity,
     podName,
     classLess,
+    probeFreeAddresses: options.probeFreeAddresses,
     concurrency,
     onLogLevel: levelByNode(log, options.nodeName),
     // Not even loaded unless somebody wants it.

@@ -18,6 +18,8 @@ controller:
   logLevel: info
   # A page to look at, for `kubectl berth ui`. Nobody reaches it but who may forward a port to the pods.
   ui: false
+  # Speakers probe the pools' free addresses for other hosts. Turn it off where that counts as a network scan.
+  probeFreeAddresses: true
   resources: {}
   nodeSelector: {}
   tolerations: []

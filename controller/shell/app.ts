@@ -22,6 +22,7 @@ export interface AppOptions {
   readonly identity: string;
   readonly podName: string;
   readonly classLess: boolean;
+  readonly probeFreeAddresses: boolean;
   readonly concurrency: number;
   /** The annotation berth.dev/log-level of each Node as it comes; undefined without one. */
   readonly onLogLevel: (node: string, value: string | undefined) => void;
@@ -81,7 +82,7 @@ export class App {
       name: LEADER_LEASE,
       identity: options.identity,
       onNews: (news) => this.#onNews(news),
-      annotations: () => this.#controller.leaseNotes(),
+      annotations: () => this.#controller.leaseNotes(options.probeFreeAddresses),
       clock,
       random,
       log,

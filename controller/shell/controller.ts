@@ -148,9 +148,10 @@ export class Controller {
   }
 
   /** For the Lease of the controllers; undefined while this process gives nothing, and knows no better than who did before. */
-  leaseNotes(): Readonly<Record<string, string>> | undefined {
+  leaseNotes(probeFreeAddresses = true): Readonly<Record<string, string>> | undefined {
     if (!this.#active) return undefined;
-    return { [NEXT_ADDRESSES_ANNOTATION]: nextAddressesIn(this.#cluster.world().ledger) };
+    // An empty list replaces the one that an earlier leader published, and stops speakers of every version.
+    return { [NEXT_ADDRESSES_ANNOTATION]: probeFreeAddresses ? nextAddressesIn(this.#cluster.world().ledger) : "[]" };
   }
 
   /** The API server's store went back: what this process has written may not be there any more. */

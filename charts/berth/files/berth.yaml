@@ -651,6 +651,10 @@ rules:
   - apiGroups: [""]
     resources: [nodes, namespaces]
     verbs: [get, list, watch]
+  # ServiceCIDRs: their addresses are never allocated. Optional: without it the controller avoids only existing ClusterIPs.
+  - apiGroups: [networking.k8s.io]
+    resources: [servicecidrs]
+    verbs: [list, watch]
   # EndpointSlices: not for the controller, but for `kubectl-berth explain`, which people run in its pod. They say where pods are, no more.
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]

@@ -16,6 +16,7 @@ Without a cluster (helm template, Argo CD) a lookup finds nothing, not even the 
 {{- $env := dict
   "BERTH_LOG_LEVEL" (ternary "" $values.controller.logLevel (eq $values.controller.logLevel "info"))
   "BERTH_CLASS_LESS" (ternary "false" "" (ne $values.loadBalancerClass ""))
+  "BERTH_PROBE_FREE_ADDRESSES" (ternary "false" "" (eq (toString $values.controller.probeFreeAddresses) "false"))
   "BERTH_UI" $values.controller.ui }}
 {{- include "berth.workload" (dict "object" $object "values" $values.controller "env" $env "root" $) }}
 {{- else if eq $kind "DaemonSet" }}

@@ -98,8 +98,8 @@ export class Process {
   }
 
   /** What it would say in its own Lease. */
-  leaseNotes(): Readonly<Record<string, string>> {
-    return this.#controller.leaseNotes() ?? {};
+  leaseNotes(probeFreeAddresses = true): Readonly<Record<string, string>> {
+    return this.#controller.leaseNotes(probeFreeAddresses) ?? {};
   }
 
   /** What its cache has, which may be late. */

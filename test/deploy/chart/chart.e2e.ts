@@ -36,6 +36,7 @@ const EFFECTS: Readonly<Record<string, readonly string[]>> = {
     "speaker pod.tolerations.0.operator: gone",
   ],
   "controller.ui=true": ["controller env.BERTH_UI: true"],
+  "controller.probeFreeAddresses=false": ["controller env.BERTH_PROBE_FREE_ADDRESSES: false"],
   "speaker.uplinkCheck=true": ["speaker env.BERTH_UPLINK_CHECK: true"],
   "speaker.announceEvery=86400": ["speaker env.BERTH_ANNOUNCE_EVERY: 86400"],
   "speaker.metricsPort=7474": ["speaker env.BERTH_HEALTH_PORT: 7474"],

@@ -150,6 +150,10 @@ describe("what the speakers are told to ask for", () => {
     expect(scene.addresses("second")).toEqual(["10.0.0.12"]);
   });
 
+  test("an empty list with --probe-free-addresses=false", () => {
+    expect(scene.process.leaseNotes(false)).toEqual({ "berth.dev/next-addresses": "[]" });
+  });
+
   test("nothing of a pool that is full", async () => {
     for (let at = 0; at < 6; at++) scene.service(`web-${at}`);
     await scene.settle();
