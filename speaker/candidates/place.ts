@@ -84,6 +84,8 @@ export interface Place extends Candidates {
   readonly standing: Standing;
   /** Nobody can hold the address and this node is the one to say so. */
   readonly reporter: boolean;
+  /** Nodes whose kernel has the address as its own, even if `excluded` gives another reason for them. */
+  readonly kernelRivals?: readonly string[];
   /** Another node whose kernel answers for it by proxy ARP. */
   readonly arpProxy?: ArpProxy | undefined;
 }
@@ -120,6 +122,9 @@ export function placeOf(vip: VirtualIP, cluster: Cluster, nodes: readonly NodeFa
     ...candidates,
     standing: standingOf(facts, cluster),
     reporter: candidates.ordered.length === 0 && isReporter(facts, cluster.node, nodes),
+    kernelRivals: nodes
+      .filter(({ speaker }) => speaker?.expired === false && speaker.kernelAnswers.has(vip.address))
+      .map(({ name }) => name),
     arpProxy: arpProxyOf(ip.value, vip.l2.interfaces, cluster.node, nodes),
   };
 }

@@ -88,7 +88,7 @@ function conflict(d: Draft): ConditionClaim | undefined {
     const message = `${s.foreign.mac}, no node of this cluster, answers for ${s.address}${both}: give that host another address`;
     return { type: "Conflict", status: "True", reason: "ForeignHost", message };
   }
-  const rivals = d.place.excluded.filter(({ reason }) => reason === "answered-by-kernel").map(({ node }) => node);
+  const rivals = d.place.kernelRivals ?? [];
   if (s.serving !== undefined && rivals.length > 0) {
     const message = `${rivals.slice(0, NODES_NAMED_MAX).join(", ")} answers for ${s.address} as well: ${exclusionText("answered-by-kernel")}`;
     return { type: "Conflict", status: "True", reason: "AnsweredByKernel", message };

@@ -194,6 +194,19 @@ describe("placeOf", () => {
   const at = (one: VirtualIP, changes: Partial<Cluster> = {}, others: readonly NodeFacts[] = []) =>
     placeOf(one, cluster(changes), nodeFacts(cluster(changes), others));
 
+  test.each([
+    ["answered-by-kernel", "Cluster", false],
+    ["no-local-endpoint", "Local", false],
+    ["out-of-service", "Cluster", true],
+  ] as const)(
+    "a node whose kernel has the address is a rival when it is excluded as %s",
+    (reason, policy, outOfService) => {
+      const nodes = new Map([["n2", { ...nodeObject(), outOfService }]]);
+      const others = nodeFacts(cluster({ node: "n2", nodes, kernelAnswers: new Set(["10.0.1.100"]) }), []);
+      expect(at(vip(policy), {}, others)).toMatchObject({ excluded: [{ node: "n2", reason }], kernelRivals: ["n2"] });
+    },
+  );
+
   test("this node by what it sees itself", () => {
     expect(at(vip("Local"))).toMatchObject({
       ordered: [{ node: "n1", instance: "i1", interface: "eth0" }],

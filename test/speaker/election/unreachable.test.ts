@@ -37,8 +37,8 @@ test("who does not hold the address says nothing", () => {
 });
 
 test("a node whose kernel has the address, and answers beside the holder, is named with the way out", () => {
-  const rival = { node: "c", reason: "answered-by-kernel" } as const;
-  const there = { ...place(), excluded: [rival] };
+  const rival = { node: "c", reason: "no-local-endpoint" } as const;
+  const there = { ...place(), excluded: [rival], kernelRivals: ["c"] };
   const told = play(vip(holder("a", 3)), { place: there });
   const conflicts = told.effects.flatMap((one) => (one.type === "condition" ? [one.claim] : []));
   expect(conflicts).toContainEqual({
