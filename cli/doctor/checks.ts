@@ -2,7 +2,7 @@
 
 import { runs } from "../../controller/pools/interval-set.ts";
 import { END_SERVICELB, otherWriterMessage, otherWriterWayOut } from "../../controller/rules/other-writers.ts";
-import { statusOf } from "../../controller/view/status.ts";
+import { outsidePoolProblems, statusOf } from "../../controller/view/status.ts";
 import { formatRange } from "../../lib/address/range.ts";
 import { serviceKey } from "../../lib/model/service.ts";
 import { listed } from "../../lib/model/text.ts";
@@ -78,8 +78,12 @@ export function examine(snapshot: Snapshot, around: Surroundings): readonly Find
     const message = "Berth is not installed yet: kubectl apply -f deploy/berth.yaml";
     return [...before, { isGood: true, message }];
   }
-  const problems = statusOf(snapshot).problems.map((message) => ({ isGood: false, message }));
-  return [...before, ...pools(snapshot), ...speakers(snapshot), ...problems];
+  const fault = (message: string): Finding => ({ isGood: false, message });
+  const outside = outsidePoolProblems(snapshot, snapshot.vips);
+  const problems = statusOf(snapshot)
+    .problems.filter((message) => !outside.includes(message))
+    .map(fault);
+  return [...before, ...outside.map(fault), ...pools(snapshot), ...speakers(snapshot), ...problems];
 }
 
 function version({ version }: Surroundings): Finding {

@@ -1,7 +1,7 @@
 /** The whole of Berth on one screen: what is wrong first. */
 
 import type { Family } from "../../lib/address/ip.ts";
-import { findCondition } from "../../lib/model/conditions.ts";
+import { findCondition, isTrouble } from "../../lib/model/conditions.ts";
 import type { IPPool } from "../../lib/model/ip-pool.ts";
 import { isDrained, isExcluded, isOutOfService, type Node } from "../../lib/model/node.ts";
 import type { Service } from "../../lib/model/service.ts";
@@ -79,10 +79,11 @@ function problemsOf(view: View, nodes: readonly NodeRow[]): readonly string[] {
     ...(view.pools.length === 0 ? ["there is no IPPool: create one with addresses of your network"] : []),
     ...(isLed(view) ? [] : [NO_CONTROLLER]),
     ...speakers,
-    ...view.vips.flatMap((vip) => {
-      const warning = outsidePoolWarning(vip, view.world);
-      return warning === undefined ? [] : [`${usedByText(vip.services)}: ${warning.message}`];
-    }),
+    // An address that left its pool and still works is left to doctor.
+    ...outsidePoolProblems(
+      view,
+      view.vips.filter(({ conditions }) => conditions.some(isTrouble)),
+    ),
     ...view.pools.flatMap(({ meta, conditions }) => {
       const ready = findCondition(conditions, "Ready");
       return ready?.status === "False" ? [`ippool/${meta.name}: ${ready.message}`] : [];
@@ -92,6 +93,13 @@ function problemsOf(view: View, nodes: readonly NodeRow[]): readonly string[] {
       speakerTroubles(vip, view.world).map((one) => `${vip.address} (${usedByText(vip.services)}): ${one.message}`),
     ),
   ];
+}
+
+export function outsidePoolProblems(view: View, vips: View["vips"]): readonly string[] {
+  return vips.flatMap((vip) => {
+    const warning = outsidePoolWarning(vip, view.world);
+    return warning === undefined ? [] : [`${usedByText(vip.services)}: ${warning.message}`];
+  });
 }
 
 function serviceProblem(service: Service): readonly string[] {
