@@ -53,7 +53,6 @@ async function start(options: SpeakerFlags, log: ProgramLogger): Promise<void> {
     node,
     instance,
     answersExcluded: !options.strictExcludeLabel,
-    namespace: options.namespace,
     podName: options.podName,
     api,
     clock: systemClock,
@@ -63,8 +62,7 @@ async function start(options: SpeakerFlags, log: ProgramLogger): Promise<void> {
       setFacts: (facts) => heartbeat.facts(facts),
       tell: (input) => {
         if (input === "shutdown") heartbeat.shutdown();
-        else if (input === "release") heartbeat.release();
-        else heartbeat.fenceAnswered();
+        else heartbeat.release();
       },
     },
     doubt: (all) => watches.doubt(all),

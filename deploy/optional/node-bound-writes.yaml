@@ -77,7 +77,8 @@ spec:
   validations:
     - expression: variables.node != ''
       message: the token of this speaker is not bound to a node
-    # All of its own Lease; of another's nothing but the mark that its node was found gone, in its own name.
+    # A speaker may write all of its own Lease. On another Lease it may only set fenced-by, in its own name: older
+    # speakers still do that during an update or after a rollback.
     - expression: >-
         variables.node == '' || object.metadata.name == 'berth-speaker-' + variables.node
         || (request.operation == 'UPDATE'

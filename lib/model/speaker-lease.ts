@@ -41,6 +41,7 @@ export const ANSWERS_EXCLUDED_ANNOTATION = "berth.dev/answers-excluded";
 export const LEAVING_ANNOTATION = "berth.dev/leaving";
 export const NEXT_INSTANCE_ANNOTATION = "berth.dev/next-instance";
 export const PREVIOUS_INSTANCE_ANNOTATION = "berth.dev/previous-instance";
+/** Older speakers write this on the Lease of a node that they take over from. It is ignored and removed. */
 export const FENCED_BY_ANNOTATION = "berth.dev/fenced-by";
 
 const NAME_PREFIX = "berth-speaker-";
@@ -141,8 +142,6 @@ export interface SpeakerLease {
   readonly nextInstance: string;
   /** Whose records `instance` may adopt without a move: it handed the Lease over while it lived; "" if nobody did. */
   readonly previousInstance: string;
-  /** The node that found this one gone by the wire; its process holds nothing until it has won a new epoch. "" if none. */
-  readonly fencedBy: string;
 }
 
 /** Instance id of a process: `<podUid>/<random>`, so that a restarted container knows its own predecessor. */
@@ -192,7 +191,6 @@ export function parseSpeakerLease(raw: Json): SpeakerLease | undefined {
     leaving: annotations[LEAVING_ANNOTATION] === "true",
     nextInstance: annotations[NEXT_INSTANCE_ANNOTATION] ?? "",
     previousInstance: annotations[PREVIOUS_INSTANCE_ANNOTATION] ?? "",
-    fencedBy: annotations[FENCED_BY_ANNOTATION] ?? "",
   };
 }
 
@@ -237,7 +235,6 @@ export function serializeSpeakerLease(lease: SpeakerLease): Json {
     [LEAVING_ANNOTATION]: lease.leaving ? "true" : "",
     [NEXT_INSTANCE_ANNOTATION]: lease.nextInstance,
     [PREVIOUS_INSTANCE_ANNOTATION]: lease.previousInstance,
-    [FENCED_BY_ANNOTATION]: lease.fencedBy,
   };
   const marked = Object.entries(marks).filter(([, value]) => value !== "");
   return {

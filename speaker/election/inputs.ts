@@ -68,8 +68,6 @@ export type Effect =
       readonly claim: ConditionClaim;
       readonly conditions: readonly Condition[];
     }
-  /** The wire alone has made this node answer: the victim's Lease is to be marked, once for all its addresses on that interface of it (F5). */
-  | { readonly type: "mark-lost"; readonly node: string; readonly instance: string; readonly interface: string }
   /** This node runs, and a peer that found it gone, behind this interface of it, has taken what it held. */
   | { readonly type: "missed"; readonly by: string; readonly interface: string }
   /** This node became the one that answers; once per epoch. */

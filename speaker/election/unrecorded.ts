@@ -23,7 +23,6 @@ export function serveUnrecorded(d: Draft, on: On, why: MoveReason): void {
     backMs: undefined,
   };
   begin(d, on, true, why, nextEpoch(d));
-  d.effects.push({ type: "mark-lost", node: record.node, instance: record.instance, interface: record.interface });
 }
 
 /** The same for what a node that leaves still answers for: it falls silent when it hears this one, and is neither marked nor pursued. */

@@ -30,8 +30,7 @@ export function accept(state: HeartbeatState, lease: SpeakerLease, rolledBack: b
   const isAlive = state.lease === undefined || isRenewed(state.lease, lease);
   const floor = rolledBack ? version : higherResourceVersion(state.floor, version);
   const seen: HeartbeatState = { ...state, lease, known: true, floor, changedMs: isAlive ? now : state.changedMs };
-  const placed = place(seen, lease, rolledBack, now);
-  return noteFence(placed.state, placed.effects, lease);
+  return place(seen, lease, rolledBack, now);
 }
 
 function place(state: HeartbeatState, lease: SpeakerLease, rolledBack: boolean, now: number): Accepted {
@@ -71,12 +70,4 @@ function place(state: HeartbeatState, lease: SpeakerLease, rolledBack: boolean, 
     default:
       return assertNever(state.role);
   }
-}
-
-function noteFence(state: HeartbeatState, effects: readonly HeartbeatEffect[], lease: SpeakerLease): Accepted {
-  const by = lease.fencedBy;
-  if (by === state.fence.by) return { state, effects };
-  const next: HeartbeatState = { ...state, fence: { by, answered: false } };
-  if (by === "" || state.role.type !== "acting") return { state: next, effects };
-  return { state: next, effects: [...effects, { type: "marked-lost", by }] };
 }

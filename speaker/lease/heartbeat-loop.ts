@@ -40,7 +40,6 @@ export interface Heartbeat {
   /** The own node's Lease as the informer of the Leases shows it; undefined: deleted. */
   observed(lease: SpeakerLease | undefined): void;
   facts(facts: SpeakerFacts): void;
-  fenceAnswered(): void;
   shutdown(): void;
   release(): void;
   readonly role: HeartbeatRole["type"];
@@ -83,9 +82,6 @@ class HeartbeatLoop implements Heartbeat {
   }
   facts(facts: SpeakerFacts): void {
     this.#inbox.put({ type: "facts", facts });
-  }
-  fenceAnswered(): void {
-    this.#inbox.put({ type: "mark-answered" });
   }
   shutdown(): void {
     this.#inbox.put({ type: "shutdown" });

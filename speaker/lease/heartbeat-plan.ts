@@ -35,8 +35,7 @@ export function factsToWrite(state: HeartbeatState): SpeakerFacts | undefined {
 
 /**
  * Whether others must know it before the next renewal. Where a node hears somebody no more, or again, it protects itself until then, and a
- * port that flaps must cost no writes, which would also get in the way of a mark about one interface (lost-mark.ts); but that it hears at all others
- * wait for (election.md section 5).
+ * port that flaps must cost no writes; but that it hears at all others wait for (election.md section 5).
  */
 export function isUrgent(state: HeartbeatState): boolean {
   const { facts, lease } = state;
@@ -97,6 +96,5 @@ function actingCall(state: HeartbeatState): LeaseCall | "end" {
     from: lease,
     facts: factsToWrite(state),
     leaving: state.shutdown === "asked",
-    unfence: state.fence.answered ? state.fence.by : "",
   };
 }

@@ -25,8 +25,6 @@ export type LeaseCall =
       /** undefined when they stand there already. */
       readonly facts: SpeakerFacts | undefined;
       readonly leaving: boolean;
-      /** The mark `fenced-by` to take away; "" for none. */
-      readonly unfence: string;
     }
   /** Says that this process waits to take over. */
   | { readonly type: "queue"; readonly from: SpeakerLease }
@@ -66,8 +64,6 @@ export interface HeartbeatState {
   readonly leavingTold: boolean;
   /** This process has named itself as the next instance once, over whoever stood there. */
   readonly queuedOnce: boolean;
-  /** The value of `fenced-by` that was told, and whether the fence was answered. */
-  readonly fence: { readonly by: string; readonly answered: boolean };
   readonly random: number;
 }
 
@@ -82,8 +78,6 @@ export type HeartbeatInput =
   /** Nothing was answered. Whether it took effect is not known. */
   | { readonly type: "failed"; readonly request: number }
   | { readonly type: "facts"; readonly facts: SpeakerFacts }
-  /** Every VirtualIP was read after `marked-lost`; the mark may go. */
-  | { readonly type: "mark-answered" }
   /** SIGTERM: hand the Lease to the next instance, or mark the node as leaving. */
   | { readonly type: "shutdown" }
   /** Everything held was handed over to other nodes: give the Lease up. */
@@ -106,8 +100,6 @@ export type HeartbeatEffect =
   | { readonly type: "renewed"; readonly resourceVersion: string }
   /** The API server's store went back: relist everything without a resourceVersion. */
   | { readonly type: "rollback" }
-  /** Another node declared this one gone: silent until every VirtualIP was read, then `mark-answered`. */
-  | { readonly type: "marked-lost"; readonly by: string }
   /** `leaving` stands in the Lease: hand over address by address, then give `release`. */
   | { readonly type: "leaving" }
   /** The Lease names the next instance; go on answering until `successor-acting`, and then for a second. */

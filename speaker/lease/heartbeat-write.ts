@@ -1,6 +1,6 @@
 /**
  * The calls of a heartbeat as requests. Writes are JSON patches (RFC 6902) that test what they rely on, and touch
- * nothing else: a mark that another node writes on this Lease survives every renewal. The API server answers 422 to a
+ * nothing else: an annotation that another process writes survives every renewal. The API server answers 422 to a
  * patch whose test fails.
  */
 import { apiPath, pointerSegment } from "../../lib/kube/path.ts";
@@ -95,7 +95,6 @@ function newLease(facts: SpeakerLease["facts"], context: LeaseContext): Json {
     leaving: false,
     nextInstance: "",
     previousInstance: "",
-    fencedBy: "",
   });
 }
 
@@ -123,7 +122,7 @@ function takeOver(call: Extract<LeaseCall, { type: "take" }>, context: LeaseCont
 }
 
 function renewal(call: Extract<LeaseCall, { type: "renew" }>, context: LeaseContext): readonly Operation[] {
-  const { from, facts, leaving, unfence } = call;
+  const { from, facts, leaving } = call;
   const operations: Operation[] = [
     ...ownedBy(context),
     { op: "add", path: "/spec/renewTime", value: microTime(context.wallMs) },
@@ -138,11 +137,8 @@ function renewal(call: Extract<LeaseCall, { type: "renew" }>, context: LeaseCont
   else if (LEAVING_ANNOTATION in from.meta.annotations) {
     operations.push({ op: "remove", path: annotation(LEAVING_ANNOTATION) });
   }
-  if (unfence !== "") {
-    operations.push(
-      { op: "test", path: annotation(FENCED_BY_ANNOTATION), value: unfence },
-      { op: "remove", path: annotation(FENCED_BY_ANNOTATION) },
-    );
+  if (FENCED_BY_ANNOTATION in from.meta.annotations) {
+    operations.push({ op: "remove", path: annotation(FENCED_BY_ANNOTATION) });
   }
   return operations;
 }

@@ -55,7 +55,6 @@ export function initialHeartbeat(node: string, instance: string, seed: number): 
     shutdown: "no",
     leavingTold: false,
     queuedOnce: false,
-    fence: { by: "", answered: false },
     random: seed,
   };
 }
@@ -76,9 +75,6 @@ export function stepHeartbeat(state: HeartbeatState, input: HeartbeatInput, now:
       return state.inFlight?.request === input.request ? onFailed(state, now) : plan(state, [], now);
     case "facts":
       return onFacts(state, input.facts, now);
-    case "mark-answered":
-      if (state.fence.by === "" || state.fence.answered) return plan(state, [], now);
-      return plan({ ...state, fence: { ...state.fence, answered: true }, dueMs: now }, [], now);
     case "shutdown":
       if (state.shutdown !== "no") return plan(state, [], now);
       return plan({ ...state, shutdown: "asked", dueMs: now }, [], now);
@@ -195,7 +191,6 @@ function hasten(state: HeartbeatState, now: number): HeartbeatState {
   if (lease.instance !== state.instance || canHand) return sooner(now);
   if (state.shutdown === "asked" && !lease.leaving) return sooner(now);
   if (state.shutdown === "release") return sooner(now);
-  if (state.fence.answered && state.fence.by === lease.fencedBy) return sooner(now);
   return dueForFacts(state, now);
 }
 

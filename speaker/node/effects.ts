@@ -2,8 +2,6 @@
 import type { Place } from "../candidates/place.ts";
 import type { Effect } from "../election/inputs.ts";
 import type { AddressState } from "../election/state.ts";
-import { lostMark, markScope } from "../lease/lost-mark.ts";
-import type { PeersState } from "../lease/peers.ts";
 import { pathKey } from "../neighbours/path.ts";
 import { PROBES_MAX, type SpeakerEffect } from "./state.ts";
 import { answeringOn } from "./table.ts";
@@ -12,12 +10,8 @@ import { answeringOn } from "./table.ts";
 export interface Outlet {
   readonly effects: SpeakerEffect[];
   readonly probing: Probing;
-  /** Nodes whose Lease is marked in this step already, each with the interface that the mark is about. */
-  readonly marked: Map<string, string>;
   /** Peers that have found this node gone, by wireKey. */
   readonly missed: Set<string>;
-  readonly by: string;
-  readonly peers: PeersState;
 }
 
 /** What one address wants done, as the shell is told. */
@@ -33,9 +27,6 @@ export function route(effect: Effect, current: AddressState, place: Place, out: 
         for (const one of answeringOn(current, place))
           effects.push({ type: "worker", message: { ...effect, interface: one } });
       return;
-    case "mark-lost":
-      mark(effect, out);
-      return;
     case "missed":
       out.missed.add(pathKey(effect.by, effect.interface));
       return;
@@ -45,18 +36,6 @@ export function route(effect: Effect, current: AddressState, place: Place, out: 
     default:
       effects.push(effect);
   }
-}
-
-/** Of a node with one interface all is gone; of one with several, what stands behind this one (E11). */
-function mark(effect: Extract<Effect, { type: "mark-lost" }>, { effects, marked, by, peers }: Outlet): void {
-  const lease = peers.peers.get(effect.node)?.lease;
-  const before = marked.get(effect.node);
-  const hasOthers = (lease?.facts.interfaces.length ?? 0) > 1;
-  const known = before === undefined ? (lease?.fencedBy ?? "") : lostMark(by, before);
-  const scope = hasOthers ? markScope(known, effect.interface) : "";
-  if (before === scope || before === "") return;
-  marked.set(effect.node, scope);
-  effects.push({ ...effect, by, interface: scope, resourceVersion: lease?.meta.resourceVersion ?? "" });
 }
 
 export interface Probing {

@@ -45,8 +45,7 @@ export function elect(
   const names = new Map(state.names);
   const probing = { serial: state.probeSerial, probes: new Map(state.probes) };
   const effects: SpeakerEffect[] = [];
-  const by = `${state.node}/${Math.round(now)}`;
-  const out: Outlet = { effects, probing, marked: new Map(), missed: new Set(), by, peers: state.peers };
+  const out: Outlet = { effects, probing, missed: new Set() };
   const onTheWay = countOnTheWay(addresses.values(), state.node, now);
   const shared: View = { ...view, onTheWay, unrecorded: countUnrecorded(addresses.values()) };
   let isAnsweredAnew = isAnsweredElsewhere;

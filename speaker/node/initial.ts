@@ -15,7 +15,6 @@ export function initialSpeaker(node: string, instance: string, now: number, answ
     synced: false,
     linked: false,
     leaving: undefined,
-    declaredLost: false,
     vips: new Map(),
     nodes: new Map(),
     endpoints: new Map(),

@@ -6,7 +6,6 @@ import { kernelAnswers, localAddresses, rangesOf } from "../candidates/kernel-an
 import { join, stillJoined } from "../candidates/segments.ts";
 import type { Input } from "../election/inputs.ts";
 import type { FromWorker } from "../frames/messages.ts";
-import { markedInterface } from "../lease/lost-mark.ts";
 import { type PeersInput, stepPeers } from "../lease/peers.ts";
 import { without } from "../neighbours/broken-paths.ts";
 import { onHearing } from "../neighbours/hearing.ts";
@@ -105,7 +104,6 @@ function know(batch: Batch, input: SpeakerInput, own: Set<keyof Lists>, now: num
       break;
     case "lease-event":
       batch.events.push(input.event);
-      if (input.event === "marked-lost") declareLost(batch, markedInterface(input.mark ?? ""));
       break;
     case "shutdown":
       batch.shutdown = true;
@@ -260,16 +258,6 @@ function onBack(batch: Batch, node: string, ownInterface: string): void {
   batch.state = { ...state, verdicts: without(state.verdicts, key), brokenPaths };
   for (const one of state.addresses.values()) {
     if (one.serving?.interface === ownInterface) tell(batch, one.name, { type: "back", node });
-  }
-}
-
-/** `fenced-by` stands in the own Lease: as after a fence of the worker, nothing is answered there that was not read again. */
-function declareLost(batch: Batch, on: string): void {
-  batch.state = { ...batch.state, declaredLost: true };
-  for (const { name, serving, record } of batch.state.addresses.values()) {
-    // What is answered on another interface, nobody there has missed (E11).
-    const isBeside = serving !== undefined && serving.interface !== on && record?.interface !== on;
-    if (on === "" || !isBeside) tell(batch, name, { type: "fenced" });
   }
 }
 

@@ -40,7 +40,7 @@ export type Leaving =
   | { readonly kind: "done" };
 
 /** What the heartbeat tells of a shutdown (speaker/lease/heartbeat-types.ts). */
-export type LeaseEvent = "leaving" | "handed-over" | "successor-acting" | "ended" | "marked-lost";
+export type LeaseEvent = "leaving" | "handed-over" | "successor-acting" | "ended";
 
 export interface SpeakerState {
   readonly node: string;
@@ -54,8 +54,6 @@ export interface SpeakerState {
   /** rtnetlink has spoken. */
   readonly linked: boolean;
   readonly leaving: Leaving | undefined;
-  /** Another node has declared this one gone; ends when every record was read again (F5). */
-  readonly declaredLost: boolean;
   /** BOUNDED, as all maps here, by the objects of the API server. */
   readonly vips: ReadonlyMap<string, VirtualIP>;
   readonly nodes: ReadonlyMap<string, NodeObjectFacts>;
@@ -149,27 +147,17 @@ export type SpeakerInput =
   | { readonly type: "gateways"; readonly byInterface: ReadonlyMap<string, Gateway> }
   | { readonly type: "read"; readonly name: string; readonly id: number; readonly result: ReadResult }
   | { readonly type: "written"; readonly name: string; readonly epoch: number; readonly result: WriteResult }
-  | { readonly type: "lease-event"; readonly event: LeaseEvent; readonly mark?: string }
+  | { readonly type: "lease-event"; readonly event: LeaseEvent }
   | { readonly type: "shutdown" }
   | { readonly type: "tick" };
 
 export type SpeakerEffect =
-  | Exclude<Effect, { type: "probe" | "announce" | "mark-lost" | "missed" }>
-  /** The wire has found this process of another node gone, and its addresses are taken: says so in its Lease (F5). */
-  | {
-      readonly type: "mark-lost";
-      readonly node: string;
-      readonly instance: string;
-      readonly by: string;
-      /** Its interface behind which it is gone, as long as its Lease has this resourceVersion; "": the whole node (lost-mark.ts). */
-      readonly interface: string;
-      readonly resourceVersion: string;
-    }
+  | Exclude<Effect, { type: "probe" | "announce" | "missed" }>
   | { readonly type: "worker"; readonly message: ToWorker }
   /** What others must know of this node: for its Lease. */
   | { readonly type: "facts"; readonly facts: LeaseFacts }
-  /** For the heartbeat: the process goes; everything is handed over; every record was read after a fence. */
-  | { readonly type: "heartbeat"; readonly input: "shutdown" | "release" | "mark-answered" }
+  /** For the heartbeat: the process goes; everything is handed over. */
+  | { readonly type: "heartbeat"; readonly input: "shutdown" | "release" }
   /** The watch of Leases does not deliver: they are to be listed again, and now and then `all`, since nothing proves that any watch does (F7). */
   | { readonly type: "doubt-watches"; readonly all: boolean }
   /** Nothing is answered any more that somebody else could answer: the process may end. */

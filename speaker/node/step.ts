@@ -36,7 +36,7 @@ export function stepSpeaker(before: SpeakerState, inputs: readonly SpeakerInput[
     placed.names.length > 0 || isListeningAnew || elected.isWatchedAnew || isWatchingAnother(before, state);
   state = tellWorker(state, isWatchedAnew, now, effects);
   resume(batch, effects);
-  state = askAhead(leave(answerMark(state, effects), { shutdown: false, events: [] }, now, effects), now, effects);
+  state = askAhead(leave(state, { shutdown: false, events: [] }, now, effects), now, effects);
   const dueMs = wakeAt(state, now);
   return { state: { ...state, dueMs }, effects, wakeAt: dueMs };
 }
@@ -74,13 +74,6 @@ function resume({ fence }: Batch, effects: SpeakerEffect[]): void {
   // Behind the table, in front of everything that is announced under it.
   const at = table < 0 ? effects.length : table + 1;
   effects.splice(at, 0, { type: "worker", message: { type: "resume", fence } });
-}
-
-/** Every record was read after another node declared this one gone: its mark may go (F5). */
-function answerMark(state: SpeakerState, effects: SpeakerEffect[]): SpeakerState {
-  if (!state.declaredLost || [...state.addresses.values()].some((one) => one.reading !== undefined)) return state;
-  effects.push({ type: "heartbeat", input: "mark-answered" });
-  return { ...state, declaredLost: false };
 }
 
 /** Every address is listened for: whoever is next must know that somebody else has announced it already. */

@@ -23,8 +23,6 @@ export function newsInputs(news: Exclude<HeartbeatEffect, { type: "request" }>):
     case "successor-acting":
     case "ended":
       return [{ type: "lease-event", event: news.type }];
-    case "marked-lost":
-      return [{ type: "lease-event", event: news.type, mark: news.by }];
     case "queued":
     case "rollback":
       return [];

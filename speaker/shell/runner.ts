@@ -85,9 +85,6 @@ export class Runner {
       case "worker":
         executors.worker(effect, state);
         break;
-      case "mark-lost":
-        executors["mark-lost"](effect, state);
-        break;
       case "facts":
         executors.facts(effect, state);
         break;

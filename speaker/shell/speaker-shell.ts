@@ -17,7 +17,7 @@ import { KernelReader } from "./host/kernel-reader.ts";
 import { WirelessWarning } from "./host/wireless.ts";
 import { Limiter, RECORDS_MAX } from "./limiter.ts";
 import { FrameCounters, failoverSeconds, fences, moves, recordCalls, yields } from "./metrics.ts";
-import { readRecord, writeCondition, writeFence, writeRecord } from "./records.ts";
+import { readRecord, writeCondition, writeRecord } from "./records.ts";
 import { Runner } from "./runner.ts";
 
 /** The frame worker's end here: speaker/worker/frame-port.ts, or a test's. */
@@ -29,7 +29,7 @@ export interface FramePortLike {
 /** What the loop asks of the node's Lease. */
 export interface HeartbeatPort {
   setFacts(facts: SpeakerFacts): void;
-  tell(input: "shutdown" | "release" | "mark-answered"): void;
+  tell(input: "shutdown" | "release"): void;
 }
 
 export interface SpeakerShellOptions {
@@ -37,8 +37,6 @@ export interface SpeakerShellOptions {
   readonly instance: string;
   /** Whether this node answers where nobody else may while it has the exclude label. */
   readonly answersExcluded: boolean;
-  /** Where the Leases of the speakers are. */
-  readonly namespace: string;
   readonly podName: string;
   readonly api: KubeApi;
   readonly clock: Clock;
@@ -102,7 +100,6 @@ export class SpeakerShell {
           options.log.info({ vip: effect.name, reason: effect.reason, epoch: effect.epoch }, "stopped answering");
         },
         worker: (effect) => options.frames.send(effect.message),
-        "mark-lost": (effect) => this.#markLost(effect),
         facts: (effect) => options.heartbeat.setFacts(effect.facts),
         heartbeat: (effect) => options.heartbeat.tell(effect.input),
         "doubt-watches": (effect) => options.doubt(effect.all),
@@ -222,26 +219,6 @@ export class SpeakerShell {
       recordCalls.inc({ call: "read", result: result.kind });
       if (result.kind === "failed") this.#options.log.warn({ vip: name, error: error?.message }, "record not read");
       this.post({ type: "read", name, id, result });
-    });
-  }
-
-  /** One attempt: without it the victim still finds itself replaced in every record. */
-  #markLost(effect: Extract<SpeakerEffect, { type: "mark-lost" }>): void {
-    const { api, namespace, log } = this.#options;
-    const { node, by } = effect;
-    const reason = [...this.state.verdicts.values()].find((one) => one.node === node)?.kind;
-    this.#records.run(`fence ${node} ${effect.interface}`, async () => {
-      try {
-        await writeFence(api, namespace, effect);
-        recordCalls.inc({ call: "fence", result: "ok" });
-        log.warn({ node, by, reason }, "a node is gone by the wire: its Lease says so now");
-      } catch (thrown) {
-        recordCalls.inc({ call: "fence", result: "failed" });
-        log.warn(
-          { node, by, reason, error: BerthError.from(thrown).message },
-          "a node is gone by the wire; its Lease was not marked",
-        );
-      }
     });
   }
 

@@ -122,6 +122,7 @@ describe("the optional admission policy", () => {
   });
 
   test("Leases: all of one's own, of others the mark alone, in one's own name", async () => {
+    // Older speakers write this annotation during an update.
     const mark = (by: string) => ({ metadata: { annotations: { "berth.dev/fenced-by": by } } });
     expect(await write("n1", "lease", "n1", renewal())).toMatchObject({ status: 200 });
     expect(await write("n1", "lease", "n2", mark("n1/1"))).toMatchObject({ status: 200 });

@@ -121,7 +121,6 @@ function leaseObject(node: string, { mac, address4, linkLocal }: Place): Json {
     leaving: false,
     nextInstance: "",
     previousInstance: "",
-    fencedBy: "",
   });
 }
 

@@ -64,7 +64,6 @@ describe("the Lease of a speaker", () => {
       leaving: true,
       nextInstance: "pod/2",
       previousInstance: "pod/0",
-      fencedBy: "n2",
     });
     const again = parseSpeakerLease(serializeSpeakerLease(read));
     expect({ ...again, meta: undefined }).toEqual({ ...read, meta: undefined });
@@ -77,7 +76,6 @@ describe("the Lease of a speaker", () => {
       instance: "",
       leaving: false,
       nextInstance: "",
-      fencedBy: "",
       facts: {
         interfaces: [],
         proxyReady: true,

@@ -172,5 +172,5 @@ function isContested({ holder }: VirtualIP, nodes: readonly string[]): boolean {
 }
 
 function isAble({ dead, frozen, worker, state }: SimProcess): boolean {
-  return !dead && !frozen && worker.isRunning && state.own.phase === "acting" && !state.declaredLost;
+  return !dead && !frozen && worker.isRunning && state.own.phase === "acting";
 }

@@ -109,3 +109,15 @@ test("a machine that is paused while the main thread stands still goes on as bef
   cluster.run(30_000);
   expect(unsound(cluster)).toEqual([]);
 });
+
+test.each(SEEDS)(
+  "a paused holder withdraws 100 addresses in time although the API server is slow (seed %i)",
+  (seed) => {
+    const { cluster, holder } = settled({ seed, nodes: 2, addresses: 100 });
+    cluster.api.slowMs = 2_000;
+    begin(cluster, "pause", holder, 1_500);
+    cluster.run(4_500);
+    expect(cluster.moves).not.toEqual([]);
+    expect(cluster.invariants.violations).toEqual([]);
+  },
+);

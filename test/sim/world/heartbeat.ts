@@ -108,16 +108,13 @@ function perform(api: SimApi, node: string, instance: string, call: LeaseCall, r
         leaving: false,
         nextInstance: "",
         previousInstance: "",
-        fencedBy: "",
         renewTime,
       });
     case "renew":
       if (lease.instance !== instance) return { kind: "refused" };
-      if (call.unfence !== "" && call.unfence !== lease.fencedBy) return { kind: "refused" };
       return put({
         ...(call.facts === undefined ? lease : withFacts(lease, call.facts)),
         leaving: call.leaving,
-        fencedBy: call.unfence === "" ? lease.fencedBy : "",
         renewTime,
       });
     case "queue":

@@ -134,6 +134,5 @@ export function speakerLease(node: string, instance: string, revision: number): 
     leaving: false,
     nextInstance: "",
     previousInstance: "",
-    fencedBy: "",
   };
 }

@@ -14,7 +14,7 @@ import type { SimApi } from "./api.ts";
 import { SimHeartbeat } from "./heartbeat.ts";
 import { SimInformers } from "./informers.ts";
 import { gatewayOn, link } from "./objects.ts";
-import { givesUpLoudly, postCondition, SimRecords, writeFence } from "./records.ts";
+import { givesUpLoudly, postCondition, SimRecords } from "./records.ts";
 import { type Clocks, MachineTime, type Time } from "./timeline.ts";
 import type { SimWire } from "./wire.ts";
 import { SimWorker } from "./worker.ts";
@@ -261,9 +261,6 @@ export class SimProcess {
         break;
       case "heartbeat":
         this.#heartbeat.input({ type: effect.input });
-        break;
-      case "mark-lost":
-        writeFence(api, this.#records, effect);
         break;
       case "moved":
         this.#options.onMove(node, effect.name, effect.reason, effect.epoch);

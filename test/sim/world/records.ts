@@ -1,14 +1,10 @@
-/** What a speaker writes and reads (speaker/shell/records.ts). */
-import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import type { HolderIntent } from "../../../speaker/election/inputs.ts";
-import { lostMark, markScope } from "../../../speaker/lease/lost-mark.ts";
 import type { SpeakerEffect } from "../../../speaker/node/state.ts";
 import { RECORDS_MAX } from "../../../speaker/shell/limiter.ts";
 import type { SimApi } from "./api.ts";
 import type { SimProcess } from "./process.ts";
 
 type ConditionEffect = Extract<SpeakerEffect, { type: "condition" }>;
-type MarkLost = Extract<SpeakerEffect, { type: "mark-lost" }>;
 
 /** Server-side apply of one type of condition; the others stay. */
 export function postCondition(api: SimApi, by: string, { claim, name, uid }: ConditionEffect): void {
@@ -27,25 +23,6 @@ export function givesUpLoudly({ node, state, worker }: SimProcess, name: string,
   if (to.node === node || to.from === node) return false;
   const { address = name, record } = state.addresses.get(name) ?? {};
   return record?.node === node && worker.answers(address);
-}
-
-/** The mark on the Lease of the process that the wire found gone, if it still is that process. */
-export function writeFence(api: SimApi, records: SimRecords, effect: MarkLost): void {
-  const { node, instance, by } = effect;
-  const attempt = (left: number, on: string, resourceVersion: string): void => {
-    const patch = (): boolean => {
-      const lease = api.leases.get(node);
-      if (on !== "" && lease?.meta.resourceVersion !== resourceVersion) return false;
-      if (lease?.instance === instance) api.putLease({ ...lease, fencedBy: lostMark(by, on) });
-      return true;
-    };
-    const again = (lease: SpeakerLease | undefined): void =>
-      attempt(left - 1, left === 1 ? "" : markScope(lease?.fencedBy ?? "", on), lease?.meta.resourceVersion ?? "");
-    records.call(patch, (isDone) => {
-      if (isDone === false) records.call<SpeakerLease | undefined>(() => api.leases.get(node), again);
-    });
-  };
-  attempt(3, effect.interface, effect.resourceVersion);
 }
 
 /** Calls that wait for each other, as those of speaker/shell/speaker-shell.ts do. */

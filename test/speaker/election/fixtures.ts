@@ -184,8 +184,6 @@ function effectText(effect: Effect): string {
     case "moved":
     case "yielded":
       return `${effect.type} ${effect.reason}`;
-    case "mark-lost":
-      return `marks ${effect.node}`;
     case "missed":
       return `missed by ${effect.by}`;
     default:

@@ -12,7 +12,7 @@ const written = (record: Holder): Input => ({
   result: { kind: "ok", vip: vip(record) },
 });
 const heard = (mac: string, how: "announcement" | "answer" = "announcement"): Input => ({ type: "heard", mac, how });
-const TAKEN = "answers, claim 4 | announce, moved holder-unreachable, marks b, write a@4 holder-unreachable";
+const TAKEN = "answers, claim 4 | announce, moved holder-unreachable, write a@4 holder-unreachable";
 
 describe("a holder that the wire finds gone", () => {
   test("the first in line answers at once; the victim's Lease is marked and the record follows", () => {
@@ -176,7 +176,7 @@ describe("answered before any record", () => {
 
   test("without the API it is answered, and written when the API is there again", () => {
     const down = start(...lost("abc", { hasApi: false }));
-    expect(sketch(down)).toBe("answers | announce, moved holder-unreachable, marks b");
+    expect(sketch(down)).toBe("answers | announce, moved holder-unreachable");
     expect(sketch(next(down, { afterMs: 60_000 }))).toContain("claim 4");
   });
 

@@ -79,19 +79,16 @@ describe("the heartbeat's shell", () => {
     expect([api.closings, news]).toEqual([1, ["pulse-lost", "pulse"]]);
   });
 
-  test("the watch, a fence, shutdown and release reach the machine", async () => {
+  test("the watch, shutdown and release reach the machine", async () => {
     const { heartbeat, news } = setUp();
     await api.last.refuse(notFound());
     await api.last.answer(lease("berth-speaker-n1", "5", "pod/1"));
     await api.last.answer(lease("berth-speaker-n1", "6", "pod/1"));
     const seen = heartbeat.lease;
     if (seen === undefined) throw new Error("no lease");
-    const meta = { ...seen.meta, resourceVersion: "7", annotations: { "berth.dev/fenced-by": "n2" } };
-    heartbeat.observed({ ...seen, meta, fencedBy: "n2" });
-    expect(news.at(-1)).toBe("marked-lost");
-    heartbeat.fenceAnswered();
-    expect(api.last.body).toContainEqual({ op: "remove", path: "/metadata/annotations/berth.dev~1fenced-by" });
-    await api.last.answer(lease("berth-speaker-n1", "8", "pod/1"));
+    const meta = { ...seen.meta, resourceVersion: "7" };
+    heartbeat.observed({ ...seen, meta });
+    expect(heartbeat.lease?.meta.resourceVersion).toBe("7");
     heartbeat.shutdown();
     expect(api.last.body).toContainEqual({
       op: "add",

@@ -138,36 +138,22 @@ describe("facts and marks", () => {
     expect(old.sent.length).toBe(before);
   });
 
-  test("fenced-by survives renewals, is told once, and goes when it was answered", () => {
+  test("fenced-by, which older speakers write, is ignored and removed by a renewal", () => {
     const { world, old } = acting();
-    annotate(world, FENCED_BY_ANNOTATION, "n2");
+    annotate(world, FENCED_BY_ANNOTATION, "n2/17 eth0");
     world.run(10_000);
-    expect([old.news, world.lease().fencedBy]).toEqual([["acting", "marked-lost n2"], "n2"]);
-    world.input(old, { type: "mark-answered" });
-    world.run(100);
-    expect(world.lease().fencedBy).toBe("");
-    annotate(world, FENCED_BY_ANNOTATION, "n2");
-    world.run(4_000);
-    expect(old.news).toEqual(["acting", "marked-lost n2", "marked-lost n2"]);
+    expect(old.news).toEqual(["acting"]);
+    expect(world.lease().meta.annotations[FENCED_BY_ANNOTATION]).toBeUndefined();
   });
 
-  test("another fence that came meanwhile is not taken away with the first", () => {
-    const { world, old } = acting();
-    annotate(world, FENCED_BY_ANNOTATION, "n2");
-    world.show(old);
-    annotate(world, FENCED_BY_ANNOTATION, "n3");
-    world.input(old, { type: "mark-answered" });
-    world.run(10_000);
-    expect([world.lease().fencedBy, old.news]).toEqual(["n3", ["acting", "marked-lost n2", "marked-lost n3"]]);
-  });
-
-  test("a fence on the old one's Lease is told to the one that it is handed to", () => {
+  test("fenced-by does not disturb a rolling update", () => {
     const { world, old } = acting();
     const fresh = world.boot("new/1", 2);
     world.run(4_000);
-    annotate(world, FENCED_BY_ANNOTATION, "n2");
+    annotate(world, FENCED_BY_ANNOTATION, "n2/17");
     world.input(old, { type: "shutdown" });
     world.run(4_000);
-    expect(fresh.news).toEqual(["queued", "acting old/1", "marked-lost n2"]);
+    expect(fresh.news).toEqual(["queued", "acting old/1"]);
+    expect(world.lease().meta.annotations[FENCED_BY_ANNOTATION]).toBeUndefined();
   });
 });

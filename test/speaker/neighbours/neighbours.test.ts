@@ -84,7 +84,10 @@ test("what another node writes in the Lease of one that had run out does not mak
   one.tell({ type: "pulse-lost" });
   one.tell({
     type: "lease",
-    lease: { ...one.seen, fencedBy: "n3/1", meta: { ...one.seen.meta, resourceVersion: "9" } },
+    lease: {
+      ...one.seen,
+      meta: { ...one.seen.meta, annotations: { "berth.dev/fenced-by": "n3/1" }, resourceVersion: "9" },
+    },
   });
   expect(one.counts).toEqual(["fresh", false]);
 });

@@ -37,7 +37,7 @@ class Speaker {
   constructor(level: LogLevel) {
     this.log = createLogger({ name: "s", level, sink: { write: (line) => this.#lines.push(JSON.parse(line)) } });
     this.#shell = new SpeakerShell({
-      ...{ node: "n1", instance: "i-n1", answersExcluded: true, namespace: "berth-system", podName: "pod" },
+      ...{ node: "n1", instance: "i-n1", answersExcluded: true, podName: "pod" },
       ...{ api: writes(), clock: this.time, scheduler: this.time, log: this.log },
       frames: {
         send: (message) => void this.#toWorker.push(message),

@@ -12,7 +12,6 @@ function shell() {
     node: "a",
     instance: "ia",
     answersExcluded: true,
-    namespace: "berth-system",
     podName: "",
     // Nothing is called: the speaker knows of no address.
     api: {} as KubeApi,

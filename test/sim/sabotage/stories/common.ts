@@ -126,20 +126,6 @@ export const oneTaker: SabotageStory = (sabotage) =>
     return expected(cluster.moves.length === lost, `${lost} addresses were lost, moved: ${told(cluster)}`);
   });
 
-/**
- * Silent at once by its Lease; by the announcement of the taker it would ask the slow server first, and wait 200 ms. With a slow API
- * server the records name a paused node for long after its addresses were taken.
- */
-export const pausedWithSlowApi: SabotageStory = (sabotage) =>
-  [1, 2, 3].flatMap((seed) => {
-    const { cluster, holder } = settled({ sabotage, seed, nodes: 2, addresses: 100 });
-    cluster.api.slowMs = 2_000;
-    begin(cluster, "pause", holder, 1_500);
-    cluster.run(4_500);
-    const { longestMs, violations } = cluster.invariants;
-    return [...violations, ...expected(longestMs < 250, `two answered for ${Math.round(longestMs)} ms`)];
-  });
-
 /** Stopped for longer than its speaker is waited for, and shorter than the fence needs. */
 export const frozen: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage, addresses: 4 });

@@ -101,13 +101,6 @@ export const BROKEN: readonly Broken[] = [
     story: stories.starvedWatchers,
   },
   { rule: "the second in line waits (E7)", sabotage: { times: { wireRankMs: 0 } }, story: stories.oneTaker },
-  {
-    rule: "fenced-by on one's own Lease silences (F5)",
-    sabotage: {
-      input: (input) => (input.type === "lease-event" && input.event === "marked-lost" ? undefined : input),
-    },
-    story: stories.pausedWithSlowApi,
-  },
   { rule: "what queued up in a gap is never answered (S3)", sabotage: { answersBacklog: true }, story: stories.frozen },
   { rule: "a hand-over says who hands over (F10)", sabotage: { forgetsFrom: true }, story: stories.handOver },
   {
@@ -238,14 +231,6 @@ export const BROKEN: readonly Broken[] = [
   {
     rule: "what one wire says is about that wire alone (E11)",
     sabotage: { verdict: (verdict) => ({ ...verdict, interface: "eth0" }) },
-    story: wide.oneInterface,
-  },
-  {
-    rule: "a mark in the Lease is about the interface that is gone (E11)",
-    sabotage: {
-      effects: (effects) =>
-        effects.map((effect) => (effect.type === "mark-lost" ? { ...effect, interface: "" } : effect)),
-    },
     story: wide.oneInterface,
   },
   {
