@@ -32,8 +32,6 @@ export const TIMES = {
   apartMaxMs: 3_600_000,
   /** Such a peer has not answered for so long, though its Lease is renewed: an operator is told that the path is broken. */
   brokenMs: 5_000,
-  /** The node that was taken from is probed for so long if it is never heard again (F2). */
-  pursueMs: 600_000,
   /** First claims wait so long after the process began to act, so that speakers that start together share the addresses. */
   settleMs: 2_000,
   /** A GET that is to confirm a holder against a peer's announcement (section 7). */

@@ -187,14 +187,14 @@ function renew(before: Station, segment: SegmentPlan, plan: StationPlan, now: nu
 function stillJudged(
   judged: Judged | undefined,
   targets: readonly string[],
-  { watched, pursued }: StationPlan,
+  { watched }: StationPlan,
 ): Judged | undefined {
   if (judged === undefined || judged.kind === "gone") return judged;
   if (judged.kind === "silent") {
     // It is told no more, and forgotten with the next tick; an answer that is under way still ends it.
     if (targets.length === 0) return judged;
     // Whoever only looked for itself would not miss anything by itself: it asks once more before its time.
-    if ((watched || pursued) && targets.some((address) => !judged.addresses.includes(address))) return undefined;
+    if (watched && targets.some((address) => !judged.addresses.includes(address))) return undefined;
   }
   const addresses = judged.addresses.filter((address) => targets.includes(address));
   return addresses.length === 0 ? undefined : { ...judged, addresses };

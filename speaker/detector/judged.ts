@@ -26,7 +26,7 @@ const ASK_FOR_MS = 200;
 
 export function beJudged(w: Watch, kind: VerdictKind, addresses: readonly string[], burst: Burst): void {
   const { s, now } = w;
-  const goesOn = s.plan.watched || s.plan.pursued;
+  const goesOn = s.plan.watched;
   s.judged = {
     kind,
     addresses,
@@ -53,7 +53,7 @@ export function tell(w: Watch, judged: Judged): void {
   const verdict = { node: s.plan.node, interface: s.segment.interface, kind, addresses, ...heard, quietMs };
   w.effects.push({ type: "verdict", verdict });
   s.told = { kind, addresses, untilMs: now + TOLD_MS };
-  const goesOn = s.plan.watched || s.plan.pursued;
+  const goesOn = s.plan.watched;
   const witnesses = witnessesOf(w.stations, s);
   if (goesOn) w.toAsk.push(...witnesses);
   s.judged = { ...judged, witnesses, askedMs: now, tellAt: goesOn ? now + REPEAT_MS : Number.POSITIVE_INFINITY };
@@ -91,7 +91,7 @@ export function forget(s: StationDraft, now: number): void {
 
 /** Whether this node asks for its addresses all the time. */
 export function isFollowed(s: Station): boolean {
-  return s.targets.length > 0 && (s.plan.watched || s.plan.pursued);
+  return s.targets.length > 0 && s.plan.watched;
 }
 
 export function answerJudged(w: Watch, judged: Judged, about: "target" | "node", address: string): void {

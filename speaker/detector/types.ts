@@ -29,12 +29,10 @@ export interface StationPlan {
   /** What its kernel answers for on this segment; "" without one. */
   readonly address4: string;
   readonly linkLocal: string;
-  /** Addresses of Services that it answers for, or answered for until they were taken from it; sorted. */
+  /** Addresses of Services that it answers for; sorted. */
   readonly targets: readonly string[];
   /** This node is one of the three that watch it all the time; the others wait for an alarm. */
   readonly watched: boolean;
-  /** This node has taken addresses from it: it is probed until it is heard again (F2). */
-  readonly pursued: boolean;
   /** Its word counts when the sides of a split are weighed: a gateway, or a node whose Lease is fresh (E16). */
   readonly counts: boolean;
   /** It has found this node gone: it is asked at once, and its answer is told (neighbours/broken-paths.ts). */

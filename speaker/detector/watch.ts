@@ -26,6 +26,8 @@ import {
 const ROUTER_BACK_MS = 30_000;
 /** Own addresses asked for, whatever the number of stations: ten a second at most. */
 const ACQUAINT_GAP_MS = 100;
+/** A node that has been gone for longer is assumed to be switched off. */
+const PAUSE_MAX_MS = 600_000;
 
 /** How long until a station is asked for its own address again. */
 export function acquaintMs(everyMs: number, stations: number): number {
@@ -39,6 +41,18 @@ export function tick(w: Watch): void {
   if (s.judged !== undefined) tickJudged(w, s.judged);
   else if (s.burst !== undefined) tickBurst(w, s.burst);
   else if (now >= s.dueAt) tickRest(w);
+  if (mayBePaused(s, now)) {
+    const paused = [...w.stations.values()].filter((one) => mayBePaused(one, now));
+    s.acquaintAt = Math.min(s.acquaintAt, now + acquaintMs(REPEAT_MS, paused.length));
+  }
+}
+
+/**
+ * A paused machine resumes announcing the addresses that it lost, so its return must be noticed within a second on a
+ * segment of any size (F2).
+ */
+function mayBePaused({ told, unheard }: Station, now: number): boolean {
+  return told?.kind === "gone" && unheard.count > 0 && now < unheard.sinceMs + PAUSE_MAX_MS;
 }
 
 function tickRest(w: Watch): void {

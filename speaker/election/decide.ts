@@ -92,17 +92,6 @@ function expire(d: Draft): void {
     s.foreign = undefined;
   settleDefence(d);
   settleContest(d);
-  endPursuit(d);
-}
-
-/** Until it is heard, or its process is another, which holds nothing (F8), or for ten minutes: a machine that is off for good may keep its Lease. */
-function endPursuit(d: Draft): void {
-  const { pursuit } = d.s;
-  if (pursuit === undefined) return;
-  const peer = d.view.neighbours.get(pursuit.node);
-  const isAnother = peer?.lease === "fresh" && peer.speaker?.instance !== pursuit.instance;
-  const endMs = pursuit.backMs === undefined ? pursuit.sinceMs + TIMES.pursueMs : pursuit.backMs + TIMES.handOverMs;
-  if (isAnother || due(d, endMs)) d.s.pursuit = undefined;
 }
 
 /** What ends answering at once, whoever else could do it. */

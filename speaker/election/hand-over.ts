@@ -11,7 +11,7 @@ import { type Draft, due, fallSilent, type On, silenceConfirmed } from "./draft.
 import type { View } from "./inputs.ts";
 import { fitsInLot, ownCandidate, rankOf, successor } from "./line.ts";
 import type { AddressState } from "./state.ts";
-import { recordTaken, serveLeft } from "./unrecorded.ts";
+import { recordTaken, serveUnrecorded } from "./unrecorded.ts";
 
 /**
  * Begins to answer what the record's holder is about to leave. False when that is not this node's to do. Where the first in line has a fresh Lease and no
@@ -31,7 +31,7 @@ export function takeLeft(d: Draft, on: On): boolean {
   if (isTaken && !due(d, announcer.atMs + TIMES.announcedMs)) return false;
   // Who was stopped sees a backlog: the node may have left, and come back, long ago.
   if (!due(d, view.stalledMs + TIMES.backlogMs) || s.task.kind === "write" || !fitsInLot(d, view.node)) return true;
-  serveLeft(d, on, "hand-over-shutdown");
+  serveUnrecorded(d, on, "hand-over-shutdown", record.node);
   recordTaken(d);
   return true;
 }

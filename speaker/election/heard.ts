@@ -53,10 +53,6 @@ export function onHeard(d: Draft, mac: string, how: HeardInput["how"]): void {
   }
   // The record that is being written may have reached the successor before its answer reached this node (F10).
   if (s.task.kind === "write" && s.task.act === "pass") s.heardEarly = owner;
-  if (how === "answer" && owner === s.pursuit?.node) {
-    tellFormer(d);
-    return;
-  }
   if (isOldRound) return;
   if (hearLeaver(d, owner, how)) return;
   if (how === "announcement" && yieldByRank(d, owner)) return;
@@ -122,21 +118,11 @@ function onAsked(d: Draft): void {
 
 /**
  * Whoever was away may have been on another side of a split segment, or stopped without a trace in any clock, and answer on for what
- * it has lost: it must hear at once who answers now (F2). The pursuit is not enough: a taker that was restarted, or took by the Lease, pursues
- * nobody.
+ * it has lost: it must hear at once who answers now (F2).
  */
-export function onBack(d: Draft, node: string): void {
+export function onBack(d: Draft): void {
   const { s } = d;
   if (s.serving === undefined || s.handOver !== undefined) return;
-  if (s.pursuit?.node === node) s.pursuit = { ...s.pursuit, toldMs: d.now, backMs: d.now };
-  d.effects.push({ type: "announce", address: s.address, interface: s.serving.interface, reason: "taken-back" });
-}
-
-/** An answer for this node's address by the node that it was taken from. */
-function tellFormer(d: Draft): void {
-  const { s } = d;
-  if (s.serving === undefined || s.pursuit === undefined || d.now < s.pursuit.toldMs + TIMES.handOverMs) return;
-  s.pursuit = { ...s.pursuit, toldMs: d.now };
   d.effects.push({ type: "announce", address: s.address, interface: s.serving.interface, reason: "taken-back" });
 }
 

@@ -17,7 +17,7 @@ export type Input =
   /** After a gap the worker dropped the address because this MAC announced it meanwhile. */
   | { readonly type: "lost"; readonly mac: string }
   /** A node answers on the wire again that was not heard for a while. */
-  | { readonly type: "back"; readonly node: string }
+  | { readonly type: "back" }
   /** The worker answers nothing until it is told to resume. */
   | { readonly type: "fenced" }
   /** Something in the world or the place is another now, or it is time. */

@@ -99,7 +99,6 @@ function accept(d: Draft, vip: VirtualIP, by: AddressState["recordBy"]): void {
   s.fault = undefined;
   noteMove(d);
   noteMissed(d, before);
-  pursue(d, before);
   // The record has come to the epoch of the write under way, by us or by another: its answer would tell nothing new.
   if (s.task.kind === "write" && epochOf(vip) >= s.task.epoch) s.task = { kind: "none" };
   if (s.serving === undefined || isMine(d) || vip.holder?.from !== d.view.node || vip.holder.node === "") return;
@@ -115,31 +114,6 @@ function noteMissed(d: Draft, before: AddressState["record"]): void {
   const isOwn = before.node === d.view.node && (before.instance === d.view.instance || d.view.adopted);
   if (!isOwn || record.node === d.view.node || record.reason !== "holder-unreachable") return;
   d.effects.push({ type: "missed", by: record.node, interface: before.interface });
-}
-
-/**
- * Taken from a node that did not hand it over: nobody knows whether that one is silent for good (F2). A process that was given the records of the taker
- * does not know whom it took from, and pursues nobody.
- */
-function pursue(d: Draft, before: AddressState["record"]): void {
-  const { s } = d;
-  const { record } = s;
-  if (!isMine(d) || record === undefined) {
-    s.pursuit = undefined;
-    return;
-  }
-  if (before === undefined || before.node === "" || before.node === d.view.node || before.mac === "") return;
-  if (s.pursuit?.node === before.node || before.from === d.view.node || record.from !== "") return;
-  // Handed on after its silence was confirmed: nothing is left to ask it for, and what it is given later is another matter.
-  if (record.reason.startsWith("hand-over-")) return;
-  s.pursuit = {
-    node: before.node,
-    instance: before.instance,
-    mac: before.mac,
-    sinceMs: d.now,
-    toldMs: d.now,
-    backMs: undefined,
-  };
 }
 
 /** The same address for somebody else: nothing known of the former object holds, and nothing is answered (A1). */

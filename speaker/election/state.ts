@@ -27,19 +27,6 @@ interface Unrecorded {
   readonly contested?: boolean;
 }
 
-/** The node that an address was taken from: it is probed until it is heard again, and then told (F2). */
-export interface Pursuit {
-  readonly node: string;
-  readonly instance: string;
-  /** With which it answered. */
-  readonly mac: string;
-  readonly sinceMs: number;
-  /** When it was last told. */
-  readonly toldMs: number;
-  /** When it answered again: answers that were under way come for a moment more, and mean nothing new. */
-  readonly backMs: number | undefined;
-}
-
 /** The hand-over under way: the record names the successor, this node still answers. */
 interface HandOver {
   readonly to: string;
@@ -153,7 +140,6 @@ interface HeardOfPeers {
   readonly heardEarly: string;
   /** When a peer's question last made this node read. */
   readonly askedMs: number;
-  readonly pursuit: Pursuit | undefined;
 }
 
 /** Hosts that are no nodes: heard.ts. */
@@ -203,7 +189,6 @@ export function initialState(vip: VirtualIP, now: number): AddressState {
     silentGeneration: 0,
     handOver: undefined,
     unrecorded: undefined,
-    pursuit: undefined,
     announcer: undefined,
     task: { kind: "none" },
     reading: undefined,

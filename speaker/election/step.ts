@@ -69,7 +69,7 @@ function know(d: Draft, input: Input): void {
       onLost(d);
       return;
     case "back":
-      onBack(d, input.node);
+      onBack(d);
       return;
     case "fenced":
       onFenced(d);

@@ -7,29 +7,12 @@ import { begin, fallSilent } from "./draft.ts";
 
 /**
  * Starts to answer what the wire says is lost, before any record says so (election.md section 5): the record follows, and whoever
- * it names in the end has it.
+ * it names in the end has it. `from` names a holder that is shutting down and announces until it hears this node.
  */
-export function serveUnrecorded(d: Draft, on: On, why: MoveReason): void {
-  const { s } = d;
-  const { record } = s;
-  if (record === undefined) return;
-  s.unrecorded = { epoch: record.epoch, from: "", why, sinceMs: d.now };
-  s.pursuit = {
-    node: record.node,
-    instance: record.instance,
-    mac: record.mac,
-    sinceMs: d.now,
-    toldMs: d.now,
-    backMs: undefined,
-  };
-  begin(d, on, true, why, nextEpoch(d));
-}
-
-/** The same for what a node that leaves still answers for: it falls silent when it hears this one, and is neither marked nor pursued. */
-export function serveLeft(d: Draft, on: On, why: MoveReason): void {
+export function serveUnrecorded(d: Draft, on: On, why: MoveReason, from = ""): void {
   const { record } = d.s;
   if (record === undefined) return;
-  d.s.unrecorded = { epoch: record.epoch, from: record.node, why, sinceMs: d.now };
+  d.s.unrecorded = { epoch: record.epoch, from, why, sinceMs: d.now };
   begin(d, on, true, why, nextEpoch(d));
 }
 

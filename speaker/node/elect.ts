@@ -134,8 +134,6 @@ function isWatchedAlike(before: AddressState | undefined, after: AddressState): 
     before !== undefined &&
     before.record?.epoch === after.record?.epoch &&
     before.recordSeenMs === after.recordSeenMs &&
-    before.pursuit?.node === after.pursuit?.node &&
-    before.pursuit?.backMs === after.pursuit?.backMs &&
     (before.serving === undefined) === (after.serving === undefined) &&
     before.deleting === after.deleting
   );

@@ -257,7 +257,7 @@ function onBack(batch: Batch, node: string, ownInterface: string): void {
   const brokenPaths = without(state.brokenPaths, key);
   batch.state = { ...state, verdicts: without(state.verdicts, key), brokenPaths };
   for (const one of state.addresses.values()) {
-    if (one.serving?.interface === ownInterface) tell(batch, one.name, { type: "back", node });
+    if (one.serving?.interface === ownInterface) tell(batch, one.name, { type: "back" });
   }
 }
 

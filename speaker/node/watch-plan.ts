@@ -31,7 +31,6 @@ interface Held {
   readonly mac: string;
   readonly interface: string;
   readonly addresses: string[];
-  pursued: boolean;
 }
 
 /** The plan out of records, Leases and interfaces as they stand; `now` in monotonic milliseconds. */
@@ -45,33 +44,24 @@ export function watchPlan(state: SpeakerState, now: number): TimedPlan {
     const target = targetOf(state, one);
     if (target === undefined) continue;
     const judgedMs = one.recordSeenMs + TIMES.youngMs;
-    if (!target.pursued && judgedMs > now) {
+    if (judgedMs > now) {
       wakeAt = Math.min(wakeAt, judgedMs);
       continue;
     }
     const key = `${on} ${target.mac} ${target.node}`;
     const entry = held.get(key) ?? { ...target, interface: on, addresses: [] };
     entry.addresses.push(one.address);
-    entry.pursued ||= target.pursued;
     held.set(key, entry);
   }
   return { plan: { segments: segmentsOf(state, [...held.values()]) }, wakeAt };
 }
 
 /** Whose MAC must answer for the address, as far as this node can know; undefined when nobody's. */
-function targetOf(
-  state: SpeakerState,
-  one: AddressState,
-): { readonly node: string; readonly mac: string; readonly pursued: boolean } | undefined {
-  const { record, pursuit, serving } = one;
-  if (serving !== undefined) {
-    if (pursuit === undefined || pursuit.backMs !== undefined) return undefined;
-    return { node: pursuit.node, mac: pursuit.mac, pursued: true };
-  }
+function targetOf(state: SpeakerState, one: AddressState): { readonly node: string; readonly mac: string } | undefined {
+  const { record, serving } = one;
+  if (serving !== undefined) return undefined;
   if (record === undefined || record.node === "" || record.node === state.node || record.mac === "") return undefined;
-  return one.deleting || isSilentByRule(state, one, record.node)
-    ? undefined
-    : { node: record.node, mac: record.mac, pursued: false };
+  return one.deleting || isSilentByRule(state, one, record.node) ? undefined : { node: record.node, mac: record.mac };
 }
 
 /** A holder that has nothing to carry traffic to is silent on purpose, and one whose kernel answers cannot be judged (F12, E12). */
@@ -102,23 +92,21 @@ function segmentOf(state: SpeakerState, own: NodeInterface, held: readonly Held[
       if (mine === undefined && (!sharesSegment(own, peer) || hasStation(stations, node))) continue;
       const { mac, bondMacs, address4, linkLocal } = peer;
       const targets = mine?.addresses ?? [];
-      const pursued = mine?.pursued === true;
       // Whose cable is out here neither hears nor is heard here, though its Lease is renewed by another way.
       const counts = neighbour.counts && peer.carrier;
       const doubted = state.brokenPaths.has(pathKey(node, own.name));
-      stations.set(`${node} ${mac}`, { node, mac, bondMacs, address4, linkLocal, targets, pursued, counts, doubted });
+      stations.set(`${node} ${mac}`, { node, mac, bondMacs, address4, linkLocal, targets, counts, doubted });
     }
   }
-  for (const { node, mac, addresses, pursued } of here) {
+  for (const { node, mac, addresses } of here) {
     // Its Lease is gone or names another MAC by now: what it answered with is still to be heard.
     if (stations.has(`${node} ${mac}`)) continue;
     const unknown = { address4: "", linkLocal: "", counts: false, doubted: false };
-    stations.set(`${node} ${mac}`, { node, mac, ...unknown, targets: addresses, pursued });
+    stations.set(`${node} ${mac}`, { node, mac, ...unknown, targets: addresses });
   }
   const all = [...stations.values()];
   const watching = new Set(all.filter((one) => one.counts).map((one) => one.node));
-  // Whom this node pursues it asks all the time anyway.
-  const holding = all.filter((one) => one.targets.length > 0 && !one.pursued && !watching.has(one.node));
+  const holding = all.filter((one) => one.targets.length > 0 && !watching.has(one.node));
   const beside = new Set(holding.map((one) => one.node));
   const watched = watchedBy(state.node, [...watching], [...beside]);
   const plans = all.map((one) => ({ ...one, watched: watched.has(one.node) }));
@@ -136,7 +124,7 @@ function hasStation(stations: ReadonlyMap<string, { readonly node: string }>, no
 }
 
 function gatewayPlan(gateway: { readonly address4: string; readonly linkLocal: string }): StationPlan {
-  return { node: "", mac: "", ...gateway, targets: [], watched: false, pursued: false, counts: true, doubted: false };
+  return { node: "", mac: "", ...gateway, targets: [], watched: false, counts: true, doubted: false };
 }
 
 /**

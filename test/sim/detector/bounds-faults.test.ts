@@ -36,7 +36,7 @@ describe("E6: one node dies, the API server is away, and every other node looks 
     world.run(1_500);
     world.die("n1");
     const from = world.timeline.now;
-    // Long enough for what took to pursue, and for the others to look anew.
+    // Long enough for the others to look anew.
     world.run(options.nodes > 120 ? 1_500 : 6_000);
     const most = {
       sent: world.most(["sent"], 1_000, from),

@@ -75,7 +75,7 @@ class Segment {
     };
     // They do not start in step.
     this.timeline.quietly((this.#names.indexOf(name) * 37) % 1_000, () =>
-      step({ type: "plan", plan: { segments: [planOf(name, this.#names, this.#heldBy, () => false)] } }),
+      step({ type: "plan", plan: { segments: [planOf(name, this.#names, this.#heldBy)] } }),
     );
   }
 

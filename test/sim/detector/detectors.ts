@@ -3,7 +3,6 @@
  * is asked is noted with its time. It begins as a segment stands after a minute, when everybody has heard everybody.
  */
 import { type Random, seededRandom } from "../../../lib/runtime/random.ts";
-import { rendezvousOrder } from "../../../speaker/candidates/rendezvous.ts";
 import { createDetector, type DetectorState, stepDetector } from "../../../speaker/detector/detector.ts";
 import type {
   Alarm,
@@ -19,8 +18,6 @@ import { type HeldBy, ON, planOf, spread } from "./rings.ts";
 
 /** A node reads what has come so long after the first of it. */
 const TURN_MS = 0.4;
-/** From a verdict to the plan of a node that has taken: it pursues from then on. */
-const TAKEN_MS = 50;
 
 export interface Options {
   readonly nodes: number;
@@ -63,8 +60,6 @@ export class Detectors {
   readonly #heldBy: HeldBy;
   readonly #loss: number;
   readonly #random: Random;
-  /** Who has taken from whom. */
-  readonly #taken = new Map<string, Set<string>>();
 
   constructor({ nodes, addresses, onOne = false, loss = 0 }: Options, seed: number) {
     this.names = Array.from({ length: nodes }, (_, index) => `n${index + 1}`);
@@ -121,7 +116,7 @@ export class Detectors {
   }
 
   #planOf(name: string): SegmentPlan {
-    return planOf(name, this.names, this.#heldBy, (node) => this.#taken.get(node)?.has(name) === true);
+    return planOf(name, this.names, this.#heldBy);
   }
 
   #step(one: Station, input: Parameters<typeof stepDetector>[1]): void {
@@ -140,18 +135,6 @@ export class Detectors {
     if (effect.type === "ask") this.#ask(one, effect.probe);
     if (effect.type !== "verdict") return;
     this.told.push({ by: one.name, atMs: this.timeline.now, verdict: effect.verdict });
-    const { node, kind, seen, stations } = effect.verdict;
-    if (kind !== "gone" || 2 * seen <= stations || this.#taken.get(node)?.has(one.name) === true) return;
-    if (!this.#isFirstFor(one.name, node)) return;
-    this.#taken.set(node, (this.#taken.get(node) ?? new Set()).add(one.name));
-    const plan = () => this.#step(one, { type: "plan", plan: { segments: [this.#planOf(one.name)] } });
-    this.timeline.quietly(TAKEN_MS, plan);
-  }
-
-  /** Nobody's record follows here, as while the API server is away: the others miss the lost node as long as it lasts. */
-  #isFirstFor(name: string, lost: string): boolean {
-    const candidates = this.names.filter((one) => one !== lost);
-    return (this.#heldBy.get(lost) ?? []).some((address) => rendezvousOrder(address, candidates)[0] === name);
   }
 
   #ask(from: Station, { address, mac }: LivenessProbe): void {

@@ -18,13 +18,7 @@ export function spread(holders: readonly string[], addresses: number): HeldBy {
   return heldBy;
 }
 
-/** `isPursued`: the node has taken from that one. */
-export function planOf(
-  name: string,
-  names: readonly string[],
-  heldBy: HeldBy,
-  isPursued: (node: string) => boolean,
-): SegmentPlan {
+export function planOf(name: string, names: readonly string[], heldBy: HeldBy): SegmentPlan {
   const others = names.filter((one) => one !== name);
   const watched = watchedBy(name, others);
   const stations = others.map((node) => ({
@@ -34,7 +28,6 @@ export function planOf(
     linkLocal: linkLocalOf(node),
     targets: heldBy.get(node) ?? [],
     watched: watched.has(node),
-    pursued: isPursued(node),
     counts: true,
     doubted: false,
   }));

@@ -4,7 +4,6 @@ import { readPage } from "../../docs/tables.ts";
 import { begin } from "../random/faults.ts";
 import { ADDRESS, FOR_LONG_MS, type Story, settled } from "../stories/story.ts";
 import type { Cluster } from "../world/cluster.ts";
-import { macOf } from "../world/objects.ts";
 import { ANSWER_BOUNDS, answerBoundOf } from "./answer-bound.ts";
 import { BOUNDS, boundOf, type Occasion } from "./double-bound.ts";
 
@@ -15,18 +14,11 @@ const [promised = ""] = readPage("election.md").replace(/\s+/g, " ").split("## 1
 const HEALTHY: Occasion = {
   isBroken: false,
   isHandOver: false,
-  wasPaused: false,
-  isPursued: false,
-  wasApart: false,
-  bothTook: false,
-  isStale: false,
-  isUnread: false,
   isLossy: false,
   stuckMs: 0,
   lateMs: 0,
 };
 const BROKEN: Occasion = { ...HEALTHY, isBroken: true };
-const PAUSED: Occasion = { ...BROKEN, wasPaused: true, isPursued: true };
 
 test.each([...BOUNDS, ...ANSWER_BOUNDS])("$name: in the words of election.md, with its time", ({ says, ms }) => {
   expect(promised).toContain(says);
@@ -39,18 +31,12 @@ describe("two answers at once", () => {
   test.each([
     ["never in a healthy network", HEALTHY, 0],
     ["though a frame was lost", { ...HEALTHY, isLossy: true }, 0],
-    ["150 ms after a pause", PAUSED, 150],
-    ["300 ms after a pause without the API", { ...PAUSED, isUnread: true }, 300],
-    ["1.2 s after a pause of one that nobody pursues", { ...PAUSED, isPursued: false }, 1_200],
-    ["a second after a partition heals", { ...BROKEN, wasApart: true }, 1_000],
-    ["a second within a hand-over", { ...HEALTHY, isHandOver: true }, 1_000],
-    ["until the next round of the one that began first", { ...BROKEN, bothTook: true }, 1_100],
-    ["while one is let that a record names, and two reads", { ...BROKEN, isStale: true }, 800],
-    ["two reads, of the one that is confirmed and of the other", BROKEN, 400],
-    ["two rounds more where frames get lost", { ...BROKEN, isLossy: true }, 400 + 2_200],
-    ["as much more as the watches are late", { ...HEALTHY, isHandOver: true, lateMs: 2_000 }, 1_000 + 2_000],
-    ["by the worker alone, for as long as it is alone", { ...BROKEN, stuckMs: 300 }, 400 + 300],
-    ["and until it must yield where it stays alone", { ...BROKEN, stuckMs: 9_000 }, 400 + 50 + 1_500 + 1_100],
+    ["1.2 s in a hand-over", { ...HEALTHY, isHandOver: true }, 1_200],
+    ["1.2 s after a fault", BROKEN, 1_200],
+    ["two rounds more where frames get lost", { ...BROKEN, isLossy: true }, 1_200 + 2_200],
+    ["as much more as the watches are late", { ...HEALTHY, isHandOver: true, lateMs: 2_000 }, 1_200 + 2_000],
+    ["by the worker alone, for as long as it is alone", { ...BROKEN, stuckMs: 300 }, 1_200 + 300],
+    ["and until it must yield where it stays alone", { ...BROKEN, stuckMs: 9_000 }, 1_200 + 50 + 1_500 + 1_100],
   ] as const)("%s", (_, occasion, ms) => {
     expect(boundOf(occasion).ms).toBe(ms);
   });
@@ -118,58 +104,12 @@ function pauses({ cluster, others: [other = ""] }: Story): void {
   );
 }
 
-/** The holder has taken it from the other. */
-function pursues({ cluster, holder, others: [node = ""] }: Story): void {
-  const [process] = cluster.processes.get(holder) ?? [];
-  const one = process?.state.addresses.get(ADDRESS);
-  if (process === undefined || one === undefined) throw new Error("nobody holds it");
-  const { now } = cluster.timeline;
-  const { instance = "" } = cluster.processes.get(node)?.[0] ?? {};
-  const pursuit = { node, instance, mac: macOf(node), sinceMs: now, toldMs: now, backMs: undefined };
-  const addresses = new Map([...process.state.addresses, [ADDRESS, { ...one, pursuit }]]);
-  process.state = { ...process.state, addresses };
-}
-
 /** The second node answers as well from the moment in which this has happened. */
 const HAPPENS: Readonly<Record<string, { readonly ms: number; readonly happens: (story: Story) => void }>> = {
   healthy: { ms: 0, happens: () => {} },
-  "hand-over": { ms: 1_000, happens: handOver },
-  healed: {
-    ms: 1_000,
-    happens: ({ cluster, others: [other = ""] }) =>
-      blink(
-        cluster,
-        () => cluster.wire.sides.set(other, 1),
-        () => cluster.wire.sides.clear(),
-      ),
-  },
-  paused: {
-    ms: 150,
-    happens: (story) => {
-      pursues(story);
-      pauses(story);
-    },
-  },
-  "paused, without the API": {
-    ms: 300,
-    happens: (story) => {
-      story.cluster.setApi(false);
-      pursues(story);
-      pauses(story);
-    },
-  },
-  "paused, and nobody pursues it": { ms: 1_200, happens: (story) => pauses(story) },
-  "taken from who answers": {
-    ms: 400,
-    happens: ({ cluster }) =>
-      blink(
-        cluster,
-        () => cluster.api.cut.add("n1"),
-        () => cluster.api.cut.clear(),
-      ),
-  },
-  "taken from who answers, with losses": {
-    ms: 400 + 2_200,
+  "hand-over or fault": { ms: 1_200, happens: pauses },
+  "hand-over or fault, with losses": {
+    ms: 1_200 + 2_200,
     happens: ({ cluster }) =>
       blink(
         cluster,
@@ -179,8 +119,8 @@ const HAPPENS: Readonly<Record<string, { readonly ms: number; readonly happens: 
         () => cluster.wire.heal(),
       ),
   },
-  "taken from who answers, with late watches": {
-    ms: 400 + 2_000,
+  "hand-over or fault, with late watches": {
+    ms: 1_200 + 2_000,
     happens: ({ cluster }) =>
       blink(
         cluster,
@@ -192,8 +132,8 @@ const HAPPENS: Readonly<Record<string, { readonly ms: number; readonly happens: 
         },
       ),
   },
-  "taken from who answers, by the worker alone": {
-    ms: 400 + 300,
+  "hand-over or fault, by the worker alone": {
+    ms: 1_200 + 300,
     happens: ({ cluster, others: [other = ""] }) => begin(cluster, "stuck-main", other, 300),
   },
 };
@@ -224,7 +164,7 @@ describe("a run in which two answer for longer than promised is found", () => {
     expect(story.cluster.invariants.violations[0]).toContain(", healthy: 0 ms");
   });
 
-  test("two takers that never hear each other: 1100 ms", () => {
+  test("two takers that never hear each other: 1200 ms", () => {
     // The way to the API is away for both, and neither hears an announcement; the second in line begins a tenth of a second later.
     const { cluster, holder } = settled({ sabotage: { deaf: true } });
     cluster.setApi(false);
@@ -234,7 +174,7 @@ describe("a run in which two answer for longer than promised is found", () => {
     expect(cluster.invariants.longestMs).toBeGreaterThan(1_000);
     for (const node of cluster.names) if (node !== holder) answersToo(cluster, node, 400);
     cluster.run(400);
-    expect(cluster.invariants.violations[0]).toContain(", two takers: 1100 ms");
+    expect(cluster.invariants.violations[0]).toContain(", hand-over or fault: 1200 ms");
   });
 });
 

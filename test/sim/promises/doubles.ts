@@ -33,22 +33,12 @@ export interface DoublesOptions {
   readonly confirmMs: number;
   /** So late is a watch at most while nothing is broken. */
   readonly watchMs: number;
-  /** Reads are answered in time when the server does well. */
-  readonly isQuick: boolean;
 }
 
 interface Overlap extends Pair {
   readonly address: string;
   readonly sinceMs: number;
-  readonly wasApart: boolean;
-  readonly wasPaused: boolean;
-  /** Which of the two. */
-  readonly paused: readonly string[];
-  readonly isPursued: boolean;
   isHandOver: boolean;
-  isUnread: boolean;
-  bothTook: boolean;
-  isStale: boolean;
   told: boolean;
 }
 
@@ -89,7 +79,7 @@ export class Doubles {
     const wire = this.#options.wireOf(vip.address);
     for (const left of nodes) {
       for (const right of nodes) {
-        if (left < right && wire.connected(left, right)) this.#both(vip, wire, { left, right });
+        if (left < right && wire.connected(left, right)) this.#both(vip, { left, right });
       }
     }
     this.#close(vip.address, nodes, wire);
@@ -106,37 +96,19 @@ export class Doubles {
     if (open?.size === 0) this.#open.delete(address);
   }
 
-  #both(vip: VirtualIP, wire: SimWire, pair: Pair): void {
+  #both(vip: VirtualIP, pair: Pair): void {
     const key = `${pair.left} ${pair.right}`;
     const open = this.#open.get(vip.address) ?? new Map<string, Overlap>();
-    const overlap = open.get(key) ?? this.#begin(vip.address, wire, pair);
-    this.#open.set(vip.address, open.set(key, overlap));
-    overlap.isHandOver ||= this.#isInHandOver(vip, overlap) || this.#isLeaving(pair) || this.#isNamedLate(vip, pair);
-    overlap.isUnread ||= [pair.left, pair.right].some((node) => this.#isUnread(node, overlap));
-    overlap.bothTook ||= [pair.left, pair.right].every((node) => this.#tookWithoutRecord(node, vip));
-    overlap.isStale ||= this.#isStale(vip, pair);
-    this.#judge(overlap);
-  }
-
-  #begin(address: string, wire: SimWire, pair: Pair): Overlap {
-    const { happened, world } = this.#options;
-    const { left, right } = pair;
-    const beforeMs = happened.lookBeforeMs;
-    const paused = [left, right].filter((node) => happened.stoodSince(node, beforeMs));
-    return {
+    const overlap = open.get(key) ?? {
       ...pair,
-      address,
-      sinceMs: world.now(),
-      wasApart: happened.apartSince(wire, pair, beforeMs),
-      wasPaused: paused.length > 0,
-      paused,
-      isPursued: paused.some((node) => this.#isPursued(address, node, node === left ? right : left)),
+      address: vip.address,
+      sinceMs: this.#options.world.now(),
       isHandOver: false,
-      isUnread: false,
-      bothTook: false,
-      isStale: false,
       told: false,
     };
+    this.#open.set(vip.address, open.set(key, overlap));
+    overlap.isHandOver ||= this.#isInHandOver(vip, overlap) || this.#isLeaving(pair) || this.#isNamedLate(vip, pair);
+    this.#judge(overlap);
   }
 
   #judge(overlap: Overlap): void {
@@ -170,34 +142,6 @@ export class Doubles {
   /** A thousand announcements a second: the last of many comes so late. */
   #paceMs(): number {
     return this.#options.world.api.vips.size;
-  }
-
-  /** The server does not answer in time, or the process waits for a call of before, or has not found yet that it is answered again. */
-  #isUnread(node: string, { sinceMs, paused }: Overlap): boolean {
-    const { happened, isQuick, world } = this.#options;
-    // A machine that was paused was away itself.
-    const fromMs = paused.includes(node) ? sinceMs : sinceMs - CALL_MS;
-    const isAnswered =
-      !happened.unansweredSince(node, fromMs) && world.processesOf(node).every((one) => one.state.apiUp);
-    return !isQuick || !isAnswered;
-  }
-
-  #isPursued(address: string, node: string, by: string): boolean {
-    const processes = this.#options.world.processesOf(by);
-    return processes.some(({ state }) => state.addresses.get(address)?.pursuit?.node === node);
-  }
-
-  #isStale({ address, holder }: VirtualIP, { left, right }: Pair): boolean {
-    if (holder?.node !== left && holder?.node !== right) return false;
-    return this.#options.world.processesOf(holder.node === left ? right : left).some(({ state }) => {
-      const { unrecorded: taken, record } = state.addresses.get(address) ?? {};
-      return taken !== undefined && record?.node !== holder.node;
-    });
-  }
-
-  #tookWithoutRecord(node: string, vip: VirtualIP): boolean {
-    const processes = this.#options.world.processesOf(node);
-    return vip.holder?.node !== node && processes.some(({ state }) => state.addresses.get(vip.address)?.unrecorded);
   }
 
   /** It began within the hand-over that the record speaks of. Later that says only how this holder once came to the address. */

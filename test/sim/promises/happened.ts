@@ -32,8 +32,6 @@ export class Happened {
   laggingMs = NEVER;
   /** How much later than the others a frame may come, as the wires are now. */
   frameMs = 0;
-  #turnMs = NEVER;
-  #turnBeforeMs = NEVER;
   /** When each node stood still last: the machine, or its worker with it. BOUNDED, as all here, by the nodes. */
   readonly #stoodMs = new Map<string, number>();
   /** Until when its main thread stood still while its worker went on. */
@@ -41,8 +39,6 @@ export class Happened {
   readonly #stuck = new Set<string>();
   /** When it was not answered by the API server, or late. */
   readonly #unansweredMs = new Map<string, number>();
-  /** When two did not hear each other, by wire and pair. BOUNDED by the pairs. */
-  readonly #apartMs = new Map<string, number>();
   /** Nodes that have had a speaker which runs and acts for them; before that none is missing. */
   readonly #served = new Set<string>();
   /** What is broken and what is decided, as a line that is another one after each change; and when it changed. BOUNDED by what is looked back at. */
@@ -57,8 +53,6 @@ export class Happened {
   /** Called after each event, before anything is judged. */
   turn(): void {
     const now = this.#world.now();
-    this.#turnBeforeMs = this.#turnMs;
-    this.#turnMs = now;
     this.frameMs = 0;
     for (const wire of this.#world.wires) this.#lookAtWire(wire, now);
     this.#lookAtApi(now);
@@ -84,11 +78,6 @@ export class Happened {
     return atMs !== undefined && atMs >= sinceMs;
   }
 
-  /** The look before the one of now: whatever was so then may have ended at this very event. */
-  get lookBeforeMs(): number {
-    return this.#turnBeforeMs;
-  }
-
   stoodSince(node: string, sinceMs: number): boolean {
     return this.#isSince(this.#stoodMs.get(node), sinceMs);
   }
@@ -102,27 +91,13 @@ export class Happened {
     return this.#isSince(this.#unansweredMs.get(node), sinceMs);
   }
 
-  apartSince(wire: SimWire, { left, right }: Pair, sinceMs: number): boolean {
-    return this.#isSince(this.#apartMs.get(`${wire.segment} ${left} ${right}`), sinceMs);
-  }
-
   #lookAtWire(wire: SimWire, now: number): void {
     const isSplit = wire.unplugged.size + wire.sides.size > 0 || wire.isOneWay;
     const isOdd = wire.off.size + wire.slowAnswersMs.size + wire.unanswered.size > 0;
-    if (isSplit) this.#lookAtPairs(wire, now);
     if (wire.loss > 0) this.lossyMs = now;
     const isLate = wire.duplicates + wire.delayMsMax > 0;
     if (isLate) this.frameMs = Math.max(this.frameMs, wire.delayMsMax);
     if (isSplit || isOdd || isLate || wire.loss > 0 || !wire.hasGateway) this.#fault(now);
-  }
-
-  #lookAtPairs(wire: SimWire, now: number): void {
-    for (const left of wire.nodes) {
-      for (const right of wire.nodes) {
-        if (left >= right || wire.connected(left, right)) continue;
-        this.#apartMs.set(`${wire.segment} ${left} ${right}`, now);
-      }
-    }
   }
 
   #lookAtApi(now: number): void {

@@ -16,8 +16,6 @@ export interface Limits {
   readonly confirmMs: number;
   /** Until a watch has brought it. */
   readonly watchMs: number;
-  /** Reads are answered within the time that rule Y has for them. */
-  readonly isQuick: boolean;
   /** A neighbour cache on the segment names another node than the one that alone answers. */
   readonly cacheMs: number;
 }
@@ -81,7 +79,6 @@ export class Invariants {
     this.liveness = new Liveness({ world, happened: this.#happened, protest, callMs: 2 * limits.confirmMs });
     this.doubles = new Doubles({
       ...{ world, happened: this.#happened, confirmMs: limits.confirmMs, watchMs: limits.watchMs },
-      isQuick: limits.isQuick,
       wireOf: (address) => this.#wireOf(address),
       protest,
     });

@@ -2,6 +2,7 @@
 import { describe, expect, test } from "@jest/globals";
 import { rendezvousOrder } from "../../../speaker/candidates/rendezvous.ts";
 import { begin } from "../random/faults.ts";
+import { nodeObject } from "../world/objects.ts";
 import { ADDRESS, FOR_LONG_MS, settled, unsound } from "./story.ts";
 
 const SEEDS = [4, 6, 7];
@@ -32,7 +33,7 @@ describe("meanwhile the holder died and another one took over", () => {
   );
 });
 
-describe("meanwhile its address was taken, by a process that is another one by now and pursues nobody", () => {
+describe("meanwhile its address was taken, by a process that is another one by now", () => {
   test.each(["crash-and-restart", "rolling-update"] as const)(
     "%s: it is heard by the question of every second",
     (fault) => {
@@ -58,7 +59,7 @@ describe("meanwhile its address was taken, by a process that is another one by n
 });
 
 test("frozen, it comes back while the API is away, and the server answers again within a second or two: neither is confirmed in time, and one of the two goes on", () => {
-  const { cluster, holder } = settled({ seed: 35 });
+  const { cluster, holder } = settled({ seed: 15 });
   const [process] = cluster.processes.get(holder) ?? [];
   cluster.setApi(false);
   cluster.run(1_000);
@@ -121,3 +122,27 @@ test.each(SEEDS)(
     expect(cluster.invariants.violations).toEqual([]);
   },
 );
+
+test("among 30 nodes, a paused holder that resumes without the API server withdraws within the bound", () => {
+  for (const pauseMs of [5_000, 6_500]) {
+    const { cluster, holder } = settled({ nodes: 30, hosts: false });
+    begin(cluster, "pause", holder, pauseMs);
+    cluster.setReach(holder, false);
+    cluster.run(pauseMs + 2_000);
+    expect(cluster.invariants.answering(ADDRESS)).not.toContain(holder);
+    expect(cluster.invariants.violations).toEqual([]);
+  }
+});
+
+test.each(SEEDS)("a holder that hung for five seconds is a successor again soon after (seed %i)", (seed) => {
+  const { cluster, holder, others } = settled({ seed, nodes: 2, addresses: 8 });
+  begin(cluster, "freeze", holder, 5_000);
+  cluster.run(8_000);
+  expect(others).toContain(cluster.holder(ADDRESS));
+  cluster.resetOutages();
+  for (const node of others) cluster.api.putNode(node, nodeObject({ drained: true }));
+  cluster.run(1_000);
+  expect(cluster.holder(ADDRESS)).toBe(holder);
+  expect(cluster.invariants.longestGapMs).toBe(0);
+  expect(unsound(cluster)).toEqual([]);
+});

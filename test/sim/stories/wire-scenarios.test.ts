@@ -228,9 +228,9 @@ test.each([1, 2, 3])(
 describe("F2: a machine that is paused and shows no gap in any clock", () => {
   test.each([
     ["with the API", false, 150],
-    // It does not know that the API is away: the question of its pursuer in 100 ms, and 200 ms for a read that is not answered.
-    ["without the API, which the taker lost too", true, 320],
-  ])("hears at once that it has lost its addresses, %s", (_, withoutApi, withinMs) => {
+    // The taker's next probe within a second, then 200 ms for a read that is not answered; clocks drift by 2 %.
+    ["without the API, which the taker lost too", true, 1_230],
+  ])("learns that it has lost its addresses, %s", (_, withoutApi, withinMs) => {
     const { cluster, holder } = settled({ addresses: 4 });
     begin(cluster, "pause", holder, 15_000);
     cluster.run(12_000);

@@ -1,6 +1,5 @@
 /** A whole cluster in one process, from one seed: N speakers, the API server, the switch, and hands that break things. */
 import { type Random, seededRandom } from "../../../lib/runtime/random.ts";
-import { TIMES } from "../../../speaker/times.ts";
 import { Invariants } from "../promises/invariants.ts";
 import { HONEST, type Sabotage } from "../sabotage/sabotage.ts";
 import { SimApi } from "./api.ts";
@@ -90,9 +89,8 @@ export class Cluster {
       (before, after, by) => this.invariants.onRecord(before, after, by),
     );
     const slackMs = 3 * watchLagMsMax + 4 * latencyMsMax + 100;
-    const isQuick = 2 * latencyMsMax < TIMES.confirmMs;
     const confirmMs = latencyMsMax + watchLagMsMax;
-    const limits = { confirmMs, watchMs: watchLagMsMax, isQuick, cacheMs: 1_100 + 200 + slackMs };
+    const limits = { confirmMs, watchMs: watchLagMsMax, cacheMs: 1_100 + 200 + slackMs };
     this.invariants = new Invariants(this.api, all, limits, () => this.timeline.now, this.processes);
     this.#nodeOfMac = new Map(all.flatMap((wire) => this.names.map((name) => [macOf(name, wire.segment), name])));
     const drift = options.drift ?? 0;

@@ -220,22 +220,6 @@ describe("verdicts", () => {
     segment.run(5_000);
     expect(segment.told).toEqual([]);
   });
-
-  test("pursued, it is probed for what was taken from it although this node is no watcher (F2)", () => {
-    const { segment, silent } = world();
-    segment.run(2_000);
-    silent.add("a");
-    segment.run(1_000);
-    const pursued = station("a", { targets: TARGETS, pursued: true });
-    segment.input({ type: "plan", plan: planOf(pursued, station("b"), GATEWAY) });
-    segment.run(60_000);
-    segment.asked.length = 0;
-    segment.run(1_000);
-    expect(segment.asked.filter(({ probe }) => TARGETS.includes(probe.address)).length).toBeGreaterThanOrEqual(9);
-    silent.clear();
-    segment.run(150);
-    expect(segment.told.at(-1)?.effect.type).toBe("back");
-  });
 });
 
 describe("what does not count", () => {

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "@jest/globals";
 import type { Holder } from "../../../lib/model/virtual-ip.ts";
 import type { Input } from "../../../speaker/election/inputs.ts";
-import { ADDRESS, answered, type Beat, holder, MACS, NOW, next, place, play, probed, sketch, vip } from "./fixtures.ts";
+import { ADDRESS, answered, type Beat, holder, MACS, NOW, next, place, probed, sketch, vip } from "./fixtures.ts";
 import { lost, OLD_MS, start, verdict } from "./on-wire.ts";
 
 const [MAC_B = "", MAC_C = ""] = [MACS["b"], MACS["c"]];
@@ -132,29 +132,10 @@ describe("other verdicts", () => {
 describe("answered before any record", () => {
   const taken = start(...lost("abc"));
 
-  test("recorded: nothing more is said, and the lost node is pursued (F2)", () => {
+  test("recorded: it announces again only when a lost node returns (F2)", () => {
     const done = next(taken, { input: written(holder("a", 4)), world: verdict() });
     expect(sketch(done)).toBe("answers | ");
-    expect(done.state.pursuit).toMatchObject({ node: "b", mac: MAC_B });
-    const back = next(done, { input: { type: "back", node: "b" }, afterMs: 60_000 });
-    expect(sketch(back)).toBe("answers | announce");
-    // Its answers that were under way come after it; then the pursuit is over.
-    const late = next(back, { input: heard(MAC_B, "answer"), afterMs: 10, world: { ...verdict(), hasApi: false } });
-    expect(sketch(late)).toBe("answers | ");
-    expect(next(back, { afterMs: 1_000, world: verdict() }).state.pursuit).toBeUndefined();
-  });
-
-  test("who has handed on after it was silent is not pursued", () => {
-    const named = (reason: string): Beat => ({ input: { type: "seen", vip: vip(holder("a", 4, { reason })) } });
-    expect(play(vip(holder("b", 3)), {}, named("holder-lease-expired")).state.pursuit).toMatchObject({ node: "b" });
-    expect(play(vip(holder("b", 3)), {}, named("hand-over-no-endpoint")).state.pursuit).toBeUndefined();
-  });
-
-  test("it answers for it again although the verdict stands: told, once a second, and not yielded to", () => {
-    const done = next(taken, { input: written(holder("a", 4)), world: verdict() });
-    const told = next(done, { input: heard(MAC_B, "answer"), afterMs: 1_000, world: verdict() });
-    expect(sketch(told)).toBe("answers | announce");
-    expect(sketch(next(told, { input: heard(MAC_B, "answer"), afterMs: 500, world: verdict() }))).toBe("answers | ");
+    expect(sketch(next(done, { input: { type: "back" }, afterMs: 60_000 }))).toBe("answers | announce");
   });
 
   test("any record wins: another has taken it", () => {

@@ -112,32 +112,13 @@ describe("the plan of a speaker", () => {
       const peers = segment.stations.filter((one: { node: string }) => one.node !== "");
       expect(peers.map((one: { node: string }) => one.node)).toEqual(cluster.names.filter((other) => other !== node));
       expect(peers.map((one: { targets: string[] }) => one.targets)).toEqual(held);
-      expect(peers.every((one: { watched: boolean; pursued: boolean }) => one.watched && !one.pursued)).toBe(true);
+      expect(peers.every((one: { watched: boolean }) => one.watched)).toBe(true);
     }
   });
 
   test("the gateway is a station without targets", () => {
     const gateway = planOf("n1").segments[0].stations.at(-1);
     expect(gateway).toMatchObject({ node: "", address4: "10.0.0.254", targets: [], watched: false });
-  });
-
-  test("a node that addresses were taken from is pursued for them by its taker, until it is heard", () => {
-    const victim = cluster.api.vips.get("10.0.0.100")?.holder?.node ?? "";
-    const taken = [...cluster.api.vips.values()].filter((vip) => vip.holder?.node === victim).map((vip) => vip.address);
-    cluster.wire.off.add(victim);
-    cluster.kill(victim);
-    cluster.unplug(victim);
-    cluster.run(5_000);
-    const pursued = cluster.names
-      .filter((node) => node !== victim)
-      .flatMap((node) => planOf(node).segments[0].stations)
-      .filter((one: { pursued: boolean }) => one.pursued);
-    expect(pursued.every((one: { node: string }) => one.node === victim)).toBe(true);
-    expect(pursued.flatMap((one: { targets: string[] }) => one.targets).sort()).toEqual(taken.sort());
-    cluster.heal();
-    cluster.run(20_000);
-    const after = cluster.names.flatMap((node) => planOf(node).segments[0].stations);
-    expect(after.filter((one: { pursued: boolean }) => one.pursued)).toEqual([]);
   });
 });
 

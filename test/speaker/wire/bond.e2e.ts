@@ -29,7 +29,7 @@ afterAll(async () => {
 /** What the other node concludes within three seconds after the bond has begun to answer with the other MAC. */
 async function conclusions(bondMacs: readonly string[]): Promise<readonly string[]> {
   const node = { node: "a", mac: NODE_MAC, bondMacs, address4: "192.0.2.1", linkLocal: "" };
-  const plan = { ...node, targets: [VIP4, VIP4_B], watched: true, pursued: false, counts: true, doubted: false };
+  const plan = { ...node, targets: [VIP4, VIP4_B], watched: true, counts: true, doubted: false };
   const segment = { interface: "eth0", address4: "192.0.2.9", linkLocal: "", stations: [plan] };
   peer.tell(JSON.stringify({ type: "watch", plan: { segments: [] } }));
   // Told in one turn with the next plan this one would be passed over, and the node not met anew.

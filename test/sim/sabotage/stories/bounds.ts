@@ -87,8 +87,8 @@ export const BROKEN_BOUNDS: readonly Broken[] = [
     story: quiet,
   },
   {
-    rule: "after a pause, 300 ms without the API (S2)",
-    sabotage: { times: { confirmMs: 900 } },
+    rule: "after a pause, 1.2 s without the API (S2)",
+    sabotage: { times: { confirmMs: 1_400 } },
     story: pausedWithoutApi,
   },
   {

@@ -209,15 +209,9 @@ export const BROKEN: readonly Broken[] = [
     story: stories.backInTime,
   },
   {
-    rule: "the lost node is pursued, and told when it is back (F2)",
+    rule: "the holder announces again when a lost node returns (F2)",
     sabotage: {
       input: (input) => (input.type === "worker" && input.message.type === "back" ? undefined : input),
-      plan: (plan) => ({
-        segments: plan.segments.map((segment) => ({
-          ...segment,
-          stations: segment.stations.map((one) => (one.pursued ? { ...one, pursued: false, targets: [] } : one)),
-        })),
-      }),
     },
     story: stories.pausedWithoutApi,
   },
