@@ -4,11 +4,8 @@ NODE := $(BIN)/node
 # Written by this Makefile when npm ci has succeeded to its last step, which npm's own files do not tell.
 INSTALLED := node_modules/.installed
 
-# Where a lab that a person starts fetches Kubernetes' programs, if no compiled ones are there; `none` compiles them.
-BERTH_KUBERNETES_URL ?= https://dl.k8s.io
-# Tests always compile them, whatever the caller has set.
-unexport BERTH_KUBERNETES_URL
-lab-up demo: export BERTH_KUBERNETES_URL := $(BERTH_KUBERNETES_URL)
+# Where the lab downloads Kubernetes. With `none`, or if that fails, it tries conda-forge and then compiles it.
+export BERTH_KUBERNETES_URL ?= https://dl.k8s.io
 
 .DEFAULT_GOAL := help
 .PHONY: help deps check test test-all conformance sim bench format image release manifest lab-up lab-down demo

@@ -1,9 +1,8 @@
-import { existsSync, readdirSync, readFileSync, readlinkSync, rmdirSync, rmSync } from "node:fs";
-import { basename, join } from "node:path";
+import { existsSync, readdirSync, readFileSync, rmdirSync, rmSync } from "node:fs";
+import { join } from "node:path";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { chooseCgroups, labGroup, mountsBelow } from "./cgroups.ts";
 import { removeNetwork } from "./network.ts";
-import { podNetworkName } from "./node-config.ts";
 import { dataDir, runDir, statePath } from "./paths.ts";
 import { identify, signal } from "./processes.ts";
 import { run, waitFor } from "./run.ts";
@@ -76,37 +75,6 @@ function filesIn(directory: string): string[] {
   return existsSync(directory) ? readdirSync(directory).map((name) => join(directory, name)) : [];
 }
 
-/** Bundles of all containers that the nodes' runtimes have, by their state directories. */
-function bundles(): string[] {
-  return filesIn(runDir).flatMap((node) =>
-    filesIn(join(node, "containerd", "io.containerd.runtime.v2.task", "k8s.io")),
-  );
-}
-
-/** The few names that containerd, CNI and the kubelet write outside of the lab's directories whatever they are told. */
-function removeStrayNames(): void {
-  const ids = new Set(bundles().map((bundle) => basename(bundle)));
-  for (const bundle of bundles()) {
-    const address = join(bundle, "address");
-    if (!existsSync(address)) continue;
-    const socket = readFileSync(address, "utf8")
-      .trim()
-      .replace(/^unix:\/\//, "");
-    if (socket.startsWith("/run/containerd/s/")) rmSync(socket, { force: true });
-  }
-  for (const path of filesIn("/var/lib/cni/results")) {
-    const [, loopbackOf = ""] = /^cni-loopback-(.*)-lo$/.exec(basename(path)) ?? [];
-    if (basename(path).startsWith(`${podNetworkName}-`) || ids.has(loopbackOf)) rmSync(path, { force: true });
-  }
-  for (const path of filesIn("/var/log/containers")) {
-    try {
-      if (readlinkSync(path).startsWith(`${dataDir}/`)) rmSync(path, { force: true });
-    } catch {
-      // Not a link: not the kubelet's.
-    }
-  }
-}
-
 /**
  * Removes whatever a lab left in the machine, whole or cut off at any moment, logs apart: processes (those in the lab's
  * cgroup), namespaces, mounts, groups, files. Fine when there is nothing. BerthError when something cannot be removed.
@@ -118,7 +86,6 @@ export async function cleanUp(): Promise<void> {
   // From here on it is no longer a lab, even if this clean-up is cut off too.
   if (state !== undefined) writeState({ ...state, phase: "ending" });
   await endProcesses(layout.value.recordRoot);
-  removeStrayNames();
   await unmountAll();
   await removeNetwork();
   await removeGroups(layout.value.roots);

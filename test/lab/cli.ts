@@ -18,7 +18,7 @@ function describe(lab: Lab): string {
       `  ${name.padEnd(4)} ${kind.padEnd(14)} ${ipv4.padEnd(12)} ${ipv6.padEnd(10)} ${mac}`,
   );
   return `${stations.join("\n")}
-Kubernetes ${lab.options.kubernetes}, kube-proxy mode ${lab.options.proxyMode}; logs in ${lab.logDir}
+${lab.kubernetesDescription}, kube-proxy mode ${lab.options.proxyMode}; logs in ${lab.logDir}
 Use it:
   ${lab.kubectlPath} get nodes -o wide        (or KUBECONFIG=${lab.kubeconfigPath})
   npx node test/lab/cli.ts exec c1 -- curl http://10.99.0.200/
@@ -44,7 +44,7 @@ interface UpFlags {
   readonly nodes: number;
   readonly clients: number;
   readonly proxy: ProxyMode;
-  readonly kubernetes: KubernetesVersion;
+  readonly kubernetes?: KubernetesVersion;
   readonly taint: boolean;
 }
 
@@ -77,9 +77,9 @@ program
   .option("--clients <number>", "outside clients c1, c2, …", integer, defaultOptions.clients)
   .addOption(new Option("--proxy <mode>", "how kube-proxy works").choices(["nftables", "iptables"]).default("nftables"))
   .addOption(
-    new Option("--kubernetes <version>", "of all programs; another than the usual one is compiled first")
-      .choices(kubernetesVersions)
-      .default(defaultOptions.kubernetes),
+    new Option("--kubernetes <version>", "exactly this version, compiled if it is not available prebuilt").choices(
+      kubernetesVersions,
+    ),
   )
   .option("--no-taint", "let n1 be a plain node, without the control-plane label and taint")
   .action(up);

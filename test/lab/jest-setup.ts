@@ -7,9 +7,10 @@ import { readState, standingOf } from "./state.ts";
 /** Jest loads setup and teardown apart from each other, in one process; this is the way from the one to the other. */
 export const handOver = globalThis as { berthLab?: SharedLab };
 
-/** One of the values that a variable of the environment takes, so that the same stories run in several labs; the first by default. */
-function chosen<T extends string>(name: string, values: readonly [T, ...T[]]): T {
-  const wanted = process.env[name] ?? values[0];
+/** One of the values that a variable of the environment takes, so that the same stories run in several labs; undefined if unset. */
+function chosen<T extends string>(name: string, values: readonly T[]): T | undefined {
+  const wanted = process.env[name];
+  if (wanted === undefined) return undefined;
   const found = values.find((value) => value === wanted);
   if (found === undefined) throw new BerthError("bad-flag", `${name} is "${wanted}": it takes ${values.join(", ")}`);
   return found;
@@ -27,7 +28,7 @@ async function endForgottenLab(): Promise<void> {
 export default async function setup(): Promise<void> {
   await endForgottenLab();
   handOver.berthLab = await withLab({
-    proxyMode: chosen("BERTH_LAB_PROXY", ["nftables", "iptables"]),
+    proxyMode: chosen("BERTH_LAB_PROXY", ["nftables", "iptables"] as const) ?? "nftables",
     kubernetes: chosen("BERTH_LAB_KUBERNETES", kubernetesVersions),
   });
 }

@@ -59,6 +59,9 @@ export class Lab {
   get options(): LabOptions {
     return this.#state.plan.options;
   }
+  get kubernetesDescription(): string {
+    return this.#state.toolchain.description;
+  }
   /** The static program with `backend`, `connect` and `get`; runs in any namespace. */
   get toolsPath(): string {
     return this.#state.toolchain.tools;

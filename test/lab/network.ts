@@ -55,8 +55,6 @@ export function stationLines(plan: LabPlan, station: Station): string[] {
 /** Makes the switch, all namespaces and cables, and the machine's own way to the API. */
 export async function createNetwork(plan: LabPlan): Promise<void> {
   const stations = stationsOf(plan);
-  // Per-namespace bridge settings exist only once the module is there; a machine without modules has it built in.
-  await run(["modprobe", "br_netfilter"]);
   const namespaces = [switchNamespace, ...stations.map((station) => station.namespace)];
   await must(["ip", "-batch", "-"], { input: namespaces.map((name) => `netns add ${name}\n`).join("") });
   await set(switchNamespace, switchSettings);

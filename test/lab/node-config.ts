@@ -7,7 +7,7 @@ import { type LabNode, type LabPlan, podCidrs } from "./plan.ts";
 export const pauseImage = "lab.local/pause:1";
 
 /** containerd 1.6's own configuration (version 2 of its format), with every path in the node's directories. */
-export function containerdConfig(node: LabNode): string {
+export function containerdConfig(node: LabNode, cniPluginsDir: string): string {
   const paths = nodePaths(node.name);
   const cri = 'plugins."io.containerd.grpc.v1.cri"';
   return `version = 2
@@ -21,24 +21,25 @@ disabled_plugins = ["io.containerd.internal.v1.opt", "io.containerd.snapshotter.
 [${cri}]
   # Without CAP_SYS_RESOURCE a process may not lower its score, and every pod would fail.
   restrict_oom_score_adj = true
+  # containerd would load a profile into the host's kernel and leave it there.
+  disable_apparmor = true
   sandbox_image = "${pauseImage}"
   stream_server_port = "0"
   # In the lab's directory, where a clean-up finds them, and not in /var/run/netns.
   netns_mounts_under_state_dir = true
 [${cri}.cni]
-  bin_dir = "/usr/lib/cni"
+  bin_dir = "${cniPluginsDir}"
   conf_dir = "${paths.cniDir}"
 [${cri}.registry]
   config_path = "${paths.registriesDir}"
 [${cri}.containerd.runtimes.runc]
   runtime_type = "io.containerd.runc.v2"
   [${cri}.containerd.runtimes.runc.options]
-    BinaryName = "/usr/sbin/runc"
     Root = "${paths.stateDir}/runc"
 `;
 }
 
-export const podNetworkName = "berth-lab";
+const podNetworkName = "berth-lab";
 
 /** The pod network: a bridge on each node, routes between the nodes; no translation, so that pods see real addresses. */
 export function podNetwork(node: LabNode): string {
@@ -94,6 +95,7 @@ export function kubeletConfig(plan: LabPlan, node: LabNode): string {
     evictionHard: { "memory.available": "50Mi", "nodefs.available": "1%", "imagefs.available": "1%" },
     imageGCHighThresholdPercent: 100,
     podLogsDir: join(paths.dir, "podlogs"),
+    volumePluginDir: join(paths.dir, "volume-plugins"),
     resolvConf: "",
     clusterDNS: plan.options.clusterDns,
     clusterDomain: "cluster.local",

@@ -1,15 +1,13 @@
-/**
- * Kubernetes' own programs for a cluster that a person waits for. They are fetched in less time than they take to compile.
- * Tests never use them, so that no test depends on a server elsewhere.
- */
+/** Kubernetes' official release binaries, verified against the published checksums. */
 import { createHash } from "node:crypto";
 import { createReadStream, existsSync, statSync } from "node:fs";
-import { copyFile, mkdir, rename, rm, writeFile } from "node:fs/promises";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { BerthError } from "../../lib/runtime/errors.ts";
+import { cachedDirectory } from "./cache.ts";
 import { unpackedPackages } from "./packages.ts";
 import { cacheDir } from "./paths.ts";
-import { must, run } from "./run.ts";
+import { findProgram, must, run, shellQuote, writeScript } from "./run.ts";
 import type { Say } from "./toolchain.ts";
 
 /** SHA-512 of each archive, by its path on the server: "Server Binaries" in Kubernetes' CHANGELOG-1.36.md. */
@@ -20,10 +18,17 @@ export const sums: Readonly<Record<string, string>> = {
     "65c78d6893d683fc5e7f232f8638243886c8b1b7dbe055746ae7d38fdf8016456b1710ce4fc1133127880a65aed9492f737995694462baad13495a7f3d9ef0c5",
 };
 
-const programs = ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kubelet", "kubectl"];
+export const kubernetesPrograms = [
+  "kube-apiserver",
+  "kube-controller-manager",
+  "kube-scheduler",
+  "kube-proxy",
+  "kubelet",
+  "kubectl",
+];
 
 /** Runs the program beside it that the first argument names, as the compiled cluster does. */
-const launcher = '#!/bin/sh\nexec "$(dirname "$0")/$@"\n';
+export const launcher = '#!/bin/sh\nexec "$(dirname "$0")/$@"\n';
 
 /** From a server that is slower, for so long, they would take as much time as the compiler, which fetches its sources too. */
 const slowBytesPerSecond = 500_000;
@@ -59,44 +64,34 @@ async function fetchArchive(archive: Archive, path: string, say: Say): Promise<v
  * BerthError "os" says what was wrong with the server or the archive; nothing stays behind then.
  */
 export async function fetchPrograms(archive: Archive, directory: string, say: Say): Promise<void> {
-  const partial = `${directory}.partial`;
-  await rm(partial, { recursive: true, force: true });
-  await mkdir(partial, { recursive: true });
-  try {
-    const packed = `${partial}/server.tar.gz`;
+  await cachedDirectory(directory, async (partial, scratch) => {
+    const packed = join(scratch, "server.tar.gz");
     await fetchArchive(archive, packed, say);
-    const members = programs.map((name) => `kubernetes/server/bin/${name}`);
+    const members = kubernetesPrograms.map((name) => `kubernetes/server/bin/${name}`);
     await must(["tar", "-xzf", packed, "-C", partial, "--strip-components=3", ...members], { timeoutMs: 300_000 });
-    await rm(packed);
     await writeFile(join(partial, "cluster"), launcher, { mode: 0o755 });
     // It alone is linked with the C library, which may be older here than the one it was built with.
     await must([join(partial, "cluster"), "kubelet", "--version"]);
-    await rename(partial, directory);
-  } finally {
-    await rm(partial, { recursive: true, force: true });
-  }
+  });
+}
+
+export function officialDirectory(release: string): string {
+  return join(cacheDir(), `kubernetes-${release}`);
 }
 
 /**
- * The program that runs each of a release's programs by its first argument, as the compiled one does, with Debian's etcd;
- * undefined, once it has been said why, when they cannot be had.
+ * Downloads a release and returns its launcher. The release has no etcd, so that is the machine's or Debian's.
+ * BerthError says why the programs are unavailable.
  */
-export async function officialCluster(server: string, release: string, say: Say): Promise<string | undefined> {
+export async function officialCluster(server: string, release: string, say: Say): Promise<string> {
   const path = `${release}/kubernetes-server-linux-${process.arch === "arm64" ? "arm64" : "amd64"}.tar.gz`;
   const sha512 = sums[path];
-  try {
-    if (sha512 === undefined) throw new BerthError("not-found", `no checksum of ${path} is known`);
-    const etcd = join(await unpackedPackages("etcd-server"), "usr/bin/etcd");
-    // Before 3.4 it has no such flag, and the lab needs it.
-    await must([etcd, "--unsafe-no-fsync", "--version"]);
-    const directory = join(cacheDir(), `kubernetes-${sha512.slice(0, 16)}`);
-    const cluster = join(directory, "cluster");
-    const url = `${server.replace(/\/+$/, "")}/${path}`;
-    if (!existsSync(cluster)) await fetchPrograms({ url, sha512 }, directory, say);
-    await copyFile(etcd, join(directory, "etcd"));
-    return cluster;
-  } catch (thrown) {
-    say(`Kubernetes is compiled, since its own programs cannot be had: ${BerthError.from(thrown).message}`);
-    return undefined;
-  }
+  if (sha512 === undefined) throw new BerthError("not-found", `no checksum of ${path} is known`);
+  const directory = officialDirectory(release);
+  await fetchPrograms({ url: `${server.replace(/\/+$/, "")}/${path}`, sha512 }, directory, say);
+  const etcd = findProgram("etcd") ?? join(await unpackedPackages("etcd-server"), "usr/bin/etcd");
+  // Before 3.4 it has no such flag, and the lab needs it.
+  await must([etcd, "--unsafe-no-fsync", "--version"]);
+  writeScript(join(directory, "etcd"), `#!/bin/sh\nexec ${shellQuote(etcd)} "$@"\n`);
+  return join(directory, "cluster");
 }

@@ -45,7 +45,7 @@ describe("whose a lab is", () => {
     bootId: "today",
     plan: planLab(defaultOptions),
     cgroups: { version: 2, recordRoot: "/sys/fs/cgroup", roots: ["/sys/fs/cgroup"] },
-    toolchain: { cluster: "/c", tools: "/t", images: "/i" },
+    toolchain: { description: "", cluster: "/c", tools: "/t", images: "/i" },
   };
   const owned: LabState = { ...kept, owner };
 

@@ -1,8 +1,11 @@
-import { existsSync, globSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
-import { delimiter, join } from "node:path";
+/** Debian packages that the lab and the tests need. They are unpacked into the cache and never installed. */
+import { createHash } from "node:crypto";
+import { existsSync, globSync, mkdirSync, writeFileSync } from "node:fs";
+import { basename, delimiter, join } from "node:path";
 import { BerthError } from "../../lib/runtime/errors.ts";
-import { cacheDir } from "./paths.ts";
-import { must, run, searchPath } from "./run.ts";
+import { cachedDirectory } from "./cache.ts";
+import { cacheDir, launchersDir } from "./paths.ts";
+import { findProgram, must, searchPath, shellQuote, writeScript } from "./run.ts";
 import type { Say } from "./toolchain.ts";
 
 /** Packages of Debian, with a file of each, by absolute path or looked for on the PATH. */
@@ -12,7 +15,6 @@ type NeededFiles = Readonly<Record<string, string>>;
 const labFiles: NeededFiles = {
   containerd: "containerd",
   runc: "runc",
-  "containernetworking-plugins": "/usr/lib/cni/bridge",
   nftables: "nft",
   iptables: "iptables",
   iproute2: "ip",
@@ -39,35 +41,97 @@ export function missingPackages(
     .map(([name]) => name);
 }
 
-/** Installs with apt-get what is missing, and nothing when all is there. BerthError "os" says what to install by hand. */
+/** Puts the missing programs on `searchPath`. BerthError "os" names the packages to install if that fails. */
 export async function ensurePackages(say: Say, needed: NeededFiles = labFiles): Promise<void> {
   const missing = missingPackages(searchPath.split(delimiter), existsSync, needed);
   if (missing.length === 0) return;
-  say(`installing Debian packages: ${missing.join(" ")}`);
-  const env = { ...process.env, DEBIAN_FRONTEND: "noninteractive" };
-  const update = await run(["apt-get", "update", "-q"], { env, timeoutMs: 300_000 });
-  const install = ["apt-get", "install", "-q", "-y", "--no-install-recommends", ...missing];
-  const done = update.code === 0 ? await run(install, { env, timeoutMs: 600_000 }) : update;
-  if (done.code === 0) return;
-  throw new BerthError("os", `needed are the packages ${missing.join(" ")}; apt-get said: ${done.stderr.slice(-1000)}`);
+  say(`unpacking Debian packages into ${cacheDir()} (nothing is installed): ${missing.join(" ")}`);
+  writeLaunchers(await unpackedPackages("programs", missing));
+}
+
+/** The directory of the CNI plugins: the machine's own, or else Debian's in the cache. */
+export async function cniPlugins(say: Say): Promise<string> {
+  const complete = (directory: string): boolean =>
+    ["bridge", "host-local", "loopback", "tuning"].every((plugin) => existsSync(join(directory, plugin)));
+  const directory =
+    ["/usr/lib/cni", "/usr/libexec/cni", "/opt/cni/bin"].find(complete) ??
+    join(await unpackedPackages("containernetworking-plugins"), "usr/lib/cni");
+  say(`CNI plugins from ${directory}`);
+  return directory;
+}
+
+function pathsIn(tree: string, pattern: string): string[] {
+  return globSync(pattern, { cwd: tree }).map((path) => join(tree, path));
+}
+
+/** LD_LIBRARY_PATH for the programs of an unpacked tree. */
+export function libraryPath(tree: string): string {
+  return pathsIn(tree, "{usr/,}lib/*-linux-gnu").join(delimiter);
+}
+
+/** Writes a launcher for each program of a tree. They make up for what the packages' installation scripts would do. */
+function writeLaunchers(tree: string): void {
+  const variables = {
+    LD_LIBRARY_PATH: libraryPath(tree),
+    XTABLES_LIBDIR: pathsIn(tree, "usr/lib/*/xtables").join(delimiter),
+  };
+  const exports = Object.entries(variables)
+    .filter(([, value]) => value !== "")
+    .map(([name, value]) => `export ${name}=${shellQuote(value)}\n`);
+  for (const path of pathsIn(tree, "{usr/,}{s,}bin/*")) {
+    const name = basename(path);
+    // tcpdump would switch to a user that does not exist.
+    const flags = name === "tcpdump" ? " -Z root" : "";
+    const script = `#!/bin/sh\n${exports.join("")}exec ${shellQuote(path)}${flags} "$@"\n`;
+    // Debian's default alternative for iptables is iptables-nft.
+    for (const alias of new Set([name, name.replace("tables-nft", "tables")]))
+      writeScript(join(launchersDir(), alias), script);
+  }
+}
+
+/** An apt-get command with its own package lists, and without the hooks that would update the machine's catalogues. */
+function privateApt(directory: string): string[] {
+  for (const part of ["lists/partial", "archives/partial"]) mkdirSync(join(directory, part), { recursive: true });
+  const settings = [
+    "#clear APT::Update;",
+    "#clear AptCli::Hooks;",
+    `Dir::State::Lists "${directory}/lists";`,
+    `Dir::Cache "${directory}";`,
+    'Dir::Cache::pkgcache "pkgcache.bin";',
+    `Dir::Log "${directory}";`,
+    'APT::Sandbox::User "root";',
+    'Acquire::Languages "none";',
+    'Acquire::IndexTargets::deb::DEP-11::DefaultEnabled "false";',
+  ];
+  const config = join(directory, "apt.conf");
+  writeFileSync(config, `${settings.join("\n")}\n`);
+  return ["apt-get", "-q", "--config-file", config];
+}
+
+async function unpack(packages: readonly string[], tree: string, scratch: string): Promise<void> {
+  if (findProgram("apt-get") === undefined) throw new BerthError("os", "this machine has no apt-get");
+  const apt = privateApt(scratch);
+  const options = { cwd: scratch, timeoutMs: 600_000 };
+  await must([...apt, "update"], options);
+  const plan = await must([...apt, "install", "--simulate", "--no-install-recommends", ...packages], options);
+  // A line with an installed version in brackets is an upgrade. A newer C library would not suit the machine's loader.
+  const dependencies = plan.match(/(?<=^Inst )\S+(?= \()/gm) ?? [];
+  await must([...apt, "download", ...new Set([...packages, ...dependencies])], options);
+  for (const archive of pathsIn(scratch, "*.deb")) await must(["dpkg", "-x", archive, tree], options);
 }
 
 /**
- * Debian's packages unpacked beside what the lab builds, and not installed: their daemons would start. The directory, whose place `name` says; fetched
- * once for a machine. BerthError "os" says what apt-get said.
+ * Unpacks Debian packages into the cache, with the dependencies that the machine lacks, and returns the root of the
+ * tree. Downloads them once and needs no root. BerthError "os" names the packages if that fails.
  */
 export async function unpackedPackages(name: string, packages: readonly string[] = [name]): Promise<string> {
-  const unpacked = join(cacheDir(), name);
-  if (existsSync(unpacked)) return unpacked;
-  mkdirSync(cacheDir(), { recursive: true });
-  const work = mkdtempSync(`${unpacked}-`);
+  const names = packages.join(" ");
+  const directory = join(cacheDir(), `${name}-${createHash("sha256").update(names).digest("hex").slice(0, 8)}`);
   try {
-    await must(["apt-get", "update", "-q"], { timeoutMs: 300_000 });
-    await must(["apt-get", "download", "-q", ...packages], { cwd: work, timeoutMs: 300_000 });
-    for (const archive of globSync("*.deb", { cwd: work })) await must(["dpkg", "-x", archive, "tree"], { cwd: work });
-    renameSync(join(work, "tree"), unpacked);
-  } finally {
-    rmSync(work, { recursive: true });
+    return await cachedDirectory(directory, (tree, scratch) => unpack(packages, tree, scratch));
+  } catch (thrown) {
+    const reason = BerthError.from(thrown).message;
+    const remedy = "Install them, or your distribution's equivalents, and try again.";
+    throw new BerthError("os", `cannot download the Debian packages ${names}: ${reason}\n${remedy}`, { cause: thrown });
   }
-  return unpacked;
 }

@@ -53,6 +53,11 @@ export function nodePaths(node: string): NodePaths {
   };
 }
 
+/** Launchers for the programs that are unpacked in the cache because the machine lacks them. */
+export function launchersDir(): string {
+  return join(cacheDir(), "bin");
+}
+
 /** Where built binaries and images are kept between labs and between clones. */
 export function cacheDir(environment: NodeJS.ProcessEnv = process.env): string {
   return join(environment["XDG_CACHE_HOME"] || join(homedir(), ".cache"), "berth", "lab");

@@ -103,19 +103,14 @@ describe("Debian packages", () => {
     "curl",
     "ping",
   ];
-  const installed = [...all, "ethtool", "openssl"].map((file) => `/usr/sbin/${file}`).concat("/usr/lib/cni/bridge");
+  const installed = [...all, "ethtool", "openssl"].map((file) => `/usr/sbin/${file}`);
 
   test("nothing is missing when every file is there", () => {
     expect(missingPackages(["/usr/bin", "/usr/sbin"], has(installed))).toEqual([]);
   });
 
   test("a missing file names its package", () => {
-    const without = installed.filter((path) => !/(nft|bridge|ping)$/.test(path));
-    expect(missingPackages(["/usr/sbin"], has(without))).toEqual([
-      "containernetworking-plugins",
-      "nftables",
-      "arping",
-      "iputils-ping",
-    ]);
+    const without = installed.filter((path) => !/(nft|ping)$/.test(path));
+    expect(missingPackages(["/usr/sbin"], has(without))).toEqual(["nftables", "arping", "iputils-ping"]);
   });
 });

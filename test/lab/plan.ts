@@ -12,7 +12,8 @@ export interface LabOptions {
   /** 1 to 9 outside clients, named c1, c2, … */
   readonly clients: number;
   readonly proxyMode: ProxyMode;
-  readonly kubernetes: KubernetesVersion;
+  /** Exactly this version. Undefined accepts an older one than the usual, if only that is available prebuilt. */
+  readonly kubernetes: KubernetesVersion | undefined;
   /** Whether n1 carries the control-plane label and its NoSchedule taint, as a real cluster's first node does. */
   readonly controlPlaneNode: boolean;
   /** Whether a Node's status has its IPv6 address too; its interface and its pods always have one. */
@@ -51,7 +52,7 @@ export const defaultOptions: LabOptions = {
   nodes: 3,
   clients: 2,
   proxyMode: "nftables",
-  kubernetes: kubernetesVersions[0],
+  kubernetes: undefined,
   controlPlaneNode: true,
   dualStackNodes: true,
   clusterDns: [],

@@ -1,5 +1,8 @@
 import { execFile } from "node:child_process";
+import { existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
+import { delimiter, dirname, join } from "node:path";
 import { BerthError } from "../../lib/runtime/errors.ts";
+import { launchersDir } from "./paths.ts";
 
 export interface Output {
   /** Exit code; 128 + signal number has no meaning here, a process ended by a signal (or the time-out) gives -1. */
@@ -16,8 +19,27 @@ export interface RunOptions {
   readonly cwd?: string;
 }
 
-/** Where Debian keeps what only root runs; not on everybody's PATH. */
-export const searchPath = `${process.env["PATH"] ?? "/usr/bin:/bin"}:/usr/sbin:/sbin`;
+/** The caller's PATH, then the sbin directories, which it may lack, then the programs unpacked in the cache. */
+export const searchPath = `${process.env["PATH"] ?? "/usr/bin:/bin"}:/usr/sbin:/sbin:${launchersDir()}`;
+
+export function findProgram(name: string): string | undefined {
+  return searchPath
+    .split(delimiter)
+    .map((directory) => join(directory, name))
+    .find(existsSync);
+}
+
+export function shellQuote(word: string): string {
+  return `'${word.replaceAll("'", "'\\''")}'`;
+}
+
+/** Writes an executable file atomically, because another process may be running it. */
+export function writeScript(path: string, text: string): void {
+  const partial = `${path}.${process.pid}`;
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(partial, text, { mode: 0o755 });
+  renameSync(partial, path);
+}
 
 const outputBytesMax = 64 * 1024 * 1024;
 

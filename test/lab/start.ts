@@ -6,9 +6,10 @@ import { type CgroupLayout, chooseCgroups, labGroup, programsGroup } from "./cgr
 import { cleanUp } from "./cleanup.ts";
 import { controlPlanePrograms } from "./control-plane.ts";
 import { createCredentials } from "./credentials.ts";
+import { inNodeMounts, mountsHolder, mountsReady } from "./mounts.ts";
 import { createNetwork } from "./network.ts";
 import { containerdConfig, kubeletArguments, kubeletConfig, podNetwork, proxyArguments } from "./node-config.ts";
-import { ensurePackages } from "./packages.ts";
+import { cniPlugins, ensurePackages } from "./packages.ts";
 import { dataDir, kubeconfigPath, kubectlPath, logDir, nodePaths, runDir } from "./paths.ts";
 import { type LabNode, type LabOptions, planLab } from "./plan.ts";
 import { identify } from "./processes.ts";
@@ -63,16 +64,18 @@ export async function importImage(node: LabNode, tarPath: string): Promise<void>
   await must(["ctr", "--address", socket, "--namespace", "k8s.io", "image", "import", tarPath], { timeoutMs: 180_000 });
 }
 
-async function startContainerd(state: LabState, node: LabNode): Promise<void> {
+async function startContainerd(state: LabState, node: LabNode, cniPluginsDir: string): Promise<void> {
   const paths = nodePaths(node.name);
   for (const directory of [paths.dir, paths.stateDir, paths.cniDir, paths.kubeletDir])
     mkdirSync(directory, { recursive: true });
   const config = join(paths.dir, "containerd.toml");
-  writeFileSync(config, containerdConfig(node));
+  writeFileSync(config, containerdConfig(node, cniPluginsDir));
   writeFileSync(join(paths.cniDir, "10-lab.conflist"), podNetwork(node));
   writeFileSync(join(paths.dir, "kubelet.json"), kubeletConfig(state.plan, node));
-  const name = `containerd-${node.name}`;
-  startProgram({ name, namespace: node.namespace, argv: ["containerd", "--config", config] }, state.cgroups.recordRoot);
+  startProgram(mountsHolder(node), state.cgroups.recordRoot);
+  await waitAlive(`the mount namespace of ${node.name}`, async () => (mountsReady(node.name) ? true : undefined));
+  const argv = inNodeMounts(node.name, ["containerd", "--config", config]);
+  startProgram({ name: `containerd-${node.name}`, namespace: node.namespace, argv }, state.cgroups.recordRoot);
   await containerdAnswers(node);
   await importImage(node, state.toolchain.images);
 }
@@ -107,10 +110,10 @@ export async function restartNodePrograms(node: string, recordRoot: string): Pro
 
 function nodePrograms(state: LabState, node: LabNode): ProgramSpec[] {
   const { namespace } = node;
-  const { cluster } = state.toolchain;
+  const command = (args: readonly string[]): string[] => inNodeMounts(node.name, [state.toolchain.cluster, ...args]);
   return [
-    { name: `kubelet-${node.name}`, namespace, argv: [cluster, ...kubeletArguments(state.plan, node)] },
-    { name: `kube-proxy-${node.name}`, namespace, argv: [cluster, ...proxyArguments(state.plan, node)] },
+    { name: `kubelet-${node.name}`, namespace, argv: command(kubeletArguments(state.plan, node)) },
+    { name: `kube-proxy-${node.name}`, namespace, argv: command(proxyArguments(state.plan, node)) },
   ];
 }
 
@@ -134,14 +137,6 @@ async function waitAlive<T>(what: string, probe: () => Promise<T | undefined>, t
   if ("value" in outcome) return outcome.value;
   const tail = readFileSync(logPath(outcome.dead), "utf8").trim().split("\n").slice(-8).join("\n");
   throw new BerthError("os", `${outcome.dead} ended while the lab waited for ${what}:\n${tail}`);
-}
-
-/** Whatever its root directory, each kubelet makes this socket anew in /var/lib/kubelet. Of two that do so at the same moment, one ends. */
-async function kubeletListens({ name, namespace }: LabNode): Promise<void> {
-  await waitAlive(`kubelet-${name} to listen`, async () => {
-    const sockets = await must(inNamespace(namespace, ["ss", "--unix", "--listening"]));
-    return sockets.includes("device-plugins/kubelet.sock") ? true : undefined;
-  });
 }
 
 async function proxyHealthy(node: LabNode): Promise<boolean> {
@@ -177,14 +172,14 @@ async function together(work: readonly Promise<unknown>[]): Promise<void> {
   if (failed !== undefined) throw failed.reason;
 }
 
-async function bringUp(state: LabState, say: Say): Promise<void> {
+async function bringUp(state: LabState, cniPluginsDir: string, say: Say): Promise<void> {
   const { plan, cgroups, toolchain } = state;
   const start = (spec: ProgramSpec): unknown => startProgram(spec, cgroups.recordRoot);
   await together([createNetwork(plan), createCredentials(plan)]);
   say("network and keys made");
   const programs = controlPlanePrograms(plan, toolchain.cluster);
   programs.first.forEach(start);
-  const containerds = together(plan.nodes.map((node) => startContainerd(state, node)));
+  const containerds = together(plan.nodes.map((node) => startContainerd(state, node, cniPluginsDir)));
   const api = waitAlive("the API server", async () => ((await apiGet("/readyz")) === "ok" ? true : undefined)).then(
     () => {
       say("API server ready");
@@ -192,10 +187,7 @@ async function bringUp(state: LabState, say: Say): Promise<void> {
     },
   );
   await together([containerds.then(() => say("containerd up on all nodes, images loaded")), api]);
-  for (const node of plan.nodes) {
-    nodePrograms(state, node).forEach(start);
-    await kubeletListens(node);
-  }
+  for (const node of plan.nodes) nodePrograms(state, node).forEach(start);
   await waitForNodes(state, say);
   // The Node admission lets no kubelet give itself this label.
   const labelled = plan.nodes.filter((node) => node.controlPlane).map((node) => node.name);
@@ -218,6 +210,7 @@ export function startState(options: StartOptions): Promise<LabState> {
   return withLock(async () => {
     refuseWhenUp(readState());
     await ensurePackages(say);
+    const cniPluginsDir = await cniPlugins(say);
     const toolchain = await prepareToolchain(say, plan.options.kubernetes);
     await cleanUp();
     const owner = identify(process.pid);
@@ -230,7 +223,7 @@ export function startState(options: StartOptions): Promise<LabState> {
       startWatchdog(owner);
       createGroups(starting);
       writeKubectl(toolchain);
-      await bringUp(starting, say);
+      await bringUp(starting, cniPluginsDir, say);
     } catch (thrown) {
       say(`the lab did not come up; the logs of all its programs are in ${logDir}`);
       await cleanUp();

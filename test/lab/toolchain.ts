@@ -6,9 +6,9 @@ import { basename, dirname, join } from "node:path";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { type ArchivedImage, dockerArchive } from "./archive.ts";
 import { pauseImage } from "./node-config.ts";
-import { officialCluster } from "./official.ts";
 import { cacheDir, sourceDir } from "./paths.ts";
-import { defaultOptions, type KubernetesVersion } from "./plan.ts";
+import { type KubernetesVersion, kubernetesVersions } from "./plan.ts";
+import { condaSource, firstAvailable, prebuiltKubernetes, type Source } from "./prebuilt.ts";
 import { must, run } from "./run.ts";
 
 export type Say = (line: string) => void;
@@ -36,7 +36,7 @@ const releases: Readonly<Record<KubernetesVersion, string>> = {
 function clusterModule(version: KubernetesVersion): Module {
   return {
     directory: join(sourceDir, "cluster"),
-    dependencies: version === defaultOptions.kubernetes ? "go.mod" : `go-${version}.mod`,
+    dependencies: version === kubernetesVersions[0] ? "go.mod" : `go-${version}.mod`,
     output: "cluster",
     ldflags: `-s -w -X k8s.io/component-base/version.gitVersion=${releases[version]}`,
     program: ".",
@@ -76,7 +76,7 @@ async function goVersion(): Promise<string> {
   if (version.code !== 0) {
     throw new BerthError(
       "os",
-      "the lab needs Go (1.26 or newer) on the PATH to build its cluster: https://go.dev/doc/install",
+      "the lab needs Go (1.26 or newer) on the PATH to build its test tools: https://go.dev/doc/install",
     );
   }
   return version.stdout.trim();
@@ -168,16 +168,21 @@ export async function goDependency(directory: string, name: string): Promise<{ p
   return { path: module.Dir, version: module.Version };
 }
 
-/** Builds Helm, or finds it in the cache; its path. */
-export function helmProgram(say: Say): Promise<string> {
-  return goProgram(join(sourceDir, "helm"), "helm", say, "tool");
+function compiledSource(module: Module, version: string, say: Say): Source {
+  const cached = existsSync(cachePath(module, version));
+  return { name: "Go source", cached, obtain: () => build(module, version, say) };
 }
 
-/** The official cluster where a server of it is named; undefined when it cannot be had, or a compiled one is in the cache. */
-async function fetchedCluster(kubernetes: KubernetesVersion, version: string, say: Say): Promise<string | undefined> {
-  const server = process.env["BERTH_KUBERNETES_URL"] || "none";
-  if (server === "none" || existsSync(cachePath(clusterModule(kubernetes), version))) return undefined;
-  return officialCluster(server, releases[kubernetes], say);
+/** The path of a program from conda-forge, or else compiled from the Go module of the same name in this folder. */
+async function thirdPartyProgram(name: string, condaPackage: string, say: Say): Promise<string> {
+  const module = { ...toolsModule, directory: join(sourceDir, name), output: name, program: "tool" };
+  const sources = [condaSource(condaPackage, name, say), compiledSource(module, await goVersion(), say)];
+  return (await firstAvailable(name, sources, say)).path;
+}
+
+/** Downloads or builds Helm, or finds it in the cache; its path. */
+export function helmProgram(say: Say): Promise<string> {
+  return thirdPartyProgram("helm", "kubernetes-helm=4.2", say);
 }
 
 /** Writes images that hold a built program alone into an archive beside it, or finds that there; the archive's path. */
@@ -200,6 +205,8 @@ export async function traefikArchive(say: Say): Promise<string> {
 export interface Toolchain {
   /** Every Kubernetes program and etcd, by first argument. */
   readonly cluster: string;
+  /** The version that runs and where it came from, such as "Kubernetes v1.34.3 from conda-forge". */
+  readonly description: string;
   /** backend, pause and connect, by first argument; static, runs anywhere. */
   readonly tools: string;
   /** docker-archive with the sandbox and the backend image. */
@@ -207,17 +214,22 @@ export interface Toolchain {
 }
 
 /** Builds, fetches, or finds in the cache, all that the lab runs. BerthError "os" with the compiler's words when it fails. */
-export async function prepareToolchain(say: Say, kubernetes = defaultOptions.kubernetes): Promise<Toolchain> {
+export async function prepareToolchain(say: Say, requested?: KubernetesVersion): Promise<Toolchain> {
   const version = await goVersion();
+  const kubernetes = requested ?? kubernetesVersions[0];
+  const sources = [
+    ...prebuiltKubernetes(requested, releases[kubernetes], say),
+    compiledSource(clusterModule(kubernetes), version, say),
+  ];
   // The network and the compiler are busy together; neither goes on behind a failure of the other.
-  const fetched = fetchedCluster(kubernetes, version, say);
-  const tools = await build(toolsModule, version, say).finally(() => fetched);
+  const work = [firstAvailable("Kubernetes", sources, say), build(toolsModule, version, say)] as const;
+  await Promise.allSettled(work);
+  const [{ path: cluster, source }, tools] = await Promise.all(work);
   const images = await archiveOf(tools, [
     { name: pauseImage, entrypoint: ["/tools", "pause"] },
     { name: backendImage, entrypoint: ["/tools", "backend"], user: "65532:65532" },
   ]);
-  const cluster = (await fetched) ?? (await build(clusterModule(kubernetes), version, say));
-  // A binary that was cut short would fail in a way nobody understands; this costs 50 ms.
-  await must([cluster, "kubectl", "version", "--client"]);
-  return { cluster, tools, images };
+  const description = `${(await must([cluster, "kubelet", "--version"])).trim()} from ${source}`;
+  say(description);
+  return { cluster, description, tools, images };
 }
