@@ -1,7 +1,8 @@
 /**
  * Which story of the lab runs when, and about how many seconds it takes on two slow cores with other work to do. A story is a file of
  * test/e2e, or a row of the fault matrix (test/e2e/matrix.e2e.ts); another prefix runs a file in a lab of its own: `iptables/` with
- * kube-proxy in that mode, `1.31/` with that version of Kubernetes. A new one gets its line here.
+ * kube-proxy in that mode, `flannel/` with that pod network, `1.31/` with that version of Kubernetes.
+ * A new one gets its line here.
  *
  * `tests/FOLDER` is no story of the lab, but the tests of a folder that are as long: `make test` leaves them out as well.
  */
@@ -77,12 +78,15 @@ export const OTHERS: Readonly<Record<string, number>> = {
 
 /**
  * With `make test-all` alone: 500 addresses are too much for two slow cores; and the lowest and the newest version that Berth is for, since to
- * compile one takes two cores ten minutes. Traefik, for ingress, takes them seven; MetalLB, for migration, three.
+ * compile one takes two cores ten minutes. Traefik, for ingress, takes them seven; MetalLB, for migration, three;
+ * flannel, two.
  */
 export const RELEASES = [
   "matrix/mass-500",
   "ingress",
   "migration",
+  "flannel/first-light",
+  "flannel/matrix/cable",
   "1.31/crds",
   "1.31/first-light",
   "1.37/crds",

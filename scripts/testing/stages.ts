@@ -66,6 +66,7 @@ function localStages(without: readonly string[]): readonly Stage[] {
 /** Stories with such a prefix have a lab of their own, which is another one in this; the others share one. */
 const LABS: Readonly<Record<string, string>> = {
   iptables: "BERTH_LAB_PROXY=iptables",
+  flannel: "BERTH_LAB_NETWORK=flannel",
   "1.31": "BERTH_LAB_KUBERNETES=1.31",
   "1.37": "BERTH_LAB_KUBERNETES=1.37",
 };

@@ -1,4 +1,5 @@
 import { BerthError } from "../../lib/runtime/errors.ts";
+import { flannelProgram, startFlannel } from "./flannel.ts";
 import { stopLab } from "./lab.ts";
 import { kubernetesVersions } from "./plan.ts";
 import { type SharedLab, withLab } from "./shared.ts";
@@ -27,8 +28,11 @@ async function endForgottenLab(): Promise<void> {
 /** jest globalSetup of the e2e tests: one lab for all files. */
 export default async function setup(): Promise<void> {
   await endForgottenLab();
+  const flanneld =
+    chosen("BERTH_LAB_NETWORK", ["routes", "flannel"]) === "flannel" ? await flannelProgram() : undefined;
   handOver.berthLab = await withLab({
     proxyMode: chosen("BERTH_LAB_PROXY", ["nftables", "iptables"] as const) ?? "nftables",
     kubernetes: chosen("BERTH_LAB_KUBERNETES", kubernetesVersions),
   });
+  if (flanneld !== undefined) await startFlannel(handOver.berthLab.lab, flanneld);
 }

@@ -18,7 +18,7 @@ import {
   switchNamespace,
 } from "./plan.ts";
 import type { ProcessId } from "./processes.ts";
-import { noted, programProcess, restartProgram, stopProgram } from "./programs.ts";
+import { noted, type ProgramSpec, programProcess, restartProgram, startProgram, stopProgram } from "./programs.ts";
 import { inNamespace, must, type Output, type RunOptions, run, waitFor } from "./run.ts";
 import { createSecondSegment, removeSecondSegment } from "./second-segment.ts";
 import { Capture, Connecting, Spawned } from "./spawned.ts";
@@ -204,6 +204,10 @@ export class Lab {
     return percent <= 0 ? this.removeFaults(`loss ${name}`) : this.addFaults(faults);
   }
 
+  /** Starts a further daemon, which has its own log and ends with the lab. */
+  addProgram(spec: ProgramSpec): void {
+    startProgram(spec, this.#state.cgroups.recordRoot);
+  }
   /** Ends a program of the lab (kube-apiserver, kubelet-n1, kube-proxy-n1, containerd-n1, etcd…) and waits for its end. */
   stopProgram(name: string, signal: NodeJS.Signals = "SIGTERM"): Promise<void> {
     return stopProgram(name, signal);

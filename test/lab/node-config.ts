@@ -42,7 +42,7 @@ disabled_plugins = ["io.containerd.internal.v1.opt", "io.containerd.snapshotter.
 const podNetworkName = "berth-lab";
 
 /** The pod network: a bridge on each node, routes between the nodes; no translation, so that pods see real addresses. */
-export function podNetwork(node: LabNode): string {
+export function podNetwork(node: LabNode, mtu = 1500): string {
   const { dir } = nodePaths(node.name);
   return JSON.stringify({
     cniVersion: "0.4.0",
@@ -51,6 +51,7 @@ export function podNetwork(node: LabNode): string {
       {
         type: "bridge",
         bridge: "cni0",
+        mtu,
         isGateway: true,
         ipMasq: false,
         hairpinMode: true,

@@ -44,6 +44,8 @@ describe("the stories of the lab", () => {
       ...files.filter((name) => name !== "matrix"),
       ...[...rows.map(({ name }) => name), MASS].map((name) => `matrix/${name}`),
       "iptables/first-light",
+      "flannel/first-light",
+      "flannel/matrix/cable",
       ...kubernetesVersions.slice(1).flatMap((version) => [`${version}/crds`, `${version}/first-light`]),
     ];
     const named = [...Object.keys(USUAL), ...Object.keys(OTHERS), ...RELEASES];
