@@ -50,6 +50,8 @@ export const OTHERS: Readonly<Record<string, number>> = {
   "tests/controller/sabotage": 65,
   "tests/controller/wild": 65,
   "tests/sim/sabotage": 80,
+  /** VLANs, bonds and IPVS on a User Mode Linux kernel. */
+  "tests/guest": 360,
   /** The chart as Helm renders it. */
   "tests/deploy/chart": 25,
   /** What is handed out: packages, and images for two processors. */

@@ -52,14 +52,16 @@ const allIn = (folders: readonly string[]): string[] => folders.map((folder) => 
 
 /** What `make test` runs before the lab: all of the simulations, and every `*.e2e.ts` that makes its own network namespaces. */
 function localStages(without: readonly string[]): readonly Stage[] {
-  const files = globSync("test/!(e2e)/**/*.e2e.ts", { cwd: root, exclude: allIn(without) }).sort();
+  const files = globSync("test/!(e2e|guest)/**/*.e2e.ts", { cwd: root, exclude: allIn(without) }).sort();
   const [waiting = [], busy = []] = [true, false].map((waits) => files.filter((file) => isWaiting(file) === waits));
+  const guest = globSync("test/guest/*.e2e.ts", { cwd: root, exclude: allIn(without) }).sort();
   const image = [process.execPath, join(root, "scripts/image.ts")];
   return [
     ...checkStages("full", without),
     { ...jest("wire", waiting, ["--maxWorkers=2", TIMEOUT], 30), rootFiles: waiting },
     { ...jest("busy", busy, oneByOne, 30), rootFiles: busy },
     { name: "image", command: image, limitMinutes: 10 },
+    ...(guest.length > 0 ? [{ ...jest("guest", guest, oneByOne, 45), rootFiles: guest, needs: "image" }] : []),
   ];
 }
 

@@ -1,5 +1,5 @@
 /**
- * A node whose bond is in mode balance-alb: its ARP replies leave with the MAC of another member. No kernel of the tests has bonds, so
+ * A node whose bond is in mode balance-alb: its ARP replies leave with the MAC of another member. The host may have no bonds, so
  * nftables rewrites them as the kernel would. Needs root.
  */
 import { afterAll, beforeAll, expect, jest, test } from "@jest/globals";

@@ -1,0 +1,29 @@
+/** What the client outside the cluster observes. */
+import { target } from "../e2e/berth.ts";
+import { inNamespace, run } from "../lab/run.ts";
+import { Capture } from "../lab/spawned.ts";
+import { namespaceOf, type Segment, segmentOf } from "./network.ts";
+
+const onClient = (argv: readonly string[]): string[] => inNamespace(namespaceOf("client"), argv);
+
+/** The name of the node that serves an HTTP request to the address, or "" if the request fails. */
+export async function servingNode(vip: string): Promise<string> {
+  return (await run(onClient(["curl", "--silent", "--noproxy", "*", "--max-time", "2", `http://${target(vip)}/`])))
+    .stdout;
+}
+
+/** The MACs that answer a broadcast ARP request or multicast neighbour solicitation, sorted. */
+export async function answeringMacs(vip: string, segment = segmentOf(vip)): Promise<readonly string[]> {
+  const ask = vip.includes(":") ? ["ndisc6", "-m", "-r", "1", vip, segment] : ["arping", "-c", "2", "-I", segment, vip];
+  const { stdout } = await run(onClient(ask));
+  return [...new Set(stdout.toLowerCase().match(/\b(?:[0-9a-f]{2}:){5}[0-9a-f]{2}\b/g))].sort();
+}
+
+/** Captures gratuitous ARP: frames whose sender and target are both this address. */
+export async function captureAnnouncements(vip: string, segment: Segment): Promise<Capture> {
+  const filter = `arp src host ${vip} and arp dst host ${vip}`;
+  const options = ["-n", "-U", "--immediate-mode", "-s", "128", "-w", "-"];
+  const capture = new Capture(onClient(["tcpdump", "-i", segment, ...options, filter]));
+  await capture.ready();
+  return capture;
+}

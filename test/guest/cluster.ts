@@ -1,0 +1,158 @@
+/**
+ * A cluster without kubelets, on the network of network.ts: a real API server, and the controller and three speakers
+ * from `make image`. DNAT rules stand in for kube-proxy until a test starts the real one.
+ */
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { BerthError } from "../../lib/runtime/errors.ts";
+import { appDirectory, root, rootTree } from "../../scripts/image/names.ts";
+import { PROXY_PORT } from "../../speaker/candidates/proxy-health.ts";
+import { target, type VipObject } from "../e2e/berth.ts";
+import { manifest } from "../e2e/manifests.ts";
+import { controlPlanePrograms } from "../lab/control-plane.ts";
+import { createCredentials } from "../lab/credentials.ts";
+import { ensurePackages } from "../lab/packages.ts";
+import { outsideLink } from "../lab/plan.ts";
+import { inNamespace, must, waitFor } from "../lab/run.ts";
+import type { Spawned } from "../lab/spawned.ts";
+import { prepareToolchain } from "../lab/toolchain.ts";
+import { removeNamespaces } from "../speaker/wire/namespaces.ts";
+import {
+  apiAddressOf,
+  createHostNetwork,
+  type Host,
+  NODES,
+  namespaceOf,
+  plan,
+  SWITCH_SCRIPT,
+  shellOn,
+  TAPS,
+  uplinkScript,
+  VIPS,
+} from "./network.ts";
+import { BACKEND, clusterObjects } from "./objects.ts";
+import { logDir, startDaemon } from "./processes.ts";
+import { Guest, guestPackages, packagedProgram } from "./uml.ts";
+
+const STARTUP = { timeoutMs: 240_000, everyMs: 1000 };
+
+function dnatRule(vip: string): string {
+  const [program, backend] = vip.includes(":") ? ["ip6tables", BACKEND.IPv6] : ["iptables", BACKEND.IPv4];
+  return `${program} -t nat -A PREROUTING -d ${vip} -p tcp -j DNAT --to ${target(backend, BACKEND.port)}`;
+}
+
+export class GuestCluster {
+  readonly #directory = mkdtempSync(join(tmpdir(), "berth-guest-"));
+  readonly #kubeconfig = join(this.#directory, "kubeconfig");
+  readonly #daemons: Spawned[] = [];
+  /** The launcher of Kubernetes' programs. */
+  #kubernetes = "";
+  #guest: Guest | undefined;
+
+  get guest(): Guest {
+    if (this.#guest === undefined) throw new BerthError("internal", "the guest has not been started");
+    return this.#guest;
+  }
+
+  /** Returns when all speakers are ready. Call `stop` even if this fails. */
+  async start(): Promise<void> {
+    if (process.getuid?.() !== 0) throw new BerthError("os", "the guest tests need root, for network namespaces");
+    if (!existsSync(rootTree)) throw new BerthError("not-found", `${rootTree} is missing: run make image`);
+    const say = (line: string) => process.stderr.write(`guest: ${line}\n`);
+    await ensurePackages(say);
+    const packages = await guestPackages();
+    this.#kubernetes = (await prepareToolchain(say)).cluster;
+    rmSync(logDir, { recursive: true, force: true });
+    mkdirSync(logDir, { recursive: true });
+    say(`starting; logs are in ${logDir}`);
+
+    removeNamespaces();
+    await createHostNetwork();
+    this.#guest = new Guest({
+      packages,
+      directory: this.#directory,
+      namespace: namespaceOf("core"),
+      taps: TAPS,
+      address: apiAddressOf("n1"),
+    });
+    this.#daemons.push(this.guest.process);
+    await this.#startControlPlane();
+    await this.guest.booted();
+    await this.guest.shell(`${SWITCH_SCRIPT}\n${uplinkScript("single")}`);
+    for (const node of NODES) await this.#startNode(node, packagedProgram(packages, "busybox"));
+    for (const node of NODES) {
+      const request = `curl -fsS --noproxy '*' --max-time 5 http://${apiAddressOf(node)}:7473/readyz`;
+      await waitFor(`the speaker of ${node} to be ready`, () => shellOn("core", request), STARTUP);
+    }
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(this.#daemons.map((daemon) => daemon.stop("SIGKILL")));
+    removeNamespaces();
+    rmSync(this.#directory, { recursive: true, force: true, maxRetries: 10 });
+  }
+
+  shell(host: Host, script: string): Promise<string> {
+    return host === "n1" ? this.guest.shell(script) : shellOn(host, script);
+  }
+
+  kubectl(args: readonly string[], input = ""): Promise<string> {
+    const flags = [`--kubeconfig=${this.#kubeconfig}`, `--cache-dir=${join(this.#directory, "kubectl")}`];
+    const argv = ["env", "NO_PROXY=*", this.#kubernetes, "kubectl", ...flags, ...args];
+    return must(inNamespace(namespaceOf("core"), argv), { input, timeoutMs: 60_000 });
+  }
+
+  /** The status of each address's VirtualIP, in the given order. */
+  async statuses(addresses: readonly string[]): Promise<readonly VipObject["status"][]> {
+    const list = await this.kubectl(["get", "--raw", "/apis/berth.dev/v1alpha1/virtualips"]);
+    const { items } = JSON.parse(list) as { readonly items: readonly VipObject[] };
+    return addresses.map((address) => items.find(({ spec }) => spec.address === address)?.status);
+  }
+
+  /** Replaces n1's kube-proxy, or its stand-in, with the real one in IPVS mode. */
+  async startIpvsProxy({ strictArp }: { readonly strictArp: boolean }): Promise<void> {
+    await this.guest.stop("kube-proxy");
+    await this.guest.shell("iptables -t nat -F PREROUTING; ip6tables -t nat -F PREROUTING; modprobe -a ip_vs_rr dummy");
+    await this.guest.start("kube-proxy", [
+      ...[this.#kubernetes, "kube-proxy", `--kubeconfig=${this.#kubeconfig}`, "--hostname-override=n1"],
+      ...["--proxy-mode=ipvs", `--ipvs-strict-arp=${strictArp}`, "--conntrack-max-per-core=0"],
+    ]);
+  }
+
+  async #startDaemon(host: Host | "core", name: string, argv: readonly string[]): Promise<void> {
+    if (host === "n1") await this.guest.start(name, argv);
+    else this.#daemons.push(startDaemon(`${name}-${host}`, namespaceOf(host), ["env", "NO_PROXY=*", ...argv]));
+  }
+
+  #berthCommand(program: "controller" | "speaker"): string[] {
+    const script = join(rootTree, appDirectory, `${program}.js`);
+    return [join(rootTree, "usr/local/bin/node"), script, `--kubeconfig=${this.#kubeconfig}`];
+  }
+
+  async #startControlPlane(): Promise<void> {
+    const places = { pkiDir: join(this.#directory, "pki"), dataDir: this.#directory, kubeconfigPath: this.#kubeconfig };
+    await createCredentials(plan, places);
+    const kubeconfig = readFileSync(this.#kubeconfig, "utf8");
+    writeFileSync(this.#kubeconfig, kubeconfig.replace(outsideLink.controlPlane, plan.controlPlane.ipv4));
+    for (const { name, argv } of controlPlanePrograms(plan, this.#kubernetes, places).first)
+      await this.#startDaemon("core", name, argv);
+    await waitFor("the API server", () => this.kubectl(["get", "--raw", "/readyz"]), STARTUP);
+    await this.kubectl(["create", "-f", join(root, "crds")]);
+    const apply = () => this.kubectl(["apply", "--validate=false", "-f", "-"], manifest(...clusterObjects));
+    await waitFor("the API server to accept the objects", apply, STARTUP);
+    await this.#startDaemon("core", "controller", this.#berthCommand("controller"));
+  }
+
+  async #startNode(node: Host, busybox: string): Promise<void> {
+    const pages = join(this.#directory, node);
+    mkdirSync(pages);
+    for (const page of ["index.html", "healthz"]) writeFileSync(join(pages, page), node);
+    const addresses = [BACKEND.IPv4, BACKEND.IPv6].map((address) => `ip address add ${address} dev lo`);
+    await this.shell(node, [...addresses, ...VIPS.map(dnatRule)].join("\n"));
+    const serve = (port: number) => [busybox, "httpd", "-f", "-p", `${port}`, "-h", pages];
+    await this.#startDaemon(node, "backend", serve(BACKEND.port));
+    await this.#startDaemon(node, "kube-proxy", serve(PROXY_PORT));
+    await this.#startDaemon(node, "speaker", [...this.#berthCommand("speaker"), `--node-name=${node}`]);
+  }
+}

@@ -1,0 +1,221 @@
+/** The speaker on real VLANs, bonds and IPVS, in a User Mode Linux guest (node n1). Needs root and `make image`. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { afterAll, beforeAll, beforeEach, describe, expect, jest, test } from "@jest/globals";
+import { ROUND_MS, ROUNDS } from "../../speaker/frames/announcer.ts";
+import { waitFor } from "../lab/run.ts";
+import { answeringMacs, captureAnnouncements, servingNode } from "./client.ts";
+import { GuestCluster } from "./cluster.ts";
+import {
+  addAddressesScript,
+  addressesOf,
+  type Host,
+  macOf,
+  NATIVE_NODES,
+  NODES,
+  SECOND_MAC,
+  SEGMENTS,
+  type Segment,
+  type Uplink,
+  uplinkScript,
+  VIPS,
+  vipsOf,
+} from "./network.ts";
+
+jest.setTimeout(600_000);
+
+const cluster = new GuestCluster();
+const VLAN_VIPS = vipsOf("vlan7");
+const [VLAN_VIP4] = VLAN_VIPS;
+
+// A machine without prebuilt Kubernetes programs has to compile them.
+beforeAll(() => cluster.start(), 1_800_000);
+afterAll(() => cluster.stop());
+
+async function eventually(assertion: () => Promise<unknown>, timeoutMs = 90_000): Promise<void> {
+  await waitFor("an assertion to hold", () => assertion().then(() => true), { timeoutMs, everyMs: 500 });
+}
+
+async function holders(vips: readonly string[]) {
+  return (await cluster.statuses(vips)).map((status) => ({ node: status?.holder?.node, epoch: status?.holder?.epoch }));
+}
+
+async function condition(vip: string, type: string) {
+  const [status] = await cluster.statuses([vip]);
+  return status?.conditions?.find((one) => one.type === type);
+}
+
+function expectReason(vip: string, type: string, reason: string, timeoutMs?: number): Promise<void> {
+  return eventually(async () => expect(await condition(vip, type)).toMatchObject({ reason }), timeoutMs);
+}
+
+async function expectServedBy(nodes: readonly Host[], vips: readonly string[], timeoutMs?: number): Promise<void> {
+  for (const vip of vips) await eventually(async () => expect(nodes).toContain(await servingNode(vip)), timeoutMs);
+}
+
+async function expectAnsweredBy(nodes: readonly Host[], vips: readonly string[]): Promise<void> {
+  const expected = vips.map(() => nodes.map(macOf));
+  await eventually(async () => expect(await Promise.all(vips.map((vip) => answeringMacs(vip)))).toEqual(expected));
+}
+
+async function patchPools(l2: object, pools: readonly Segment[] = SEGMENTS): Promise<void> {
+  await cluster.kubectl(["patch", "ippool", ...pools, "--type=merge", "--patch", JSON.stringify({ spec: { l2 } })]);
+}
+
+/** Makes one node the only candidate, and waits until it holds every address. */
+async function pinTo(name: Host): Promise<void> {
+  await patchPools({ nodeSelector: { matchLabels: { name } } });
+  await eventually(async () => expect(await holders(VIPS)).toMatchObject(VIPS.map(() => ({ node: name }))));
+}
+
+/** Moves every address to one node, and then gives the other nodes time to start probing it as its standbys. */
+async function moveTo(name: Host): Promise<void> {
+  await eventually(async () => {
+    await pinTo(name);
+    await patchPools({ nodeSelector: null });
+    await sleep(4000);
+    expect(await holders(VIPS)).toMatchObject(VIPS.map(() => ({ node: name })));
+  });
+}
+
+/** Undoes what an earlier test did to the network, and connects n1 in the given way. */
+async function connect(uplink: Uplink): Promise<void> {
+  for (const node of NATIVE_NODES) {
+    const linkLocal = `ip address replace fe80::${node.slice(1)}/64 dev vlan7 nodad`;
+    await cluster.shell(node, `${addAddressesScript(node, "vlan7")}; ${linkLocal}`);
+  }
+  await patchPools({ interfaces: null });
+  await pinTo("n2");
+  await cluster.shell("n1", `sysctl -w net.ipv4.conf.all.rp_filter=0\n${uplinkScript(uplink)}`);
+  await cluster.shell("client", "ip neighbour flush all");
+}
+
+const announcementsOver = () => sleep((ROUNDS + 1) * ROUND_MS);
+const setPort = (port: string, state: "up" | "down") => cluster.shell("n1", `ip -n switch link set ${port} ${state}`);
+const removeVlanFromPort = () => cluster.shell("n1", "bridge -n switch vlan delete dev p0 vid 7");
+
+describe("a VLAN with a node address", () => {
+  beforeEach(() => connect("single"));
+
+  test("each address is served on its own segment and is not answered on the other", async () => {
+    await pinTo("n1");
+    await expectServedBy(["n1"], VIPS);
+    await expectAnsweredBy(["n1"], VIPS);
+    // ndisc6 would mistake an announcement on any interface for an answer.
+    await announcementsOver();
+    const acrossSegments = VIPS.map((vip) => answeringMacs(vip, VLAN_VIPS.includes(vip) ? "lan" : "vlan7"));
+    expect(await Promise.all(acrossSegments)).toEqual(VIPS.map(() => []));
+  });
+
+  test("its addresses fail over when the holder's switch port loses the VLAN", async () => {
+    await moveTo("n1");
+    await removeVlanFromPort();
+    await expectServedBy(NATIVE_NODES, VLAN_VIPS);
+  });
+});
+
+describe("a VLAN without a node address", () => {
+  beforeEach(() => connect("single"));
+
+  /** Removes the addresses of every node's VLAN interface. Replies to the client still leave through it. */
+  async function removeNodeAddresses({ keepLinkLocal }: { readonly keepLinkLocal: boolean }): Promise<void> {
+    const flush = `ip address flush dev vlan7 ${keepLinkLocal ? "scope global" : ""}`;
+    const routes = addressesOf("client", "vlan7").map((address) => `ip route replace ${address} dev vlan7`);
+    for (const node of NODES) await cluster.shell(node, [flush, ...routes].join("\n"));
+  }
+  const nameInterface = () => patchPools({ interfaces: ["vlan7"] }, ["vlan7"]);
+
+  test("is used once the pool names it, and fails over", async () => {
+    await patchPools({ nodeSelector: null });
+    await removeNodeAddresses({ keepLinkLocal: true });
+    for (const vip of VLAN_VIPS) await expectReason(vip, "Announced", "NoInterface");
+    await nameInterface();
+    await pinTo("n1");
+    await expectServedBy(["n1"], VLAN_VIPS);
+    await moveTo("n1");
+    await removeVlanFromPort();
+    await expectServedBy(NATIVE_NODES, VLAN_VIPS);
+  });
+
+  test("loose rp_filter is reported, and the suggested command restores traffic", async () => {
+    await nameInterface();
+    const [gateway] = addressesOf("client", "lan");
+    await cluster.shell(
+      "n1",
+      `ip -4 address flush dev vlan7
+      ip route add default via ${gateway}
+      sysctl -w net.ipv4.conf.all.rp_filter=2 net.ipv4.conf.vlan7.rp_filter=2`,
+    );
+    await pinTo("n1");
+    await expectReason(VLAN_VIP4, "Unreachable", "ReversePathFilter");
+    await eventually(async () => expect(await servingNode(VLAN_VIP4)).toBe(""));
+    const [command = ""] = (await condition(VLAN_VIP4, "Unreachable"))?.message.match(/sysctl -w [^,]+/) ?? [];
+    await cluster.shell("n1", command);
+    await expectServedBy(["n1"], [VLAN_VIP4]);
+    await expectReason(VLAN_VIP4, "Unreachable", "Reachable");
+  });
+});
+
+describe("a bond with a VLAN on top", () => {
+  test.each(["active-backup", "802.3ad"] as const)("%s keeps its addresses when either member fails", async (mode) => {
+    await connect(mode);
+    for (const port of ["p0", "p1"]) {
+      // A busy host can stall the whole guest, and the other nodes then rightly take over. So the experiment may be
+      // repeated; a speaker that gives up addresses because of a failed member does so every time.
+      await eventually(async () => {
+        await Promise.all([setPort("p0", "up"), setPort("p1", "up")]);
+        await moveTo("n1");
+        if (mode === "active-backup")
+          await cluster.shell("n1", `ip link set bond0 type bond active_slave e${port.slice(1)}`);
+        const before = await holders(VIPS);
+        await setPort(port, "down");
+        await sleep(3000);
+        await expectServedBy(["n1"], VIPS, 5000);
+        expect(await holders(VIPS)).toEqual(before);
+      });
+    }
+  });
+
+  test.each([
+    ["active", "p0", "lan"],
+    ["inactive", "p1", "vlan7"],
+  ] as const)("balance-alb corrects a client's ARP entry when the %s member fails", async (_, port, segment) => {
+    const [vip] = vipsOf(segment);
+    await connect("balance-alb");
+    await pinTo("n1");
+    await expectServedBy(["n1"], VIPS);
+    // The announcements of that move must be over, or they would correct the entry.
+    await announcementsOver();
+    // The bond gives the second MAC to some clients, depending on load. Either failure makes that MAC unreachable.
+    await cluster.shell("client", `ip neighbour replace ${vip} dev ${segment} lladdr ${SECOND_MAC} nud reachable`);
+    const capture = await captureAnnouncements(vip, segment);
+    try {
+      await setPort(port, "down");
+      await announcementsOver();
+      await eventually(async () => {
+        expect(capture.views.filter(({ arp }) => arp?.operation === "request").length).toBeGreaterThan(0);
+        // The client is idle, so it has not refreshed the entry itself.
+        expect(await cluster.shell("client", `ip neighbour show ${vip}`)).toContain(macOf("n1"));
+      });
+    } finally {
+      await capture.stop();
+    }
+    await expectServedBy(["n1"], VIPS);
+  });
+});
+
+// This comes last, because kube-proxy stays on n1.
+test("kube-proxy in IPVS mode is reported without strictARP, and serves traffic with it", async () => {
+  const proxyStartMs = 240_000;
+  await connect("single");
+  await cluster.startIpvsProxy({ strictArp: false });
+  await expectReason(VLAN_VIP4, "Conflict", "AnsweredByKernel", proxyStartMs);
+  expect((await condition(VLAN_VIP4, "Conflict"))?.message).toContain("strictARP");
+  await expectAnsweredBy(["n1", "n2"], [VLAN_VIP4]);
+
+  await cluster.startIpvsProxy({ strictArp: true });
+  await expectReason(VLAN_VIP4, "Conflict", "NoConflict", proxyStartMs);
+  await expectAnsweredBy(["n2"], VIPS);
+  await pinTo("n1");
+  await expectServedBy(["n1"], VIPS, proxyStartMs);
+  await expectAnsweredBy(["n1"], VIPS);
+});
