@@ -1,6 +1,6 @@
 /** The default gateways of this node, one more station that can prove its hearing. Read from /proc/net, where no message tells of changes. */
 import { readFileSync } from "node:fs";
-import { formatIp, ipFromBytes } from "../../../lib/address/ip.ts";
+import { formatIp, type Ip, ipFromBytes } from "../../../lib/address/ip.ts";
 import type { Gateway } from "../../candidates/uplink.ts";
 
 /** RTF_UP and RTF_GATEWAY (route(8)). */
@@ -9,24 +9,45 @@ const UP_AND_GATEWAY = 0x3;
 /** By interface: the gateways of the default routes of both families; the first one of each counts, as the kernel lists them. */
 export function gatewaysOf(routes4: string, routes6: string): ReadonlyMap<string, Gateway> {
   const gateways = new Map<string, Gateway>();
-  for (const line of routes4.split("\n").slice(1)) {
-    const [name = "", destination, gateway = "", flags = "0"] = line.split(/\s+/);
-    const isDefault = destination === "00000000" && (Number.parseInt(flags, 16) & UP_AND_GATEWAY) === UP_AND_GATEWAY;
-    if (!isDefault || gateways.has(name) || !/^[0-9A-F]{8}$/i.test(gateway)) continue;
-    // In the byte order of the machine, which is the little one on everything that Berth is built for.
-    gateways.set(name, { address4: formatIp(ipFromBytes(Uint8Array.fromHex(gateway).reverse())), linkLocal: "" });
+  for (const { name, gateway } of defaultRoutes4(routes4)) {
+    if (!gateways.has(name)) gateways.set(name, { address4: formatIp(gateway), linkLocal: "" });
   }
-  for (const line of routes6.split("\n")) {
-    const [destination, length, , , gateway = "", , , , flags = "0", name = ""] = line.trim().split(/\s+/);
-    const isDefault = length === "00" && /^0{32}$/.test(destination ?? "");
-    const isUsed = (Number.parseInt(flags, 16) & UP_AND_GATEWAY) === UP_AND_GATEWAY;
+  for (const { name, gateway } of defaultRoutes6(routes6)) {
     const before = gateways.get(name);
+    const linkLocal = formatIp(gateway);
     // Only a link-local one can be asked from a link-local address.
-    if (!isDefault || !isUsed || !/^fe[89ab][0-9a-f]{29}$/i.test(gateway) || (before?.linkLocal ?? "") !== "") continue;
-    const linkLocal = formatIp(ipFromBytes(Uint8Array.fromHex(gateway)));
+    if (!/^fe[89ab][0-9a-f]:/.test(linkLocal) || (before?.linkLocal ?? "") !== "") continue;
     gateways.set(name, { address4: before?.address4 ?? "", linkLocal });
   }
   return gateways;
+}
+
+interface DefaultRoute {
+  /** The interface. */
+  readonly name: string;
+  readonly gateway: Ip;
+}
+
+function defaultRoutes4(routes: string): readonly DefaultRoute[] {
+  return routes.split("\n").flatMap((line) => {
+    const [name = "", destination, gateway = "", flags = "0"] = line.split(/\s+/);
+    if (destination !== "00000000" || !usesGateway(flags) || !/^[0-9A-F]{8}$/i.test(gateway)) return [];
+    // In the byte order of the machine, which is the little one on everything that Berth is built for.
+    return [{ name, gateway: ipFromBytes(Uint8Array.fromHex(gateway).reverse()) }];
+  });
+}
+
+function defaultRoutes6(routes: string): readonly DefaultRoute[] {
+  return routes.split("\n").flatMap((line) => {
+    const [destination, length, , , gateway = "", , , , flags = "0", name = ""] = line.trim().split(/\s+/);
+    const isDefault = length === "00" && /^0{32}$/.test(destination ?? "");
+    if (!isDefault || !usesGateway(flags) || !/^[0-9a-f]{32}$/i.test(gateway)) return [];
+    return [{ name, gateway: ipFromBytes(Uint8Array.fromHex(gateway)) }];
+  });
+}
+
+function usesGateway(flags: string): boolean {
+  return (Number.parseInt(flags, 16) & UP_AND_GATEWAY) === UP_AND_GATEWAY;
 }
 
 /** Of the network namespace of this process. A kernel without one of the families has no such file. */
