@@ -55,6 +55,7 @@ export interface NodeAddresses {
 export interface NodeNetworks {
   readonly node: string;
   readonly subnets: readonly string[];
+  readonly gateways?: readonly string[];
   readonly addresses: readonly string[];
 }
 
@@ -64,7 +65,8 @@ export function networksOf({ node, text }: NetworksText): NodeNetworks {
   const addresses = interfaces.flatMap(({ address4, addresses }) =>
     address4 === "" ? addresses : [address4, ...addresses],
   );
-  return { node, subnets: interfaces.flatMap((one) => one.subnets), addresses };
+  const gateways = interfaces.flatMap((one) => one.gateways ?? []);
+  return { node, subnets: interfaces.flatMap((one) => one.subnets), addresses, gateways };
 }
 
 /** In the order of the addresses, each once: a Node object counts before an interface, that before a subnet, and a foreign host last. */
@@ -80,6 +82,9 @@ export function offLimits(
   };
   for (const limit of addressesOf(nodes)) note({ ...limit, isNodesOwn: true });
   for (const limit of addressesOf(networks.map(({ node, addresses }) => ({ name: node, addresses })))) note(limit);
+  for (const limit of addressesOf(networks.map(({ node, gateways = [] }) => ({ name: node, addresses: gateways })))) {
+    note({ ...limit, what: `a gateway of the Node ${limit.node}`, isUsedByCluster: true });
+  }
   const subnets = new Set(networks.flatMap((one) => one.subnets));
   for (const subnet of [...subnets].sort()) for (const limit of endsOf(subnet)) note(limit);
   for (const limit of foreign) note(limit);
@@ -131,6 +136,18 @@ function addressesOf(nodes: readonly NodeAddresses[]): readonly OffLimit[] {
       return ip.ok ? [{ ip: ip.value, what: `an address of the Node ${name}`, node: name }] : [];
     }),
   );
+}
+
+/** On a fresh install the controller may allocate before any speaker runs: hold back .1 and .254 beside each Node. */
+export function likelyGateways(
+  nodes: readonly NodeAddresses[],
+  networks: readonly NodeNetworks[],
+): readonly OffLimit[] {
+  if (networks.some(({ subnets }) => subnets.length > 0)) return [];
+  const what = "perhaps a gateway (no speaker has reported its routes yet)";
+  return addressesOf(nodes)
+    .filter(({ ip }) => ip.family === 4)
+    .flatMap(({ ip }) => [1n, 254n].map((host) => ({ ip: at(4, (ip.value & ~0xffn) | host), what, isGuess: true })));
 }
 
 /** That not every subnet is known. */

@@ -7,6 +7,7 @@ import {
   type Blindness,
   blindness,
   foreignLimits,
+  likelyGateways,
   networksOf,
   noteGone,
   type OffLimit,
@@ -48,7 +49,7 @@ export class OffLimitSource {
     const networks = told.map(networksOf);
     const telling = told.filter((one) => one.hosts !== "" && this.#isRenewed(one.node));
     this.#telling = new Set(telling.map(({ node }) => node));
-    const limits = offLimits(all, networks, foreignLimits(telling));
+    const limits = offLimits(all, networks, [...foreignLimits(telling), ...likelyGateways(all, networks)]);
     this.#recent = noteGone(this.#recent, limits, isThere, clock.monotonicMs());
     return { limits: allLimits(this.#recent), blind: blindness(all, networks) };
   }

@@ -49,6 +49,8 @@ const NAME_PREFIX = "berth-speaker-";
 const INTERFACES_MAX = 64;
 /** BOUNDED: 3 KB of the annotations for an interface. Of more addresses the first in the order of their text are told. */
 export const OWN_ADDRESSES_MAX = 64;
+/** BOUNDED: an interface usually has one default gateway for each family. */
+export const GATEWAYS_MAX = 16;
 /** BOUNDED: systemd gives an interface up to five. */
 export const ALT_NAMES_MAX = 16;
 /** BOUNDED: a bond has a handful of members, with two MACs each at most. */
@@ -80,6 +82,8 @@ export interface SpeakerInterface {
   readonly bondMacs?: readonly string[] | undefined;
   /** What the kernel answers for there by proxy ARP. Absent for nothing, and from an older speaker. */
   readonly proxyArp?: readonly Proxied[] | undefined;
+  /** Its default gateways, which the controller never allocates. Absent without any, and from an older speaker. */
+  readonly gateways?: readonly string[] | undefined;
   /** Connected subnets in CIDR form, both families. */
   readonly subnets: readonly string[];
   readonly carrier: boolean;
@@ -206,6 +210,7 @@ export function serializeInterfaces(facts: Pick<SpeakerFacts, "interfaces">): st
       mac: one.mac,
       ...(macsOf(one).length === 1 ? {} : { bondMacs: one.bondMacs }),
       proxyArp: one.proxyArp,
+      gateways: one.gateways,
       subnets: [...one.subnets].sort(),
       carrier: one.carrier,
       linkLocal: one.linkLocal,
@@ -330,6 +335,7 @@ function parseInterface(raw: Json): SpeakerInterface | undefined {
   const altNames = texts(one["altNames"])
     .slice(0, ALT_NAMES_MAX)
     .filter((text) => ALT_NAME.test(text));
+  const gateways = texts(one["gateways"]).slice(0, GATEWAYS_MAX);
   const proxyArp = PROXIED.filter((kind) => texts(one["proxyArp"]).includes(kind));
   return {
     name,
@@ -337,6 +343,7 @@ function parseInterface(raw: Json): SpeakerInterface | undefined {
     mac: formatMac(mac.value),
     ...(bondMacs.length === 0 ? {} : { bondMacs }),
     ...(proxyArp.length === 0 ? {} : { proxyArp }),
+    ...(gateways.length === 0 ? {} : { gateways }),
     subnets: texts(one["subnets"]).filter((subnet) => parseCidr(subnet).ok),
     carrier: one["carrier"] === true,
     linkLocal: addressOr(asText(one["linkLocal"]), isLinkLocal6),

@@ -17,6 +17,8 @@ export interface InterfaceFacts {
   readonly bondMacs?: readonly string[] | undefined;
   /** See SpeakerInterface. */
   readonly proxyArp?: readonly Proxied[] | undefined;
+  /** See SpeakerInterface. */
+  readonly gateways?: readonly string[] | undefined;
   /** Connected networks, `network/length`, without link-local ones; sorted. */
   readonly subnets: readonly string[];
   readonly carrier: boolean;
@@ -87,7 +89,7 @@ function factsOf(link: Link): InterfaceFacts {
       if (ip.value.family === 4) address4 ||= own.address;
     }
   }
-  const { name, mac, carrier, proxyArp } = link;
+  const { name, mac, carrier, proxyArp, gateways } = link;
   const altNames = link.altNames?.slice(0, ALT_NAMES_MAX);
   const bondMacs = link.bondMacs?.slice(0, BOND_MACS_MAX);
   const addresses = [...lasting].sort().slice(0, OWN_ADDRESSES_MAX);
@@ -97,6 +99,7 @@ function factsOf(link: Link): InterfaceFacts {
     mac,
     bondMacs,
     proxyArp,
+    gateways,
     subnets: [...subnets].sort(),
     carrier,
     linkLocal,

@@ -11,6 +11,8 @@ export interface Link {
   readonly bondMacs?: readonly string[] | undefined;
   /** See SpeakerInterface; not from rtnetlink, but from proxy-arp.ts. */
   readonly proxyArp?: readonly Proxied[] | undefined;
+  /** See SpeakerInterface; read from the routing table. */
+  readonly gateways?: readonly string[] | undefined;
   /** IFF_UP and IFF_LOWER_UP: the cable is in. */
   readonly carrier: boolean;
   /** Not empty when another device owns this one (bridge port, bond slave, but no member of a VRF): such a link is never used itself. */

@@ -1,6 +1,8 @@
 /** The default gateways of this node, one more station that can prove its hearing. Read from /proc/net, where no message tells of changes. */
 import { readFileSync } from "node:fs";
-import { formatIp, type Ip, ipFromBytes } from "../../../lib/address/ip.ts";
+import { formatIp, type Ip, ipFromBytes, isUsable } from "../../../lib/address/ip.ts";
+import { GATEWAYS_MAX } from "../../../lib/model/speaker-lease.ts";
+import type { Link } from "../../candidates/link.ts";
 import type { Gateway } from "../../candidates/uplink.ts";
 
 /** RTF_UP and RTF_GATEWAY (route(8)). */
@@ -48,6 +50,15 @@ function defaultRoutes6(routes: string): readonly DefaultRoute[] {
 
 function usesGateway(flags: string): boolean {
   return (Number.parseInt(flags, 16) & UP_AND_GATEWAY) === UP_AND_GATEWAY;
+}
+
+/** Adds to each link the default gateways that a pool could contain, backup routes included. */
+export function withGateways(links: readonly Link[], routes4: string, routes6: string): readonly Link[] {
+  const routes = [...defaultRoutes4(routes4), ...defaultRoutes6(routes6)].filter(({ gateway }) => isUsable(gateway).ok);
+  return links.map((link) => {
+    const gateways = new Set(routes.filter(({ name }) => name === link.name).map(({ gateway }) => formatIp(gateway)));
+    return gateways.size === 0 ? link : { ...link, gateways: [...gateways].sort().slice(0, GATEWAYS_MAX) };
+  });
 }
 
 /** Of the network namespace of this process. A kernel without one of the families has no such file. */

@@ -7,7 +7,7 @@ import { withProxyArp } from "../../candidates/proxy-arp.ts";
 import { unheardOn } from "../../candidates/reverse-path.ts";
 import { withRouteMetrics } from "../../candidates/route-metrics.ts";
 import type { SpeakerInput } from "../../node/state.ts";
-import { gatewaysOf, readRoutes4, readRoutes6, readTrie4 } from "./gateways.ts";
+import { gatewaysOf, readRoutes4, readRoutes6, readTrie4, withGateways } from "./gateways.ts";
 import { readKernelSetting } from "./kernel-settings.ts";
 
 /** Local routes are looked for in each twelfth reading: with kube-proxy in ipvs mode the table has every address of the cluster, some 100 kB for 1,000. */
@@ -47,7 +47,7 @@ export class KernelReader {
       this.#tell({ type: "local-routes", networks }, networks);
     }
     const proxying = withProxyArp(this.#links, routes4, readKernelSetting("proxy_arp", interfaces));
-    const links = withRouteMetrics(proxying, routes4, routes6);
+    const links = withGateways(withRouteMetrics(proxying, routes4, routes6), routes4, routes6);
     const usable = links.filter((link) => link.broadcast);
     this.#tell({ type: "worker", message: { type: "links", links } }, usable);
   }

@@ -118,9 +118,15 @@ export class Scene {
   }
 
   /** A speaker that tells of its subnets in its Lease, on a Node that is there or comes with it. */
-  speaker(node: string, subnets: readonly string[], address4 = "", addresses: readonly string[] = []): void {
+  speaker(
+    node: string,
+    subnets: readonly string[],
+    address4 = "",
+    addresses: readonly string[] = [],
+    gateways?: readonly string[],
+  ): void {
     if (this.api.get("nodes", node) === undefined) this.#create(`${CORE}/nodes`, { metadata: { name: node } });
-    const eth0 = { name: "eth0", mac: "02:00:00:00:00:01", subnets, carrier: true, address4, addresses };
+    const eth0 = { name: "eth0", mac: "02:00:00:00:00:01", subnets, carrier: true, address4, addresses, gateways };
     const metadata = { name: `berth-speaker-${node}`, namespace: "berth-system" };
     const annotated = { ...metadata, annotations: { "berth.dev/interfaces": JSON.stringify([eth0]) } };
     const path = "/apis/coordination.k8s.io/v1/namespaces/berth-system/leases";

@@ -71,6 +71,7 @@ describe("a Service CIDR", () => {
 
 test.each([
   ["a ClusterIP", () => clusterIp("10.96.0.1")],
+  ["a gateway", () => scene.speaker("n1", ["10.96.0.0/24"], "", [], ["10.96.0.1"])],
   ["part of a Service CIDR", () => serviceCidr("10.96.0.0/16")],
 ])("an assigned address that turns out to be %s stays, with a warning, and no Service joins it", async (_name, use) => {
   const annotations = { "berth.dev/sharing-key": "k" };
@@ -97,4 +98,29 @@ test("an overlap with a pod CIDR only warns", async () => {
   expect(scene.addresses("web")).toEqual(["192.168.1.200"]);
   expect(scene.poolSays("lan")).toContain("True Valid: spec.addresses overlaps the pod CIDR 192.168.1.0/24 (Node n0)");
   expect(warnings()).toEqual(["IPPool PodCIDROverlap"]);
+});
+
+describe("a gateway", () => {
+  test("is not allocated, not even on request", async () => {
+    scene.speaker("n1", ["10.0.0.0/24", "fd00::/64"], "", [], ["10.0.0.1", "fd00::1"]);
+    scene.service("web", { families: ["IPv4", "IPv6"] });
+    scene.service("named", { loadBalancerIP: "10.0.0.1" });
+    scene.pool("lan", ["10.0.0.0/28", "fd00::/120"]);
+    await scene.settle();
+    expect(scene.addresses("web")).toEqual(["10.0.0.2", "fd00::2"]);
+    expect(scene.says("named")).toMatch(/^AddressReserved: 10.0.0.1 is a gateway of the Node n1/);
+    expect(scene.poolSays("lan")).toMatch(/^True Valid: .*10.0.0.1 \(a gateway of the Node n1\)/);
+  });
+
+  test("is guessed until the first speaker reports", async () => {
+    scene = new Scene({ isBlind: true });
+    scene.node("n1", "10.0.0.11");
+    scene.pool("lan", ["10.0.0.1", "10.0.0.254"]);
+    scene.service("web");
+    await scene.settle();
+    expect(scene.addresses("web")).toEqual([]);
+    scene.speaker("n1", ["10.0.0.0/24"], "", [], ["10.0.0.1"]);
+    await scene.settle();
+    expect(scene.addresses("web")).toEqual(["10.0.0.254"]);
+  });
 });
