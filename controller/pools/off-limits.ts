@@ -113,11 +113,14 @@ export function allLimits({ limits, gone }: Recent): readonly OffLimit[] {
   return [...limits, ...gone.map(({ limit }) => limit)].sort((left, right) => compareIps(left.ip, right.ip));
 }
 
-/** A host that answers for so many addresses answers for everything: a router with proxy ARP, or a mistake in the network. */
+/** A host that answers for this many addresses counts as proxy ARP, unless other addresses of the pool go unanswered. */
 export const PROXY_MIN = 3;
 
 /** What the speakers have found before anybody had the address. Hosts that do proxy ARP would take the whole pool. */
-export function foreignLimits(told: readonly Pick<NetworksText, "node" | "hosts">[]): readonly OffLimit[] {
+export function foreignLimits(
+  told: readonly Pick<NetworksText, "node" | "hosts">[],
+  isProxyRuledOut: (ip: Ip) => boolean,
+): readonly OffLimit[] {
   const found = new Map<string, OffLimit & { readonly mac: string }>();
   for (const { node, hosts } of told) {
     for (const { ip, mac } of parseForeignHosts(hosts)) {
@@ -126,7 +129,9 @@ export function foreignLimits(told: readonly Pick<NetworksText, "node" | "hosts"
     }
   }
   const byMac = Map.groupBy(found.values(), ({ mac }) => mac);
-  return [...byMac.values()].filter((limits) => limits.length < PROXY_MIN).flat();
+  return [...byMac.values()].flatMap((limits) =>
+    limits.length < PROXY_MIN ? limits : limits.filter(({ ip }) => isProxyRuledOut(ip)),
+  );
 }
 
 function addressesOf(nodes: readonly NodeAddresses[]): readonly OffLimit[] {

@@ -3,14 +3,15 @@
  * nobody can have used the address by Berth, so the Service gets another one and this one is put aside for a while: a
  * VirtualIP without Services, which says until when. After that Berth only tells.
  */
-import type { Family } from "../../lib/address/ip.ts";
+import type { Family, Ip } from "../../lib/address/ip.ts";
 import type { Quarantine, VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { poolOf, spaceOf } from "../books/allocator.ts";
 import { foreignMac, macOf } from "../books/foreign-host.ts";
-import type { Ledger } from "../books/ledger.ts";
+import { hasUnanswered, type Ledger } from "../books/ledger.ts";
 import { familyOfName, ipOfName } from "../books/vip-names.ts";
-import { size } from "../pools/interval-set.ts";
+import { contains, size } from "../pools/interval-set.ts";
 import { PROXY_MIN } from "../pools/off-limits.ts";
+import type { Pools } from "../pools/pools.ts";
 
 const FIRST_MS = 600_000;
 const LONGEST_MS = 86_400_000;
@@ -38,6 +39,13 @@ export function judgedAnew(
   return names?.size === PROXY_MIN && macOf(before) !== macOf(now) ? names : [];
 }
 
+/** Whether this address is in a pool in which other addresses go unanswered. Needs no allocator, which it helps build. */
+export function isProxyRuledOut(ledger: Ledger, pools: Pools, { family, value }: Ip): boolean {
+  return pools
+    .entries()
+    .some(([name, { inForce }]) => contains(inForce?.spaces[family], value) && hasUnanswered(ledger, name, family));
+}
+
 /** What becomes of an address that a foreign host uses. */
 export type ConflictVerdict =
   /** Put it aside and take another one. */
@@ -51,9 +59,13 @@ export function judgeConflict(ledger: Ledger, vip: VirtualIP): ConflictVerdict |
   const mac = foreignMac(vip);
   if (mac === undefined) return undefined;
   if (vip.holder !== undefined || vip.inUseBefore === true) return "in-use";
-  if (mac !== "unknown" && (ledger.byMac.get(mac)?.size ?? 0) >= PROXY_MIN) return "proxy-arp";
   const family = familyOfName(vip.meta.name);
-  return quarantined(ledger, vip.pool, family) < limit(ledger, vip.pool, family) ? "quarantine" : "too-many";
+  const hasSeveral = mac !== "unknown" && (ledger.byMac.get(mac)?.size ?? 0) >= PROXY_MIN;
+  if (hasSeveral && !hasUnanswered(ledger, vip.pool, family)) return "proxy-arp";
+  const aside = quarantined(ledger, vip.pool, family);
+  // A second cluster may own the address of every Service in a burst: allow one more move for each assigned address.
+  const extra = hasSeveral ? (ledger.uses.get(vip.pool)?.count[family] ?? 0) - aside : 0;
+  return aside < limit(ledger, vip.pool, family) + extra ? "quarantine" : "too-many";
 }
 
 /** What the owner of a Service reads beside an address that he keeps; undefined where there is nothing to tell. */

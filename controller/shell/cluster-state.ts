@@ -10,7 +10,7 @@ import { type NetworksText, speakerLeaseName } from "../../lib/model/speaker-lea
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { poolOf } from "../books/allocator.ts";
 import { type AssumeCache, createAssumeCache } from "../books/assume-cache.ts";
-import { macOf } from "../books/foreign-host.ts";
+import { macOf, uncontestedKey } from "../books/foreign-host.ts";
 import {
   createLedger,
   type Ledger,
@@ -28,7 +28,7 @@ import { clusterIpLimits, clusterRanges } from "../pools/cluster-ranges.ts";
 import { externalLimits } from "../pools/off-limits.ts";
 import { activePools, type PoolEntry, type Pools, setPool } from "../pools/pools.ts";
 import { isLeft, isOthers, mayServe, outsiders } from "../queue/wakes.ts";
-import { judgedAnew } from "../rules/quarantine.ts";
+import { isProxyRuledOut, judgedAnew } from "../rules/quarantine.ts";
 import { askedKey, parseRequest } from "../rules/requests.ts";
 import { sharerOf } from "../rules/sharing.ts";
 import type { Seen } from "./executor.ts";
@@ -222,7 +222,8 @@ export class ClusterState {
   #rebuild(): void {
     this.#stale = false;
     const before = outsiders(this.ledger);
-    const { limits, blind } = this.#offLimits.read();
+    this.ledger.unanswered = this.#offLimits.unanswered();
+    const { limits, blind } = this.#offLimits.read((ip) => isProxyRuledOut(this.ledger, this.pools, ip));
     const ranges = clusterRanges(this.#deps.serviceCidrs?.list() ?? [], this.#deps.nodes.list());
     const all = [...clusterIpLimits(this.#clusterIps, ranges), ...limits, ...externalLimits(this.#external)];
     setPools(this.ledger, activePools(this.pools, all, blind, ranges));
@@ -300,7 +301,12 @@ export class ClusterState {
   #refreshVip(name: string): void {
     const before = this.ledger.vips.get(name);
     const vip = this.vips.get(name);
+    const evidence = () => [before, vip].map((one) => this.ledger.uncontested.has(uncontestedKey(one))).join();
+    const evidenceBefore = evidence();
     const freed = setVip(this.ledger, name, vip);
+    // The first or last uncontested address of a pool decides whether a foreign host counts as proxy ARP.
+    if (evidence() !== evidenceBefore && (this.ledger.byMac.size > 0 || this.#offLimits.hasForeignHosts()))
+      this.#changed();
     if (freed || mayServe(before, vip)) this.#deps.enqueue("freed");
     // Who has left has written this, so its echo tells nobody.
     if (isLeft(before, vip)) this.#wakeUsers(name);

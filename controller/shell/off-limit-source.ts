@@ -1,6 +1,8 @@
 /** What no Service gets, from the Nodes and Leases as they are now, and from what they were a moment ago. */
+
+import type { Ip } from "../../lib/address/ip.ts";
 import type { NodeAddressList } from "../../lib/model/node.ts";
-import type { NetworksText } from "../../lib/model/speaker-lease.ts";
+import { type NetworksText, parseForeignHosts, parseUnanswered } from "../../lib/model/speaker-lease.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import {
   allLimits,
@@ -40,18 +42,33 @@ export class OffLimitSource {
   }
 
   /** Looks at the caches. */
-  read(): { readonly limits: readonly OffLimit[]; readonly blind: Blindness | undefined } {
+  read(isProxyRuledOut: (ip: Ip) => boolean): {
+    readonly limits: readonly OffLimit[];
+    readonly blind: Blindness | undefined;
+  } {
     const { nodes, leases, clock } = this.#caches;
     const isThere = (node: string) => nodes.get(node) !== undefined;
     const all = nodes.list();
     // Nobody deletes the Lease of a Node that is gone: what it says of addresses and subnets ends with the Node.
     const told = leases.list().filter(({ node }) => isThere(node));
     const networks = told.map(networksOf);
-    const telling = told.filter((one) => one.hosts !== "" && this.#isRenewed(one.node));
+    const telling = this.#probeReports();
     this.#telling = new Set(telling.map(({ node }) => node));
-    const limits = offLimits(all, networks, [...foreignLimits(telling), ...likelyGateways(all, networks)]);
+    const limits = offLimits(all, networks, [
+      ...foreignLimits(telling, isProxyRuledOut),
+      ...likelyGateways(all, networks),
+    ]);
     this.#recent = noteGone(this.#recent, limits, isThere, clock.monotonicMs());
     return { limits: allLimits(this.#recent), blind: blindness(all, networks) };
+  }
+
+  /** The pools and families in which a probe went unanswered, by `poolFamilyKey`. */
+  unanswered(): ReadonlySet<string> {
+    return new Set(this.#probeReports().flatMap(({ hosts }) => parseUnanswered(hosts)));
+  }
+
+  hasForeignHosts(): boolean {
+    return this.#probeReports().some(({ hosts }) => parseForeignHosts(hosts).length > 0);
   }
 
   /** A Lease has changed, if only by its renewal. True when its foreign hosts count again after a while: it is time to read. */
@@ -75,6 +92,13 @@ export class OffLimitSource {
     this.#recent = NOTHING;
     this.#renewedMs.clear();
     this.#telling = new Set();
+  }
+
+  #probeReports(): readonly NetworksText[] {
+    const { nodes, leases } = this.#caches;
+    return leases
+      .list()
+      .filter(({ node, hosts }) => hosts !== "" && nodes.get(node) !== undefined && this.#isRenewed(node));
   }
 
   /** Counted from the first look, for whoever has just begun to lead. */

@@ -3,7 +3,7 @@
  * `berth-speaker-<node>`. It says which process acts for the node and what other nodes must know about it. Its
  * timestamps are for people: age is judged by speaker/lease/peers.ts from the moment a change was seen.
  */
-import { formatIp, type Ip, parseIp } from "../address/ip.ts";
+import { type Family, formatIp, type Ip, parseIp } from "../address/ip.ts";
 import { formatMac, parseMac } from "../address/mac.ts";
 import { parseCidr } from "../address/range.ts";
 import { asInteger, asObject, asText, fields, items, type Json, parseMeta, textMap, texts } from "./decode.ts";
@@ -105,6 +105,12 @@ export interface ForeignHosts {
   /** The process that has found them: what another one left in the Lease nobody asks for any more. */
   readonly instance: string;
   readonly macs: Readonly<Record<string, string>>;
+  /** The `poolFamilyKey`s in which a probe went unanswered, so no host does proxy ARP. Absent from an older speaker. */
+  readonly unanswered?: readonly string[];
+}
+
+export function poolFamilyKey(pool: string, family: Family): string {
+  return `${pool}/IPv${family}`;
 }
 
 /** What a speaker tells the others about its node; written on change only. */
@@ -290,6 +296,10 @@ export function parseForeignHosts(text: string): readonly { readonly ip: Ip; rea
     const mac = parseMac(macText);
     return ip.ok && mac.ok ? [{ ip: ip.value, mac: formatMac(mac.value) }] : [];
   });
+}
+
+export function parseUnanswered(text: string): readonly string[] {
+  return texts(fields(parseJson(text))["unanswered"]);
 }
 
 export function parseInterfaces(text: string): readonly SpeakerInterface[] {

@@ -1,4 +1,6 @@
 /** What the others must know of this node, for its Lease. */
+
+import { findCondition } from "../../lib/model/conditions.ts";
 import type { SpeakerFacts } from "../../lib/model/speaker-lease.ts";
 import type { InterfaceFacts } from "../candidates/interfaces.ts";
 import { hearingTold, sameTold } from "../neighbours/hearing.ts";
@@ -15,9 +17,11 @@ export function newLeaseFacts(before: SpeakerState, state: SpeakerState): Speake
     state.uplinkLost === before.uplinkLost &&
     state.segments === before.segments &&
     state.scan.hosts === before.scan.hosts &&
+    state.scan.unanswered === before.scan.unanswered &&
+    (state.vips === before.vips || hasFindings(state) === hasFindings(before)) &&
     sameTold(hearing, hearingTold(before));
   if (!state.linked || (before.linked && isSame)) return undefined;
-  const macs = state.scan.hosts;
+  const { hosts: macs, unanswered } = state.scan;
   return {
     interfaces: interfaceFactsOf(state),
     proxyReady: state.proxyReady,
@@ -26,8 +30,17 @@ export function newLeaseFacts(before: SpeakerState, state: SpeakerState): Speake
     segments: state.segments,
     hearing,
     answersExcluded: state.answersExcluded,
-    foreignHosts: Object.keys(macs).length === 0 ? undefined : { instance: state.instance, macs },
+    foreignHosts: hasFindings(state) ? { instance: state.instance, macs, unanswered } : undefined,
   };
+}
+
+/** Unanswered probes are worth a write only while some address, free or assigned, is in conflict. */
+function hasFindings({ scan, vips }: SpeakerState): boolean {
+  if (Object.keys(scan.hosts).length > 0) return true;
+  return (
+    scan.unanswered.length > 0 &&
+    vips.values().some(({ conditions }) => findCondition(conditions, "Conflict")?.status === "True")
+  );
 }
 
 export function interfaceFactsOf(state: SpeakerState): readonly InterfaceFacts[] {

@@ -22,13 +22,13 @@ const USED_AGAIN_MS = 60_000;
 const RETRY_MS = 10_000;
 /** The worker answers every probe; this is for an answer that was lost. */
 const LIMIT_MS = 60_000;
-/** Of one host: with the third the controller takes it for one that answers for everything. */
+/** Where every probe is answered, three addresses of one host are enough for the controller to assume proxy ARP. */
 const PER_HOST_MAX = 3;
 
 interface Asked {
   readonly dueMs: number;
-  /** Of the foreign host that answered; "" where nobody did. */
-  readonly mac: string;
+  /** Of the foreign host that answered; "" where nobody did; undefined until a probe could be sent. */
+  readonly mac: string | undefined;
 }
 
 export interface Scan {
@@ -46,6 +46,8 @@ export interface Scan {
   readonly asking: ReadonlyMap<number, { readonly address: string; readonly end: Asked | undefined }>;
   /** Addresses that foreign hosts answer for, with their MACs. The same object while it says the same. */
   readonly hosts: Readonly<Record<string, string>>;
+  /** The pools and families in which a probe went unanswered. The same array while it says the same. */
+  readonly unanswered: readonly string[];
   readonly wakeAt: number;
 }
 
@@ -57,6 +59,7 @@ export const NO_SCAN: Scan = {
   asked: new Map(),
   asking: new Map(),
   hosts: {},
+  unanswered: [],
   wakeAt: Number.POSITIVE_INFINITY,
 };
 
@@ -103,7 +106,7 @@ export function onAnswered(scan: Scan, id: number, sent: boolean, foreign: strin
   const question = scan.asking.get(id);
   if (question === undefined) return scan;
   const { address } = question;
-  const mac = sent ? (foreign ?? "") : (scan.asked.get(address)?.mac ?? "");
+  const mac = sent ? (foreign ?? "") : scan.asked.get(address)?.mac;
   const pauseMs = !sent ? RETRY_MS : mac === "" ? AGAIN_MS : USED_AGAIN_MS;
   const asking = new Map(scan.asking).set(id, { address, end: { dueMs: now + pauseMs, mac } });
   const ended = [...asking.values()].flatMap(({ end, ...one }) =>
@@ -117,13 +120,18 @@ function withHosts(scan: Scan): Scan {
   const hosts: Record<string, string> = {};
   const found = new Map<string, number>();
   let room = FOREIGN_HOSTS_MAX;
-  for (const { address } of scan.targets) {
+  const free = scan.targets.filter(({ address }) => scan.asked.get(address)?.mac === "");
+  const unanswered = [...new Set(free.map(({ poolFamily }) => poolFamily))];
+  for (const { address, poolFamily } of scan.targets) {
     const mac = scan.asked.get(address)?.mac ?? "";
     const before = found.get(mac) ?? 0;
-    if (mac === "" || before === PER_HOST_MAX || room === 0) continue;
+    if (mac === "" || room === 0) continue;
+    // A reported address stays reported when Services have taken the pool's last unanswered address.
+    if (before >= PER_HOST_MAX && !unanswered.includes(poolFamily) && scan.hosts[address] !== mac) continue;
     hosts[address] = mac;
     found.set(mac, before + 1);
     room -= 1;
   }
-  return JSON.stringify(hosts) === JSON.stringify(scan.hosts) ? scan : { ...scan, hosts };
+  const isSame = JSON.stringify([hosts, unanswered]) === JSON.stringify([scan.hosts, scan.unanswered]);
+  return isSame ? scan : { ...scan, hosts, unanswered };
 }

@@ -2,6 +2,7 @@
 import { type Family, formatIp, type Ip, parseIp, virtualIpName } from "../../lib/address/ip.ts";
 import { type IpRange, rangeContains } from "../../lib/address/range.ts";
 import type { NextAddresses } from "../../lib/model/next-addresses.ts";
+import { poolFamilyKey } from "../../lib/model/speaker-lease.ts";
 import { interfacesFor, type NodeInterface } from "../candidates/interfaces.ts";
 import { type Candidate, candidatesOf, type EndpointFacts, type NodeFacts } from "../candidates/order.ts";
 
@@ -9,6 +10,8 @@ export interface Target {
   readonly address: string;
   /** The name that its VirtualIP would have. */
   readonly name: string;
+  /** Its `poolFamilyKey`. */
+  readonly poolFamily: string;
   readonly interface: string;
   /** Own address to ask from; undefined where this node has none beside it. */
   readonly from: string | undefined;
@@ -68,7 +71,7 @@ export function targetsOf(
       if (asks.get(own.name) !== true) continue;
       const room = TARGETS_MAX - targets.length;
       if (room === 0) return targets;
-      targets.push(...targetsIn(range, own, room));
+      targets.push(...targetsIn(pool, range, own, room));
     }
   }
   return targets;
@@ -86,13 +89,19 @@ function isFirst(ordered: readonly Candidate[], { node, segmentOf }: Surrounding
   return ordered.find(isHere) === own;
 }
 
-function targetsIn({ family, first, last }: IpRange, own: NodeInterface, room: number): readonly Target[] {
+function targetsIn(
+  pool: string,
+  { family, first, last }: IpRange,
+  own: NodeInterface,
+  room: number,
+): readonly Target[] {
   const whole = last - first + 1n;
   const length = Math.min(Number(whole < RANGE_MAX ? whole : RANGE_MAX), room);
   const from = sourceFor({ family, value: first }, own);
+  const poolFamily = poolFamilyKey(pool, family);
   return Array.from({ length }, (_, at) => {
     const ip = { family, value: first + BigInt(at) };
-    return { address: formatIp(ip), name: virtualIpName(ip), interface: own.name, from };
+    return { address: formatIp(ip), name: virtualIpName(ip), poolFamily, interface: own.name, from };
   });
 }
 

@@ -81,3 +81,13 @@ test("another speaker goes on when the one that asked dies", () => {
   cluster.run(20_000);
   expect(told(cluster)).toHaveLength(2);
 });
+
+test("unanswered probes are published when a host answers only for an address that is already assigned", () => {
+  const { cluster } = settled({ addresses: 0 });
+  tellNext(cluster);
+  cluster.run(4_000);
+  cluster.wire.strangers.set(serviceAddress(2), HOST);
+  cluster.api.putVip(virtualIP(serviceAddress(2), 0));
+  cluster.run(5_000);
+  expect(told(cluster)).toEqual([expect.stringContaining('"macs":{},"unanswered":["lan/IPv4"]')]);
+});

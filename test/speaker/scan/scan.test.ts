@@ -22,7 +22,7 @@ beforeEach(() => {
 const targets = (count: number, from = 0): readonly Target[] =>
   Array.from({ length: count }, (_, at) => {
     const address = `10.0.${(from + at) >> 8}.${(from + at) & 255}`;
-    return { address, name: address, interface: "eth0", from: "10.0.9.1" };
+    return { address, name: address, poolFamily: "lan/IPv4", interface: "eth0", from: "10.0.9.1" };
   });
 
 /** A new list of the controller. */
@@ -78,7 +78,7 @@ describe("the questions", () => {
     isSent = false;
     aim(targets(3));
     run(5_000);
-    expect([log.length, scan.hosts]).toEqual([3, {}]);
+    expect([log.length, scan.hosts, scan.unanswered]).toEqual([3, {}, []]);
     isSent = true;
     run(10_000);
     expect([log.length, scan.hosts]).toEqual([6, { "10.0.0.1": HOST }]);
@@ -115,6 +115,15 @@ describe("what is told of the answers", () => {
     hosts = Object.fromEntries(targets(300).map((one, at) => [one.address, macOf(at)]));
     run(1_200_000);
     expect(Object.keys(scan.hosts)).toEqual(targets(256).map((one) => one.address));
+  });
+
+  test("every address of a host while others go unanswered, and still when Services have taken those", () => {
+    hosts = Object.fromEntries(targets(60).map((one) => [one.address, HOST]));
+    aim(targets(70));
+    run(5_000);
+    expect([scan.hosts, scan.unanswered]).toEqual([hosts, ["lan/IPv4"]]);
+    aim(targets(60));
+    expect([scan.hosts, scan.unanswered]).toEqual([hosts, []]);
   });
 
   test("what is not given next any more is forgotten", () => {

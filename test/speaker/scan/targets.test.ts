@@ -58,11 +58,12 @@ describe("who asks", () => {
     const host = NAMES.indexOf(only as Name) + 1;
     expect(all[only as Name]).toEqual([
       ...["10.0.0.20", "10.0.0.21", "10.0.0.22"].map((address) => ({
-        ...{ address, name: address, interface: "eth0", from: `10.0.0.${host}` },
+        ...{ address, name: address, poolFamily: "lan/IPv4", interface: "eth0", from: `10.0.0.${host}` },
       })),
       {
         address: "fd00::20",
         name: "fd00-0000-0000-0000-0000-0000-0000-0020",
+        poolFamily: "lan/IPv6",
         interface: "eth0",
         from: `fe80::${host}`,
       },

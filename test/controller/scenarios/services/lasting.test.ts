@@ -114,7 +114,7 @@ describe("speakers cannot tell that there is none", () => {
   function cluster(): Scene {
     const scene = new Scene({ isBlind: true });
     scene.isSpeakerAlive = false;
-    scene.node("n1", "10.0.0.11");
+    scene.node("n1", "10.0.1.11");
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
     scene.service("web");
     return scene;

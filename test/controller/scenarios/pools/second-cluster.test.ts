@@ -1,0 +1,63 @@
+/** A host that answers for several addresses is not proxy ARP while other addresses of the pool go unanswered. */
+import { beforeEach, expect, test } from "@jest/globals";
+import { foreignHost, MAC } from "../foreign-host.ts";
+import { Scene } from "../scene.ts";
+
+let scene: Scene;
+
+beforeEach(() => {
+  scene = new Scene();
+  scene.pool("lan", ["10.0.0.60-10.0.0.79"]);
+});
+
+const addresses = (first: number, count: number) => Array.from({ length: count }, (_, at) => `10.0.0.${first + at}`);
+
+/** The speaker publishes the results of its probes. */
+async function report(answered: readonly string[], unanswered: readonly string[]): Promise<void> {
+  const hosts = { instance: "pod/1", macs: Object.fromEntries(answered.map((one) => [one, MAC])), unanswered };
+  const metadata = { annotations: { "berth.dev/foreign-hosts": JSON.stringify(hosts) } };
+  const path = "/apis/coordination.k8s.io/v1/namespaces/berth-system/leases/berth-speaker-n0";
+  scene.api.call({ verb: "patch", patch: "merge", path, body: { metadata, spec: { holderIdentity: "pod/1" } } });
+  await scene.settle();
+}
+
+test.each([
+  ["lan/IPv4", "10.0.0.64"],
+  ["lan/IPv6", "10.0.0.60"],
+  ["other/IPv4", "10.0.0.60"],
+])("with unanswered addresses in %s a Service gets %s", async (unanswered, address) => {
+  await report(addresses(60, 4), [unanswered]);
+  scene.service("web");
+  await scene.settle();
+  expect(scene.addresses("web")).toEqual([address]);
+});
+
+test("Services that got the host's addresses before the first probes all move to free ones", async () => {
+  const names = ["a", "b", "c", "d", "e", "f", "g", "h"];
+  for (const name of names) scene.service(name);
+  await scene.settle();
+  for (const address of addresses(60, 8)) foreignHost(scene, address);
+  await scene.settle();
+  expect(scene.says("a")).toMatch(/^ProxyARP/);
+  await report([], ["lan/IPv4"]);
+  expect(names.flatMap((name) => scene.addresses(name)).sort()).toEqual(addresses(68, 8));
+});
+
+test("an announced address counts as unanswered, for a full pool or an older speaker", async () => {
+  scene.service("first", { loadBalancerIP: "10.0.0.79" });
+  await report(addresses(60, 3), []);
+  scene.vipStatus("10.0.0.79", { holder: { node: "n0", epoch: 1 } });
+  scene.service("web");
+  await scene.settle();
+  expect(scene.addresses("web")).toEqual(["10.0.0.63"]);
+});
+
+test("proxy ARP that begins after the probes does not drive a Service through the whole pool", async () => {
+  scene.service("web");
+  await report([], ["lan/IPv4"]);
+  for (let round = 0; round < 10; round++) {
+    for (const address of scene.addresses("web")) foreignHost(scene, address);
+    await scene.settle(1_000);
+  }
+  expect(scene.says("web")).toMatch(/^AddressConflict: 10.0.0.65 /);
+});
