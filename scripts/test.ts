@@ -6,6 +6,7 @@
 import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
+import { type HostState, hostChanges, readHostState } from "./testing/host-state.ts";
 import { OTHERS, RELEASES, USUAL } from "./testing/lab-stories.ts";
 import { type Slice, sliceOf } from "./testing/slices.ts";
 import { allStages, checkStages, root, type Stage } from "./testing/stages.ts";
@@ -73,6 +74,15 @@ function stagesOf(suite: string, slice: Slice | undefined): readonly Stage[] | u
   return undefined;
 }
 
+/** The last test of a run: the machine is as it was before the first. */
+function compareHost(before: HostState): Tally {
+  const name = "host unchanged";
+  const changes = hostChanges(before, readHostState());
+  const tally = changes.length === 0 ? single(name, 0) : failure(`${name}:\n  ${changes.join("\n  ")}`);
+  console.log(`== ${name}: ${summaryLine(tally)}`);
+  return tally;
+}
+
 async function main(suite = "", number = ""): Promise<void> {
   const slice = /^\d+$/.test(number) ? sliceOf(OTHERS, Number(number)) : undefined;
   const stages = number === "" || slice !== undefined ? stagesOf(suite, slice) : undefined;
@@ -81,6 +91,7 @@ async function main(suite = "", number = ""): Promise<void> {
     process.exitCode = 2;
     return;
   }
+  const hostBefore = suite === "check" ? undefined : readHostState();
   let total = nothing;
   const failedStages = new Set<string>();
   for (const stage of stages) {
@@ -94,6 +105,7 @@ async function main(suite = "", number = ""): Promise<void> {
     }
     total = add(total, tally);
   }
+  if (hostBefore !== undefined) total = add(total, compareHost(hostBefore));
   for (const text of total.failures) {
     console.log(`\nFAILED ${text}`);
   }

@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 export const runDir = "/run/berth-lab";
 export const dataDir = "/var/lib/berth-lab";
 /** Kept after the lab is gone, emptied when the next one starts. */
-export const logDir = "/var/log/berth-lab";
+export const logDir = join(cacheDir(), "logs");
 
 export const statePath = join(runDir, "state.json");
 export const faultsPath = join(runDir, "faults.json");

@@ -1,0 +1,89 @@
+/** Records the parts of the machine that a cluster could change, so that a test run can prove that it changed none. */
+import { globSync, lstatSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+
+export interface HostState {
+  /** Values by path. Only those present both times are compared, since a module brings its own when it loads. */
+  readonly settings: ReadonlyMap<string, string>;
+  /** Packages, modules and files that must neither appear nor disappear. */
+  readonly inventory: ReadonlySet<string>;
+  /** What tests create for themselves. It may disappear, because a run cleans up after an interrupted one. */
+  readonly temporary: ReadonlySet<string>;
+}
+
+const SETTINGS = [
+  "proc/sys/{fs,kernel,user,vm}/**",
+  "proc/sys/net/{bridge,core,ipv4,netfilter}/*",
+  "proc/sys/net/ipv{4,6}/conf/{all,default}/*",
+  "sys/module/{nf_*,ip_vs*,overlay}/parameters/*",
+];
+
+/** The kernel or a power manager changes these at any time. */
+const VOLATILE = /\/(tainted|perf_event_max_sample_rate|laptop_mode|nmi_watchdog|dirty_\w+)$/;
+
+/** Where a kubelet, containerd and the CNI plugins write by default. */
+const NODE_FILES = [
+  "var/lib/{cni,containerd,kubelet}",
+  "var/lib/kubelet/device-plugins/*.sock",
+  "var/log/{containers,pods}",
+  "run/{containerd,flannel}",
+  "etc/{cni,containerd}",
+  "opt/{cni,containerd}",
+  "usr/libexec/kubernetes",
+];
+
+const TEMPORARY = ["{run,run/netns,var/lib,var/log,sys/class/net,sys/fs/cgroup,sys/fs/cgroup/*}/berth*"];
+
+/** Empty for a file that is absent, or that the kernel refuses to read. */
+function read(path: string): string {
+  try {
+    return readFileSync(path, "utf8").trim();
+  } catch {
+    return "";
+  }
+}
+
+function installedPackages(status: string): string[] {
+  return status.split("\n\n").flatMap((entry) => {
+    const name = /^Package: (.*)/m.exec(entry)?.[1];
+    return name !== undefined && /^Status: .* installed$/m.test(entry) ? [`package ${name}`] : [];
+  });
+}
+
+export function readHostState(root = "/"): HostState {
+  const find = (patterns: string[]): string[] =>
+    globSync(patterns, { cwd: root })
+      .map((path) => `/${path}`)
+      .sort();
+  const stat = (path: string) => lstatSync(join(root, path), { throwIfNoEntry: false });
+  // Files with other modes are counters, triggers or secrets.
+  const settings = find(SETTINGS).filter((path) => stat(path)?.mode === 0o100644 && !VOLATILE.test(path));
+  // A socket that was deleted and created again has lost its listener, although its path is the same.
+  const identity = (path: string): string =>
+    path.endsWith(".sock") ? `${path} (created ${stat(path)?.mtime.toISOString()})` : path;
+  return {
+    settings: new Map(settings.map((path) => [path, read(join(root, path))])),
+    inventory: new Set([
+      ...installedPackages(read(join(root, "var/lib/dpkg/status"))),
+      ...find(NODE_FILES).map(identity),
+      // Unlike the drivers that the kernel loads on demand, this one changes how the machine's own bridges behave.
+      ...find(["sys/module/br_netfilter"]),
+    ]),
+    temporary: new Set(find(TEMPORARY)),
+  };
+}
+
+/** One line for each difference; empty if the machine is as it was. */
+export function hostChanges(before: HostState, after: HostState): string[] {
+  const onlyIn = (one: ReadonlySet<string>, other: ReadonlySet<string>) => [...one].filter((item) => !other.has(item));
+  const settings = [...before.settings].flatMap(([path, old]) => {
+    const value = after.settings.get(path) ?? old;
+    return value === old ? [] : [`${path} changed from ${old} to ${value}`];
+  });
+  return [
+    ...settings,
+    ...onlyIn(before.inventory, after.inventory).map((item) => `${item} was removed`),
+    ...onlyIn(after.inventory, before.inventory).map((item) => `${item} was added`),
+    ...onlyIn(after.temporary, before.temporary).map((item) => `${item} was left behind`),
+  ];
+}
