@@ -10,7 +10,7 @@ export const chartPath = join(root, "charts/berth");
 /** Runs Helm once, to its end; gives its output whatever its exit code. */
 export type Helm = (...args: readonly string[]) => Promise<Output>;
 
-/** Builds Helm where that has not been done: minutes. @param kubeconfig of the cluster to speak to; without it Helm finds none */
+/** Downloads or compiles Helm once. @param kubeconfig of the cluster to speak to; without it Helm finds none */
 export async function prepareHelm(kubeconfig = "/dev/null"): Promise<Helm> {
   const program = await helmProgram((line) => process.stderr.write(`helm: ${line}\n`));
   const home = join(cacheDir(), "helm-home");

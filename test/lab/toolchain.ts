@@ -4,7 +4,8 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { mkdir, readFile, rename, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { BerthError } from "../../lib/runtime/errors.ts";
-import { type ArchivedImage, dockerArchive } from "./archive.ts";
+import { parsePlatforms } from "../../scripts/image/platform.ts";
+import { type ArchivedImage, type ArchiveFile, dockerArchive } from "./archive.ts";
 import { pauseImage } from "./node-config.ts";
 import { cacheDir, sourceDir } from "./paths.ts";
 import { type KubernetesVersion, kubernetesVersions } from "./plan.ts";
@@ -185,21 +186,31 @@ export function helmProgram(say: Say): Promise<string> {
   return thirdPartyProgram("helm", "kubernetes-helm=4.2", say);
 }
 
-/** Writes images that hold a built program alone into an archive beside it, or finds that there; the archive's path. */
-export async function archiveOf(program: string, images: readonly ArchivedImage[]): Promise<string> {
+/** Writes images that hold a built program into an archive beside it, or finds that there; the archive's path. */
+export async function archiveOf(
+  program: string,
+  images: readonly ArchivedImage[],
+  otherFiles: readonly ArchiveFile[] = [],
+): Promise<string> {
   const path = `${program}.tar`;
   if (existsSync(path)) return path;
-  const layer = [{ path: basename(program), content: await readFile(program), mode: 0o755 }];
+  const layer = [{ path: basename(program), content: await readFile(program), mode: 0o755 }, ...otherFiles];
   const partial = `${path}.partial`;
   await writeFile(partial, dockerArchive(layer, images));
   await rename(partial, path);
   return path;
 }
 
-/** Builds Traefik, or finds it in the cache; the path of an archive with its image. */
+/** Downloads or builds Traefik, or finds it in the cache; the path of an archive with its image. */
 export async function traefikArchive(say: Say): Promise<string> {
-  const program = await goProgram(join(sourceDir, "traefik"), "traefik", say, "tool");
-  return archiveOf(program, [{ name: traefikImage, entrypoint: ["/traefik"], user: "65532:65532" }]);
+  const program = await thirdPartyProgram("traefik", "traefik=3.6", say);
+  // conda-forge's build is position-independent: it needs the dynamic loader, though no library.
+  const loaders = (parsePlatforms("") ?? []).map(({ loader }) => ({
+    path: loader.slice(1),
+    content: readFileSync(loader),
+    mode: 0o755,
+  }));
+  return archiveOf(program, [{ name: traefikImage, entrypoint: ["/traefik"], user: "65532:65532" }], loaders);
 }
 
 export interface Toolchain {

@@ -13,7 +13,7 @@ export interface Traefik {
   readonly manifest: string;
 }
 
-/** Builds Traefik where that has not been done: many minutes. */
+/** Downloads Traefik once, or else compiles it, which takes many minutes. */
 export async function prepareTraefik(): Promise<Traefik> {
   const image = await traefikArchive((line) => process.stderr.write(`traefik: ${line}\n`));
   const gatewayApi = await goDependency(directory, "sigs.k8s.io/gateway-api");
