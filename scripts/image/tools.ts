@@ -7,7 +7,9 @@ import { type Platform, parsePlatforms, platformNames } from "./platform.ts";
 /** Runs a program to its end; what it printed is in the error if it failed, and nowhere else. */
 export function run(command: readonly string[], options: { cwd?: string; env?: NodeJS.ProcessEnv } = {}): string {
   const [program = "", ...args] = command;
-  return execFileSync(program, args, { encoding: "utf8", stdio: "pipe", maxBuffer: 64 * 1024 ** 2, ...options });
+  // Under jest the default environment would lack what a test has set.
+  const { env } = process;
+  return execFileSync(program, args, { env, encoding: "utf8", stdio: "pipe", maxBuffer: 64 * 1024 ** 2, ...options });
 }
 
 /** The absolute path of the first of some programs that is on the PATH. */

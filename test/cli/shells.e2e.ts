@@ -1,4 +1,4 @@
-/** The command in a terminal: completion in the shells themselves, and what is shown while somebody waits. Needs root to install the shells. */
+/** The command in a terminal: completion in the shells themselves, and what is shown while somebody waits. Needs root to run the shells from the cache. */
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
 import { ensurePackages } from "../lab/packages.ts";

@@ -6,6 +6,7 @@ import { root } from "../../scripts/image/names.ts";
 import { platformNames } from "../../scripts/image/platform.ts";
 import { readyPlatforms } from "../../scripts/image/tools.ts";
 import { buildRelease } from "../../scripts/release/build.ts";
+import { useCrossTools } from "../lab/cross-tools.ts";
 import type { Lab } from "../lab/lab.ts";
 import { nodePaths } from "../lab/paths.ts";
 import { Registry, registryHost } from "../lab/registry.ts";
@@ -59,6 +60,7 @@ describe("a release", () => {
     lab = shared.lab;
     berth = new Berth(lab);
     image = `${registryHost(lab, "c2")}/berth`;
+    await useCrossTools();
     const platforms = readyPlatforms(platformNames.join(","));
     if (typeof platforms === "string") throw new Error(platforms);
     await buildRelease({ version: VERSION, image }, platforms, new Date(0), dist);

@@ -3,7 +3,7 @@ import { Command, InvalidArgumentError, Option } from "commander";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { attach, type Lab, startLab, stopLab } from "./lab.ts";
 import { defaultOptions, type KubernetesVersion, kubernetesVersions, type ProxyMode } from "./plan.ts";
-import { inNamespace } from "./run.ts";
+import { inNamespace, searchPath } from "./run.ts";
 import { deadPrograms } from "./start.ts";
 import { readState, standingOf } from "./state.ts";
 
@@ -34,7 +34,7 @@ function commandOf(words: readonly string[]): readonly string[] {
 
 async function inherit(argv: readonly string[]): Promise<void> {
   const [file = "", ...rest] = argv;
-  const child = spawn(file, rest, { stdio: "inherit" });
+  const child = spawn(file, rest, { stdio: "inherit", env: { ...process.env, PATH: searchPath } });
   process.exitCode = await new Promise<number>((resolve, reject) => {
     child.on("error", reject).on("close", (code) => resolve(code ?? 1));
   });

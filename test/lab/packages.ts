@@ -43,7 +43,11 @@ export function missingPackages(
 
 /** Puts the missing programs on `searchPath`. BerthError "os" names the packages to install if that fails. */
 export async function ensurePackages(say: Say, needed: NeededFiles = labFiles): Promise<void> {
-  const missing = missingPackages(searchPath.split(delimiter), existsSync, needed);
+  await unpackPrograms(say, missingPackages(searchPath.split(delimiter), existsSync, needed));
+}
+
+/** Unpacks packages and puts their programs on `searchPath`. */
+export async function unpackPrograms(say: Say, missing: readonly string[]): Promise<void> {
   if (missing.length === 0) return;
   say(`unpacking Debian packages into ${cacheDir()} (nothing is installed): ${missing.join(" ")}`);
   writeLaunchers(await unpackedPackages("programs", missing));
@@ -69,6 +73,19 @@ export function libraryPath(tree: string): string {
   return pathsIn(tree, "{usr/,}lib/*-linux-gnu").join(delimiter);
 }
 
+/** Programs that look for their modules, fonts or libraries at fixed paths. */
+const NOT_RELOCATABLE = /^(zsh|fish|chromium.*|.*-linux-gnu-(gcc|g\+\+))$/;
+
+/** A command prefix that shows a tree's files as if they were installed, in a private mount namespace. Needs root. */
+function overlaid(tree: string): string[] {
+  const mounts = ["/usr", "/etc"]
+    .filter((path) => existsSync(join(tree, path)))
+    .map((path) => `mount -n -t overlay -o "lowerdir=${path}:$0${path}" overlay ${path}`);
+  // fontconfig would store its index of the unpacked fonts in /var/cache.
+  const script = [...mounts, "mount -n -t tmpfs tmpfs /var/cache", 'exec "$@"'].join("; ");
+  return ["unshare", "--mount", "sh", "-ec", script, tree];
+}
+
 /** Writes a launcher for each program of a tree. They make up for what the packages' installation scripts would do. */
 function writeLaunchers(tree: string): void {
   const variables = {
@@ -81,8 +98,9 @@ function writeLaunchers(tree: string): void {
   for (const path of pathsIn(tree, "{usr/,}{s,}bin/*")) {
     const name = basename(path);
     // tcpdump would switch to a user that does not exist.
-    const flags = name === "tcpdump" ? " -Z root" : "";
-    const script = `#!/bin/sh\n${exports.join("")}exec ${shellQuote(path)}${flags} "$@"\n`;
+    const flags = name === "tcpdump" ? ["-Z", "root"] : [];
+    const command = [...(NOT_RELOCATABLE.test(name) ? overlaid(tree) : []), path, ...flags];
+    const script = `#!/bin/sh\n${exports.join("")}exec ${command.map(shellQuote).join(" ")} "$@"\n`;
     // Debian's default alternative for iptables is iptables-nft.
     for (const alias of new Set([name, name.replace("tables-nft", "tables")]))
       writeScript(join(launchersDir(), alias), script);

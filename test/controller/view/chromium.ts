@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { ensurePackages } from "../../lab/packages.ts";
+import { searchPath } from "../../lab/run.ts";
 
 const LIMIT_MS = 20_000;
 
@@ -43,14 +44,15 @@ export class Chromium {
     });
   }
 
-  /** Installs Debian's browser where there is none. */
+  /** Unpacks Debian's browser into the cache where there is none. */
   static async start(): Promise<Chromium> {
     await ensurePackages(console.log, { "chromium-headless-shell": "chromium-headless-shell" });
     const directory = mkdtempSync(join(tmpdir(), "berth-chromium-"));
     // Root may start it without its sandbox only; it sees nothing but our own page.
     const flags = ["--no-sandbox", "--disable-gpu", "--hide-scrollbars", `--user-data-dir=${directory}`];
     const stdio = ["ignore", "ignore", "ignore", "pipe", "pipe"] as const;
-    const process = spawn("chromium-headless-shell", [...flags, "--remote-debugging-pipe"], { stdio: [...stdio] });
+    const env = { PATH: searchPath, HOME: directory };
+    const process = spawn("chromium-headless-shell", [...flags, "--remote-debugging-pipe"], { stdio: [...stdio], env });
     const browser = new Chromium(process, directory);
     const { targetId } = await browser.send("Target.createTarget", { url: "about:blank" });
     const { sessionId } = await browser.send("Target.attachToTarget", { targetId, flatten: true });

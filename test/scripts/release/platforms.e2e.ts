@@ -16,7 +16,8 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
 import { archivePath, root } from "../../../scripts/image/names.ts";
 import { parsePlatforms } from "../../../scripts/image/platform.ts";
-import { starter } from "../../../scripts/image/tools.ts";
+import { run, starter } from "../../../scripts/image/tools.ts";
+import { useCrossTools } from "../../lab/cross-tools.ts";
 
 interface Descriptor {
   readonly digest: string;
@@ -37,7 +38,7 @@ const tree = (architecture: string): string => join(directory, architecture);
 
 /** Builds as `make image PLATFORMS=...` does; the digest that it prints. */
 function build(platforms: string): string | undefined {
-  const said = execFileSync(process.execPath, [join(root, "scripts/image.ts"), platforms], { encoding: "utf8" });
+  const said = run([process.execPath, join(root, "scripts/image.ts"), platforms]);
   return /sha256:\w{64}/.exec(said)?.[0];
 }
 
@@ -56,7 +57,8 @@ function machineOf(path: string): number | undefined {
 let digest: string | undefined;
 let manifests: readonly Descriptor[] = [];
 
-beforeAll(() => {
+beforeAll(async () => {
+  await useCrossTools();
   digest = build("linux/amd64,linux/arm64");
   mkdirSync(layout);
   execFileSync("tar", ["--extract", "--file", archivePath, "--directory", layout]);

@@ -3,6 +3,7 @@
  * nftables rewrites them as the kernel would. Needs root.
  */
 import { afterAll, beforeAll, expect, jest, test } from "@jest/globals";
+import { ensurePackages } from "../../lab/packages.ts";
 import type { AgentMessage } from "./agent.ts";
 import { CLIENT_NS, NODE_MAC, NODE_NS, rest, run, Speaking } from "./namespaces.ts";
 import { closeWire, openWire, VIP4, VIP4_B } from "./wire-world.ts";
@@ -12,6 +13,7 @@ jest.setTimeout(60_000);
 const MEMBER = "02:00:00:00:00:b1";
 let peer: Speaking<AgentMessage>;
 
+beforeAll(() => ensurePackages(console.log), 600_000);
 beforeAll(async () => {
   await openWire();
   run(`ip netns exec ${NODE_NS} nft add table netdev bond`);

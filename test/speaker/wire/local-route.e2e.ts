@@ -1,11 +1,13 @@
 /** A kernel that answers ARP for an address which no interface has, since a route says that it is the node's own. Needs root. */
 import { afterAll, beforeAll, expect, jest, test } from "@jest/globals";
+import { ensurePackages } from "../../lab/packages.ts";
 import type { KernelSaid } from "./kernel-agent.ts";
 import { attempt, buildNamespaces, CLIENT_NS, NODE_NS, removeNamespaces, run, Speaking } from "./namespaces.ts";
 import { VIP4 } from "./questions.ts";
 
 jest.setTimeout(60_000);
 
+beforeAll(() => ensurePackages(console.log), 600_000);
 beforeAll(() => {
   if (process.getuid?.() !== 0) throw new Error("this test needs root, for network namespaces");
   buildNamespaces();

@@ -2,6 +2,7 @@
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { createInterface } from "node:readline";
+import { searchPath } from "../../lab/run.ts";
 
 /** Named by the process that makes them, so that two working copies can be tested at once on one machine. */
 export const NODE_NS = `berth-wire-node-${process.pid}`;
@@ -17,7 +18,8 @@ export const CLIENT_MAC = "02:00:00:00:00:c1";
 
 export function run(command: string): string {
   const [program = "", ...args] = command.split(" ");
-  return execFileSync(program, args, { encoding: "utf8", stdio: ["ignore", "pipe", "pipe"] });
+  const env = { ...process.env, PATH: searchPath };
+  return execFileSync(program, args, { env, encoding: "utf8", stdio: ["ignore", "pipe", "pipe"] });
 }
 
 /** What the command printed, also when it failed. */

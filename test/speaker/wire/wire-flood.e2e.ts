@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, jest, test } from "@jest/globals";
 import { LINE_EVERY_MS } from "../../../speaker/frames/drops.ts";
 import { ANNOUNCED_LIMITS, HELD_LIMITS } from "../../../speaker/worker/hearing-limit.ts";
 import { medianOf } from "../../bench/figures.ts";
+import { ensurePackages } from "../../lab/packages.ts";
 import type { AgentMessage } from "./agent.ts";
 import {
   attempt,
@@ -40,6 +41,7 @@ const REASONS = [
 let agent: Speaking<AgentMessage>;
 
 jest.setTimeout(60_000);
+beforeAll(() => ensurePackages(console.log), 600_000);
 beforeAll(async () => {
   buildNamespaces();
   plugFlooder();

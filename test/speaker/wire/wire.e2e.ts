@@ -4,6 +4,7 @@
  */
 import { afterAll, beforeAll, describe, expect, jest, test } from "@jest/globals";
 import { writeAnnouncement } from "../../../speaker/frames/unasked.ts";
+import { ensurePackages } from "../../lab/packages.ts";
 import { attempt, CLIENT_MAC, CLIENT_NS, linkLocalOf, NODE_MAC, NODE_NS, rest, run } from "./namespaces.ts";
 import {
   ALL,
@@ -28,6 +29,7 @@ import {
 } from "./wire-world.ts";
 
 jest.setTimeout(30_000);
+beforeAll(() => ensurePackages(console.log), 600_000);
 beforeAll(openWire);
 afterAll(closeWire);
 
