@@ -1,3 +1,4 @@
+import { accessSync, constants, statSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
 import type { Lab } from "../lab/lab.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
@@ -149,6 +150,22 @@ describe("the lab", () => {
     const { run } = await import("../lab/run.ts");
     expect((await run(["ss", "-Hltn"])).stdout).not.toMatch(/:(6443|2379|2380|10250|10256|10257|10259)\s/);
   });
+
+  test.each(["kubelet", "kube-proxy", "containerd"])("%s cannot change the host's sysctls or node files", (name) => {
+    const root = `/proc/${lab.programProcess(`${name}-n1`)?.pid}/root`;
+    const identity = (path: string): string => `${statSync(path).dev}:${statSync(path).ino}`;
+    for (const path of ["/run", "/var/lib", "/var/log", "/proc/sys/kernel/panic", "/proc/sys/vm/overcommit_memory"])
+      expect(identity(root + path)).not.toBe(identity(path));
+    for (const path of ["/proc/sys/vm/swappiness", "/sys/module/nf_conntrack/parameters/hashsize"])
+      expect(() => accessSync(root + path, constants.W_OK)).toThrow(/EROFS/);
+  });
+
+  test("a node runs containers again after its daemons were killed and restarted", async () => {
+    await lab.killNodePrograms("n3");
+    await lab.restartNodePrograms("n3");
+    const exec = ["-n", namespace, "exec", await podOn("backend", "n3"), "--", "/tools", "get", "/version"];
+    await lab.waitFor("a command to run in a pod", async () => (await lab.kubectl(exec)).code === 0 || undefined);
+  }, 60_000);
 
   test("a pulled cable silences a node, a plugged one brings it back", async () => {
     await lab.pullCable("n3");
