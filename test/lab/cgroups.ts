@@ -1,9 +1,6 @@
 import { fail, ok, type Result } from "../../lib/runtime/result.ts";
 
-/**
- * How this machine mounts its cgroups. Machines with version 1 (with or without version 2 beside it) were run; a machine
- * with version 2 only was NOT: that choice is tested over mountinfo texts alone.
- */
+/** How this machine mounts its cgroups: version 1 (with or without version 2 beside it), or version 2 only. */
 export interface CgroupLayout {
   readonly version: 1 | 2;
   /** The hierarchy in which the lab notes its own processes: who is in the lab's group there is the lab's, for certain. */

@@ -1,9 +1,10 @@
 import { existsSync, readdirSync, readFileSync, rmdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { BerthError } from "../../lib/runtime/errors.ts";
+import { restoreControllers } from "./cgroup-controllers.ts";
 import { chooseCgroups, labGroup, mountsBelow } from "./cgroups.ts";
 import { removeNetwork } from "./network.ts";
-import { dataDir, runDir, statePath } from "./paths.ts";
+import { controllersBackupPath, dataDir, runDir, statePath } from "./paths.ts";
 import { identify, signal } from "./processes.ts";
 import { run, waitFor } from "./run.ts";
 import { readState, writeState } from "./state.ts";
@@ -89,6 +90,7 @@ export async function cleanUp(): Promise<void> {
   await unmountAll();
   await removeNetwork();
   await removeGroups(layout.value.roots);
+  restoreControllers(layout.value.recordRoot, controllersBackupPath);
   // The state goes last: while anything is left, it tells the next run that there was a lab.
   rmSync(dataDir, { recursive: true, force: true });
   for (const path of filesIn(runDir)) if (path !== statePath) rmSync(path, { recursive: true, force: true });

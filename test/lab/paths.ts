@@ -12,6 +12,8 @@ export const statePath = join(runDir, "state.json");
 export const faultsPath = join(runDir, "faults.json");
 /** Names the archive that all nodes have loaded last. */
 export const loadedPath = join(runDir, "loaded");
+/** The controllers that the root cgroup had enabled before the lab started (cgroup v2). */
+export const controllersBackupPath = join(runDir, "cgroup-controllers");
 export const programsDir = join(runDir, "programs");
 export const pkiDir = join(runDir, "pki");
 export const kubeconfigPath = join(runDir, "kubeconfig");

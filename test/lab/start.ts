@@ -2,6 +2,7 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node
 import { join } from "node:path";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { apiGet, readyNodes } from "./api-probe.ts";
+import { enableControllers } from "./cgroup-controllers.ts";
 import { type CgroupLayout, chooseCgroups, labGroup, programsGroup } from "./cgroups.ts";
 import { cleanUp } from "./cleanup.ts";
 import { controlPlanePrograms } from "./control-plane.ts";
@@ -10,7 +11,7 @@ import { inNodeMounts, mountsHolder, mountsReady } from "./mounts.ts";
 import { createNetwork } from "./network.ts";
 import { containerdConfig, kubeletArguments, kubeletConfig, podNetwork, proxyArguments } from "./node-config.ts";
 import { cniPlugins, ensurePackages } from "./packages.ts";
-import { dataDir, kubeconfigPath, kubectlPath, logDir, nodePaths, runDir } from "./paths.ts";
+import { controllersBackupPath, dataDir, kubeconfigPath, kubectlPath, logDir, nodePaths, runDir } from "./paths.ts";
 import { type LabNode, type LabOptions, planLab } from "./plan.ts";
 import { identify } from "./processes.ts";
 import {
@@ -43,6 +44,7 @@ const WEIGHTS = { "cpu.shares": "8192", "cpu.weight": "800" } as const;
 function createGroups(state: LabState): void {
   const { recordRoot, roots } = state.cgroups;
   mkdirSync(join(recordRoot, programsGroup), { recursive: true });
+  if (state.cgroups.version === 2) enableControllers(recordRoot, controllersBackupPath);
   for (const root of roots) {
     for (const group of [labGroup, ...state.plan.nodes.map((node) => `${labGroup}/${node.name}`)]) {
       mkdirSync(join(root, group), { recursive: true });
@@ -52,8 +54,9 @@ function createGroups(state: LabState): void {
         writeFileSync(join(root, group, file), readFileSync(join(root, file)));
     }
     for (const [file, weight] of Object.entries(WEIGHTS)) {
-      const path = join(root, labGroup, file);
-      if (existsSync(path)) writeFileSync(path, weight);
+      // With version 2 the control plane and the kubelets share one group, which competes with the nodes' groups.
+      const paths = [labGroup, programsGroup].map((group) => join(root, group, file));
+      for (const path of paths.filter(existsSync)) writeFileSync(path, weight);
     }
   }
 }
@@ -195,6 +198,15 @@ async function bringUp(state: LabState, cniPluginsDir: string, say: Say): Promis
     await must([kubectlPath, "label", "node", ...labelled, "node-role.kubernetes.io/control-plane="]);
 }
 
+/** The lab does not load the module itself: that would put the machine's own bridges behind its firewall. */
+function reportBridgeNetfilter(say: Say): void {
+  if (existsSync("/proc/sys/net/bridge")) return;
+  say(
+    "br_netfilter is not loaded, so a pod cannot reach a pod on the same node through a Service. " +
+      "The demo works without it. To load it: sudo modprobe br_netfilter",
+  );
+}
+
 export interface StartOptions extends LabOptions {
   /** The lab stays when this process ends; otherwise it belongs to this process, and is ended soon after it. */
   readonly keep: boolean;
@@ -209,6 +221,7 @@ export function startState(options: StartOptions): Promise<LabState> {
     throw new BerthError("os", "the lab needs root: it makes network namespaces and mounts");
   return withLock(async () => {
     refuseWhenUp(readState());
+    reportBridgeNetfilter(say);
     await ensurePackages(say);
     const cniPluginsDir = await cniPlugins(say);
     const toolchain = await prepareToolchain(say, plan.options.kubernetes);
