@@ -41,6 +41,11 @@ export function missingPackages(
     .map(([name]) => name);
 }
 
+function adviseInstalling(thrown: unknown): never {
+  const remedy = "Install them, or your distribution's equivalents, and try again.";
+  throw new BerthError("os", `${BerthError.from(thrown).message}\n${remedy}`, { cause: thrown });
+}
+
 /** Puts the missing programs on `searchPath`. BerthError "os" names the packages to install if that fails. */
 export async function ensurePackages(say: Say, needed: NeededFiles = labFiles): Promise<void> {
   await unpackPrograms(say, missingPackages(searchPath.split(delimiter), existsSync, needed));
@@ -50,7 +55,7 @@ export async function ensurePackages(say: Say, needed: NeededFiles = labFiles): 
 export async function unpackPrograms(say: Say, missing: readonly string[]): Promise<void> {
   if (missing.length === 0) return;
   say(`unpacking Debian packages into ${cacheDir()} (nothing is installed): ${missing.join(" ")}`);
-  writeLaunchers(await unpackedPackages("programs", missing));
+  writeLaunchers(await unpackedPackages("programs", missing).catch(adviseInstalling));
 }
 
 /** The directory of the CNI plugins: the machine's own, or else Debian's in the cache. */
@@ -59,7 +64,7 @@ export async function cniPlugins(say: Say): Promise<string> {
     ["bridge", "host-local", "loopback", "tuning"].every((plugin) => existsSync(join(directory, plugin)));
   const directory =
     ["/usr/lib/cni", "/usr/libexec/cni", "/opt/cni/bin"].find(complete) ??
-    join(await unpackedPackages("containernetworking-plugins"), "usr/lib/cni");
+    join(await unpackedPackages("containernetworking-plugins").catch(adviseInstalling), "usr/lib/cni");
   say(`CNI plugins from ${directory}`);
   return directory;
 }
@@ -149,7 +154,6 @@ export async function unpackedPackages(name: string, packages: readonly string[]
     return await cachedDirectory(directory, (tree, scratch) => unpack(packages, tree, scratch));
   } catch (thrown) {
     const reason = BerthError.from(thrown).message;
-    const remedy = "Install them, or your distribution's equivalents, and try again.";
-    throw new BerthError("os", `cannot download the Debian packages ${names}: ${reason}\n${remedy}`, { cause: thrown });
+    throw new BerthError("os", `cannot download the Debian packages ${names}: ${reason}`, { cause: thrown });
   }
 }
