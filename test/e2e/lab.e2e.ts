@@ -1,4 +1,4 @@
-import { accessSync, constants, statSync } from "node:fs";
+import { accessSync, constants, realpathSync, statSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
 import type { Lab } from "../lab/lab.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
@@ -158,6 +158,10 @@ describe("the lab", () => {
       expect(identity(root + path)).not.toBe(identity(path));
     for (const path of ["/proc/sys/vm/swappiness", "/sys/module/nf_conntrack/parameters/hashsize"])
       expect(() => accessSync(root + path, constants.W_OK)).toThrow(/EROFS/);
+  });
+
+  test("kubectl is stored outside /run, which may be mounted noexec", () => {
+    expect(realpathSync(lab.kubectlPath)).not.toMatch(/^\/run\//);
   });
 
   test("a node runs containers again after its daemons were killed and restarted", async () => {

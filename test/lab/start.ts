@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { apiGet, readyNodes } from "./api-probe.ts";
@@ -23,7 +23,7 @@ import {
   startProgram,
   stopProgram,
 } from "./programs.ts";
-import { inNamespace, must, run, waitFor } from "./run.ts";
+import { inNamespace, must, run, shellQuote, waitFor, writeScript } from "./run.ts";
 import { bootId, type LabState, readState, refuseWhenUp, withLock, writeState } from "./state.ts";
 import { prepareToolchain, type Say, type Toolchain } from "./toolchain.ts";
 import { startWatchdog } from "./watchdog.ts";
@@ -165,7 +165,10 @@ async function waitForNodes(state: LabState, say: Say): Promise<void> {
 /** Always the lab's cluster: a KUBECONFIG or a proxy of the caller's must not send a test's commands to another one. */
 function writeKubectl(toolchain: Toolchain): void {
   const environment = `KUBECONFIG=${kubeconfigPath} KUBECACHEDIR=${join(runDir, "kube-cache")} NO_PROXY='*'`;
-  writeFileSync(kubectlPath, `#!/bin/sh\n${environment} exec ${toolchain.cluster} kubectl "$@"\n`, { mode: 0o755 });
+  // Debian and Ubuntu mount /run with noexec, so only a link to the script can be there.
+  const script = join(dataDir, "kubectl");
+  writeScript(script, `#!/bin/sh\n${environment} exec ${shellQuote(toolchain.cluster)} kubectl "$@"\n`);
+  symlinkSync(script, kubectlPath);
 }
 
 /** Like Promise.all, but a failure is thrown only when all have ended: nothing may go on behind a clean-up. */
