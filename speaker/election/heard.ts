@@ -27,7 +27,9 @@ export function onHeard(d: Draft, mac: string, how: HeardInput["how"]): void {
     // A kernel that answers for the address by itself is no candidate, and has taken nothing (E12). A burst asks everybody for four addresses at most: of
     // more that another one has taken, a node that was paused takes the rest, and yields to the next round, 1.1 s later.
     const hasTaken = s.serving === undefined && d.place.ordered.some((one) => one.node === owner);
-    if (hasTaken && owner !== undefined) s.announcer = { node: owner, atMs: d.now };
+    // Only the first reply counts, so that this node probes once it stops believing it, which alerts the owner (onAsked).
+    const isKnown = s.announcer !== undefined && s.announcer.node === owner && s.announcer.atMs >= s.recordSeenMs;
+    if (hasTaken && !isKnown && owner !== undefined) s.announcer = { node: owner, atMs: d.now };
     return;
   }
   if (owner !== undefined && how === "announcement") {
@@ -114,6 +116,9 @@ function onAsked(d: Draft): void {
   if (now < s.askedMs + TIMES.askedMs) return;
   s.askedMs = now;
   needRead(d, "peer-asks");
+  // The peer will leave the address to this node. Clients may still use a holder that this node never learned of.
+  if (d.view.hasApi) return;
+  d.effects.push({ type: "announce", address: s.address, interface: s.serving.interface, reason: "taken-back" });
 }
 
 /**

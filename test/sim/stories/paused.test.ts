@@ -3,7 +3,7 @@ import { describe, expect, test } from "@jest/globals";
 import { rendezvousOrder } from "../../../speaker/candidates/rendezvous.ts";
 import { begin } from "../random/faults.ts";
 import { nodeObject } from "../world/objects.ts";
-import { ADDRESS, FOR_LONG_MS, settled, unsound } from "./story.ts";
+import { ADDRESS, cachedNodes, FOR_LONG_MS, settled, unsound } from "./story.ts";
 
 const SEEDS = [4, 6, 7];
 
@@ -145,4 +145,18 @@ test.each(SEEDS)("a holder that hung for five seconds is a successor again soon 
   expect(cluster.holder(ADDRESS)).toBe(holder);
   expect(cluster.invariants.longestGapMs).toBe(0);
   expect(unsound(cluster)).toEqual([]);
+});
+
+test("a paused holder resumes without the API server after its successor's speaker ended: clients return to it", () => {
+  const { cluster, holder } = settled();
+  cluster.pause(holder);
+  cluster.run(5_000);
+  const taker = cluster.holder(ADDRESS) ?? "";
+  expect(cachedNodes(cluster)).toEqual([taker]);
+  cluster.setApi(false);
+  cluster.kill(taker);
+  cluster.resume(holder);
+  cluster.run(15_000);
+  expect(cluster.invariants.answering(ADDRESS)).toEqual([holder]);
+  expect(cachedNodes(cluster)).toEqual([holder]);
 });
