@@ -53,7 +53,7 @@ export interface DetectorStep {
 
 /** Whom it does not know yet this node asks in no more than so many questions a second: a large segment is not flooded at each start. */
 const FIRST_GAP_MS = 30;
-/** A step that comes so late was kept from running: what is under way was asked, and perhaps answered, too long ago (E5). */
+/** A step that comes so late was kept from running: that time does not count against pending probes (E5). */
 export const LATE_MS = 20;
 
 /** One step: what all its parts work on. */
@@ -95,7 +95,7 @@ export function stepDetector(state: DetectorState, input: DetectorInput, now: nu
       break;
     case "tick":
       if (isLate) {
-        voidAll(turn);
+        extendDeadlines(turn, now - state.dueMs);
         turn.hearing = notCounting(hearing, now - state.dueMs);
       }
       tickAll(turn);
@@ -263,6 +263,20 @@ function onAlarm(turn: Turn, alarm: Alarm): void {
     const isBusy = station.burst !== undefined || station.judged !== undefined;
     if (isBusy || !station.isSpeakerKnown || now < station.burstMs + REPEAT_MS) continue;
     edit(turn, station, (watch) => startBurst(watch, alarm.address, true));
+  }
+}
+
+/**
+ * The stall may have delayed the probed node too, so a burst's probes get that much longer. They are not discarded: a
+ * busy node would never count enough losses. Outside a burst a loss only starts one, and needs no such care.
+ */
+function extendDeadlines(turn: Turn, stallMs: number): void {
+  for (const station of turn.stations.values()) {
+    const s: StationDraft = { ...station };
+    if (s.burst !== undefined)
+      s.pending = s.pending.map((one) => (one.isLost ? one : { ...one, sentMs: one.sentMs + stallMs }));
+    if (s.judged !== undefined && stallMs > STEADY_MS) s.judged = { ...s.judged, isOld: true };
+    put(turn, s);
   }
 }
 

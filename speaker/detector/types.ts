@@ -73,7 +73,7 @@ export type DetectorInput =
   | { readonly type: "plan"; readonly plan: WatchPlan }
   /** All that were read from the sockets in one turn of the loop, before `tick`. */
   | { readonly type: "heard"; readonly answers: readonly LivenessAnswer[]; readonly alarms: readonly Alarm[] }
-  /** The loop was stopped, or frames were dropped: what is under way proves nothing, and nobody is judged by it. */
+  /** The worker was fenced, or frames were dropped: what is under way proves nothing, and nobody is judged by it. */
   | { readonly type: "gap" }
   /** The time has come, and every frame that had arrived was read. */
   | { readonly type: "tick" };

@@ -19,7 +19,7 @@ import {
   type Station,
   type StationDraft,
   settle,
-  windowMs,
+  WINDOW_MS,
 } from "./station.ts";
 
 /** A router's return is told once in this time. */
@@ -121,7 +121,7 @@ function tickJudged(w: Watch, before: Judged): void {
 
 /** It may have come back while this node did not run: whoever is told before it was asked may act on that. */
 function askAnew(s: StationDraft, judged: Judged, now: number): void {
-  s.judged = { ...judged, isOld: false, tellAt: Math.max(judged.tellAt, now + windowMs(s)) };
+  s.judged = { ...judged, isOld: false, tellAt: Math.max(judged.tellAt, now + WINDOW_MS) };
   if (isFollowed(s)) s.dueAt = now;
 }
 

@@ -46,7 +46,7 @@ export type AnnouncerInput =
   | { readonly type: "plan"; readonly entries: readonly Announced[] }
   /** The table changed: rounds of addresses that are no longer held end at once. */
   | { readonly type: "keep"; readonly held: (entry: Announced) => boolean }
-  /** The loop had a gap: nothing that was planned before it may leave. */
+  /** The worker was fenced: nothing that was planned before it may leave. */
   | { readonly type: "clear" }
   | { readonly type: "tick" };
 

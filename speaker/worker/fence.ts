@@ -47,7 +47,7 @@ export type FenceInput =
   | { readonly type: "resume"; readonly fence: number };
 
 export type FenceEffect =
-  /** Read the receive queues as evidence without answering, forget planned announcements, then say `drained`. */
+  /** Read the receive queues as evidence without answering, then say `drained`. */
   | { readonly type: "drain" }
   | { readonly type: "fenced"; readonly fence: number; readonly reason: FenceReason; readonly gapMs: number }
   | { readonly type: "lost"; readonly addresses: readonly LostAddress[] };

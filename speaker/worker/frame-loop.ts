@@ -128,6 +128,7 @@ export class FrameLoop {
         return;
       case "lost":
         this.#post({ type: "lost", loss: this.#table.lose(effect.addresses), addresses: effect.addresses });
+        this.#sender.keep(this.#isHeld, this.#now);
         return;
       case "fenced":
         this.#sender.silence(this.#now);
@@ -144,17 +145,17 @@ export class FrameLoop {
   /** What was queued while the process did not run says who took our addresses meanwhile. Nothing of it is answered. */
   #readGap(): void {
     this.#counters.add("gaps");
-    this.#sender.silence(this.#now);
     this.#heldNews.beginGap();
     this.#wire.readEvidence(this.#reading);
     const announced = this.#heldNews.endGap();
     const dropped = this.#wire.takeDrops();
     this.#now = bootMs();
-    this.#framesLost();
+    this.#groups.missed(this.#now);
     this.#stepFence({ type: "drained", dropped, announced });
   }
 
-  #framesLost(): void {
+  #checkDrops(): void {
+    if (this.#wire.takeDrops() === 0) return;
     this.#watching.gap(this.#now);
     this.#groups.missed(this.#now);
   }
@@ -275,7 +276,10 @@ export class FrameLoop {
       this.#answers = [];
     }
     if (this.#heldNews.tick(this.#now)) this.#sender.keep(this.#isHeld, this.#now);
-    const watchingAt = this.#watching.tick(this.#now, isDrained && isAnswering(this.#fence));
+    const mayJudge = isDrained && isAnswering(this.#fence);
+    // A receive queue may have overflowed during the delay, and a dropped reply must not count as a loss.
+    if (mayJudge && this.#watching.isLate(this.#now)) this.#checkDrops();
+    const watchingAt = this.#watching.tick(this.#now, mayJudge);
     const senderAt = this.#sender.tick(this.#now);
     if (this.#now >= this.#groups.dueAt) this.#groups.step(this.#now);
     this.#wakeAt = Math.min(this.#now + POLL_MS_MAX, senderAt, this.#groups.dueAt, watchingAt, this.#heldNews.wakeAt);
@@ -286,7 +290,7 @@ export class FrameLoop {
   #tidy(): void {
     this.#tidyAt = this.#now + HOUSEKEEPING_MS;
     this.#post({ type: "turning" });
-    if (this.#wire.takeDrops() > 0) this.#framesLost();
+    this.#checkDrops();
     if (this.#redirects.tidy(this.#now)) this.#watchSockets();
     if (this.#failures.any) this.#reconcile();
     if (this.#table.tidy(this.#now)) this.#groups.want(this.#table.groupKeys(this.#wire), this.#now);

@@ -1,6 +1,6 @@
 /** The detector's place in the worker: feeds it what was heard, sends its questions, posts what it concludes. */
 import { macsOf } from "../../lib/model/speaker-lease.ts";
-import { createDetector, stepDetector } from "../detector/detector.ts";
+import { createDetector, LATE_MS, stepDetector } from "../detector/detector.ts";
 import type {
   Alarm,
   DetectorEffect,
@@ -70,7 +70,12 @@ export class DetectorHost {
     if (this.#alarms.length < ALARMS_MAX) this.#alarms.push(alarm);
   }
 
-  /** The loop did not run, or frames are missing: what is under way proves nothing. */
+  /** Whether the detector's next tick is overdue. */
+  isLate(now: number): boolean {
+    return now - this.#wakeAt > LATE_MS;
+  }
+
+  /** The worker was fenced, or frames are missing: what is under way proves nothing. */
   gap(now: number): void {
     this.#answers = [];
     this.#alarms = [];

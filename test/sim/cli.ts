@@ -1,11 +1,12 @@
 /**
  * `make sim SEED=… RUNS=… NODES=… FAULTS=… OUTAGES=…`: random runs for as long as one likes; the first failing seeds are told with
  * their story. One hash over all frames and API calls of the runs follows, which a change of the structure alone leaves as it was;
- * then what each fault costs a client, over OUTAGES seeds.
+ * then what each fault costs a client, over OUTAGES seeds, and the failover between stalling speakers, over STALLS seeds.
  */
 import { FAULTS } from "./random/faults.ts";
-import { OUTAGE_HEAD, outageLine, outagesOf } from "./random/outages.ts";
+import { figures, OUTAGE_HEAD, outageLine, outagesOf } from "./random/outages.ts";
 import { describeRun, randomRun } from "./random/random-run.ts";
+import { STALLED_FAILOVER_MAX_MS, stalledFailoverMs } from "./random/stalls.ts";
 import { Transcript } from "./world/transcript.ts";
 
 function numberOf(name: string, usual: number): number {
@@ -38,5 +39,13 @@ const seeds = numberOf("OUTAGES", 20);
 if (seeds > 0) {
   console.log(OUTAGE_HEAD);
   for (const fault of FAULTS) console.log(outageLine(outagesOf(fault, first, seeds)));
+}
+const stalled = Array.from({ length: numberOf("STALLS", 20) }, (_, index) => stalledFailoverMs(first + index));
+if (stalled.length > 0) {
+  const { p50, p99, max } = figures(stalled);
+  const slow = stalled.flatMap((ms, index) => (ms > STALLED_FAILOVER_MAX_MS ? [first + index] : []));
+  console.log(`Failover between stalling speakers, ${stalled.length} seeds: p50 ${p50}, p99 ${p99}, max ${max} ms`);
+  if (slow.length > 0) console.log(`Seeds over ${STALLED_FAILOVER_MAX_MS} ms: ${slow.join(" ")}`);
+  failed += slow.length;
 }
 process.exitCode = failed === 0 ? 0 : 1;

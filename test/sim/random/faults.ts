@@ -1,5 +1,6 @@
 /** What goes wrong, drawn from the seed. Each fault begins and mends by itself, several may overlap. */
 import type { Cluster } from "../world/cluster.ts";
+import { stallRepeatedly } from "./stalls.ts";
 
 export const FAULTS = [
   "crash",
@@ -24,6 +25,7 @@ export const FAULTS = [
   "lagging-api",
   "roll-back",
   "clock-jump",
+  "stalls",
 ] as const;
 
 /** Longer than what the invariants take for one moment, with hundreds of addresses. */
@@ -72,6 +74,7 @@ function durationMs(cluster: Cluster): number {
 type Breaking = (cluster: Cluster, node: string) => () => void;
 
 const BREAKINGS: Readonly<Record<Fault, Breaking>> = {
+  stalls: stallRepeatedly,
   pause: (cluster, node) => {
     cluster.pause(node);
     return () => cluster.resume(node);

@@ -29,7 +29,7 @@ export interface Sabotage {
   readonly answersBacklog?: boolean;
   /** Announcements leave as fast as they are wanted. */
   readonly unpaced?: boolean;
-  /** Announcements that were planned before a gap leave after it. */
+  /** Announcements continue for addresses that were lost. */
   readonly keepsRounds?: boolean;
   /** What the fence of the worker is told, and what it knows then. */
   readonly fence?: (told: FenceTold, now: number) => FenceTold;

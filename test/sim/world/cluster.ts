@@ -65,6 +65,8 @@ export class Cluster {
   readonly clocks = new Map<string, Clocks>();
   /** Nodes that are off for good: no fault befalls them any more, and healing does not bring them back. */
   readonly gone = new Set<string>();
+  /** Nodes whose speakers stall repeatedly. */
+  readonly stalling = new Set<string>();
   readonly #options: ClusterOptions;
   readonly #paused = new Set<string>();
   #instances = 0;
@@ -234,6 +236,7 @@ export class Cluster {
 
   /** Everything is mended: every node that is not gone has one speaker that runs, every wire and path is whole. */
   heal(): void {
+    this.stalling.clear();
     for (const node of this.living) {
       for (const wire of this.wires.values()) if (wire.unplugged.has(node)) this.plug(node, wire);
       this.api.cut.delete(node);

@@ -48,7 +48,7 @@ export class SimSender {
 
   announce(input: AnnouncerInput): void {
     const { timeline, wires, node, sabotage, answers, onProtest } = this.#options;
-    if (input.type === "clear" && sabotage.keepsRounds === true) return;
+    if ((input.type === "clear" || input.type === "keep") && sabotage.keepsRounds === true) return;
     const { state, effects, wakeAt } = stepAnnouncer(this.#announcer, input, timeline.now);
     this.#announcer = state;
     this.#announcerAt = wakeAt ?? Number.POSITIVE_INFINITY;

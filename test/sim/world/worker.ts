@@ -178,7 +178,7 @@ export class SimWorker {
         break;
       case "lost":
         tell({ type: "lost", loss: this.#table.lose(effect.addresses), addresses: effect.addresses });
-        this.#hold();
+        this.#keep();
         break;
       case "fenced":
         this.#sender.announce({ type: "clear" });
@@ -193,12 +193,15 @@ export class SimWorker {
 
   /** What was queued is evidence, and is not answered. */
   #drain(): void {
-    this.#sender.announce({ type: "clear" });
     const { frames, dropped } = this.#queue.take();
     this.#heldNews.beginGap();
     for (const frame of frames) if (frame.type !== "request") this.#onHeard(frame);
-    this.#watching.step({ type: "gap" });
     this.#step({ type: "drained", dropped, announced: this.#heldNews.endGap() });
+    if (!isAnswering(this.#fence)) return;
+    const answers = frames.flatMap((one) =>
+      one.type === "answer" ? [{ interface: one.on, address: one.address, mac: one.mac }] : [],
+    );
+    this.#watching.step({ type: "heard", answers, alarms: [] });
   }
 
   #receive(frame: Frame): void {

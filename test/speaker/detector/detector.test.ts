@@ -223,13 +223,13 @@ describe("verdicts", () => {
 });
 
 describe("what does not count", () => {
-  test("a step that comes more than 20 ms late voids what is under way (E5)", () => {
+  test("late steps delay a verdict but do not prevent it (E5)", () => {
     const { segment, silent } = world();
     segment.run(2_000);
     silent.add("a");
-    segment.run(10_000, 21);
+    segment.run(500, 21);
     expect(segment.told).toEqual([]);
-    segment.run(1_000);
+    segment.run(1_500, 21);
     expect(segment.verdicts[0]?.kind).toBe("gone");
   });
 

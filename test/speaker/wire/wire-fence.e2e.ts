@@ -53,13 +53,13 @@ describe("fencing", () => {
     expect(agent.messages.slice(said).filter((m) => m.type === "fenced" || m.type === "lost")).toEqual([]);
   });
 
-  test("frozen in the middle of its announcements: the rounds die", async () => {
+  test("frozen in the middle of its announcements: the remaining rounds follow", async () => {
     const form = frameOf((out) => writeAnnouncement("request", VIP4, NODE_MAC, out, 0));
     say({ type: "announce", address: VIP4, interface: "eth0", reason: "first-holder" });
     await rest(100);
     const from = await frozen(700, () => {});
-    await rest(1500);
-    expect(station.messages.slice(from).filter((f) => f.hex === form)).toEqual([]);
+    await rest(5000);
+    expect(station.messages.slice(from).filter((f) => f.hex === form)).toHaveLength(4);
   });
 
   const PEER = { node: "b", mac: "02:00:00:00:00:dd", address4: "192.0.2.77", linkLocal: "", targets: [] };

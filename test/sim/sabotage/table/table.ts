@@ -96,7 +96,7 @@ export const BROKEN: readonly Broken[] = [
     story: stories.slowAnswers,
   },
   {
-    rule: "what has come is read before anything is judged, and late rounds are void (E5)",
+    rule: "what has come is read before anything is judged (E5)",
     sabotage: { judgesUnread: true },
     story: stories.starvedWatchers,
   },

@@ -97,7 +97,7 @@ export const BROKEN_WIRE: readonly Broken[] = [
     story: fences.asleep,
   },
   {
-    rule: "rounds of announcements die with a gap (F1)",
+    rule: "announcements end for an address that was lost in a gap (F1)",
     sabotage: { keepsRounds: true },
     story: fences.stoppedWhileItAnnounces,
   },

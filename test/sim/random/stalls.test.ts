@@ -1,0 +1,32 @@
+import { expect, test } from "@jest/globals";
+import { IS_FULL } from "../../scale.ts";
+import { settled, unsound } from "../stories/story.ts";
+import { STALLED_FAILOVER_MAX_MS, stalledFailoverMs, stallRepeatedly } from "./stalls.ts";
+
+const SEEDS = Array.from({ length: IS_FULL ? 100 : 10 }, (_, index) => index + 1);
+
+test("stalling speakers replace a dead holder without the API server", () => {
+  expect(SEEDS.filter((seed) => stalledFailoverMs(seed) > STALLED_FAILOVER_MAX_MS)).toEqual([]);
+});
+
+test("a stall does not cancel the announcements that are still queued", () => {
+  const { cluster, holder, others } = settled({ nodes: 2, addresses: 100 });
+  const [taker] = cluster.processes.get(others[0] ?? "") ?? [];
+  cluster.retire(holder);
+  for (let ms = 0; ms < 1_000 && cluster.moves.length === 0; ms++) cluster.run(1);
+  cluster.run(5);
+  taker?.freeze();
+  cluster.run(200);
+  taker?.thaw();
+  cluster.run(2_000);
+  expect(cluster.longestOutageMs).toBeLessThan(1_000);
+});
+
+test("stalls alone move nothing", () => {
+  const { cluster } = settled({ addresses: 4, addresses6: 2 });
+  for (const node of cluster.names) stallRepeatedly(cluster, node);
+  cluster.run(IS_FULL ? 600_000 : 30_000);
+  cluster.heal();
+  expect(cluster.moves).toEqual([]);
+  expect(unsound(cluster)).toEqual([]);
+});

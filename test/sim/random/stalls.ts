@@ -1,0 +1,42 @@
+/** Overloaded nodes, whose speakers stall again and again, and how long failover takes on them. */
+import { Cluster } from "../world/cluster.ts";
+import { nodeObject } from "../world/objects.ts";
+
+const STALL_MAX_MS = 400;
+const RUN_MAX_MS = 500;
+/** The longest outage that docs/election.md allows in `stalledFailoverMs`. */
+export const STALLED_FAILOVER_MAX_MS = 5_000;
+
+/** Stalls the node's speakers until the returned function is called or the cluster is healed. */
+export function stallRepeatedly(cluster: Cluster, node: string): () => void {
+  const { timeline, random, stalling } = cluster;
+  const stall = (): void => {
+    if (!stalling.has(node)) return;
+    // A process that another fault has stopped stays stopped.
+    const running = (cluster.processes.get(node) ?? []).filter((process) => !process.frozen);
+    for (const process of running) process.freeze();
+    timeline.after(random() * STALL_MAX_MS, () => {
+      for (const process of running) process.thaw();
+      timeline.after(random() * RUN_MAX_MS, stall);
+    });
+  };
+  stalling.add(node);
+  timeline.after(random() * RUN_MAX_MS, stall);
+  return () => stalling.delete(node);
+}
+
+/** All three speakers stall; then the API server stops and the holder is unplugged. Returns the clients' outage. */
+export function stalledFailoverMs(seed: number): number {
+  const cluster = new Cluster({ seed, nodes: 3, addresses: 2, addresses6: 2, drift: 0.02 });
+  for (const node of ["n1", "n2"]) cluster.api.putNode(node, nodeObject({ outOfService: true }));
+  cluster.run(8_000);
+  for (const node of ["n1", "n2"]) cluster.api.putNode(node, nodeObject());
+  cluster.run(6_500 + cluster.random() * 3_000);
+  for (const node of cluster.names) stallRepeatedly(cluster, node);
+  cluster.run(3_000);
+  cluster.resetOutages();
+  cluster.setApi(false);
+  cluster.unplug("n3");
+  cluster.run(3 * STALLED_FAILOVER_MAX_MS);
+  return cluster.longestOutageMs;
+}
