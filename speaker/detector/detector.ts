@@ -12,6 +12,7 @@ import { isFollowed } from "./judged.ts";
 import {
   ACQUAINT_MS,
   ask,
+  canBeJudged,
   isAskable,
   isFrom,
   type Judged,
@@ -181,7 +182,7 @@ function renew(before: Station, segment: SegmentPlan, plan: StationPlan, now: nu
 
 /**
  * An address that it holds no more is not silent there; should it come back to the station, it must be missed anew. So must one that was
- * given to it again just now, which no plan has for a second. And a speaker that was silent may be back without a word: what it holds by
+ * given to it again just now, which no plan has until it is announced. And a speaker that was silent may be back without a word: what it holds by
  * now has not been asked for.
  */
 function stillJudged(
@@ -261,7 +262,7 @@ function onAlarm(turn: Turn, alarm: Alarm): void {
   for (const station of here) {
     if (isFrom(station, alarm.mac) || !station.targets.includes(alarm.address)) continue;
     const isBusy = station.burst !== undefined || station.judged !== undefined;
-    if (isBusy || !station.isSpeakerKnown || now < station.burstMs + REPEAT_MS) continue;
+    if (isBusy || !canBeJudged(station) || now < station.burstMs + REPEAT_MS) continue;
     edit(turn, station, (watch) => startBurst(watch, alarm.address, true));
   }
 }

@@ -90,7 +90,7 @@ export interface Station {
   readonly heardMs: number | undefined;
   /**
    * It has answered for an address of a Service here at least once. Else the network may let nobody hear such answers, and everybody
-   * would take from everybody: the Lease decides (E3).
+   * would take from everybody: only the verdict `gone` is possible then (E3).
    */
   readonly isSpeakerKnown: boolean;
   /** Questions of any kind that were lost in a row, and since when. */
@@ -134,6 +134,11 @@ export function windowMs(station: Station): number {
 export function nodeAddress({ plan, segment }: Station): string {
   if (plan.address4 !== "") return plan.address4;
   return plan.linkLocal !== "" && segment.linkLocal !== "" ? plan.linkLocal : "";
+}
+
+/** Whether its speaker or its kernel has replied before, so that silence means something (E3). */
+export function canBeJudged(s: Station): boolean {
+  return s.isSpeakerKnown || (s.heardMs !== undefined && nodeAddress(s) !== "");
 }
 
 export function isAskable(address: string, plan: StationPlan, segment: Station["segment"]): boolean {

@@ -8,6 +8,7 @@ import {
   AWAY_LOSSES,
   AWAY_MS,
   type Burst,
+  canBeJudged,
   expire,
   expiryAt,
   type Judged,
@@ -77,7 +78,10 @@ function onLoss(w: Watch, about: "target" | "node", address: string): void {
     if (!burst.isAlone || address === burst.suspect) s.burst = { ...burst, lost: burst.lost + 1 };
     return;
   }
-  if (s.isSpeakerKnown && s.targets.includes(address)) startBurst(w, address, false);
+  if (!s.targets.includes(address) || !canBeJudged(s)) return;
+  // The network may filter the replies of a speaker that was never heard, so its kernel must stop replying too (E3).
+  if (s.isSpeakerKnown || s.unheard.count >= LOSSES) startBurst(w, address, false);
+  else w.toAsk.push(s.key);
 }
 
 function tickBurst(w: Watch, burst: Burst): void {
@@ -97,7 +101,7 @@ function judge(w: Watch, burst: Burst): void {
   }
   // Without an address of its own to ask for, its node is taken to live: the slower of the two verdicts.
   const isGone = nodeAddress(s) !== "" && !burst.nodeHeard;
-  beJudged(w, isGone ? "gone" : "silent", s.targets, burst);
+  if (isGone || s.isSpeakerKnown) beJudged(w, isGone ? "gone" : "silent", s.targets, burst);
 }
 
 function tickJudged(w: Watch, before: Judged): void {

@@ -8,6 +8,7 @@ import type { Batch } from "./batch.ts";
 import { type Outlet, route } from "./effects.ts";
 import type { SpeakerEffect, SpeakerState } from "./state.ts";
 import { reannouncements, tableOf } from "./table.ts";
+import { hasHolderAnnounced } from "./watch-plan.ts";
 
 interface Elected {
   readonly state: SpeakerState;
@@ -135,6 +136,7 @@ function isWatchedAlike(before: AddressState | undefined, after: AddressState): 
     before.record?.epoch === after.record?.epoch &&
     before.recordSeenMs === after.recordSeenMs &&
     (before.serving === undefined) === (after.serving === undefined) &&
+    hasHolderAnnounced(before) === hasHolderAnnounced(after) &&
     before.deleting === after.deleting
   );
 }

@@ -44,7 +44,7 @@ export function watchPlan(state: SpeakerState, now: number): TimedPlan {
     const target = targetOf(state, one);
     if (target === undefined) continue;
     const judgedMs = one.recordSeenMs + TIMES.youngMs;
-    if (judgedMs > now) {
+    if (judgedMs > now && !hasHolderAnnounced(one)) {
       wakeAt = Math.min(wakeAt, judgedMs);
       continue;
     }
@@ -54,6 +54,11 @@ export function watchPlan(state: SpeakerState, now: number): TimedPlan {
     held.set(key, entry);
   }
   return { plan: { segments: segmentsOf(state, [...held.values()]) }, wakeAt };
+}
+
+/** A new holder may be probed once it has announced. That can be before this node's watch shows the record. */
+export function hasHolderAnnounced({ announcer, record, recordSeenMs }: AddressState): boolean {
+  return announcer !== undefined && announcer.node === record?.node && announcer.atMs > recordSeenMs - TIMES.youngMs;
 }
 
 /** Whose MAC must answer for the address, as far as this node can know; undefined when nobody's. */

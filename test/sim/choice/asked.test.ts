@@ -65,6 +65,29 @@ describe("an address is to go to another node", () => {
   });
 
   test.each([
+    ["power", 0, 2_500],
+    ["power", 500, 500],
+    ["crash", 500, 3_000],
+  ] as const)(
+    "its first-time holder fails with the API server (%s after %i ms) and is replaced",
+    (fault, afterMs, gapMs) => {
+      const { cluster, others } = settled();
+      const to = others[0] ?? "";
+      askFor(cluster, to);
+      const isKnown = () =>
+        [...cluster.processes.values()].flat().every(({ state }) => state.addresses.get(ADDRESS)?.record?.node === to);
+      for (let ms = 0; ms < 1_000 && !isKnown(); ms++) cluster.run(1);
+      cluster.run(afterMs);
+      expect(cluster.holder(ADDRESS)).toBe(to);
+      cluster.setApi(false);
+      begin(cluster, fault, to, 60_000);
+      cluster.run(15_000);
+      expect(cluster.invariants.longestGapMs).toBeLessThan(gapMs);
+      expect(cluster.invariants.violations).toEqual([]);
+    },
+  );
+
+  test.each([
     ["a node that may not have it", "n9", undefined],
     ["a record that is no more", "n1", 0],
   ])("%s: nothing moves", (_, node, epoch) => {
