@@ -13,7 +13,6 @@ import {
   ACQUAINT_MS,
   ask,
   canBeJudged,
-  isAskable,
   isFrom,
   type Judged,
   nodeAddress,
@@ -23,6 +22,7 @@ import {
   type Station,
   type StationDraft,
   stationKey,
+  targetsOf,
   voidPending,
 } from "./station.ts";
 import type {
@@ -135,17 +135,17 @@ function follow(state: DetectorState, plan: WatchPlan, now: number): ReadonlyMap
 }
 
 function fresh(key: string, segment: SegmentPlan, plan: StationPlan, stations: number, now: number): Station {
-  const targets = plan.targets.filter((address) => isAskable(address, plan, segment));
   // Three watchers of one station must not ask in step; the own address makes their phases differ.
   const phase = rendezvousWeight(key, `${segment.address4} ${segment.linkLocal}`) / 2 ** 32;
-  const station: Station = {
+  const station: StationDraft = {
     key,
     plan,
     segment: { interface: segment.interface, address4: segment.address4, linkLocal: segment.linkLocal },
-    targets,
+    targets: [],
     mac: plan.mac,
     heardMs: undefined,
     isSpeakerKnown: false,
+    hasKernelReplied: false,
     unheard: { count: 0, sinceMs: now },
     next: 0,
     dueAt: Number.POSITIVE_INFINITY,
@@ -158,15 +158,20 @@ function fresh(key: string, segment: SegmentPlan, plan: StationPlan, stations: n
     told: undefined,
     rtt: { sinceMs: now, worstMs: 0, formerMs: 0 },
   };
+  station.targets = targetsOf(station);
   return isFollowed(station) ? { ...station, dueAt: now + phase * STEADY_MS } : station;
 }
 
 function renew(before: Station, segment: SegmentPlan, plan: StationPlan, now: number): Station {
-  const targets = plan.targets.filter((address) => isAskable(address, plan, segment));
-  const station: Station = {
+  const planned: StationDraft = {
     ...before,
     plan,
     segment: { interface: segment.interface, address4: segment.address4, linkLocal: segment.linkLocal },
+  };
+  planned.hasKernelReplied &&= nodeAddress(planned) === nodeAddress(before);
+  const targets = targetsOf(planned);
+  const station: Station = {
+    ...planned,
     targets,
     next: targets.length === 0 ? 0 : before.next % targets.length,
     burst: before.burst !== undefined && targets.includes(before.burst.suspect) ? before.burst : undefined,

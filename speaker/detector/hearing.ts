@@ -7,7 +7,7 @@
  * many a segment has none, and many a gateway answers late. Of a port that was dead before the first process heard anybody nothing is known: that
  * node looks like a sound one on a segment of its own.
  */
-import type { Station } from "./station.ts";
+import { canProbeKernel, type Station } from "./station.ts";
 import type { DetectorEffect } from "./types.ts";
 import { GATEWAY_SILENT_MS } from "./witnesses.ts";
 
@@ -71,7 +71,7 @@ function isSilence(lost: ReadonlyMap<string, number>, name: string, stations: Re
   for (const [key, count] of lost) {
     const one = stations.get(key);
     if (one?.heardMs === undefined || !one.plan.counts || lastMs - one.heardMs >= GATEWAY_SILENT_MS) continue;
-    questions += Math.min(count, QUESTIONS_EACH);
+    if (canProbeKernel(one)) questions += Math.min(count, QUESTIONS_EACH);
   }
   return questions >= QUESTIONS;
 }

@@ -3,6 +3,7 @@ import { assertNever } from "../../lib/runtime/errors.ts";
 import { answerBurst, send, type Watch } from "./burst.ts";
 import {
   type Burst,
+  canProbeKernel,
   type Judged,
   nodeAddress,
   REPEAT_MS,
@@ -51,7 +52,7 @@ export function tell(w: Watch, judged: Judged): void {
   const { kind, addresses } = judged;
   const quietMs = now - (s.heardMs ?? now);
   const verdict = { node: s.plan.node, interface: s.segment.interface, kind, addresses, ...heard, quietMs };
-  w.effects.push({ type: "verdict", verdict });
+  w.effects.push({ type: "verdict", verdict: canProbeKernel(s) ? verdict : { ...verdict, isKernelUnknown: true } });
   s.told = { kind, addresses, untilMs: now + TOLD_MS };
   const goesOn = s.plan.watched;
   const witnesses = witnessesOf(w.stations, s);

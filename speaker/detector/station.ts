@@ -93,6 +93,8 @@ export interface Station {
    * would take from everybody: only the verdict `gone` is possible then (E3).
    */
   readonly isSpeakerKnown: boolean;
+  /** Its kernel has replied for the present `nodeAddress`. */
+  readonly hasKernelReplied: boolean;
   /** Questions of any kind that were lost in a row, and since when. */
   readonly unheard: { readonly count: number; readonly sinceMs: number };
   /** Place in the rotation. */
@@ -136,13 +138,22 @@ export function nodeAddress({ plan, segment }: Station): string {
   return plan.linkLocal !== "" && segment.linkLocal !== "" ? plan.linkLocal : "";
 }
 
-/** Whether its speaker or its kernel has replied before, so that silence means something (E3). */
-export function canBeJudged(s: Station): boolean {
-  return s.isSpeakerKnown || (s.heardMs !== undefined && nodeAddress(s) !== "");
+/** Whether a probe for `nodeAddress` must get a reply while the node is reachable. */
+export function canProbeKernel(s: Station): boolean {
+  return s.plan.isBorrowed === true ? s.hasKernelReplied : nodeAddress(s) !== "";
 }
 
-export function isAskable(address: string, plan: StationPlan, segment: Station["segment"]): boolean {
-  return !address.includes(":") || (plan.linkLocal !== "" && segment.linkLocal !== "");
+/** Whether its speaker or its kernel has replied before, so that silence means something (E3). */
+export function canBeJudged(s: Station): boolean {
+  return s.isSpeakerKnown || (s.heardMs !== undefined && canProbeKernel(s));
+}
+
+/** IPv6 probes need link-local addresses. If that leaves none of a holder's addresses, its kernel is watched instead. */
+export function targetsOf(s: Station): readonly string[] {
+  const { plan, segment } = s;
+  if (plan.targets.length === 0 || (plan.linkLocal !== "" && segment.linkLocal !== "")) return plan.targets;
+  const targets = plan.targets.filter((address) => !address.includes(":"));
+  return targets.length === 0 && s.hasKernelReplied ? [nodeAddress(s)] : targets;
 }
 
 /** Notes the question as under way and gives the frame to send. */

@@ -29,6 +29,8 @@ export interface StationPlan {
   /** What its kernel answers for on this segment; "" without one. */
   readonly address4: string;
   readonly linkLocal: string;
+  /** `address4` is on another interface of the node, so its kernel may never reply for it here. */
+  readonly isBorrowed?: boolean;
   /** Addresses of Services that it answers for; sorted. */
   readonly targets: readonly string[];
   /** This node is one of the three that watch it all the time; the others wait for an alarm. */
@@ -91,6 +93,8 @@ export interface Verdict {
   readonly node: string;
   readonly interface: string;
   readonly kind: VerdictKind;
+  /** Its kernel cannot be probed, so `silent` may also mean that either node is cut off. */
+  readonly isKernelUnknown?: boolean;
   /** The addresses that were asked for in vain: at least three for `gone` and `silent`, or all of fewer. */
   readonly addresses: readonly string[];
   /** Stations that count and answered in the window, this node included; of how many, the judged one included (E1, E16). */

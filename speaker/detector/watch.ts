@@ -9,6 +9,7 @@ import {
   AWAY_MS,
   type Burst,
   canBeJudged,
+  canProbeKernel,
   expire,
   expiryAt,
   type Judged,
@@ -20,6 +21,7 @@ import {
   type Station,
   type StationDraft,
   settle,
+  targetsOf,
   WINDOW_MS,
 } from "./station.ts";
 
@@ -100,7 +102,7 @@ function judge(w: Watch, burst: Burst): void {
     return;
   }
   // Without an address of its own to ask for, its node is taken to live: the slower of the two verdicts.
-  const isGone = nodeAddress(s) !== "" && !burst.nodeHeard;
+  const isGone = canProbeKernel(s) && !burst.nodeHeard;
   if (isGone || s.isSpeakerKnown) beJudged(w, isGone ? "gone" : "silent", s.targets, burst);
 }
 
@@ -115,7 +117,7 @@ function tickJudged(w: Watch, before: Judged): void {
   if (s.judged?.isOld === true) askAnew(s, s.judged, now);
   let judged = s.judged;
   if (judged === undefined) return;
-  if (judged.kind === "silent" && judged.nodeLost >= LOSSES) {
+  if (judged.kind === "silent" && judged.nodeLost >= LOSSES && canProbeKernel(s)) {
     judged = { ...judged, kind: "gone" };
     tell(w, judged);
   } else if (now >= judged.tellAt) tell(w, judged);
@@ -137,7 +139,8 @@ export function onAnswer(w: Watch, address: string): void {
   if (question === undefined) return;
   const { node, doubted } = s.plan;
   if ((isFirst && node !== "") || doubted) w.effects.push({ type: "met", node, interface: s.segment.interface });
-  if (question.about === "target") s.isSpeakerKnown = true;
+  if (address === nodeAddress(s)) noteKernelReply(s, now);
+  else if (question.about === "target") s.isSpeakerKnown = true;
   const { count, sinceMs } = s.unheard;
   s.unheard = { count: 0, sinceMs: now };
   const wasAway = count >= AWAY_LOSSES && now - sinceMs >= AWAY_MS;
@@ -148,6 +151,13 @@ export function onAnswer(w: Watch, address: string): void {
     return;
   }
   answerBurst(s, question.about, address);
+}
+
+function noteKernelReply(s: StationDraft, now: number): void {
+  if (s.hasKernelReplied) return;
+  s.hasKernelReplied = true;
+  s.targets = targetsOf(s);
+  if (isFollowed(s)) s.dueAt = Math.min(s.dueAt, now + STEADY_MS);
 }
 
 /**

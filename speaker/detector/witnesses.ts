@@ -9,7 +9,7 @@
  * Not covered: routers that differ from node to node, and two that answer for one address.
  */
 import { rendezvousOrder, rendezvousWeight } from "../candidates/rendezvous.ts";
-import { nodeAddress, type Station } from "./station.ts";
+import { canProbeKernel, type Station } from "./station.ts";
 import type { Verdict } from "./types.ts";
 
 /**
@@ -32,7 +32,7 @@ export function witnessesOf(stations: ReadonlyMap<string, Station>, judged: Stat
   for (const one of stations.values()) {
     const isHere = one.segment.interface === judged.segment.interface && one.key !== judged.key;
     const isOther = one.plan.node === "" || one.plan.node !== judged.plan.node;
-    if (isHere && isOther && one.heardMs !== undefined && nodeAddress(one) !== "") others.push(one);
+    if (isHere && isOther && one.heardMs !== undefined && mustReply(one)) others.push(one);
   }
   const gateways = others.filter((one) => one.plan.node === "");
   const nodes = others.filter((one) => one.plan.node !== "");
@@ -44,6 +44,11 @@ export function witnessesOf(stations: ReadonlyMap<string, Station>, judged: Stat
   const first = partOf(judged, counting.length) * WITNESSES_MAX;
   const all = [...gateways.map((one) => one.key), ...sampled(counting), ...sampled(beside)];
   return all.slice(first, first + WITNESSES_MAX);
+}
+
+/** A holder that this node probes all the time is a witness even if its kernel cannot be probed. */
+function mustReply(one: Station): boolean {
+  return canProbeKernel(one) || (one.plan.watched && one.isSpeakerKnown && one.targets.length > 0);
 }
 
 /** To which part of the nodes this one belongs, by its own address; they are so few that everybody in all their samples counts. */

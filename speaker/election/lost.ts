@@ -2,7 +2,7 @@
 import type { Holder } from "../../lib/model/virtual-ip.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
 import { pathKey } from "../neighbours/path.ts";
-import type { WeighedVerdict } from "../neighbours/verdicts.ts";
+import { isUnreachable, type WeighedVerdict } from "../neighbours/verdicts.ts";
 import type { MoveReason } from "../reasons.ts";
 import { TIMES } from "../times.ts";
 import { type Draft, due, type On } from "./draft.ts";
@@ -26,7 +26,7 @@ export function lostOnWire(d: Draft, on: On): LostOnWire | undefined {
   if (verdict === undefined || !verdict.proven || rankOf(d, record.node) < 0) return undefined;
   if (isLeftToOthers(d, on, record.node, verdict)) return undefined;
   // Of a node that lives only what was asked for is silent: it may have been given others since.
-  if (verdict.kind !== "gone" && !verdict.addresses.has(s.address)) return undefined;
+  if (!isUnreachable(verdict) && !verdict.addresses.has(s.address)) return undefined;
   // The holder was named, or was heard, after the detector last spoke: it may be another process that came back. A verdict that is told in the
   // millisecond before the new plan reaches the worker counts for up to a second.
   const heardMs = announcer?.node === record.node ? announcer.atMs : Number.NEGATIVE_INFINITY;

@@ -12,9 +12,10 @@
  * The price: if the peer dies while the path is broken, the others take 100 ms later where this node would have been the first; of two nodes with a
  * gateway the other one takes up to 7 s. A path that is broken for one family alone still moves addresses to and fro, since a verdict is about addresses.
  */
-import { type InterfaceFacts, type NodeInterface, sharesSegment } from "../candidates/interfaces.ts";
+import { type NodeInterface, sharesSegment } from "../candidates/interfaces.ts";
 import { hasMissedRenewal, type PeersState } from "../lease/peers.ts";
 import { TIMES } from "../times.ts";
+import { kernelAddresses } from "./kernel-address.ts";
 import { instanceOf, type Neighbours } from "./neighbours.ts";
 import { pathOf } from "./path.ts";
 
@@ -39,6 +40,7 @@ interface PathFacts {
   readonly brokenPaths: BrokenPaths;
   readonly neighbours: Neighbours;
   readonly interfaces: readonly NodeInterface[];
+  readonly arpIgnore: ReadonlyMap<string, number>;
   readonly listening: { readonly interfaces: readonly string[] };
 }
 
@@ -83,14 +85,18 @@ export function without<T>(paths: ReadonlyMap<string, T>, key: string): Readonly
 }
 
 /** Whether an answer must come if the path carries both ways: cables are in, the Lease is fresh, and both have an address to ask for. */
-function isAskable({ neighbours, interfaces, listening }: Omit<PathFacts, "brokenPaths">, key: string): boolean {
+function isAskable(
+  { neighbours, interfaces, listening, arpIgnore }: Omit<PathFacts, "brokenPaths">,
+  key: string,
+): boolean {
   const { node, ownInterface } = pathOf(key);
   const own = interfaces.find((one) => one.carrier && one.name === ownInterface);
   const peer = neighbours.get(node);
   if (own === undefined || !listening.interfaces.includes(own.name) || peer?.lease !== "fresh") return false;
-  const canBeAsked = (one: InterfaceFacts): boolean =>
-    one.address4 !== "" || (one.linkLocal !== "" && own.linkLocal !== "");
-  return peer.speaker?.interfaces.some((one) => one.carrier && sharesSegment(own, one) && canBeAsked(one)) === true;
+  const all = peer.speaker?.interfaces ?? [];
+  return all.some(
+    (one) => one.carrier && sharesSegment(own, one) && kernelAddresses(own, one, all, arpIgnore) !== undefined,
+  );
 }
 
 function processOf({ neighbours }: Pick<PathFacts, "neighbours">, key: string): string {

@@ -125,13 +125,18 @@ function isFresh({ judging, apiUp, neighbours }: Weighing, node: string): boolea
  * leave no majority, is found when the first Lease has run out.
  */
 function isProven(state: Weighing, verdict: WeighedVerdict, now: number): boolean {
-  const { node, kind, seen, stations } = verdict;
-  if (kind !== "gone") return true;
+  const { node, seen, stations } = verdict;
+  if (!isUnreachable(verdict)) return true;
   if (isDeaf(verdict)) return false;
   if (!isAlone(verdict)) {
     if (!isFresh(state, node) || seen * 2 > stations) return true;
   }
   return stations <= 2 && hasMissedRenewal(state.peers, node, now);
+}
+
+/** Whether nothing at all is heard from the node: the verdict then needs witnesses, and covers all its addresses. */
+export function isUnreachable({ kind, isKernelUnknown }: WeighedVerdict): boolean {
+  return kind === "gone" || (kind === "silent" && isKernelUnknown === true);
 }
 
 /** Nobody answers this node. */

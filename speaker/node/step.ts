@@ -87,6 +87,7 @@ function isWatchingAnother(before: SpeakerState, state: SpeakerState): boolean {
   return (
     state.neighbours !== before.neighbours ||
     state.interfaces !== before.interfaces ||
+    state.arpIgnore !== before.arpIgnore ||
     state.gateways !== before.gateways ||
     state.brokenPaths !== before.brokenPaths
   );

@@ -11,6 +11,7 @@ import { sharesSegment } from "../candidates/interfaces.ts";
 import { rendezvousOrder } from "../candidates/rendezvous.ts";
 import type { SegmentPlan, StationPlan, WatchPlan } from "../detector/types.ts";
 import type { AddressState } from "../election/state.ts";
+import { kernelAddresses } from "../neighbours/kernel-address.ts";
 import { pathKey } from "../neighbours/path.ts";
 import { TIMES } from "../times.ts";
 import type { SpeakerState } from "./state.ts";
@@ -92,15 +93,17 @@ function segmentOf(state: SpeakerState, own: NodeInterface, held: readonly Held[
   const here = held.filter((one) => one.interface === own.name);
   const stations = new Map<string, Omit<StationPlan, "watched">>();
   for (const [node, neighbour] of state.neighbours) {
-    for (const peer of neighbour.speaker?.interfaces ?? []) {
+    const interfaces = neighbour.speaker?.interfaces ?? [];
+    for (const peer of interfaces) {
       const mine = here.find((one) => one.node === node && one.mac === peer.mac);
       if (mine === undefined && (!sharesSegment(own, peer) || hasStation(stations, node))) continue;
       const { mac, bondMacs, address4, linkLocal } = peer;
+      const kernel = kernelAddresses(own, peer, interfaces, state.arpIgnore) ?? { address4, linkLocal };
       const targets = mine?.addresses ?? [];
       // Whose cable is out here neither hears nor is heard here, though its Lease is renewed by another way.
       const counts = neighbour.counts && peer.carrier;
       const doubted = state.brokenPaths.has(pathKey(node, own.name));
-      stations.set(`${node} ${mac}`, { node, mac, bondMacs, address4, linkLocal, targets, counts, doubted });
+      stations.set(`${node} ${mac}`, { node, mac, bondMacs, ...kernel, targets, counts, doubted });
     }
   }
   for (const { node, mac, addresses } of here) {

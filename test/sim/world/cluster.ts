@@ -18,6 +18,8 @@ export interface ClusterOptions {
   readonly watchLagMsMax?: number;
   /** Whether a router stands on the segment; default true. */
   readonly gateway?: boolean;
+  /** The nodes have no address on the segment, and the pool names the interface; default false. */
+  readonly unnumbered?: boolean;
   /** So many addresses of IPv6 beside those of IPv4; default none. */
   readonly addresses6?: number;
   /** So many addresses on a second segment, on which every node has a second interface; default none, and no such segment. */
@@ -109,10 +111,16 @@ export class Cluster {
     for (let index = 0; index < (options.addressesBeside ?? 0); index++) {
       this.api.putVip(virtualIP(serviceAddress(index, 4, 1), 0));
     }
+    if (this.wire.isUnnumbered) this.#nameInterfaces();
     const hosts = options.hosts === false ? [] : ["tcp", "udp"];
     this.hosts = all.flatMap((wire) => hosts.map((name) => this.#host(name, wire)));
     for (const name of this.names) this.start(name);
     this.#nodeController();
+  }
+
+  #nameInterfaces(): void {
+    const interfaces = [...this.wires.keys()];
+    for (const vip of [...this.api.vips.values()]) this.api.putVip({ ...vip, l2: { ...vip.l2, interfaces } });
   }
 
   #segment(segment: number): SimWire {
@@ -121,6 +129,7 @@ export class Cluster {
     const protest = (what: string): void => this.invariants.protest(what);
     const wire = new SimWire({ segment, nodes, off }, this.transcript, timeline, random, protest);
     wire.hasGateway = this.#options.gateway ?? true;
+    wire.isUnnumbered = this.#options.unnumbered ?? false;
     return wire;
   }
 

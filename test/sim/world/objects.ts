@@ -114,6 +114,12 @@ export function link(node: string, carrier: boolean, segment = 0): Link {
   };
 }
 
+/** An interface on no simulated segment, which has the node's IPv4 address. */
+export function managementLink(node: string): Link {
+  const addresses = [{ address: addressOf(node), prefixLength: 24, metric: 0 }];
+  return { ...link(node, true, 9), name: "mgmt0", addresses };
+}
+
 /** As its process has renewed it at that revision. */
 export function speakerLease(node: string, instance: string, revision: number): SpeakerLease {
   return {

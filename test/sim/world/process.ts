@@ -13,7 +13,7 @@ import { bentInputs, type Sabotage } from "../sabotage/sabotage.ts";
 import type { SimApi } from "./api.ts";
 import { SimHeartbeat } from "./heartbeat.ts";
 import { SimInformers } from "./informers.ts";
-import { gatewayOn, link } from "./objects.ts";
+import { gatewayOn, link, managementLink } from "./objects.ts";
 import { givesUpLoudly, postCondition, SimRecords } from "./records.ts";
 import { type Clocks, MachineTime, type Time } from "./timeline.ts";
 import type { SimWire } from "./wire.ts";
@@ -192,9 +192,10 @@ export class SimProcess {
 
   /** A cable of the node was pulled or put in: the carriers as they are now. */
   relink(): void {
-    const links = [...this.#options.wires.values()].map(
-      (wire): Link => link(this.node, !wire.unplugged.has(this.node), wire.segment),
-    );
+    const links = [...this.#options.wires.values()].flatMap((wire): readonly Link[] => {
+      const own = link(this.node, !wire.unplugged.has(this.node), wire.segment);
+      return wire.isUnnumbered ? [{ ...own, addresses: [] }, managementLink(this.node)] : [own];
+    });
     if (links.some(({ carrier }) => !carrier)) this.worker.heard.forget();
     this.later(() => this.post({ type: "worker", message: { type: "links", links } }));
   }

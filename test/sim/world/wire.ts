@@ -47,6 +47,10 @@ export class SimWire {
   readonly strangers = new Map<string, string>();
   /** Whether there is a router; it stands on side 0. */
   hasGateway = true;
+  /** The nodes have no address here, not even a link-local one; their IPv4 addresses are on another interface. */
+  isUnnumbered = false;
+  /** Whether kernels reply to probes for their nodes' addresses. */
+  kernelsReply = true;
   readonly #transcript: Transcript | undefined;
   readonly #timeline: Timeline;
   readonly #random: () => number;
@@ -209,13 +213,15 @@ export class SimWire {
     const owner = this.#owners.get(address);
     if (owner !== undefined) {
       // A kernel answers for its node's address whatever becomes of the speaker.
-      if (owner === from || (mac !== "" && mac !== this.#mac(owner))) return;
+      if (!this.kernelsReply || owner === from || (mac !== "" && mac !== this.#mac(owner))) return;
       const lateMs = this.slowAnswersMs.get(owner);
       this.#carry(from, owner, () => this.#carry(owner, from, () => arrive(this.#mac(owner)), lateMs));
       return;
     }
     this.#askStranger(from, address, mac, arrive);
-    const asker = mac === "" ? { alarmBy: this.#mac(from) } : undefined;
+    // A request without a sender address is an RFC 5227 probe, not an alarm.
+    const by = this.isUnnumbered ? { probeBy: this.#mac(from) } : { alarmBy: this.#mac(from) };
+    const asker = mac === "" ? by : undefined;
     for (const worker of this.workers) {
       const { node } = worker;
       if (node === from || (mac !== "" && mac !== this.#mac(node))) continue;
