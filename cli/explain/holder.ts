@@ -6,7 +6,7 @@ import { isDrained } from "../../lib/model/node.ts";
 import { listed } from "../../lib/model/text.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { serviceEndpoints } from "../../speaker/candidates/endpoints.ts";
-import { candidatesOf } from "../../speaker/candidates/order.ts";
+import { candidatesOf, mustStayDrained } from "../../speaker/candidates/order.ts";
 import { endpointsOf } from "../../speaker/candidates/place.ts";
 import { type ExclusionReason, exclusionText } from "../../speaker/reasons.ts";
 import { nodesOf, type Snapshot } from "../snapshot.ts";
@@ -80,7 +80,10 @@ export function hasRelief(snapshot: Snapshot, vip: VirtualIP): boolean {
 /** Why the node may not have the address; undefined if it may. */
 export function refusal(snapshot: Snapshot, vip: VirtualIP, node: string): string | undefined {
   const { ordered, excluded } = candidates(snapshot, vip);
-  if (ordered.some((one) => one.node === node)) return undefined;
+  const target = ordered.find((one) => one.node === node);
+  if (target !== undefined && mustStayDrained(target, ordered))
+    return `${node} cannot have ${vip.address}: it is drained; run kubectl berth undrain ${node} first`;
+  if (target !== undefined) return undefined;
   const found = excluded.find((one) => one.node === node);
   if (found !== undefined) return `${node} cannot have ${vip.address}: ${exclusionText(found.reason)}`;
   return missingNode(snapshot, node);

@@ -1,6 +1,7 @@
 /** What a person wants of the speakers, as annotations that they obey; and whether it has come true. */
+
 import type { KubeApi } from "../../lib/kube/api.ts";
-import { apiPath } from "../../lib/kube/path.ts";
+import { apiPath, pointerSegment } from "../../lib/kube/path.ts";
 import { fields, items, type Json } from "../../lib/model/decode.ts";
 import { API_VERSION } from "../../lib/model/meta.ts";
 import { DRAINED_ANNOTATION } from "../../lib/model/node.ts";
@@ -12,19 +13,60 @@ import type { Session } from "./session.ts";
 /** A hand-over takes less than a second. */
 const WAIT_MS = 10_000;
 const LOOK_MS = 250;
+const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
-/** Returns when the node answers for the address. */
+/** Returns when the node answers for the address. A move that fails or is interrupted is cancelled. */
 export async function moveTo(
   { api, sleep }: Session,
   { meta, address, holder }: VirtualIP,
   node: string,
 ): Promise<void> {
   const path = apiPath(API_VERSION, "virtualips", { name: meta.name });
-  await annotate(api, path, MOVE_TO_ANNOTATION, `${node}/${holder?.epoch}`);
+  const request = `${node}/${holder?.epoch}`;
   const isThere = async () => parseVirtualIP(await api.get(path))?.holder?.node === node;
-  if (await comesTrue(sleep, `waiting for ${node} to answer for ${address}`, isThere)) return;
-  const message = `${address} has not moved to ${node} within ${WAIT_MS / 1_000} s: kubectl berth explain ${address} says who may have it`;
-  throw new BerthError("api-timeout", message);
+  let isInterrupted = false;
+  const interrupt = (): void => {
+    isInterrupted = true;
+  };
+  for (const signal of SIGNALS) process.once(signal, interrupt);
+  try {
+    await annotate(api, path, MOVE_TO_ANNOTATION, request);
+    await comesTrue(
+      sleep,
+      `waiting for ${node} to answer for ${address}`,
+      async () => isInterrupted || (await isThere()),
+    );
+    if (await isThere()) return;
+    const when = isInterrupted ? "before the interrupt" : `within ${WAIT_MS / 1_000} s`;
+    const message = `${address} has not moved to ${node} ${when}, so the move is cancelled: kubectl berth explain ${address} says who may have it`;
+    throw new BerthError("api-timeout", message);
+  } catch (thrown) {
+    await cancelMove(api, meta.name, request);
+    throw thrown;
+  } finally {
+    for (const signal of SIGNALS) process.off(signal, interrupt);
+  }
+}
+
+/** Removes the request, which the holder would otherwise carry out at any later time. Another user's request stays. */
+async function cancelMove(api: KubeApi, name: string, request: string): Promise<void> {
+  const path = apiPath(API_VERSION, "virtualips", { name });
+  const pointer = `/metadata/annotations/${pointerSegment(MOVE_TO_ANNOTATION)}`;
+  try {
+    if (parseVirtualIP(await api.get(path))?.meta.annotations[MOVE_TO_ANNOTATION] !== request) return;
+    await api.patch(path, "json", [
+      { op: "test", path: pointer, value: request },
+      { op: "remove", path: pointer },
+    ]);
+  } catch (thrown) {
+    const { code, message } = BerthError.from(thrown);
+    if (code === "not-found") return;
+    const remedy = `kubectl annotate virtualip ${name} ${MOVE_TO_ANNOTATION}-`;
+    throw new BerthError(
+      "api-timeout",
+      `the move failed and may still happen later (${message}); cancel it with: ${remedy}`,
+    );
+  }
 }
 
 /** Returns when the node answers for nothing, or with the addresses that it still has when the time is over. */

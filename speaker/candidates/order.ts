@@ -165,6 +165,11 @@ function judge(address: AddressFacts, facts: NodeFacts): Candidate | ExclusionRe
   };
 }
 
+/** Whether the node is drained while another candidate is not. A requested move does not override that. */
+export function mustStayDrained(one: Candidate, ordered: readonly Candidate[]): boolean {
+  return one.lastResort === 2 && ordered.some((other) => other.lastResort < 2);
+}
+
 function lastResortOf(node: NodeObjectFacts | undefined): LastResort {
   if (node?.drained === true) return 2;
   return node?.excluded === true ? 1 : 0;

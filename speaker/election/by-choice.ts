@@ -3,7 +3,7 @@
  * it answers. The holder makes them, by hand-over, and they wait longer each time: what is open breaks with each of them. Nothing
  * here ever delays the answer for an address that nobody answers.
  */
-import type { Candidate } from "../candidates/order.ts";
+import { type Candidate, mustStayDrained } from "../candidates/order.ts";
 import { type FaultReason, isVoluntary } from "../reasons.ts";
 import { TIMES } from "../times.ts";
 import { pass } from "./calls.ts";
@@ -79,11 +79,11 @@ function settleMs(fault: FaultReason): number {
 
 /**
  * A preferred node must have been a candidate without a gap for the whole pause, under one process. Where a person has chosen the holder, that
- * one is preferred, until the next record. The annotation outlasts a crash, but cannot tell it from a return to that node months later.
+ * one is preferred, until the next record or a drain. The annotation outlasts a crash, but cannot tell it from a return to that node months later.
  */
 function preferOther(d: Draft, own: Candidate, sound: readonly Candidate[]): void {
   const { s } = d;
-  if (s.record?.reason === "hand-over-asked") return;
+  if (s.record?.reason === "hand-over-asked" && !mustStayDrained(own, d.place.ordered)) return;
   const preferred = sound.filter((one) => isPreferred(one, own)).slice(0, BETTER_MAX);
   s.better = preferred.map((one): Better => {
     const known = s.better.find((before) => before.node === one.node && before.instance === one.instance);

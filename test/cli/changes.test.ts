@@ -1,5 +1,5 @@
 /** What the commands that change something write, and what they tell of it. */
-import { expect, test } from "@jest/globals";
+import { describe, expect, test } from "@jest/globals";
 import { drainNode, moveAddresses, pin, renumber, undrainNode } from "../../cli/shell/changes.ts";
 import type { Session } from "../../cli/shell/session.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
@@ -53,6 +53,56 @@ test.each([
   const { session, written, tell } = scene({ services: [...(WELL["services"] ?? []), service("bare")] });
   await expect(moveAddresses(session, what, to, tell)).rejects.toThrow(problem);
   expect(written).toEqual([]);
+});
+
+test("move: a drained node is refused", async () => {
+  const { session, written, tell } = scene({ nodes: [node("n1"), drained("n2")] });
+  await expect(moveAddresses(session, "web", "n2", tell)).rejects.toThrow("run kubectl berth undrain n2 first");
+  expect(written).toEqual([]);
+});
+
+describe("move: a request that is not carried out", () => {
+  const path = "/metadata/annotations/berth.dev~1move-to";
+  const removal = [
+    { op: "test", path, value: "n2/1" },
+    { op: "remove", path },
+  ];
+
+  /** The VirtualIP keeps its holder and shows `request`. */
+  function stuck(request: string, sleep: Session["sleep"] = async () => undefined, canRemove = true) {
+    const held = fields(vip("10.0.0.10", "web", { holder: "n1" }));
+    const metadata = { ...fields(held["metadata"]), annotations: { "berth.dev/move-to": request } };
+    const { session, tell } = scene({ virtualips: [{ ...held, metadata }] });
+    const removals: Json[] = [];
+    const patch: KubeApi["patch"] = async (_path, type, body) => {
+      if (type === "json" && !canRemove) throw new Error("connection lost");
+      if (type === "json") removals.push(body);
+      return body;
+    };
+    return { removals, done: moveAddresses({ ...session, sleep, api: { ...session.api, patch } }, "web", "n2", tell) };
+  }
+
+  test.each([
+    ["a timeout", async () => undefined, "within 10 s, so the move is cancelled"],
+    ["an error", () => Promise.reject(new Error("broken")), "broken"],
+    ["a signal", async () => process.listeners("SIGINT").at(-1)?.("SIGINT"), "before the interrupt"],
+  ])("is removed after %s", async (_, sleep, message) => {
+    const { done, removals } = stuck("n2/1", sleep);
+    await expect(done).rejects.toThrow(message);
+    expect(removals).toEqual([removal]);
+  });
+
+  test("does not remove another user's request", async () => {
+    const { done, removals } = stuck("n3/1");
+    await expect(done).rejects.toThrow("has not moved");
+    expect(removals).toEqual([]);
+  });
+
+  test("names the command if it cannot be removed", async () => {
+    await expect(stuck("n2/1", undefined, false).done).rejects.toThrow(
+      "kubectl annotate virtualip 10.0.0.10 berth.dev/move-to-",
+    );
+  });
 });
 
 test("drain and undrain: the node is marked until the mark is taken off", async () => {

@@ -1,4 +1,5 @@
 /** The record names this node, and it answers: it goes on, or hands over (election.md section 8). */
+import { mustStayDrained } from "../../candidates/order.ts";
 import type { ExclusionReason } from "../../reasons.ts";
 import { TIMES } from "../../times.ts";
 import { moveByChoice } from "../by-choice.ts";
@@ -25,7 +26,9 @@ export function beHolder(d: Draft): void {
 
 /** At once, as long as that node may have it. */
 function obeyWish(d: Draft): boolean {
-  const to = successors(d).find((one) => one.node === d.s.moveTo && !one.isolated);
+  const to = successors(d).find(
+    (one) => one.node === d.s.moveTo && !one.isolated && !mustStayDrained(one, d.place.ordered),
+  );
   if (to !== undefined) pass(d, to, "hand-over-asked");
   return to !== undefined;
 }

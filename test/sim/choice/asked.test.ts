@@ -3,7 +3,7 @@ import { describe, expect, test } from "@jest/globals";
 import { MOVE_TO_ANNOTATION } from "../../../lib/model/virtual-ip.ts";
 import { begin } from "../random/faults.ts";
 import type { Cluster } from "../world/cluster.ts";
-import { nodeObject } from "../world/objects.ts";
+import { endpointsOn, nodeObject, SERVICE } from "../world/objects.ts";
 import { ADDRESS, expectSound, reasons, settled } from "./settled.ts";
 
 /** The annotation as `kubectl berth move` writes it. */
@@ -128,6 +128,36 @@ describe("a node is drained of addresses", () => {
     expect(reasons(cluster, before)).toEqual(["hand-over-drained"]);
     expect(cluster.invariants.longestGapMs).toBe(0);
     expectSound(cluster);
+  });
+
+  test("an address that was moved there leaves, even if it had no endpoints during the drain", () => {
+    const {
+      cluster,
+      others: [to = ""],
+    } = settled();
+    askFor(cluster, to);
+    cluster.run(3_000);
+    cluster.api.putEndpoints(SERVICE, endpointsOn([]));
+    cluster.run(1_000);
+    cluster.api.putNode(to, nodeObject({ drained: true }));
+    cluster.run(1_000);
+    expect(cluster.holder(ADDRESS)).toBe(to);
+    cluster.api.putEndpoints(SERVICE, endpointsOn(cluster.names));
+    cluster.run(35_000);
+    expect(cluster.holder(ADDRESS)).not.toBe(to);
+  });
+
+  test("a request to move an address there is not carried out", () => {
+    const {
+      cluster,
+      holder,
+      others: [to = ""],
+    } = settled();
+    cluster.api.putNode(to, nodeObject({ drained: true }));
+    cluster.run(1_000);
+    askFor(cluster, to);
+    cluster.run(3_000);
+    expect(cluster.holder(ADDRESS)).toBe(holder);
   });
 
   test("all others are out of service: it answers", () => {
