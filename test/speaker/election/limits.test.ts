@@ -53,6 +53,14 @@ describe("an adopted record", () => {
     expect(sketch(next(silent, { ...adopted, input: answered(silent, record) }))).toBe("answers | announce");
   });
 
+  test("is announced if a peer announced the address while this process waited", () => {
+    const waiting = play(record, {
+      world: { acting: false },
+      input: { type: "heard", mac: MAC_B, how: "announcement" },
+    });
+    expect(sketch(next(waiting, adopted))).toContain("answers | announce");
+  });
+
   test("is announced if it has come since this process began: the one that it names may be gone, and has said nothing", () => {
     const start = play(vip(holder("b", 3)), adopted);
     const late: Input = { type: "seen", vip: vip(holder("a", 4, { instance: "old" })) };
