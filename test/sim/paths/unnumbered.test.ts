@@ -6,7 +6,7 @@ import { Cluster } from "../world/cluster.ts";
 import { nodeObject } from "../world/objects.ts";
 
 function start(addresses: number, kernelsReply: boolean, idle: readonly string[] = []): Cluster {
-  const cluster = new Cluster({ seed: 3, nodes: 3, addresses, addresses6: 12, unnumbered: true, gateway: false });
+  const cluster = new Cluster({ seed: 3, nodes: 3, addresses, addresses6: 6, unnumbered: true, gateway: false });
   cluster.wire.kernelsReply = kernelsReply;
   for (const node of idle) cluster.api.putNode(node, nodeObject({ outOfService: true }));
   cluster.run(10_000);
@@ -18,9 +18,9 @@ function start(addresses: number, kernelsReply: boolean, idle: readonly string[]
 }
 
 function expectFailover(cluster: Cluster, withinMs: number): void {
-  const held = [...cluster.api.vips.keys()].filter((address) => cluster.holder(address) === "n1");
+  const held = [...cluster.api.vips.keys()].filter((address) => cluster.holder(address) === "n2");
   expect(held.some((address) => address.includes(":"))).toBe(true);
-  begin(cluster, "dead-port", "n1", FOR_LONG_MS);
+  begin(cluster, "dead-port", "n2", FOR_LONG_MS);
   cluster.run(30_000);
   expect(cluster.moves.map(({ name }) => name).sort()).toEqual(held.sort());
   expect(cluster.longestOutageMs).toBeLessThan(withinMs);
@@ -29,8 +29,8 @@ function expectFailover(cluster: Cluster, withinMs: number): void {
 
 describe.each([true, false])("kernels reply for addresses of other interfaces: %s", (kernelsReply) => {
   test("a cut-off node takes nothing", () => {
-    const cluster = start(2, kernelsReply, ["n1", "n2"]);
-    begin(cluster, "dead-port", "n1", FOR_LONG_MS);
+    const cluster = start(2, kernelsReply, ["n2", "n1"]);
+    begin(cluster, "dead-port", "n2", FOR_LONG_MS);
     cluster.run(30_000);
     expect(cluster.moves).toEqual([]);
     expect(unsound(cluster)).toEqual([]);
@@ -45,14 +45,14 @@ describe.each([true, false])("kernels reply for addresses of other interfaces: %
     ["lossy", 30_000, 0],
   ] as const)("%s for %i ms moves nothing", (fault, lastMs, addresses) => {
     const cluster = start(addresses, kernelsReply);
-    begin(cluster, fault, "n1", lastMs);
+    begin(cluster, fault, "n2", lastMs);
     cluster.run(lastMs + 5_000);
     expect(cluster.moves).toEqual([]);
   });
 
   test("the only holder is replaced when its speaker crashes", () => {
-    const cluster = start(2, kernelsReply, ["n2", "n3"]);
-    cluster.kill("n1");
+    const cluster = start(2, kernelsReply, ["n1", "n3"]);
+    cluster.kill("n2");
     cluster.run(13_000);
     expect(unsound(cluster)).toEqual([]);
   });
@@ -62,7 +62,7 @@ test.each([
   [2, 500],
   [0, 1_500],
 ])("the only holder, of IPv6 and %i IPv4 addresses, is replaced when it is cut off", (addresses, withinMs) => {
-  expectFailover(start(addresses, true, ["n2", "n3"]), withinMs);
+  expectFailover(start(addresses, true, ["n1", "n3"]), withinMs);
 });
 
 test("raising arp_ignore under running speakers moves nothing and isolates no node", () => {

@@ -179,7 +179,7 @@ describe("the holder does not run for a second, and its addresses are announced 
       defended.push(from);
       announce(from, address, form);
     };
-    cluster.run(510);
+    cluster.run(500);
     cluster.invariants.resetGaps();
     cluster.run(3_000);
     return { cluster, holder, defended: new Set(defended) };

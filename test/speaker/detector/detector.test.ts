@@ -170,9 +170,11 @@ describe("verdicts", () => {
     const { segment, silent } = world();
     for (const address of TARGETS) silent.add(address);
     segment.run(20_000);
-    silent.add("a");
-    segment.run(20_000);
     expect(segment.verdicts).toEqual([]);
+    // Its kernel did reply, so the silence of that counts.
+    silent.add("a");
+    segment.run(1_500);
+    expect(segment.verdicts[0]?.kind).toBe("gone");
   });
 
   test("an answer with another MAC does not count (E12)", () => {

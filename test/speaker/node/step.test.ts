@@ -154,7 +154,7 @@ describe("how a speaker goes", () => {
       HOLDING.now + 1_008,
       worker({ type: "heard", address: ADDRESS, interface: "eth0", mac: macOf("n2"), how: "announcement" }),
     );
-    expect(names(heard.effects)).toEqual(["table", "yielded"]);
+    expect(names(heard.effects)).toEqual(["table", "yielded", "watch"]);
     const silent = on(
       heard.state,
       HOLDING.now + 1_009,

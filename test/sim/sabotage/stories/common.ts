@@ -117,7 +117,7 @@ export const starvedWatchers: SabotageStory = (sabotage) => {
 
 /** A dead node's addresses are each taken by one node, though announcements take as long as the nodes are apart in their verdicts. */
 export const oneTaker: SabotageStory = (sabotage) =>
-  [2, 4, 5].flatMap((seed) => {
+  [2, 3, 7].flatMap((seed) => {
     const { cluster, holder } = settled({ sabotage, seed, nodes: 7, addresses: 28 });
     cluster.wire.delayMsMax = 15;
     const lost = [...cluster.api.vips.values()].filter((vip) => vip.holder?.node === holder).length;

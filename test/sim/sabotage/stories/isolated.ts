@@ -91,7 +91,10 @@ export const namedTooEarly: SabotageStory = (sabotage) =>
       cluster.api.slowMs = 2_000;
     }
     cluster.api.putNode(holder, nodeObject({ outOfService: true }));
-    cluster.run(20_000);
+    for (let ran = 0; ran < 20_000; ran += 100) {
+      cluster.run(100);
+      if (cluster.invariants.answering(ADDRESS).includes(broken)) return [`${broken} did not decline the address`];
+    }
     return hostsAnsweredWithin(cluster, 1_000);
   });
 
@@ -116,3 +119,14 @@ export function brokenBefore(fault: OneSided, beforeMs: number): SabotageStory {
       return [...hostsAnsweredWithin(cluster, ANSWERED_MS), ...unsound(cluster)];
     });
 }
+
+/** The third node's speaker restarts after the fault. It has never heard the deaf node, so it cannot find it gone. */
+export const deafAndUnknown: SabotageStory = (sabotage) =>
+  bothWays(sabotage, ({ cluster, holder, others }, broken) => {
+    begin(cluster, "deaf", broken, FOR_LONG_MS);
+    for (const node of others) if (node !== broken) begin(cluster, "crash-and-restart", node, 0);
+    cluster.run(2_000);
+    cluster.api.putNode(holder, nodeObject({ outOfService: true }));
+    cluster.run(20_000);
+    return [...hostsAnsweredWithin(cluster, ANSWERED_MS), ...unsound(cluster)];
+  });

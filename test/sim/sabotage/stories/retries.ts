@@ -1,5 +1,4 @@
 /** Stories of broken rules about when somebody tries again, and when it is over (election.md sections 2, 4, 5, 7 and 8). */
-import { DRIFT } from "../../promises/bound.ts";
 import { begin } from "../../random/faults.ts";
 import { ADDRESS, FOR_LONG_MS, settled, unsound } from "../../stories/story.ts";
 import { Cluster } from "../../world/cluster.ts";
@@ -133,11 +132,7 @@ export const withoutLease: SabotageStory = (sabotage) => {
   cluster.run(3_000);
   cluster.wire.sides.clear();
   cluster.run(6_000);
-  return [
-    ...expected(taken, `${other} has not taken`),
-    ...cluster.invariants.violations,
-    ...neverTwo(cluster, 400 * DRIFT),
-  ];
+  return [...expected(taken, `${other} has not taken`), ...cluster.invariants.violations, ...neverTwo(cluster, 500)];
 };
 
 /** The only node is told to end, and the API server takes its time. */

@@ -154,7 +154,7 @@ export const BROKEN_WIRE: readonly Broken[] = [
   {
     rule: "who has heard nobody since it began to answer hands over (E1)",
     sabotage: { state: asHeardNow },
-    story: isolated.brokenBefore("deaf", 2_000),
+    story: isolated.deafAndUnknown,
   },
   {
     rule: "where nobody hears anybody all take as ever (E3)",
