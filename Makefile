@@ -33,7 +33,7 @@ test-all: deps ## Everything there is, for releases: every lab story (root)
 conformance: image ## Kubernetes' own specs for load balancers against Berth in the lab, or those with ONLY=words in their name (root)
 	@$(NODE) test/conformance/conformance.ts "$(ONLY)"
 
-sim: deps ## Random faults for the speakers in a simulation: SEED=1 RUNS=1000 NODES=3 FAULTS=8 OUTAGES=20 ADDRESSES=2
+sim: deps ## Random faults for the speakers in a simulation: SEED=1 RUNS=1000 NODES=3 FAULTS=8 OUTAGES=20 STALLS=20 ADDRESSES=2
 	@SEED="$(SEED)" RUNS="$(RUNS)" NODES="$(NODES)" FAULTS="$(FAULTS)" OUTAGES="$(OUTAGES)" $(NODE) test/sim/cli.ts
 
 bench: deps ## The figures as JSON lines, all, or ONLY=name, or ONLY=start of names (root)
