@@ -45,9 +45,9 @@ export function isMine(d: Draft): boolean {
   return record !== undefined && record.node === d.view.node && (record.instance === d.view.instance || d.view.adopted);
 }
 
-/** Starts to answer: the record names this node. `announce` is false when the same node answered up to now. */
-export function serve(d: Draft, on: On, announce: boolean): void {
-  begin(d, on, announce, reasonOf(d.s.record), d.s.record?.epoch ?? 0);
+/** Starts to answer: the record names this node. */
+export function serve(d: Draft, on: On): void {
+  begin(d, on, reasonOf(d.s.record), d.s.record?.epoch ?? 0);
 }
 
 /** The record is still the one that the address was taken under. */
@@ -55,15 +55,14 @@ export function isUnrecorded(d: Draft): boolean {
   return d.s.unrecorded !== undefined && d.s.unrecorded.epoch === d.s.record?.epoch;
 }
 
-export function begin(d: Draft, on: On, announce: boolean, reason: MoveReason, epoch: number): void {
+export function begin(d: Draft, on: On, reason: MoveReason, epoch: number): void {
   const { s } = d;
   const lastResort = d.place.ordered.find((one) => one.node === d.view.node)?.lastResort ?? 0;
   s.serving = { interface: on.interface, mac: on.mac, sinceMs: d.now, generation: d.view.nextGeneration, lastResort };
   s.task = { kind: "none" };
   s.resumedMs = undefined;
-  if (announce) d.effects.push({ type: "announce", address: s.address, interface: on.interface, reason });
-  if (epoch > s.toldEpoch && announce)
-    d.effects.push({ type: "moved", name: s.name, reason, epoch, interface: on.interface });
+  d.effects.push({ type: "announce", address: s.address, interface: on.interface, reason });
+  if (epoch > s.toldEpoch) d.effects.push({ type: "moved", name: s.name, reason, epoch, interface: on.interface });
   s.toldEpoch = Math.max(s.toldEpoch, epoch);
 }
 

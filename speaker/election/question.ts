@@ -83,7 +83,7 @@ function onComeBack(d: Draft, peers: readonly string[]): void {
   }
   d.s.reading = undefined;
   needRead(d, "write-outcome");
-  serve(d, on, true);
+  serve(d, on);
 }
 
 /**

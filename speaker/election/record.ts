@@ -94,6 +94,8 @@ function accept(d: Draft, vip: VirtualIP, by: AddressState["recordBy"]): void {
   // Refusals of the past were about the past: an address that nobody answers must not wait for them (E13).
   s.failures = 0;
   s.handOver = undefined;
+  // Recorded only after its announcements ended: another node may have drawn clients meanwhile, unheard by this one.
+  if (s.unrecorded !== undefined && d.now >= s.unrecorded.sinceMs + TIMES.announcedMs) reassert(d);
   s.unrecorded = undefined;
   s.better = [];
   s.fault = undefined;

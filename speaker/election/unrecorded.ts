@@ -13,7 +13,7 @@ export function serveUnrecorded(d: Draft, on: On, why: MoveReason, from = ""): v
   const { record } = d.s;
   if (record === undefined) return;
   d.s.unrecorded = { epoch: record.epoch, from, why, sinceMs: d.now };
-  begin(d, on, true, why, nextEpoch(d));
+  begin(d, on, why, nextEpoch(d));
 }
 
 /** A lost node's addresses are answered at once and recorded afterwards; a single address has the time to be recorded first. */

@@ -47,11 +47,9 @@ export function beNamed(d: Draft): void {
     startProbe(d, "was-idle");
     return;
   }
-  // Adopted, it goes on without a word with what it found when it began. What came since, by whoever took its predecessor for the one that
-  // acts here, nobody has announced; and after a silence of its own somebody else may have been believed.
-  const isAnnounced = record.instance !== d.view.instance && s.recordBy === "start" && s.silentGeneration === 0;
-  // A peer may also have announced the address while this process waited for the Lease.
-  serve(d, named, !isAnnounced || s.announcer !== undefined);
+  // Adopting the previous process's record is no move. It is announced anyway: that process may have been silent.
+  if (record.instance !== d.view.instance && s.recordBy === "start") s.toldEpoch = Math.max(s.toldEpoch, record.epoch);
+  serve(d, named);
 }
 
 /** Named by somebody who did not know yet that this node hears nobody, while the next in line does (E1). What it has answered for it goes on with. */

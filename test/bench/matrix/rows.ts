@@ -125,8 +125,7 @@ export const rows: readonly Row[] = [
     promised: { moved: "local", within: { lost: none, early: none } },
     break: faults.unready,
   },
-  // Once in 31 runs two addresses of the four were answered again only when the API server was back, 58 s later, although the verdicts came as ever: as
-  // if two had fallen silent when the other two were answered. Neither later runs nor 1,000 seeds of the simulation with these faults show it.
+  // test/sim/random/stalls.ts simulates this row on overloaded nodes.
   { name: "api-down", runs: 5, promised: taken, break: faults.away },
   { name: "api-slow", runs: 20, promised: taken, break: faults.slow },
   {

@@ -190,8 +190,10 @@ describe("instances of one node", () => {
     );
   });
 
-  test("F9: handed over by the former instance it is answered at once, without a word", () => {
-    expect(sketch(play(vip(holder("a", 3, { instance: "old" })), { world: { adopted: true } }))).toBe("answers | ");
+  test("F9: handed over by the former instance it is announced at once, and no move is reported", () => {
+    expect(sketch(play(vip(holder("a", 3, { instance: "old" })), { world: { adopted: true } }))).toBe(
+      "answers | announce",
+    );
   });
 
   test("F8: a former instance's record on a node that is no candidate is handed on", () => {

@@ -138,6 +138,11 @@ describe("answered before any record", () => {
     expect(sketch(next(done, { input: { type: "back" }, afterMs: 60_000 }))).toBe("answers | announce");
   });
 
+  test("recorded after a long API outage: it announces again", () => {
+    const done = next(taken, { input: written(holder("a", 4)), afterMs: 30_000, world: verdict() });
+    expect(sketch(done)).toBe("answers | announce");
+  });
+
   test("any record wins: another has taken it", () => {
     const other = next(taken, { input: { type: "seen", vip: vip(holder("c", 4)) }, world: verdict() });
     expect(sketch(other)).toContain("silent");
