@@ -153,6 +153,27 @@ describe("a VLAN without a node address", () => {
     await expectServedBy(["n1"], [VLAN_VIP4]);
     await expectReason(VLAN_VIP4, "Unreachable", "Reachable");
   });
+
+  test("without link-local addresses, a cut-off node leaves a healthy holder alone", async () => {
+    await nameInterface();
+    await removeNodeAddresses({ keepLinkLocal: false });
+    await moveTo("n3");
+    const before = await holders(VLAN_VIPS);
+    await removeVlanFromPort();
+    await sleep(15_000);
+    expect(await holders(VLAN_VIPS)).toEqual(before);
+    await expectAnsweredBy(["n3"], VLAN_VIPS);
+  });
+
+  test("without link-local addresses, both families leave a cut-off holder", async () => {
+    await nameInterface();
+    await removeNodeAddresses({ keepLinkLocal: false });
+    await moveTo("n1");
+    await removeVlanFromPort();
+    const standbys = NATIVE_NODES.map((node) => [macOf(node)]);
+    for (const vip of VLAN_VIPS)
+      await eventually(async () => expect(standbys).toContainEqual(await answeringMacs(vip)));
+  });
 });
 
 describe("a bond with a VLAN on top", () => {
