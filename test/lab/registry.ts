@@ -1,9 +1,9 @@
 /** A registry of images in the lab, and the program that pushes to it: Debian's. It speaks plain http, as many at home do. */
-import { globSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Lab } from "./lab.ts";
-import { unpackedPackages } from "./packages.ts";
+import { libraryPath, unpackedPackages } from "./packages.ts";
 import { nodePaths } from "./paths.ts";
 import type { Output } from "./run.ts";
 import type { Spawned } from "./spawned.ts";
@@ -60,9 +60,8 @@ export class Registry {
 
   /** Runs skopeo on the registry's machine. */
   skopeo(...args: readonly string[]): Promise<Output> {
-    const libraries = globSync("{usr/,}lib/*-linux-gnu", { cwd: this.#unpacked });
     // Nothing of the caller's: a proxy of his would be asked for the registry.
-    const env = { LD_LIBRARY_PATH: libraries.map((path) => join(this.#unpacked, path)).join(":") };
+    const env = { LD_LIBRARY_PATH: libraryPath(this.#unpacked) };
     // Its package's dependency has a policy, which accepts everything too.
     const program = [join(this.#unpacked, "usr/bin/skopeo"), "--insecure-policy"];
     return this.#lab.exec(this.#client, [...program, ...args], { env, timeoutMs: 120_000 });
