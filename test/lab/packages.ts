@@ -87,7 +87,8 @@ function overlaid(tree: string): string[] {
     .filter((path) => existsSync(join(tree, path)))
     .map((path) => `mount -n -t overlay -o "lowerdir=${path}:$0${path}" overlay ${path}`);
   // fontconfig would store its index of the unpacked fonts in /var/cache.
-  const script = [...mounts, "mount -n -t tmpfs tmpfs /var/cache", 'exec "$@"'].join("; ");
+  if (!tree.startsWith("/var/cache/")) mounts.push("mount -n -t tmpfs tmpfs /var/cache");
+  const script = [...mounts, 'exec "$@"'].join("; ");
   return ["unshare", "--mount", "sh", "-ec", script, tree];
 }
 
