@@ -2,7 +2,7 @@
  * What the VirtualIPs of a cluster at rest have to say, by what its Services and pools say: found by other means than by the code
  * that is on trial. A wake-up that is lost leaves one behind that a new controller would write otherwise.
  */
-import { parseIp } from "../../lib/address/ip.ts";
+import { formatIp, parseIp } from "../../lib/address/ip.ts";
 import { parseRange, rangeContains } from "../../lib/address/range.ts";
 import { type IPPool, parseIPPool } from "../../lib/model/ip-pool.ts";
 import { parseService, type Service, serviceKey } from "../../lib/model/service.ts";
@@ -15,9 +15,12 @@ const RECORD = /^(\S+) from IPPool (\S+)(?: \(renumber (\S+)\))?(?: \(shared\))?
 
 /** The pool that gives an address out, of all that have it in their spec: by the order of docs/pools.md. */
 export function inOrder(all: readonly IPPool[]): readonly IPPool[] {
+  const open = all.filter(({ autoAssign, meta }) => autoAssign && meta.deletionTimestamp === undefined);
+  const nested = all.filter((pool) => !pool.autoAssign && open.some((outer) => liesInside(pool, outer)));
   const rank = ({ meta, priority, drawers }: IPPool): readonly (number | string)[] => [
     meta.deletionTimestamp === undefined ? 0 : 1,
     priority ?? Number.POSITIVE_INFINITY,
+    nested.some((pool) => pool.meta === meta) ? 0 : 1,
     drawers.namespaces.length === 0 && drawers.namespaceSelector === undefined && drawers.serviceSelector === undefined
       ? 1
       : 0,
@@ -32,10 +35,34 @@ export function inOrder(all: readonly IPPool[]): readonly IPPool[] {
 
 /** The pool that the address belongs to: what a pool leaves out by its spec is not its own. */
 export function homeOf(all: readonly IPPool[], address: string): IPPool | undefined {
-  return inOrder(all).find((pool) => {
-    const isBuggy = pool.avoidBuggyIPs && /^\d+\.\d+\.\d+\.(0|255)$/.test(address);
-    return !isBuggy && isIn(pool.addresses, address) && !isIn(pool.excluded, address);
-  });
+  return inOrder(all).find((pool) => hasAddress(pool, address));
+}
+
+function hasAddress(pool: IPPool, address: string): boolean {
+  const isBuggy = pool.avoidBuggyIPs && /^\d+\.\d+\.\d+\.(0|255)$/.test(address);
+  return !isBuggy && isIn(pool.addresses, address) && !isIn(pool.excluded, address);
+}
+
+/** Whether the outer pool has all addresses of the inner one, and more. Two pools differ at or beside a range's end. */
+function liesInside(inner: IPPool, outer: IPPool): boolean {
+  const ends = [inner, outer].flatMap(({ addresses, excluded }) => [...addresses, ...excluded]).flatMap(endsOf);
+  const different = ends.filter((address) => hasAddress(inner, address) !== hasAddress(outer, address));
+  return different.length > 0 && different.every((address) => hasAddress(outer, address));
+}
+
+/** BOUNDED by the texts of the tests. */
+const knownEnds = new Map<string, readonly string[]>();
+
+function endsOf(text: string): readonly string[] {
+  const range = knownEnds.has(text) ? undefined : parseRange(text);
+  if (range?.ok === true) {
+    const { family, first, last } = range.value;
+    knownEnds.set(
+      text,
+      [first - 1n, first, last, last + 1n].map((value) => formatIp({ family, value })),
+    );
+  }
+  return knownEnds.get(text) ?? [];
 }
 
 /** BOUNDED by the texts of the tests. */

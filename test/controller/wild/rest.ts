@@ -133,6 +133,8 @@ function checkNotInVain(wild: Wild, service: Service): void {
   const free = CANDIDATES.filter((text) => {
     const home = homeOf(pools(wild), text);
     const isFree = !vips(wild).some((vip) => vip.address === text) && !listed.includes(text);
+    // No speaker has a Lease in this world, so the likely gateway beside the Node stays held back.
+    if (text === "10.0.0.1" && ofNode.includes('"10.0.0.')) return false;
     return home !== undefined && isOpen(home) && isFree && !ofNode.includes(`"${text}"`);
   });
   const couldHave = lacking.filter((family) => free.some((text) => text.includes(":") === (family === "IPv6")));
