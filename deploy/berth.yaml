@@ -651,7 +651,7 @@ rules:
   - apiGroups: [""]
     resources: [nodes, namespaces]
     verbs: [get, list, watch]
-  # ServiceCIDRs: their addresses are never allocated. Optional: without it the controller avoids only existing ClusterIPs.
+  # ServiceCIDRs: their addresses are never allocated. Optional: without it only ClusterIPs are avoided.
   - apiGroups: [networking.k8s.io]
     resources: [servicecidrs]
     verbs: [list, watch]

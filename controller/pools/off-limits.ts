@@ -113,7 +113,7 @@ export function allLimits({ limits, gone }: Recent): readonly OffLimit[] {
   return [...limits, ...gone.map(({ limit }) => limit)].sort((left, right) => compareIps(left.ip, right.ip));
 }
 
-/** A host that answers for this many addresses counts as proxy ARP, unless other addresses of the pool go unanswered. */
+/** A host that answers for this many addresses counts as proxy ARP, unless others in the pool go unanswered. */
 export const PROXY_MIN = 3;
 
 /** What the speakers have found before anybody had the address. Hosts that do proxy ARP would take the whole pool. */

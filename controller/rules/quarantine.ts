@@ -39,7 +39,7 @@ export function judgedAnew(
   return names?.size === PROXY_MIN && macOf(before) !== macOf(now) ? names : [];
 }
 
-/** Whether this address is in a pool in which other addresses go unanswered. Needs no allocator, which it helps build. */
+/** Whether this address is in a pool in which other addresses go unanswered. Called to build the allocator. */
 export function isProxyRuledOut(ledger: Ledger, pools: Pools, { family, value }: Ip): boolean {
   return pools
     .entries()
