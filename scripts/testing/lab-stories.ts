@@ -40,6 +40,7 @@ export const OTHERS: Readonly<Record<string, number>> = {
   "raw-socket": 5,
   /** Half of it builds the release. */
   release: 240,
+  "safe-pools": 90,
   ui: 90,
   uninstall: 130,
   /** Half of it builds the released image, where that has not been done on the machine. */

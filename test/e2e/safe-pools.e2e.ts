@@ -1,0 +1,116 @@
+/** Pools that overlap what the cluster or its network uses, with the real API server, routes and probes. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { afterAll, beforeAll, expect, test } from "@jest/globals";
+import type { Lab } from "../lab/lab.ts";
+import { type SharedLab, withLab } from "../lab/shared.ts";
+import { Berth, berthNamespace, manifestPath } from "./berth.ts";
+import { named, Tenant } from "./tenant.ts";
+
+const CONTROLLER = ["-n", berthNamespace, "deployment/berth-controller"];
+
+let shared: SharedLab;
+let lab: Lab;
+let berth: Berth;
+let user: Tenant;
+
+beforeAll(async () => {
+  shared = await withLab();
+  lab = shared.lab;
+  berth = new Berth(lab);
+  user = new Tenant(berth, "safe-pools");
+  await berth.install();
+  await user.build();
+}, 600_000);
+
+afterAll(async () => {
+  await user.clear();
+  await berth.kubectl("set", "env", ...CONTROLLER, "BERTH_PROBE_FREE_ADDRESSES-");
+  await lab.apply(manifestPath);
+  await berth.ready();
+  await shared.release();
+}, 240_000);
+
+async function withAddresses(host: string, addresses: readonly string[], run: () => Promise<void>): Promise<void> {
+  for (const address of addresses) await lab.exec(host, ["ip", "address", "add", `${address}/24`, "dev", "eth0"]);
+  try {
+    await run();
+  } finally {
+    for (const address of addresses) await lab.exec(host, ["ip", "address", "del", `${address}/24`, "dev", "eth0"]);
+  }
+}
+
+test("a pool that holds only a node's address is never Ready", async () => {
+  await berth.apply(named("node", [lab.node("n1").ipv4]));
+  const waited = await lab.kubectl(["wait", "ippool/node", "--for=condition=Ready", "--timeout=3s"]);
+  expect(waited.stderr).toContain("timed out");
+  await user.poolSays("node", "Ready", "Empty");
+});
+
+test("a pool in the Service CIDR allocates nothing", async () => {
+  await berth.apply(named("services", ["10.96.0.1"]), user.wish("ingress", "services"));
+  await user.poolSays("services", "Ready", "ServiceCIDROverlap");
+  expect(await user.said("ingress", "PoolExhausted")).toContain("ServiceCIDR kubernetes");
+});
+
+test("a waiting Service does not get the gateway", async () => {
+  await berth.apply(user.wish("routed", "router"), named("router", ["10.99.0.1", "10.99.0.130"]));
+  expect(await user.address("routed")).toBe("10.99.0.130");
+  await user.poolSays("router", "Ready", "10.99.0.1 (a gateway of the Node n1)");
+});
+
+test("a Service gets a free address beside a host that has the pool's first four", async () => {
+  await withAddresses("c2", ["10.99.0.60", "10.99.0.61", "10.99.0.62", "10.99.0.63"], async () => {
+    await berth.apply(named("twice", ["10.99.0.60-10.99.0.79"]), user.wish("second", "twice"));
+    await lab.waitFor(
+      "the first free address",
+      async () => (await user.address("second")) === "10.99.0.64" || undefined,
+    );
+    await user.serves("10.99.0.64");
+  });
+});
+
+test("a node without a pod that takes the address is a conflict under policy Local", async () => {
+  await berth.apply(named("local", ["10.99.0.120"]), user.wish("local", "local", { policy: "Local" }));
+  await berth.holder(await user.address("local"));
+  await withAddresses("n1", ["10.99.0.120"], async () => {
+    await berth.kubectl("wait", "virtualip/10.99.0.120", "--for=condition=Conflict", "--timeout=30s");
+    const event = await lab.waitFor(
+      "the event",
+      async () => (await berth.events("local", "AnsweredByKernel", user.ns))[0],
+    );
+    expect(event.message).toMatch(/^n1 answers/);
+  });
+});
+
+test("a controller that may not read ServiceCIDRs works, and still avoids ClusterIPs", async () => {
+  const path = "/apis/rbac.authorization.k8s.io/v1/clusterroles/berth-controller";
+  const role = await lab.get<{ rules: readonly { resources: readonly string[] }[] }>(path);
+  const rules = role.rules.filter(({ resources }) => !resources.includes("servicecidrs"));
+  await user.patch("clusterrole", "berth-controller", { rules });
+  await berth.kubectl("rollout", "restart", ...CONTROLLER);
+  await berth.ready();
+  await berth.apply(named("services", ["10.96.0.1"]), user.wish("ingress", "services"));
+  await user.poolSays("services", "Ready", "10.96.0.1 (the ClusterIP of the Service default/kubernetes)");
+  expect(await berth.ingress("ingress", user.ns)).toEqual([]);
+}, 180_000);
+
+test("with probing turned off, only assigned addresses are probed", async () => {
+  await berth.kubectl("set", "env", ...CONTROLLER, "BERTH_PROBE_FREE_ADDRESSES=false");
+  await berth.ready();
+  const path = `/apis/coordination.k8s.io/v1/namespaces/${berthNamespace}/leases/berth-controller`;
+  await lab.waitFor("a new leader", async () => {
+    const { metadata } = await lab.get<{ metadata: { annotations: Record<string, string> } }>(path);
+    return metadata.annotations["berth.dev/next-addresses"] === "[]" || undefined;
+  });
+  const capture = await lab.capture("c1%eth0", "arp");
+  try {
+    await berth.apply(named("quiet", ["10.99.0.140-10.99.0.149"]), user.wish("quiet", "quiet"));
+    await user.serves(await user.address("quiet"));
+    // Probes would start with the next renewal of the controller's Lease, within two seconds.
+    await sleep(4_000);
+  } finally {
+    await capture.stop();
+  }
+  const probed = capture.views.flatMap(({ arp }) => arp?.targetIp.match(/^10\.99\.0\.14\d$/)?.[0] ?? []);
+  expect([...new Set(probed)]).toEqual(["10.99.0.140"]);
+}, 180_000);
