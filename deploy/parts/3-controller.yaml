@@ -8,6 +8,10 @@ metadata:
   labels: { app.kubernetes.io/name: berth, app.kubernetes.io/component: controller }
 spec:
   replicas: 2
+  # With four or more replicas, the default would remove healthy pods before a new one is Ready.
+  strategy:
+    type: RollingUpdate
+    rollingUpdate: { maxSurge: 1, maxUnavailable: 0 }
   selector:
     matchLabels: { app.kubernetes.io/name: berth, app.kubernetes.io/component: controller }
   template:
@@ -58,7 +62,12 @@ spec:
           terminationMessagePolicy: FallbackToLogsOnError
           # Passes once this pod could take over, like the speaker's.
           startupProbe:
-            exec: { command: [/usr/local/bin/node, /app/startup-probe.js] }
+            exec:
+              command:
+                - /usr/local/bin/node
+                - --eval
+                # Older images lack the script, and must still start when only the image is rolled back.
+                - if (fs.existsSync("/app/startup-probe.js")) require("/app/startup-probe.js")
             periodSeconds: 2
             timeoutSeconds: 30
             failureThreshold: 60

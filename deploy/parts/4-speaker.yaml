@@ -56,7 +56,12 @@ spec:
           # Passes once this pod itself could take over, so a broken update stalls while the old speakers keep serving.
           # Each attempt waits up to 20 s. Restarts are thus 20 minutes apart, and an API outage builds up no back-off.
           startupProbe:
-            exec: { command: [/usr/local/bin/node, /app/startup-probe.js] }
+            exec:
+              command:
+                - /usr/local/bin/node
+                - --eval
+                # Older images lack the script, and must still start when only the image is rolled back.
+                - if (fs.existsSync("/app/startup-probe.js")) require("/app/startup-probe.js")
             periodSeconds: 2
             timeoutSeconds: 30
             failureThreshold: 60
@@ -64,6 +69,7 @@ spec:
           # which another program on the node may be using.
           readinessProbe:
             httpGet: { path: /readyz, host: 127.0.0.1, port: 17473 }
+            initialDelaySeconds: 5
             periodSeconds: 5
           livenessProbe:
             httpGet: { path: /healthz, host: 127.0.0.1, port: 17473 }

@@ -25,7 +25,7 @@ export const USUAL: Readonly<Record<string, number>> = {
 export const OTHERS: Readonly<Record<string, number>> = {
   admission: 60,
   announcing: 60,
-  "broken-update": 260,
+  "broken-update": 420,
   cli: 90,
   examples: 75,
   failover: 125,
@@ -43,8 +43,8 @@ export const OTHERS: Readonly<Record<string, number>> = {
   "safe-pools": 90,
   ui: 90,
   uninstall: 130,
-  /** Half of it builds the released image, where that has not been done on the machine. */
-  update: 480,
+  /** Includes a minute to build both released images. */
+  update: 570,
   uplink: 120,
   /** Programs with a rule that is broken on purpose, each of which a test must find; and controllers that crash at every write. */
   "tests/controller/crash": 80,

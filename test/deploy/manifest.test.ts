@@ -96,7 +96,9 @@ describe.each([
 
   test("has a startup probe that only its own process can answer", () => {
     expect(container).toMatchObject({
-      startupProbe: { exec: { command: ["/usr/local/bin/node", "/app/startup-probe.js"] } },
+      startupProbe: {
+        exec: { command: ["/usr/local/bin/node", "--eval", expect.stringContaining("/app/startup-probe.js")] },
+      },
     });
     expect(container?.env).toContainEqual({
       name: "BERTH_STARTUP_SOCKET",
@@ -131,6 +133,12 @@ test("the controller satisfies the level restricted", () => {
     capabilities: { drop: ["ALL"] },
   });
   expect(one("Deployment", "berth-controller").spec?.replicas).toBe(2);
+});
+
+test("an update removes no controller before its replacement is Ready", () => {
+  expect(one("Deployment", "berth-controller").spec).toMatchObject({
+    strategy: { rollingUpdate: { maxUnavailable: 0 } },
+  });
 });
 
 test("the speaker has NET_RAW and nothing more, on every node, and is updated beside itself", () => {

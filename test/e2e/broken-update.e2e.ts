@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "@jest/globals";
 import type { Finding } from "../../cli/doctor/checks.ts";
 import { sourceDir } from "../lab/paths.ts";
+import { RELEASED_COMMITS, releasedBerth } from "../lab/released.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, berthNamespace } from "./berth.ts";
 import { named, Tenant } from "./tenant.ts";
@@ -139,3 +140,13 @@ test("an update with an outdated CRD stalls at the first pod", async () => {
     await renameField("former", "quarantine");
   }
 }, 300_000);
+
+test("rolling back only the image works, although a released image has no startup probe script", async () => {
+  const [, commit] = RELEASED_COMMITS;
+  await berth.lab.loadImage((await releasedBerth(commit)).archivePath);
+  await underTraffic(async () => {
+    await kubectl("set", "image", ...Object.values(WORKLOADS), `*=localhost/berth:${commit}`);
+    await berth.ready();
+    await berth.install();
+  });
+}, 1_200_000);
