@@ -200,5 +200,7 @@ const done =
 done.catch((thrown: unknown) => {
   const error = styleText("red", "error", { stream: process.stderr });
   console.error(`${error}: ${plain(problemText(BerthError.from(thrown)))}`);
-  process.exit(FAILED);
+  // process.exit() can deadlock with V8's background compiler, so it is only the fallback for a request that hangs.
+  process.exitCode = FAILED;
+  setTimeout(() => process.exit(), 500).unref();
 });
