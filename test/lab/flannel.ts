@@ -2,8 +2,10 @@
  * Real flannel as the lab's pod network, configured like k3s: VXLAN with masquerading. Flannel's CNI plugin only passes
  * the node's subnet and MTU to the bridge plugin, so the lab configures the bridge plugin directly.
  */
+import { existsSync } from "node:fs";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { BerthError } from "../../lib/runtime/errors.ts";
 import { cachedDirectory } from "./cache.ts";
 import type { Lab } from "./lab.ts";
 import { inNodeMounts } from "./mounts.ts";
@@ -25,6 +27,8 @@ const config = { Network: podCidrs.ipv4, EnableIPv6: true, IPv6Network: podCidrs
  * SDK that not every module proxy has.
  */
 export async function flannelProgram(): Promise<string> {
+  if (!existsSync("/proc/sys/net/bridge"))
+    throw new BerthError("os", "flannel needs br_netfilter: run sudo modprobe br_netfilter");
   const { path, version } = await goDependency(join(sourceDir, "flannel"), "github.com/flannel-io/flannel");
   const source = await cachedDirectory(join(cacheDir(), `flannel-${version}`), async (copy) => {
     await must(["cp", "--recursive", "--no-preserve=mode", `${path}/.`, copy]);

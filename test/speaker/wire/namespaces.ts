@@ -97,7 +97,10 @@ export class Speaking<Message extends object> {
     const drop =
       "setpriv --reuid=65534 --regid=65534 --clear-groups --bounding-set=-all,+net_raw --inh-caps=-all,+net_raw --ambient-caps=-all,+net_raw";
     const prefix = ["netns", "exec", ns, ...(netRawOnly ? drop.split(" ") : [])];
-    this.child = spawn("ip", [...prefix, NODE, `${ROOT}${file}`, ...args], { stdio: ["pipe", "pipe", "inherit"] });
+    this.child = spawn("ip", [...prefix, NODE, `${ROOT}${file}`, ...args], {
+      env: { ...process.env, PATH: searchPath },
+      stdio: ["pipe", "pipe", "inherit"],
+    });
     createInterface({ input: this.child.stdout as NonNullable<ChildProcess["stdout"]> }).on("line", (line) => {
       this.messages.push(JSON.parse(line) as Message);
       this.#wake();

@@ -3,6 +3,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { afterAll, beforeAll, expect, jest, test } from "@jest/globals";
 import { processorTimeS } from "../../bench/processor.ts";
+import { searchPath } from "../../lab/run.ts";
 import { CLIENT_MAC, CLIENT_NS, NODE_MAC, NODE_NS, rest, run } from "./namespaces.ts";
 import { agent, closeWire, openWire, say, station, VIP6 } from "./wire-world.ts";
 
@@ -15,6 +16,7 @@ const children: ChildProcess[] = [];
 /** Runs a line of JavaScript in the namespace until the test ends; it says "ready" when it is. */
 async function inside(ns: string, code: string): Promise<ChildProcess> {
   const child = spawn("ip", ["netns", "exec", ns, process.execPath, "-e", code], {
+    env: { ...process.env, PATH: searchPath },
     stdio: ["pipe", "pipe", "inherit"],
   });
   children.push(child);
