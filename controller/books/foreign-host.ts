@@ -1,8 +1,6 @@
 /** Which host outside the cluster uses an address, as its VirtualIP says. */
 import { findCondition } from "../../lib/model/conditions.ts";
-import { poolFamilyKey } from "../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
-import { familyOfName } from "./vip-names.ts";
 
 /** The MAC of the foreign host that the speakers have found, if they still say so. */
 export function foreignMac(vip: VirtualIP): string | undefined {
@@ -17,9 +15,4 @@ export function foreignMac(vip: VirtualIP): string | undefined {
 export function macOf(vip: VirtualIP | undefined): string {
   if (vip === undefined) return "";
   return vip.quarantine?.mac ?? foreignMac(vip) ?? "";
-}
-
-/** The `poolFamilyKey` of an address that a node has probed and taken without finding a foreign host; else "". */
-export function uncontestedKey(vip: VirtualIP | undefined): string {
-  return vip?.holder === undefined || macOf(vip) !== "" ? "" : poolFamilyKey(vip.pool, familyOfName(vip.meta.name));
 }

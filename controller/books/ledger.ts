@@ -9,7 +9,7 @@ import { poolFamilyKey } from "../../lib/model/speaker-lease.ts";
 import type { ExternalTrafficPolicy, VirtualIP, VirtualIPService } from "../../lib/model/virtual-ip.ts";
 import { type ActivePool, hasAddress } from "../pools/pools.ts";
 import { type Allocator, buildAllocator, type DrawOrder, occupy, spaceOf, vacate } from "./allocator.ts";
-import { macOf, uncontestedKey } from "./foreign-host.ts";
+import { macOf } from "./foreign-host.ts";
 import { link, type NameIndex, unlink } from "./name-index.ts";
 import { countUse, type PoolUse } from "./pool-use.ts";
 import { claimedIps, publishedAddresses } from "./published.ts";
@@ -39,8 +39,6 @@ export interface Ledger {
   readonly byKey: NameIndex;
   /** Names of the VirtualIPs for which a foreign host with this MAC was found to answer. */
   readonly byMac: NameIndex;
-  /** Names of the VirtualIPs that no foreign host answered for, by `poolFamilyKey`. */
-  readonly uncontested: NameIndex;
   /** The `poolFamilyKey`s in which a speaker's probe of a free address went unanswered. */
   unanswered: ReadonlySet<string>;
   /** How often an address was put aside, by VirtualIP name, of those that are not now. BOUNDED by STRIKES_MAX. */
@@ -115,7 +113,6 @@ export function createLedger(): Ledger {
     byKey: new Map(),
     sharers: new Map(),
     byMac: new Map(),
-    uncontested: new Map(),
     unanswered: new Set(),
     strikes: new Map(),
     former: new Map(),
@@ -142,7 +139,6 @@ export function setVip(ledger: Ledger, name: string, vip: VirtualIP | undefined)
   if (before !== undefined) countUse(ledger.uses, before, -1);
   unlink(ledger.byKey, before?.sharingKey ?? "", name);
   unlink(ledger.byMac, macOf(before), name);
-  unlink(ledger.uncontested, uncontestedKey(before), name);
   if (before?.quarantine !== undefined && vip === undefined)
     remember(ledger.strikes, name, before.quarantine.times, STRIKES_MAX);
   if (vip === undefined) ledger.vips.delete(name);
@@ -152,7 +148,6 @@ export function setVip(ledger: Ledger, name: string, vip: VirtualIP | undefined)
     noteStray(ledger, vip);
     link(ledger.byKey, vip.sharingKey ?? "", name);
     link(ledger.byMac, macOf(vip), name);
-    link(ledger.uncontested, uncontestedKey(vip), name);
   }
   for (const service of vip?.services ?? []) link(ledger.vipsOf, serviceKey(service), name);
   const stay = new Set(vip?.services.map(serviceKey));
@@ -275,8 +270,7 @@ export function formerVip(ledger: Ledger, family: Family, key: string): string |
 
 /** Whether some address of this pool and family went unanswered. If so, no host there does proxy ARP. */
 export function hasUnanswered(ledger: Ledger, pool: string, family: Family): boolean {
-  const key = poolFamilyKey(pool, family);
-  return ledger.unanswered.has(key) || ledger.uncontested.has(key);
+  return ledger.unanswered.has(poolFamilyKey(pool, family));
 }
 
 /** How many addresses of a family have a VirtualIP. O(pools). */

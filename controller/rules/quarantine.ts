@@ -63,8 +63,8 @@ export function judgeConflict(ledger: Ledger, vip: VirtualIP): ConflictVerdict |
   const hasSeveral = mac !== "unknown" && (ledger.byMac.get(mac)?.size ?? 0) >= PROXY_MIN;
   if (hasSeveral && !hasUnanswered(ledger, vip.pool, family)) return "proxy-arp";
   const aside = quarantined(ledger, vip.pool, family);
-  // A second cluster may own the address of every Service in a burst: allow one more move for each assigned address.
-  const extra = hasSeveral ? (ledger.uses.get(vip.pool)?.count[family] ?? 0) - aside : 0;
+  // A second cluster may own the address of every Service in a burst: allow one more move for each new address.
+  const extra = hasSeveral ? neverAnnounced(ledger, vip.pool, family) : 0;
   return aside < limit(ledger, vip.pool, family) + extra ? "quarantine" : "too-many";
 }
 
@@ -101,6 +101,13 @@ export function remainingMs({ until }: Quarantine, wallMs: number): number {
 function quarantined(ledger: Ledger, pool: string, family: Family): number {
   const names = [...(ledger.uses.get(pool)?.quarantined ?? [])];
   return names.filter((name) => familyOfName(name) === family).length;
+}
+
+function neverAnnounced({ uses, vips }: Ledger, pool: string, family: Family): number {
+  const names = [...(uses.get(pool)?.names ?? [])].filter((name) => familyOfName(name) === family);
+  return names
+    .flatMap((name) => vips.get(name) ?? [])
+    .filter(({ holder, services }) => holder === undefined && services.length > 0).length;
 }
 
 function limit(ledger: Ledger, pool: string, family: Family): number {

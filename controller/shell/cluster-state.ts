@@ -10,7 +10,7 @@ import { type NetworksText, speakerLeaseName } from "../../lib/model/speaker-lea
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { poolOf } from "../books/allocator.ts";
 import { type AssumeCache, createAssumeCache } from "../books/assume-cache.ts";
-import { macOf, uncontestedKey } from "../books/foreign-host.ts";
+import { macOf } from "../books/foreign-host.ts";
 import {
   createLedger,
   type Ledger,
@@ -301,12 +301,7 @@ export class ClusterState {
   #refreshVip(name: string): void {
     const before = this.ledger.vips.get(name);
     const vip = this.vips.get(name);
-    const evidence = () => [before, vip].map((one) => this.ledger.uncontested.has(uncontestedKey(one))).join();
-    const evidenceBefore = evidence();
     const freed = setVip(this.ledger, name, vip);
-    // The first or last uncontested address of a pool decides whether a foreign host counts as proxy ARP.
-    if (evidence() !== evidenceBefore && (this.ledger.byMac.size > 0 || this.#offLimits.hasForeignHosts()))
-      this.#changed();
     if (freed || mayServe(before, vip)) this.#deps.enqueue("freed");
     // Who has left has written this, so its echo tells nobody.
     if (isLeft(before, vip)) this.#wakeUsers(name);

@@ -2,7 +2,7 @@
 
 import type { Ip } from "../../lib/address/ip.ts";
 import type { NodeAddressList } from "../../lib/model/node.ts";
-import { type NetworksText, parseForeignHosts, parseUnanswered } from "../../lib/model/speaker-lease.ts";
+import { type NetworksText, parseUnanswered } from "../../lib/model/speaker-lease.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import {
   allLimits,
@@ -65,10 +65,6 @@ export class OffLimitSource {
   /** The pools and families in which a probe went unanswered, by `poolFamilyKey`. */
   unanswered(): ReadonlySet<string> {
     return new Set(this.#probeReports().flatMap(({ hosts }) => parseUnanswered(hosts)));
-  }
-
-  hasForeignHosts(): boolean {
-    return this.#probeReports().some(({ hosts }) => parseForeignHosts(hosts).length > 0);
   }
 
   /** A Lease has changed, if only by its renewal. True when its foreign hosts count again after a while: it is time to read. */

@@ -120,18 +120,28 @@ function withHosts(scan: Scan): Scan {
   const hosts: Record<string, string> = {};
   const found = new Map<string, number>();
   let room = FOREIGN_HOSTS_MAX;
-  const free = scan.targets.filter(({ address }) => scan.asked.get(address)?.mac === "");
-  const unanswered = [...new Set(free.map(({ poolFamily }) => poolFamily))];
+  const unanswered = unansweredPools(scan);
   for (const { address, poolFamily } of scan.targets) {
     const mac = scan.asked.get(address)?.mac ?? "";
     const before = found.get(mac) ?? 0;
     if (mac === "" || room === 0) continue;
-    // A reported address stays reported when Services have taken the pool's last unanswered address.
-    if (before >= PER_HOST_MAX && !unanswered.includes(poolFamily) && scan.hosts[address] !== mac) continue;
+    if (before >= PER_HOST_MAX && !unanswered.includes(poolFamily)) continue;
     hosts[address] = mac;
     found.set(mac, before + 1);
     room -= 1;
   }
   const isSame = JSON.stringify([hosts, unanswered]) === JSON.stringify([scan.hosts, scan.unanswered]);
   return isSame ? scan : { ...scan, hosts, unanswered };
+}
+
+/**
+ * A pool stays listed when Services take its last unanswered address, or the hosts' addresses would be allocated next.
+ * It is dropped when a host starts to answer for that address instead, as after proxy ARP was turned on.
+ */
+function unansweredPools({ targets, asked, hosts, unanswered }: Scan): readonly string[] {
+  return [...Map.groupBy(targets, ({ poolFamily }) => poolFamily)].flatMap(([key, group]) => {
+    const hasUnanswered = group.some(({ address }) => asked.get(address)?.mac === "");
+    const hasNewAnswer = group.some(({ address }) => asked.get(address)?.mac !== hosts[address]);
+    return hasUnanswered || (unanswered.includes(key) && !hasNewAnswer) ? [key] : [];
+  });
 }

@@ -123,7 +123,15 @@ describe("what is told of the answers", () => {
     run(5_000);
     expect([scan.hosts, scan.unanswered]).toEqual([hosts, ["lan/IPv4"]]);
     aim(targets(60));
-    expect([scan.hosts, scan.unanswered]).toEqual([hosts, []]);
+    expect([scan.hosts, scan.unanswered]).toEqual([hosts, ["lan/IPv4"]]);
+  });
+
+  test("proxy ARP that is turned on later is recognised in the next round", () => {
+    aim(targets(70));
+    run(5_000);
+    hosts = Object.fromEntries(targets(70).map((one) => [one.address, HOST]));
+    run(600_000);
+    expect([Object.keys(scan.hosts).length, scan.unanswered]).toEqual([3, []]);
   });
 
   test("what is not given next any more is forgotten", () => {

@@ -43,21 +43,17 @@ test("Services that got the host's addresses before the first probes all move to
   expect(names.flatMap((name) => scene.addresses(name)).sort()).toEqual(addresses(68, 8));
 });
 
-test("an announced address counts as unanswered, for a full pool or an older speaker", async () => {
-  scene.service("first", { loadBalancerIP: "10.0.0.79" });
-  await report(addresses(60, 3), []);
-  scene.vipStatus("10.0.0.79", { holder: { node: "n0", epoch: 1 } });
+test.each([
+  ["before", ["lan/IPv4"], /^AddressConflict: 10.0.0.65 /],
+  ["after", [], /^ProxyARP: 10.0.0.62 /],
+])("proxy ARP turned on beside announced addresses causes few moves %s the next probes", async (_, unanswered, end) => {
+  for (const address of addresses(75, 5)) scene.service(`old-${address}`, { loadBalancerIP: address });
+  await report([], unanswered);
+  for (const address of addresses(75, 5)) scene.vipStatus(address, { holder: { node: "n0", epoch: 1 } });
   scene.service("web");
-  await scene.settle();
-  expect(scene.addresses("web")).toEqual(["10.0.0.63"]);
-});
-
-test("proxy ARP that begins after the probes does not drive a Service through the whole pool", async () => {
-  scene.service("web");
-  await report([], ["lan/IPv4"]);
-  for (let round = 0; round < 10; round++) {
+  for (let round = 0; round < 12; round++) {
     for (const address of scene.addresses("web")) foreignHost(scene, address);
     await scene.settle(1_000);
   }
-  expect(scene.says("web")).toMatch(/^AddressConflict: 10.0.0.65 /);
+  expect(scene.says("web")).toMatch(end);
 });
