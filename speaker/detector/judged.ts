@@ -72,6 +72,11 @@ export function probeJudged(w: Watch, judged: Judged): void {
   const isAlarm = s.plan.watched && judged.kind !== "addresses" && now >= judged.alarmAt;
   if (isAlarm && s.judged !== undefined) s.judged = { ...s.judged, alarmAt: now + REPEAT_MS };
   if (address !== undefined) send(w, "target", address, isAlarm);
+  if (judged.kind === "addresses") {
+    // The rotation alone may not return to a silent address before it is taken over.
+    const silent = judged.addresses[Math.floor(now / STEADY_MS) % judged.addresses.length];
+    if (silent !== undefined && silent !== address) send(w, "target", silent, false);
+  }
   const own = nodeAddress(s);
   if (own !== "" && judged.kind !== "addresses") send(w, "node", own, false);
 }

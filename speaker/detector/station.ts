@@ -211,7 +211,9 @@ export function settle(s: StationDraft, address: string, now: number, isLate: bo
   const stays = (one: Pending): boolean => {
     // An address that is followed alone is judged by its own answers only.
     const isFollowed = burst?.isAlone === true && one.address === burst.suspect && address !== burst.suspect;
-    return one.isLost || one.about !== found.about || isFollowed;
+    const isJudged =
+      s.judged?.kind === "addresses" && one.address !== address && s.judged.addresses.includes(one.address);
+    return one.isLost || one.about !== found.about || isFollowed || isJudged;
   };
   s.pending = s.pending.filter((one) => one !== found && stays(one));
   s.heardMs = now;

@@ -1,6 +1,6 @@
 import { expect, test } from "@jest/globals";
 import { IS_FULL } from "../../scale.ts";
-import { settled, unsound } from "../stories/story.ts";
+import { ADDRESS, settled, unsound } from "../stories/story.ts";
 import { STALLED_FAILOVER_MAX_MS, stalledFailoverMs, stallRepeatedly } from "./stalls.ts";
 
 const SEEDS = Array.from({ length: IS_FULL ? 100 : 10 }, (_, index) => index + 1);
@@ -29,4 +29,15 @@ test("stalls alone move nothing", () => {
   cluster.heal();
   expect(cluster.moves).toEqual([]);
   expect(unsound(cluster)).toEqual([]);
+});
+
+test("one of many addresses that is answered again within the grace period stays", () => {
+  const { cluster, holder, others } = settled({ nodes: 2, addresses: 80, hosts: false });
+  const [watcher] = cluster.processes.get(others[0] ?? "") ?? [];
+  cluster.wire.unanswered.add(`${holder} ${ADDRESS}`);
+  for (let ms = 0; ms < 10_000 && watcher?.state.verdicts.size === 0; ms += 50) cluster.run(50);
+  expect(watcher?.state.verdicts.size).toBe(1);
+  cluster.wire.unanswered.clear();
+  cluster.run(5_000);
+  expect(cluster.moves).toEqual([]);
 });
