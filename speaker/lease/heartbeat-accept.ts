@@ -30,7 +30,8 @@ export function accept(state: HeartbeatState, lease: SpeakerLease, rolledBack: b
   const isAlive = state.lease === undefined || isRenewed(state.lease, lease);
   const floor = rolledBack ? version : higherResourceVersion(state.floor, version);
   const seen: HeartbeatState = { ...state, lease, known: true, floor, changedMs: isAlive ? now : state.changedMs };
-  return place(seen, lease, rolledBack, now);
+  const nextSinceMs = lease.nextInstance === state.lease?.nextInstance ? state.nextSinceMs : now;
+  return place({ ...seen, nextSinceMs }, lease, rolledBack, now);
 }
 
 function place(state: HeartbeatState, lease: SpeakerLease, rolledBack: boolean, now: number): Accepted {

@@ -5,6 +5,11 @@ import type { HeartbeatState, LeaseCall } from "./heartbeat-types.ts";
 
 /** A waiting process takes a Lease that was not renewed for this long before its own eyes. */
 export const TAKE_OVER_MS = 10_000;
+/**
+ * `next-instance` is removed after this time, or the Lease could be handed to a process that crashed while it waited.
+ * A process that still waits queues again at once. A rolling update normally needs the annotation for a few seconds.
+ */
+const NEXT_EXPIRY_MS = 30_000;
 
 /** The next call; "end" when a process that never acted is told to go and has left no trace. */
 export function nextCall(state: HeartbeatState, now: number): LeaseCall | "end" {
@@ -12,7 +17,7 @@ export function nextCall(state: HeartbeatState, now: number): LeaseCall | "end" 
     case "waiting":
       return state.shutdown === "no" ? waitingCall(state, now) : standDown(state);
     case "acting":
-      return actingCall(state);
+      return actingCall(state, now);
     case "handed":
       return { type: "read" };
     case "lost":
@@ -71,7 +76,7 @@ function standDown(state: HeartbeatState): LeaseCall | "end" {
   return lease !== undefined && lease.nextInstance === state.instance ? { type: "unqueue", from: lease } : "end";
 }
 
-function actingCall(state: HeartbeatState): LeaseCall | "end" {
+function actingCall(state: HeartbeatState, now: number): LeaseCall | "end" {
   const { lease } = state;
   const facts = state.facts ?? {
     interfaces: [],
@@ -96,5 +101,6 @@ function actingCall(state: HeartbeatState): LeaseCall | "end" {
     from: lease,
     facts: factsToWrite(state),
     leaving: state.shutdown === "asked",
+    dropsNext: next !== "" && now - state.nextSinceMs >= NEXT_EXPIRY_MS,
   };
 }

@@ -25,6 +25,8 @@ export type LeaseCall =
       /** undefined when they stand there already. */
       readonly facts: SpeakerFacts | undefined;
       readonly leaving: boolean;
+      /** Removes `next-instance`, if it is still the one in `from`. */
+      readonly dropsNext: boolean;
     }
   /** Says that this process waits to take over. */
   | { readonly type: "queue"; readonly from: SpeakerLease }
@@ -64,6 +66,8 @@ export interface HeartbeatState {
   readonly leavingTold: boolean;
   /** This process has named itself as the next instance once, over whoever stood there. */
   readonly queuedOnce: boolean;
+  /** Since when the Lease has named its present next instance. */
+  readonly nextSinceMs: number;
   readonly random: number;
 }
 

@@ -137,6 +137,12 @@ function renewal(call: Extract<LeaseCall, { type: "renew" }>, context: LeaseCont
   else if (LEAVING_ANNOTATION in from.meta.annotations) {
     operations.push({ op: "remove", path: annotation(LEAVING_ANNOTATION) });
   }
+  if (call.dropsNext) {
+    operations.push(
+      { op: "test", path: annotation(NEXT_INSTANCE_ANNOTATION), value: from.nextInstance },
+      { op: "remove", path: annotation(NEXT_INSTANCE_ANNOTATION) },
+    );
+  }
   if (FENCED_BY_ANNOTATION in from.meta.annotations) {
     operations.push({ op: "remove", path: annotation(FENCED_BY_ANNOTATION) });
   }

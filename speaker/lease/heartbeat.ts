@@ -55,6 +55,7 @@ export function initialHeartbeat(node: string, instance: string, seed: number): 
     shutdown: "no",
     leavingTold: false,
     queuedOnce: false,
+    nextSinceMs: 0,
     random: seed,
   };
 }

@@ -28,3 +28,20 @@ test.each([1, 2, 3, 4, 5])(
     expect(unsound(cluster)).toEqual([]);
   },
 );
+
+test.each([
+  ["has crashed: the address is handed to another node", true, ["hand-over-shutdown"]],
+  ["still waits: nothing moves", false, []],
+])("SIGTERM long after a new process queued, which %s", (_, hasCrashed, reasons) => {
+  const { cluster, holder } = settled();
+  const [old] = cluster.processes.get(holder) ?? [];
+  const next = cluster.start(holder);
+  cluster.run(2_000);
+  expect(cluster.api.leases.get(holder)?.nextInstance).toBe(next.instance);
+  if (hasCrashed) next.kill();
+  cluster.run(35_000);
+  old?.shutDown();
+  cluster.run(20_000);
+  expect(cluster.moves.map(({ reason }) => reason)).toEqual(reasons);
+  expect(cluster.invariants.longestGapMs).toBe(0);
+});

@@ -111,10 +111,12 @@ function perform(api: SimApi, node: string, instance: string, call: LeaseCall, r
         renewTime,
       });
     case "renew":
+      if (call.dropsNext && lease.nextInstance !== call.from.nextInstance) return { kind: "refused" };
       if (lease.instance !== instance) return { kind: "refused" };
       return put({
         ...(call.facts === undefined ? lease : withFacts(lease, call.facts)),
         leaving: call.leaving,
+        nextInstance: call.dropsNext ? "" : lease.nextInstance,
         renewTime,
       });
     case "queue":

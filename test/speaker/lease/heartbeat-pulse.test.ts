@@ -146,6 +146,15 @@ describe("facts and marks", () => {
     expect(world.lease().meta.annotations[FENCED_BY_ANNOTATION]).toBeUndefined();
   });
 
+  test("next-instance is removed after 30 s", () => {
+    const { world } = acting();
+    annotate(world, "berth.dev/next-instance", "dead/1");
+    world.run(29_000);
+    expect(world.lease().nextInstance).toBe("dead/1");
+    world.run(9_000);
+    expect(world.lease().nextInstance).toBe("");
+  });
+
   test("fenced-by does not disturb a rolling update", () => {
     const { world, old } = acting();
     const fresh = world.boot("new/1", 2);

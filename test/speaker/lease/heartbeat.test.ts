@@ -199,10 +199,13 @@ describe("who acts for a node", () => {
     const first = world.boot("first/1", 2);
     world.run(5_000);
     const second = world.boot("second/1", 3);
-    world.run(60_000);
+    world.run(29_000);
     expect(world.lease().nextInstance).toBe("second/1");
     const queued = (process: Process) => process.sent.filter((call) => call === "queue").length;
     expect([queued(first), queued(second)]).toEqual([1, 1]);
+    // Each tries once more at most when the annotation expires.
+    world.run(30_000);
+    expect(Math.max(queued(first), queued(second))).toBe(2);
   });
 
   test("of two that find a dead one's Lease exactly one takes it", () => {
