@@ -242,9 +242,9 @@ describe("a pool that nobody can serve", () => {
     cluster.run(5_000);
     expect(cluster.invariants.answering(ADDRESS)).toEqual([]);
     for (const name of cluster.names) {
-      for (const one of cluster.names) {
-        cluster.api.putNode(one, nodeObject(one === name ? { labels: EDGE } : {}));
-      }
+      // The new label comes first: with no node selected, the holder would rightly withdraw.
+      cluster.api.putNode(name, nodeObject({ labels: EDGE }));
+      for (const one of cluster.names) if (one !== name) cluster.api.putNode(one, nodeObject());
       cluster.run(5_000);
       expect(cluster.invariants.answering(ADDRESS)).toEqual([name]);
       expectSound(cluster);

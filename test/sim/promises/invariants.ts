@@ -175,7 +175,7 @@ export class Invariants {
       const isRight = nodes.length !== 1 || node === holder;
       if (isRight && this.#wrongSince.size === 0) continue;
       const key = `${host.name} ${vip.address}`;
-      if (isRight || !this.#wireOf(vip.address).connected(holder, host.name) || this.#isExcused()) {
+      if (isRight || !this.#wireOf(vip.address).forwards(holder, host.name) || this.#isExcused()) {
         this.#wrongSince.delete(key);
         continue;
       }

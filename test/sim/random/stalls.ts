@@ -37,6 +37,6 @@ export function stalledFailoverMs(seed: number): number {
   cluster.resetOutages();
   cluster.setApi(false);
   cluster.unplug("n3");
-  cluster.run(3 * STALLED_FAILOVER_MAX_MS);
+  cluster.run(60_000);
   return cluster.longestOutageMs;
 }

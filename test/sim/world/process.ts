@@ -102,8 +102,9 @@ export class SimProcess {
   /** As speaker/worker/frame-port.ts does, once a second: the main thread is there. */
   #sign(): void {
     if (this.dead) return;
-    if (!this.frozen) this.worker.receive({ type: "sign" });
-    this.#time.after(1_000, () => this.#sign());
+    this.worker.receive({ type: "sign" });
+    // A timer that comes due during a stall fires after it.
+    this.#time.after(1_000, () => this.later(() => this.#sign()));
   }
 
   /** How long ago that was, by its own clock. */

@@ -133,7 +133,7 @@ export const startsReplaced: SabotageStory = (sabotage) => {
   cluster.start(holder, pod);
   cluster.run(3_000);
   const { longestMs, violations } = cluster.invariants;
-  return [...violations, ...expected(longestMs < 50, `two answered at once for ${Math.round(longestMs)} ms`)];
+  return [...violations, ...expected(longestMs === 0, `two answered at once for ${Math.round(longestMs)} ms`)];
 };
 
 /** A rolling update of every speaker (F9). */
