@@ -27,9 +27,7 @@ export function onHeard(d: Draft, mac: string, how: HeardInput["how"]): void {
     // A kernel that answers for the address by itself is no candidate, and has taken nothing (E12). A burst asks everybody for four addresses at most: of
     // more that another one has taken, a node that was paused takes the rest, and yields to the next round, 1.1 s later.
     const hasTaken = s.serving === undefined && d.place.ordered.some((one) => one.node === owner);
-    // Only the first reply counts, so that this node probes once it stops believing it, which alerts the owner (onAsked).
-    const isKnown = s.announcer !== undefined && s.announcer.node === owner && s.announcer.atMs >= s.recordSeenMs;
-    if (hasTaken && !isKnown && owner !== undefined) s.announcer = { node: owner, atMs: d.now };
+    if (hasTaken && owner !== undefined) believeReply(d, owner);
     return;
   }
   if (owner !== undefined && how === "announcement") {
@@ -59,6 +57,16 @@ export function onHeard(d: Draft, mac: string, how: HeardInput["how"]): void {
   if (hearLeaver(d, owner, how)) return;
   if (how === "announcement" && yieldByRank(d, owner)) return;
   if (s.reading?.why !== "peer-heard") needRead(d, "peer-heard");
+}
+
+/**
+ * Replies prolong the belief only in a node that was heard to announce. Any other is probed when the belief ends, which
+ * makes it announce (onAsked).
+ */
+function believeReply({ s, now }: Draft, node: string): void {
+  const known = s.announcer;
+  if (known?.node !== node || known.atMs < s.recordSeenMs) s.announcer = { node, atMs: now, onlyReplied: true };
+  else if (known.onlyReplied !== true) s.announcer = { node, atMs: now };
 }
 
 /**

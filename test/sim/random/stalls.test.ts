@@ -1,4 +1,4 @@
-import { expect, test } from "@jest/globals";
+import { expect, jest, test } from "@jest/globals";
 import { IS_FULL } from "../../scale.ts";
 import { ADDRESS, settled, unsound } from "../stories/story.ts";
 import { STALLED_FAILOVER_MAX_MS, stalledFailoverMs, stallRepeatedly } from "./stalls.ts";
@@ -40,4 +40,14 @@ test("one of many addresses that is answered again within the grace period stays
   cluster.wire.unanswered.clear();
   cluster.run(5_000);
   expect(cluster.moves).toEqual([]);
+});
+
+test("without the API server, a taker that replies is not probed, so a stall cannot cost it the address", () => {
+  const { cluster, holder } = settled();
+  const probe = jest.spyOn(cluster.wire, "probe");
+  cluster.setApi(false);
+  cluster.retire(holder);
+  cluster.run(30_000);
+  expect(cluster.moves).toHaveLength(1);
+  expect(probe).not.toHaveBeenCalled();
 });

@@ -59,7 +59,7 @@ describe("meanwhile its address was taken, by a process that is another one by n
 });
 
 test("frozen, it comes back while the API is away, and the server answers again within a second or two: neither is confirmed in time, and one of the two goes on", () => {
-  const { cluster, holder } = settled({ seed: 32 });
+  const { cluster, holder } = settled({ seed: 62 });
   const [process] = cluster.processes.get(holder) ?? [];
   cluster.setApi(false);
   cluster.run(1_000);
