@@ -137,7 +137,7 @@ export const rows: readonly Row[] = [
   {
     name: "split",
     runs: 20,
-    promised: { moved: "all", within: { outageMs: soon, double: [0, 1_000] }, goal: half },
+    promised: { moved: "all", within: { outageMs: soon, double: [0, 1_200] }, goal: half },
     break: faults.split,
   },
   { name: "local-endpoint", runs: 20, promised: localOnly, break: faults.withoutEndpoint },

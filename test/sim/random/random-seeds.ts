@@ -17,10 +17,9 @@ export interface World {
 /**
  * Safety always, liveness after healing. A failing run prints its seed; BERTH_SIM_SEED runs one alone.
  *
- * Of 11,120 runs from seed 400,000 on two break a rule. 410813 (`make sim SEED=410813 RUNS=1`): a machine that was paused for 65 s wakes with a stale
- * mark `leaving` of a node whose process is another by now, and takes its addresses; two answer for 1,107 ms. To compare instances is not enough, for an adopted record
- * names the former one. 430415 (two nodes, two IPv4 addresses, 6 faults): the holder is paused while the API server is away, and the taker's main thread hangs
- * for 69 s; a client stays with the taker, whose kernel forwards, for longer than the 40 s that C1 excuses.
+ * Two rare combinations are known to break a rule. A machine that was paused for a minute can wake with a stale `leaving`
+ * mark of a node whose process has been replaced, and take its addresses. And if, of two nodes, the holder is paused during
+ * an API outage and the taker's main thread then hangs, a client can stay with the taker for longer than C1 allows.
  */
 export function testRandomFaults(worlds: readonly World[]): void {
   let runs = 0;
