@@ -175,7 +175,7 @@ function quarantinedClaim({ pool }: PoolEntry, ledger: Ledger): ConditionClaim |
   return { type: QUARANTINED_CONDITION, status: "True", reason: "ForeignHost", message };
 }
 
-function usersOf(vip: VirtualIP): string {
+export function usersOf(vip: VirtualIP): string {
   return listed(vip.services.map(serviceKey), USERS_NAMED_MAX) || "nobody";
 }
 

@@ -1,11 +1,12 @@
 /** Finds sharing keys that ended up on several addresses. Services keep their addresses, so this is only reported. */
 import { serviceKey } from "../../lib/model/service.ts";
-import { usedByText, type VirtualIP } from "../../lib/model/virtual-ip.ts";
+import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { spaceOf } from "../books/allocator.ts";
 import type { Ledger } from "../books/ledger.ts";
 import { familyOfName } from "../books/vip-names.ts";
 import { askedPools, IPS_ANNOTATION } from "../rules/requests.ts";
-import { joinRefusal } from "../rules/sharing.ts";
+import { joinRefusal, SHARERS_MAX } from "../rules/sharing.ts";
+import { usersOf } from "./pool-status.ts";
 import type { World } from "./problems.ts";
 
 export interface SplitKey {
@@ -20,7 +21,10 @@ export function findSplitKeys(world: World): ReadonlyMap<string, SplitKey> {
   const found = new Map<string, SplitKey>();
   for (const [key, names] of ledger.byKey) {
     const vips = [...names].sort().flatMap((name) => ledger.vips.get(name) ?? []);
-    const entries = vips.flatMap((vip) => scopesOf(vip, ledger).map((scope) => ({ scope, vip })));
+    // A key that has filled one address is meant to continue on the next.
+    const entries = vips
+      .filter(({ services }) => services.length < SHARERS_MAX)
+      .flatMap((vip) => scopesOf(vip, ledger).map((scope) => ({ scope, vip })));
     for (const group of Map.groupBy(entries, ({ scope }) => scope).values()) {
       for (const { vip } of group) {
         const other = group.find((one) => one.vip !== vip)?.vip;
@@ -40,7 +44,7 @@ function scopesOf({ meta, pool, services }: VirtualIP, { allocator }: Ledger): r
 
 function describeSplit(world: World, key: string, vip: VirtualIP, other: VirtualIP): SplitKey {
   const obstacles = [obstacle(world, key, vip, other), obstacle(world, key, other, vip)];
-  const addresses = [vip, other].map(({ address, services }) => `${address} (${usedByText(services)})`).join(" and ");
+  const addresses = [vip, other].map((one) => `${one.address} (${usersOf(one)})`).join(" and ");
   const remedy = `request one of them in all of these Services, with the annotation ${IPS_ANNOTATION}`;
   return {
     message: `the sharing key ${key} is split over ${addresses}: ${obstacles[0] ?? obstacles[1] ?? remedy}`,
