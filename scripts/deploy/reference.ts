@@ -1,7 +1,7 @@
 /** docs/reference.md: the fields of an IPPool, the flags and the metrics, from where each is defined. */
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { parse } from "yaml";
+import { load } from "js-yaml";
 import { controllerCommand } from "../../controller/flags.ts";
 import { speakerCommand } from "../../speaker/flags.ts";
 
@@ -61,7 +61,7 @@ function table(names: Row, rows: readonly Row[]): string {
 }
 
 function poolSpec(): Schema {
-  const crd = parse(readFileSync(join(root, "crds/ippool.yaml"), "utf8")) as {
+  const crd = load(readFileSync(join(root, "crds/ippool.yaml"), "utf8")) as {
     readonly spec: { readonly versions: readonly { readonly schema: { readonly openAPIV3Schema: Schema } }[] };
   };
   const spec = crd.spec.versions[0]?.schema.openAPIV3Schema.properties?.["spec"];

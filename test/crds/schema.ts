@@ -1,6 +1,6 @@
 /** Just enough of structural schemas to compare them with the model and to judge the examples. CEL is judged by a real API server (test/e2e/crds.cases.ts). */
 import { readFileSync } from "node:fs";
-import { parse, parseAllDocuments } from "yaml";
+import { load, loadAll } from "js-yaml";
 import type { Json } from "../../lib/model/decode.ts";
 
 export interface Schema {
@@ -41,7 +41,7 @@ export interface Crd {
 const ROOT = new URL("../../", import.meta.url);
 
 export function readCrd(file: string): Crd {
-  return parse(readFileSync(new URL(`crds/${file}`, ROOT), "utf8"));
+  return load(readFileSync(new URL(`crds/${file}`, ROOT), "utf8")) as Crd;
 }
 
 export function schemaOf(crd: Crd): Schema {
@@ -51,7 +51,7 @@ export function schemaOf(crd: Crd): Schema {
 }
 
 export function readDocuments(path: string): readonly Json[] {
-  return parseAllDocuments(readFileSync(new URL(path, ROOT), "utf8")).map((document) => document.toJS());
+  return loadAll(readFileSync(new URL(path, ROOT), "utf8")) as Json[];
 }
 
 /** Every field of spec and status as a path: `spec.services[].ports[].port`; a map of free keys ends in `{}`. */

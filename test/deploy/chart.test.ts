@@ -1,10 +1,10 @@
 /** What can be said of the chart without Helm; what it renders is in chart/chart.e2e.ts. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "@jest/globals";
-import { parse } from "yaml";
+import { load } from "js-yaml";
 import { imageName } from "../../scripts/image/names.ts";
 
-const read = (path: string): unknown => parse(readFileSync(new URL(`../../${path}`, import.meta.url), "utf8"));
+const read = (path: string): unknown => load(readFileSync(new URL(`../../${path}`, import.meta.url), "utf8"));
 
 test("its version is the package's, and its image the one that make image builds", () => {
   const { version, appVersion } = read("charts/berth/Chart.yaml") as { version: string; appVersion: string };

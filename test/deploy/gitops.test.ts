@@ -1,12 +1,12 @@
 /** What Flux and Argo CD make of pools and Services in all their states. */
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "@jest/globals";
-import { parse } from "yaml";
+import { load } from "js-yaml";
 import { fields, items, type Json, type JsonObject } from "../../lib/model/decode.ts";
 import { Scene } from "../controller/scenarios/scene.ts";
 import { argoHealth, changedFields, fluxStatus } from "./gitops.ts";
 
-const crd = parse(readFileSync(new URL("../../crds/ippool.yaml", import.meta.url), "utf8")) as Json;
+const crd = load(readFileSync(new URL("../../crds/ippool.yaml", import.meta.url), "utf8")) as Json;
 
 /** As the API server has it: with its kind, and the default that the schema gives for a status that nobody has written. */
 function poolIn(scene: Scene, name = "first"): Json {

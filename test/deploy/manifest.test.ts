@@ -1,7 +1,7 @@
 /** deploy/berth.yaml as a cluster would read it: current, and with no more rights than it says. */
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "@jest/globals";
-import { parseAllDocuments } from "yaml";
+import { loadAll } from "js-yaml";
 import { chartManifestPath, manifest, manifestPath } from "../../scripts/deploy/manifest.ts";
 import { imageName, userId } from "../../scripts/image/names.ts";
 
@@ -36,7 +36,7 @@ interface PodSpec {
   }[];
 }
 
-const objects = parseAllDocuments(readFileSync(manifestPath, "utf8")).map((each) => each.toJS() as KubeObject);
+const objects = loadAll(readFileSync(manifestPath, "utf8")) as KubeObject[];
 
 function one(kind: string, name: string): KubeObject {
   const found = objects.filter((each) => each.kind === kind && each.metadata.name === name);

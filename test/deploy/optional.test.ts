@@ -1,7 +1,7 @@
 /** deploy/optional against what it is about: a policy for names that nobody has protects nothing. What it lets through is judged by a real API server (test/e2e/admission.e2e.ts). */
 import { readFileSync } from "node:fs";
 import { expect, test } from "@jest/globals";
-import { parseAllDocuments } from "yaml";
+import { loadAll } from "js-yaml";
 import { FENCED_BY_ANNOTATION, speakerLeaseName } from "../../lib/model/speaker-lease.ts";
 import { manifestPath } from "../../scripts/deploy/manifest.ts";
 
@@ -21,7 +21,7 @@ const text = readFileSync(path, "utf8");
 const objects = documents(text);
 
 function documents(yaml: string): readonly Policy[] {
-  return parseAllDocuments(yaml).map((one) => one.toJS() as Policy);
+  return loadAll(yaml) as Policy[];
 }
 
 test("each policy is in force: it has a binding that denies", () => {

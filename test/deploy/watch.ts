@@ -1,6 +1,6 @@
 /** The alerts and the dashboard of deploy/optional, as tests need them. */
 import { readFileSync } from "node:fs";
-import { parse } from "yaml";
+import { load } from "js-yaml";
 
 export interface Alert {
   readonly alert: string;
@@ -29,7 +29,7 @@ function read(name: string): string {
   return readFileSync(new URL(`../../deploy/optional/${name}`, import.meta.url), "utf8");
 }
 
-export const rules = (parse(read("prometheus-rules.yaml")) as { readonly spec: Rules }).spec;
+export const rules = (load(read("prometheus-rules.yaml")) as { readonly spec: Rules }).spec;
 export const alerts: readonly Alert[] = rules.groups.flatMap((group) => group.rules);
 
 const { panels } = JSON.parse(read("grafana-dashboard.json")) as { readonly panels: readonly Panel[] };

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
-import { parseAllDocuments } from "yaml";
+import { loadAll } from "js-yaml";
 import { fields, items, type Json } from "../../lib/model/decode.ts";
 import { changedFields, fluxStatus } from "../deploy/gitops.ts";
 import type { Lab } from "../lab/lab.ts";
@@ -64,7 +64,7 @@ describe("first light", () => {
     for (const options of [[], flux]) {
       expect(await lab.kubectl(["diff", ...options, "-f", manifestPath])).toMatchObject({ code: 0, stdout: "" });
     }
-    const written = parseAllDocuments(readFileSync(manifestPath, "utf8")).map((each) => each.toJS() as Json);
+    const written = loadAll(readFileSync(manifestPath, "utf8")) as Json[];
     const stored = items(fields(JSON.parse(await berth.kubectl("get", "-f", manifestPath, "-o", "json")))["items"]);
     expect(stored.flatMap((object, at) => changedFields(written[at], object))).toEqual([]);
     const found = JSON.parse(await berth.kubectl("get", "ippool", "first-light", "-o", "json"));

@@ -1,6 +1,6 @@
 /** An import as its user sees it, every IPPool of it checked by the schema, the model and the controller. */
 import { expect } from "@jest/globals";
-import { parseAllDocuments } from "yaml";
+import { loadAll } from "js-yaml";
 import { importFrom, type Product } from "../../../cli/import/import.ts";
 import { compilePool, isFatal } from "../../../controller/pools/pool-config.ts";
 import { fields, type Json, type JsonObject } from "../../../lib/model/decode.ts";
@@ -26,7 +26,7 @@ export function imported(product: Product, ...contents: readonly (string | Uint8
   const { objects, notes, problems, yaml } = importFrom(product, files);
   const pools = objects.filter((one) => one.kind === "IPPool");
   for (const pool of pools) expectValid(pool as unknown as Json);
-  const written = parseAllDocuments(yaml).flatMap((document) => document.toJS() ?? []);
+  const written = loadAll(yaml).flatMap((document) => document ?? []);
   expect(written).toEqual(problems.length === 0 ? pools : []);
   const patches = objects.flatMap((one) => (one.kind === "Service" ? [one] : []));
   return {

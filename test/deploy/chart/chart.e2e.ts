@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "@jest/globals";
-import { parse, parseAllDocuments } from "yaml";
+import { load, loadAll } from "js-yaml";
 import { controllerCommand } from "../../../controller/flags.ts";
 import { manifest } from "../../../scripts/deploy/manifest.ts";
 import { speakerCommand } from "../../../speaker/flags.ts";
@@ -102,9 +102,7 @@ const short = (line: string): string =>
     .replace("spec.template.", "template.");
 
 function objectsOf(yaml: string): Objects {
-  const objects = parseAllDocuments(yaml).map(
-    (each) => each.toJS() as { kind: string; metadata: { name: string } } | null,
-  );
+  const objects = loadAll(yaml) as ({ kind: string; metadata: { name: string } } | null)[];
   return Object.fromEntries(
     objects.flatMap((each) => (each === null ? [] : [[`${each.kind} ${each.metadata.name}`, each]])),
   );
@@ -165,7 +163,7 @@ describe("the chart", () => {
   });
 
   test("every value has an effect that is tried here", () => {
-    const values = leavesOf(parse(readFileSync(join(chartPath, "values.yaml"), "utf8"))).map(([path]) => path);
+    const values = leavesOf(load(readFileSync(join(chartPath, "values.yaml"), "utf8"))).map(([path]) => path);
     const isTried = (path: string) => OWN.test(path) || effects.some(({ set }) => set.startsWith(path));
     expect(values.filter((path) => !isTried(path))).toEqual([]);
   });
