@@ -16,6 +16,8 @@ const SETTINGS = [
   "proc/sys/net/{bridge,core,ipv4,netfilter}/*",
   "proc/sys/net/ipv{4,6}/conf/{all,default}/*",
   "sys/module/{nf_*,ip_vs*,overlay}/parameters/*",
+  // The lab enables controllers here on cgroup v2, and must disable them again.
+  "sys/fs/cgroup/cgroup.subtree_control",
 ];
 
 /** The kernel or a power manager changes these at any time. */

@@ -37,6 +37,16 @@ describe("comparing the host before and after", () => {
     expect(changes()).toEqual([expected]);
   });
 
+  test.each(["", "memory pids"])("reports a cgroup v2 controller that was left enabled in addition to '%s'", (old) => {
+    const path = "sys/fs/cgroup/cgroup.subtree_control";
+    const enabled = `cpuset ${old}`.trim();
+    write(path, `${old}\n`);
+    before = readHostState(root);
+    expect(changes()).toEqual([]);
+    write(path, `${enabled}\n`);
+    expect(changes()).toEqual([`/${path} changed from ${old} to ${enabled}`]);
+  });
+
   test("reports a kubelet's socket that was replaced", () => {
     rmSync(join(root, socket));
     write(socket);
