@@ -39,26 +39,33 @@ interface Output {
 }
 
 const program = new Command("kubectl-berth")
-  .description("Looks at Berth in a cluster: who has which address, who answers for it, and why not.")
-  .version(version, "--version", "print the version")
-  .option("--kubeconfig <file>", "the kubeconfig to use; else KUBECONFIG, ~/.kube/config, or the pod's account")
-  .option("--context <context>", "the context of the kubeconfig to use")
-  .option("-n, --namespace <namespace>", "where the Service is; else the context's namespace")
+  .description(
+    "Inspect and manage Berth: see which Service has each address and which node announces it, and diagnose problems.",
+  )
+  .version(version, "--version", "Print the version")
+  .option(
+    "--kubeconfig <file>",
+    "Path to the kubeconfig file (default: KUBECONFIG, ~/.kube/config, or the pod's service account)",
+  )
+  .option("--context <context>", "Name of the kubeconfig context to use")
+  .option("-n, --namespace <namespace>", "Namespace of the Service (default: the context's namespace)")
   .addHelpText(
     "after",
-    `\nExit codes: 0 done, ${FAILED} failed (the message says why), ${MISUSED} not understood, ${UNWELL} doctor has found a fault.`,
+    `\nExit codes: 0 success, ${FAILED} command failed (see the error message), ${MISUSED} invalid usage, ${UNWELL} doctor found a problem.`,
   )
+  .helpOption("-h, --help", "Show help")
+  .helpCommand("help [command]", "Show help for a command")
   .configureHelp({ showGlobalOptions: true })
   .hook("preAction", (_, command) => {
     if (![...command.args, ...Object.values(command.opts())].includes("")) return;
-    command.error("error: one of the words is empty: is a variable of your shell not set?");
+    command.error("error: an argument or flag value is empty. Check for an unset shell variable");
   })
   .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : MISUSED));
 
 program
   .command("status")
-  .description("what is wrong, the pools, the addresses and who answers, the nodes")
-  .addOption(new Option("-o, --output <form>", "the form of the answer").choices(["json", "yaml", "wide"]))
+  .description("Show problems, pools, addresses and the nodes that announce them")
+  .addOption(new Option("-o, --output <format>", "Output format").choices(["json", "yaml", "wide"]))
   .action(async ({ output }: Output) => {
     const { api } = session();
     const status = statusOf(await readCluster(api));
@@ -67,9 +74,9 @@ program
 
 program
   .command("explain")
-  .argument("<svc/NAME or address>", "what to explain")
-  .description("the way of a connection, link by link, and what to do where it is broken")
-  .addOption(new Option("-o, --output <form>", "the form of the answer").choices(["json", "yaml"]))
+  .argument("<svc/NAME or address>", "Service or IP address to diagnose")
+  .description("Diagnose why a Service or address is unreachable, and suggest a fix")
+  .addOption(new Option("-o, --output <format>", "Output format").choices(["json", "yaml"]))
   .action(async (text: string, { output }: Output) => {
     const { snapshot, subject } = await find(session(), text);
     const chain = "ip" in subject ? explainAddress(snapshot, subject.ip) : explainService(snapshot, subject.service);
@@ -78,8 +85,8 @@ program
 
 program
   .command("doctor")
-  .description("what stands in Berth's way in this cluster, also before it is installed")
-  .addOption(new Option("-o, --output <form>", "the form of the answer").choices(["json", "yaml"]))
+  .description("Check the cluster for problems, before or after installing Berth")
+  .addOption(new Option("-o, --output <format>", "Output format").choices(["json", "yaml"]))
   .action(async ({ output }: Output) => {
     const { api } = session();
     const [cluster, around, workloads] = await Promise.all([
@@ -98,44 +105,42 @@ program
 
 program
   .command("move")
-  .argument("<svc/NAME or address>", "what to move")
-  .requiredOption("--to <node>", "the node that is to answer")
-  .description("hands an address over to another node, where it stays until that node fails; no new connection is lost")
+  .argument("<svc/NAME or address>", "Service or IP address to move")
+  .requiredOption("--to <node>", "Node that should announce the address")
+  .description("Move an address to another node without losing new connections. It stays there until that node fails")
   .action((text: string, { to }: { readonly to: string }) => moveAddresses(session(), text, to, tell));
 
 program
   .command("drain")
   .argument("<node>")
-  .description(
-    "hands all addresses of a node over, and keeps it the last choice until undrain, through its restart too",
-  )
+  .description("Move all addresses off a node. The node is a last resort until you undrain it, even after a reboot")
   .action((node: string) => drainNode(session(), node, tell));
 
 program
   .command("undrain")
   .argument("<node>")
-  .description("ends a drain: the node may have addresses again")
+  .description("Allow a drained node to announce addresses again")
   .action((node: string) => undrainNode(session(), node, tell));
 
 program
   .command("pin")
-  .option("-A, --all-namespaces", "not only those of the namespace")
-  .description(
-    "writes into each Service's annotations the addresses that it has, so that it asks for them from here on",
-  )
+  .option("-A, --all-namespaces", "Pin Services in all namespaces")
+  .description("Annotate each Service so that it requests its current addresses from now on")
   .action(({ allNamespaces = false }: { readonly allNamespaces?: boolean }) => pin(session(), allNamespaces, tell));
 
 program
   .command("renumber")
   .argument("<pool>")
-  .description("gives new addresses to Services whose address the pool does not have any more")
+  .description("Assign new addresses to Services whose address is no longer in the pool")
   .action((pool: string) => renumber(session(), pool, tell));
 
 program
   .command("import")
-  .addArgument(new Argument("<product>", "the load balancer that you come from").choices(PRODUCTS))
-  .argument("[files...]", "its objects as YAML or JSON, - for standard input; without any the cluster is read")
-  .description("writes IPPools out of another load balancer's configuration, for kubectl apply; changes nothing")
+  .addArgument(new Argument("<product>", "Load balancer to migrate from").choices(PRODUCTS))
+  .argument("[files...]", "YAML or JSON files to read, or - for standard input (default: read from the cluster)")
+  .description(
+    "Convert another load balancer's configuration to IPPools and print them for kubectl apply. Makes no changes",
+  )
   .action(async (product: Product, files: readonly string[]) => {
     const sources = files.length > 0 ? readFiles(files) : await readProduct(session().api, product);
     const { yaml, problems } = importFrom(product, sources);
@@ -145,7 +150,7 @@ program
 
 program
   .command("watch")
-  .description("the moves of addresses, as they happen")
+  .description("Watch addresses move between nodes")
   .action(async () => {
     const { api } = session();
     // What keeps it from watching is told at once.
@@ -155,19 +160,19 @@ program
 
 program
   .command("completion")
-  .addArgument(new Argument("<shell>", "the shell that loads it").choices(Object.keys(SCRIPTS)))
-  .description("prints a script that completes commands, flags and what is in the cluster")
+  .addArgument(new Argument("<shell>", "Shell to generate the script for").choices(Object.keys(SCRIPTS)))
+  .description("Print a shell completion script for commands, flags and resource names")
   .addHelpText("after", HOW_TO_LOAD)
   .action((shell: Shell) => void process.stdout.write(SCRIPTS[shell]));
 
 program
   .command("ui")
   .addOption(
-    new Option("--port <number>", "the port of this machine; 0 for any free one")
+    new Option("--port <number>", "Local port to listen on, or 0 for any free port")
       .default(PAGE_PORT)
       .argParser((text) => wholeNumber(text, 0, 65_535)),
   )
-  .description("the same to look at in a browser; the controller serves the page where that is switched on")
+  .description("Serve the status page on a local port. The page must be enabled in the controller")
   .action(({ port }: { readonly port: number }) => showPage(session(), port, tell));
 
 function session(): Session {

@@ -20,16 +20,20 @@ export function parseSubject(text: string, namespace: string, services: readonly
   if (ip.ok) return ok({ ip: ip.value });
   const name = typed.replace(KINDS, "");
   if (!NAME.test(name))
-    return fail(`${typed} is neither an address nor a Service: give 192.0.2.10, or svc/NAME with -n`);
+    return fail(
+      `"${typed}" is not a valid IP address or Service name. Specify an address such as 192.0.2.10, or svc/NAME with -n NAMESPACE`,
+    );
   const key = name.includes("/") ? name : `${namespace}/${name}`;
   const service = services.find(({ meta }) => serviceKey(meta) === key);
   if (service !== undefined) return ok({ service });
   const elsewhere = services.filter(({ meta }) => meta.name === name).map(({ meta }) => meta.namespace);
   if (elsewhere.length > 0) {
     const named = elsewhere.slice(0, NAMED_MAX).map((one) => `-n ${one}`);
-    return fail(`there is no Service ${name} in the namespace ${namespace}, but with ${named.join(" or ")}`);
+    return fail(
+      `Service "${name}" not found in namespace "${namespace}". It exists in another namespace: use ${named.join(" or ")}`,
+    );
   }
-  return fail(`there is no Service ${key}: give svc/NAME, with -n for its namespace, or an address`);
+  return fail(`Service "${key}" not found. Specify svc/NAME with -n NAMESPACE, or an IP address`);
 }
 
 export function vipsOf({ vips }: Pick<Snapshot, "vips">, subject: Subject): readonly VirtualIP[] {

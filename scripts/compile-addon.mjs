@@ -21,7 +21,7 @@ function fail(message) {
 function compile(directory, nodeHome) {
   const gyp = process.env.npm_config_node_gyp;
   if (gyp === undefined) {
-    fail("this script is a step of `npm ci`; run that, or `npm run prepare`.");
+    fail("this script must be run by npm. Run `npm ci` or `npm run prepare`.");
   }
   const run = spawnSync(process.execPath, [gyp, "rebuild", "--loglevel=warn"], {
     cwd: directory,
@@ -32,19 +32,21 @@ function compile(directory, nodeHome) {
   });
   if (run.status !== 0) {
     console.error(run.stdout, run.stderr);
-    fail("raw-socket did not compile (above). It takes python3, make and g++: apt-get install python3 make g++");
+    fail(
+      "raw-socket failed to compile (see the output above). Install the build tools with: apt-get install python3 make g++",
+    );
   }
 }
 
 const major = Number(process.versions.node.split(".")[0]);
 if (major < nodeMajorMin) {
   fail(
-    `scripts run on Node ${process.versions.node}, but need ${nodeMajorMin} or newer; node_modules/.bin/node is missing. Remove node_modules, then run npm ci again (npm 11, with scripts allowed).`,
+    `Node ${nodeMajorMin} or newer is required, but scripts are running on Node ${process.versions.node} because node_modules/.bin/node is missing. Remove node_modules, then run npm ci again (npm 11, with scripts allowed).`,
   );
 }
 const nodeHome = join(root, "node_modules/node/node_modules", `node-${process.platform}-${process.arch}`);
 if (!existsSync(join(nodeHome, "include/node/node.h"))) {
-  fail(`${nodeHome} has no headers; remove node_modules and run npm ci again.`);
+  fail(`Node headers not found in ${nodeHome}. Remove node_modules and run npm ci again.`);
 }
 const addon = join(root, "node_modules/raw-socket");
 const require = createRequire(import.meta.url);

@@ -25,7 +25,9 @@ function platformOf(name) {
   const os = platforms.find((platform) => words.includes(platform));
   const cpu = processors.find((processor) => words.includes(processor));
   if (os === undefined || cpu === undefined) {
-    throw new Error(`${name}: no platform in its name; add its entry to package-lock.json by hand`);
+    throw new Error(
+      `cannot determine the platform from package name "${name}". Add its entry to package-lock.json by hand`,
+    );
   }
   const last = words.at(-1);
   const libc = last.startsWith("musl") ? ["musl"] : last.startsWith("gnu") ? ["glibc"] : undefined;
@@ -52,4 +54,6 @@ for (const [path, entry] of Object.entries(packages)) {
 }
 lock.packages = Object.fromEntries(Object.entries(packages).sort(([a], [b]) => (a < b ? -1 : 1)));
 writeFileSync("package-lock.json", `${JSON.stringify(lock, null, 2)}\n`);
-console.log(added.length === 0 ? "package-lock.json is complete." : `Added ${added.length}: ${added.join(", ")}`);
+console.log(
+  added.length === 0 ? "package-lock.json is complete." : `Added ${added.length} package(s): ${added.join(", ")}`,
+);

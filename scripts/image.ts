@@ -29,7 +29,7 @@ async function main(list: string): Promise<void> {
   });
   console.log(`${imageName} ${written.digest}`);
   for (const { name, sizePacked, sizeUnpacked } of written.images) {
-    console.log(`${name}: ${megabytes(sizePacked)} packed, ${megabytes(sizeUnpacked)} on a node`);
+    console.log(`${name}: ${megabytes(sizePacked)} compressed, ${megabytes(sizeUnpacked)} unpacked`);
   }
   console.log(`${relative(root, archivePath)}: ${megabytes(written.sizePacked)}`);
 }

@@ -9,7 +9,7 @@ import { layPackage } from "./package/lay.ts";
 
 const platforms = process.platform === "linux" ? parsePlatforms("") : undefined;
 if (platforms === undefined) {
-  console.error(`Berth runs on ${platformNames.join(" and ")}, not on ${process.platform}/${process.arch}.`);
+  console.error(`Unsupported platform "${process.platform}/${process.arch}". Supported: ${platformNames.join(", ")}`);
   process.exitCode = 1;
 } else {
   await layPackage(join(root, "build/package"), platforms);

@@ -13,7 +13,7 @@ function createdAt(): Date | string {
   const args = ["log", "-1", "--format=%ct"];
   const seconds = process.env["SOURCE_DATE_EPOCH"] || spawnSync("git", args, { cwd: root, encoding: "utf8" }).stdout;
   if (/^\d{1,11}\s*$/.test(seconds ?? "")) return new Date(Number(seconds) * 1000);
-  return `SOURCE_DATE_EPOCH="${process.env["SOURCE_DATE_EPOCH"] ?? ""}" is no time in seconds since 1970, which it takes where git tells no commit's.`;
+  return `SOURCE_DATE_EPOCH="${process.env["SOURCE_DATE_EPOCH"] ?? ""}" is invalid: must be a time in seconds since 1970. It is required when git cannot provide the commit time.`;
 }
 
 function refuse(problem: string): void {

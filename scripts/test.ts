@@ -42,13 +42,13 @@ function run(stage: Stage): Promise<number | null> {
 /** @param failedStages names of the stages before this one that had a failure */
 async function runStage(stage: Stage, failedStages: ReadonlySet<string>): Promise<Tally> {
   if (stage.rootFiles?.length === 0) {
-    return failure(`${stage.name}: has no test`);
+    return failure(`${stage.name}: no test files found`);
   }
   if (stage.rootFiles !== undefined && process.getuid?.() !== 0) {
     return leaveOut(stage.name, stage.rootFiles);
   }
   if (stage.needs !== undefined && failedStages.has(stage.needs)) {
-    return failure(`${stage.name}: not run, since ${stage.needs} failed`);
+    return failure(`${stage.name}: not run, because ${stage.needs} failed`);
   }
   if (stage.report === undefined) {
     return single(stage.name, await run(stage));
@@ -61,7 +61,7 @@ async function runStage(stage: Stage, failedStages: ReadonlySet<string>): Promis
 
 /** Without root nothing on real interfaces runs; it is said which files, and each counts as one skipped test. */
 function leaveOut(stage: string, files: readonly string[]): Tally {
-  console.log(`Skipped, for want of root (${stage}):${files.map((file) => `\n  ${file}`).join("")}`);
+  console.log(`Skipped tests that require root (${stage}):${files.map((file) => `\n  ${file}`).join("")}`);
   return { ...nothing, skipped: files.length };
 }
 
@@ -109,7 +109,7 @@ async function main(suite = "", number = ""): Promise<void> {
   for (const text of total.failures) {
     console.log(`\nFAILED ${text}`);
   }
-  if (slice !== undefined) console.log(`\nBeside what make test runs: ${slice.told}`);
+  if (slice !== undefined) console.log(`\nRan in addition to the default tests: ${slice.told}`);
   console.log(summaryLine(total));
   process.exitCode = total.failed === 0 ? 0 : 1;
 }

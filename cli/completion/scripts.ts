@@ -78,5 +78,5 @@ export const HOW_TO_LOAD = `
   zsh    source <(kubectl berth completion zsh)
   fish   kubectl berth completion fish | source
 
-This completes kubectl-berth. For "kubectl berth", kubectl's own completion looks for the program under a second name:
+These commands enable completion for kubectl-berth. To complete "kubectl berth" too, create the link that kubectl looks for:
   ln -s kubectl-berth "$(dirname "$(command -v kubectl-berth)")/kubectl_complete-berth"`;

@@ -41,41 +41,48 @@ const NAMED_MAX = 8;
 const OTHERS: readonly { readonly mark: RegExp; readonly problem: string }[] = [
   {
     mark: /\/svclb-/,
-    problem: `ServiceLB writes its own addresses into every Service: ${END_SERVICELB}`,
+    problem: `ServiceLB is running and writes its own addresses to every Service. To disable it, ${END_SERVICELB}`,
   },
   {
     mark: /^[^=]*metallb[^=]*speaker/,
-    problem: "MetalLB's speakers answer for the addresses of its pools: delete their DaemonSet when Berth takes over",
+    problem:
+      "MetalLB speakers are running and announce the addresses in MetalLB's pools. Delete their DaemonSet when you switch to Berth",
   },
   {
     mark: /^svc_enable=(true|t|1)$/i,
     problem:
-      "kube-vip puts the addresses of Services on the nodes: take svc_enable out of its environment when Berth takes over",
+      "kube-vip adds Service addresses to the nodes. Remove svc_enable from its environment when you switch to Berth",
   },
-  { mark: /\/openelb-speaker/, problem: "OpenELB's speakers answer for addresses: remove it when Berth takes over" },
-  { mark: /\/lbnodeagent/, problem: "PureLB puts addresses on the nodes: remove it when Berth takes over" },
+  {
+    mark: /\/openelb-speaker/,
+    problem: "OpenELB speakers are running and announce addresses. Uninstall OpenELB when you switch to Berth",
+  },
+  { mark: /\/lbnodeagent/, problem: "PureLB adds addresses to the nodes. Uninstall PureLB when you switch to Berth" },
 ];
 
 /** These take kube-proxy's place on some interfaces alone. Berth does not read on which; an address elsewhere is dead. */
 const DATA_PLANES: readonly { readonly mark: RegExp; readonly setting: string }[] = [
-  { mark: /\/cilium$/, setting: "Cilium without kube-proxy needs the nodes' interface in its setting devices" },
+  {
+    mark: /\/cilium$/,
+    setting: "If Cilium replaces kube-proxy, its devices setting must include the nodes' interface",
+  },
   {
     mark: /\/calico-node$/,
-    setting: "Calico with eBPF needs the nodes' interface in bpfDataIfacePattern of its FelixConfiguration",
+    setting: "If Calico uses eBPF, bpfDataIfacePattern in its FelixConfiguration must match the nodes' interface",
   },
 ];
 
 /** What to look at in this cluster when an address is not reached. */
 export function unreachedWayOut({ daemonSets = [] }: Surroundings): string {
   const found = DATA_PLANES.filter(({ mark }) => daemonSets.some(({ name }) => mark.test(name)));
-  const settings = found.map(({ setting }) => `${setting}; `).join("");
-  return `is this machine on the nodes' network? ${settings}kubectl berth explain says what stands in the way otherwise`;
+  const settings = found.map(({ setting }) => `${setting}. `).join("");
+  return `Check that this machine is on the nodes' network. ${settings}For other causes, run: kubectl berth explain svc/NAME`;
 }
 
 export function examine(snapshot: Snapshot, around: Surroundings): readonly Finding[] {
   const before = [version(around), proxy(around), ...others(around), ...writers(snapshot, around)];
   if (!around.isInstalled) {
-    const message = "Berth is not installed yet: kubectl apply -f deploy/berth.yaml";
+    const message = "Berth is not installed yet. To install it, run: kubectl apply -f deploy/berth.yaml";
     return [...before, { isGood: true, message }];
   }
   const fault = (message: string): Finding => ({ isGood: false, message });
@@ -89,16 +96,21 @@ export function examine(snapshot: Snapshot, around: Surroundings): readonly Find
 function version({ version }: Surroundings): Finding {
   const minor = Number(/^v1\.(\d+)/.exec(version)?.[1]);
   const isGood = !(minor < MINOR_MIN);
-  return { isGood, message: isGood ? `Kubernetes ${version}` : `Kubernetes ${version}: Berth needs 1.${MINOR_MIN}` };
+  return {
+    isGood,
+    message: isGood
+      ? `Kubernetes ${version}`
+      : `Kubernetes ${version} is not supported. Berth requires 1.${MINOR_MIN} or newer`,
+  };
 }
 
 function proxy({ proxy }: Surroundings): Finding {
   if (proxy === undefined)
-    return { isGood: true, message: "no ConfigMap of kube-proxy to read: its settings are not known" };
+    return { isGood: true, message: "kube-proxy settings were not checked: its ConfigMap is missing or not readable" };
   const { mode, strictARP } = proxy;
   const isGood = mode !== "ipvs" || strictARP;
   const wayOut =
-    "kube-proxy in ipvs mode answers for every address on every node: set ipvs.strictARP to true in its ConfigMap and restart it";
+    "kube-proxy in ipvs mode makes every node reply to ARP for every Service address. Set ipvs.strictARP to true in its ConfigMap and restart it";
   return { isGood, message: isGood ? `kube-proxy in ${mode || "iptables"} mode` : wayOut };
 }
 
@@ -107,13 +119,13 @@ function others({ daemonSets }: Surroundings): readonly Finding[] {
     return [
       {
         isGood: true,
-        message: "DaemonSets are not for this account to list: other load balancers were not looked for",
+        message: "Did not check for other load balancers: you need permission to list DaemonSets",
       },
     ];
   }
   const texts = daemonSets.flatMap(({ name, images, env }) => [name, ...images, ...env]);
   const found = OTHERS.filter(({ mark }) => texts.some((one) => mark.test(one)));
-  if (found.length === 0) return [{ isGood: true, message: "no other load balancer runs on the nodes" }];
+  if (found.length === 0) return [{ isGood: true, message: "No other load balancer found on the nodes" }];
   return found.map(({ problem }) => ({ isGood: false, message: problem }));
 }
 
@@ -125,7 +137,7 @@ function writers(snapshot: Snapshot, { isInstalled }: Surroundings): readonly Fi
       all.map(({ meta }) => serviceKey(meta)),
       NAMED_MAX,
     );
-    const before = `"${writer}" writes the addresses. When Berth takes over: ${otherWriterWayOut(writer)}`;
+    const before = `"${writer}" writes the addresses in the Service status. When you switch to Berth: ${otherWriterWayOut(writer)}`;
     return { isGood: false, message: `${names}: ${isInstalled ? otherWriterMessage(writer, true) : before}` };
   });
 }
@@ -139,9 +151,9 @@ function pools(snapshot: Snapshot): readonly Finding[] {
       ({ family, first }) => interfacesFor(speakers, l2.interfaces, { family, value: first }).length === 0,
     );
     const isGood = far.length === 0;
-    const wayOut = `no node has an interface for ${listed(far.map(formatRange), NAMED_MAX)}: use a range of the nodes' network, or name the interface in spec.l2.interfaces`;
+    const wayOut = `no node has an interface for ${listed(far.map(formatRange), NAMED_MAX)}. Use a range in the nodes' subnet, or set spec.l2.interfaces`;
     const podOverlap = problems.find(({ reason }) => reason === "PodCIDROverlap");
-    const note = podOverlap === undefined ? "on the nodes' network" : `warning: ${podOverlap.message}`;
+    const note = podOverlap === undefined ? "all ranges are on the nodes' network" : `warning: ${podOverlap.message}`;
     return { isGood, message: `IPPool ${name}: ${isGood ? note : wayOut}` };
   });
 }
@@ -152,15 +164,17 @@ function speakers(snapshot: Snapshot): readonly Finding[] {
     const deaf = Object.entries(facts.hearing).flatMap(([name, hears]) => (hears ? [] : [name]));
     const troubles = [
       ...(facts.proxyReady ? [] : [PROXY_NOT_READY]),
-      ...(deaf.length === 0 ? [] : [`nobody is heard on ${deaf.join(", ")}: look at its cable and its switch port`]),
-      ...(facts.uplinkLost.length === 0 ? [] : [`the gateway behind ${facts.uplinkLost.join(", ")} is silent`]),
+      ...(deaf.length === 0 ? [] : [`no traffic received on ${deaf.join(", ")} (check the cable and the switch port)`]),
+      ...(facts.uplinkLost.length === 0 ? [] : [`the gateway on ${facts.uplinkLost.join(", ")} is not responding`]),
       ...(facts.kernelAnswers.length === 0
         ? []
-        : [`its kernel answers for ${listed(facts.kernelAnswers, NAMED_MAX)}: ip -br address there shows where`]),
+        : [
+            `the kernel replies to ARP or NDP for ${listed(facts.kernelAnswers, NAMED_MAX)} (to find the interface, run on the node: ip -br address)`,
+          ]),
     ];
     return {
       isGood: troubles.length === 0,
-      message: `node ${node}: ${troubles.join("; ") || "its speaker sees no fault"}`,
+      message: `Node ${node}: ${troubles.join("; ") || "the speaker reports no problems"}`,
     };
   });
 }

@@ -53,7 +53,7 @@ function describePod(pod: Json, warnings: readonly Json[]): readonly string[] {
     containerFailure(pod) ?? asText(condition(pod, "PodScheduled")["message"]) ?? latestWarning(pod, warnings);
   if (cause === undefined) return [];
   const node = asText(fields(fields(pod)["spec"])["nodeName"]);
-  return [`pod ${parseMeta(pod)?.name}${node === undefined ? "" : ` on node ${node}`} is not ready: ${cause}`];
+  return [`Pod ${parseMeta(pod)?.name}${node === undefined ? "" : ` on node ${node}`} is not ready: ${cause}`];
 }
 
 function containerFailure(pod: Json): string | undefined {

@@ -16,9 +16,11 @@ export function explainAddress(snapshot: Snapshot, ip: Ip): Chain {
   const warning = owner.type === "vip" ? warningLink(snapshot, owner.vip) : undefined;
   const links = [warning ?? poolLink(snapshot, ip), controllerLink(snapshot), useLink(owner)];
   const subject = `Address ${formatIp(ip)}`;
-  if (owner.type !== "vip") return chainOf(subject, links, "a Service that asks for it by berth.dev/ips gets it");
+  if (owner.type !== "vip")
+    return chainOf(subject, links, "A Service can request this address with the berth.dev/ips annotation");
   const users = owner.vip.services.map(serviceKey);
-  const whole = users.length === 0 ? "it is being released" : `see also: kubectl berth explain svc/${users[0]}`;
+  const whole =
+    users.length === 0 ? "The address is being released" : `See also: kubectl berth explain svc/${users[0]}`;
   return chainOf(subject, [...links, ...(users.length === 0 ? [] : [holderLink(snapshot, owner.vip)])], whole);
 }
 
@@ -26,28 +28,28 @@ function poolLink({ world }: Snapshot, ip: Ip): Link {
   const what = "Pool";
   const pool = poolOf(world.ledger.allocator, ip);
   if (pool === undefined) {
-    const wayOut = `no IPPool has ${formatIp(ip)}: add it to one, if it is free on your network`;
-    return { what, state: "broken", lines: ["none has it"], wayOut };
+    const wayOut = `${formatIp(ip)} is not in any IPPool. Add it to one if it is unused on your network`;
+    return { what, state: "broken", lines: ["not in any IPPool"], wayOut };
   }
   const skipped = skippedIn(pool, ip);
   if (skipped === undefined) return { what, state: "ok", lines: [pool.name] };
-  const wayOut = `${formatIp(ip)} is ${skipped.what}: no Service gets it`;
-  return { what, state: "broken", lines: [`${pool.name}, which does not give it out`], wayOut };
+  const wayOut = `${formatIp(ip)} is ${skipped.what}, so it cannot be assigned to a Service`;
+  return { what, state: "broken", lines: [`${pool.name} (reserved address)`], wayOut };
 }
 
 function useLink(owner: Owner): Link {
   const what = "Used by";
   switch (owner.type) {
     case "nobody":
-      return { what, state: "open", lines: ["nobody"] };
+      return { what, state: "open", lines: ["<none>"] };
     case "reserved":
       return { what, state: "open", lines: [owner.key] };
     case "claim":
-      return { what, state: "open", lines: [`${owner.claim.key}, by its status alone`] };
+      return { what, state: "open", lines: [`${owner.claim.key} (only in the Service status)`] };
     case "vip": {
       const { quarantine, services } = owner.vip;
       if (quarantine === undefined) return { what, state: "ok", lines: services.map(serviceKey) };
-      const wayOut = `a host with the MAC ${quarantine.mac} uses it, so it is put aside until ${quarantine.until}: give that host another address`;
+      const wayOut = `The host with MAC ${quarantine.mac} uses this address, so it is quarantined until ${quarantine.until}. Change that host's address`;
       return { what, state: "broken", lines: ["a host outside the cluster"], wayOut };
     }
     default:

@@ -15,14 +15,15 @@ import type { Link } from "./chain.ts";
 /** Nodes that one line names. */
 const NAMED_MAX = 8;
 
-export const PROXY_NOT_READY = "kube-proxy is not ready: curl http://127.0.0.1:10256/healthz there";
+export const PROXY_NOT_READY =
+  "kube-proxy is not ready (to check it, run on the node: curl http://127.0.0.1:10256/healthz)";
 
-const SEE_SPEAKERS = "look at the speakers: kubectl -n berth-system get pods -o wide";
+const SEE_SPEAKERS = "check the speaker pods: kubectl -n berth-system get pods -o wide";
 /** For the reasons whose own text names no way out. */
 const REMEDIES: Partial<Record<ExclusionReason, string>> = {
-  "node-selector": "label a node, or change spec.l2.nodeSelector of the IPPool",
-  "no-such-interface": "name an interface there that ip -br link shows on the nodes",
-  "no-carrier": "look at the cable and the switch's port",
+  "node-selector": "label a node, or change spec.l2.nodeSelector in the IPPool",
+  "no-such-interface": "set spec.l2.interfaces to an interface that exists on the nodes (list them with: ip -br link)",
+  "no-carrier": "check the cable and the switch port",
   "no-speaker": SEE_SPEAKERS,
   "speaker-lease-expired": SEE_SPEAKERS,
 };
@@ -41,12 +42,12 @@ export function holderLink(snapshot: Snapshot, vip: VirtualIP): Link {
   const isSilent = vip.conditions.some(({ type, status }) => type === "Announced" && status === "False");
   const lines = [
     held === undefined || isSilent
-      ? "no node answers for it"
-      : `${named(held.node)} answers on ${held.interface} with ${held.mac}, since ${held.since} (${held.reason})`,
-    ...(next.length === 0 ? [] : [`next in line: ${listed(next.map(named), NAMED_MAX)}`]),
+      ? "not announced by any node"
+      : `announced by ${named(held.node)} on ${held.interface} (MAC ${held.mac}) since ${held.since} (${held.reason})`,
+    ...(next.length === 0 ? [] : [`standby nodes: ${listed(next.map(named), NAMED_MAX)}`]),
     ...[...reasons].map(([reason, nodes]) => {
       const names = nodes.map((one) => one.node);
-      return `not ${listed(names, NAMED_MAX)}: ${exclusionText(reason)}`;
+      return `${listed(names, NAMED_MAX)} not eligible: ${exclusionText(reason)}`;
     }),
   ];
   const [trouble] = troubles;
@@ -56,16 +57,16 @@ export function holderLink(snapshot: Snapshot, vip: VirtualIP): Link {
   }
   if (held === undefined) {
     if (next.length === 0) return { what, state: "broken", lines };
-    const wayOut = `no node answers for ${what} yet: wait a moment; should it last, look into the log of the speaker on ${next[0]}`;
+    const wayOut = `${what} is not announced yet. If this persists, check the speaker logs on ${next[0]}`;
     return { what, state: "open", lines, wayOut };
   }
   if (excluded.some((one) => one.node === held.node && one.reason === "speaker-lease-expired")) {
-    const wayOut = `the speaker on ${held.node} does not renew its Lease: kubectl -n berth-system get pods -o wide`;
+    const wayOut = `The speaker on ${held.node} is not renewing its Lease. Check its pod: kubectl -n berth-system get pods -o wide`;
     return { what, state: "broken", lines: [wayOut, ...lines] };
   }
   if (snapshot.speakers.some(({ node, facts }) => node === held.node && !facts.proxyReady)) {
     // Not broken: the rules that it has written may still carry the traffic.
-    const wayOut = `node ${held.node}: ${PROXY_NOT_READY}`;
+    const wayOut = `Node ${held.node}: ${PROXY_NOT_READY}`;
     return { what, state: "open", lines: [wayOut, ...lines], wayOut };
   }
   return { what, state: "ok", lines };
@@ -82,17 +83,19 @@ export function refusal(snapshot: Snapshot, vip: VirtualIP, node: string): strin
   const { ordered, excluded } = candidates(snapshot, vip);
   const target = ordered.find((one) => one.node === node);
   if (target !== undefined && mustStayDrained(target, ordered))
-    return `${node} cannot have ${vip.address}: it is drained; run kubectl berth undrain ${node} first`;
+    return `cannot move ${vip.address} to node "${node}": the node is drained. First run: kubectl berth undrain ${node}`;
   if (target !== undefined) return undefined;
   const found = excluded.find((one) => one.node === node);
-  if (found !== undefined) return `${node} cannot have ${vip.address}: ${exclusionText(found.reason)}`;
+  if (found !== undefined) return `cannot move ${vip.address} to node "${node}": ${exclusionText(found.reason)}`;
   return missingNode(snapshot, node);
 }
 
 /** What to say of a node that the cluster does not have; undefined if it does. */
 export function missingNode({ nodes }: Pick<Snapshot, "nodes">, node: string): string | undefined {
   const names = nodes.map(({ meta }) => meta.name);
-  return names.includes(node) ? undefined : `there is no node ${node}, but ${listed(names, NAMED_MAX)}`;
+  return names.includes(node)
+    ? undefined
+    : `node "${node}" not found. Available: ${listed(names, NAMED_MAX) || "<none>"}`;
 }
 
 function candidates(snapshot: Snapshot, vip: VirtualIP): ReturnType<typeof candidatesOf> {

@@ -14,22 +14,22 @@ export function poolLines(world: World, service: Service): readonly string[] {
   const active = pools.map(({ name }) => `${name}: ${verdictOn(world, service, name, named)}`);
   const idle = [...world.pools].filter(([name]) => !pools.some((one) => one.name === name));
   const broken = idle.map(([name, entry]) => `${name}: ${unusableText(entry)}`);
-  const missing = named.filter((name) => !world.pools.has(name)).map((name) => `${name}: there is no such IPPool`);
+  const missing = named.filter((name) => !world.pools.has(name)).map((name) => `${name}: IPPool not found`);
   return [...active, ...broken, ...missing];
 }
 
 function verdictOn(world: World, service: Service, name: string, named: readonly string[]): string {
   const space = spaceOf(world.ledger.allocator, name);
   if (space === undefined) return "cannot be used";
-  if (named.length > 0 && !named.includes(name)) return `the Service asks for ${named.join(" or ")}`;
-  if (named.length === 0 && !space.pool.autoAssign) return "gives only to who names it (autoAssign: false)";
+  if (named.length > 0 && !named.includes(name)) return `the Service requests ${named.join(" or ")}`;
+  if (named.length === 0 && !space.pool.autoAssign) return "must be requested by name (autoAssign: false)";
   const rule = ruleProblem(world, service, space.pool);
   if (rule !== undefined) return rule.message;
   const verdicts = familiesOf(service).map((family: Family) => {
     if (space.pool.whole[family] === undefined) return `no IPv${family} addresses`;
     const free = size(space.free[family]);
     return free === 0n
-      ? `no IPv${family} address is free`
+      ? `no free IPv${family} addresses`
       : (quotaProblem(world, service, family, space)?.message ?? `${free} IPv${family} free`);
   });
   return verdicts.join(", ");

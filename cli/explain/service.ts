@@ -43,8 +43,9 @@ function reachText({ ingress, ports }: Service): string {
   const ip = ingress[0]?.ip ?? "";
   const port = ports[0];
   const host = ip.includes(":") ? `[${ip}]` : ip;
-  const how = port?.protocol === "TCP" ? `try curl http://${host}:${port.port}` : `try ${host}, port ${port?.port}`;
-  return `nothing is in the way: ${how} from a machine on the same network`;
+  const how =
+    port?.protocol === "TCP" ? `run: curl http://${host}:${port.port}` : `connect to ${host} port ${port?.port}`;
+  return `No problems found. To test from a machine on the same network, ${how}`;
 }
 
 function kindLink(service: Service): Link {
@@ -55,13 +56,18 @@ function kindLink(service: Service): Link {
     return {
       what,
       state: "broken",
-      lines: [`is of type ${type}`],
-      wayOut: `only type LoadBalancer gets one: ${patch}`,
+      lines: [`type is ${type}`],
+      wayOut: `Only Services of type LoadBalancer get an address. To change the type, run: ${patch}`,
     };
   }
   if (loadBalancerClass !== undefined && loadBalancerClass !== LB_CLASS) {
-    const wayOut = `create it anew with the class ${LB_CLASS} or none: a class cannot be changed`;
-    return { what, state: "broken", lines: [`belongs to the load balancer of class ${loadBalancerClass}`], wayOut };
+    const wayOut = `spec.loadBalancerClass cannot be changed. Recreate the Service with class ${LB_CLASS} or without a class`;
+    return {
+      what,
+      state: "broken",
+      lines: [`spec.loadBalancerClass "${loadBalancerClass}" belongs to another load balancer`],
+      wayOut,
+    };
   }
   const unread = unreadAnnotations(service);
   const lines = [`${ipFamilies.join(" and ")}, externalTrafficPolicy ${externalTrafficPolicy}`];
@@ -71,8 +77,8 @@ function kindLink(service: Service): Link {
 
 export function controllerLink(snapshot: Snapshot): Link {
   const what = "Controller";
-  if (isLed(snapshot)) return { what, state: "ok", lines: ["one leads"] };
-  const lines = ["no controller leads, so no Service gets an address"];
+  if (isLed(snapshot)) return { what, state: "ok", lines: ["running"] };
+  const lines = ["no active controller, so addresses are not being assigned"];
   return { what, state: "broken", lines, wayOut: NO_CONTROLLER };
 }
 
@@ -81,8 +87,13 @@ function addressLink({ world }: Snapshot, service: Service): Link {
   const told = findCondition(withoutPrior(service.conditions), ASSIGNED_CONDITION);
   const pools = poolLines(world, service);
   if (told === undefined) {
-    const lines = ["the controller has not said anything of this Service yet", ...pools];
-    return { what, state: "broken", lines, wayOut: "wait a moment; should it last, look into the controller's log" };
+    const lines = ["the controller has not reported a status for this Service yet", ...pools];
+    return {
+      what,
+      state: "broken",
+      lines,
+      wayOut: "No address is assigned yet. If this persists, check the controller logs",
+    };
   }
   if (told.status === "True" && told.reason === "Assigned") return { what, state: "ok", lines: [told.message] };
   return {
@@ -109,7 +120,7 @@ function sharingLinks({ world }: Snapshot, vips: readonly VirtualIP[]): readonly
 
 function statusLink({ ingress, ingressWriter }: Service): Link {
   const addresses = ingress.map(({ ip, hostname }) => ip || hostname);
-  const line = `"${ingressWriter}" has written ${listed(addresses, 8)}`;
+  const line = `"${ingressWriter}" set the address to ${listed(addresses, 8)}`;
   return { what: "Status", state: "broken", lines: [line], wayOut: otherWriterMessage(ingressWriter, true) ?? line };
 }
 
@@ -126,7 +137,7 @@ function endpointsLink({ slices }: Snapshot, service: Service): Link {
   const labels = Object.entries(service.selector).map(([key, value]) => `${key}=${value}`);
   const wayOut =
     labels.length === 0
-      ? `the Service has no selector and no endpoints: create an EndpointSlice for ${name}`
-      : `no pod is ready: kubectl -n ${namespace} get pods -l ${labels.join()}`;
+      ? `The Service has no selector and no endpoints. Create an EndpointSlice for ${name}`
+      : `No pod is ready. Check the pods: kubectl -n ${namespace} get pods -l ${labels.join()}`;
   return { what, state: "broken", lines, wayOut };
 }

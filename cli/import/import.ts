@@ -99,8 +99,8 @@ export function importFrom(product: Product, files: readonly SourceFile[]): Impo
   if (objects.length + patches.length + report.problems.length === 0) {
     const at = { file: files.map(({ name }) => name).join(", ") || "the input", document: 1, object: "", path: "" };
     const others = listed([...found.kinds], KINDS_MAX);
-    const what = others === "" ? "" : `, but ${others}`;
-    refuse(report, at, "", `has no pools of ${habits.product} to write${what}: import what \`${command}\` prints`);
+    const what = others === "" ? "" : ` (the input contains ${others})`;
+    refuse(report, at, "", `no ${habits.product} pools found${what}. Import the output of \`${command}\``);
   }
   const isAddressed = found.services.some(({ raw }) => (parseService(raw)?.ingress.length ?? 0) > 0);
   if (!isAddressed && objects.length > 0) tellUnlooked(report, pools, command);
@@ -115,13 +115,13 @@ export function importFrom(product: Product, files: readonly SourceFile[]): Impo
 
 /** Without the Services nobody knows who has what cannot be kept. */
 function tellUnlooked(report: Report, pools: readonly NewPool[], command: string): void {
-  const wayOut = `import what \`${command}\` prints`;
-  const text = `no Service with an address is in the input, so that nobody looked whether each can keep it: ${wayOut}`;
+  const wayOut = `To check them, import the output of \`${command}\``;
+  const text = `Existing Service addresses were not checked, because the input contains no Service with an address. ${wayOut}`;
   tell(report, "", text);
   for (const { newName, ranges } of pools) {
     const firsts = ranges.flatMap(({ range }) => firstOf64(range) ?? []);
     if (firsts.length === 0) continue;
-    const text = `never gives out the first address of a /64, which is its routers' own: a Service that has ${firsts.map(formatIp).join(" or ")} gets another one`;
+    const text = `Berth never assigns the first address of a /64, which is reserved for routers. A Service that uses ${firsts.map(formatIp).join(" or ")} will get a new address`;
     tell(report, `IPPool ${newName}`, text);
   }
 }
@@ -146,7 +146,7 @@ function strayPools(report: Report, strays: readonly Ip[], pools: readonly NewPo
     const at = { file: "", document: 1, object: "", path: "" };
     made.push({ at, name, newName: name, ranges: ranges.slice(from, from + ADDRESSES_MAX), autoAssign: false });
     const text =
-      "has addresses of Services that no pool of the input has. Tell your DHCP server to give them to nobody; if a pool is missing, import it too";
+      "This pool contains Service addresses that are not in any imported pool. Exclude them from your DHCP server's range. If a pool is missing from the input, import it too";
     tell(report, `IPPool ${name}`, text);
   }
   return made;

@@ -6,7 +6,7 @@ import type { ServicePatch } from "./services/services.ts";
 
 const COMMENT_WIDTH = 110;
 const PARTIAL =
-  "NOT COMPLETE, so that the IPPools are comments: as soon as there is one, Services whose address is in none get another one. Mend this, or leave out what you do not need, and import again:";
+  "IMPORT FAILED. The IPPools are commented out, because applying only some of them would change the address of every Service that they do not cover. Fix these errors, or remove the input that you do not need, and import again:";
 
 export function writeYaml(
   product: string,
@@ -18,7 +18,7 @@ export function writeYaml(
   const named = new Set(pools.map((pool) => `IPPool ${pool.metadata.name}`));
   const general = notes.filter(({ about }) => !named.has(about));
   const head = [
-    comment(`IPPools for Berth, from ${product}.`),
+    comment(`Berth IPPools imported from ${product}.`),
     ...(problems.length === 0 ? [] : [comment(PARTIAL)]),
     ...problems.map(({ text }) => item(text)),
     ...general.map(({ about, text }) => item(about === "" ? text : `${about}: ${text}`)),
@@ -35,7 +35,7 @@ export function writeYaml(
   const foot =
     commands.length === 0
       ? []
-      : [[comment("Services: run these before Berth's controller starts."), ...commands].join("")];
+      : [[comment("Run these commands to patch Services before the Berth controller starts."), ...commands].join("")];
   return [head.join(""), ...documents, ...foot].join("---\n");
 }
 

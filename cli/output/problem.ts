@@ -4,19 +4,19 @@ import type { BerthError } from "../../lib/runtime/errors.ts";
 
 export function problemText(error: BerthError): string {
   const { code, message } = error;
-  if (code === "internal") return `${message}. This is a fault of kubectl berth itself: please report it`;
+  if (code === "internal") return `${message}. This is a bug in kubectl berth. Please report it`;
   if (!(error instanceof KubeError)) return message;
   if (code === "api-unreachable" || code === "api-timeout") {
-    return `the cluster does not answer (${message}): does kubectl get nodes work, with the same --kubeconfig and --context?`;
+    return `unable to connect to the cluster (${message}). Check that "kubectl get nodes" works with the same --kubeconfig and --context`;
   }
-  if (error.status === 401) return `the cluster does not know who asks (${message}): log in again`;
-  if (error.status === 403) return `this account may not do that (${message}): ${otherAccount(message)}`;
+  if (error.status === 401) return `authentication failed (${message}). Log in to the cluster again`;
+  if (error.status === 403) return `permission denied (${message}). ${otherAccount(message)}`;
   return message;
 }
 
 /** The API server names the account. That of a pod is the controller's, for who runs the command in its image. */
 function otherAccount(message: string): string {
   return message.includes("system:serviceaccount:")
-    ? "run kubectl berth on your own machine, by a kubeconfig whose account may"
-    : "take one that may by --context, or ask for the right; kubectl auth can-i --list shows what you have";
+    ? "Run kubectl berth on your own machine, with a kubeconfig that has this permission"
+    : "Use --context to select a user with this permission, or ask an administrator for it. To list your permissions, run: kubectl auth can-i --list";
 }

@@ -35,13 +35,13 @@ export function statusText({ problems, pools, addresses, nodes }: Status, isWide
   const told = problems.map((one) => `${paint("red", "✗")} ${plain(one)}`);
   const poolRows = pools.flatMap(({ name, use, addresses: ranges }) =>
     use.length === 0
-      ? [[name, "", "gives nothing out", ranges]]
+      ? [[name, "", "no usable addresses", ranges]]
       : use.map((one, at) => [at === 0 ? name : "", bar(one.share), useText(one), at === 0 ? ranges : ""]),
   );
   const addressRows = addresses.map((one) => [
     one.address,
-    one.services || "nobody",
-    one.node || "nobody",
+    one.services || "<none>",
+    one.node || "<none>",
     one.interface,
     one.since,
     ...(isWide ? [one.mac, one.pool, one.reason] : []),
@@ -49,10 +49,10 @@ export function statusText({ problems, pools, addresses, nodes }: Status, isWide
   const nodeRows = nodes.map(({ name, speaker, holds, notes }) => [name, speaker, String(holds), notes.join(", ")]);
   const wide = isWide ? ["MAC", "POOL", "REASON"] : [];
   const parts = [
-    told.length === 0 ? [`${paint("green", "✓")} nothing is wrong`] : told,
+    told.length === 0 ? [`${paint("green", "✓")} No problems found`] : told,
     table(["POOL", "", "IN USE", "ADDRESSES"], poolRows),
     table(["ADDRESS", "SERVICE", "NODE", "INTERFACE", "SINCE", ...wide], addressRows),
-    table(["NODE", "SPEAKER", "HOLDS", ""], nodeRows),
+    table(["NODE", "SPEAKER", "ADDRESSES", ""], nodeRows),
   ];
   return parts
     .filter((lines) => lines.length > 0)

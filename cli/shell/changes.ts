@@ -35,14 +35,14 @@ export async function moveAddresses(session: Session, text: string, to: string, 
   const vips = vipsOf(snapshot, subject);
   const problem = vips.map((vip) => refusal(snapshot, vip, to)).find((one) => one !== undefined);
   if (problem !== undefined) throw new BerthError("bad-flag", problem);
-  if (vips.length === 0) throw new BerthError("not-found", `${text} has no address that could move`);
+  if (vips.length === 0) throw new BerthError("not-found", `${text} has no assigned address to move`);
   for (const vip of vips) {
     if (vip.holder?.node === to) {
-      tell(`${vip.address}: ${to} answers for it already`);
+      tell(`${vip.address} is already announced by ${to}`);
       continue;
     }
     await moveTo(session, vip, to);
-    tell(`${vip.address}: ${vip.holder?.node || "nobody"} → ${to}`);
+    tell(`${vip.address}: ${vip.holder?.node || "<none>"} → ${to}`);
   }
 }
 
@@ -50,12 +50,12 @@ export async function moveAddresses(session: Session, text: string, to: string, 
 export async function drainNode(session: Session, node: string, tell: Tell): Promise<void> {
   await checkNode(session.api, node);
   const left = await drain(session, node, now());
-  if (left.length === 0) return tell(`${node} answers for no address`);
+  if (left.length === 0) return tell(`node/${node} drained`);
   const late = await movable(session.api, left);
   const bound = left.filter((address) => !late.includes(address));
-  if (bound.length > 0) tell(`${node} goes on with ${bound.join(", ")}: no other node may have them`);
+  if (bound.length > 0) tell(`node/${node} still announces ${bound.join(", ")}: no other node is eligible`);
   if (late.length === 0) return;
-  const message = `${node} has not handed ${late.join(", ")} over in time, though another node may answer: it stays drained; look into the log of its speaker`;
+  const message = `timed out waiting for node "${node}" to hand over ${late.join(", ")}, although another node is eligible. The node stays drained. Check its speaker logs`;
   throw new BerthError("api-timeout", message);
 }
 
@@ -69,7 +69,7 @@ async function movable(api: KubeApi, addresses: readonly string[]): Promise<read
 export async function undrainNode({ api }: Session, node: string, tell: Tell): Promise<void> {
   await checkNode(api, node);
   await undrain(api, node);
-  tell(`${node} may have addresses again`);
+  tell(`node/${node} undrained`);
 }
 
 async function checkNode(api: KubeApi, node: string): Promise<void> {
@@ -87,23 +87,27 @@ export async function pin({ api, namespace }: Session, isEverywhere: boolean, te
   for (const { service, addresses } of wishes) {
     const key = serviceKey(service.meta);
     if (asksForMore(service, addresses)) {
-      tell(`${key} is not pinned, since what it asks for is not met: kubectl berth explain svc/${key}`);
+      tell(
+        `${key} not pinned: its current request is not satisfied. For details, run: kubectl berth explain svc/${key}`,
+      );
       continue;
     }
     await annotate(api, pathOf(service), IPS_ANNOTATION, addresses.join());
-    tell(`${key} asks for ${addresses.join(" and ")}`);
+    tell(`${key} pinned to ${addresses.join(" and ")}`);
   }
   if (wishes.length > 0) return;
-  const where = isEverywhere ? "this cluster" : `the namespace ${namespace}: give another by -n, or -A for all`;
-  tell(`no Service has an address in ${where}`);
+  const where = isEverywhere
+    ? "any namespace"
+    : `namespace "${namespace}". Use -n for another namespace, or -A for all`;
+  tell(`No Services with an address found in ${where}`);
 }
 
 /** Services with addresses that the pool does not have any more ask for others. Throws "api-timeout" where one gets none. */
 export async function renumber({ api, sleep }: Session, pool: string, tell: Tell): Promise<void> {
   const before = await readCluster(api);
   if (!before.world.pools.has(pool) && !before.world.ledger.uses.has(pool)) {
-    const names = [...before.world.pools.keys()].join(", ") || "none at all";
-    throw new BerthError("not-found", `there is no IPPool ${pool}, but ${names}`);
+    const names = [...before.world.pools.keys()].join(", ") || "<none>";
+    throw new BerthError("not-found", `IPPool "${pool}" not found. Available: ${names}`);
   }
   const concerned = outside(before, pool);
   const asking = concerned.filter((one) => lostFamilies(before, pool, one).some((family) => asksByName(one, family)));
@@ -124,11 +128,14 @@ export async function renumber({ api, sleep }: Session, pool: string, tell: Tell
   for (const service of free.filter((one) => !late.includes(one)))
     tell(`${serviceKey(service.meta)}: ${has(before, service).join(", ")} → ${has(after, service).join(", ")}`);
   for (const { meta } of asking)
-    tell(`${serviceKey(meta)} asks for its address by name and keeps it: change that annotation or field`);
-  if (concerned.length === 0) tell(`every address of ${pool} that is in use belongs to it`);
+    tell(
+      `${serviceKey(meta)} not renumbered: it requests its address explicitly. Change the annotation or field that requests it`,
+    );
+  if (concerned.length === 0)
+    tell(`Nothing to renumber: all addresses assigned from IPPool "${pool}" are still in the pool`);
   if (isInTime) return;
   const names = late.map(({ meta }) => serviceKey(meta));
-  const message = `no new address within ${RENUMBER_MS / 1_000} s for ${names.join(", ")}: kubectl berth explain svc/${names[0]} says why`;
+  const message = `timed out after ${RENUMBER_MS / 1_000} s waiting for a new address for ${names.join(", ")}. For details, run: kubectl berth explain svc/${names[0]}`;
   throw new BerthError("api-timeout", message);
 }
 

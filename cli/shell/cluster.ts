@@ -95,9 +95,13 @@ async function listOf(api: KubeApi, apiVersion: string, resource: string): Promi
     return await itemsOf(api, apiPath(apiVersion, resource));
   } catch (thrown) {
     if (apiVersion !== API_VERSION || BerthError.from(thrown).code !== "not-found") throw thrown;
-    throw new BerthError("not-found", "Berth is not installed in this cluster: kubectl apply -f deploy/berth.yaml", {
-      cause: thrown,
-    });
+    throw new BerthError(
+      "not-found",
+      "Berth is not installed in this cluster. To install it, run: kubectl apply -f deploy/berth.yaml",
+      {
+        cause: thrown,
+      },
+    );
   }
 }
 

@@ -24,7 +24,7 @@ export function watchMoves(api: KubeApi, tell: (line: string) => void): () => vo
       },
       onSynced: () => {
         moves.begin(vips.list());
-        tell(`${vips.list().length} addresses; their moves follow as they happen, ctrl-c ends it`);
+        tell(`Watching ${vips.list().length} address(es) for moves. Press Ctrl+C to stop`);
       },
     },
     { clock: systemClock, random: systemRandom, log: silentLogger },

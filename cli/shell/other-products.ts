@@ -46,6 +46,6 @@ export async function readProduct(api: KubeApi, product: Product): Promise<reado
   };
   const [own, services] = await Promise.all([Promise.all(LISTS[product].map(read)), read("/api/v1/services")]);
   if (own.flat().length > 0) return [...own.flat(), ...services];
-  const wayOut = "name another by --context, or the files that it was installed from";
-  throw new BerthError("not-found", `this cluster has no configuration of ${product}: ${wayOut}`);
+  const wayOut = "Use --context to select another cluster, or pass the files it was installed from";
+  throw new BerthError("not-found", `no ${product} configuration found in this cluster. ${wayOut}`);
 }

@@ -30,10 +30,10 @@ async function tryOne(
       resolve(text);
     };
     socket.on("connect", () => end(""));
-    socket.on("timeout", () => end(`no answer within ${TIMEOUT_MS / 1_000} s`));
+    socket.on("timeout", () => end(`timed out after ${TIMEOUT_MS / 1_000} s`));
     socket.on("error", ({ message }) => end(message));
   });
   const subject = `${name}: ${ip} port ${port}`;
-  if (error === "") return { isGood: true, message: `${subject} is reached from here` };
-  return { isGood: false, message: `${subject} is not reached from here (${error}): ${wayOut}` };
+  if (error === "") return { isGood: true, message: `${subject} is reachable from this machine` };
+  return { isGood: false, message: `${subject} is not reachable from this machine (${error}). ${wayOut}` };
 }

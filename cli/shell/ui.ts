@@ -11,8 +11,8 @@ import type { Session } from "./session.ts";
 const NAMESPACE = "berth-system";
 const SELECTOR = "app.kubernetes.io/name=berth,app.kubernetes.io/component=controller";
 const OFF =
-  "the page is off. Switch it on, and try again when the controllers have started anew: kubectl -n berth-system set env deployment/berth-controller BERTH_UI=true";
-const RIGHTS = "it takes the verbs list on pods, get and create on pods/portforward, in the namespace berth-system";
+  "the status page is disabled. Enable it with this command, then retry after the controllers have restarted: kubectl -n berth-system set env deployment/berth-controller BERTH_UI=true";
+const RIGHTS = "You need permission to list pods, and to get and create pods/portforward, in namespace berth-system";
 
 /** Ends with the process. A port of 0 lets the kernel choose. */
 export async function showPage(session: Session, port: number, tell: (line: string) => void): Promise<void> {
@@ -31,7 +31,7 @@ export async function showPage(session: Session, port: number, tell: (line: stri
   const listens = new Promise((resolve, reject) => server.once("listening", resolve).once("error", reject));
   server.listen(port, "127.0.0.1");
   await listens.catch((thrown: unknown) => {
-    const message = `cannot listen on port ${port} of this machine (${BerthError.from(thrown).message}): choose another one with --port`;
+    const message = `cannot listen on local port ${port} (${BerthError.from(thrown).message}). Use --port to choose another port`;
     throw new BerthError("os", message, { cause: thrown });
   });
   const bound = server.address();
@@ -41,7 +41,7 @@ export async function showPage(session: Session, port: number, tell: (line: stri
     () => false,
   );
   if (!isShown) throw new BerthError("not-found", problem || OFF);
-  tell(`${url} shows Berth; ctrl-c ends it`);
+  tell(`${url} serves the Berth status page. Press Ctrl+C to stop`);
 }
 
 async function joinPage({ api, forward }: Session, socket: Socket): Promise<void> {
@@ -50,7 +50,7 @@ async function joinPage({ api, forward }: Session, socket: Socket): Promise<void
   } catch (thrown) {
     const { message } = BerthError.from(thrown);
     if (thrown instanceof KubeError && thrown.status === 403) {
-      throw new BerthError("api-refused", `you may not see the page (${message}): ${RIGHTS}`, { cause: thrown });
+      throw new BerthError("api-refused", `cannot access the status page (${message}). ${RIGHTS}`, { cause: thrown });
     }
     throw message.includes("connection refused") ? new BerthError("not-found", OFF, { cause: thrown }) : thrown;
   }
@@ -67,5 +67,5 @@ async function findController(api: Session["api"]): Promise<string> {
   });
   const [first] = ready.sort((left, right) => (left.creationTimestamp > right.creationTimestamp ? -1 : 1));
   if (first !== undefined) return first.name;
-  throw new BerthError("not-found", `no controller is ready: kubectl -n ${NAMESPACE} get pods`);
+  throw new BerthError("not-found", `no controller pod is ready. Check the pods: kubectl -n ${NAMESPACE} get pods`);
 }

@@ -33,12 +33,12 @@ export async function moveTo(
     await annotate(api, path, MOVE_TO_ANNOTATION, request);
     await comesTrue(
       sleep,
-      `waiting for ${node} to answer for ${address}`,
+      `waiting for ${node} to announce ${address}`,
       async () => isInterrupted || (await isThere()),
     );
     if (await isThere()) return;
-    const when = isInterrupted ? "before the interrupt" : `within ${WAIT_MS / 1_000} s`;
-    const message = `${address} has not moved to ${node} ${when}, so the move is cancelled: kubectl berth explain ${address} says who may have it`;
+    const when = isInterrupted ? "interrupted" : `timed out after ${WAIT_MS / 1_000} s`;
+    const message = `the move of ${address} to node "${node}" was cancelled: ${when}. To see which nodes are eligible, run: kubectl berth explain ${address}`;
     throw new BerthError("api-timeout", message);
   } catch (thrown) {
     await cancelMove(api, meta.name, request);
@@ -64,7 +64,7 @@ async function cancelMove(api: KubeApi, name: string, request: string): Promise<
     const remedy = `kubectl annotate virtualip ${name} ${MOVE_TO_ANNOTATION}-`;
     throw new BerthError(
       "api-timeout",
-      `the move failed and may still happen later (${message}); cancel it with: ${remedy}`,
+      `the move failed and could not be cancelled (${message}), so it may still happen later. To cancel it, run: ${remedy}`,
     );
   }
 }
@@ -73,7 +73,7 @@ async function cancelMove(api: KubeApi, name: string, request: string): Promise<
 export async function drain({ api, sleep }: Session, node: string, nowText: string): Promise<readonly string[]> {
   await annotate(api, apiPath("v1", "nodes", { name: node }), DRAINED_ANNOTATION, nowText);
   let held: readonly string[] = [];
-  await comesTrue(sleep, `waiting for ${node} to hand its addresses over`, async () => {
+  await comesTrue(sleep, `waiting for ${node} to hand over its addresses`, async () => {
     const vips = items(fields(await api.get(apiPath(API_VERSION, "virtualips")))["items"]);
     held = vips.flatMap((raw) => {
       const vip = parseVirtualIP(raw);

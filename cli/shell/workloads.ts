@@ -14,7 +14,8 @@ export async function examineWorkloads(api: KubeApi): Promise<readonly Finding[]
     return checkRollouts(await readWorkloads(api));
   } catch (thrown) {
     if (!isForbidden(thrown)) throw thrown;
-    const message = "Berth's pods were not checked: this account may not list workloads, pods or events";
+    const message =
+      "Berth's pods were not checked: you need permission to list DaemonSets, Deployments, pods and events";
     return [{ isGood: true, message }];
   }
 }

@@ -55,7 +55,7 @@ export async function layApp(platform: Platform, version?: string): Promise<read
 
 /** Loads both addons, and calls the C library by one of them. */
 const loadAddons = `require("raw-socket");
-if (require("koffi").load(null).func("int abs(int)")(-26) !== 26) throw new Error("koffi calls no function");`;
+if (require("koffi").load(null).func("int abs(int)")(-26) !== 26) throw new Error("koffi failed to call a C function");`;
 
 /**
  * Starts what lies in the tree, far enough to load the addons and to print the programs' flags: an image that cannot start fails here.
@@ -86,7 +86,7 @@ export function packagesIn(inputs: readonly string[]): string[] {
 
 function present(): Readonly<Record<string, string>> {
   const missing = Object.values(programs).filter((source) => !existsSync(join(root, source)));
-  if (missing.length > 0) throw new Error(`no ${missing.join(", no ")}: the image would be without it`);
+  if (missing.length > 0) throw new Error(`cannot build the image: source file not found: ${missing.join(", ")}`);
   return programs;
 }
 
@@ -102,7 +102,7 @@ function nativeFiles(platform: Platform): { readonly source: string; readonly pa
     return patterns.flatMap((pattern) => {
       const found = globSync(`${name}/${pattern}`, { cwd: packages }).sort();
       if (found.length === 0) {
-        throw new Error(`node_modules/${name}/${pattern} is missing: make deps`);
+        throw new Error(`node_modules/${name}/${pattern} not found. Run: make deps`);
       }
       return found.map((path) => ({ source: join(packages, path), path }));
     });

@@ -48,7 +48,7 @@ function placeNode({ native, tree, triplet }: Platform, node: string): void {
   try {
     run([native ? "strip" : `${triplet}-strip`, "-o", stripped, node]);
   } catch {
-    console.log("No strip on this machine (package binutils): the image carries Node's symbols.");
+    console.log("Could not run strip (package binutils). The image will include Node's symbol table.");
   }
   const useful = existsSync(stripped) && statSync(stripped).size < statSync(node).size;
   place(useful ? stripped : node, join(tree, "usr/local/bin/node"), "program");
@@ -70,7 +70,7 @@ function libraries(platform: Platform, programs: readonly string[]): string[] {
 export function parseLdd(output: string): string[] {
   const missing = /^\s*(\S+) => not found/m.exec(output);
   if (missing !== null) {
-    throw new Error(`${missing[1]} is not on this machine; the image needs it`);
+    throw new Error(`shared library ${missing[1]} not found on this machine. The image requires it`);
   }
   return [...output.matchAll(/^\s*[^\s/]+ => (\/\S+) \(0x/gm)].map(([, path = ""]) => path);
 }

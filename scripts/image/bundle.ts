@@ -47,7 +47,11 @@ const forwarding: readonly Absent[] = [
     stub: "export const AppsV1Api = undefined, CoreV1Api = undefined;",
   },
   // Native code that is not installed; ws does without where they do not load.
-  { importer: /\/ws\/lib\//, path: /^(bufferutil|utf-8-validate)$/, stub: 'throw new Error("left out");' },
+  {
+    importer: /\/ws\/lib\//,
+    path: /^(bufferutil|utf-8-validate)$/,
+    stub: 'throw new Error("module excluded from the bundle");',
+  },
 ];
 
 /** Fails the build when one of the above matches nothing any more: the package has changed, and something new is in the bundle. */
@@ -68,7 +72,7 @@ const leaveOut = (absent: readonly Absent[]): Plugin => ({
     onEnd(() => ({
       errors: absent
         .filter((one) => !found.has(one))
-        .map((one) => ({ text: `nothing imports ${one.path}: was to be left out` })),
+        .map((one) => ({ text: `bundle exclusion ${one.path} matches no import. Update scripts/image/bundle.ts` })),
     }));
   },
 });
@@ -140,7 +144,7 @@ export function cliOptions(path: string, version?: string, interpreter = "/usr/b
 
 /** Node 22 has no Error.isError; what is older lacks more, and would say so in words that help nobody. */
 const olderNode = `if (Number.parseInt(process.versions.node) < 22) {
-  console.error("error: kubectl berth needs Node 22 or newer, and " + process.execPath + " is " + process.versions.node);
+  console.error("error: kubectl berth requires Node 22 or newer, but " + process.execPath + " is " + process.versions.node);
   process.exit(1);
 }
 Error.isError ??= (one) => one instanceof Error;`;

@@ -23,7 +23,7 @@ export function prepare(platform: Platform): void {
   const stamp = join(platform.directory, "complete");
   const wanted = createHash("sha256").update(lock).digest("hex");
   if (existsSync(stamp) && readFileSync(stamp, "utf8") === wanted) return;
-  console.log(`Fetching what linux/${platform.architecture} takes`);
+  console.log(`Fetching dependencies for linux/${platform.architecture}`);
   rmSync(platform.directory, { recursive: true, force: true });
   const { packages } = JSON.parse(lock) as Lock;
   fetchPackage(platform, `node-linux-${platform.node}`, packages["node_modules/node"]?.version);
@@ -54,7 +54,9 @@ function fetchPackage({ directory }: Platform, name: string, version: string | u
     const path = join(target, archive);
     const found = `sha512-${createHash("sha512").update(readFileSync(path)).digest("base64")}`;
     if (integrity !== undefined && integrity !== found) {
-      throw new Error(`${name}@${version} has ${found}, not the ${integrity} of package-lock.json`);
+      throw new Error(
+        `integrity check failed for ${name}@${version}: got ${found}, but package-lock.json expects ${integrity}`,
+      );
     }
     run(["tar", "--extract", "--strip-components=1", "--file", archive], { cwd: target });
     rmSync(path);
@@ -96,10 +98,13 @@ function fetchLibraries({ architecture, directory, system }: Platform): void {
     const install = ["install", "-q", "-y", "--no-install-recommends", "--download-only"];
     run(["apt-get", ...options, ...install, ...libraryPackages]);
   } catch (error) {
-    const advice = `apt-get finds no packages for ${architecture}. Add a source that has them to /etc/apt/sources.list.d`;
-    throw new Error(`${advice} (Ubuntu's stand in a place of their own), or build on a machine with that processor.`, {
-      cause: error,
-    });
+    const advice = `apt-get found no packages for ${architecture}. Add a source that provides them to /etc/apt/sources.list.d`;
+    throw new Error(
+      `${advice} (Ubuntu hosts them in a separate repository), or build on a machine with that architecture.`,
+      {
+        cause: error,
+      },
+    );
   }
   layUsr(system);
   const archives = globSync(join(apt, "cache/archives/*.deb")).sort();

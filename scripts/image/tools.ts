@@ -46,7 +46,7 @@ export function missingTools(platforms: readonly Platform[]): string[] {
 export function readyPlatforms(list: string): readonly Platform[] | string {
   const platforms = parsePlatforms(list);
   if (platforms === undefined) {
-    return `Images are built for ${platformNames.join(" and ")}, not for ${list || process.arch}`;
+    return `Unsupported platform "${list || process.arch}". Supported: ${platformNames.join(", ")}`;
   }
   return ensureTools(platforms) ?? platforms;
 }
@@ -57,10 +57,10 @@ export function ensureTools(platforms: readonly Platform[]): string | undefined 
   if (missing.length === 0) return undefined;
   const names = missing.join(" ");
   if (find("apt-get") === undefined) {
-    return `An image for another processor is built on Debian or Ubuntu (there it takes ${names}), or on a machine with that processor.`;
+    return `Cross-building an image requires Debian or Ubuntu with ${names}. Alternatively, build on a machine with the target architecture.`;
   }
   if (process.getuid?.() !== 0) {
-    return `An image for another processor takes ${names}: sudo apt-get install ${names}`;
+    return `Cross-building an image requires additional packages. Run: sudo apt-get install ${names}`;
   }
   console.log(`Installing Debian packages: ${names}`);
   const env = { ...process.env, DEBIAN_FRONTEND: "noninteractive" };

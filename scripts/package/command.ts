@@ -21,7 +21,7 @@ function refuse(problem: string, wayOut: string): never {
 if (major(process.versions.node) < major(NODE_BUILT_WITH)) {
   refuse(
     `Node ${process.versions.node} (${process.execPath}) is too old.`,
-    `Put Node ${major(NODE_BUILT_WITH)} first in PATH, or start this file with it: /path/to/node ${__filename}`,
+    `Put Node ${major(NODE_BUILT_WITH)} first in PATH, or run this file with it directly: /path/to/node ${__filename}`,
   );
 }
 try {
@@ -31,7 +31,7 @@ try {
   const [reason] = (thrown instanceof Error ? thrown.message : String(thrown)).split("\n");
   const built = readdirSync(__dirname).filter((name) => name.startsWith("linux-"));
   refuse(
-    `its program for ${here} does not load: ${reason}`,
-    `This package was built for ${built.join(" and ")}, with glibc and Node ${NODE_BUILT_WITH}. The npm package of a release has all processors that Berth runs on; an install from the git repository compiles it for this machine (python3, make and g++).`,
+    `failed to load the program for ${here}: ${reason}`,
+    `This package was built for ${built.join(" and ")}, with glibc and Node ${NODE_BUILT_WITH}. Install a released npm package, which includes all supported architectures, or install from the git repository to compile for this machine (requires python3, make and g++).`,
   );
 }

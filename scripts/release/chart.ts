@@ -10,7 +10,7 @@ import type { Wanted } from "./wanted.ts";
 function edit(path: string, changes: readonly (readonly [RegExp, string])[]): void {
   const text = changes.reduce(
     (before, [pattern, line]) => {
-      if (!pattern.test(before)) throw new Error(`${path} has no line ${pattern}: the release would lack ${line}`);
+      if (!pattern.test(before)) throw new Error(`cannot set ${line} in ${path}: no line matches ${pattern}`);
       return before.replace(pattern, () => line);
     },
     readFileSync(path, "utf8"),

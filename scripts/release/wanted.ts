@@ -19,11 +19,11 @@ const example = "make release VERSION=1.2.3 IMAGE=registry.example.com/berth";
 /** Checks both; else what is wrong, and the way out. */
 export function parseWanted(version: string, image: string): Wanted | string {
   if (!versionForm.test(version) || version.length > 128) {
-    return `VERSION="${version}" is no version such as 1.2.3 or 1.2.3-rc.1, without a v before it: ${example}`;
+    return `VERSION="${version}" is invalid: must be a version such as 1.2.3 or 1.2.3-rc.1, without a leading v. Example: ${example}`;
   }
   const [host = "", ...path] = image.split("/");
   if (!hostForm.test(host) || !pathForm.test(path.join("/"))) {
-    return `IMAGE="${image}" is no image's name: the registry's host, then a path in lower case, without a tag: ${example}`;
+    return `IMAGE="${image}" is invalid: must be a registry host followed by a lowercase path, without a tag. Example: ${example}`;
   }
   return { version, image };
 }

@@ -58,14 +58,14 @@ interface JestReport {
 export function ofJest(stage: string, reportText: string | undefined, exitCode: number | null): Tally {
   const report = reportText === undefined ? undefined : readReport(reportText);
   if (report === undefined) {
-    return failure(`${stage}: jest left no report; ${ending(exitCode)}`);
+    return failure(`${stage}: jest wrote no report; ${ending(exitCode)}`);
   }
   const tally = report.testResults.map(ofFile).reduce(add, nothing);
   if (tally.failed === 0 && exitCode !== 0) {
-    return add(tally, failure(`${stage}: no test failed, yet ${ending(exitCode)}`));
+    return add(tally, failure(`${stage}: no test failed, but ${ending(exitCode)}`));
   }
   if (tally.passed + tally.failed + tally.skipped === 0) {
-    return failure(`${stage}: ran no test`);
+    return failure(`${stage}: no tests ran`);
   }
   return tally;
 }
@@ -93,11 +93,13 @@ function ofFile(file: JestReport["testResults"][number]): Tally {
   });
   const tally = tests.reduce(add, nothing);
   if (file.status === "failed" && tally.failed === 0) {
-    return add(tally, failure(`${file.name}: did not run\n${file.message}`));
+    return add(tally, failure(`${file.name}: failed to run\n${file.message}`));
   }
   return tally;
 }
 
 function ending(exitCode: number | null): string {
-  return exitCode === null ? "it was ended by a signal or by its time limit" : `it exited with ${exitCode}`;
+  return exitCode === null
+    ? "the process was killed by a signal or timed out"
+    : `the process exited with code ${exitCode}`;
 }

@@ -47,8 +47,8 @@ test("move: the wish is for the record that was seen, and it is told when it has
 });
 
 test.each([
-  ["a node that is none", "web", "n9", "there is no node n9, but n1, n2"],
-  ["a Service without an address", "bare", "n2", "bare has no address that could move"],
+  ["a node that is none", "web", "n9", 'node "n9" not found. Available: n1, n2'],
+  ["a Service without an address", "bare", "n2", "bare has no assigned address to move"],
 ])("move: %s", async (_, what, to, problem) => {
   const { session, written, tell } = scene({ services: [...(WELL["services"] ?? []), service("bare")] });
   await expect(moveAddresses(session, what, to, tell)).rejects.toThrow(problem);
@@ -57,7 +57,7 @@ test.each([
 
 test("move: a drained node is refused", async () => {
   const { session, written, tell } = scene({ nodes: [node("n1"), drained("n2")] });
-  await expect(moveAddresses(session, "web", "n2", tell)).rejects.toThrow("run kubectl berth undrain n2 first");
+  await expect(moveAddresses(session, "web", "n2", tell)).rejects.toThrow("First run: kubectl berth undrain n2");
   expect(written).toEqual([]);
 });
 
@@ -83,9 +83,9 @@ describe("move: a request that is not carried out", () => {
   }
 
   test.each([
-    ["a timeout", async () => undefined, "within 10 s, so the move is cancelled"],
+    ["a timeout", async () => undefined, "was cancelled: timed out after 10 s"],
     ["an error", () => Promise.reject(new Error("broken")), "broken"],
-    ["a signal", async () => process.listeners("SIGINT").at(-1)?.("SIGINT"), "before the interrupt"],
+    ["a signal", async () => process.listeners("SIGINT").at(-1)?.("SIGINT"), "was cancelled: interrupted"],
   ])("is removed after %s", async (_, sleep, message) => {
     const { done, removals } = stuck("n2/1", sleep);
     await expect(done).rejects.toThrow(message);
@@ -94,7 +94,7 @@ describe("move: a request that is not carried out", () => {
 
   test("does not remove another user's request", async () => {
     const { done, removals } = stuck("n3/1");
-    await expect(done).rejects.toThrow("has not moved");
+    await expect(done).rejects.toThrow("was cancelled: timed out");
     expect(removals).toEqual([]);
   });
 
@@ -113,14 +113,14 @@ test("drain and undrain: the node is marked until the mark is taken off", async 
     expect.stringMatching(/^nodes\/n1 \{"berth.dev\/drained":"2/),
     'nodes/n1 {"berth.dev/drained":null}',
   ]);
-  expect(told).toEqual(["n1 answers for no address", "n1 may have addresses again"]);
+  expect(told).toEqual(["node/n1 drained", "node/n1 undrained"]);
 });
 
 test("pin: each Service asks for what it has", async () => {
   const { session, written, told, tell } = scene({ services: [...(WELL["services"] ?? []), service("bare")] });
   await pin(session, false, tell);
   expect(written).toEqual(['services/web {"berth.dev/ips":"10.0.0.10"}']);
-  expect(told).toEqual(["default/web asks for 10.0.0.10"]);
+  expect(told).toEqual(["default/web pinned to 10.0.0.10"]);
   const elsewhere = scene({});
   await pin({ ...elsewhere.session, namespace: "shop" }, false, elsewhere.tell);
   expect(elsewhere.written).toEqual([]);
@@ -146,20 +146,24 @@ test("renumber: who is outside the pool gets another address, but for who asks f
   expect(written).toEqual([expect.stringMatching(/^services\/web \{"berth.dev\/renumber":"2/)]);
   expect(told).toEqual([
     "default/web: 10.0.0.10 → 192.168.5.10",
-    "default/named asks for its address by name and keeps it: change that annotation or field",
+    "default/named not renumbered: it requests its address explicitly. Change the annotation or field that requests it",
   ]);
-  await expect(renumber(session, "wan", tell)).rejects.toThrow("there is no IPPool wan, but lan");
+  await expect(renumber(session, "wan", tell)).rejects.toThrow('IPPool "wan" not found. Available: lan');
 });
 
 test("renumber: it fails where a Service still has its old address in the end", async () => {
   const { session, told, tell } = scene({ ippools: [pool("lan", ["192.168.5.10-192.168.5.20"])] });
-  await expect(renumber(session, "lan", tell)).rejects.toThrow("no new address within 60 s for default/web");
+  await expect(renumber(session, "lan", tell)).rejects.toThrow(
+    "timed out after 60 s waiting for a new address for default/web",
+  );
   expect(told).toEqual([]);
 });
 
 test("drain: it fails where an address stays that another node may have", async () => {
   const { session, told, tell } = scene({ nodes: [drained("n1"), node("n2")] });
-  await expect(drainNode(session, "n1", tell)).rejects.toThrow("n1 has not handed 10.0.0.10 over");
+  await expect(drainNode(session, "n1", tell)).rejects.toThrow(
+    'timed out waiting for node "n1" to hand over 10.0.0.10',
+  );
   expect(told).toEqual([]);
 });
 
@@ -169,7 +173,7 @@ test.each([
 ])("drain: an address stays where %s", async (_, nodes) => {
   const { session, told, tell } = scene({ nodes });
   await drainNode(session, "n1", tell);
-  expect(told).toEqual(["n1 goes on with 10.0.0.10: no other node may have them"]);
+  expect(told).toEqual(["node/n1 still announces 10.0.0.10: no other node is eligible"]);
 });
 
 test.each<readonly [string, ServiceParts]>([
@@ -181,7 +185,7 @@ test.each<readonly [string, ServiceParts]>([
   const { session, written, told, tell } = scene({ services: [service("web", { ip: "10.0.0.10", ...parts })] });
   await pin(session, false, tell);
   expect(written).toEqual([]);
-  expect(told).toEqual([expect.stringContaining("default/web is not pinned")]);
+  expect(told).toEqual([expect.stringContaining("default/web not pinned")]);
 });
 
 test.each<[string, string, Readonly<Record<string, string>>, RegExp]>([

@@ -29,7 +29,7 @@ const written = (writer: string, ip = "10.0.0.10", spec: object = {}): Json =>
 test.each([
   ["kube-system/cilium", /Cilium.*devices/],
   ["calico-system/calico-node", /Calico.*bpfDataIfacePattern/],
-  ["kube-system/kube-proxy", /network\? kubectl berth explain/],
+  ["kube-system/kube-proxy", /network\. For other causes, run: kubectl berth explain/],
 ])("an address that is not reached beside %s: what to look at", (name, wayOut) => {
   expect(unreachedWayOut({ ...AROUND, ...running(name) })).toMatch(wayOut);
 });
@@ -39,14 +39,14 @@ test("a healthy cluster has no fault", async () => {
 });
 
 test.each<readonly [string, Lists, Partial<Surroundings>, readonly string[]]>([
-  ["an old Kubernetes", {}, { version: "v1.28.4+k3s1" }, ["Berth needs 1.31"]],
-  ["ipvs without strictARP", {}, { proxy: { mode: "ipvs", strictARP: false } }, ["set ipvs.strictARP to true"]],
+  ["an old Kubernetes", {}, { version: "v1.28.4+k3s1" }, ["Berth requires 1.31"]],
+  ["ipvs without strictARP", {}, { proxy: { mode: "ipvs", strictARP: false } }, ["Set ipvs.strictARP to true"]],
   ["ipvs with it", {}, { proxy: { mode: "ipvs", strictARP: true } }, []],
   ["k3s's own load balancer", {}, running("kube-system/svclb-web-1f2e"), ["--disable=servicelb"]],
-  ["MetalLB", {}, running("metallb-system/speaker"), ["MetalLB's speakers answer"]],
-  ["MetalLB in another namespace", {}, running("network/metallb-speaker"), ["MetalLB's speakers answer"]],
-  ["MetalLB by its image", {}, running("network/speaker", "quay.io/metallb/speaker:v0.15"), ["MetalLB's speakers"]],
-  ["kube-vip for Services", {}, running("kube-system/kube-vip-ds", "", ["svc_enable=true"]), ["take svc_enable out"]],
+  ["MetalLB", {}, running("metallb-system/speaker"), ["MetalLB speakers are running"]],
+  ["MetalLB in another namespace", {}, running("network/metallb-speaker"), ["MetalLB speakers are running"]],
+  ["MetalLB by its image", {}, running("network/speaker", "quay.io/metallb/speaker:v0.15"), ["MetalLB speakers"]],
+  ["kube-vip for Services", {}, running("kube-system/kube-vip-ds", "", ["svc_enable=true"]), ["Remove svc_enable"]],
   ["kube-vip for the control plane", {}, running("kube-system/kube-vip-ds", "", ["svc_enable=false"]), []],
   ["another class", { services: [written("cilium", "10.0.0.1", { loadBalancerClass: "x.io/y" })] }, {}, []],
   ["a status taken over from MetalLB", { services: [written("controller")] }, {}, []],
@@ -54,13 +54,13 @@ test.each<readonly [string, Lists, Partial<Surroundings>, readonly string[]]>([
     "another writer before the install",
     { services: [written("k3s")], virtualips: [] },
     { isInstalled: false },
-    ['default/web: "k3s" writes the addresses. When Berth takes over: start every k3s server'],
+    ['default/web: "k3s" writes the addresses in the Service status. When you switch to Berth: start every k3s server'],
   ],
   [
     "another writer of the status",
     { services: [written("k3s", "10.0.0.1")] },
     {},
-    ["default/web: Not Berth alone writes"],
+    ["default/web: The addresses in this Service's status are also written by"],
   ],
   [
     "a pool beside the nodes' network",
@@ -79,7 +79,7 @@ test.each<readonly [string, Lists, Partial<Surroundings>, readonly string[]]>([
       ],
     },
     {},
-    ["node n1: kube-proxy is not ready", "node n2: its kernel answers for 10.0.0.10"],
+    ["Node n1: kube-proxy is not ready", "Node n2: the kernel replies to ARP or NDP for 10.0.0.10"],
   ],
   ["not installed: no fault", { leases: [], virtualips: [], ippools: [] }, { isInstalled: false }, []],
 ])("%s", async (_, lists, around, expected) => {
@@ -123,11 +123,11 @@ test("the controller's account, which may read less, sees what it may", async ()
   expect(examine(cluster, around)).toEqual(
     [
       "Kubernetes v1.36.0",
-      "no ConfigMap of kube-proxy to read",
-      "other load balancers were not looked for",
-      "IPPool lan: on the nodes' network",
-      "node n1: its speaker sees no fault",
-      "node n2: its speaker sees no fault",
+      "kube-proxy settings were not checked",
+      "Did not check for other load balancers",
+      "IPPool lan: all ranges are on the nodes' network",
+      "Node n1: the speaker reports no problems",
+      "Node n2: the speaker reports no problems",
     ].map((text) => ({ isGood: true, message: expect.stringContaining(text) })),
   );
 });

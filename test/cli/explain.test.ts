@@ -40,14 +40,14 @@ describe("a Service", () => {
   test("all is well: who answers, who is next, and how to try it", async () => {
     const chain = await explained({});
     expect(broken(chain)).toEqual([]);
-    expect(lines(chain, "10.0.0.10")).toContain("n1 answers on eth0");
-    expect(lines(chain, "10.0.0.10")).toContain("next in line: n2");
+    expect(lines(chain, "10.0.0.10")).toContain("announced by n1 on eth0");
+    expect(lines(chain, "10.0.0.10")).toContain("standby nodes: n2");
     expect(chain.conclusion).toContain("curl http://10.0.0.10:80");
   });
 
-  const NO_POOL = "there is no IPPool: create one with addresses of your network";
-  const FULL = "no IPv4 address is free in any IPPool (lan): widen one or delete a Service";
-  const OUTSIDE = "no IPPool gives out 10.9.9.9: add it to one, or ask for another address";
+  const NO_POOL = "No IPPool found. Create one with free addresses from your network";
+  const FULL = "No free IPv4 addresses in any IPPool (lan). Add addresses or delete a Service";
+  const OUTSIDE = "10.9.9.9 is not in any IPPool. Add it to one, or request a different address";
   const announced = (reason: string, message: string) => [{ type: "Announced", status: "False", reason, message }];
   test("where nobody may answer, the record's holder is not said to, and the end says what to do", async () => {
     const conditions = announced("NoSpeaker", "No node can announce 10.0.0.10");
@@ -55,11 +55,11 @@ describe("a Service", () => {
       leases: [controller()],
       virtualips: [vip("10.0.0.10", "web", { holder: "n1", conditions })],
     });
-    expect(lines(chain, "10.0.0.10")).toContain("no node answers for it");
-    expect(chain.conclusion).toContain("10.0.0.10; look at the speakers: kubectl");
+    expect(lines(chain, "10.0.0.10")).toContain("not announced by any node");
+    expect(chain.conclusion).toContain("10.0.0.10; check the speaker pods: kubectl");
   });
 
-  const BY_HOST = "02:aa:00:00:00:01, no node of this cluster, answers for 10.0.0.10: give that host another address";
+  const BY_HOST = "02:aa:00:00:00:01, a host outside the cluster, replies for 10.0.0.10. Change that host's address";
   test.each<readonly [string, Lists, readonly string[], string]>([
     ["no pool", { ...without("NoPool", NO_POOL), ippools: [] }, ["Address"], NO_POOL],
     ["all addresses in use", without("PoolExhausted", FULL), ["Address"], FULL],
@@ -68,7 +68,7 @@ describe("a Service", () => {
       "no endpoint",
       { endpointslices: [slice("web", "n2", false)] },
       ["Endpoints"],
-      "no pod is ready: kubectl -n default get pods -l app=web",
+      "No pod is ready. Check the pods: kubectl -n default get pods -l app=web",
     ],
     [
       "every node has the exclude label, and the speakers are strict",
@@ -103,25 +103,25 @@ describe("a Service", () => {
       "no controller",
       { leases: [speaker("n1"), speaker("n2"), controller(300_000)] },
       ["Controller"],
-      "no controller works",
+      "No controller is running",
     ],
     [
       "the holder's speaker is dead",
       { leases: [speaker("n1", 300_000), speaker("n2"), controller()] },
       ["10.0.0.10"],
-      "the speaker on n1 does not renew its Lease",
+      "The speaker on n1 is not renewing its Lease",
     ],
     [
       "another type",
       { services: [service("web", { spec: { type: "NodePort" } })] },
       ["Service"],
-      "only type LoadBalancer",
+      "Only Services of type LoadBalancer",
     ],
     [
       "another class",
       { services: [service("web", { spec: { loadBalancerClass: "x.io/y" } })] },
       ["Service"],
-      "create it anew with the class berth.dev/l2",
+      "Recreate the Service with class berth.dev/l2",
     ],
   ])("%s", async (_, changes, links, conclusion) => {
     const chain = await explained(changes);
@@ -139,20 +139,20 @@ describe("a Service", () => {
     [
       "what is broken comes first",
       { ...web({ annotations: { "berth.dev/pol": "lan" } }), endpointslices: [] },
-      "no pod is ready",
+      "No pod is ready",
     ],
-    ["candidates, but no holder", { virtualips: [vip("10.0.0.10", "web")] }, "the log of the speaker on n"],
+    ["candidates, but no holder", { virtualips: [vip("10.0.0.10", "web")] }, "the speaker logs on n"],
     ["a status that k3s has written", web({ ip: "10.0.0.1", writer: "k3s" }), "--disable=servicelb"],
-    ["a status taken over from MetalLB", web({ writer: "controller" }), "nothing is in the way"],
+    ["a status taken over from MetalLB", web({ writer: "controller" }), "No problems found"],
     [
       "the holder's kube-proxy",
       { leases: [speaker("n1", 0, UNREADY), speaker("n2"), controller()] },
-      "node n1: kube-proxy is not ready",
+      "Node n1: kube-proxy is not ready",
     ],
     [
       "another node's kube-proxy",
       { leases: [speaker("n1"), speaker("n2", 0, UNREADY), controller()] },
-      "nothing is in the way",
+      "No problems found",
     ],
   ])("with an address: %s", async (_, changes, conclusion) => {
     expect((await explained(changes)).conclusion).toContain(conclusion);
@@ -172,9 +172,9 @@ describe("a Service", () => {
       "Address",
     );
     expect(text.split("\n").slice(1)).toEqual([
-      "lan: no IPv4 address is free",
-      "other-team: the IPPool other-team is not for the namespace default (its namespaces and namespaceSelector)",
-      "reserved: gives only to who names it (autoAssign: false)",
+      "lan: no free IPv4 addresses",
+      'other-team: IPPool "other-team" does not allow namespace "default" (see its spec.namespaces and spec.namespaceSelector)',
+      "reserved: must be requested by name (autoAssign: false)",
       "six: no IPv4 addresses",
       expect.stringMatching(/^typo: cannot be used: .*10\.0\.3\.0\/99/),
     ]);
@@ -184,8 +184,8 @@ describe("a Service", () => {
 test("a node that is drained is named as such, holder or next", async () => {
   const drained = (name: string) => node(name, {}, { "berth.dev/drained": "" });
   const text = lines(await explained({ nodes: [drained("n1"), drained("n2")] }), "10.0.0.10");
-  expect(text).toContain("n1 (drained) answers on eth0");
-  expect(text).toContain("next in line: n2 (drained)");
+  expect(text).toContain("announced by n1 (drained) on eth0");
+  expect(text).toContain("standby nodes: n2 (drained)");
 });
 
 test("who may not have an address is told why, before anything is asked of the speakers", async () => {
@@ -194,15 +194,15 @@ test("who may not have an address is told why, before anything is asked of the s
   const [first] = snapshot.vips;
   if (first === undefined) throw new Error("no VirtualIP");
   expect(refusal(snapshot, first, "n2")).toBeUndefined();
-  expect(refusal(snapshot, first, "n3")).toBe("n3 cannot have 10.0.0.10: no speaker runs there");
-  expect(refusal(snapshot, first, "n4")).toBe("there is no node n4, but n1, n2, n3");
+  expect(refusal(snapshot, first, "n3")).toBe('cannot move 10.0.0.10 to node "n3": no speaker is running on the node');
+  expect(refusal(snapshot, first, "n4")).toBe('node "n4" not found. Available: n1, n2, n3');
 });
 
 describe("an address", () => {
   test.each<readonly [string, Lists, string, string]>([
     ["in use", {}, "10.0.0.10", "kubectl berth explain svc/default/web"],
-    ["free", {}, "10.0.0.11", "a Service that asks for it by berth.dev/ips gets it"],
-    ["of no pool", {}, "10.0.0.99", "no IPPool has 10.0.0.99"],
+    ["free", {}, "10.0.0.11", "A Service can request this address with the berth.dev/ips annotation"],
+    ["of no pool", {}, "10.0.0.99", "10.0.0.99 is not in any IPPool"],
   ])("%s", async (_, changes, address, conclusion) => {
     expect((await explained(changes, address)).conclusion).toContain(conclusion);
   });

@@ -61,8 +61,8 @@ describe("mistakes", () => {
         ["explain", 2, "missing required argument 'svc/NAME or address'"],
         ["move web", 2, "required option '--to <node>' not specified"],
         ["move web --to", 2, "argument missing"],
-        ["move web --to ''", 2, "is a variable of your shell not set?"],
-        ["drain ''", 2, "is a variable of your shell not set?"],
+        ["move web --to ''", 2, "Check for an unset shell variable"],
+        ["drain ''", 2, "Check for an unset shell variable"],
         ["import cilium", 2, "metallb, openelb, purelb, kube-vip"],
         ["completion tcsh", 2, "bash, zsh, fish"],
       ]),
@@ -73,16 +73,16 @@ describe("mistakes", () => {
     "names that are not there",
     () =>
       expectAll([
-        ["explain svc/wab", 1, "there is no Service default/wab"],
-        ["explain web -n shop", 1, "but with -n default"],
-        ["explain 10.0.0.999", 1, "10.0.0.999 is neither an address nor a Service"],
-        ["explain 10.0.0.0/24", 1, "10.0.0.0/24 is neither an address nor a Service"],
-        ["move bare --to n1", 1, "bare has no address that could move"],
-        ["move web --to n9", 1, "there is no node n9, but n1, n2"],
-        ["drain n9", 1, "there is no node n9, but n1, n2"],
-        ["undrain n9", 1, "there is no node n9, but n1, n2"],
-        ["renumber wan", 1, "there is no IPPool wan, but lan"],
-        ["import metallb", 1, "this cluster has no configuration of metallb"],
+        ["explain svc/wab", 1, 'Service "default/wab" not found'],
+        ["explain web -n shop", 1, "another namespace: use -n default"],
+        ["explain 10.0.0.999", 1, '"10.0.0.999" is not a valid IP address or Service name'],
+        ["explain 10.0.0.0/24", 1, '"10.0.0.0/24" is not a valid IP address or Service name'],
+        ["move bare --to n1", 1, "bare has no assigned address to move"],
+        ["move web --to n9", 1, 'node "n9" not found. Available: n1, n2'],
+        ["drain n9", 1, 'node "n9" not found. Available: n1, n2'],
+        ["undrain n9", 1, 'node "n9" not found. Available: n1, n2'],
+        ["renumber wan", 1, 'IPPool "wan" not found. Available: lan'],
+        ["import metallb", 1, "no metallb configuration found in this cluster"],
         ["import metallb missing.yaml", 1, "cannot read missing.yaml: ENOENT"],
         ["import metallb folder", 1, "cannot read folder: EISDIR"],
       ]),
@@ -93,13 +93,13 @@ describe("mistakes", () => {
     "kubeconfigs",
     () =>
       expectAll([
-        ["status --context work", 1, "there is no context work, but fake"],
+        ["status --context work", 1, 'context "work" not found. Available: fake'],
         ["status --kubeconfig missing", 1, "cannot read the kubeconfig missing: ENOENT"],
         ["status --kubeconfig folder", 1, "cannot read the kubeconfig folder: EISDIR"],
         ["status --kubeconfig broken.yaml", 1, "cannot read the kubeconfig broken.yaml: unexpected end"],
         ["status --kubeconfig empty.yaml", 1, "cannot read the kubeconfig empty.yaml"],
-        ["status --kubeconfig notes.txt", 1, "it has no contexts at all"],
-        ["status --kubeconfig no-context", 1, "no current context with a cluster: choose one of home"],
+        ["status --kubeconfig notes.txt", 1, "It defines no contexts"],
+        ["status --kubeconfig no-context", 1, "no current context with a cluster. Available: home"],
         ["status --kubeconfig no-login", 1, "missing.pem"],
       ]),
     300_000,
@@ -121,7 +121,7 @@ describe("mistakes", () => {
 
   longTest(
     "a cluster that is not there",
-    () => expectAll(each([...COMMANDS, "import metallb"], "closed", "the cluster does not answer (")),
+    () => expectAll(each([...COMMANDS, "import metallb"], "closed", "unable to connect to the cluster (")),
     300_000,
   );
 
@@ -129,8 +129,12 @@ describe("mistakes", () => {
     "no rights",
     () =>
       expectAll([
-        ...each([...COMMANDS, "import metallb"], "stranger", "take one that may by --context, or ask for the right"),
-        ...each(["move web --to n2", "drain n1", "undrain n1", "pin"], "pod", "run kubectl berth on your own machine"),
+        ...each(
+          [...COMMANDS, "import metallb"],
+          "stranger",
+          "Use --context to select a user with this permission, or ask an administrator",
+        ),
+        ...each(["move web --to n2", "drain n1", "undrain n1", "pin"], "pod", "Run kubectl berth on your own machine"),
       ]),
     300_000,
   );
@@ -142,7 +146,7 @@ describe("mistakes", () => {
         each(
           COMMANDS.filter((one) => one !== "doctor"),
           "without-berth",
-          "Berth is not installed in this cluster: kubectl apply -f deploy/berth.yaml",
+          "Berth is not installed in this cluster. To install it, run: kubectl apply -f deploy/berth.yaml",
         ),
       ),
     300_000,

@@ -15,7 +15,7 @@ const unpainted = (_: string, text: string): string => text;
 test("status: all is well", async () => {
   const { snapshot } = await asked(WELL, "web");
   expect(statusText(statusOf(snapshot), false, unpainted).split("\n")).toEqual([
-    "✓ nothing is wrong",
+    "✓ No problems found",
     "",
     "POOL              IN USE       ADDRESSES",
     "lan   █████░░░░░  1 of 2 IPv4  10.0.0.10-10.0.0.11",
@@ -23,7 +23,7 @@ test("status: all is well", async () => {
     "ADDRESS    SERVICE      NODE  INTERFACE  SINCE",
     "10.0.0.10  default/web  n1    eth0       2026-01-01T00:00:00Z",
     "",
-    "NODE  SPEAKER  HOLDS",
+    "NODE  SPEAKER  ADDRESSES",
     "n1    runs     1",
     "n2    runs     0",
   ]);
@@ -40,10 +40,10 @@ test("status: what is wrong comes first, each with its way out", async () => {
   const { snapshot } = await asked(lists, "web");
   const text = statusText(statusOf(snapshot), true, unpainted);
   expect(text.split("\n").slice(0, 5)).toEqual([
-    "✗ no controller works: kubectl -n berth-system get pods -l app.kubernetes.io/component=controller",
-    "✗ no speaker works on n2, n3: kubectl -n berth-system get pods -o wide",
+    "✗ No controller is running. Check: kubectl -n berth-system get pods -l app.kubernetes.io/component=controller",
+    "✗ No speaker is running on n2, n3. Check: kubectl -n berth-system get pods -o wide",
     "✗ svc/web in default: full",
-    "✗ svc/new in default: the controller has not said anything of it yet",
+    "✗ svc/new in default: not yet processed by the controller",
     "",
   ]);
   expect(text).toContain("0 of a large IPv6 range");
@@ -54,10 +54,10 @@ test("status: a node that somebody drains of addresses says so, in every form", 
   const drained = node("n2", {}, { "berth.dev/drained": "2026-01-01T00:00:00Z" });
   const { snapshot } = await asked({ ...WELL, nodes: [node("n1"), drained] }, "web");
   const status = statusOf(snapshot);
-  const note = "drained: answers where no other node can, until kubectl berth undrain";
+  const note = "drained: announces only if no other node can (undo with kubectl berth undrain)";
   expect(status.nodes.map(({ notes }) => notes)).toEqual([[], [note]]);
   for (const isWide of [false, true])
-    expect(statusText(status, isWide, unpainted)).toContain(`n2    runs     0      ${note}`);
+    expect(statusText(status, isWide, unpainted)).toContain(`n2    runs     0          ${note}`);
 });
 
 test("a text of a user does not steer the terminal", () => {
@@ -83,11 +83,11 @@ describe("moves", () => {
   const held = one({ holder: "n1" });
   const moved = { ...held, holder: { ...must(held.holder), node: "n2", epoch: 2, reason: "holder-unreachable" } };
   test.each([
-    ["new", undefined, free, "was given out"],
-    ["first holder", free, held, "nobody → n1 (first-holder)"],
+    ["new", undefined, free, "was assigned"],
+    ["first holder", free, held, "<none> → n1 (first-holder)"],
     ["moved", held, moved, "n1 → n2 (holder-unreachable)"],
     ["a condition", held, { ...held, conditions: [] }, undefined],
-    ["gone", held, undefined, "is free again"],
+    ["gone", held, undefined, "was released"],
   ])("%s", (_, before, after, text) => {
     const move = moveOf(before, after);
     expect(move && moveText(move)).toBe(text && `10.0.0.10 (default/web)  ${text}`);
@@ -99,11 +99,11 @@ test("watch: what has an address already has not moved", async () => {
   const { promise: listed, resolve } = Promise.withResolvers<void>();
   const stop = watchMoves(apiOf(WELL), (line) => {
     told.push(line);
-    if (line.includes("follow")) resolve();
+    if (line.includes("Watching")) resolve();
   });
   await listed;
   stop();
-  expect(told).toEqual(["1 addresses; their moves follow as they happen, ctrl-c ends it"]);
+  expect(told).toEqual(["Watching 1 address(es) for moves. Press Ctrl+C to stop"]);
 });
 
 describe("what is asked about", () => {

@@ -25,7 +25,7 @@ test.each([
   ["on no node's network", { conditions: [NO_INTERFACE] }],
 ])("an address that left its pool and is %s is reported first, with the command", async (_name, parts) => {
   const changes = { ippools: [pool("lan", ["10.0.0.80"])], virtualips: [vip("10.0.0.10", "web", parts)] };
-  const message = "10.0.0.10 is no longer in the IPPool lan: to get a new address, run kubectl berth renumber lan";
+  const message = '10.0.0.10 is no longer in IPPool "lan": to get a new address, run kubectl berth renumber lan';
   expect([await conclusion(changes), await conclusion(changes, "10.0.0.10")]).toEqual([message, message]);
   const faults = (await doctor(changes)).filter(({ isGood }) => !isGood);
   expect(faults.map((one) => one.message)).toEqual([`default/web: ${message}`]);
@@ -40,7 +40,9 @@ test("explain reports a sharing key on two addresses", async () => {
   const virtualips = [vip("10.0.0.10", "web", { holder: "n1" }), vip("10.0.0.11", "dns")]
     .map(fields)
     .map((one) => ({ ...one, spec: { ...fields(one["spec"]), sharingKey: "dns" } }));
-  expect(await conclusion({ services, virtualips })).toMatch(/^the sharing key dns is split over .*berth.dev\/ips$/);
+  expect(await conclusion({ services, virtualips })).toMatch(
+    /^Sharing key "dns" is split across .*berth.dev\/ips annotation$/,
+  );
 });
 
 test("doctor warns of an overlap with a pod CIDR without failing", async () => {
@@ -52,5 +54,5 @@ test("doctor warns of an overlap with a pod CIDR without failing", async () => {
 test("explain names the Service CIDR, for an assigned address and for a free one", async () => {
   const servicecidrs = [{ metadata: { name: "kubernetes" }, spec: { cidrs: ["10.0.0.0/24"] } }];
   expect(await conclusion({ servicecidrs })).toMatch(/^10.0.0.10 is in the Service CIDR .*berth.dev\/renumber$/);
-  expect(await conclusion({ servicecidrs }, "10.0.0.11")).toMatch(/Service CIDR .*no Service gets it$/);
+  expect(await conclusion({ servicecidrs }, "10.0.0.11")).toMatch(/Service CIDR .*cannot be assigned to a Service$/);
 });

@@ -24,7 +24,7 @@ test("what is asked is printed, in the form that is asked for", async () => {
     program.run(["status", "-o=json"]),
     program.run(["explain", "10.0.0.10", "-o", "yaml"]),
   ]);
-  expect(plain).toMatchObject({ code: 0, error: "", out: expect.stringContaining("→ nothing is in the way") });
+  expect(plain).toMatchObject({ code: 0, error: "", out: expect.stringContaining("→ No problems found") });
   expect(JSON.parse(asJson.out)).toMatchObject({ problems: [], pools: [{ name: "lan" }] });
   expect(asYaml.out).toMatch(/^subject: Address 10\.0\.0\.10\n/);
 });

@@ -48,12 +48,12 @@ test.each<readonly [string, JsonObject]>([
     warning("new", "older"),
     warning("other", "no", 3),
   ];
-  expect(await faults({ pods: [pod(status)], events })).toEqual([`pod new on node n1 is not ready: ${cause}${UNDO}`]);
+  expect(await faults({ pods: [pod(status)], events })).toEqual([`Pod new on node n1 is not ready: ${cause}${UNDO}`]);
 });
 
 test("does not suggest an undo when no update is in progress", async () => {
   const lists = { daemonsets: [daemonSet(3)], pods: [pod({})], events: [warning("new", "failed")] };
-  expect(await faults(lists)).toEqual(["pod new on node n1 is not ready: failed"]);
+  expect(await faults(lists)).toEqual(["Pod new on node n1 is not ready: failed"]);
 });
 
 test("reports pods that the API server refuses to create", async () => {

@@ -84,6 +84,6 @@ test("what takes long is told on a terminal, and taken back", async () => {
   const command = `${process.execPath} ${program.path} status --kubeconfig slow`;
   const shown = await typedInto(command, []);
   expect(shown).toContain("reading the cluster … 1 s\u001b[1G\u001b[2K");
-  expect(shown.slice(shown.lastIndexOf("\u001b[2K"))).toContain("nothing is wrong");
+  expect(shown.slice(shown.lastIndexOf("\u001b[2K"))).toContain("No problems found");
   expect((await program.run(["status", "--kubeconfig", "slow"])).error).toBe("");
 });

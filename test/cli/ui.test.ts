@@ -109,7 +109,7 @@ test("it says where the page is, and goes on when another controller takes over"
   const child = run("0");
   const line = await new Promise<string>((resolve) => child.stdout?.once("data", (data) => resolve(String(data))));
   const [url = ""] = /^http:\/\/localhost:\d+\//.exec(line) ?? [];
-  expect(line).toBe(`${url} shows Berth; ctrl-c ends it\n`);
+  expect(line).toBe(`${url} serves the Berth status page. Press Ctrl+C to stop\n`);
   const pools = async () => ((await (await fetch(`${url}state`)).json()) as { readonly pools: unknown }).pools;
   expect(await pools()).toMatchObject([{ name: "lan" }]);
   pods = { second: page };
@@ -130,9 +130,9 @@ test.each([
     1,
     "kubectl -n berth-system set env deployment/berth-controller BERTH_UI=true",
   ],
-  ["no controller", {}, "0", 1, "no controller is ready: kubectl -n berth-system get pods"],
-  ["no rights", { a: "forbidden" }, "0", 1, "get and create on pods/portforward"],
-  ["a port that is taken", {}, "taken", 1, "choose another one with --port"],
+  ["no controller", {}, "0", 1, "no controller pod is ready. Check the pods: kubectl -n berth-system get pods"],
+  ["no rights", { a: "forbidden" }, "0", 1, "get and create pods/portforward"],
+  ["a port that is taken", {}, "taken", 1, "Use --port to choose another port"],
   ["no port", {}, "http", 2, "It must be a whole number from 0 to 65535"],
 ] as const)("%s", async (_, behind, port, code, said) => {
   pods = behind;

@@ -68,7 +68,7 @@ const advice = async (subject: string): Promise<string> => (await run("explain",
 test("a Service without any pool, with a full one, and with a request that no pool has", async () => {
   await berth.apply(tenant.wish("none"));
   await tenant.said("none", "NoPool");
-  expect(await advice("svc/none")).toContain("there is no IPPool: create one");
+  expect(await advice("svc/none")).toContain("No IPPool found. Create one");
   await berth.apply(named("small", ["10.99.0.40/32"]), tenant.wish("first", "small"));
   await tenant.address("first");
   await berth.apply(
@@ -77,16 +77,18 @@ test("a Service without any pool, with a full one, and with a request that no po
   );
   await tenant.said("second", "PoolExhausted");
   await tenant.said("outside", "AddressNotInPool");
-  expect(await advice("svc/second")).toContain("no IPv4 address of the IPPool small is free");
-  expect(await advice("svc/outside")).toContain("no IPPool gives out 10.99.77.7");
+  expect(await advice("svc/second")).toContain('IPPool "small" has no free IPv4 addresses');
+  expect(await advice("svc/outside")).toContain("10.99.77.7 is not in any IPPool");
 }, 120_000);
 
 test("a Service that works: who answers, and the whole on one screen", async () => {
   const address = await tenant.address("first");
   const node = await berth.holder(address);
   const text = await run("explain", "first");
-  expect(text).toContain(`${node} answers on eth0 with ${lab.node(node).mac}`);
-  expect(text).toContain(`→ nothing is in the way: try curl http://${address}:80`);
+  expect(text).toContain(`announced by ${node} on eth0 (MAC ${lab.node(node).mac})`);
+  expect(text).toContain(
+    `→ No problems found. To test from a machine on the same network, run: curl http://${address}:80`,
+  );
   const status = JSON.parse(await run("status", "-o", "json")) as Status;
   expect(status.addresses).toContainEqual(expect.objectContaining({ address, node, services: `${ns}/first` }));
   expect(status.nodes.map(({ speaker }) => speaker)).toEqual(lab.nodes.map(() => "runs"));
@@ -102,10 +104,10 @@ test("who has no Node runs it in the controller's pod: it reads, and says where 
   };
   const status = JSON.parse(await inPod("status", "-o", "json")) as Status;
   expect(status.nodes.map(({ speaker }) => speaker)).toEqual(lab.nodes.map(() => "runs"));
-  expect(await inPod("explain", "first")).toContain("→ nothing is in the way");
+  expect(await inPod("explain", "first")).toContain("→ No problems found");
   const found = await inPod("doctor");
-  for (const { name } of lab.nodes) expect(found).toContain(`✓ node ${name}: its speaker sees no fault`);
-  const refused = /^1error: this account may not do that .* run kubectl berth on your own machine/;
+  for (const { name } of lab.nodes) expect(found).toContain(`✓ Node ${name}: the speaker reports no problems`);
+  const refused = /^1error: permission denied .* Run kubectl berth on your own machine/;
   for (const args of [["drain", "n1"], ["undrain", "n1"], ["pin"]]) expect(await inPod(...args)).toMatch(refused);
   const from = await berth.holder(await tenant.address("first"));
   const to = lab.nodes.map(({ name }) => name).find((name) => name !== from) ?? "";
@@ -135,13 +137,13 @@ test("an address is moved, and a node drained, under traffic: no connection is l
   const client = lab.connect("c1", target(address), { everyMs: 20 });
   expect(await run("move", "first", "--to", to)).toBe(`${address}: ${from} → ${to}\n`);
   expect((await berth.vip(address)).status?.holder).toMatchObject({ node: to, reason: "hand-over-asked" });
-  expect(await run("drain", to)).toBe(`${to} answers for no address\n`);
+  expect(await run("drain", to)).toBe(`node/${to} drained\n`);
   expect((await berth.vip(address)).status?.holder).toMatchObject({ reason: "hand-over-drained" });
   expect(await run("status")).toMatch(new RegExp(`^${to} +runs +0 .*drained`, "m"));
-  expect(await run("undrain", to)).toContain("may have addresses again");
+  expect(await run("undrain", to)).toContain(`node/${to} undrained`);
   expect(failuresOf(await client.finish()).lost).toEqual({});
   expect(await run("move", "first", "--to", "n9")).toContain(
-    `there is no node n9, but ${[from, to, last].sort().join(", ")}`,
+    `node "n9" not found. Available: ${[from, to, last].sort().join(", ")}`,
   );
 }, 60_000);
 
@@ -151,8 +153,8 @@ test("doctor: a healthy cluster, whose address is reached", async () => {
     const found = await run("doctor");
     return found.startsWith("✓") ? found : undefined;
   });
-  expect(text).toContain("port 80 is reached from here");
-  expect(await run("status")).toContain("✓ nothing is wrong");
+  expect(text).toContain("port 80 is reachable from this machine");
+  expect(await run("status")).toContain("✓ No problems found");
 }, 90_000);
 
 test("doctor: three planted faults, and no others", async () => {
@@ -171,9 +173,9 @@ test("doctor: three planted faults, and no others", async () => {
     expect(text.startsWith("3")).toBe(true);
     expect(text.match(/✗ .*/g)).toHaveLength(3);
     expect(text).toContain("✗ IPPool far: no node has an interface for 192.168.77.0-192.168.77.15");
-    expect(text).toContain("set ipvs.strictARP to true");
+    expect(text).toContain("Set ipvs.strictARP to true");
     expect(text).toContain("--disable=servicelb");
-    for (const { name } of lab.nodes) expect(text).toContain(`✓ node ${name}: its speaker sees no fault`);
+    for (const { name } of lab.nodes) expect(text).toContain(`✓ Node ${name}: the speaker reports no problems`);
   } finally {
     await berth.kubectl("-n", "kube-system", "delete", "configmap", "kube-proxy");
     await berth.kubectl("-n", "kube-system", "delete", "daemonset", "svclb-web");
@@ -184,7 +186,7 @@ test("doctor: three planted faults, and no others", async () => {
 test("a Service whose pods are gone", async () => {
   await berth.kubectl("-n", ns, "scale", "deployment/web", "--replicas=0");
   await lab.waitFor("explain to name the pods", async () =>
-    (await advice("first")).includes(`no pod is ready: kubectl -n ${ns} get pods`) ? true : undefined,
+    (await advice("first")).includes(`No pod is ready. Check the pods: kubectl -n ${ns} get pods`) ? true : undefined,
   );
   await berth.apply(backend("web", ["n2"], ns));
   await berth.rollout("web", ns);
@@ -194,7 +196,7 @@ test("nodes that the pool rules out, and an address that a foreign host has", as
   const address = await tenant.address("first");
   await berth.apply(named("small", ["10.99.0.40/32"], { l2: { nodeSelector: { matchLabels: { no: "node" } } } }));
   await lab.waitFor("explain to name the selector", async () =>
-    (await advice("first")).includes("nodeSelector does not take the node") ? true : undefined,
+    (await advice("first")).includes("does not match the pool's nodeSelector") ? true : undefined,
   );
   await berth.apply(named("small", ["10.99.0.40/32"]));
   await berth.holder(address);
@@ -202,7 +204,7 @@ test("nodes that the pool rules out, and an address that a foreign host has", as
   try {
     await lab.exec("c2", ["arping", "-U", "-c", "2", "-S", address, "-i", "eth0", address]);
     await lab.waitFor("explain to name the host", async () =>
-      (await advice("first")).includes("no node of this cluster, answers for") ? true : undefined,
+      (await advice("first")).includes("a host outside the cluster, replies for") ? true : undefined,
     );
   } finally {
     await lab.exec("c2", ["ip", "address", "del", `${address}/32`, "dev", "eth0"]);

@@ -51,7 +51,7 @@ test("a move arrives in the open page, also after its controller has gone", asyn
   const from = await berth.holder(address);
   const [to = "", last = ""] = lab.nodes.map(({ name }) => name).filter((name) => name !== from);
   const off = await run("ui", "--port", "0");
-  const [, command = ""] = /the page is off.*: kubectl (.*)\n/.exec(off) ?? [off];
+  const [, command = ""] = /the status page is disabled.*: kubectl (.*)\n/.exec(off) ?? [off];
   await berth.kubectl(...command.split(" "));
   const rolled = ["rollout", "status", "deployment/berth-controller", "--timeout=90s"];
   await berth.kubectl("-n", berthNamespace, ...rolled);

@@ -25,5 +25,5 @@ test("no program carries a second HTTP client, or a way to log in that it refuse
 }, 60_000);
 
 test("what was to be left out and is not there fails the build", async () => {
-  await expect(bundled({ result: "lib/runtime/result.ts" })).rejects.toThrow("was to be left out");
+  await expect(bundled({ result: "lib/runtime/result.ts" })).rejects.toThrow("matches no import");
 });

@@ -29,7 +29,7 @@ describe("parseLdd", () => {
   });
 
   test("refuses what the image would lack", () => {
-    expect(() => parseLdd(`${output}\tlibfoo.so.2 => not found\n`)).toThrow("libfoo.so.2 is not on this machine");
+    expect(() => parseLdd(`${output}\tlibfoo.so.2 => not found\n`)).toThrow("libfoo.so.2 not found on this machine");
   });
 
   test("a program without libraries has none", () => {

@@ -48,12 +48,14 @@ describe("a command of the npm package", () => {
     mkdirSync(join(directory, "linux-other"));
     const { status, said } = start();
     expect(status).toBe(1);
-    expect(said).toContain(`its program for ${process.platform}-${process.arch} does not load: Cannot find module`);
+    expect(said).toContain(`failed to load the program for ${process.platform}-${process.arch}: Cannot find module`);
     expect(said).toContain("built for linux-other, with glibc and Node 26");
   });
 
   test("names the addon that does not load", () => {
     layProgram('throw new Error("raw.node: libc.musl-x86_64.so.1: cannot open\\nmore");');
-    expect(start().said).toContain("does not load: raw.node: libc.musl-x86_64.so.1: cannot open\nThis package");
+    expect(start().said).toContain(
+      `failed to load the program for ${process.platform}-${process.arch}: raw.node: libc.musl-x86_64.so.1: cannot open\nThis package`,
+    );
   });
 });

@@ -111,6 +111,6 @@ describe("packChart", () => {
   });
 
   test("fails where the values have no place for the image", () => {
-    expect(() => pack("image: {}\n")).toThrow("the release would lack registry.example.com/berth");
+    expect(() => pack("image: {}\n")).toThrow("cannot set registry.example.com/berth");
   });
 });

@@ -43,5 +43,5 @@ describe("the numbers of a jest run", () => {
 test("a stage that is one command counts as one test, and tallies add up", () => {
   const total = [single("types", 0), single("lint", 2), nothing].reduce(add, nothing);
   expect(summaryLine(total)).toBe("1 passed, 1 failed, 0 skipped");
-  expect(total.failures).toEqual(["lint: it exited with 2"]);
+  expect(total.failures).toEqual(["lint: the process exited with code 2"]);
 });

@@ -29,7 +29,7 @@ export function parseDocuments(text: string): Result<Documents> {
   const [only, ...others] = mended.values();
   if (only === undefined) return plain;
   if (others.length === 0) return ok({ values: only, isMended: true });
-  return fail("is indented with tabs and blanks mixed, and can be read in several ways: indent it with blanks alone");
+  return fail("ambiguous indentation: tabs and spaces are mixed. Indent with spaces only");
 }
 
 /** Much faster than YAML for what kubectl prints of a large cluster. */
@@ -55,10 +55,10 @@ function describe(text: string, { reason, mark }: YAMLException): string {
   const lines = text.split(/\r\n|\r|\n/);
   const line = lines[mark?.line ?? 0] ?? "";
   if (/\{\{|\{%|^#@/m.test(text)) {
-    return "is a template: import what it becomes, such as the output of `helm template`, or import from the cluster";
+    return "templates are not supported. Import the rendered output (for example from `helm template`), or import from the cluster";
   }
   const shown = line.trim() === "" || SECRET.test(line) ? "" : ` (${JSON.stringify(line.trim().slice(0, 60))})`;
-  return `is neither YAML nor JSON in line ${(mark?.line ?? 0) + 1}${shown}: ${reason}. Mend the line, or import from the cluster`;
+  return `invalid YAML or JSON at line ${(mark?.line ?? 0) + 1}${shown}: ${reason}. Fix the line, or import from the cluster`;
 }
 
 /** Blanks where an editor or a web page has put tabs or other characters, and no fence of Markdown around it. */

@@ -35,7 +35,7 @@ export function flagOf(report: Report, at: Place, raw: JsonObject, field: string
   if (text === undefined || text === "") return undefined;
   if (/^(true|yes|on|1)$/i.test(text)) return true;
   if (/^(false|no|off|0)$/i.test(text)) return false;
-  refuse(report, inside(at, field), text, "is neither true nor false: write one of them");
+  refuse(report, inside(at, field), text, "must be true or false");
   return undefined;
 }
 
@@ -43,14 +43,14 @@ export function numberOf(report: Report, at: Place, raw: JsonObject, field: stri
   const text = textOf(raw[field]);
   if (text === undefined || text === "") return undefined;
   if (/^-?\d{1,9}$/.test(text)) return Number(text);
-  refuse(report, inside(at, field), text, "is not a whole number: write one such as 10");
+  refuse(report, inside(at, field), text, "must be an integer, such as 10");
   return undefined;
 }
 
 /** The name of an object or of an item of a list; without one it could be any. */
 export function nameOf(report: Report, at: Place, raw: Json | undefined): string {
   const name = textOf(fields(raw)["name"]) ?? "";
-  if (name === "") refuse(report, inside(at, "name"), "", "is missing: name the pool");
+  if (name === "") refuse(report, inside(at, "name"), "", "required value. Give the pool a name");
   return name;
 }
 
@@ -59,6 +59,6 @@ export function tellUnknown(report: Report, about: string, at: Place, raw: JsonO
   const unknown = Object.keys(raw).filter((field) => !known.includes(field));
   if (unknown.length === 0) return;
   const paths = unknown.map((field) => inside(at, field).path).join(", ");
-  const text = `${paths} is not known here and was not carried over: check its spelling, and whether you need it`;
+  const text = `Unknown field ${paths} was not imported. Check the spelling, and whether you need it`;
   tell(report, about, text);
 }

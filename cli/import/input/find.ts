@@ -49,7 +49,7 @@ interface Search {
 }
 
 const ENCRYPTED = /^ENC\[/;
-const IMPORT_INSTEAD = "import what `helm template` prints, or import from the cluster";
+const IMPORT_INSTEAD = "Import the output of `helm template`, or import from the cluster";
 
 export function findAll(files: readonly SourceFile[], marks: Marks, report: Report): Findings {
   const search: Search = { marks, report, objects: [], settings: [], services: [], kinds: new Set() };
@@ -59,10 +59,14 @@ export function findAll(files: readonly SourceFile[], marks: Marks, report: Repo
     const before = count();
     const { text, guessed } = decodeText(content);
     if (guessed !== undefined) {
-      tell(report, name, "is not in UTF-8 and was read as Windows-1252: if a name has wrong letters, save it as UTF-8");
+      tell(
+        report,
+        name,
+        "The file is not valid UTF-8 and was read as Windows-1252. If names look wrong, save it as UTF-8",
+      );
     }
     readText(search, { file: name, document: 1, object: "", path: "" }, text);
-    if (count() === before) tell(report, name, "has no pools, settings or Services that are read here");
+    if (count() === before) tell(report, name, "No supported pools, settings or Services found in this file");
   }
   return search;
 }
@@ -71,7 +75,7 @@ export function findAll(files: readonly SourceFile[], marks: Marks, report: Repo
 export function tellKinds(report: Report, objects: readonly Found[], known: readonly string[]): void {
   for (const { raw, at } of objects) {
     if (known.includes(textOf(raw["kind"]) ?? "")) continue;
-    const text = "is of a kind that is not known here, and was left out: check its spelling, and whether you need it";
+    const text = "Skipped because its kind is unknown. Check the spelling, and whether you need it";
     tell(report, at.object, text);
   }
 }
@@ -86,14 +90,21 @@ function readText(search: Search, at: Place, text: string): void {
   }
   const { values, isMended } = read.value;
   if (isMended) {
-    const text = "is no YAML as it stands (tabs, special blanks, no --- between objects); it was read as it looks";
+    const text =
+      "Invalid YAML was repaired (tabs, non-standard spaces, or missing --- between objects). Check the result";
     tell(search.report, at.file, text);
   }
-  if (isFile && values.every((value) => value === null)) refuse(search.report, at, "", "is empty");
+  if (isFile && values.every((value) => value === null)) refuse(search.report, at, "", "the file is empty");
   for (const [index, value] of values.entries()) {
     const place = isFile ? { ...at, document: index + 1 } : at;
     if (!isFile || value === null || typeof value === "object") visit(search, place, value);
-    else refuse(search.report, place, "", "is text and no object: kubectl prints objects with `-o yaml`");
+    else
+      refuse(
+        search.report,
+        place,
+        "",
+        "expected an object, but found plain text. Export objects with `kubectl get -o yaml`",
+      );
   }
 }
 
@@ -144,10 +155,15 @@ function visitFields(search: Search, at: Place, raw: JsonObject): void {
 function visitText(search: Search, at: Place, text: string): void {
   const { marks, report } = search;
   if (marks.parameter !== undefined && text.startsWith(marks.parameter)) {
-    const reason = `hands settings to Helm as parameters, which are not read here: ${IMPORT_INSTEAD}`;
+    const reason = `settings passed as Helm parameters are not supported. ${IMPORT_INSTEAD}`;
     refuse(report, { ...at, path: "" }, "", reason);
   } else if (ENCRYPTED.test(text) && at.object.startsWith("ConfigMap")) {
-    refuse(report, at, "", "is encrypted by SOPS: import what `sops -d` prints, or import from the cluster");
+    refuse(
+      report,
+      at,
+      "",
+      "the value is encrypted with SOPS. Import the output of `sops -d`, or import from the cluster",
+    );
   } else if (marks.text.test(text)) {
     readText(search, at.path === "" ? { ...at, path: "text" } : at, text);
   }
@@ -164,6 +180,6 @@ function isKustomization(raw: JsonObject): boolean {
 function visitKustomization({ marks, report }: Search, at: Place, raw: JsonObject): void {
   if (!marks.text.test(JSON.stringify(raw))) return;
   const reason =
-    "is a Kustomization, which changes objects of other files: import what `kubectl kustomize DIRECTORY` prints, or import from the cluster";
+    "a Kustomization modifies objects in other files and cannot be imported directly. Import the output of `kubectl kustomize DIRECTORY`, or import from the cluster";
   refuse(report, at, "", reason);
 }

@@ -15,11 +15,14 @@ const CIDR = /[0-9a-fA-F:.]+\/\d+/g;
 const TYPOGRAPHY = /[\u00A0\u00AD\u200B-\u200F\u2018-\u201F\u2060\uFEFF]/g;
 
 const FILLED_IN: readonly { readonly mark: RegExp; readonly reason: string }[] = [
-  { mark: /^ENC\[/, reason: "is encrypted by SOPS: import what `sops -d` prints, or import from the cluster" },
+  {
+    mark: /^ENC\[/,
+    reason: "the value is encrypted with SOPS. Import the output of `sops -d`, or import from the cluster",
+  },
   {
     mark: /\$\{|\$\(|\{\{|\}\}|<[^>]*>|^\$\w|%\w+%/,
     reason:
-      "is filled in by a tool: import what it makes of the file (`flux build kustomization`, `helm template`, `envsubst`), or import from the cluster",
+      "the value is an unresolved placeholder. Import the rendered file (`flux build kustomization`, `helm template`, `envsubst`), or import from the cluster",
   },
 ];
 
@@ -36,7 +39,7 @@ export function readRanges(
     readRange(report, about, isList ? inside(at, index) : at, item, hostBits),
   );
   if (found.length === 0 && listOf(raw).length === 0) {
-    refuse(report, at, "", "has no addresses: name them, or leave the pool out");
+    refuse(report, at, "", "required value. Add addresses, or remove the pool");
   }
   return found;
 }
@@ -44,7 +47,7 @@ export function readRanges(
 function readRange(report: Report, about: string, at: Place, item: Json, hostBits: HostBits): readonly TypedRange[] {
   const text = textOf(item)?.replace(TYPOGRAPHY, " ");
   if (text === undefined) {
-    refuse(report, at, "", "is no range: write one such as 10.0.0.200-10.0.0.220");
+    refuse(report, at, "", "must be an address range, such as 10.0.0.200-10.0.0.220");
     return [];
   }
   const filledIn = FILLED_IN.find(({ mark }) => mark.test(text));
@@ -59,7 +62,8 @@ function readRange(report: Report, about: string, at: Place, item: Json, hostBit
   }
   for (const { range } of read.value) {
     const usable = isUsableRange(range);
-    if (!usable.ok) refuse(report, at, text, `${usable.reason}, which no Service can have: leave them out`);
+    if (!usable.ok)
+      refuse(report, at, text, `${usable.reason}, which cannot be assigned to Services. Remove them from the range`);
   }
   return read.value;
 }
@@ -73,7 +77,7 @@ function withoutHostBits(report: Report, about: string, text: string, hostBits: 
   if (network.first === address.value) return text;
   if (hostBits === "from-here") return formatRange({ ...network, first: address.value });
   const written = `${formatIp({ family: network.family, value: network.first })}/${prefixLength}`;
-  const hint = `${text} was written as ${written}, which is what it meant there. If ${formatIp(address)} belongs to a router or host, write excluded: [${rangeOfOne(address)}]`;
+  const hint = `${text} was converted to ${written}, which is how the previous load balancer interpreted it. If ${formatIp(address)} belongs to a router or host, add excluded: [${rangeOfOne(address)}]`;
   tell(report, about, hint);
   return written;
 }

@@ -71,7 +71,7 @@ export function namePools(report: Report, drafts: readonly PoolDraft[]): readonl
     for (const [index, note] of report.notes.entries()) {
       if (note.about === `IPPool ${name}`) report.notes[index] = { ...note, about };
     }
-    tell(report, about, `is the pool ${JSON.stringify(name)}: an object of Kubernetes cannot have this name`);
+    tell(report, about, `Renamed from ${JSON.stringify(name)}, which is not a valid Kubernetes object name`);
     return { ...draft, newName };
   });
 }
@@ -83,7 +83,7 @@ function isRepeated(report: Report, draft: PoolDraft, drafts: readonly PoolDraft
   const [one, two] = [first, draft].map((each) => JSON.stringify(specOf(each)));
   if (one !== two) {
     const before = `${first.at.file}, document ${first.at.document}`;
-    const reason = `is a second pool of this name, and differs from that in ${before}: import the one that is in force`;
+    const reason = `duplicate pool name, with settings that differ from those in ${before}. Import only the pool that is in use`;
     refuse(report, draft.at, draft.name, reason);
   }
   return true;
@@ -157,11 +157,11 @@ function isWithinSchema(report: Report, { at, ranges, namespaces = [], l2 }: Poo
   for (const [field, max] of Object.entries(ITEMS_MAX)) {
     const count = counts[field as keyof typeof counts];
     if (count <= max) continue;
-    refuse(report, at, "", `needs ${count} items in ${field}, of ${max} that an IPPool may have: split the pool`);
+    refuse(report, at, "", `${field} has ${count} items, but an IPPool allows at most ${max}. Split the pool`);
     return false;
   }
   const odd = interfaces.find((name) => !INTERFACE.test(name));
   if (odd === undefined) return true;
-  refuse(report, at, odd, "is no interface: write a name or glob such as eth0 or en*");
+  refuse(report, at, odd, "must be an interface name or glob, such as eth0 or en*");
   return false;
 }

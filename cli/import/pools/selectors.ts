@@ -29,8 +29,8 @@ export function readSelector(report: Report, at: Place, raw: Json): LabelSelecto
     })),
   });
   if (selector !== undefined && other === undefined) return selector;
-  const form = "write matchLabels, or matchExpressions with a key and In, NotIn, Exists or DoesNotExist";
-  refuse(report, other === undefined ? at : inside(at, other), "", `is no selector of labels: ${form}`);
+  const form = "Use matchLabels, or matchExpressions with a key and the operator In, NotIn, Exists or DoesNotExist";
+  refuse(report, other === undefined ? at : inside(at, other), "", `invalid label selector. ${form}`);
   return undefined;
 }
 

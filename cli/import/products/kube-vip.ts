@@ -48,9 +48,9 @@ function wishesOf({ meta, loadBalancerIP }: Service): Wishes {
 export function kubeVipPools(report: Report, { objects, settings }: Findings): readonly PoolDraft[] {
   const own = controlPlaneAddresses(objects);
   const which = own.length === 0 ? "address" : `address (${own.join(", ")})`;
-  const stays = `the control plane's own ${which} stays with kube-vip: leave it running with cp_enable=true, and switch off its Services with svc_enable=false. An IPPool whose range has that address needs it in excluded`;
+  const stays = `The control plane ${which} stays with kube-vip. Keep kube-vip running with cp_enable=true, and disable its Service handling with svc_enable=false. If an IPPool's range contains that address, add it to spec.excluded`;
   const leaves =
-    "kube-vip puts addresses on the interfaces of nodes. Until those of Services are gone, the IPPools say ReservedAddressInUse; nothing is lost by that";
+    "kube-vip adds addresses to node interfaces. IPPools report ReservedAddressInUse until the Service addresses are removed from the nodes. This is harmless";
   for (const text of [stays, leaves]) tell(report, "", text);
   const taken = own.flatMap((text) => {
     const ip = parseIp(text);
@@ -83,19 +83,18 @@ function readSettings(report: Report, { raw, at }: Found): readonly PoolDraft[] 
     return kind === "cidr" || !("cidr-global" in raw || `cidr-${namespace}` in raw);
   };
   for (const key of keys.filter((one) => !isInForce(one))) {
-    const text = `${key} was left out: a cidr- key comes before it, so that kube-vip never gives out its addresses. If you want them, write an IPPool`;
+    const text = `${key} was not imported: a cidr- key takes precedence, so kube-vip never assigns these addresses. To use them, create an IPPool`;
     tell(report, at.object || at.file, text);
   }
   const unknown = Object.keys(raw).filter((key) => !RANGE_KEY.test(key) && !OPTION_KEY.test(key));
-  if (unknown.length > 0)
-    tell(report, at.object || at.file, `${unknown.join(", ")} is not known here and was not carried over`);
+  if (unknown.length > 0) tell(report, at.object || at.file, `Unknown key ${unknown.join(", ")} was not imported`);
   if (textOf(raw["search-order"]) === "desc") {
-    const text = "search-order: desc was left out: Berth gives out the lowest free address first";
+    const text = "search-order: desc was not imported: Berth assigns the lowest free address first";
     tell(report, at.object || at.file, text);
   }
   const sharing = Object.keys(raw).filter((key) => key.startsWith("allow-share-") && textOf(raw[key]) === "true");
   if (sharing.length > 0) {
-    const text = `${sharing.join(", ")}: kube-vip puts new Services on an address whose ports are free; in Berth only those with the same berth.dev/sharing-key share one, so the ranges may run out sooner`;
+    const text = `${sharing.join(", ")}: kube-vip lets new Services share any address whose ports are free. Berth shares an address only between Services with the same berth.dev/sharing-key, so the pools may run out sooner`;
     tell(report, at.object || at.file, text);
   }
   return readWhole(report, keys.filter(isInForce), (key) => readPool(report, { raw, at }, key));
@@ -108,16 +107,17 @@ function readPool(report: Report, { raw, at }: Found, key: string): PoolDraft | 
   const parts = (textOf(raw[key]) ?? "").split(",").map((part) => part.trim());
   const ranges = parts.filter((part) => part !== "" && !ANY.test(part));
   if (ranges.length < parts.length && parts.some((part) => ANY.test(part))) {
-    const text = `${key} asks a DHCP server for addresses, which Berth does not: write an IPPool with a range that the server gives to nobody`;
+    const text = `${key} uses DHCP, which Berth does not support. Create an IPPool with addresses outside the DHCP server's range`;
     tell(report, at.object || at.file, text);
     if (ranges.length === 0) return undefined;
   }
   const skipsEnds = flagOf(report, at, raw, "skip-end-ips-in-cidr") === true;
   const found = readRanges(report, about, inside(at, key), ranges.join(",") as Json);
-  if (!isGlobal) tell(report, about, "when it is full, its namespace draws from the pools for everybody");
+  if (!isGlobal)
+    tell(report, about, "When this pool is full, Services in its namespace get addresses from the unrestricted pools");
   if (skipsEnds && found.some(({ text }) => text.includes("/"))) {
     const text =
-      "leaves out the first and last address of each CIDR, as skip-end-ips-in-cidr says: a Service that has one from before gets another";
+      "The first and last address of each CIDR are omitted, because skip-end-ips-in-cidr is set. A Service that still uses one will get a new address";
     tell(report, about, text);
   }
   const name = textOf(raw[`interface-${namespace}`] ?? raw["interface-global"]) ?? "";

@@ -61,7 +61,7 @@ function readPreferred(report: Report, at: Place, spec: JsonObject): readonly Pr
     const entry = fields(item);
     const weight = numberOf(report, place, entry, "weight") ?? 0;
     const isWeight = weight >= 1 && weight <= 100;
-    if (!isWeight) refuse(report, inside(place, "weight"), String(weight), "is no weight: write 1 to 100");
+    if (!isWeight) refuse(report, inside(place, "weight"), String(weight), "must be between 1 and 100");
     const selector = readSelector(report, inside(place, "preference"), entry["preference"] ?? {});
     // To prefer every node is to prefer none.
     return selector === undefined || isAny(selector) || !isWeight ? [] : [{ weight, selector }];
@@ -77,11 +77,11 @@ export function l2RulesOf(report: Report, about: string, taking: readonly Advert
   const [nodeSelector, ...others] = nodes;
   if (nodeSelector !== undefined && others.length > 0) {
     const left = others.map(selectorText).join("; or ");
-    const text = `is announced by nodes with ${selectorText(nodeSelector)} alone, of several nodeSelectors of which one was enough. Left out: ${left}. Give all these nodes one label and select that`;
+    const text = `Only nodes matching ${selectorText(nodeSelector)} will announce this pool, because its nodeSelectors cannot be merged into one selector. Not imported: ${left}. Add a common label to all these nodes and select that label`;
     tell(report, about, text);
   }
   if (isPaired(taking)) {
-    const text = `has one list of interfaces for all its nodes; MetalLB had ${taking.map(pairText).join(", and ")}. A node that has several of them may answer on each`;
+    const text = `An IPPool uses one list of interfaces for all nodes, but MetalLB used ${taking.map(pairText).join(", and ")}. A node with several of these interfaces may announce on any of them`;
     tell(report, about, text);
   }
   if (taking.some((one) => one.services.length > 0)) {
@@ -89,7 +89,7 @@ export function l2RulesOf(report: Report, about: string, taking: readonly Advert
       .flatMap((one) => one.services)
       .map(selectorText)
       .join("; or ");
-    const text = `announces every Service that has one of its addresses; MetalLB announced some by the labels of the Service (${services}). For others make a pool with a serviceSelector`;
+    const text = `Berth announces every Service with an address from this pool, but MetalLB selected Services by label (${services}). To separate the other Services, create a pool with a serviceSelector`;
     tell(report, about, text);
   }
   const preferred = taking.flatMap((one) => one.preferred);

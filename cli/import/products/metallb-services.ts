@@ -27,7 +27,7 @@ function repair(report: Report, mover: Mover, pools: readonly NewPool[]): Annota
     const [fresh, old] = [annotations[NEW + word]?.trim() ?? "", annotations[OLD + word]?.trim() ?? ""];
     if (fresh === "" || old === "" || fresh === old) continue;
     changes[OLD + word] = null;
-    const text = `${OLD}${word}: ${old} goes: MetalLB follows ${NEW}${word}: ${fresh}, and Berth refuses two that differ`;
+    const text = `The patch removes ${OLD}${word}: ${old}. MetalLB uses ${NEW}${word}: ${fresh}, and Berth rejects conflicting values`;
     tell(report, mover.about, text);
   }
   for (const prefix of [NEW, OLD]) {
@@ -47,7 +47,7 @@ function renamedPool(
   const wish = service.meta.annotations[annotation]?.trim() ?? "";
   const pool = wish === "" ? undefined : askedPool(report, about, wish, pools);
   if (pool === undefined || pool.newName === wish) return {};
-  const text = `names the pool ${wish}, which is called ${pool.newName} in Berth: change it in the source of the Service too`;
+  const text = `Requests pool "${wish}", which was renamed to "${pool.newName}". Update the Service's manifest too`;
   tell(report, about, text);
   return { [annotation]: pool.newName };
 }

@@ -51,7 +51,7 @@ export function metallbPools(report: Report, found: Findings): readonly PoolDraf
       report,
       old.flatMap((one) => readSettings(report, one)),
     );
-  const stale = "address-pools were left out: a MetalLB that has IPAddressPools does not read them";
+  const stale = "address-pools was not imported: MetalLB ignores it when IPAddressPools exist";
   for (const { at } of old) tell(report, at.object || at.file, stale);
   return tellSubnets(report, priorityFromOne(drafts));
 }
@@ -59,7 +59,7 @@ export function metallbPools(report: Report, found: Findings): readonly PoolDraf
 /** The input does not have the nodes' subnets, so this is said wherever it may be so. Returns the pools as they are. */
 function tellSubnets(report: Report, pools: readonly PoolDraft[]): readonly PoolDraft[] {
   const text =
-    "a pool outside the nodes' subnets needs spec.l2.interfaces, such as [eth0]: MetalLB announced it without, Berth does not. After the install kubectl berth doctor names such pools";
+    "A pool outside the nodes' subnets needs spec.l2.interfaces, such as [eth0]. Unlike MetalLB, Berth does not announce it otherwise. To find such pools after installing Berth, run: kubectl berth doctor";
   if (pools.some(({ l2 }) => (l2?.interfaces.length ?? 0) === 0)) tell(report, "", text);
   return pools;
 }
@@ -77,10 +77,11 @@ function ownNamespace(report: Report, objects: readonly Found[]): readonly Found
   for (const { raw, at } of others) {
     const namespace = namespaceOf({ raw, at });
     const ranges = textsOf(fields(raw["spec"])["addresses"]).join(", ");
-    const wayOut = "MetalLB reads one namespace alone: import that one by itself";
-    const left = `${ranges && `with ${ranges} `}is of the namespace ${namespace} and was left out, since ${own} has the others. ${wayOut}, if it is this one`;
+    const wayOut = "MetalLB reads only one namespace. Make sure that you import only the namespace it uses";
+    const left = `Not imported${ranges && ` (${ranges})`}: it is in namespace "${namespace}", but the other objects are in "${own}". ${wayOut}`;
     if (own !== undefined) tell(report, at.object, left);
-    else refuse(report, inside(at, "metadata.namespace"), namespace, `is one of several with pools. ${wayOut}`);
+    else
+      refuse(report, inside(at, "metadata.namespace"), namespace, `pools were found in several namespaces. ${wayOut}`);
   }
   return objects.filter((one) => !others.includes(one));
 }
@@ -123,12 +124,12 @@ function l2Of(
   if (taking.length > 0) return l2RulesOf(report, about, taking);
   if (advertisements.length > 0 && !isRouted) {
     const text =
-      "no advertisement takes the pool, so that MetalLB announces none of its addresses; Berth announces them";
+      "No advertisement selects this pool, so MetalLB does not announce its addresses. Berth will announce them";
     tell(report, about, text);
   }
   if (advertisements.length === 0 && !isRouted) {
     const text =
-      "there is no L2Advertisement in the input: if you have some that name nodes or interfaces, import them with the pools";
+      "No L2Advertisement found in the input. If you have any that select nodes or interfaces, import them together with the pools";
     tell(report, "", text);
   }
   return undefined;
@@ -148,7 +149,7 @@ function readAllocation(report: Report, { raw, at }: Found, name: string): Parti
     const [first, ...others] = eitherOf(readSelectors(report, inside(place, field), allocation[field]));
     if (others.length > 0 && first !== undefined) {
       const left = others.map(selectorText).join("; or ");
-      const text = `is for ${selectorText(first)} alone, of several ${field} of which one was enough. Left out: ${left}. Give all of them one label and select that`;
+      const text = `This pool is restricted to ${selectorText(first)}, because its ${field} cannot be merged into one selector. Not imported: ${left}. Add a common label to all the selected objects and select that label`;
       tell(report, `IPPool ${name}`, text);
     }
     return first;
@@ -197,7 +198,11 @@ function tellMissing(report: Report, advertisements: readonly Found[], pools: re
   for (const { raw, at } of advertisements) {
     const missing = textsOf(fields(raw["spec"])["ipAddressPools"]).filter((name) => !known.includes(name));
     if (missing.length > 0)
-      tell(report, at.object, `names ${missing.join(", ")}, which is not in the input: import it too, if it is there`);
+      tell(
+        report,
+        at.object,
+        `References pool ${missing.join(", ")}, which is not in the input. If it exists, import it too`,
+      );
   }
 }
 
@@ -205,7 +210,7 @@ function tellClass(report: Report, settings: readonly JsonObject[]): void {
   for (const raw of settings) {
     const name = textOf(raw["loadBalancerClass"]) ?? "";
     if (name === "") continue;
-    const text = `MetalLB serves the class ${name} alone. Berth serves berth.dev/l2 and Services without a class, and Kubernetes lets nobody edit a class: make each Service of ${name} anew, or turn it into a ClusterIP and back, with the class berth.dev/l2 or none and its present address in the annotation berth.dev/ips. If somebody else serves Services without a class, set BERTH_CLASS_LESS=false`;
+    const text = `MetalLB handles only loadBalancerClass "${name}". Berth handles berth.dev/l2 and Services without a class. The class cannot be edited, so recreate each Service of class "${name}", or change its type to ClusterIP and back. Use class berth.dev/l2 or no class, and put its current address in the berth.dev/ips annotation. If another load balancer handles Services without a class, set BERTH_CLASS_LESS=false`;
     tell(report, "", text);
   }
 }

@@ -53,7 +53,7 @@ export function openelbPools(report: Report, { objects }: Findings): readonly Po
     objects.filter((one) => !eips.includes(one)).map(({ at }) => at.object),
   );
   if (objects.length > 0) {
-    const text = `OpenELB serves only Services with the annotation ${SERVED}. Berth serves every Service of type LoadBalancer without a class; with BERTH_CLASS_LESS=false only those of the class berth.dev/l2`;
+    const text = `OpenELB handles only Services with the ${SERVED} annotation. Berth handles every LoadBalancer Service without a class. To limit Berth to class berth.dev/l2, set BERTH_CLASS_LESS=false`;
     tell(report, "", text);
   }
   const drafts = readWhole(report, eips, (one) => readEip(report, one));
@@ -77,12 +77,16 @@ function readEip(report: Report, { raw, at }: Found): PoolDraft {
   const isForSome = drawers.namespaces.length > 0 || drawers.namespaceSelector !== undefined;
   const isOff = flagOf(report, place, spec, "disable") === true;
   if (isOff)
-    tell(report, about, "is disabled in OpenELB: nobody gets an address of it unasked, but who names the pool does");
+    tell(
+      report,
+      about,
+      "The Eip is disabled in OpenELB. Berth will not assign its addresses automatically, but Services can still request the pool by name",
+    );
   if (isDefault && isForSome)
-    tell(report, about, "is the default Eip, which is for every namespace: its namespaces were left out");
+    tell(report, about, "The default Eip applies to all namespaces, so its namespace restrictions were not imported");
   if (!isDefault && isForSome) {
     const text =
-      "is closed to other namespaces also for Services that name it; when it is full, its own namespaces draw from the other pools";
+      "Services in other namespaces cannot use this pool, even if they request it by name. When it is full, Services in its namespaces get addresses from other pools";
     tell(report, about, text);
   }
   const priority = numberOf(report, place, spec, "priority") ?? 0;
@@ -108,13 +112,13 @@ function readInterface(report: Report, about: string, spec: JsonObject, { at }: 
     return undefined;
   }
   if (protocol !== "layer2" && protocol !== "vip") {
-    refuse(report, inside(at, "spec.protocol"), protocol, "is none of layer2, vip and bgp: write one of them");
+    refuse(report, inside(at, "spec.protocol"), protocol, "must be one of: layer2, vip, bgp");
   }
-  if (protocol === "vip") tell(report, about, "is announced as any pool of Berth is; keepalived is not needed");
+  if (protocol === "vip") tell(report, about, "Berth announces this pool like any other, so keepalived is not needed");
   const name = asText(spec["interface"])?.trim() ?? "";
   if (name === "") return undefined;
   if (!name.startsWith("can_reach:")) return { interfaces: [name], nodeSelector: undefined, preferred: [] };
-  const text = `is announced on the interface whose subnet has the address; ${name} was left out. If that is another interface, name it in l2.interfaces`;
+  const text = `${name} was not imported. Berth announces each address on the interface whose subnet contains it. To use another interface, set spec.l2.interfaces`;
   tell(report, about, text);
   return undefined;
 }

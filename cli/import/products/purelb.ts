@@ -63,7 +63,7 @@ export function purelbPools(report: Report, found: Findings): readonly PoolDraft
   );
   if (objects.length > 0) {
     const text =
-      "PureLB puts addresses on the interfaces of nodes. Until it is removed and they are gone, the IPPools say ReservedAddressInUse; nothing is lost by that";
+      "PureLB adds addresses to node interfaces. IPPools report ReservedAddressInUse until PureLB is uninstalled and the addresses are removed. This is harmless";
     tell(report, "", text);
   }
   const l2 = interfacesOf(report, ofKind("LBNodeAgent"));
@@ -88,8 +88,8 @@ function readGroup(report: Report, { raw, at }: Found, l2: L2Rules | undefined):
   const isRouted = spec["local"] === undefined;
   const kind = isRouted ? "remote" : "local";
   if (isRouted && spec["remote"] === undefined) {
-    const wayOut = "write an IPPool with the range, if new Services are to draw from it";
-    const text = `was left out, since it has its addresses from elsewhere (Netbox or another service): ${wayOut}`;
+    const wayOut = "To assign these addresses to new Services, create an IPPool with the range";
+    const text = `Not imported, because its addresses come from an external source (Netbox or another service). ${wayOut}`;
     tell(report, at.object, text);
     return undefined;
   }
@@ -102,7 +102,7 @@ function readGroup(report: Report, { raw, at }: Found, l2: L2Rules | undefined):
   const isClosed = flagOf(report, place, spec, "enforceNamespaces") === true;
   if (isClosed && namespaces.length > 0) {
     const selector = `namespaceSelector: { matchExpressions: [{ key: kubernetes.io/metadata.name, operator: NotIn, values: [${namespaces.join(", ")}] }] }`;
-    const text = `when it is full, ${namespaces.join(", ")} draw from the pools for everybody. To prevent that, give those ${selector}`;
+    const text = `When this pool is full, Services in ${namespaces.join(", ")} get addresses from the unrestricted pools. To prevent that, add this to those pools: ${selector}`;
     tell(report, about, text);
   }
   const isUnasked = flagOf(report, place, spec, "namespaceDefault") === true;
@@ -134,11 +134,15 @@ function groupRanges(report: Report, about: string, at: Place, body: JsonObject)
 function tellHabits(report: Report, about: string, at: Place, body: JsonObject): void {
   if (flagOf(report, at, body, "multiPool") === true) {
     const text =
-      "a Service has one address of each family in Berth, and not one of each range (multiPool): it keeps the first of its status";
+      "multiPool is not supported: Berth assigns one address per IP family, not one per range. Each Service keeps the first address of each family in its status";
     tell(report, about, text);
   }
   if (flagOf(report, at, body, "balancePools") === true) {
-    tell(report, about, "gives out its lowest free address first, and not one of its ranges in turn (balancePools)");
+    tell(
+      report,
+      about,
+      "balancePools is not supported: Berth assigns the lowest free address first, instead of alternating between ranges",
+    );
   }
 }
 
@@ -154,7 +158,7 @@ function interfacesOf(report: Report, agents: readonly Found[]): L2Rules | undef
   if (name === undefined) return undefined;
   if (others.length === 0 && /^[\w.@:-]+$/.test(name))
     return { interfaces: [name], nodeSelector: undefined, preferred: [] };
-  const text = `PureLB announces on the interfaces ${names.join(" and ")}, which is no single name: write names or globs such as en* into l2.interfaces of the IPPools if the subnet does not tell the interface`;
+  const text = `PureLB announces on the interfaces ${names.join(" and ")}, which cannot be converted to a single interface name. If the subnet does not identify the interface, set spec.l2.interfaces in the IPPools to names or globs such as en*`;
   tell(report, "", text);
   return undefined;
 }

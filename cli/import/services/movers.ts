@@ -61,10 +61,10 @@ export function moverOf(report: Report, service: Service, habits: Habits): Mover
   const families = new Set<Family>();
   for (const ip of addressesOf(service)) {
     if (isRouters(ip)) {
-      lose(report, mover, ip, "it is the first of a /64, which is its routers' own");
+      lose(report, mover, ip, "the first address of a /64 is reserved for routers");
     } else if (families.has(ip.family)) {
-      const wayOut = `a second Service with the same selector and the annotation berth.dev/ips: ${formatIp(ip)} keeps it`;
-      lose(report, mover, ip, `a Service has one address of each family in Berth; ${wayOut}`, false);
+      const wayOut = `To keep it, create a second Service with the same selector and the annotation berth.dev/ips: ${formatIp(ip)}`;
+      lose(report, mover, ip, `Berth assigns one address per IP family. ${wayOut}`, false);
     } else mover.keeps = [...mover.keeps, ip];
     families.add(ip.family);
   }
@@ -72,8 +72,8 @@ export function moverOf(report: Report, service: Service, habits: Habits): Mover
   const unread = Object.keys(service.meta.annotations).filter((name) => all.test(name) && !quiet.test(name));
   if (unread.length > 0) {
     const isWhere = unread.some((name) => /interface|vlan/i.test(name));
-    const wayOut = isWhere ? "interfaces are named in l2.interfaces of an IPPool" : "see whether you need it";
-    tell(report, about, `Berth has nothing for ${unread.join(", ")} in a Service: ${wayOut}`);
+    const wayOut = isWhere ? "Set interfaces in the IPPool's spec.l2.interfaces instead" : "Check whether you need it";
+    tell(report, about, `Berth does not support the annotation ${unread.join(", ")}. ${wayOut}`);
   }
   return mover;
 }
@@ -82,6 +82,8 @@ export function moverOf(report: Report, service: Service, habits: Habits): Mover
 export function lose(report: Report, mover: Mover, ip: Ip, why: string, isReplaced = true): void {
   mover.loses.push(ip);
   mover.keeps = mover.keeps.filter((one) => !sameIp(one, ip));
-  const next = isReplaced ? "gets another address in its place; change DNS and firewalls with it" : "loses it";
-  tell(report, mover.about, `cannot keep ${formatIp(ip)} and ${next}: ${why}`);
+  const next = isReplaced
+    ? "will get a new address (update DNS records and firewall rules)"
+    : "will not get a replacement";
+  tell(report, mover.about, `Cannot keep ${formatIp(ip)} and ${next}: ${why}`);
 }

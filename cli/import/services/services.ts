@@ -58,16 +58,20 @@ function isTheirs(report: Report, service: Service, pools: readonly NewPool[], h
   const hasClass = service.loadBalancerClass !== undefined;
   const about = aboutOf(service);
   if (habits.isLeftAlone?.(service)) {
-    const wayOut = "give it the class of whoever serves it";
+    const wayOut = "Set spec.loadBalancerClass to the class of the load balancer that should handle it";
     if (!hasClass)
-      tell(report, about, `${habits.product} leaves it alone, Berth serves every Service without a class: ${wayOut}`);
+      tell(
+        report,
+        about,
+        `${habits.product} ignores this Service, but Berth handles every Service without a class. ${wayOut}`,
+      );
     return false;
   }
   const has = addressesOf(service);
   if (habits.isTheirs(service) || has.some((ip) => poolWith(pools, ip) !== undefined)) return true;
   if (!hasClass && has.length > 0) {
     const ips = has.map(formatIp).join(", ");
-    const text = `has ${ips}, which none of the pools has: Berth gives it another address unless you add it to an IPPool first`;
+    const text = `Uses ${ips}, which is not in any imported pool. Berth will assign a new address unless you add it to an IPPool first`;
     tell(report, about, text);
   }
   return false;
@@ -81,7 +85,7 @@ function latest(report: Report, found: readonly Found[]): readonly Service[] {
     if (service === undefined) continue;
     const odd = [service.meta.name, service.meta.namespace || "default"].find((name) => !NAME.test(name));
     if (odd !== undefined) {
-      const reason = "is no name of a Service or namespace: write small letters, digits and -";
+      const reason = "invalid Service or namespace name. Use only lowercase letters, digits and '-'";
       refuse(report, inside(at, "metadata"), odd, reason);
       continue;
     }
@@ -97,9 +101,9 @@ function isServed(report: Report, { about, service, keeps }: Mover): boolean {
   const { loadBalancerClass } = service;
   if (loadBalancerClass === undefined || loadBalancerClass === LB_CLASS) return true;
   const ips = keeps.map(formatIp).join(",");
-  const kept = ips === "" ? "" : ` and, to keep its address, the annotation berth.dev/ips: ${ips}`;
-  const steps = `make it anew, or turn it into a ClusterIP and back, with the class ${LB_CLASS} or none${kept}`;
-  const text = `is of the class ${loadBalancerClass}, which Berth does not serve and Kubernetes lets nobody edit: ${steps}`;
+  const kept = ips === "" ? "" : `. To keep its address, add the annotation berth.dev/ips: ${ips}`;
+  const steps = `Recreate the Service, or change its type to ClusterIP and back, with class ${LB_CLASS} or no class${kept}`;
+  const text = `Berth does not handle loadBalancerClass "${loadBalancerClass}", and the class cannot be edited. ${steps}`;
   tell(report, about, text);
   return false;
 }
@@ -112,7 +116,7 @@ function isVoidRequest(report: Report, { service, about, keeps, loses }: Mover):
   const has = keeps.find(({ family }) => family === asked.family);
   if (isAny(asked) || loses.some((ip) => sameIp(ip, asked))) return true;
   if (has === undefined || sameIp(has, asked)) return false;
-  const text = `asks for ${formatIp(asked)} in spec.loadBalancerIP and has ${formatIp(has)}: the request goes, so that it keeps what it has`;
+  const text = `spec.loadBalancerIP requests ${formatIp(asked)}, but the Service uses ${formatIp(has)}. The patch removes the field, so that the Service keeps its current address`;
   tell(report, about, text);
   return true;
 }

@@ -37,7 +37,7 @@ function joined(report: Report, ip: Ip, users: readonly Mover[]): readonly Mover
   if (sharers.length < 2) return sharers;
   for (const sharer of sharers) sharer.sharingKey ??= key;
   const text =
-    "Services that share an address need their berth.dev/sharing-key before Berth's controller starts: without it one of them keeps the address alone";
+    "Add berth.dev/sharing-key to Services that share an address before the Berth controller starts. Otherwise only one of them keeps the address";
   tell(report, "", text);
   return sharers;
 }
@@ -45,9 +45,9 @@ function joined(report: Report, ip: Ip, users: readonly Mover[]): readonly Mover
 /** Why the two cannot have one address; undefined if they can. */
 function clash(first: Mover, second: Mover, key: string): string | undefined {
   const port = commonPort(first.service, second.service);
-  if (port !== undefined) return `${first.about} has the port ${port.port}/${port.protocol} there`;
+  if (port !== undefined) return `${first.about} already uses port ${port.port}/${port.protocol} on that address`;
   if (collision(second.service, first.service) !== undefined)
-    return `${first.about} has another externalTrafficPolicy or, with Local, another selector`;
+    return `${first.about} has a different externalTrafficPolicy, or uses Local with a different selector`;
   const isOtherKey = second.sharingKey !== undefined && second.sharingKey !== key;
-  return isOtherKey ? `${first.about} shares it under another key` : undefined;
+  return isOtherKey ? `${first.about} uses a different sharing key` : undefined;
 }

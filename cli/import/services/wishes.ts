@@ -12,7 +12,7 @@ export function wishedIps(report: Report, { service, about, keeps, loses }: Move
   if (ips === undefined || ips === "") return {};
   const read = parseAddresses(ips);
   if (!read.ok) {
-    tell(report, about, `asks for addresses that cannot be read, and keeps what it has: ${read.reason}`);
+    tell(report, about, `Keeps its current address, because its address request is invalid: ${read.reason}`);
     return {};
   }
   const asked = read.value.filter((ip) => !isAny(ip));
@@ -21,7 +21,11 @@ export function wishedIps(report: Report, { service, about, keeps, loses }: Move
   const wanted = hasNone ? asked : keeps.filter((ip) => takesAny || asked.some((one) => sameIp(one, ip)));
   const ignored = asked.filter((ip) => ![...wanted, ...loses].some((one) => sameIp(one, ip)));
   if (ignored.length > 0) {
-    tell(report, about, `asks for ${ignored.map(formatIp).join(", ")} and does not have it: it keeps what it has`);
+    tell(
+      report,
+      about,
+      `Requests ${ignored.map(formatIp).join(", ")}, which is not assigned to it. The Service keeps its current address`,
+    );
   }
   const isSaid = wanted.length === 1 && wanted.every((ip) => formatIp(ip) === service.loadBalancerIP);
   return wanted.length === 0 || isSaid ? {} : { [IPS_ANNOTATION]: wanted.map(formatIp).join(",") };
@@ -34,11 +38,15 @@ export function wishedPool(report: Report, mover: Mover, pools: readonly NewPool
   const pool = askedPool(report, about, wish, pools);
   if (pool === undefined) return {};
   if (keeps.some((ip) => poolWith([pool], ip) === undefined)) {
-    tell(report, about, `asks for the pool ${wish} and has an address of another one: it keeps what it has`);
+    tell(
+      report,
+      about,
+      `Requests pool "${wish}", but its address is from another pool. The Service keeps its current address`,
+    );
     return {};
   }
   if (isOpenTo(pool, service.meta.namespace)) return { [POOL_ANNOTATION]: pool.newName };
-  const text = `keeps its address of ${wish}, whose namespaces are others: made anew it gets none there, unless you add ${service.meta.namespace}`;
+  const text = `Keeps its address from pool "${wish}", which is restricted to other namespaces. If recreated, the Service gets no address from that pool unless you add "${service.meta.namespace}" to spec.namespaces`;
   tell(report, about, text);
   return {};
 }
@@ -53,7 +61,7 @@ export function askedPool<T extends PoolDraft>(
   const [name = ""] = typedNames(wish);
   const pool = pools.find((one) => one.name === wish || one.name === name);
   if (pool === undefined) {
-    const text = `asks for the pool ${wish}, which was not imported: it keeps its address, but made anew it gets none until there is such an IPPool`;
+    const text = `Requests pool "${wish}", which was not imported. The Service keeps its address, but if recreated it stays pending until that IPPool exists`;
     tell(report, about, text);
   }
   return pool;

@@ -30,9 +30,9 @@ test("every field of MetalLB is carried over or told of", () => {
   expect(notes).toEqual(
     [
       "BGPAdvertisement uplink, BGPPeer router, BGPPeer unnumbered, BFDProfile quick, Community known",
-      "IPPool office: announces every Service",
-      "IPPool guests: announces every Service",
-      "IPPool routed: its addresses are announced over BGP",
+      "IPPool office: Berth announces every Service",
+      "IPPool guests: Berth announces every Service",
+      "IPPool routed: MetalLB announces this pool's addresses over BGP",
       "needs spec.l2.interfaces",
     ].map((text) => expect.stringContaining(text)),
   );

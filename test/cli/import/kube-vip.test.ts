@@ -18,7 +18,7 @@ describe("the ConfigMap of the cloud provider becomes an IPPool for each key", (
       pools: {
         dev: { addresses: ["10.0.0.20/30", "10.0.1.10-10.0.1.19"], namespaces: ["dev"], l2: { interfaces: ["eth2"] } },
       },
-      note: /^IPPool dev: when it is full/,
+      note: /^IPPool dev: When this pool is full/,
     },
     {
       name: "ranges, where there is no CIDR",
@@ -29,13 +29,13 @@ describe("the ConfigMap of the cloud provider becomes an IPPool for each key", (
       name: "a range behind a CIDR was never in force",
       data: { "cidr-global": "10.0.0.16/28", "range-dev": "10.0.1.1-10.0.1.9" },
       pools: { global: { addresses: ["10.0.0.16/28"] } },
-      note: /^ConfigMap kubevip: range-dev was left out/,
+      note: /^ConfigMap kubevip: range-dev was not imported/,
     },
     {
       name: "without the ends of each CIDR",
       data: { "cidr-global": "10.0.0.16/28,10.0.1.5/32", "skip-end-ips-in-cidr": "true" },
       pools: { global: { addresses: ["10.0.0.17-10.0.0.30", "10.0.1.5/32"] } },
-      note: /^IPPool global: leaves out the first and last address/,
+      note: /^IPPool global: The first and last address of each CIDR are omitted/,
     },
     {
       name: "without .0 and .255, which it never gives out",
@@ -46,7 +46,7 @@ describe("the ConfigMap of the cloud provider becomes an IPPool for each key", (
       name: "the highest address first",
       data: { "cidr-global": "10.0.0.16/28", "search-order": "desc" },
       pools: { global: { addresses: ["10.0.0.16/28"] } },
-      note: /search-order: desc was left out/,
+      note: /search-order: desc was not imported/,
     },
     {
       name: "shared by whoever fits",
@@ -58,7 +58,7 @@ describe("the ConfigMap of the cloud provider becomes an IPPool for each key", (
       name: "addresses from DHCP",
       data: { "cidr-global": "0.0.0.0/32" },
       pools: {},
-      note: /cidr-global asks a DHCP server/,
+      note: /cidr-global uses DHCP/,
     },
   ])("$name", ({ data, pools, note }) => {
     const seen = imported("kube-vip", config(data));
@@ -88,7 +88,7 @@ describe("the control plane's own address", () => {
     },
   ])("is told first: $name", ({ manifest, address }) => {
     const { notes } = imported("kube-vip", together(config({ "cidr-global": "10.0.0.16/28" }), manifest));
-    expect(notes[0]).toContain(`the control plane's own ${address} with kube-vip`);
+    expect(notes[0]).toContain(`The control plane ${address} with kube-vip`);
   });
 });
 
@@ -120,19 +120,19 @@ describe("Services", () => {
       name: "a second address of a family goes",
       given: service("s", { [IPS]: "10.0.0.20,10.0.0.21" }, "10.0.0.20,10.0.0.21"),
       patch: { "berth.dev/ips": "10.0.0.20" },
-      note: /cannot keep 10\.0\.0\.21 and loses it: .*berth\.dev\/ips: 10\.0\.0\.21 keeps it$/,
+      note: /Cannot keep 10\.0\.0\.21 and will not get a replacement: .*To keep it, .*berth\.dev\/ips: 10\.0\.0\.21$/,
     },
     {
       name: "one that kube-vip was to ignore",
       given: service("s", { "kube-vip.io/ignore": "true" }, ""),
-      note: /kube-vip leaves it alone, Berth serves every Service without a class/,
+      note: /kube-vip ignores this Service, but Berth handles every Service without a class/,
     },
     {
       name: "an interface is the pool's",
       given: service("s", { ...noted, "kube-vip.io/serviceInterface": "eth2" }, "10.0.0.20", {
         loadBalancerIP: "10.0.0.20",
       }),
-      note: /interfaces are named in l2\.interfaces/,
+      note: /Set interfaces in the IPPool's spec\.l2\.interfaces/,
     },
   ])("$name", ({ given, patch, note }) => {
     const { services, notes } = imported("kube-vip", together(config({ "cidr-global": "10.0.0.16/28" }), given));

@@ -7,7 +7,7 @@ const object = (kind: string, name: string, spec: object, metadata: object = {})
 const pool = (name: string, spec: object = {}, metadata: object = {}) =>
   object("IPAddressPool", name, { addresses: ["10.0.0.0/28"], ...spec }, metadata);
 const advertisement = (spec: object = {}, name = "ad") => object("L2Advertisement", name, spec);
-const GENERAL = /^(no Service with an address|a pool outside)/;
+const GENERAL = /^(Existing Service addresses were not checked|A pool outside)/;
 const ADDRESSES = ["10.0.0.0/28"];
 const on = (...hosts: readonly string[]) => ({ nodeSelectors: hosts.map((host) => ({ matchLabels: { host } })) });
 
@@ -28,7 +28,7 @@ describe("an IPAddressPool becomes an IPPool", () => {
       name: "host bits mean the whole network, and the address is named",
       spec: { addresses: ["10.0.0.1/24"] },
       becomes: { addresses: ["10.0.0.0/24"] },
-      note: /^IPPool a: 10\.0\.0\.1\/24 was written as 10\.0\.0\.0\/24, .*excluded: \[10\.0\.0\.1\/32\]$/,
+      note: /^IPPool a: 10\.0\.0\.1\/24 was converted to 10\.0\.0\.0\/24, .*excluded: \[10\.0\.0\.1\/32\]$/,
     },
     { name: "a priority", spec: { serviceAllocation: { priority: 20 } }, becomes: { priority: 20 } },
     { name: "the priority 0, which is none", spec: { serviceAllocation: { priority: 0 } }, becomes: {} },
@@ -56,19 +56,19 @@ describe("an IPAddressPool becomes an IPPool", () => {
         },
       },
       becomes: { serviceSelector: { matchLabels: { app: "dns" } } },
-      note: /^IPPool a: is for app=dns alone, of several serviceSelectors .*Left out: edge Exists\. Give all of them one label/,
+      note: /^IPPool a: This pool is restricted to app=dns, because its serviceSelectors .*Not imported: edge Exists\. Add a common label/,
     },
     {
       name: "a field that nobody knows",
       spec: { autoAsign: false },
       becomes: {},
-      note: /^IPAddressPool a: spec\.autoAsign is not known here/,
+      note: /^IPAddressPool a: Unknown field spec\.autoAsign was not imported/,
     },
     {
       name: "the first address of a /64, which Berth keeps back",
       spec: { addresses: ["fd00::/120"] },
       becomes: { addresses: ["fd00::/120"] },
-      note: /^IPPool a: never gives out .*a Service that has fd00:: gets another one$/,
+      note: /^IPPool a: Berth never assigns .*A Service that uses fd00:: will get a new address$/,
     },
   ])("$name", ({ spec, becomes, note }) => {
     const { pools, notes, problems } = imported("metallb", together(pool("a", spec), advertisement()));
@@ -106,7 +106,7 @@ describe("L2Advertisements of a pool become its l2 block", () => {
       {
         name: "one for another pool does not count",
         specs: [{ ipAddressPools: ["b"], interfaces: ["eth9"] }, {}],
-        note: /^L2Advertisement ad0: names b, which is not in the input/,
+        note: /^L2Advertisement ad0: References pool b, which is not in the input/,
       },
       { name: "one selector of several is enough", specs: [on("n1", "n2")], l2: { nodeSelector: selects("n1", "n2") } },
       {
@@ -125,13 +125,13 @@ describe("L2Advertisements of a pool become its l2 block", () => {
           { ...on("n2"), interfaces: ["eth1"] },
         ],
         l2: { interfaces: ["eth0", "eth1"], nodeSelector: selects("n1", "n2") },
-        note: /^IPPool a: has one list of interfaces for all its nodes; MetalLB had eth0 on host=n1, and eth1 on host=n2/,
+        note: /^IPPool a: An IPPool uses one list of interfaces for all nodes, but MetalLB used eth0 on host=n1, and eth1 on host=n2/,
       },
       {
         name: "nodes by different labels",
         specs: [{ nodeSelectors: [{ matchLabels: { host: "n1" } }, { matchLabels: { rack: "b" } }] }],
         l2: { nodeSelector: selects("n1") },
-        note: /^IPPool a: is announced by nodes with host=n1 alone, .*Left out: rack=b/,
+        note: /^IPPool a: Only nodes matching host=n1 will announce this pool, .*Not imported: rack=b/,
       },
       {
         name: "preferred nodes",
@@ -141,7 +141,7 @@ describe("L2Advertisements of a pool become its l2 block", () => {
       {
         name: "Services by label, which an IPPool does not know",
         specs: [{ serviceSelectors: [{ matchLabels: { app: "web" } }] }],
-        note: /^IPPool a: announces every Service .*\(app=web\)/,
+        note: /^IPPool a: Berth announces every Service .*\(app=web\)/,
       },
     ],
   )("$name", ({ specs, l2, note }) => {
@@ -158,8 +158,8 @@ describe("L2Advertisements of a pool become its l2 block", () => {
 
   test("without one that takes it a pool is not announced there, and is here", () => {
     const { notes } = imported("metallb", together(pool("a"), pool("b"), advertisement({ ipAddressPools: ["b"] })));
-    expect(notes).toContainEqual(expect.stringMatching(/^IPPool a: no advertisement takes the pool/));
-    expect(notes).not.toContainEqual(expect.stringMatching(/^IPPool b: no advertisement/));
+    expect(notes).toContainEqual(expect.stringMatching(/^IPPool a: No advertisement selects this pool/));
+    expect(notes).not.toContainEqual(expect.stringMatching(/^IPPool b: No advertisement/));
   });
 });
 
@@ -176,7 +176,7 @@ describe("BGP", () => {
     const { pools, notes, yaml } = imported("metallb", together(pool("a"), peer, routed, ...all));
     expect(pools).toEqual({ a: { addresses: ADDRESSES } });
     expect(notes).toContainEqual(
-      expect.stringMatching(/^IPPool a: its addresses are announced over BGP by MetalLB\. Berth does not/),
+      expect.stringMatching(/^IPPool a: MetalLB announces this pool's addresses over BGP\. Berth does not/),
     );
     expect(notes).toContainEqual(
       expect.stringContaining("BGPPeer tor, BGPAdvertisement out, BFDProfile x, Community x"),
@@ -193,7 +193,7 @@ describe("BGP", () => {
   ])("$name says it by its protocol", ({ content }) => {
     const { pools, notes } = imported("metallb", content);
     expect(pools).toEqual({ a: { addresses: ADDRESSES } });
-    expect(notes).toContainEqual(expect.stringMatching(/^IPPool a: its addresses are announced over BGP/));
+    expect(notes).toContainEqual(expect.stringMatching(/^IPPool a: MetalLB announces this pool's addresses over BGP/));
   });
 });
 
@@ -208,7 +208,7 @@ describe("the ConfigMap before the objects", () => {
   test("does not count beside the objects: an update of MetalLB leaves it behind", () => {
     const { pools, notes } = imported("metallb", together(pool("a"), "address-pools: [{ name: b, addresses: [x] }]"));
     expect(pools).toEqual({ a: { addresses: ADDRESSES } });
-    expect(notes).toContainEqual(expect.stringMatching(/^1\.yaml: address-pools were left out/));
+    expect(notes).toContainEqual(expect.stringMatching(/^1\.yaml: address-pools was not imported/));
   });
 
   test("peers are named, and their secrets are not", () => {
@@ -216,7 +216,7 @@ describe("the ConfigMap before the objects", () => {
       "metallb",
       "peers: [{ peer-address: 10.0.0.1, password: geheim }]\naddress-pools: [{ name: a, protocol: layer2, addresses: [10.0.0.0/28] }]",
     );
-    expect(notes).toContainEqual(expect.stringMatching(/^not carried over, since Berth does not speak BGP: peers\./));
+    expect(notes).toContainEqual(expect.stringMatching(/^Not imported, because Berth does not support BGP: peers\./));
     expect(yaml).not.toContain("geheim");
   });
 
@@ -230,7 +230,7 @@ describe("the ConfigMap before the objects", () => {
     const seen = imported("metallb", JSON.stringify({ "address-pools": items }), together(...services));
     expect(Object.keys(seen.pools)).toEqual(["office-lan-2", "office-lan", "buro"]);
     expect(seen.services).toEqual({ "x/wiki": { "metallb.universe.tf/address-pool": "office-lan-2" } });
-    expect(seen.notes).toContainEqual(expect.stringMatching(/^IPPool office-lan-2: is the pool "Office_LAN"/));
+    expect(seen.notes).toContainEqual(expect.stringMatching(/^IPPool office-lan-2: Renamed from "Office_LAN"/));
   });
 });
 
@@ -250,23 +250,23 @@ describe("Services: only what Berth would read differently is changed", () => {
       name: "of two that differ the old one goes",
       given: service("a", { [`${OLD}address-pool`]: "b", [`${NEW}address-pool`]: "a" }, "10.0.0.3"),
       patch: { [`${OLD}address-pool`]: null },
-      note: /MetalLB follows metallb\.io\/address-pool: a/,
+      note: /MetalLB uses metallb\.io\/address-pool: a/,
     },
     {
       name: "a pool that is not there",
       given: service("a", { [`${NEW}address-pool`]: "gone" }, "10.0.0.3"),
-      note: /^Service x\/a: asks for the pool gone, which was not imported/,
+      note: /^Service x\/a: Requests pool "gone", which was not imported/,
     },
     {
       name: "an address that no Service gets is not asked for any more",
       given: service("a", { [`${NEW}loadBalancerIPs`]: "10.0.0.3,fd00::" }, "10.0.0.3,fd00::"),
       patch: { [`${NEW}loadBalancerIPs`]: "10.0.0.3" },
-      note: /^Service x\/a: cannot keep fd00:: and gets another address/,
+      note: /^Service x\/a: Cannot keep fd00:: and will get a new address/,
     },
     {
       name: "another class must be made anew",
       given: service("a", {}, "10.0.0.3", { loadBalancerClass: "example.org/lb" }),
-      note: /^Service x\/a: is of the class example\.org\/lb, .*annotation berth\.dev\/ips: 10\.0\.0\.3$/,
+      note: /^Service x\/a: Berth does not handle loadBalancerClass "example\.org\/lb", .*annotation berth\.dev\/ips: 10\.0\.0\.3$/,
     },
     {
       name: "another class elsewhere is none of our business",
@@ -280,7 +280,7 @@ describe("Services: only what Berth would read differently is changed", () => {
     {
       name: "an address of somebody else is told",
       given: service("a", {}, "172.16.0.1"),
-      note: /^Service x\/a: has 172\.16\.0\.1, which none of the pools has/,
+      note: /^Service x\/a: Uses 172\.16\.0\.1, which is not in any imported pool/,
     },
   ])("$name", ({ given, patch, note }) => {
     const { services, notes, problems, pools } = imported(
@@ -321,14 +321,16 @@ describe("MetalLB reads one namespace alone", () => {
     );
     expect(pools).toEqual({ a: { addresses: ["10.2.0.0/28"] } });
     expect(notes).toContainEqual(
-      expect.stringMatching(/^IPAddressPool a: with 10\.1\.0\.0\/28 is of the namespace default and was left out/),
+      expect.stringMatching(/^IPAddressPool a: Not imported \(10\.1\.0\.0\/28\): it is in namespace "default"/),
     );
   });
 
   test("where nothing tells which one, that is a question", () => {
     const { problems } = imported("metallb", together(within("one", "10.1.0.0/28"), within("two", "10.2.0.0/28")));
     expect(problems).toHaveLength(2);
-    expect(problems[0]).toMatch(/metadata\.namespace "one": is one of several with pools\. MetalLB reads one/);
+    expect(problems[0]).toMatch(
+      /metadata\.namespace "one": pools were found in several namespaces\. MetalLB reads only one/,
+    );
   });
 });
 
@@ -338,7 +340,7 @@ test.each([
 ])("a class of its own, $where, is told with the way out", ({ content }) => {
   const { notes } = imported("metallb", together(pool("a"), content));
   expect(notes).toContainEqual(
-    expect.stringMatching(/^MetalLB serves the class example\.org\/lb alone\. .*BERTH_CLASS_LESS=false$/),
+    expect.stringMatching(/^MetalLB handles only loadBalancerClass "example\.org\/lb"\. .*BERTH_CLASS_LESS=false$/),
   );
 });
 

@@ -39,7 +39,7 @@ describe("an Eip becomes an IPPool", () => {
       name: "an interface by what it reaches",
       spec: { interface: "can_reach:10.0.0.1" },
       becomes: { autoAssign: false },
-      note: /can_reach:10\.0\.0\.1 was left out/,
+      note: /can_reach:10\.0\.0\.1 was not imported/,
     },
     {
       name: "one that is disabled",
@@ -53,20 +53,20 @@ describe("an Eip becomes an IPPool", () => {
       name: "without a protocol it is for BGP",
       spec: { protocol: null, interface: "eth0" },
       becomes: { autoAssign: false },
-      note: /announced over BGP by OpenELB/,
+      note: /OpenELB announces this pool's addresses over BGP/,
     },
     {
       name: "for some namespaces, unasked",
       spec: { namespaces: ["a"], namespaceSelector: { team: "yes", stage: 1 } },
       becomes: { namespaces: ["a"], namespaceSelector: { matchLabels: { team: "yes", stage: "1" } } },
-      note: /is closed to other namespaces/,
+      note: /Services in other namespaces cannot use this pool/,
     },
     {
       name: "the default one is for every namespace",
       spec: { namespaces: ["a"] },
       metadata: DEFAULT,
       becomes: {},
-      note: /its namespaces were left out/,
+      note: /its namespace restrictions were not imported/,
     },
   ])("$name", ({ spec, metadata, becomes, note }) => {
     const { pools, notes, problems } = imported("openelb", eip("a", spec, metadata));
@@ -95,7 +95,7 @@ describe("an Eip becomes an IPPool", () => {
 
   test("an unknown protocol is a problem", () => {
     expect(imported("openelb", eip("a", { protocol: "l2" })).problems).toEqual([
-      '1.yaml, document 1, Eip a, spec.protocol "l2": is none of layer2, vip and bgp: write one of them',
+      '1.yaml, document 1, Eip a, spec.protocol "l2": must be one of: layer2, vip, bgp',
     ]);
   });
 
@@ -124,12 +124,12 @@ describe("Services", () => {
     {
       name: "with a pool that has not their address keep that",
       given: service("s", { ...SERVED, "eip.openelb.kubesphere.io/v1alpha2": "a" }, "10.0.1.3"),
-      note: /asks for the pool a and has an address of another one/,
+      note: /Requests pool "a", but its address is from another pool/,
     },
     {
       name: "with another address keep theirs",
       given: service("s", { ...SERVED, "eip.openelb.kubesphere.io/v1alpha1": "10.0.0.9" }, "10.0.0.3"),
-      note: /asks for 10\.0\.0\.9 and does not have it/,
+      note: /Requests 10\.0\.0\.9, which is not assigned to it/,
     },
     {
       name: "with no address yet ask for it",
@@ -139,7 +139,7 @@ describe("Services", () => {
     {
       name: "in a namespace that the pool is not for are told",
       given: service("s", { ...SERVED, "eip.openelb.kubesphere.io/v1alpha2": "b" }, "10.0.1.3"),
-      note: /made anew it gets none there, unless you add x$/,
+      note: /If recreated, the Service gets no address from that pool unless you add "x" to spec\.namespaces$/,
     },
   ])("$name", ({ given, patch, note }) => {
     const { services, notes } = imported("openelb", together(pools, given));
@@ -178,11 +178,11 @@ describe("Services", () => {
     expect(services).toEqual({ "x/first": key, "x/second": key, "x/third": { loadBalancerIP: null } });
     expect(notes).toContainEqual(
       expect.stringMatching(
-        /^Service x\/third: cannot keep 10\.0\.0\.3 .*Service x\/first has the port 80\/TCP there$/,
+        /^Service x\/third: Cannot keep 10\.0\.0\.3 .*Service x\/first already uses port 80\/TCP on that address$/,
       ),
     );
     expect(notes).toContainEqual(
-      expect.stringMatching(/^Service x\/local: cannot keep 10\.0\.0\.3 .*externalTrafficPolicy/),
+      expect.stringMatching(/^Service x\/local: Cannot keep 10\.0\.0\.3 .*externalTrafficPolicy/),
     );
   });
 });

@@ -48,7 +48,7 @@ describe("a ServiceGroup becomes an IPPool", () => {
       name: "routed addresses",
       spec: { remote: { v4pools: [POOL] } },
       becomes: {},
-      note: /announced over BGP by PureLB/,
+      note: /PureLB announces this pool's addresses over BGP/,
     },
     {
       name: "an address in every range",
@@ -82,7 +82,7 @@ describe("a ServiceGroup becomes an IPPool", () => {
     );
     expect(problems).toEqual([]);
     expect(pools).toEqual({ "kept-addresses": { addresses: ["10.7.0.3/32"], autoAssign: false } });
-    expect(notes).toContainEqual(expect.stringMatching(/^ServiceGroup rented: was left out/));
+    expect(notes).toContainEqual(expect.stringMatching(/^ServiceGroup rented: Not imported/));
   });
 
   test.each<{ readonly name: string; readonly agent: object; readonly l2?: object; readonly isTold?: boolean }>([
@@ -126,7 +126,9 @@ test("Services: wishes go to Berth's annotations, what PureLB noted does not", (
     "x/shares": { "berth.dev/sharing-key": "files" },
   });
   expect(notes).toContainEqual(
-    expect.stringMatching(/^Service x\/shares: Berth has nothing for purelb\.io\/allow-local/),
+    expect.stringMatching(/^Service x\/shares: Berth does not support the annotation purelb\.io\/allow-local/),
   );
-  expect(notes).toContainEqual(expect.stringMatching(/^Service x\/classed: is of the class purelb\.io\/purelb/));
+  expect(notes).toContainEqual(
+    expect.stringMatching(/^Service x\/classed: Berth does not handle loadBalancerClass "purelb\.io\/purelb"/),
+  );
 });

@@ -102,11 +102,11 @@ describe("read as one and the same pool", () => {
 
 describe("what is not as it should be is told", () => {
   test.each([
-    { how: "tabs", content: POOL.replaceAll("  ", "\t"), note: /^1\.yaml: is no YAML as it stands/ },
+    { how: "tabs", content: POOL.replaceAll("  ", "\t"), note: /^1\.yaml: Invalid YAML was repaired/ },
     {
       how: "another code page",
       content: bytes(`# B\xFCro\n${POOL}`),
-      note: /^1\.yaml: is not in UTF-8 and was read as Windows-1252/,
+      note: /^1\.yaml: The file is not valid UTF-8 and was read as Windows-1252/,
     },
   ])("$how", ({ content, note }) => {
     expect(imported("metallb", content).notes).toContainEqual(expect.stringMatching(note));
@@ -115,7 +115,7 @@ describe("what is not as it should be is told", () => {
   test("a file among others that has nothing", () => {
     const { notes, problems } = imported("metallb", POOL, "apiVersion: v1\nkind: Namespace\nmetadata: { name: x }");
     expect(problems).toEqual([]);
-    expect(notes).toContain("2.yaml: has no pools, settings or Services that are read here");
+    expect(notes).toContain("2.yaml: No supported pools, settings or Services found in this file");
   });
 });
 
@@ -131,44 +131,44 @@ describe("what cannot be read names file, document, field, value and the way out
     `apiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata: { name: ${name} }\nspec: ${spec}\n`;
   const first = "1.yaml, document 1, IPAddressPool lab, spec.addresses[0]";
   test.each([
-    { what: "an empty file", content: "", problem: "1.yaml, document 1: is empty" },
-    { what: "comments alone", content: "# later\n", problem: "1.yaml, document 1: is empty" },
+    { what: "an empty file", content: "", problem: "1.yaml, document 1: the file is empty" },
+    { what: "comments alone", content: "# later\n", problem: "1.yaml, document 1: the file is empty" },
     {
       what: "a table of kubectl",
       content: "NAME   AUTO ASSIGN\nlab    true\n",
-      problem: "1.yaml, document 1: is text and no object: kubectl prints objects with `-o yaml`",
+      problem:
+        "1.yaml, document 1: expected an object, but found plain text. Export objects with `kubectl get -o yaml`",
     },
     {
       what: "wrong indentation",
       content: "spec:\n  addresses:\n - 10.0.0.1\n",
-      problem:
-        /^1\.yaml, document 1: is neither YAML nor JSON in line 3 \("- 10\.0\.0\.1"\): .*import from the cluster$/,
+      problem: /^1\.yaml, document 1: invalid YAML or JSON at line 3 \("- 10\.0\.0\.1"\): .*import from the cluster$/,
     },
     {
       what: "a line with a password",
       content: "a: 1\npassword: 'geheim\n",
-      problem: /^(?!.*geheim).*is neither YAML nor JSON/,
+      problem: /^(?!.*geheim).*invalid YAML or JSON/,
     },
     {
       what: "a template of Helm",
       content: "spec:\n  addresses: {{ .Values.range }}\n",
-      problem: /^1\.yaml, document 1: is a template: .*helm template/,
+      problem: /^1\.yaml, document 1: templates are not supported\. .*helm template/,
     },
     {
       what: "tabs that mean two things",
       content: "a:\n  b:\n\tc: 1\n",
-      problem: /indented with tabs and blanks mixed/,
+      problem: /tabs and spaces are mixed/,
     },
     {
       what: "another product",
       content: "apiVersion: cilium.io/v2\nkind: CiliumLoadBalancerIPPool\nmetadata: { name: x }",
       problem:
-        /^1\.yaml, document 1: has no pools of MetalLB to write, but CiliumLoadBalancerIPPool \(cilium\.io\/v2\): import what `kubectl get .*` prints$/,
+        /^1\.yaml, document 1: no MetalLB pools found \(the input contains CiliumLoadBalancerIPPool \(cilium\.io\/v2\)\)\. Import the output of `kubectl get .*`$/,
     },
     {
       what: "no address",
       content: pool("{ addresses: [10.0.0.300] }"),
-      problem: `${first} "10.0.0.300": "10.0.0.300" is not an IP address: write a range such as 10.0.0.200-10.0.0.220 or a network such as 10.0.0.16/28`,
+      problem: `${first} "10.0.0.300": "10.0.0.300" is not an IP address: use a range such as 10.0.0.200-10.0.0.220 or a CIDR such as 10.0.0.16/28`,
     },
     {
       what: "a range the wrong way round",
@@ -178,59 +178,62 @@ describe("what cannot be read names file, document, field, value and the way out
     {
       what: "addresses that no Service can have",
       content: pool("{ addresses: [127.0.0.0/24] }"),
-      problem: /127\.0\.0\.0\/24.*loopback.*leave them out$/,
+      problem: /127\.0\.0\.0\/24.*loopback.*Remove them from the range$/,
     },
     {
       what: "a variable",
       content: pool(`{ addresses: ['\${RANGE}'] }`),
       problem:
-        /^1\.yaml, document 1, IPAddressPool lab, spec\.addresses\[0\] "\$\{RANGE\}": is filled in by a tool: .*import from the cluster$/,
+        /^1\.yaml, document 1, IPAddressPool lab, spec\.addresses\[0\] "\$\{RANGE\}": the value is an unresolved placeholder\. .*import from the cluster$/,
     },
-    { what: "a placeholder", content: pool("{ addresses: ['<your range>'] }"), problem: /is filled in by a tool/ },
+    {
+      what: "a placeholder",
+      content: pool("{ addresses: ['<your range>'] }"),
+      problem: /is an unresolved placeholder/,
+    },
     {
       what: "SOPS",
       content: pool("{ addresses: ['ENC[AES256_GCM,data:eA==]'] }"),
-      problem: /is encrypted by SOPS: import what `sops -d` prints/,
+      problem: /is encrypted with SOPS\. Import the output of `sops -d`/,
     },
     {
       what: "SOPS in a ConfigMap",
       content:
         "apiVersion: v1\nkind: ConfigMap\nmetadata: { name: config }\ndata: { config: 'ENC[AES256_GCM,data:eA==]' }",
-      problem: /^1\.yaml, document 1, ConfigMap config, data\.config: is encrypted by SOPS/,
+      problem: /^1\.yaml, document 1, ConfigMap config, data\.config: the value is encrypted with SOPS/,
     },
     {
       what: "no addresses",
       content: pool("{ autoAssign: true }"),
       problem:
-        "1.yaml, document 1, IPAddressPool lab, spec.addresses: has no addresses: name them, or leave the pool out",
+        "1.yaml, document 1, IPAddressPool lab, spec.addresses: required value. Add addresses, or remove the pool",
     },
     {
       what: "an object for a range",
       content: pool("{ addresses: [{ from: 10.0.0.1 }] }"),
-      problem: `${first}: is no range: write one such as 10.0.0.200-10.0.0.220`,
+      problem: `${first}: must be an address range, such as 10.0.0.200-10.0.0.220`,
     },
     {
       what: "no name",
       content: pool("{ addresses: [10.0.0.0/28] }", "''"),
-      problem: "1.yaml, document 1, IPAddressPool, metadata.name: is missing: name the pool",
+      problem: "1.yaml, document 1, IPAddressPool, metadata.name: required value. Give the pool a name",
     },
     {
       what: "neither true nor false",
       content: pool("{ addresses: [10.0.0.0/28], autoAssign: maybe }"),
-      problem:
-        '1.yaml, document 1, IPAddressPool lab, spec.autoAssign "maybe": is neither true nor false: write one of them',
+      problem: '1.yaml, document 1, IPAddressPool lab, spec.autoAssign "maybe": must be true or false',
     },
     {
       what: "no number",
       content: pool("{ addresses: [10.0.0.0/28], serviceAllocation: { priority: high } }"),
-      problem: /spec\.serviceAllocation\.priority "high": is not a whole number/,
+      problem: /spec\.serviceAllocation\.priority "high": must be an integer/,
     },
     {
       what: "a selector with an unknown operator",
       content: pool(
         "{ addresses: [10.0.0.0/28], serviceAllocation: { serviceSelectors: [{ matchExpressions: [{ key: a, operator: Is }] }] } }",
       ),
-      problem: /spec\.serviceAllocation\.serviceSelectors\[0\]: is no selector of labels/,
+      problem: /spec\.serviceAllocation\.serviceSelectors\[0\]: invalid label selector/,
     },
     {
       what: "the second document",
@@ -241,17 +244,17 @@ describe("what cannot be read names file, document, field, value and the way out
       what: "the same pool twice, with different ranges",
       content: `${pool("{ addresses: [10.0.0.0/28] }")}---\n${pool("{ addresses: [10.0.0.0/27] }")}`,
       problem:
-        /^1\.yaml, document 2, IPAddressPool lab "lab": is a second pool of this name, .* in 1\.yaml, document 1: import the one/,
+        /^1\.yaml, document 2, IPAddressPool lab "lab": duplicate pool name, .* in 1\.yaml, document 1\. Import only the pool/,
     },
     {
       what: "parameters of Helm",
       content: 'parameters: [{ name: "configInline.address-pools[0].name", value: x }]',
-      problem: /hands settings to Helm as parameters/,
+      problem: /settings passed as Helm parameters are not supported/,
     },
     {
       what: "patches of kustomize",
       content: "resources: [../base]\npatches: [{ target: { kind: IPAddressPool }, patch: '[]' }]",
-      problem: /is a Kustomization, .*kubectl kustomize DIRECTORY/,
+      problem: /a Kustomization modifies .*kubectl kustomize DIRECTORY/,
     },
   ])("$what", ({ content, problem }) => {
     const { problems } = imported("metallb", content);
@@ -266,5 +269,5 @@ test("with a problem the pools are comments, so that a pipe into kubectl renumbe
   const { pools, yaml } = imported("metallb", broken);
   expect(pools).toEqual({ b: { addresses: ["10.0.0.0/28"] } });
   expect(yaml).toContain("#   name: b\n");
-  expect(yaml).toContain("\n# NOT COMPLETE, so that the IPPools are comments: ");
+  expect(yaml).toContain("\n# IMPORT FAILED. The IPPools are commented out, ");
 });

@@ -47,7 +47,7 @@ test("notes of a pool stand above it, the others at the top, and commands at the
     { about: "", text: "look" },
     { about: "Service x/s", text: "is there" },
   ];
-  expect(writeYaml("MetalLB", [pool], [patch], notes, [])).toBe(`# IPPools for Berth, from MetalLB.
+  expect(writeYaml("MetalLB", [pool], [patch], notes, [])).toBe(`# Berth IPPools imported from MetalLB.
 # - look
 # - Service x/s: is there
 ---
@@ -60,7 +60,7 @@ spec:
   addresses:
     - 10.0.0.0/28
 ---
-# Services: run these before Berth's controller starts.
+# Run these commands to patch Services before the Berth controller starts.
 # kubectl -n x patch service s --type=merge -p '{"metadata":{"annotations":{"k":"v"}}}'
 `);
 });
