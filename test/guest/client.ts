@@ -1,8 +1,8 @@
 /** What the client outside the cluster observes. */
 import { target } from "../e2e/berth.ts";
 import { inNamespace, run } from "../lab/run.ts";
-import { Capture } from "../lab/spawned.ts";
-import { namespaceOf, type Segment, segmentOf } from "./network.ts";
+import { Capture, Spawned } from "../lab/spawned.ts";
+import { apiAddressOf, namespaceOf, type Segment, segmentOf } from "./network.ts";
 
 const onClient = (argv: readonly string[]): string[] => inNamespace(namespaceOf("client"), argv);
 
@@ -26,4 +26,20 @@ export async function captureAnnouncements(vip: string, segment: Segment): Promi
   const capture = new Capture(onClient(["tcpdump", "-i", segment, ...options, filter]));
   await capture.ready();
   return capture;
+}
+
+/**
+ * Pings the guest over the "api" network, which depends on neither the bond nor the speaker. The returned function
+ * stops the ping and returns the longest gap between two replies in milliseconds: how long the guest was stalled.
+ */
+export async function pingGuest(): Promise<() => Promise<number>> {
+  const ping = new Spawned(onClient(["ping", "-n", "-D", "-i", "0.02", "-w", "120", apiAddressOf("n1")]));
+  const replyTimesMs = (): number[] =>
+    ping.lines.filter((line) => line.includes("bytes from")).map((line) => 1000 * Number.parseFloat(line.slice(1)));
+  await ping.until("the guest to reply to a ping", () => replyTimesMs().length > 0);
+  return async () => {
+    await ping.stop("SIGINT");
+    const times = replyTimesMs();
+    return Math.round(Math.max(...times.map((time, index) => time - (times[index - 1] ?? time))));
+  };
 }

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, beforeEach, describe, expect, jest, test } from "@jest/globals";
 import { ROUND_MS, ROUNDS } from "../../speaker/frames/announcer.ts";
 import { waitFor } from "../lab/run.ts";
-import { answeringMacs, captureAnnouncements, servingNode } from "./client.ts";
+import { answeringMacs, captureAnnouncements, pingGuest, servingNode } from "./client.ts";
 import { GuestCluster } from "./cluster.ts";
 import {
   addAddressesScript,
@@ -177,23 +177,40 @@ describe("a VLAN without a node address", () => {
 });
 
 describe("a bond with a VLAN on top", () => {
+  /** With the bond's own 100 ms, a stall of this length can reach the 300 ms after which the other nodes take over. */
+  const STALL_MS = 150;
+  const ATTEMPTS_MAX = 3;
+
+  /**
+   * Fails one member and expects n1 to keep every address. A busy host can stall the whole guest, and the other nodes
+   * then rightly take over, so a failure is retried, but only if such a stall was measured.
+   */
+  async function expectNoFailover(mode: Uplink, port: string, attempt = 1): Promise<void> {
+    await Promise.all([setPort("p0", "up"), setPort("p1", "up")]);
+    await moveTo("n1");
+    if (mode === "active-backup")
+      await cluster.shell("n1", `ip link set bond0 type bond active_slave e${port.slice(1)}`);
+    const stopPinging = await pingGuest();
+    try {
+      const before = await holders(VIPS);
+      expect(before).toMatchObject(VIPS.map(() => ({ node: "n1" })));
+      await setPort(port, "down");
+      await sleep(3000);
+      await expectServedBy(["n1"], VIPS, 5000);
+      expect(await holders(VIPS)).toEqual(before);
+    } catch (thrown) {
+      const gapMs = await stopPinging();
+      process.stderr.write(`guest: ${mode}, ${port}: attempt ${attempt} failed; longest stall ${gapMs} ms\n`);
+      if (gapMs < STALL_MS || attempt === ATTEMPTS_MAX) throw thrown;
+      await expectNoFailover(mode, port, attempt + 1);
+    } finally {
+      await stopPinging();
+    }
+  }
+
   test.each(["active-backup", "802.3ad"] as const)("%s keeps its addresses when either member fails", async (mode) => {
     await connect(mode);
-    for (const port of ["p0", "p1"]) {
-      // A busy host can stall the whole guest, and the other nodes then rightly take over. So the experiment may be
-      // repeated; a speaker that gives up addresses because of a failed member does so every time.
-      await eventually(async () => {
-        await Promise.all([setPort("p0", "up"), setPort("p1", "up")]);
-        await moveTo("n1");
-        if (mode === "active-backup")
-          await cluster.shell("n1", `ip link set bond0 type bond active_slave e${port.slice(1)}`);
-        const before = await holders(VIPS);
-        await setPort(port, "down");
-        await sleep(3000);
-        await expectServedBy(["n1"], VIPS, 5000);
-        expect(await holders(VIPS)).toEqual(before);
-      });
-    }
+    for (const port of ["p0", "p1"]) await expectNoFailover(mode, port);
   });
 
   test.each([
