@@ -17,9 +17,12 @@ export interface World {
 /**
  * Safety always, liveness after healing. A failing run prints its seed; BERTH_SIM_SEED runs one alone.
  *
- * Two rare combinations are known to break a rule. A machine that was paused for a minute can wake with a stale `leaving`
- * mark of a node whose process has been replaced, and take its addresses. And if, of two nodes, the holder is paused during
- * an API outage and the taker's main thread then hangs, a client can stay with the taker for longer than C1 allows.
+ * Two combinations of at least three overlapping faults still break an invariant. They are accepted limits
+ * (docs/election.md), and a new seed may draw them:
+ * - S2: a node is paused for a minute while the API server lags and a peer's speaker shuts down and restarts. It resumes
+ *   with that peer's stale `leaving` mark and takes over its addresses. Both nodes reply for about 1.3 s.
+ * - C1: of two nodes, the holder is paused during an API outage and the new holder's main thread then hangs for a minute.
+ *   A client with an open connection keeps the hung node's MAC for longer than C1 allows.
  */
 export function testRandomFaults(worlds: readonly World[]): void {
   let runs = 0;
