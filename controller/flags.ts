@@ -14,12 +14,12 @@ export interface ControllerFlags extends CommonFlags {
 export function controllerCommand(): Command {
   const command = new Command("berth-controller")
     .description(
-      "Berth's controller: gives Services of type LoadBalancer their addresses from the IPPools. One of its replicas is active.",
+      "The Berth controller assigns addresses from IPPools to Services of type LoadBalancer. One replica is active at a time.",
     )
     .addOption(
       new Option(
         "--node-name <name>",
-        "name of the Node that it runs on, for the annotation berth.dev/log-level (downward API: spec.nodeName)",
+        "Name of the Node this pod runs on, used to read its berth.dev/log-level annotation (downward API: spec.nodeName)",
       )
         .env("NODE_NAME")
         .default(""),
@@ -27,7 +27,7 @@ export function controllerCommand(): Command {
     .addOption(
       new Option(
         "--class-less <true|false>",
-        "whether Services without loadBalancerClass get addresses; with false only those of the class berth.dev/l2 do",
+        "If true, also assign addresses to Services without a loadBalancerClass. If false, only to Services of class berth.dev/l2",
       )
         .env("BERTH_CLASS_LESS")
         .default(true)
@@ -36,25 +36,25 @@ export function controllerCommand(): Command {
     .addOption(
       new Option(
         "--probe-free-addresses <true|false>",
-        "whether speakers probe the pools' free addresses for other hosts; turn it off where that counts as a network scan",
+        "If true, speakers probe free pool addresses to detect other hosts using them. Disable where this counts as a network scan",
       )
         .env("BERTH_PROBE_FREE_ADDRESSES")
         .default(true)
         .argParser(trueOrFalse),
     )
     .addOption(
-      new Option("--concurrency <count>", "how many Services, VirtualIPs and pools are worked on at once")
+      new Option("--concurrency <count>", "Number of Services, VirtualIPs and IPPools to reconcile concurrently")
         .env("BERTH_CONCURRENCY")
         .default(32)
         .argParser((text) => wholeNumber(text, 1, 256)),
     )
     .addOption(
-      new Option("--ui <true|false>", "whether there is a page to look at, for `kubectl berth ui`")
+      new Option("--ui <true|false>", "If true, serve the status page for `kubectl berth ui`")
         .env("BERTH_UI")
         .default(false)
         .argParser(trueOrFalse),
     );
-  return addCommonFlags(command, { podUid: "part of its identity in the leader's Lease", healthPort: 7472 });
+  return addCommonFlags(command, { podUid: "used in its leader election identity", healthPort: 7472 });
 }
 
 /** Reads flags and environment. Help and errors are written by commander, which then ends the process. */

@@ -18,7 +18,7 @@ import { controllerPreflight } from "./shell/preflight.ts";
 const flags = readControllerFlags(process.argv);
 const log = createLogger({ name: "berth-controller", level: flags.logLevel });
 start(flags, log).catch((thrown) => {
-  log.error({ error: BerthError.from(thrown) }, "the controller cannot start");
+  log.error({ error: BerthError.from(thrown) }, "Failed to start controller");
   process.exit(1);
 });
 

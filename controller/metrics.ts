@@ -1,41 +1,37 @@
 import { counter, gauge, histogram } from "../lib/runtime/metrics.ts";
 
-export const passes = counter("berth_service_passes_total", "Passes over a Service, by what they found", ["outcome"]);
+export const passes = counter("berth_service_passes_total", "Service reconciles, by outcome", ["outcome"]);
 export const writes = counter("berth_writes_total", "Writes to the API server, by kind and result", [
   "write",
   "result",
 ]);
 export const taken = counter(
   "berth_address_taken_total",
-  "Addresses that the API server refused because a VirtualIP of that name exists",
+  "Allocations rejected by the API server because the VirtualIP already exists",
 );
 export const released = counter(
   "berth_addresses_released_total",
-  "VirtualIPs let go, by why their holder was known to be silent",
+  "VirtualIPs released, by how the holder was known to have stopped announcing",
   ["because"],
 );
-export const eventsDropped = counter(
-  "berth_events_dropped_total",
-  "Events that were not sent, repeated or beyond the rate",
-);
-export const addresses = gauge("berth_addresses_in_use", "VirtualIPs, those being released included", ["family"]);
-export const waiting = gauge("berth_services_waiting", "Services that lack an address or a part of their request");
-export const poolsInvalid = gauge("berth_pools_invalid", "IPPools whose spec cannot be followed");
+export const eventsDropped = counter("berth_events_dropped_total", "Events dropped as duplicates or by the rate limit");
+export const addresses = gauge("berth_addresses_in_use", "Number of VirtualIPs, including those being released", [
+  "family",
+]);
+export const waiting = gauge("berth_services_waiting", "Services with no address or with a partly met request");
+export const poolsInvalid = gauge("berth_pools_invalid", "IPPools with an invalid spec");
 /* BOUNDED by the IPPools: these series go with their pool. */
-export const poolAddresses = gauge("berth_pool_addresses", "Addresses that an IPPool gives out, in use or not", [
+export const poolAddresses = gauge("berth_pool_addresses", "Allocatable addresses in an IPPool, both used and free", [
   "pool",
   "family",
 ]);
-export const poolAddressesInUse = gauge("berth_pool_addresses_in_use", "Addresses of an IPPool that are in use", [
+export const poolAddressesInUse = gauge("berth_pool_addresses_in_use", "Addresses in use in an IPPool", [
   "pool",
   "family",
 ]);
 export const quarantined = gauge(
   "berth_addresses_quarantined",
-  "VirtualIPs without Services that keep from everybody what a host outside the cluster uses",
+  "Addresses quarantined because a host outside the cluster uses them",
   ["pool"],
 );
-export const passSeconds = histogram(
-  "berth_service_pass_seconds",
-  "Duration of a pass over a Service, writes included",
-);
+export const passSeconds = histogram("berth_service_pass_seconds", "Duration of a Service reconcile, including writes");

@@ -17,16 +17,16 @@ export interface SpeakerFlags extends CommonFlags {
 export function speakerCommand(): Command {
   const command = new Command("berth-speaker")
     .description(
-      "Berth's speaker: one per node. Takes part in the election of each address and answers ARP and neighbour discovery for those it won.",
+      "The Berth speaker runs on every node. It takes part in the election for each address and announces the addresses it wins by ARP and NDP.",
     )
     .addOption(
-      new Option("--node-name <name>", "name of this node's Node object (downward API: spec.nodeName)")
+      new Option("--node-name <name>", "Name of the Node this pod runs on (downward API: spec.nodeName)")
         .env("NODE_NAME")
         .makeOptionMandatory()
         .argParser(nonEmpty),
     )
     .addOption(
-      new Option("--probe-port <port>", "port on 127.0.0.1 for the kubelet's probes, /healthz and /readyz")
+      new Option("--probe-port <port>", "Port on 127.0.0.1 for the kubelet's probes (/healthz and /readyz)")
         .env("BERTH_PROBE_PORT")
         .default(PROBE_PORT)
         .argParser((text) => wholeNumber(text, 1, 65_535)),
@@ -34,7 +34,7 @@ export function speakerCommand(): Command {
     .addOption(
       new Option(
         "--uplink-check <true|false>",
-        "ask the default gateway of each interface every second by ICMP echo; a node whose gateway stops answering hands its addresses to one whose gateway answers",
+        "If true, ping each interface's default gateway every second. A node whose gateway stops replying hands its addresses over to a node whose gateway replies",
       )
         .env("BERTH_UPLINK_CHECK")
         .default(false)
@@ -43,7 +43,7 @@ export function speakerCommand(): Command {
     .addOption(
       new Option(
         "--announce-every <seconds>",
-        "announce each held address once more that often, for switches and routers that forget it; 0: only when it moves",
+        "Interval for repeating the gratuitous ARP or unsolicited NA of each held address, for switches and routers that forget it. If 0, send only when the address moves",
       )
         .env("BERTH_ANNOUNCE_EVERY")
         .default(0)
@@ -52,13 +52,13 @@ export function speakerCommand(): Command {
     .addOption(
       new Option(
         "--strict-exclude-label <true|false>",
-        "never answer while this node is labelled node.kubernetes.io/exclude-from-external-load-balancers; without this it does where no other node can",
+        "If true, never announce from a node labelled node.kubernetes.io/exclude-from-external-load-balancers. If false, such a node announces only if no other node can",
       )
         .env("BERTH_STRICT_EXCLUDE_LABEL")
         .default(false)
         .argParser(trueOrFalse),
     );
-  const podUid = "so that a restarted container knows its own predecessor";
+  const podUid = "used by a restarted container to recognise its previous instance";
   return addCommonFlags(command, { podUid, healthPort: 7473 });
 }
 

@@ -32,7 +32,7 @@ const ARP_IGNORE_POLL_MS = 5_000;
 const flags = readSpeakerFlags(process.argv);
 const log = createLogger({ name: "berth-speaker", level: flags.logLevel });
 start(flags, log).catch((thrown) => {
-  log.error({ error: BerthError.from(thrown) }, "the speaker cannot start");
+  log.error({ error: BerthError.from(thrown) }, "Failed to start speaker");
   process.exit(1);
 });
 
@@ -92,7 +92,7 @@ async function start(options: SpeakerFlags, log: ProgramLogger): Promise<void> {
     await shell.leave();
     await frames.close();
   }, log);
-  log.info({ node, instance, namespace: options.namespace }, "the speaker starts");
+  log.info({ node, instance, namespace: options.namespace }, "Starting speaker");
   const steps: StartupSteps = {
     preflight: () => speakerPreflight({ ...own, tryPacketSocket }),
     join: () => watches.start(),

@@ -29,11 +29,11 @@ import {
 export const LEADER_LEASE = "berth-controller";
 
 const API = "coordination.k8s.io/v1";
-const calls = counter("berth_leader_calls_total", "Calls for the leader's Lease, by what for and outcome.", [
+const calls = counter("berth_leader_calls_total", "API requests for the leader Lease, by purpose and outcome.", [
   "call",
   "outcome",
 ]);
-const leading = gauge("berth_leader", "1 in the controller that is active, 0 in the others.");
+const leading = gauge("berth_leader", "1 if this controller is the leader, 0 otherwise.");
 
 /** What the program hears of; `pulse-lost` has closed the connections already. */
 export type LeaderNews = Exclude<LeaderEffect, { type: "request" }>;
@@ -120,7 +120,7 @@ class LeaderLoop implements Leader {
     if (news.type === "leading") leading.set({}, 1);
     if (news.type === "not-leading") leading.set({}, 0);
     if (news.type === "ended") this.#ended.resolve();
-    if (news.type !== "pulse") log.info({ ...news, identity, holder: this.holder }, "leader election");
+    if (news.type !== "pulse") log.info({ ...news, identity, holder: this.holder }, "Leader election state changed");
     this.#options.onNews(news);
   }
 
@@ -136,7 +136,7 @@ class LeaderLoop implements Leader {
     } catch (thrown) {
       const error = BerthError.from(thrown);
       if (call.type === "read" && error.code === "not-found") return { type: "answered", request, lease: undefined };
-      this.#options.log.warn({ call: call.type, error }, "call for the leader's Lease failed");
+      this.#options.log.warn({ call: call.type, error }, "Leader Lease request failed");
       if (isUnanswered(error)) return { type: "failed", request };
       return { type: "refused", request, retryAfterMs: error instanceof KubeError ? error.retryAfterMs : undefined };
     }
@@ -207,7 +207,7 @@ export function leaderBody(
 export function readLease(raw: Json): LeaderLease {
   const meta = parseMeta(raw);
   const spec = fields(fields(raw)["spec"]);
-  if (meta === undefined) throw new BerthError("bad-object", "the API server answered with something that is no Lease");
+  if (meta === undefined) throw new BerthError("bad-object", "the API server response is not a valid Lease");
   return {
     resourceVersion: meta.resourceVersion,
     holder: asText(spec["holderIdentity"]) ?? "",

@@ -18,7 +18,7 @@ export function outsidePoolWarning(vip: VirtualIP, world: World): Told | undefin
   const remedy = remedyFor(vip, world, `run kubectl berth renumber ${vip.pool}`);
   return {
     reason: "AddressOutsidePool",
-    message: `${vip.address} is no longer in the IPPool ${vip.pool}${deleted}: ${remedy}`,
+    message: `${vip.address} is no longer in IPPool "${vip.pool}"${deleted}: ${remedy}`,
   };
 }
 
@@ -41,5 +41,5 @@ function remedyFor(vip: VirtualIP, { serviceOf }: World, howToRenumber: string):
   const services = vip.services.flatMap((one) => serviceOf?.(serviceKey(one)) ?? []);
   const requester = services.find((one) => asksByName(one, familyOfName(vip.meta.name)));
   if (requester === undefined) return `to get a new address, ${howToRenumber}`;
-  return `${serviceKey(requester.meta)} requests it by name, so change that request, or remove it and ${howToRenumber}`;
+  return `${serviceKey(requester.meta)} requests this address explicitly. Change the request, or remove it and ${howToRenumber}`;
 }

@@ -68,7 +68,7 @@ export function addressFacts(world: World, nowMs: number): ReadonlyMap<string, r
 
 /** Of every address while no speaker works: nobody is there to write that into its conditions, or to keep them true. */
 export function noSpeakerFact({ address }: VirtualIP, namespace: string, nowMs: number): Fact {
-  const message = `${address} may not be answered, since no speaker runs or none reaches the API server: kubectl -n ${namespace} describe daemonset,pods`;
+  const message = `${address} might not be announced: no speaker is running, or none can reach the API server. Check: kubectl -n ${namespace} describe daemonset,pods`;
   return { reason: "NoSpeaker", message, dueMs: nowMs };
 }
 

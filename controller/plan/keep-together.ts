@@ -26,7 +26,7 @@ export function keepTogether(
     const before = findHolding(world, service, one.family, undefined);
     if (before === undefined || sameIp(before.ip, one.ip)) return one;
     if (before.type === "keep" && judgeConflict(world.ledger, before.vip) === "quarantine") return one;
-    const message = `${formatIp(before.ip)} stays until ${formatIp(ip)} can be had too`;
+    const message = `${formatIp(before.ip)} is kept until ${formatIp(ip)} is also available`;
     return { ...before, family: one.family, problem: { reason, message } };
   });
 }

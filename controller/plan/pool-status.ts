@@ -32,7 +32,7 @@ export const QUARANTINED_CONDITION = "Quarantined";
 /** The status of one pool is written at most this often. */
 export const STATUS_PERIOD_MS = 1_000;
 const DELETING_TEXT =
-  "the pool is being deleted: it gives nothing out; what is in use stays, and an IPPool with the same addresses takes it over as it is";
+  "The pool is being deleted and allocates no new addresses. Assigned addresses are kept, and an IPPool that contains them adopts them unchanged";
 /** Addresses, or problems, that a message names. */
 const NAMED_MAX = 16;
 /** A spec that is longer than this as JSON is not kept in the status, so that the object stays well below what the API server stores. */
@@ -109,12 +109,12 @@ function readyClaim(entry: PoolEntry, ledger: Ledger): ConditionClaim {
   const messages = inOrder.map((problem) => problem.message);
   const text = listed(messages, NAMED_MAX, "; ");
   if (serious === undefined) {
-    const message = text === "" ? "every address of the spec can be given out" : text;
+    const message = text === "" ? "All addresses in the spec are allocatable" : text;
     return { type, status: "True", reason: "Valid", message };
   }
   const kept = isInvalid(entry) && entry.inForce !== undefined;
   const message = kept
-    ? `${text}; until this is corrected the last valid addresses stay in force: ${listed(entry.inForce.text.split(","), NAMED_MAX)}`
+    ? `${text}. Until this is fixed, the last valid addresses remain in effect: ${listed(entry.inForce.text.split(","), NAMED_MAX)}`
     : text;
   return { type, status: "False", reason: serious.reason, message };
 }
@@ -127,7 +127,7 @@ function worldProblems(active: ActivePool | undefined, ledger: Ledger): readonly
     // A foreign host beside a Service is told by the condition of their address.
     return vip === undefined || vip.services.length === 0 || isGuess === true || mac !== undefined
       ? []
-      : [`${formatIp(ip)} of ${usersOf(vip)} is ${what}`];
+      : [`${formatIp(ip)} (assigned to ${usersOf(vip)}) is ${what}`];
   });
   const problems: PoolProblem[] = [...active.problems];
   if (active.leaving) problems.unshift({ reason: "Deleting", message: DELETING_TEXT });
@@ -136,11 +136,11 @@ function worldProblems(active: ActivePool | undefined, ledger: Ledger): readonly
   if (isDry && given > 0n && active.serviceCidrs.length === 0) {
     const own = active.skipped.some(({ isNodesOwn }) => isNodesOwn === true);
     const instead = own ? NODE_PORT_HINT : "";
-    const message = `no address of the pool can be given out: add others that no node or router has${instead}`;
+    const message = `The pool has no allocatable addresses. Add addresses that no node or router uses${instead}`;
     problems.unshift({ reason: "Empty", message });
   }
   if (clashes.length > 0) {
-    const message = `${listed(clashes, NAMED_MAX)}: give the Service another address (annotation berth.dev/renumber)`;
+    const message = `${listed(clashes, NAMED_MAX)}. Annotate the Service with berth.dev/renumber to assign a new address`;
     problems.unshift({ reason: "ReservedAddressInUse", message });
   }
   return problems;
@@ -163,7 +163,7 @@ function retainedClaim({ pool }: PoolEntry, ledger: Ledger): ConditionClaim | un
   if (vips.length === 0) return undefined;
   const all = vips.map((vip) => `${vip.address} (${isReleased(vip) ? "being released" : usersOf(vip)})`);
   const named = listed(all, NAMED_MAX);
-  const message = `${named}: kept until the Services that have them go or ask for others`;
+  const message = `${named}: retained until their Services are deleted or request other addresses`;
   return { type: RETAINED_CONDITION, status: "True", reason: leaving ? "Deleting" : "OutsideSpec", message };
 }
 
@@ -171,12 +171,12 @@ function retainedClaim({ pool }: PoolEntry, ledger: Ledger): ConditionClaim | un
 function quarantinedClaim({ pool }: PoolEntry, ledger: Ledger): ConditionClaim | undefined {
   const texts = quarantineTexts(ledger, pool.meta.name);
   if (texts.length === 0) return undefined;
-  const message = `${listed(texts, NAMED_MAX)}: give these hosts other addresses, or exclude them here`;
+  const message = `${listed(texts, NAMED_MAX)}. Change the addresses of these hosts, or add them to spec.excluded`;
   return { type: QUARANTINED_CONDITION, status: "True", reason: "ForeignHost", message };
 }
 
 export function usersOf(vip: VirtualIP): string {
-  return listed(vip.services.map(serviceKey), USERS_NAMED_MAX) || "nobody";
+  return listed(vip.services.map(serviceKey), USERS_NAMED_MAX) || "no Service";
 }
 
 function statusOf(entry: PoolEntry, ledger: Ledger): IPPoolStatus {

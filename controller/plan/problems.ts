@@ -40,8 +40,8 @@ export interface Problem {
 
 /** What takes every address of a family out of a pool that has some in its spec. */
 const LEFT_OUT: Readonly<Record<Family, string>> = {
-  4: "spec.excluded or spec.avoidBuggyIPs takes them out",
-  6: "spec.excluded takes them out, or each is the first of its /64",
+  4: "spec.excluded or spec.avoidBuggyIPs excludes them all",
+  6: "each is in spec.excluded or is the first address of its /64",
 };
 
 export interface World extends DrawWorld {
@@ -87,7 +87,7 @@ export function explainRequestedIp(
   if (isRouters(ip)) return reserved(ip, routersText(ip));
   if (home === undefined) return { reason: "AddressNotInPool", message: explainHomeless(world, ip, named) };
   if (named !== undefined && !named.includes(home.name)) {
-    const message = `${formatIp(ip)} belongs to the IPPool ${home.name}, not to ${named.join(" or ")}: ask for one of the two`;
+    const message = `${formatIp(ip)} belongs to IPPool "${home.name}", not to the requested ${named.join(" or ")}. Request either the address or the pool`;
     return { reason: "AddressNotInPool", message };
   }
   return explainOwner(world, service, ip, sharingKey) ?? explainRules(world, service, ip, home);
@@ -101,7 +101,7 @@ function explainOwner(world: World, service: Service, ip: Ip, sharingKey: string
     case "vip": {
       const { quarantine } = owner.vip;
       if (quarantine !== undefined) {
-        const message = `${formatIp(ip)} is put aside until ${quarantine.until}: a host with the MAC ${quarantine.mac} uses it`;
+        const message = `${formatIp(ip)} is quarantined until ${quarantine.until}: it is in use by a host with MAC ${quarantine.mac}`;
         return { reason: "AddressInUse", message };
       }
       if (isReleased(owner.vip)) return { reason: "AddressInUse", message: `${formatIp(ip)} is still being released` };
@@ -113,7 +113,7 @@ function explainOwner(world: World, service: Service, ip: Ip, sharingKey: string
     case "reserved":
       return { reason: "AddressInUse", message: `${formatIp(ip)} is in use by ${owner.key}` };
     case "claim":
-      return { reason: "AddressInUse", message: `${formatIp(ip)} stands in the status of ${owner.claim.key}` };
+      return { reason: "AddressInUse", message: `${formatIp(ip)} is listed in the status of ${owner.claim.key}` };
     default:
       return assertNever(owner);
   }
@@ -129,7 +129,7 @@ function exchangeText({ ledger, serviceOf }: World, service: Service, vip: Virtu
     const has = vipsOfService(ledger, key).map((one) => one.address);
     const address = asked.find((one) => own.includes(one) && !has.includes(one));
     if (address !== undefined)
-      return `; ${key} waits for ${address}, which this Service has: let one of the two ask for a third address for a moment`;
+      return `; ${key} is waiting for this Service's address ${address}. To swap them, temporarily request a third address for one of the Services`;
   }
   return "";
 }
@@ -138,7 +138,7 @@ function exchangeText({ ledger, serviceOf }: World, service: Service, vip: Virtu
 function explainRules(world: World, service: Service, ip: Ip, pool: ActivePool): Problem | undefined {
   const skipped = skippedIn(pool, ip);
   if (skipped?.mac !== undefined) {
-    const message = `${formatIp(ip)} is ${skipped.what}: give that host another address, or ask for another one here`;
+    const message = `${formatIp(ip)} is ${skipped.what}. Change that host's address, or request a different one`;
     return { reason: "AddressConflict", message };
   }
   if (skipped !== undefined && skipped.isGuess !== true) return reserved(ip, skipped.what, skipped.isNodesOwn);
@@ -146,7 +146,7 @@ function explainRules(world: World, service: Service, ip: Ip, pool: ActivePool):
 }
 
 function reserved(ip: Ip, what: string, isNodesOwn = false): Problem {
-  const message = `${formatIp(ip)} is ${what}, which no Service can have: ask for another address${isNodesOwn ? NODE_PORT_HINT : ""}`;
+  const message = `${formatIp(ip)} is ${what} and cannot be assigned to a Service. Request a different address${isNodesOwn ? NODE_PORT_HINT : ""}`;
   return { reason: "AddressReserved", message };
 }
 
@@ -160,7 +160,7 @@ function explainNamedPool(world: World, service: Service, family: Family, name: 
   if (entry === undefined) {
     return {
       reason: "PoolNotFound",
-      message: `there is no IPPool ${name}: create it, or correct the annotation berth.dev/pool`,
+      message: `IPPool "${name}" not found. Create it, or fix the berth.dev/pool annotation`,
     };
   }
   const pool = spaceOf(world.ledger.allocator, name)?.pool;
@@ -168,13 +168,13 @@ function explainNamedPool(world: World, service: Service, family: Family, name: 
   if (pool.spaces[family] === undefined) {
     const isNamed = namesFamily(entry.inForce, family);
     if (isNamed) return ruleProblem(world, service, pool) ?? explainBare(world, entry.inForce, pool, family);
-    const message = `the IPPool ${name} has no IPv${family} addresses: add some, or ask for another pool`;
+    const message = `IPPool "${name}" has no IPv${family} addresses. Add some, or request a different pool`;
     return { reason: "NoPool", message };
   }
   return (
     explainDrawing(world, service, family, pool) ?? {
       reason: "PoolExhausted",
-      message: `no IPv${family} address of the IPPool ${name} is free: widen it or delete a Service`,
+      message: `IPPool "${name}" has no free IPv${family} addresses. Add addresses or delete a Service`,
     }
   );
 }
@@ -187,7 +187,7 @@ function explainBare(world: World, config: PoolConfig, pool: ActivePool, family:
   const cidrs = pool.serviceCidrs.filter((one) => one.family === family).map((one) => `it overlaps ${one.description}`);
   const isLeftOut = config.spaces[family] === undefined;
   const causes = isLeftOut ? [LEFT_OUT[family]] : [...wonTexts(world, config, pool, family), ...cidrs, ...reserved];
-  const message = `no IPv${family} address of the IPPool ${pool.name} can be given out, since ${listed(causes, NAMED_MAX)}: add others, or ask for another pool`;
+  const message = `IPPool "${pool.name}" has no allocatable IPv${family} addresses: ${listed(causes, NAMED_MAX)}. Add other addresses, or request a different pool`;
   return { reason: "PoolExhausted", message };
 }
 
@@ -203,21 +203,21 @@ function wonTexts(world: World, config: PoolConfig, pool: ActivePool, family: Fa
     (one) => one !== pool && all.some((run) => overlap(one.whole[family], run).length > 0),
   );
   const hasAll = winners.length === 1 && pool.whole[family] === undefined;
-  return winners.map((one) => `the IPPool ${one.name} has ${hasAll ? "them" : "some of them"} and comes first`);
+  return winners.map((one) => `IPPool "${one.name}" contains ${hasAll ? "them" : "some of them"} and takes precedence`);
 }
 
 function explainOpenPools(world: World, service: Service, family: Family): Problem {
   const { ledger, pools } = world;
   if (pools.size === 0)
-    return { reason: "NoPool", message: "there is no IPPool: create one with addresses of your network" };
+    return { reason: "NoPool", message: "No IPPool found. Create one with free addresses from your network" };
   const open = ledger.allocator.pools.filter((pool) => pool.autoAssign && pool.spaces[family]);
   const refusals = open.flatMap((pool) => explainDrawing(world, service, family, pool) ?? []);
   const full = open.filter((pool) => explainDrawing(world, service, family, pool) === undefined);
   if (full.length > 0) {
-    const message = `no IPv${family} address is free in any IPPool (${listed(
+    const message = `No free IPv${family} addresses in any IPPool (${listed(
       full.map((pool) => pool.name),
       NAMED_MAX,
-    )}): widen one or delete a Service`;
+    )}). Add addresses or delete a Service`;
     const quotas = refusals.filter((one) => one.reason === "QuotaExceeded").map((one) => one.message);
     return { reason: "PoolExhausted", message: [message, ...quotas.slice(0, NAMED_MAX)].join("; ") };
   }
@@ -230,7 +230,7 @@ function explainOpenPools(world: World, service: Service, family: Family): Probl
   if (bare !== undefined) return bare;
   const broken = [...pools].filter(([, entry]) => entry.inForce === undefined).sort(([a], [b]) => (a < b ? -1 : 1))[0];
   if (broken !== undefined) return notReady(...broken);
-  const message = `no IPPool with autoAssign has IPv${family} addresses: add some, or name a pool in the annotation berth.dev/pool`;
+  const message = `No IPPool with autoAssign has IPv${family} addresses. Add some, or select a pool with the berth.dev/pool annotation`;
   return { reason: "NoPool", message };
 }
 
@@ -247,16 +247,15 @@ function explainBarePool(world: World, service: Service, family: Family): Proble
 
 function explainHomeless(world: World, ip: Ip, named: readonly string[] | undefined): string {
   const missing = named?.find((name) => !world.pools.has(name));
-  if (missing !== undefined)
-    return `there is no IPPool ${missing}: create it, or correct the annotation berth.dev/pool`;
-  return `no IPPool gives out ${formatIp(ip)}: add it to one (and see that neither spec.excluded nor spec.avoidBuggyIPs leaves it out), or ask for another address`;
+  if (missing !== undefined) return `IPPool "${missing}" not found. Create it, or fix the berth.dev/pool annotation`;
+  return `${formatIp(ip)} is not in any IPPool. Add it to one (check that spec.excluded and spec.avoidBuggyIPs do not exclude it), or request a different address`;
 }
 
 function notReady(name: string, entry: PoolEntry): Problem {
-  return { reason: "PoolNotReady", message: `the IPPool ${name} ${unusableText(entry)}` };
+  return { reason: "PoolNotReady", message: `IPPool "${name}" ${unusableText(entry)}` };
 }
 
 /** What keeps a pool without a valid spec from giving anything, to end the sentence "NAME …". */
 export function unusableText({ compiled }: PoolEntry): string {
-  return `cannot be used: ${compiled.problems[0]?.message ?? "its addresses cannot be read"}`;
+  return `cannot be used: ${compiled.problems[0]?.message ?? "spec.addresses is invalid"}`;
 }

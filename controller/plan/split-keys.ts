@@ -45,9 +45,9 @@ function scopesOf({ meta, pool, services }: VirtualIP, { allocator }: Ledger): r
 function describeSplit(world: World, key: string, vip: VirtualIP, other: VirtualIP): SplitKey {
   const obstacles = [obstacle(world, key, vip, other), obstacle(world, key, other, vip)];
   const addresses = [vip, other].map((one) => `${one.address} (${usersOf(one)})`).join(" and ");
-  const remedy = `request one of them in all of these Services, with the annotation ${IPS_ANNOTATION}`;
+  const remedy = `request the same address in all of these Services with the ${IPS_ANNOTATION} annotation`;
   return {
-    message: `the sharing key ${key} is split over ${addresses}: ${obstacles[0] ?? obstacles[1] ?? remedy}`,
+    message: `Sharing key "${key}" is split across ${addresses}: ${obstacles[0] ?? obstacles[1] ?? remedy}`,
     isReported: [vip, other].some(({ services }, at) => services.length === 1 && obstacles[at] !== undefined),
   };
 }

@@ -19,13 +19,14 @@ function inPoolClaim(vip: VirtualIP, ledger: Ledger): ConditionClaim {
   const type = IN_POOL_CONDITION;
   const pool = spaceOf(ledger.allocator, vip.pool)?.pool;
   const ip = ipOfName(vip.meta.name);
-  const kept = "the address is kept until its Services go or ask for another (annotation berth.dev/renumber)";
+  const kept =
+    "The address is retained until its Services are deleted or request a new one (annotation berth.dev/renumber)";
   if (pool === undefined) {
     return {
       type,
       status: "False",
       reason: "PoolNotFound",
-      message: `there is no IPPool ${vip.pool} in force: ${kept}`,
+      message: `IPPool "${vip.pool}" not found or invalid. ${kept}`,
     };
   }
   if (pool.leaving) {
@@ -33,12 +34,12 @@ function inPoolClaim(vip: VirtualIP, ledger: Ledger): ConditionClaim {
       type,
       status: "False",
       reason: "PoolDeleting",
-      message: `the IPPool ${vip.pool} is being deleted: ${kept}`,
+      message: `IPPool "${vip.pool}" is being deleted. ${kept}`,
     };
   }
   if (ip !== undefined && !hasAddress(pool, ip)) {
-    const message = `the IPPool ${vip.pool} does not have ${vip.address} (any more): ${kept}`;
+    const message = `IPPool "${vip.pool}" does not contain ${vip.address}. ${kept}`;
     return { type, status: "False", reason: "OutsideSpec", message };
   }
-  return { type, status: "True", reason: "InPool", message: `the IPPool ${vip.pool} has ${vip.address}` };
+  return { type, status: "True", reason: "InPool", message: `IPPool "${vip.pool}" contains ${vip.address}` };
 }

@@ -79,7 +79,7 @@ export function externalWish(service: Service, { ips }: AddressRequest, { ledger
     return isWish ? [formatIp(ip.value)] : [];
   });
   if (meant.length === 0) return [];
-  const message = `spec.externalIPs asks for no address, and nobody announces what stands there: write the annotation ${IPS_ANNOTATION}: ${meant.join()} instead`;
+  const message = `Addresses in spec.externalIPs are neither assigned nor announced. Use the annotation ${IPS_ANNOTATION}: ${meant.join()} instead`;
   return [{ reason: "ExternalIPs", message }];
 }
 
@@ -92,7 +92,7 @@ function whyAlone(
   return decisions.flatMap((one) => {
     const { refusal } = findJoinable(world, service, one.family, sharingKey, pools);
     if (refusal === undefined || one.type === "none") return [];
-    return [{ reason: "NotShared", message: `${formatIp(one.ip)} is given to this Service alone: ${refusal}` }];
+    return [{ reason: "NotShared", message: `${formatIp(one.ip)} is assigned to this Service only: ${refusal}` }];
   });
 }
 
@@ -111,16 +111,17 @@ export function lostAddresses(
     const decision = decisions.find((one) => one.family === ip.family);
     if (decision === undefined || !isLost(world, service, given, sharingKey)) return [];
     if (decision.type !== "none" && sameIp(decision.ip, ip)) return [];
-    const instead = decision.type === "none" ? "none" : formatIp(decision.ip);
-    const message = `${formatIp(ip)} belongs to ${ownerText(ownerOf(world.ledger, ip))}; instead of it this Service has ${instead}`;
+    const instead = decision.type === "none" ? "no address in its place" : formatIp(decision.ip);
+    const message = `${formatIp(ip)} belongs to ${ownerText(ownerOf(world.ledger, ip))}. This Service now has ${instead}`;
     return [{ type: "warn" as const, reason: "AddressLost", message }];
   });
 }
 
 function ownerText(owner: Owner): string {
-  if (owner.type === "claim") return `${owner.claim.key} by its status`;
-  if (owner.type === "vip") return `${owner.vip.services.map(serviceKey).join(", ") || "nobody"} by its VirtualIP`;
-  return "nobody";
+  if (owner.type === "claim") return `${owner.claim.key} according to its status`;
+  if (owner.type === "vip")
+    return `${owner.vip.services.map(serviceKey).join(", ") || "no Service"} according to its VirtualIP`;
+  return "no Service";
 }
 
 /** An address that a foreign host uses is kept from everybody for a while; the last Service that leaves it puts it aside. */
@@ -129,7 +130,7 @@ export function putAside(vip: VirtualIP, key: string, world: World, wallMs: numb
   const { name, uid, resourceVersion } = vip.meta;
   const { address, pool, l2 } = vip;
   const quarantine = quarantineOf(world.ledger, vip, wallMs);
-  const message = `${address} was given back before it was ever announced: a host with the MAC ${quarantine.mac} uses it`;
+  const message = `${address} was released before it was announced: it is in use by a host with MAC ${quarantine.mac}`;
   return [
     { type: "update-vip", name, uid, resourceVersion, spec: { address, pool, services: [], l2, quarantine } },
     { type: "warn", reason: "AddressConflict", message },

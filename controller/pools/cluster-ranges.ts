@@ -38,7 +38,7 @@ export function clusterIpLimits(
     (byService.get(key) ?? []).flatMap((text): readonly OffLimit[] => {
       const ip = parseIp(text);
       if (!ip.ok || services.some((range) => rangeContains(range, ip.value))) return [];
-      return [{ ip: ip.value, what: `the ClusterIP of the Service ${key}`, isUsedByCluster: true }];
+      return [{ ip: ip.value, what: `the ClusterIP of Service ${key}`, isUsedByCluster: true }];
     }),
   );
 }
@@ -53,11 +53,11 @@ export function overlappingRanges({ services, pods }: ClusterRanges, pool: Space
 export function overlapProblems({ services, pods }: ClusterRanges): readonly PoolProblem[] {
   const problems: PoolProblem[] = [];
   if (services.length > 0) {
-    const message = `spec.addresses overlaps ${describe(services)}, whose addresses are never allocated: use a free range of the nodes' network`;
+    const message = `spec.addresses overlaps ${describe(services)}, whose addresses are never allocated. Use a free range of the node network`;
     problems.push({ reason: "ServiceCIDROverlap", message });
   }
   if (pods.length > 0) {
-    const message = `spec.addresses overlaps ${describe(pods)}: use another range, unless your CNI ignores spec.podCIDRs`;
+    const message = `spec.addresses overlaps ${describe(pods)}. Use a different range, unless your CNI ignores spec.podCIDRs`;
     problems.push({ reason: "PodCIDROverlap", message });
   }
   return problems;

@@ -31,7 +31,7 @@ export function externalLimits(byService: ReadonlyMap<string, readonly string[]>
   return [...byService].flatMap(([key, texts]) =>
     texts.flatMap((text) => {
       const ip = parseIp(text);
-      return ip.ok ? [{ ip: ip.value, what: `in spec.externalIPs of the Service ${key}`, isGuess: true }] : [];
+      return ip.ok ? [{ ip: ip.value, what: `in spec.externalIPs of Service ${key}`, isGuess: true }] : [];
     }),
   );
 }
@@ -83,7 +83,7 @@ export function offLimits(
   for (const limit of addressesOf(nodes)) note({ ...limit, isNodesOwn: true });
   for (const limit of addressesOf(networks.map(({ node, addresses }) => ({ name: node, addresses })))) note(limit);
   for (const limit of addressesOf(networks.map(({ node, gateways = [] }) => ({ name: node, addresses: gateways })))) {
-    note({ ...limit, what: `a gateway of the Node ${limit.node}`, isUsedByCluster: true });
+    note({ ...limit, what: `a gateway of node ${limit.node}`, isUsedByCluster: true });
   }
   const subnets = new Set(networks.flatMap((one) => one.subnets));
   for (const subnet of [...subnets].sort()) for (const limit of endsOf(subnet)) note(limit);
@@ -124,7 +124,7 @@ export function foreignLimits(
   const found = new Map<string, OffLimit & { readonly mac: string }>();
   for (const { node, hosts } of told) {
     for (const { ip, mac } of parseForeignHosts(hosts)) {
-      const what = `in use by a host with the MAC ${mac}, no node of this cluster`;
+      const what = `in use by a host outside the cluster with MAC ${mac}`;
       found.set(virtualIpName(ip), { ip, what, node, mac });
     }
   }
@@ -138,7 +138,7 @@ function addressesOf(nodes: readonly NodeAddresses[]): readonly OffLimit[] {
   return [...nodes].sort(byName).flatMap(({ name, addresses }) =>
     addresses.flatMap((text) => {
       const ip = parseIp(text);
-      return ip.ok ? [{ ip: ip.value, what: `an address of the Node ${name}`, node: name }] : [];
+      return ip.ok ? [{ ip: ip.value, what: `an address of node ${name}`, node: name }] : [];
     }),
   );
 }
@@ -149,7 +149,7 @@ export function likelyGateways(
   networks: readonly NodeNetworks[],
 ): readonly OffLimit[] {
   if (networks.some(({ subnets }) => subnets.length > 0)) return [];
-  const what = "perhaps a gateway (no speaker has reported its routes yet)";
+  const what = "possibly a gateway (no speaker has reported its routes yet)";
   return addressesOf(nodes)
     .filter(({ ip }) => ip.family === 4)
     .flatMap(({ ip }) => [1n, 254n].map((host) => ({ ip: at(4, (ip.value & ~0xffn) | host), what, isGuess: true })));
@@ -175,7 +175,7 @@ export function blindness(
     const cidr = parseCidr(subnet);
     return cidr.ok ? [cidrRange(cidr.value)] : [];
   });
-  return { known, why: told.length === 0 ? "no speaker has told its subnets yet" : silenceText(silent.sort()) };
+  return { known, why: told.length === 0 ? "no speaker has reported its subnets yet" : silenceText(silent.sort()) };
 }
 
 /**
@@ -191,7 +191,7 @@ export function guessedLimits(
   { known, why }: Blindness,
 ): readonly OffLimit[] {
   const guess = (value: bigint, end: string): OffLimit => {
-    return { ip: at(4, value), what: `perhaps the ${end} address of a subnet (${why})`, isGuess: true };
+    return { ip: at(4, value), what: `possibly the ${end} address of a subnet (${why})`, isGuess: true };
   };
   return runs
     .filter(({ first, last }) => last - first >= 3n)
@@ -204,8 +204,8 @@ export function guessedLimits(
 
 function silenceText(silent: readonly string[]): string {
   const [first = ""] = silent;
-  if (silent.length === 1) return `the speaker of the Node ${first} has not told its subnets yet`;
-  return `the speakers of ${silent.length} Nodes, that of ${first} among them, have not told their subnets yet`;
+  if (silent.length === 1) return `the speaker on node ${first} has not reported its subnets yet`;
+  return `the speakers on ${silent.length} nodes, including ${first}, have not reported their subnets yet`;
 }
 
 /** Links of two addresses (RFC 3021, RFC 6164) and single addresses have no ends to spare. IPv6 has no broadcast. */
@@ -216,10 +216,10 @@ function endsOf(subnet: string): readonly OffLimit[] {
   if (last - first < 3n) return [];
   const text = `${formatIp({ family, value: first })}/${cidr.value.prefixLength}`;
   // RFC 4291 section 2.6.1: the subnet-router anycast address.
-  if (family === 6) return [{ ip: { family, value: first }, what: `the routers' address of the subnet ${text}` }];
+  if (family === 6) return [{ ip: { family, value: first }, what: `the subnet-router anycast address of ${text}` }];
   return [
-    { ip: at(family, first), what: `the network address of the subnet ${text}` },
-    { ip: at(family, last), what: `the broadcast address of the subnet ${text}` },
+    { ip: at(family, first), what: `the network address of subnet ${text}` },
+    { ip: at(family, last), what: `the broadcast address of subnet ${text}` },
   ];
 }
 
@@ -232,4 +232,4 @@ function byName(left: NodeAddresses, right: NodeAddresses): number {
 }
 
 /** Ends a message to whoever wants the address of a node, as on a rented machine that has only one. */
-export const NODE_PORT_HINT = "; at a node's own address a Service of type NodePort can be reached";
+export const NODE_PORT_HINT = ". To expose a Service on a node's own address, use type NodePort";

@@ -85,7 +85,8 @@ export function compilePool(name: string, pool: IPPoolSpec): CompiledPool {
   if (pool.avoidBuggyIPs && size(addAll(undefined, ofFamily(ranges, 4))) > AVOID_BUGGY_MAX) {
     problems.push({
       reason: "TooLarge",
-      message: "spec.avoidBuggyIPs: the pool has more IPv4 addresses than a /8; split it or switch this off",
+      message:
+        "spec.avoidBuggyIPs: not supported for pools with more IPv4 addresses than a /8. Split the pool, or set it to false",
     });
   }
   if (problems.some((problem) => isFatal(problem.reason))) return { config: undefined, problems, addresses: typed };
@@ -134,7 +135,7 @@ function duplicates(ranges: readonly IpRange[]): readonly PoolProblem[] {
   return ranges.flatMap((range, index) => {
     const earlier = ranges.slice(0, index).find((other) => rangesOverlap(other, range));
     if (earlier === undefined) return [];
-    const message = `spec.addresses[${index}]: ${formatRange(range)} repeats addresses of ${formatRange(earlier)}; each is given out once`;
+    const message = `spec.addresses[${index}]: ${formatRange(range)} overlaps ${formatRange(earlier)}. Each address is allocated only once`;
     return [{ reason: "Duplicate" as const, message }];
   });
 }
@@ -160,13 +161,15 @@ function buggyRuns(ranges: readonly Run[]): readonly Run[] {
 /** Why a pool gives nothing; `left` is what `spec.excluded` leaves of it. */
 function emptied(left: Spaces): readonly PoolProblem[] {
   const texts =
-    left[4] === undefined && left[6] === undefined ? ["spec.excluded: it takes out every address of the pool"] : [];
+    left[4] === undefined && left[6] === undefined ? ["spec.excluded: excludes every address in the pool"] : [];
   if (left[4] !== undefined) {
-    texts.push("spec.avoidBuggyIPs: every IPv4 address of the pool ends in .0 or .255; add others, or switch this off");
+    texts.push(
+      "spec.avoidBuggyIPs: every IPv4 address in the pool ends in .0 or .255. Add other addresses, or set it to false",
+    );
   }
   if (left[6] !== undefined) {
     texts.push(
-      "spec.addresses: every IPv6 address of the pool is the routers' address of a subnet (the first of its /64), which no Service can have; add others",
+      "spec.addresses: every IPv6 address in the pool is a subnet-router anycast address (the first of its /64) and cannot be assigned to a Service. Add other addresses",
     );
   }
   return texts.map((message) => ({ reason: "Empty" as const, message }));
@@ -187,7 +190,7 @@ export function routersFrom(value: bigint): bigint {
 
 /** What the routers' address is, to end the sentence "… is …". */
 export function routersText(ip: Ip): string {
-  return `the routers' address of the subnet ${formatIp(ip)}/64`;
+  return `the subnet-router anycast address of ${formatIp(ip)}/64`;
 }
 
 function routersTexts(set: IntervalSet): readonly string[] {
@@ -197,7 +200,7 @@ function routersTexts(set: IntervalSet): readonly string[] {
     .filter(({ first, last }) => first <= last);
   const count = prefixes.reduce((sum, { first, last }) => sum + last - first + 1n, 0n);
   if (count > ROUTERS_NAMED_MAX)
-    return [`the first address of each of ${count} IPv6 subnets (the routers' address of a /64)`];
+    return [`the first address of each of ${count} IPv6 subnets (the subnet-router anycast address of a /64)`];
   return prefixes.flatMap(({ first, last }) =>
     Array.from({ length: Number(last - first) + 1 }, (_, at) => {
       const ip: Ip = { family: 6, value: (first + BigInt(at)) << 64n };

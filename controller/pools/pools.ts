@@ -209,9 +209,9 @@ function cutOut(
       space = shared.reduce(remove, space);
       const text = rangesText(shared, family);
       const { name } = entry.config;
-      const message = `${text} also belongs to the IPPool ${name}, which comes first and gives it out; take it out of one of the two`;
+      const message = `${text} is also in IPPool "${name}", which takes precedence. Remove it from one of the pools`;
       problems.push({ reason: "Overlap", message });
-      const wonMessage = `${text} also belongs to the IPPool ${config.name}; this one comes first and gives it out`;
+      const wonMessage = `${text} is also in IPPool "${config.name}". This pool takes precedence`;
       won.push({ reason: "OverlapWon", message: wonMessage });
     }
     return space;
@@ -230,7 +230,7 @@ function skipNote({ leftOut, skipped }: Pick<ActivePool, "leftOut" | "skipped">)
   if (leftOut.length + others.length === 0) return [];
   const named = others.slice(0, SKIPPED_NAMED_MAX).map(({ ip, what }) => `${formatIp(ip)} (${what})`);
   const more = others.length > SKIPPED_NAMED_MAX ? ` and ${others.length - SKIPPED_NAMED_MAX} more` : "";
-  return [{ reason: "Skipped", message: `not given out: ${[...leftOut, ...named].join(", ")}${more}` }];
+  return [{ reason: "Skipped", message: `Not allocatable: ${[...leftOut, ...named].join(", ")}${more}` }];
 }
 
 function less(space: IntervalSet, family: Family, skipped: readonly OffLimit[]): IntervalSet {

@@ -15,35 +15,35 @@ interface OtherWriter {
 const WRITERS: readonly OtherWriter[] = [
   {
     manager: /^(k3s|rke2)/,
-    program: "ServiceLB, the load balancer that comes with k3s and RKE2,",
+    program: "ServiceLB, the built-in load balancer of k3s and RKE2",
     wayOut: END_SERVICELB,
   },
   {
     manager: /^controller$/,
-    program: "another controller, as MetalLB's is called,",
-    wayOut: "if it is MetalLB: kubectl delete deployment controller -n metallb-system",
+    program: "another controller, possibly MetalLB",
+    wayOut: "if it is MetalLB, run kubectl delete deployment controller -n metallb-system",
   },
   {
     manager: /^kube-vip/,
     program: "kube-vip",
-    wayOut: "take svc_enable out of kube-vip's environment and delete kube-vip-cloud-provider",
+    wayOut: "remove svc_enable from kube-vip's environment and delete kube-vip-cloud-provider",
   },
   {
     manager: /^cilium/,
     program: "Cilium",
     wayOut:
-      "delete its pools (kubectl get ciliumloadbalancerippools), or give the Service the class berth.dev/l2 at its creation",
+      "delete its pools (kubectl get ciliumloadbalancerippools), or create the Service with loadBalancerClass berth.dev/l2",
   },
   {
     manager: /^(kube-controllers|calico)/,
     program: "Calico",
-    wayOut: "take LoadBalancer out of allowedUses in its IPPools",
+    wayOut: "remove LoadBalancer from allowedUses in its IPPools",
   },
   {
     manager: /cloud-controller-manager/,
-    program: "the cloud's controller",
+    program: "the cloud controller manager",
     wayOut:
-      "switch its service controller off (--controllers=*,-service), or give the Service the class berth.dev/l2 at its creation",
+      "disable its service controller (--controllers=*,-service), or create the Service with loadBalancerClass berth.dev/l2",
   },
 ];
 
@@ -52,7 +52,7 @@ const knownWriter = (manager: string | undefined) =>
 
 /** How the program that writes under this name is made to stop. */
 export function otherWriterWayOut(manager: string | undefined): string {
-  return knownWriter(manager)?.wayOut ?? "end that program, or tell it to leave this Service alone";
+  return knownWriter(manager)?.wayOut ?? "stop that program, or configure it to ignore this Service";
 }
 
 /**
@@ -63,10 +63,10 @@ export function otherWriterWayOut(manager: string | undefined): string {
 export function otherWriterMessage(manager: string | undefined, isRepeated: boolean): string | undefined {
   const known = knownWriter(manager);
   if (known === undefined && !isRepeated) return undefined;
-  const gap = "Berth sets it right each time, and until then new connections may fail";
+  const gap = "Berth restores them each time, but new connections may fail until it does";
   if (manager === undefined) {
-    return `Somebody empties the addresses in the status of this Service. ${gap}. On k3s that is ServiceLB: ${END_SERVICELB}`;
+    return `Another program is clearing the addresses in this Service's status. ${gap}. On k3s, the cause is ServiceLB: ${END_SERVICELB}`;
   }
-  const who = known === undefined ? `"${manager}"` : `${known.program} writing as "${manager}"`;
-  return `Not Berth alone writes the addresses in the status of this Service, but also ${who}. ${gap}. The way out: ${otherWriterWayOut(manager)}`;
+  const who = known === undefined ? `"${manager}"` : `${known.program} (field manager "${manager}")`;
+  return `The addresses in this Service's status are also written by ${who}. ${gap}. To fix: ${otherWriterWayOut(manager)}`;
 }

@@ -39,15 +39,15 @@ export interface DrawProblem {
 /** Why nothing of the pool may come to the Service, whatever it has already; undefined if it may. */
 export function ruleProblem(world: DrawWorld, service: Service, pool: ActivePool): DrawProblem | undefined {
   if (pool.leaving) {
-    return { reason: "PoolDeleting", message: `the IPPool ${pool.name} is being deleted: ask for another pool` };
+    return { reason: "PoolDeleting", message: `IPPool "${pool.name}" is being deleted. Request a different pool` };
   }
   const { namespace, labels } = service.meta;
   if (!allowsNamespace(world, pool, namespace)) {
-    const message = `the IPPool ${pool.name} is not for the namespace ${namespace} (its namespaces and namespaceSelector)`;
+    const message = `IPPool "${pool.name}" does not allow namespace "${namespace}" (see its spec.namespaces and spec.namespaceSelector)`;
     return { reason: "PoolNotAllowed", message };
   }
   if (matchesSelector(pool.drawers.serviceSelector, labels)) return undefined;
-  const message = `the IPPool ${pool.name} is not for a Service with these labels (its serviceSelector)`;
+  const message = `IPPool "${pool.name}" does not select this Service's labels (see its spec.serviceSelector)`;
   return { reason: "PoolNotAllowed", message };
 }
 
@@ -60,7 +60,7 @@ export function quotaProblem(
 ): DrawProblem | undefined {
   if (roomIn(world, service, space, [family]) > 0) return undefined;
   const { name, quota } = space.pool;
-  const message = `the namespace ${service.meta.namespace} has its quota of ${quota} addresses of the IPPool ${name}: delete a Service, or raise the quota`;
+  const message = `namespace "${service.meta.namespace}" has reached its quota of ${quota} addresses in IPPool "${name}". Delete a Service, or raise the quota`;
   return { reason: "QuotaExceeded", message };
 }
 

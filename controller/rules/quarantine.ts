@@ -75,13 +75,13 @@ export function conflictText(verdict: ConflictVerdict | undefined, vip: VirtualI
     case undefined:
       return undefined;
     case "quarantine":
-      return `a host with the MAC ${mac} uses ${vip.address}, so it is not announced: give that host or the Service another address`;
+      return `${vip.address} is in use by a host with MAC ${mac} and is not announced. Change the address of that host or of the Service`;
     case "in-use":
-      return `a host with the MAC ${mac} uses ${vip.address}${(vip.holder?.node ?? "") === "" ? ", so it is not announced" : " as well"}: give that host another address, or annotate the Service with berth.dev/renumber`;
+      return `${vip.address} is in use by a host with MAC ${mac}${(vip.holder?.node ?? "") === "" ? " and is not announced" : " as well"}. Change that host's address, or annotate the Service with berth.dev/renumber`;
     case "too-many":
-      return `a host with the MAC ${mac} uses ${vip.address}, and as many addresses of the IPPool ${vip.pool} as may be are put aside for that reason: is the range free?`;
+      return `${vip.address} is in use by a host with MAC ${mac}, and IPPool "${vip.pool}" has reached its limit of quarantined addresses. Check that its range is unused`;
     case "proxy-arp":
-      return `the host with the MAC ${mac} answers for ${vip.address} and others: it seems to do proxy ARP; switch that off for the range of the IPPool ${vip.pool}`;
+      return `The host with MAC ${mac} replies for ${vip.address} and other addresses, which suggests proxy ARP. Disable proxy ARP for the range of IPPool "${vip.pool}"`;
   }
 }
 

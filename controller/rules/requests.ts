@@ -56,7 +56,9 @@ export function parseRequest(service: Service): Result<AddressRequest> {
   if (!pools.ok) return pools;
   const renumber = annotations[RENUMBER_ANNOTATION]?.trim() ?? "";
   if (renumber.length > RENUMBER_MAX) {
-    return fail(`annotation ${RENUMBER_ANNOTATION} is longer than ${RENUMBER_MAX} characters: any short text will do`);
+    return fail(
+      `annotation ${RENUMBER_ANNOTATION} must be no more than ${RENUMBER_MAX} characters. Use any short value`,
+    );
   }
   const sharingKey = parseSharingKey(annotations);
   if (!sharingKey.ok) return sharingKey;
@@ -87,11 +89,11 @@ export function parseSharingKey(annotations: Labels): Result<string> {
   const other = more.find(({ text }) => text !== first.text);
   if (other !== undefined) {
     return fail(
-      `annotation ${first.source} has the key ${first.text} and ${other.source} has ${other.text}: remove one`,
+      `annotation ${first.source} sets sharing key "${first.text}", but ${other.source} sets "${other.text}". Remove one`,
     );
   }
   if (first.text.length <= SHARING_KEY_MAX) return ok(first.text);
-  return fail(`annotation ${first.source} is longer than ${SHARING_KEY_MAX} characters`);
+  return fail(`annotation ${first.source} must be no more than ${SHARING_KEY_MAX} characters`);
 }
 
 interface Asked {
@@ -114,12 +116,12 @@ function parseIps(service: Service): Result<ReadonlyMap<Family, Ip>> {
     if (before !== undefined && !sameIp(before.ip, ip)) {
       const sources = before.source === source ? source : `${before.source} and ${source}`;
       return fail(
-        `asks for ${formatIp(before.ip)} and ${formatIp(ip)} (${sources}): one address per family can be asked for`,
+        `both ${formatIp(before.ip)} and ${formatIp(ip)} are requested (${sources}). Request at most one address per IP family`,
       );
     }
     if (!familiesOf(service).includes(ip.family)) {
       return fail(
-        `asks for ${formatIp(ip)}, but spec.ipFamilies of the Service has no IPv${ip.family}: add it there, or ask for another address`,
+        `${formatIp(ip)} is requested (${source}), but spec.ipFamilies does not include IPv${ip.family}. Add it, or request a different address`,
       );
     }
     ips.set(ip.family, ip);
@@ -134,11 +136,11 @@ function parsePools(annotations: Labels): Result<readonly string[] | undefined> 
   const other = more.find(({ text }) => typedNames(text).join() !== typedNames(first.text).join());
   if (other !== undefined) {
     return fail(
-      `annotation ${first.source} asks for the pool ${first.text} and ${other.source} for ${other.text}: remove one`,
+      `annotation ${first.source} requests pool "${first.text}", but ${other.source} requests "${other.text}". Remove one`,
     );
   }
-  if (pools.length === 0) return fail(`annotation ${first.source} is empty: name a pool or remove it`);
-  if (pools.length > POOLS_MAX) return fail(`annotation ${first.source} names more than ${POOLS_MAX} pools`);
+  if (pools.length === 0) return fail(`annotation ${first.source} is empty. Specify a pool, or remove the annotation`);
+  if (pools.length > POOLS_MAX) return fail(`annotation ${first.source} must list no more than ${POOLS_MAX} pools`);
   return ok(pools);
 }
 
@@ -161,7 +163,7 @@ function parseList(source: string, text: string): Result<readonly Ip[]> {
   if (!list.ok) return fail(`${named}: ${list.reason}`);
   const ips = list.value.filter((ip) => !isAny(ip)).map(unmapped);
   const unusable = ips.map(isUsable).find((one) => !one.ok);
-  return unusable?.ok === false ? fail(`${named}: ${unusable.reason}, which no Service can have`) : ok(ips);
+  return unusable?.ok === false ? fail(`${named}: ${unusable.reason} and cannot be assigned to a Service`) : ok(ips);
 }
 
 /** 0.0.0.0 or ::, which stand for "any address" in kube-vip (there DHCP gives it) and are in Services that come from it. */

@@ -32,16 +32,16 @@ export function shareRefusal(world: DrawWorld, service: Service, key: string, vi
   const users = others.map(serviceKey).join(", ");
   const taken = commonKey(world.ledger, service.meta.uid, key, vip);
   if (taken === "" || key === "") {
-    return `${users}; Services share an address when all have the same annotation berth.dev/sharing-key`;
+    return `${users}; to share an address, all Services need the same berth.dev/sharing-key annotation`;
   }
-  if (taken !== key) return `${users} with the sharing key ${taken}, not ${key}`;
+  if (taken !== key) return `${users} with sharing key "${taken}", not "${key}"`;
   const pool = sourceOf(vip, service, world.ledger).name;
   const across = spaceOf(world.ledger.allocator, pool)?.pool.sharing === "AcrossNamespaces";
   const abroad = others.find((one) => one.namespace !== service.meta.namespace);
   if (abroad !== undefined && !across) {
-    return `${serviceKey(abroad)} of another namespace, and spec.sharing of the IPPool ${pool} is SameNamespace: AcrossNamespaces allows it`;
+    return `${serviceKey(abroad)} in another namespace, and IPPool "${pool}" has spec.sharing: SameNamespace (set AcrossNamespaces to allow this)`;
   }
-  if (others.length >= SHARERS_MAX) return `${SHARERS_MAX} Services already, which is the most`;
+  if (others.length >= SHARERS_MAX) return `${SHARERS_MAX} Services, which is the maximum`;
   for (const other of others) {
     const now = known(other, world.ledger);
     if (now !== undefined && now.key !== key) return `${serviceKey(other)}, which has ${keyText(now.key)}`;
@@ -62,7 +62,7 @@ export function shareConflict(world: DrawWorld, service: Service, key: string, v
   const text = shareRefusal(world, service, key, vip);
   return text === undefined
     ? undefined
-    : `${vip.address} is shared with ${text}: align the Services, or give one of them another address`;
+    : `${vip.address} is shared with ${text}. Make the Services compatible, or move one to a different address`;
 }
 
 export interface Joinable {
@@ -103,7 +103,7 @@ export function joinRefusal(
 ): string | undefined {
   // Nobody is brought to an address that a foreign host uses.
   const mac = foreignMac(vip);
-  if (mac !== undefined) return `a host with the MAC ${mac} uses it`;
+  if (mac !== undefined) return `it is in use by a host with MAC ${mac}`;
   const keptOff = poolRefusal(world, service, vip, pools, false);
   if (keptOff !== undefined) return keptOff;
   const text = shareRefusal(world, service, key, vip);
@@ -124,21 +124,21 @@ export function poolRefusal(
 ): string | undefined {
   const { name } = sourceOf(vip, service, world.ledger);
   const space = spaceOf(world.ledger.allocator, name);
-  if (space === undefined) return `there is no IPPool ${name} in force`;
+  if (space === undefined) return `IPPool "${name}" is missing or invalid`;
   if (pools !== undefined && !pools.includes(name)) {
-    return `it belongs to the IPPool ${name}, and this Service asks for ${pools.join(" or ")}`;
+    return `it belongs to IPPool "${name}", but this Service requests ${pools.join(" or ")}`;
   }
   const rule = ruleProblem(world, service, space.pool);
   if (rule !== undefined) return rule.message;
   // Who has it keeps it; nobody is added to it unawares, or the address that was taken out would never be free.
   const ip = ipOfName(vip.meta.name);
   if (!isByIp && (ip === undefined || !hasAddress(space.pool, ip))) {
-    return `the IPPool ${name} does not have it any more, so only a Service that asks for it by name (berth.dev/ips) is added`;
+    return `it is no longer in IPPool "${name}", so only Services that request it explicitly (berth.dev/ips) can share it`;
   }
   const clusterUse = clusterUseOf(world.ledger.allocator, ip);
   if (clusterUse !== undefined) return `it is ${clusterUse}`;
   if (pools === undefined && !isByIp && !space.pool.autoAssign) {
-    return `the IPPool ${name} gives only to Services that name it (autoAssign: false), in the annotation berth.dev/pool`;
+    return `IPPool "${name}" has autoAssign: false and must be requested with the berth.dev/pool annotation`;
   }
   const { namespace } = service.meta;
   if (vip.services.some((one) => one.namespace === namespace)) return undefined;
@@ -168,7 +168,7 @@ function known(entry: VirtualIPService, ledger: Ledger): Sharer | undefined {
 }
 
 function keyText(key: string): string {
-  return key === "" ? "no annotation berth.dev/sharing-key" : `the sharing key ${key}`;
+  return key === "" ? "no berth.dev/sharing-key annotation" : `sharing key "${key}"`;
 }
 
 /** The first port that both have for one protocol. */
@@ -182,17 +182,17 @@ export function collision(
   other: Pick<Sharer, "ports" | "externalTrafficPolicy"> & Partial<Pick<Sharer, "selector">>,
 ): string | undefined {
   const port = commonPort(service, other);
-  if (port !== undefined) return `has the port ${port.port}/${port.protocol} as well`;
+  if (port !== undefined) return `also uses port ${port.port}/${port.protocol}`;
   const policy = other.externalTrafficPolicy;
   if (policy !== service.externalTrafficPolicy) {
-    return `has externalTrafficPolicy ${policy}, this one ${service.externalTrafficPolicy}`;
+    return `has externalTrafficPolicy ${policy} while this Service has ${service.externalTrafficPolicy}`;
   }
   if (
     policy === "Local" &&
     other.selector !== undefined &&
     sortedJson(other.selector) !== sortedJson(service.selector)
   ) {
-    return "selects other pods; with externalTrafficPolicy Local the selectors must be the same";
+    return "has a different selector (selectors must match with externalTrafficPolicy Local)";
   }
   return undefined;
 }

@@ -43,7 +43,7 @@ export function unreadAnnotations(service: Service): string | undefined {
   const { annotations, labels } = service.meta;
   const texts = Object.keys(annotations).flatMap((name) => unread(service, name) ?? []);
   const asLabel = Object.keys(labels).filter((name) => isRead(name));
-  texts.push(...asLabel.map((name) => `the label ${name} is not read: make it an annotation`));
+  texts.push(...asLabel.map((name) => `Label "${name}" is ignored. Set it as an annotation`));
   return texts.length === 0 ? undefined : texts.slice(0, NAMED_MAX).join("; ");
 }
 
@@ -67,7 +67,7 @@ function unread(service: Service, name: string): string | undefined {
   if (foreign !== undefined) {
     const isSaid = foreign.some((source) => service.meta.annotations[source] !== undefined);
     const isMet = foreign === IPS_SOURCES && hasThese(service, service.meta.annotations[name] ?? "");
-    return isSaid || isMet ? undefined : `the annotation ${name} is not read: write ${foreign[0]}`;
+    return isSaid || isMet ? undefined : `Annotation "${name}" is ignored. Use ${foreign[0]}`;
   }
   if (!mayBeMeant(name)) return undefined;
   const [domain = "", word = ""] = name.split("/");
@@ -77,7 +77,7 @@ function unread(service: Service, name: string): string | undefined {
   const nearest = nearestOf(meant, word);
   // Another domain may be somebody else's: only a known word counts there.
   if (meant !== domain && nearest.distance > 0) return undefined;
-  return `there is no annotation ${name}: the nearest one that exists is ${nearest.name}`;
+  return `Unknown annotation "${name}". Closest match: ${nearest.name}`;
 }
 
 /** kube-vip's cloud provider notes the address in each Service, where it is no wish any more. */

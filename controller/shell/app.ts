@@ -121,7 +121,7 @@ export class App {
   /** Why this process could not take over now; undefined when it could. */
   notReady(): string | undefined {
     const late = this.#watches.missing();
-    return late.length === 0 ? undefined : `the first list is missing of: ${late.join(", ")}`;
+    return late.length === 0 ? undefined : `waiting for caches to sync: ${late.join(", ")}`;
   }
 
   #onNews(news: LeaderNews): void {

@@ -228,7 +228,10 @@ export class Controller {
     const plan = planService({ key, service, world, classLess: this.#deps.classLess, wallMs });
     metrics.passes.inc({ outcome: plan.outcome });
     const { outcome, waiting: waits, effects } = plan;
-    this.#deps.log.debug({ service: key, outcome, waits, effects: effects.map(({ type }) => type) }, "looked at");
+    this.#deps.log.debug(
+      { service: key, outcome, waits, effects: effects.map(({ type }) => type) },
+      "Reconciled Service",
+    );
     const isGone = service === undefined || plan.outcome === "released" || plan.outcome === "not-ours";
     this.#reminders.note(`service:${key}`, isGone ? [] : factsOfService(service, plan, started));
     const { kind = "", asks = [] } = plan;
@@ -272,7 +275,8 @@ export class Controller {
     const said = findCondition(conditions, ASSIGNED_CONDITION);
     if (said !== undefined && said.reason !== "Assigned") return;
     const fields = { service: serviceKey(meta), addresses: ingress.map(({ ip }) => ip) };
-    if (said === undefined) this.#deps.log.info({ ...fields, reason: "released" }, "no longer Berth's");
+    if (said === undefined)
+      this.#deps.log.info({ ...fields, reason: "released" }, "Service is no longer managed by Berth");
     else this.#deps.log.info({ ...fields, reason: said.reason }, said.message);
   }
 
@@ -373,7 +377,7 @@ export class Controller {
 
   #noteReleased(address: string, because: string, holder = ""): void {
     metrics.released.inc({ because });
-    this.#deps.log.info({ address, reason: because, holder }, "address released");
+    this.#deps.log.info({ address, reason: because, holder }, "Released address");
   }
 
   #nowText(): string {

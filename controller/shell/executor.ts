@@ -79,7 +79,7 @@ async function perform(
     case "confirm-service":
       return confirm(deps, key, current);
     case "write-service": {
-      if (current === undefined) throw new BerthError("internal", `no Service to write for ${key}`);
+      if (current === undefined) throw new BerthError("internal", `cannot update Service ${key}: not found`);
       const target = current;
       return orReread(deps, key, async () => {
         const written = await writeService(api, target, effect, deps.nowText());

@@ -57,13 +57,15 @@ export function startPage(source: PageSource): Page {
     try {
       answer(request, response, () => stateOf(source, moves));
     } catch (thrown) {
-      log.error({ error: BerthError.from(thrown) }, "the page cannot be made");
+      log.error({ error: BerthError.from(thrown) }, "Failed to render status page");
       response.destroy();
     }
   });
   server.maxConnections = 64;
-  server.on("error", (thrown) => log.error({ port, error: BerthError.from(thrown, "os") }, "there is no page"));
-  server.listen(port, "127.0.0.1", () => log.info({ listens: server.address() }, "the page is served"));
+  server.on("error", (thrown) =>
+    log.error({ port, error: BerthError.from(thrown, "os") }, "Failed to serve status page"),
+  );
+  server.listen(port, "127.0.0.1", () => log.info({ listens: server.address() }, "Serving status page"));
   return {
     onVip: (name) => {
       const move = finder.next(name, watches.vips.get(name));
@@ -80,7 +82,7 @@ export function startPage(source: PageSource): Page {
 /** A text says why there is nothing to show yet. */
 function stateOf({ watches, seen, clock }: PageSource, moves: readonly TimedMove[]): PageState | string {
   const missing = watches.missing().join(", ");
-  if (missing !== "") return `The controller has just started and waits for the first list of ${missing}.`;
+  if (missing !== "") return `The controller is starting. Waiting for caches to sync: ${missing}.`;
   const { services, vips, pools, nodes, leases } = watches;
   const { lease, changedMs } = seen();
   const view = {
@@ -99,8 +101,9 @@ function stateOf({ watches, seen, clock }: PageSource, moves: readonly TimedMove
 function answer(request: IncomingMessage, response: ServerResponse, state: () => PageState | string): void {
   const send = (status: number, type: string, text: string) =>
     response.writeHead(status, { ...HEADERS, "content-type": `${type}; charset=utf-8` }).end(text);
-  if (request.method !== "GET") return void send(405, "text/plain", "only GET\n");
-  if (!OWN_HOST.test(request.headers.host ?? "")) return void send(403, "text/plain", "ask for localhost\n");
+  if (request.method !== "GET") return void send(405, "text/plain", "method not allowed: use GET\n");
+  if (!OWN_HOST.test(request.headers.host ?? ""))
+    return void send(403, "text/plain", "forbidden: the Host header must be localhost\n");
   if (request.url === "/state") {
     const told = state();
     if (typeof told === "string") send(503, "text/plain", told);
@@ -108,6 +111,6 @@ function answer(request: IncomingMessage, response: ServerResponse, state: () =>
     return;
   }
   const [type, text] = FILES[request.url ?? ""] ?? [];
-  if (type === undefined || text === undefined) send(404, "text/plain", "there is one page: /\n");
+  if (type === undefined || text === undefined) send(404, "text/plain", "not found: the status page is at /\n");
   else send(200, type, text);
 }

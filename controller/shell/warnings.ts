@@ -35,7 +35,7 @@ export function createWarnings({ api, clock, log, instance }: WarningDeps): (war
     const nowText = new Date(clock.wallMs()).toISOString();
     const body = eventJson(warning, { name: eventName(warning), nowText, instance });
     write(api, warning, body, nowText).catch((thrown) => {
-      log.warn({ error: BerthError.from(thrown), object: meta.name }, "the event could not be written");
+      log.warn({ error: BerthError.from(thrown), object: meta.name }, "Failed to write event");
     });
   };
 }

@@ -161,7 +161,6 @@ function parsed<T>(raw: Json | undefined, parse: (raw: Json) => T | undefined): 
 
 function required<T>(raw: Json, parse: (raw: Json) => T | undefined): T {
   const value = parse(raw);
-  if (value === undefined)
-    throw new BerthError("bad-object", "the API server answered with an object that cannot be read");
+  if (value === undefined) throw new BerthError("bad-object", "cannot decode the object returned by the API server");
   return value;
 }

@@ -56,7 +56,9 @@ export class Browser {
       this.#failed = 0;
     } catch {
       this.#failed += 1;
-      if (this.#failed > 2) late.textContent = "No answer: this may be old. Does kubectl berth ui still run?";
+      if (this.#failed > 2)
+        late.textContent =
+          "Connection lost. This page may be out of date. Check that kubectl berth ui is still running.";
     }
     late.hidden = late.textContent === "";
   }
@@ -64,7 +66,7 @@ export class Browser {
   #draw({ problems, pools, nodes, moves, addresses }: PageState): void {
     const count = problems.length;
     const verdict = document.getElementById("verdict");
-    const text = count === 0 ? "Nothing is wrong" : count === 1 ? "1 problem" : `${count} problems`;
+    const text = count === 0 ? "No problems" : count === 1 ? "1 problem" : `${count} problems`;
     // It is read out when it changes.
     if (verdict.textContent !== text) verdict.textContent = text;
     verdict.className = count === 0 ? "good" : "bad";
@@ -93,14 +95,15 @@ export class Browser {
       fill.style.backgroundSize = `${share === 0 ? 0 : Math.max(2, share * 100)}% 100%`;
       return this.#make("div", "use", this.#make("span", "", share === 1 ? `${text}, full` : text), fill);
     });
-    const none = use.length === 0 ? [this.#make("div", "bad", "gives nothing out")] : [];
+    const none = use.length === 0 ? [this.#make("div", "bad", "no allocatable addresses")] : [];
     return this.#make("li", "", this.#make("b", "", name), ...bars, ...none, this.#make("small", "", addresses));
   }
 
   #node({ name, speaker, holds, notes }: NodeRow): Part {
     const held = holds === 1 ? "1 address" : `${holds} addresses`;
     const parts = [this.#make("b", "", name), this.#make("span", "", held)];
-    if (speaker !== "runs") parts.push(this.#make("div", "bad", `its speaker is ${speaker}`));
+    if (speaker !== "runs")
+      parts.push(this.#make("div", "bad", speaker === "silent" ? "speaker is unresponsive" : "speaker is missing"));
     return this.#make("li", "", ...parts, ...notes.map((note) => this.#make("small", "", note)));
   }
 
@@ -110,13 +113,13 @@ export class Browser {
   }
 
   #address({ address, services, node, interface: name, pool, since, moved }: PageAddress): Part {
-    const holder = this.#make("td", node === "" ? "node bad" : "node", node || "nobody");
+    const holder = this.#make("td", node === "" ? "node bad" : "node", node || "<none>");
     if (moved) holder.append(" ", this.#make("mark", "", "moved"));
     return this.#make(
       "tr",
       moved ? "moved" : "",
       this.#make("th", "", address),
-      this.#make("td", "service", services || "nobody"),
+      this.#make("td", "service", services || "<none>"),
       holder,
       this.#make("td", "wide", name),
       this.#make("td", "wide", pool),

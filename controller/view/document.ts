@@ -12,7 +12,7 @@ export const DOCUMENT = `<!doctype html>
 <body>
 <header>
 <h1>Berth</h1>
-<p id="verdict" role="status">Looking …</p>
+<p id="verdict" role="status">Loading…</p>
 <nav aria-label="On this page">
 <a href="#pools-part">Pools <b id="pools-count"></b></a>
 <a href="#nodes-part">Nodes <b id="nodes-count"></b></a>
@@ -26,7 +26,7 @@ export const DOCUMENT = `<!doctype html>
 <div id="side">
 <section id="pools-part"><h2>Pools</h2>
 <ul id="pools"></ul>
-<div class="none"><p>Name free addresses of your network, outside the range of your DHCP server. Berth gives them to Services:</p>
+<div class="none"><p>Create an IPPool with free addresses from your network, outside your DHCP range. Berth assigns them to Services:</p>
 <pre tabindex="0">kubectl apply -f - &lt;&lt;EOF
 apiVersion: berth.dev/v1alpha1
 kind: IPPool
@@ -38,7 +38,7 @@ spec:
 EOF</pre></div></section>
 <section id="nodes-part"><h2>Nodes</h2>
 <ul id="nodes"></ul></section>
-<section id="moves-part"><h2>Last moves</h2>
+<section id="moves-part"><h2>Recent moves</h2>
 <ol id="moves"></ol>
 <p class="none">No address has moved since this controller started.</p></section>
 </div>
@@ -48,7 +48,7 @@ EOF</pre></div></section>
 <thead><tr><th>Address</th><th>Service</th><th>Node</th><th class="wide">Interface</th><th class="wide">Pool</th><th>Since</th></tr></thead>
 <tbody id="addresses"></tbody>
 </table>
-<div class="none"><p>No Service has an address yet. Where there is a pool, each one of type LoadBalancer gets one:</p>
+<div class="none"><p>No Service has an address yet. Once a pool exists, every Service of type LoadBalancer is assigned one:</p>
 <pre tabindex="0">kubectl expose deployment NAME --type=LoadBalancer --port=80</pre></div></section>
 </main>
 </body>

@@ -16,19 +16,19 @@ export function moveOf(before: VirtualIP | undefined, after: VirtualIP | undefin
 }
 
 function whatOf(before: VirtualIP | undefined, after: VirtualIP | undefined): string | undefined {
-  if (after === undefined) return "is free again";
+  if (after === undefined) return "was released";
   const from = before?.holder?.node ?? "";
   const to = after.holder?.node ?? "";
-  if (before === undefined && to === "") return "was given out";
+  if (before === undefined && to === "") return "was assigned";
   if (before?.holder?.epoch === after.holder?.epoch) return undefined;
   const reason = after.holder?.reason ?? "";
-  if (from === to) return `${to || "nobody"} answers anew (${reason})`;
-  return `${from || "nobody"} → ${to || "nobody"} (${reason})`;
+  if (from === to) return `${to || "<none>"} re-announced (${reason})`;
+  return `${from || "<none>"} → ${to || "<none>"} (${reason})`;
 }
 
 /** One line for a terminal. */
 export function moveText({ address, services, what }: Move): string {
-  return `${address} (${services || "nobody"})  ${what}`;
+  return `${address} (${services || "<none>"})  ${what}`;
 }
 
 /** Finds the moves in what a watch tells of VirtualIPs. */

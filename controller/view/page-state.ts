@@ -43,7 +43,7 @@ export function pageState(view: View, moves: readonly TimedMove[], silentMs: num
   return {
     ...status,
     problems: [
-      ...(isSilent ? ["the API server does not answer the controller: what stands here may be old"] : []),
+      ...(isSilent ? ["The controller cannot reach the API server. This page may be out of date"] : []),
       ...status.problems,
     ],
     // What is nearly full comes first.

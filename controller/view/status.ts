@@ -74,9 +74,11 @@ export function statusOf(view: View): Status {
 function problemsOf(view: View, nodes: readonly NodeRow[]): readonly string[] {
   const silent = nodes.filter((one) => one.speaker !== "runs").map(({ name }) => name);
   const speakers =
-    silent.length === 0 ? [] : [`no speaker works on ${silent.join(", ")}: kubectl -n berth-system get pods -o wide`];
+    silent.length === 0
+      ? []
+      : [`No speaker is running on ${silent.join(", ")}. Check: kubectl -n berth-system get pods -o wide`];
   return [
-    ...(view.pools.length === 0 ? ["there is no IPPool: create one with addresses of your network"] : []),
+    ...(view.pools.length === 0 ? ["No IPPool found. Create one with free addresses from your network"] : []),
     ...(isLed(view) ? [] : [NO_CONTROLLER]),
     ...speakers,
     // An address that left its pool and still works is left to doctor.
@@ -107,7 +109,7 @@ function serviceProblem(service: Service): readonly string[] {
   const told = findCondition(withoutPrior(service.conditions), ASSIGNED_CONDITION);
   const subject = `svc/${service.meta.name} in ${service.meta.namespace}`;
   if (told !== undefined) return told.reason === "Assigned" ? [] : [`${subject}: ${told.message}`];
-  return service.ingress.length > 0 ? [] : [`${subject}: the controller has not said anything of it yet`];
+  return service.ingress.length > 0 ? [] : [`${subject}: not yet processed by the controller`];
 }
 
 function poolRow({ meta, addresses }: IPPool, space: PoolSpace | undefined): PoolRow {
@@ -137,8 +139,8 @@ function nodeRows(view: View): readonly NodeRow[] {
 function nodeNotes(node: Node): readonly string[] {
   return [
     ...(node.ready ? [] : ["not Ready"]),
-    ...(isExcluded(node) ? ["excluded by label: answers where no other node can"] : []),
-    ...(isDrained(node) ? ["drained: answers where no other node can, until kubectl berth undrain"] : []),
+    ...(isExcluded(node) ? ["excluded by label: announces only if no other node can"] : []),
+    ...(isDrained(node) ? ["drained: announces only if no other node can (undo with kubectl berth undrain)"] : []),
     ...(isOutOfService(node) ? ["out of service"] : []),
   ];
 }

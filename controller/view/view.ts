@@ -46,4 +46,4 @@ export function isLed(view: View): boolean {
 }
 
 export const NO_CONTROLLER =
-  "no controller works: kubectl -n berth-system get pods -l app.kubernetes.io/component=controller";
+  "No controller is running. Check: kubectl -n berth-system get pods -l app.kubernetes.io/component=controller";

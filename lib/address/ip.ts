@@ -17,7 +17,7 @@ const TEXT_MAX = 45;
 /** Reads an address without prefix length, zone, brackets or blanks (RFC 4291 section 2.2; dotted quads without leading zeroes). */
 export function parseIp(text: string): Result<Ip> {
   if (text.length > TEXT_MAX) return fail(`${quote(text.slice(0, TEXT_MAX))}… is too long for an IP address`);
-  if (text.includes("%")) return fail(`${quote(text)} has a zone; write the address without "%…"`);
+  if (text.includes("%")) return fail(`${quote(text)} must not have a zone: remove "%…"`);
   const quad = parseQuad(text);
   if (quad !== undefined) return ok({ family: 4, value: quad });
   try {
@@ -61,7 +61,7 @@ export function ipToBytes(ip: Ip): Uint8Array {
 /** Reads 4 or 16 bytes in network order. Any other length is a programming error and throws. */
 export function ipFromBytes(bytes: Uint8Array): Ip {
   if (bytes.length !== 4 && bytes.length !== 16)
-    throw new RangeError(`an address has 4 or 16 bytes, not ${bytes.length}`);
+    throw new RangeError(`an IP address must be 4 or 16 bytes, got ${bytes.length}`);
   let value = 0n;
   for (const byte of bytes) value = (value << 8n) | BigInt(byte);
   return { family: bytes.length === 4 ? 4 : 6, value };

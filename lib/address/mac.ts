@@ -15,6 +15,6 @@ export function parseMac(text: string): Result<Uint8Array> {
 
 /** Lower-case text of the six bytes at `offset`. Fewer bytes than that are a programming error and throw. */
 export function formatMac(bytes: Uint8Array, offset = 0): string {
-  if (bytes.length < offset + MAC_BYTES) throw new RangeError(`a MAC address has ${MAC_BYTES} bytes`);
+  if (bytes.length < offset + MAC_BYTES) throw new RangeError(`a MAC address must be ${MAC_BYTES} bytes`);
   return Array.from(bytes.subarray(offset, offset + MAC_BYTES), (byte) => HEX[byte]).join(":");
 }

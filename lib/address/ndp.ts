@@ -5,7 +5,7 @@ const SOLICITED_NODE_PREFIX = 0xff02_0000_0000_0000_0000_0001_ff00_0000n;
 
 /** The multicast group to which solicitations for this IPv6 address are sent (RFC 4291 section 2.7.1). */
 export function solicitedNodeGroup(ip: Ip): Ip {
-  if (ip.family !== 6) throw new RangeError("only IPv6 has solicited-node groups");
+  if (ip.family !== 6) throw new RangeError("a solicited-node group requires an IPv6 address");
   return { family: 6, value: SOLICITED_NODE_PREFIX | (ip.value & 0xff_ffffn) };
 }
 

@@ -15,7 +15,7 @@ export interface Cidr {
 
 const BITS = { 4: 32, 6: 128 } as const;
 /** What to write, to end the reason why a text is no range. */
-export const RANGE_FORM = "write a range such as 10.0.0.200-10.0.0.220 or a network such as 10.0.0.16/28";
+export const RANGE_FORM = "use a range such as 10.0.0.200-10.0.0.220 or a CIDR such as 10.0.0.16/28";
 
 /** Reads `address/length` (RFC 4632 section 3.1, RFC 4291 section 2.3). Host bits may be set, as in an interface's address. */
 export function parseCidr(text: string): Result<Cidr> {
@@ -24,7 +24,7 @@ export function parseCidr(text: string): Result<Cidr> {
   if (!address.ok) return address;
   const bits = BITS[address.value.family];
   if (more.length > 0 || !/^(0|[1-9][0-9]{0,2})$/.test(lengthText) || Number(lengthText) > bits) {
-    return fail(`${JSON.stringify(text)} needs a prefix length of 0 to ${bits}`);
+    return fail(`${JSON.stringify(text)} must have a prefix length from 0 to ${bits}`);
   }
   return ok({ address: address.value, prefixLength: Number(lengthText) });
 }
@@ -46,19 +46,19 @@ export function parseRange(text: string): Result<IpRange> {
   const network = formatIp({ family: range.family, value: range.first });
   const self = formatIp(cidr.value.address);
   return fail(
-    `${JSON.stringify(text)} has host bits set: write ${network}/${cidr.value.prefixLength} for the whole network or ${self}/${BITS[range.family]} for one address`,
+    `${JSON.stringify(text)} has host bits set: use ${network}/${cidr.value.prefixLength} for the whole network or ${self}/${BITS[range.family]} for one address`,
   );
 }
 
 function parseFirstLast(text: string): Result<IpRange> {
   const ends = text.split("-");
-  if (ends.length !== 2) return withForm(`${JSON.stringify(text)} has more than two ends`);
+  if (ends.length !== 2) return withForm(`${JSON.stringify(text)} has more than one hyphen`);
   const first = parseIp(ends[0]?.trim() ?? "");
   if (!first.ok) return withForm(first.reason);
   const last = parseIp(wholeEnd(ends[0]?.trim() ?? "", ends[1]?.trim() ?? ""));
   if (!last.ok) return withForm(last.reason);
   if (first.value.family !== last.value.family)
-    return fail(`${JSON.stringify(text)} mixes IPv4 and IPv6: write one range for each`);
+    return fail(`${JSON.stringify(text)} mixes IPv4 and IPv6: use a separate range for each`);
   if (first.value.value > last.value.value) {
     return fail(`${JSON.stringify(text)} ends before it begins: swap the two addresses`);
   }

@@ -8,7 +8,7 @@ import { formatRange, type IpRange, parseCidr, parseRange, RANGE_FORM, rangeSize
 
 const BETWEEN = /[\s,;"'`[\]]+/u;
 const DASH = /\s*[-\u2010-\u2015\u2212]\s*/gu;
-const ADDRESS_FORM = "write an address such as 10.0.0.200";
+const ADDRESS_FORM = "use an address such as 10.0.0.200";
 
 export interface TypedRange {
   readonly range: IpRange;
@@ -24,7 +24,7 @@ export function typedNames(text: string): readonly string[] {
 /** One range or several; never none. */
 export function parseRanges(text: string): Result<readonly TypedRange[]> {
   const parts = typedNames(text.replace(DASH, "-"));
-  if (parts.length === 0) return fail(`${JSON.stringify(text)} names no address: ${RANGE_FORM}`);
+  if (parts.length === 0) return fail(`${JSON.stringify(text)} contains no address: ${RANGE_FORM}`);
   const found: TypedRange[] = [];
   for (const part of parts) {
     const range = parseRange(part);
@@ -37,7 +37,7 @@ export function parseRanges(text: string): Result<readonly TypedRange[]> {
 /** Single addresses; `10.0.0.5/32` is one, a network or a range of several is none. */
 export function parseAddresses(text: string): Result<readonly Ip[]> {
   const parts = typedNames(text.replace(DASH, "-"));
-  if (parts.length === 0) return fail(`${JSON.stringify(text)} names no address: ${ADDRESS_FORM}`);
+  if (parts.length === 0) return fail(`${JSON.stringify(text)} contains no address: ${ADDRESS_FORM}`);
   const found: Ip[] = [];
   for (const part of parts) {
     const range = parseRange(part);
@@ -57,6 +57,6 @@ function normalText(part: string, range: IpRange): string {
 /** With the address that was probably meant, if there is one in the text. */
 function notOneAddress(part: string): string {
   const meant = [...part.split(/[-/%]/), ...(part.match(/\d+(?:\.\d+){3}/) ?? [])].find((one) => parseIp(one).ok);
-  const form = meant === undefined ? ADDRESS_FORM : `write one address, such as ${meant}`;
+  const form = meant === undefined ? ADDRESS_FORM : `use a single address, such as ${meant}`;
   return `${JSON.stringify(part)} is not an IP address: ${form}`;
 }

@@ -30,12 +30,11 @@ const CONTENT_TYPE: Record<PatchType | "plain", string> = {
   plain: "application/json",
 };
 
-const requests = counter(
-  "berth_api_requests_total",
-  "Calls to the API server, by verb and HTTP status or error code.",
-  ["verb", "result"],
-);
-const seconds = histogram("berth_api_request_seconds", "Duration of calls to the API server.", ["verb"]);
+const requests = counter("berth_api_requests_total", "API server requests, by verb and HTTP status or error code.", [
+  "verb",
+  "result",
+]);
+const seconds = histogram("berth_api_request_seconds", "Duration of API server requests.", ["verb"]);
 
 type Verb = "get" | "create" | "replace" | "patch" | "delete";
 const METHOD = { get: "GET", create: "POST", replace: "PUT", patch: "PATCH", delete: "DELETE" } as const;

@@ -39,7 +39,7 @@ export function errorFromStatus(httpStatus: number, body: Json | undefined, retr
   const status = fields(body);
   const code = asInteger(status["code"]) ?? httpStatus;
   const reason = asText(status["reason"]) ?? "";
-  const message = asText(status["message"]) ?? `the API server answered ${httpStatus}`;
+  const message = asText(status["message"]) ?? `the API server returned HTTP ${httpStatus}`;
   const seconds = retryAfterSeconds(retryAfter) ?? asInteger(fields(status["details"])["retryAfterSeconds"]);
   const retryAfterMs = seconds === undefined ? undefined : Math.min(Math.max(seconds, 0) * 1000, RETRY_AFTER_MAX_MS);
   return new KubeError(codeOf(code), message, {

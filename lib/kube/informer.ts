@@ -13,14 +13,11 @@ import { ObjectCache } from "./object-cache.ts";
 import { initialReflector, stepReflector } from "./reflector.ts";
 import { type Delivery, failureOf, type ReflectorEffect, type ReflectorInput } from "./reflector-types.ts";
 
-const restarts = counter("berth_informer_restarts_total", "Lists and watches begun again, by what made it necessary.", [
-  "resource",
-  "reason",
-]);
-const events = counter("berth_informer_events_total", "Events of watches.", ["resource", "type"]);
+const restarts = counter("berth_informer_restarts_total", "List and watch restarts, by cause.", ["resource", "reason"]);
+const events = counter("berth_informer_events_total", "Watch events received.", ["resource", "type"]);
 const unreadable = counter(
   "berth_informer_unreadable_total",
-  "Objects that could not be read; the last readable state of each stays in use.",
+  "Objects that failed to decode. The last valid version of each stays in use.",
   ["resource"],
 );
 const objects = gauge("berth_informer_objects", "Objects in the cache.", ["resource"]);
@@ -119,7 +116,7 @@ class ReflectorInformer<T> implements Informer<T> {
         restarts.inc({ resource: this.#resource, reason: effect.reason });
         // The end of each watch's time, and the silence of a resource in which nothing happens: counted, not told.
         if (effect.reason === "closed" || effect.reason === "idle" || this.#unavailable) return;
-        this.#log.info({ reason: effect.reason, delayMs: Math.round(effect.delayMs) }, "watch begins again");
+        this.#log.info({ reason: effect.reason, delayMs: Math.round(effect.delayMs) }, "Restarting watch");
         return;
       default:
         assertNever(effect);
@@ -143,14 +140,15 @@ class ReflectorInformer<T> implements Informer<T> {
         const error = BerthError.from(thrown);
         if (this.#options.isOptional === true && isMissingOrForbidden(error))
           return this.#continueWithout(request, error);
-        this.#log.warn({ error }, "list failed");
+        this.#log.warn({ error }, "Failed to list resource");
         this.#inbox.put({ type: "list-failed", request, failure: failureOf(error) });
       },
     );
   }
 
   #continueWithout(request: number, error: BerthError): void {
-    if (!this.#unavailable) this.#log.info({ reason: error.message }, "continuing without this optional resource");
+    if (!this.#unavailable)
+      this.#log.info({ reason: error.message }, "Optional resource is unavailable, continuing without it");
     this.#unavailable = true;
     this.#inbox.put({ type: "list-failed", request, failure: { kind: "refused", retryAfterMs: UNAVAILABLE_RETRY_MS } });
     if (this.#synced) return;
@@ -179,7 +177,7 @@ class ReflectorInformer<T> implements Informer<T> {
     if (isKnown && resourceVersion !== undefined) return { type: "event", watch, event: type, object, resourceVersion };
     // An ERROR event carries a Status; anything else that cannot be read is as much a reason not to trust this watch.
     const error = errorFromStatus(500, type === "ERROR" ? object : undefined);
-    this.#log.warn({ type, error }, "watch reported an error");
+    this.#log.warn({ type, error }, "Watch returned an error");
     return { type: "event-error", watch, failure: failureOf(error) };
   }
 
@@ -191,11 +189,11 @@ class ReflectorInformer<T> implements Informer<T> {
     }
     for (const key of change.unreadable) {
       unreadable.inc({ resource: this.#resource });
-      this.#log.warn({ key }, "object cannot be read and is left as it was last");
+      this.#log.warn({ key }, "Failed to decode object, keeping its last valid version");
     }
     const isWhole = delivery.type === "page" && delivery.last;
     if (isWhole && delivery.rolledBack) {
-      this.#log.warn({}, "the API server was rolled back; everything was listed again");
+      this.#log.warn({}, "API server state was rolled back, relisted all objects");
     }
     const isFirst = isWhole && !this.#synced;
     if (isFirst) this.#synced = true;
@@ -208,7 +206,7 @@ class ReflectorInformer<T> implements Informer<T> {
     try {
       handler();
     } catch (thrown) {
-      this.#log.error({ error: BerthError.from(thrown) }, "handler of an informer failed");
+      this.#log.error({ error: BerthError.from(thrown) }, "Informer event handler failed");
     }
   }
 }

@@ -27,16 +27,16 @@ export interface KubeConfigOptions {
 export function loadKubeConfig(kubeconfig: string | undefined, options: KubeConfigOptions = {}): KubeConfig {
   // client-node would then go to port 8080 of this machine.
   if (!kubeconfig && !isInCluster() && defaultFiles().length === 0) {
-    const way = "name one with --kubeconfig FILE or in KUBECONFIG";
-    throw new BerthError("bad-config", `no cluster to work for: this is not a pod, and there is no kubeconfig; ${way}`);
+    const way = "Use --kubeconfig FILE or set KUBECONFIG";
+    throw new BerthError("bad-config", `no cluster configured: not running in a pod, and no kubeconfig found. ${way}`);
   }
   const config = load(kubeconfig, options.isPersons === true);
   if (options.context !== undefined) useContext(config, options.context);
   const cluster = config.getCurrentCluster();
   if (cluster === null) {
     const names = config.getContexts().map((one) => one.name);
-    const wayOut = names.length === 0 ? "it has no contexts at all" : `choose one of ${names.join(", ")}`;
-    throw new BerthError("bad-config", `the kubeconfig has no current context with a cluster: ${wayOut}`);
+    const wayOut = names.length === 0 ? "It defines no contexts" : `Available: ${names.join(", ")}`;
+    throw new BerthError("bad-config", `the kubeconfig has no current context with a cluster. ${wayOut}`);
   }
   if (cluster.proxyUrl) throw new BerthError("bad-config", "proxy-url in the kubeconfig is not supported");
   refuseHelpers(config, options.isPersons === true);
@@ -91,7 +91,7 @@ function merged(all: readonly KubeConfig[]): KubeConfig {
 function useContext(config: KubeConfig, name: string): void {
   const names = config.getContexts().map((one) => one.name);
   if (!names.includes(name)) {
-    throw new BerthError("bad-config", `there is no context ${name}, but ${names.join(", ") || "none at all"}`);
+    throw new BerthError("bad-config", `context "${name}" not found. Available: ${names.join(", ") || "none"}`);
   }
   config.setCurrentContext(name);
 }
@@ -107,8 +107,8 @@ function refuseHelpers(config: KubeConfig, mayRun: boolean): void {
       ? `auth-provider ${provider.name}`
       : undefined;
   if (asked === undefined) return;
-  const way = "give a token, a token file or a client certificate";
-  throw new BerthError("bad-config", `the kubeconfig's user logs in by ${asked}, which is not supported: ${way}`);
+  const way = "Use a token, a token file or a client certificate";
+  throw new BerthError("bad-config", `the kubeconfig user authenticates with ${asked}, which is not supported. ${way}`);
 }
 
 function checkTokenFile(config: KubeConfig): void {
@@ -118,7 +118,7 @@ function checkTokenFile(config: KubeConfig): void {
     accessSync(file, constants.R_OK);
   } catch (thrown) {
     const { message } = BerthError.from(thrown);
-    throw new BerthError("bad-config", `cannot read the token of the kubeconfig's user: ${message}`, { cause: thrown });
+    throw new BerthError("bad-config", `cannot read the kubeconfig user's token file: ${message}`, { cause: thrown });
   }
 }
 

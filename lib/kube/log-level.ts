@@ -18,14 +18,14 @@ export function levelByNode(log: ProgramLogger, node: string): (name: string, va
     const level = value === undefined ? flag : LOG_LEVELS.find((one) => one === value);
     if (level === undefined) {
       const shown = JSON.stringify(value?.slice(0, SHOWN_MAX));
-      const note = `annotation ${LOG_LEVEL_ANNOTATION} of the Node is ${shown}, which changes nothing: write ${LOG_LEVELS.join(", ")}`;
+      const note = `Ignoring Node annotation ${LOG_LEVEL_ANNOTATION}: unsupported value ${shown}. Supported values: ${LOG_LEVELS.join(", ")}`;
       log.error({ node }, note);
       return;
     }
     const from = log.level;
     // Told by whichever of the two says more.
     if (LOG_LEVELS.indexOf(level) < LOG_LEVELS.indexOf(from)) log.level = level;
-    log.info({ node, from, to: level, reason: value === undefined ? "flag" : LOG_LEVEL_ANNOTATION }, "log level");
+    log.info({ node, from, to: level, reason: value === undefined ? "flag" : LOG_LEVEL_ANNOTATION }, "Log level set");
     log.level = level;
   };
 }

@@ -43,10 +43,10 @@ export interface Loop {
   readonly size: number;
 }
 
-const outcomes = counter("berth_reconcile_total", "Keys worked on, by outcome.", ["queue", "outcome"]);
-const seconds = histogram("berth_reconcile_seconds", "Time one key was worked on.", ["queue"]);
-const waits = histogram("berth_queue_wait_seconds", "Time a key waited after it was due.", ["queue"]);
-const depth = gauge("berth_queue_depth", "Keys that wait for a worker.", ["queue"]);
+const outcomes = counter("berth_reconcile_total", "Reconciles, by queue and outcome.", ["queue", "outcome"]);
+const seconds = histogram("berth_reconcile_seconds", "Duration of one reconcile.", ["queue"]);
+const waits = histogram("berth_queue_wait_seconds", "Time a key waited in the queue after it became due.", ["queue"]);
+const depth = gauge("berth_queue_depth", "Keys waiting for a worker.", ["queue"]);
 
 export function createLoop(options: LoopOptions): Loop {
   return new ReconcileLoop(options);
@@ -157,12 +157,12 @@ class ReconcileLoop implements Loop {
         const delayMs = this.#queue.retry(key, this.#now(), this.#options.random(), atLeastMs);
         // A conflict is how two writers meet, not a failure of anything.
         const level = error.code === "conflict" ? "debug" : "warn";
-        this.#log[level]({ key, error, delayMs: Math.round(delayMs) }, "failed, tried again");
+        this.#log[level]({ key, error, delayMs: Math.round(delayMs) }, "Reconcile failed, retrying");
         return;
       }
       case "terminal":
         this.#queue.forget(key);
-        this.#log.error({ key, error: outcome.error }, "failed, not tried again until it changes");
+        this.#log.error({ key, error: outcome.error }, "Reconcile failed, not retrying until the object changes");
         return;
       default:
         assertNever(outcome);

@@ -46,7 +46,7 @@ export class OpenWatch implements WatchHandle {
       if (this.#ended) return;
       this.#line(line);
     }
-    if (!lines.ok) this.end(new KubeError("api-unreachable", `watch: a line of more than ${LINE_MAX_BYTES} bytes`));
+    if (!lines.ok) this.end(new KubeError("api-unreachable", `watch: line exceeds ${LINE_MAX_BYTES} bytes`));
   }
 
   /** A line that cannot be read, or a handler that throws, ends the watch: an event that is lost must not go unnoticed. */
@@ -66,6 +66,6 @@ function readLine(line: string): { readonly type: string; readonly object: Json 
     const { type, object } = fields(JSON.parse(line) as Json);
     return { type: asText(type) ?? "", object: object ?? null };
   } catch (thrown) {
-    throw errorFromThrown(thrown, "watch: a line that is no JSON");
+    throw errorFromThrown(thrown, "watch: line is not valid JSON");
   }
 }

@@ -46,5 +46,5 @@ function refusal(thrown: unknown, what: string): KubeError {
   const { message = "" } = thrown as { readonly message?: string };
   const status = /^Unexpected server response: (\d+)$/.exec(message)?.[1];
   if (status === undefined) return errorFromThrown(new Error(message || String(thrown)), what);
-  return errorFromStatus(Number(status), { message: `${what}: the API server answered ${status}` });
+  return errorFromStatus(Number(status), { message: `${what}: the API server returned HTTP ${status}` });
 }

@@ -130,8 +130,7 @@ export class Transport {
       ...{ host, port, method, path: `${prefix}${call.path}`, agent: this.#agentFor(tls) },
       headers: { ...call.headers, ...length },
     });
-    const timedOut = () =>
-      new KubeError("api-timeout", `${method} ${call.path}: nothing was heard for ${timeoutMs} ms`);
+    const timedOut = () => new KubeError("api-timeout", `${method} ${call.path}: no data received for ${timeoutMs} ms`);
     const forget = (): void => {
       this.#flights.delete(flight);
     };
@@ -207,7 +206,7 @@ function collect(flight: Flight, response: IncomingMessage, done: (answer: HttpA
   response.on("data", (chunk: Buffer) => {
     bytes += chunk.length;
     if (bytes <= ANSWER_MAX_BYTES) chunks.push(chunk);
-    else flight.crash(new KubeError("api-too-long", `an answer of more than ${ANSWER_MAX_BYTES} bytes`));
+    else flight.crash(new KubeError("api-too-long", `response exceeds ${ANSWER_MAX_BYTES} bytes`));
   });
   watchEnd(flight, response, () => {
     const text = Buffer.concat(chunks).toString("utf8");
@@ -218,7 +217,7 @@ function collect(flight: Flight, response: IncomingMessage, done: (answer: HttpA
 function watchEnd(flight: Flight, response: IncomingMessage, onEnd: () => void): void {
   response.on("end", onEnd);
   response.on("error", (error) => flight.crash(error));
-  response.on("close", () => flight.crash(new Error("the connection closed within an answer")));
+  response.on("close", () => flight.crash(new Error("connection closed before the response was complete")));
 }
 
 function newAgent(tls: TlsMaterial | undefined): Agent {
@@ -253,7 +252,7 @@ function tlsOptions({ ca, cert, key, servername, rejectUnauthorized }: TlsMateri
 }
 
 function limitConnect(socket: Duplex, connected: "connect" | "secureConnect"): void {
-  const error = new KubeError("api-timeout", `no connection to the API server within ${CONNECT_TIMEOUT_MS} ms`);
+  const error = new KubeError("api-timeout", `connecting to the API server timed out after ${CONNECT_TIMEOUT_MS} ms`);
   const timer = setTimeout(() => socket.destroy(error), CONNECT_TIMEOUT_MS);
   const stop = (): void => clearTimeout(timer);
   socket.once(connected, stop).once("close", stop);

@@ -19,7 +19,7 @@ export async function checkPermissions(api: KubeApi, required: readonly Permissi
   const missing = (await Promise.all(required.map((permission) => describeMissing(api, permission)))).flat();
   if (missing.length === 0) return [];
   const remedy = "check the pod's serviceAccountName, and apply the RBAC rules of this version's manifest";
-  return [`the service account may not ${missing.join(", ")}: ${remedy}`];
+  return [`the service account cannot ${missing.join(", ")}: ${remedy}`];
 }
 
 async function describeMissing(api: KubeApi, permission: Permission): Promise<readonly string[]> {

@@ -21,39 +21,47 @@ export function addCommonFlags(
   program: { readonly podUid: string; readonly healthPort: number },
 ): Command {
   return command
-    .version(version, "--version", "print the version")
+    .version(version, "--version", "Print the version and exit")
     .addOption(
-      new Option("--namespace <name>", "namespace of the Leases, Berth's own (downward API: metadata.namespace)")
+      new Option(
+        "--namespace <name>",
+        "Namespace that Berth runs in and keeps its Leases in (downward API: metadata.namespace)",
+      )
         .env("POD_NAMESPACE")
         .default("berth-system")
         .argParser(nonEmpty),
     )
     .addOption(
-      new Option("--pod-name <name>", "name of this pod, for events (downward API: metadata.name)")
+      new Option("--pod-name <name>", "Name of this pod, used in events (downward API: metadata.name)")
         .env("POD_NAME")
         .default(""),
     )
     .addOption(
-      new Option("--pod-uid <uid>", `uid of this pod, ${program.podUid} (downward API: metadata.uid)`)
+      new Option("--pod-uid <uid>", `UID of this pod, ${program.podUid} (downward API: metadata.uid)`)
         .env("POD_UID")
         .default(""),
     )
     .addOption(
-      new Option("--kubeconfig <file>", "kubeconfig; without it the pod's service account").env("BERTH_KUBECONFIG"),
+      new Option("--kubeconfig <file>", "Path to a kubeconfig file. If unset, the pod's service account is used").env(
+        "BERTH_KUBECONFIG",
+      ),
     )
     .addOption(
-      new Option("--log-level <level>", "least severe level that is logged")
+      new Option("--log-level <level>", "Minimum severity to log")
         .env("BERTH_LOG_LEVEL")
         .choices([...LOG_LEVELS])
         .default("info"),
     )
     .addOption(
-      new Option("--health-host <address>", "address for /healthz, /readyz and /metrics; all of them when empty")
+      new Option(
+        "--health-host <address>",
+        "Address to serve /healthz, /readyz and /metrics on. If empty, all addresses",
+      )
         .env("BERTH_HEALTH_HOST")
         .default(""),
     )
     .addOption(
-      new Option("--health-port <port>", "port for /healthz, /readyz and /metrics")
+      new Option("--health-port <port>", "Port to serve /healthz, /readyz and /metrics on")
         .env("BERTH_HEALTH_PORT")
         .default(program.healthPort)
         .argParser((text) => wholeNumber(text, 1, 65_535)),
@@ -61,7 +69,7 @@ export function addCommonFlags(
     .addOption(
       new Option(
         "--startup-socket <name>",
-        "name of the startup probe's socket, unique to the pod (downward API: metadata.uid); when empty, the startup checks are skipped",
+        "Name of the startup probe's socket, unique to the pod (downward API: metadata.uid). If empty, the startup checks are skipped",
       )
         .env(STARTUP_SOCKET_VARIABLE)
         .default(""),

@@ -29,7 +29,7 @@ export interface HealthServer {
 export async function startHealthServer(options: HealthOptions): Promise<HealthServer> {
   const server = createServer((request, response) => {
     answer(options, request, response).catch((thrown) => {
-      options.log.error({ error: BerthError.from(thrown) }, "health request failed");
+      options.log.error({ error: BerthError.from(thrown) }, "Failed to handle health request");
       response.destroy();
     });
   });
@@ -49,7 +49,7 @@ export async function startHealthServer(options: HealthOptions): Promise<HealthS
   }
   const bound = server.address();
   const port = typeof bound === "object" && bound !== null ? bound.port : options.port;
-  options.log.info({ host, port }, "health and metrics are served");
+  options.log.info({ host, port }, "Serving health checks and metrics");
   return {
     port,
     close: () =>
@@ -71,7 +71,8 @@ function listen(server: Server, port: number, host: string): Promise<void> {
 }
 
 async function answer(options: HealthOptions, request: IncomingMessage, response: ServerResponse): Promise<void> {
-  if (request.method !== "GET" && request.method !== "HEAD") return send(response, 405, "only GET and HEAD\n");
+  if (request.method !== "GET" && request.method !== "HEAD")
+    return send(response, 405, "method not allowed: use GET or HEAD\n");
   const path = (request.url ?? "/").split("?", 1)[0];
   switch (path) {
     case "/healthz":
@@ -81,7 +82,7 @@ async function answer(options: HealthOptions, request: IncomingMessage, response
     case "/metrics":
       return send(response, 200, await renderMetrics(), METRICS_CONTENT_TYPE);
     default:
-      return send(response, 404, "try /healthz, /readyz or /metrics\n");
+      return send(response, 404, "not found: use /healthz, /readyz or /metrics\n");
   }
 }
 

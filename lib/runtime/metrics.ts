@@ -66,7 +66,7 @@ function once<M>(name: string, kind: abstract new (...args: never[]) => M, make:
   const known: unknown = registry.getSingleMetric(name);
   if (known === undefined) return make();
   if (known instanceof kind) return known;
-  throw new BerthError("internal", `metric ${name} exists as another kind`);
+  throw new BerthError("internal", `metric ${name} is already registered with a different type`);
 }
 
 /* Not prom-client's default metrics: those keep a 10 ms event-loop timer running, and their names lack our prefix. */
@@ -84,7 +84,7 @@ const cpuSeconds = (): number => {
 };
 new PromCounter({
   name: "berth_process_cpu_seconds_total",
-  help: "User and system CPU time this process has used since its start.",
+  help: "Total user and system CPU time used by this process.",
   registers: [registry],
   collect() {
     this.reset();
@@ -93,7 +93,7 @@ new PromCounter({
 });
 new PromGauge({
   name: "berth_process_cpu_seconds",
-  help: "The same under the name that it had first.",
+  help: "Former name of berth_process_cpu_seconds_total, with the same value.",
   registers: [registry],
   collect() {
     this.set(cpuSeconds());
@@ -103,7 +103,7 @@ new PromGauge({
 let utilization = performance.eventLoopUtilization();
 new PromGauge({
   name: "berth_process_event_loop_utilization",
-  help: "Which part of the time since the last scrape the main thread was busy: 0 to 1.",
+  help: "Fraction of time the main thread was busy since the last scrape, from 0 to 1.",
   registers: [registry],
   collect() {
     const now = performance.eventLoopUtilization();
@@ -113,6 +113,6 @@ new PromGauge({
 });
 new PromGauge({
   name: "berth_process_start_time_seconds",
-  help: "When this process started, in seconds since 1970.",
+  help: "Start time of this process, in seconds since the Unix epoch.",
   registers: [registry],
 }).set(Math.round(Date.now() / 1000 - process.uptime()));

@@ -10,7 +10,7 @@ export interface Scheduler {
 const DELAY_MAX_MS = 2 ** 31 - 1;
 
 /** By the timers that run anyway, for the Leases at least: one of its own would keep an idle process awake. A stall between two goes unseen. */
-const lag = histogram("berth_process_event_loop_lag_seconds", "How late the main thread's timers ran.");
+const lag = histogram("berth_process_event_loop_lag_seconds", "Delay of timers on the main thread.");
 
 export const systemScheduler: Scheduler = {
   after(delayMs, run) {

@@ -23,19 +23,19 @@ export function onShutdown(
   let leaving = false;
   const onSignal = (signal: ShutdownSignal): void => {
     if (leaving) {
-      log.warn({ signal }, "second signal, leaving at once");
+      log.warn({ signal }, "Received second signal, exiting immediately");
       target.exit(1);
       return;
     }
     leaving = true;
-    log.info({ signal }, "shutting down");
+    log.info({ signal }, "Shutting down");
     run(handler, signal).then(
       () => {
-        log.info({ signal }, "shut down");
+        log.info({ signal }, "Shutdown complete");
         target.exit(0);
       },
       (thrown) => {
-        log.error({ signal, error: BerthError.from(thrown) }, "shutdown failed");
+        log.error({ signal, error: BerthError.from(thrown) }, "Shutdown failed");
         target.exit(1);
       },
     );

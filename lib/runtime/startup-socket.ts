@@ -33,7 +33,7 @@ export async function serveStartupSocket(name: string, problem: () => string | u
 export async function waitForStartup(name: string, waitMs: number): Promise<string | undefined> {
   const deadlineMs = performance.now() + waitMs;
   for (;;) {
-    const problem = await readProblem(name).catch(() => "the program does not answer on its startup socket");
+    const problem = await readProblem(name).catch(() => "the process is not responding on its startup socket");
     if (problem === undefined || performance.now() >= deadlineMs) return problem;
     await sleep(POLL_MS);
   }

@@ -37,7 +37,7 @@ export async function startProgram(socketName: string, steps: StartupSteps, log:
 
 export class Startup {
   /** Why the startup probe fails; undefined for good once the program has started. */
-  problem: string | undefined = "waiting for the API server to answer the startup checks";
+  problem: string | undefined = "waiting for the API server to respond to the startup checks";
   readonly #steps: StartupSteps;
   readonly #log: Logger;
   readonly #scheduler: Scheduler;
@@ -55,7 +55,7 @@ export class Startup {
     await this.#stayReady();
     await this.#steps.listen();
     this.problem = undefined;
-    this.#log.info({}, "startup checks passed");
+    this.#log.info({}, "Startup checks passed");
   }
 
   async #passPreflight(): Promise<void> {
@@ -65,7 +65,7 @@ export class Startup {
         .catch((thrown) => [`a request to the API server failed: ${BerthError.from(thrown).message}`]);
       if (problems.length === 0) return;
       const reason = problems.join("; ");
-      if (reason !== this.problem) this.#log.error({ reason }, "startup checks failed, retrying");
+      if (reason !== this.problem) this.#log.error({ reason }, "Startup checks failed, retrying");
       this.problem = reason;
       await this.#sleep(PREFLIGHT_RETRY_MS);
     }
@@ -77,7 +77,7 @@ export class Startup {
       await this.#sleep(POLL_MS);
       const reason = this.#steps.notReady();
       readyMs = reason === undefined ? readyMs + POLL_MS : 0;
-      this.problem = reason ?? `the program has been ready for less than ${STABLE_MS / 1_000} s`;
+      this.problem = reason ?? `the process has been ready for less than ${STABLE_MS / 1_000} s`;
     }
   }
 

@@ -10,7 +10,7 @@ export const referencePath = join(root, "docs/reference.md");
 
 const head = `# Reference
 
-\`make manifest\` writes this page from the code. [Troubleshooting](troubleshooting.md) has the reasons of events and conditions.
+This page is generated from the code by \`make manifest\`. For event and condition reasons, see [Troubleshooting](troubleshooting.md).
 `;
 
 interface Schema {
@@ -31,21 +31,21 @@ export function reference(): string {
   const [controller, speaker] = [controllerCommand().options, speakerCommand().options];
   const flags = split(flagsOf(controller), flagsOf(speaker));
   const ofPod = new Set([...controller, ...speaker].filter(isOfPod).map((one) => codeOf(one.envVar)));
-  const flagHead = ["flag", "variable", "default", "meaning"];
-  const metricHead = ["metric", "kind", "meaning"];
+  const flagHead = ["flag", "variable", "default", "description"];
+  const metricHead = ["metric", "type", "description"];
   return [
     head,
-    "## IPPool\n\n`kubectl explain ippool.spec` and `kubectl explain ippool.status` say more.\n",
-    table(["field of `spec`", "default", "meaning"], fieldsOf(poolSpec(), "")),
-    "## Flags\n\nEach flag is an environment variable as well: `kubectl -n berth-system set env daemonset/berth-speaker NAME=VALUE`, or `deployment/berth-controller`.\n",
-    `The manifest fills these from the pod, and \`--help\` explains them: ${[...ofPod].join(", ")}.\n`,
+    "## IPPool\n\nFor details, run `kubectl explain ippool.spec` or `kubectl explain ippool.status`.\n",
+    table(["field of `spec`", "default", "description"], fieldsOf(poolSpec(), "")),
+    "## Flags\n\nEvery flag can also be set as an environment variable: `kubectl -n berth-system set env daemonset/berth-speaker NAME=VALUE`. For the controller, use `deployment/berth-controller`.\n",
+    `The manifest sets these variables through the downward API (see \`--help\`): ${[...ofPod].join(", ")}.\n`,
     "### Both programs\n",
     table(flagHead, flags.both),
     "### Controller\n",
     table(flagHead, flags.left),
     "### Speaker\n",
     table(flagHead, flags.right),
-    "## Metrics\n\n`/metrics` in the text format of Prometheus: the controller on port 7472, the speaker on port 7473 of its node.\n",
+    "## Metrics\n\nPrometheus metrics are served at `/metrics`: on port 7472 by the controller, and on port 7473 of each node by the speaker.\n",
     "### Both programs\n",
     table(metricHead, metricsOf("lib")),
     "### Controller\n",

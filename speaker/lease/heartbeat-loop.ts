@@ -14,11 +14,11 @@ import { initialHeartbeat, stepHeartbeat } from "./heartbeat.ts";
 import type { HeartbeatEffect, HeartbeatInput, HeartbeatRole, HeartbeatState, LeaseCall } from "./heartbeat-types.ts";
 import { leaseRequest } from "./heartbeat-write.ts";
 
-const calls = counter("berth_lease_calls_total", "Calls for this node's Lease, by what for and outcome.", [
+const calls = counter("berth_lease_calls_total", "API requests for this node's Lease, by purpose and outcome.", [
   "call",
   "outcome",
 ]);
-const seconds = histogram("berth_lease_renew_seconds", "Duration of the renewals of this node's Lease.");
+const seconds = histogram("berth_lease_renew_seconds", "Duration of this node's Lease renewals.");
 
 /** What the program hears of; requests are sent here, and `pulse-lost` has closed the connections already. */
 export type HeartbeatNews = Exclude<HeartbeatEffect, { type: "request" }>;
@@ -122,7 +122,7 @@ class HeartbeatLoop implements Heartbeat {
     } catch (thrown) {
       const error = BerthError.from(thrown);
       if (call.type === "read" && error.code === "not-found") return { type: "answered", request, lease: undefined };
-      this.#options.log.warn({ call: call.type, error }, "call for the Lease failed");
+      this.#options.log.warn({ call: call.type, error }, "Lease request failed");
       if (isUnanswered(error)) return { type: "failed", request };
       const retryAfterMs = error instanceof KubeError ? error.retryAfterMs : undefined;
       return { type: "refused", request, retryAfterMs };
@@ -140,7 +140,6 @@ class HeartbeatLoop implements Heartbeat {
 
 function readLease(raw: Json): SpeakerLease {
   const lease = parseSpeakerLease(raw);
-  if (lease === undefined)
-    throw new BerthError("bad-object", "the API server answered with something that is no Lease");
+  if (lease === undefined) throw new BerthError("bad-object", "the API server response is not a valid Lease");
   return lease;
 }

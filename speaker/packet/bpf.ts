@@ -61,7 +61,8 @@ export function assemble(lines: readonly Line[]): Uint8Array<ArrayBuffer> {
     if (line.op === "label") labels.set(line.name, code.length);
     else code.push(line);
   }
-  if (code.length > INSTRUCTIONS_MAX) throw new BerthError("internal", `BPF program of ${code.length} instructions`);
+  if (code.length > INSTRUCTIONS_MAX)
+    throw new BerthError("internal", `BPF program is too long: ${code.length} instructions`);
   const out = new Uint8Array(code.length * INSTRUCTION_BYTES);
   const view = new DataView(out.buffer);
   code.forEach((line, index) => {
@@ -93,7 +94,7 @@ function distance(labels: ReadonlyMap<string, number>, label: string | undefined
   if (label === undefined) return 0;
   const to = labels.get(label);
   const jump = (to ?? -1) - from - 1;
-  if (jump < 0 || jump > 255) throw new BerthError("internal", `BPF jump to ${label} from ${from} is out of reach`);
+  if (jump < 0 || jump > 255) throw new BerthError("internal", `BPF jump to ${label} from ${from} is out of range`);
   return jump;
 }
 

@@ -58,7 +58,7 @@ export function addressBytes(text: string, length: 4 | 16): Uint8Array {
   const ip = parseIp(text);
   if (!ip.ok) throw new BerthError("internal", ip.reason);
   const bytes = ipToBytes(ip.value);
-  if (bytes.length !== length) throw new BerthError("internal", `${text} is of the other address family`);
+  if (bytes.length !== length) throw new BerthError("internal", `${text} has the wrong address family`);
   return bytes;
 }
 

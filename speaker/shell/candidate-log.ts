@@ -34,7 +34,7 @@ export class CandidateLog {
       const text = `${candidates}; ${others}`;
       if (this.#told.get(name) === text) continue;
       this.#told.set(name, text);
-      this.#log.debug({ vip: name, candidates, others }, "who may hold the address, best first");
+      this.#log.debug({ vip: name, candidates, others }, "Candidate nodes for address, best first");
     }
   }
 }

@@ -16,6 +16,6 @@ export class DropLog {
     this.#state = state;
     if (line === undefined) return;
     const last = Object.fromEntries(Object.entries(senders).filter(([reason]) => reason in line));
-    this.#log.warn({ frames: line, lastSender: last }, "frames dropped that no well-behaved station sends");
+    this.#log.warn({ frames: line, lastSender: last }, "Dropped invalid frames");
   }
 }

@@ -62,7 +62,7 @@ export class EventWriter {
         try {
           await api.create(apiPath("events.k8s.io/v1", "events", { namespace }), body);
         } catch (thrown) {
-          log.debug({ vip, error: BerthError.from(thrown).message }, "event not written");
+          log.debug({ vip, error: BerthError.from(thrown).message }, "Failed to write event");
         }
       });
     }

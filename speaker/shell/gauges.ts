@@ -37,7 +37,7 @@ export class Gauges {
     isolated.set({}, interfaces.length);
     const text = interfaces.join();
     if (text !== this.#isolatedOn && text !== "")
-      this.#log.warn({ interfaces }, "isolated: nobody is heard there, so nothing is taken from anybody");
+      this.#log.warn({ interfaces }, "Interfaces are isolated: no traffic received, not taking over addresses on them");
     this.#isolatedOn = text;
   }
 
@@ -46,10 +46,10 @@ export class Gauges {
     if (found === this.#verdicts) return;
     for (const [key, { node, interface: on, kind }] of found)
       if (this.#verdicts.get(key)?.kind !== kind)
-        this.#log.info({ node, interface: on, reason: kind }, "this station does not answer");
+        this.#log.info({ node, interface: on, reason: kind }, "Probed host is unresponsive");
     for (const [key, { node, interface: on, kind }] of this.#verdicts)
       if (!found.has(key))
-        this.#log.info({ node, interface: on, reason: kind }, "nothing is said against this station any more");
+        this.#log.info({ node, interface: on, reason: kind }, "Probed host is no longer unresponsive");
     this.#verdicts = found;
   }
 
@@ -58,10 +58,10 @@ export class Gauges {
     for (const path of paths.filter((one) => !this.#broken.includes(one)))
       this.#log.warn(
         peerOf(path),
-        "the path to this peer is broken: it finds this node gone, and this node does not hear it",
+        "Path to peer is broken: it reports this node as down, and this node receives nothing from it",
       );
     for (const path of this.#broken.filter((one) => !paths.includes(one)))
-      this.#log.info(peerOf(path), "the path to this peer is broken no more: it is heard, or it has gone");
+      this.#log.info(peerOf(path), "Path to peer is no longer broken: the peer is reachable or gone");
     this.#broken = paths;
   }
 }

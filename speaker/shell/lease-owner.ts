@@ -41,7 +41,10 @@ export class LeaseOwner {
       return;
     this.#nextMs = now + OWNER_GAP_MS;
     this.#write(lease.meta.uid).catch((thrown) => {
-      log.info({ error: BerthError.from(thrown) }, "the Lease has no owner yet: it stays when the Node is deleted");
+      log.info(
+        { error: BerthError.from(thrown) },
+        "Lease has no owner reference yet and will not be deleted with the Node",
+      );
     });
   }
 
@@ -49,7 +52,7 @@ export class LeaseOwner {
     const { api, namespace, node } = this.#options;
     // The uid of now: the garbage collector deletes what names one that is not there.
     const uid = parseMeta(await api.get(apiPath("v1", "nodes", { name: node })))?.uid ?? "";
-    if (uid === "") throw new BerthError("bad-object", `the Node ${node} has no uid`);
+    if (uid === "") throw new BerthError("bad-object", `Node "${node}" has no UID`);
     const owner = { apiVersion: "v1", kind: "Node", name: node, uid };
     await api.patch(apiPath("coordination.k8s.io/v1", "leases", { namespace, name: speakerLeaseName(node) }), "json", [
       { op: "test", path: "/metadata/uid", value: lease },

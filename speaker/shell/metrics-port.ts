@@ -30,7 +30,7 @@ export function serveMetrics(options: MetricsPortOptions, toldMs = Number.NEGATI
     const now = clock.monotonicMs();
     const isDue = now - toldMs >= TELL_EVERY_MS;
     if (isDue) {
-      const note = `No metrics from this speaker, which answers for its addresses all the same: ${BerthError.from(thrown).message} (BERTH_HEALTH_PORT, with Helm speaker.metricsPort), or end the program that has this one`;
+      const note = `This speaker serves no metrics, but still announces its addresses: ${BerthError.from(thrown).message} (BERTH_HEALTH_PORT, or the Helm value speaker.metricsPort), or stop the process that uses this port`;
       log.warn({ port: options.port }, note);
       tell(options, note);
     }
@@ -47,6 +47,6 @@ function tell({ api, clock, log, pod }: MetricsPortOptions, note: string): void 
   const at = { nowText: new Date(wallMs).toISOString(), instance: name, serial: wallMs.toString(16) };
   const event = eventOf(`${name}.${at.serial}`, { namespace, regarding }, said, at);
   api.create(apiPath("events.k8s.io/v1", "events", { namespace }), event.body).catch((thrown) => {
-    log.debug({ error: BerthError.from(thrown).message }, "event not written");
+    log.debug({ error: BerthError.from(thrown).message }, "Failed to write event");
   });
 }

@@ -2,70 +2,63 @@ import { counter, gauge, histogram } from "../../lib/runtime/metrics.ts";
 import { MOVE_REASONS } from "../reasons.ts";
 import { FENCE_REASONS } from "../worker/fence.ts";
 
-export const held = gauge("berth_speaker_addresses_held", "Addresses that this node answers for");
+export const held = gauge("berth_speaker_addresses_held", "Addresses announced by this node");
 export const contested = gauge(
   "berth_speaker_addresses_contested",
-  "Addresses that this node answers for while a host outside the cluster does so, too",
+  "Addresses announced by this node that a host outside the cluster also replies for",
 );
 export const highestEpoch = gauge(
   "berth_speaker_epoch_max",
-  "Highest epoch among the addresses that this node answers for",
+  "Highest epoch among the addresses announced by this node",
 );
-export const moves = counter("berth_speaker_moves_total", "Addresses that came to this node, by why they moved", [
-  "reason",
-]);
+export const moves = counter("berth_speaker_moves_total", "Addresses that moved to this node, by reason", ["reason"]);
 export const failoverSeconds = histogram(
   "berth_speaker_failover_seconds",
-  "Time from the last answer of a dead node until this one answers for an address of its",
+  "Time from a failed node's last reply until this node announces one of its addresses",
   [],
   [0.1, 0.2, 0.3, 0.4, 0.5, 0.75, 1, 2.5, 5, 10, 30],
 );
-export const yields = counter("berth_speaker_yields_total", "Addresses that this node stopped answering for, by why", [
+export const yields = counter("berth_speaker_yields_total", "Addresses that this node stopped announcing, by reason", [
   "reason",
 ]);
-export const recordCalls = counter("berth_speaker_record_calls_total", "Calls about VirtualIPs, by call and result", [
-  "call",
-  "result",
-]);
+export const recordCalls = counter(
+  "berth_speaker_record_calls_total",
+  "API requests for VirtualIPs, by call and result",
+  ["call", "result"],
+);
 export const fences = counter(
   "berth_speaker_fences_total",
-  "Times the frame worker stopped answering by itself, by why",
+  "Times the frame worker fenced itself and stopped replying, by reason",
   ["reason"],
 );
 export const acting = gauge(
   "berth_speaker_acting",
-  "1 while this process acts for its node, 0 while it waits or has lost its Lease",
+  "1 if this process is the active speaker of its node, 0 if it is waiting or has lost its Lease",
 );
 export const isolated = gauge(
   "berth_speaker_isolated_interfaces",
-  "Interfaces on which this node hears nobody, though it did before or another node is found silent: it takes nothing there, and comes last as a candidate",
+  "Interfaces that receive no traffic although they did before or a peer is unresponsive. This node takes over no addresses on them and ranks last as a candidate",
 );
 export const broken = gauge(
   "berth_speaker_broken_paths",
-  "Peers that find this node gone while it runs, and that do not answer it: what one sends does not reach the other",
+  "Peers that report this running node as down and do not reply to it, which indicates a broken path between the two",
 );
 export const wireless = gauge(
   "berth_speaker_wireless_interfaces",
-  "Wireless interfaces on which this node answers for addresses, or would: announcements may not reach everybody there",
+  "Wireless interfaces on which this node announces or would announce addresses. Announcements on them may not reach all clients",
 );
-export const verdicts = gauge(
-  "berth_speaker_silent_peers",
-  "Nodes that the wire finds gone or silent, as this node sees it",
-);
+export const verdicts = gauge("berth_speaker_silent_peers", "Peers that this node's probes find down or unresponsive");
 export const uplinkLost = gauge(
   "berth_speaker_uplink_lost_interfaces",
-  "Interfaces whose default gateway does not answer any more (--uplink-check): their addresses go to other nodes",
+  "Interfaces whose default gateway has stopped replying (--uplink-check). Their addresses move to other nodes",
 );
 export const uplinksKnown = gauge(
   "berth_speaker_uplinks_known",
-  "Interfaces whose default gateway has answered an echo of this process (--uplink-check): no others are judged",
+  "Interfaces whose default gateway has replied to a ping from this process (--uplink-check). Only these are evaluated",
 );
-export const eventsDropped = counter(
-  "berth_speaker_events_dropped_total",
-  "Events that were not sent, beyond the rate",
-);
+export const eventsDropped = counter("berth_speaker_events_dropped_total", "Events dropped by the rate limit");
 /** Counts of the worker: frames by what became of them, drops by reason. */
-export const frames = counter("berth_speaker_frames_total", "Frames of the worker, by what became of them", ["what"]);
+export const frames = counter("berth_speaker_frames_total", "Frames handled by the frame worker, by outcome", ["what"]);
 
 /* For Prometheus a series that begins at 1 has not risen: the first event of a kind would be in no alert and no graph. */
 for (const reason of MOVE_REASONS) moves.inc({ reason }, 0);

@@ -97,7 +97,10 @@ export class SpeakerShell {
         moved: (effect, state) => this.#moved(effect, state),
         yielded: (effect) => {
           yields.inc({ reason: effect.reason });
-          options.log.info({ vip: effect.name, reason: effect.reason, epoch: effect.epoch }, "stopped answering");
+          options.log.info(
+            { vip: effect.name, reason: effect.reason, epoch: effect.epoch },
+            "Stopped announcing address",
+          );
         },
         worker: (effect) => options.frames.send(effect.message),
         facts: (effect) => options.heartbeat.setFacts(effect.facts),
@@ -128,8 +131,8 @@ export class SpeakerShell {
     const { synced, linked } = this.#runner.state;
     const failure = this.#workerFailure ?? this.#interfaceFailure;
     if (failure !== undefined) return failure;
-    if (!synced) return "the lists of the API server have not arrived yet";
-    return linked ? undefined : "the interfaces of this node are not known yet";
+    if (!synced) return "waiting for caches to sync";
+    return linked ? undefined : "waiting for the node's network interfaces to be listed";
   }
 
   /** Why the process must be restarted: without its worker nothing is answered. */
@@ -160,7 +163,7 @@ export class SpeakerShell {
         this.#drops.update(message, this.#options.clock.monotonicMs());
         return;
       case "failed":
-        log.error({ error: message.message, fatal: message.fatal }, "the frame worker failed");
+        log.error({ error: message.message, fatal: message.fatal }, "Frame worker failed");
         if (message.fatal) this.#onWorkerEnd(message.message);
         else this.#interfaceFailure = message.message;
         return;
@@ -171,20 +174,20 @@ export class SpeakerShell {
         fences.inc({ reason: message.reason });
         log.warn(
           { reason: message.reason, gapMs: Math.round(message.gapMs) },
-          "answers stopped until the records are read",
+          "Stopped announcing until the holder records are read again",
         );
         break;
       case "lost":
         log.warn(
           { addresses: message.addresses },
-          "announced by others in a gap, or while the main thread did not answer",
+          "Addresses were announced by other nodes during a stall or while the main thread was unresponsive",
         );
         break;
       case "links":
         this.#kernel.follow(message.links);
         return;
       default:
-        log.debug({ ...message }, "from the frame worker");
+        log.debug({ ...message }, "Received frame worker message");
     }
     this.post({ type: "worker", message });
   }
@@ -207,8 +210,8 @@ export class SpeakerShell {
       recordCalls.inc({ call: "write", result: result.kind });
       const { name, holder } = effect;
       const fields = { vip: name, node: holder.node, from: holder.from, epoch: holder.epoch, reason: holder.reason };
-      if (error === undefined) log.info(fields, "record written");
-      else log.warn({ ...fields, result: result.kind, error: error.message }, "record not written");
+      if (error === undefined) log.info(fields, "Updated holder record");
+      else log.warn({ ...fields, result: result.kind, error: error.message }, "Failed to update holder record");
       this.post({ type: "written", name, epoch: holder.epoch, result });
     });
   }
@@ -217,7 +220,8 @@ export class SpeakerShell {
     this.#records.run(`read ${name}`, async () => {
       const { result, error } = await readRecord(this.#options.api, name);
       recordCalls.inc({ call: "read", result: result.kind });
-      if (result.kind === "failed") this.#options.log.warn({ vip: name, error: error?.message }, "record not read");
+      if (result.kind === "failed")
+        this.#options.log.warn({ vip: name, error: error?.message }, "Failed to read holder record");
       this.post({ type: "read", name, id, result });
     });
   }
@@ -237,7 +241,7 @@ export class SpeakerShell {
         recordCalls.inc({ call: "condition", result: "failed" });
         log.warn(
           { vip: effect.name, type: effect.claim.type, error: BerthError.from(thrown).message },
-          "condition not written",
+          "Failed to update condition",
         );
       }
     });
@@ -255,7 +259,10 @@ export class SpeakerShell {
   }
 
   #exit(effect: Extract<SpeakerEffect, { type: "exit" }>): void {
-    this.#options.log.info({ reason: effect.reason, stillHeld: servedNames(this.state).length }, "done, leaving");
+    this.#options.log.info(
+      { reason: effect.reason, stillHeld: servedNames(this.state).length },
+      "Speaker finished, exiting",
+    );
     this.#exited = effect.reason;
     if (!this.#leaving) void this.#onLost();
     this.#onExit?.(effect.reason);

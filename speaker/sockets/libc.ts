@@ -63,7 +63,7 @@ function loadCalls(): Calls {
   if (process.platform !== "linux" || !["x64", "arm64"].includes(process.arch)) {
     throw new BerthError(
       "os",
-      `the speaker runs on 64-bit Linux (x64, arm64), not on ${process.platform} ${process.arch}`,
+      `the speaker requires 64-bit Linux (x64 or arm64), got ${process.platform} ${process.arch}`,
     );
   }
   const libc = koffi.load(null);
@@ -102,7 +102,7 @@ export function check(call: string, result: number): number {
   if (result >= 0) return result;
   const number = errno();
   const name = Object.entries(koffi.os.errno).find(([, value]) => value === number)?.[0] ?? `errno ${number}`;
-  const hint = name === "EPERM" || name === "EACCES" ? "; the speaker needs the capability NET_RAW" : "";
+  const hint = name === "EPERM" || name === "EACCES" ? "; the speaker needs the NET_RAW capability" : "";
   throw new BerthError("os", `${call}: ${name}${hint}`);
 }
 

@@ -218,7 +218,7 @@ export class FrameLoop {
     const { failures, renewed } = this.#wire.reconcile(this.#knownLinks, this.#table.interfaces());
     for (const message of this.#failures.change(failures)) this.#post(message);
     for (const text of this.#table.takeInvalid())
-      this.#post({ type: "failed", message: `no address: ${text}`, fatal: false });
+      this.#post({ type: "failed", message: `invalid IP address: ${text}`, fatal: false });
     this.#groups.follow(this.#knownLinks, this.#links.rejoins, this.#now);
     this.#groups.want(this.#table.groupKeys(this.#wire), this.#now);
     for (const station of renewed) this.#greet(station);

@@ -33,7 +33,7 @@ export class FramePort {
     this.#worker = new Worker(url, { workerData: { port: port2 }, transferList: [port2], name: "berth-frames" });
     port1.on("message", (message: FromWorker) => this.#receive(message));
     this.#worker.on("error", (error) => {
-      const message = `the frame worker ended: ${BerthError.from(error).message}`;
+      const message = `the frame worker exited: ${BerthError.from(error).message}`;
       this.#callback({ type: "failed", message, fatal: true });
     });
     this.#ended = new Promise((resolve) => {
@@ -71,7 +71,7 @@ export class FramePort {
     this.send({ type: "sign" });
     if (this.#closing || !this.#watch.turn()) return;
     this.#isHung = true;
-    const message = `the frame worker hangs: it has not turned for ${(SILENT_TURNS_MAX * SIGN_EVERY_MS) / 1_000} s`;
+    const message = `the frame worker is stuck: its loop has not run for ${(SILENT_TURNS_MAX * SIGN_EVERY_MS) / 1_000} s`;
     this.#callback({ type: "failed", message, fatal: true });
   }
 

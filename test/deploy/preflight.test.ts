@@ -73,9 +73,9 @@ describe.each([
   });
 
   test.each<readonly [string, Faults]>([
-    ["may not patch virtualips/status:", { denied: "patch virtualips/status" }],
-    ["may not patch leases in namespace berth-system:", { denied: "patch leases" }],
-    ["may not watch nodes:", { denied: "watch nodes" }],
+    ["cannot patch virtualips/status:", { denied: "patch virtualips/status" }],
+    ["cannot patch leases in namespace berth-system:", { denied: "patch leases" }],
+    ["cannot watch nodes:", { denied: "watch nodes" }],
     ["CRD virtualips.berth.dev is not installed", { responses: { [DISCOVERY]: 404 } }],
     ["lacks the status subresource", { responses: { [DISCOVERY]: serving("virtualips") } }],
     ["lacks status.holder.from:", { responses: { [OPENAPI]: JSON.parse(SCHEMAS.replace('"from":', '"other":')) } }],

@@ -45,7 +45,7 @@ describe("which address a Service gets", () => {
     expect(await tenant.nodesBehind(address, 8080)).toEqual(["n3"]);
 
     await berth.apply(tenant.wish("three", "shop", { annotations: { ...KEY, "berth.dev/ips": address }, ports: [88] }));
-    const collision = `${address} is in use by ${ns}/one, which has the port 88/TCP as well`;
+    const collision = `${address} is in use by ${ns}/one, which also uses port 88/TCP`;
     expect(await tenant.said("three", "AddressInUse")).toBe(collision);
     const told = async () => ((await berth.events("three", "AddressInUse", ns)).length > 0 ? true : undefined);
     await lab.waitFor("an event", told);
@@ -54,7 +54,7 @@ describe("which address a Service gets", () => {
     // MetalLB takes the address away from one of them then.
     await tenant.patch("service", "two", { spec: { externalTrafficPolicy: "Local" } });
     expect(await tenant.said("two", "SharingConflict")).toContain(
-      `${ns}/one, which has externalTrafficPolicy Cluster, this one Local`,
+      `${ns}/one, which has externalTrafficPolicy Cluster while this Service has Local`,
     );
     await tenant.said("one", "SharingConflict");
     for (const name of ["one", "two"]) expect(await tenant.address(name)).toBe(address);
@@ -138,9 +138,9 @@ describe("which address a Service gets", () => {
     expect(await tenant.address("before")).toBe("10.99.0.58");
     await berth.apply(tenant.wish("beyond", "few"), tenant.wish("barred", "edge"));
     expect(await tenant.said("beyond", "QuotaExceeded")).toContain(
-      `the namespace ${ns} has its quota of 1 addresses of the IPPool few`,
+      `namespace "${ns}" has reached its quota of 1 addresses in IPPool "few"`,
     );
-    expect(await tenant.said("barred", "PoolNotAllowed")).toContain(`the IPPool edge is not for the namespace ${ns}`);
+    expect(await tenant.said("barred", "PoolNotAllowed")).toContain(`IPPool "edge" does not allow namespace "${ns}"`);
     await tenant.remove("within");
     await tenant.address("beyond");
     await berth.kubectl("label", "namespace", ns, `${EDGE}=yes`);

@@ -111,7 +111,7 @@ const underTraffic = (change: () => Promise<void>): Promise<void> =>
   undisturbed({ berth, ns, annotations: { "berth.dev/pool": ns }, addresses }, "after-undo", change);
 
 test.each<BrokenUpdate>([
-  { name: "no RBAC rules", path: "/serviceAccountName", value: "default", cause: /may not get\/list\/watch/ },
+  { name: "no RBAC rules", path: "/serviceAccountName", value: "default", cause: /cannot get\/list\/watch/ },
   { name: "read-only RBAC rules", path: "/serviceAccountName", value: READER, cause: /patch virtualips\/status/ },
   { name: "a bad flag", path: `${CONTAINER}/command/-`, value: "--typo", cause: /unknown option '--typo'/ },
   { name: "a crash soon after the start", path: `${CONTAINER}/command/1`, value: CRASH, cause: /Error: late crash/ },

@@ -64,7 +64,7 @@ describe("what an address survives", () => {
     await tenant.poolSays(
       "lot",
       "Retained",
-      `OutsideSpec: ${kept} (${ns}/kept): kept until the Services that have them go`,
+      `OutsideSpec: ${kept} (${ns}/kept): retained until their Services are deleted`,
     );
     expect(await tenant.address("kept")).toBe(kept);
     await berth.reached("c1", target(kept));
@@ -76,7 +76,7 @@ describe("what an address survives", () => {
     await tenant.poolSays("lot", "Retained", undefined);
     await berth.kubectl("delete", "ippool", "lot", "--timeout=20s");
     await berth.apply(tenant.wish("late", "lot"));
-    expect(await tenant.said("late", "PoolNotFound")).toContain("there is no IPPool lot");
+    expect(await tenant.said("late", "PoolNotFound")).toContain('IPPool "lot" not found');
     expect(await tenant.address("inside")).toBe(inside);
     await tenant.serves(inside);
     await berth.apply(named("lot", [`${inside}/32`]));
@@ -102,7 +102,7 @@ describe("what an address survives", () => {
     await berth.apply(tenant.wish("after", "typo"));
     expect([before, await tenant.address("after")].sort()).toEqual(["10.99.0.44", "10.99.0.45"]);
     // A second apply of the same leaves the rest of the status with it.
-    await tenant.poolSays("typo", "Ready", "the last valid addresses stay in force: 10.99.0.44-10.99.0.45");
+    await tenant.poolSays("typo", "Ready", "the last valid addresses remain in effect: 10.99.0.44-10.99.0.45");
     expect(await kept()).toMatchObject({ addresses, autoAssign: false });
     await tenant.patch("ippool", "typo", { spec: { addresses } });
     await tenant.poolSays("typo", "Ready", "Valid: ");
@@ -145,7 +145,7 @@ describe("what an address survives", () => {
       await lab.waitFor("the status to be Berth's again", back, { timeoutMs: 10_000 });
     }
     expect((await berth.events("firm", "StatusOverwritten", ns)).map(({ message }) => message)).toContainEqual(
-      expect.stringMatching(/writing as "k3s".*--disable=servicelb/),
+      expect.stringMatching(/field manager "k3s".*--disable=servicelb/),
     );
     await tenant.patch("virtualip", metadata.name, { spec: { services: [], pool: "nosuch" } });
     const whole = async () =>

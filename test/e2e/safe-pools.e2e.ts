@@ -55,7 +55,7 @@ test("a pool in the Service CIDR allocates nothing", async () => {
 test("a waiting Service does not get the gateway", async () => {
   await berth.apply(user.wish("routed", "router"), named("router", ["10.99.0.1", "10.99.0.130"]));
   expect(await user.address("routed")).toBe("10.99.0.130");
-  await user.poolSays("router", "Ready", "10.99.0.1 (a gateway of the Node n1)");
+  await user.poolSays("router", "Ready", "10.99.0.1 (a gateway of node n1)");
 });
 
 test("a Service gets a free address beside a host that has the pool's first four", async () => {
@@ -78,7 +78,7 @@ test("a node without a pod that takes the address is a conflict under policy Loc
       "the event",
       async () => (await berth.events("local", "AnsweredByKernel", user.ns))[0],
     );
-    expect(event.message).toMatch(/^n1 answers/);
+    expect(event.message).toMatch(/^n1 also replies/);
   });
 });
 
@@ -90,7 +90,7 @@ test("a controller that may not read ServiceCIDRs works, and still avoids Cluste
   await berth.kubectl("rollout", "restart", ...CONTROLLER);
   await berth.ready();
   await berth.apply(named("services", ["10.96.0.1"]), user.wish("ingress", "services"));
-  await user.poolSays("services", "Ready", "10.96.0.1 (the ClusterIP of the Service default/kubernetes)");
+  await user.poolSays("services", "Ready", "10.96.0.1 (the ClusterIP of Service default/kubernetes)");
   expect(await berth.ingress("ingress", user.ns)).toEqual([]);
 }, 180_000);
 

@@ -46,7 +46,7 @@ export function startProxyMonitor(options: ProxyMonitorOptions): ProxyMonitor {
     const isNews = next.ready !== health.ready;
     health = next;
     if (!isNews) return;
-    log.info({ ready: health.ready, present: health.present }, "kube-proxy's health changed");
+    log.info({ ready: health.ready, present: health.present }, "kube-proxy health changed");
     onReady(health.ready);
   };
   const round = async (): Promise<void> => {

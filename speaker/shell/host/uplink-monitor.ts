@@ -53,10 +53,9 @@ export function startUplinkMonitor(options: UplinkMonitorOptions): () => void {
     if (lost.join() === told) return;
     told = lost.join();
     uplinkLost.set({}, lost.length);
-    const gateways = lost.map((name) => `${name}: ${uplinks.get(name)?.gateway || "as before the start"}`);
-    if (lost.length > 0)
-      log.warn({ gateways }, "the gateway does not answer any more: another node is the better holder");
-    else log.info({}, "every gateway answers again");
+    const gateways = lost.map((name) => `${name}: ${uplinks.get(name)?.gateway || "lost before this speaker started"}`);
+    if (lost.length > 0) log.warn({ gateways }, "Gateway stopped replying, preferring other nodes as holders");
+    else log.info({}, "All gateways are replying again");
     options.onLost(lost);
   };
   const round = async (): Promise<void> => {

@@ -29,7 +29,7 @@ export class WirelessWarning {
       if (this.#named.has(name)) continue;
       this.#log.warn(
         { interface: name },
-        "wireless: access points may drop or answer ARP and neighbour discovery for addresses that move between nodes; name other interfaces in the pool's l2.interfaces where there are any",
+        "Using wireless interfaces: access points may drop or reply to ARP and NDP for addresses that move between nodes. If possible, list other interfaces in the pool's spec.l2.interfaces",
       );
     }
     this.#named = new Set(found);

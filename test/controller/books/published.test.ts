@@ -12,7 +12,7 @@ describe("what was published", () => {
     ];
     const message = assignedMessage(given, [
       "10.0.0.9 is in use by default/other",
-      "there is no IPPool b: create it, or correct the annotation",
+      'IPPool "b" not found. Create it, or fix the berth.dev/pool annotation',
     ]);
     const service = serviceOf("web", { ingress: ["192.0.2.1", "fd99::1"], conditions: [assigned(message)] });
     expect(publishedAddresses(service)).toEqual(given);

@@ -91,7 +91,7 @@ const STORIES: readonly Story[] = [
       (scene) => scene.service("a", { annotations: KEY }),
       (scene) => scene.service("b", { annotations: KEY, ports: [81] }),
       (scene) => {
-        const message = "02:aa:00:00:00:01, no node of this cluster, answers for 10.0.0.1";
+        const message = "02:aa:00:00:00:01, a host outside the cluster, replies for 10.0.0.1";
         const condition = { type: "Conflict", status: "True", reason: "ForeignHost", message };
         scene.vipStatus("10.0.0.1", { conditions: [condition] });
       },

@@ -395,7 +395,7 @@ const LACKING: typeof GIVING = [
   {
     name: "said once",
     service: serviceOf("web", {
-      conditions: [assigned("there is no IPPool: create one with addresses of your network", "NoPool", "False")],
+      conditions: [assigned("No IPPool found. Create one with free addresses from your network", "NoPool", "False")],
     }),
     pools: [],
     effects: [],
@@ -504,14 +504,14 @@ describe("messages name what is wrong and the way out", () => {
       .join();
 
   test.each([
-    [{ service: web, pools: [] }, "there is no IPPool: create one"],
+    [{ service: web, pools: [] }, "No IPPool found. Create one"],
     [
       { service: web, pools: [full], vips: [vipOf("10.0.0.1", other)] },
-      "no IPv4 address is free in any IPPool (first): widen one or delete a Service",
+      "No free IPv4 addresses in any IPPool (first). Add addresses or delete a Service",
     ],
     [
       { service: dual, pools: [full] },
-      "10.0.0.1 from IPPool first; no IPPool with autoAssign has IPv6 addresses: add some",
+      "10.0.0.1 from IPPool first; No IPPool with autoAssign has IPv6 addresses. Add some",
     ],
     [
       { service: serviceOf("web", { annotations: { "berth.dev/ips": "10.0.0.3" } }), vips: [vipOf("10.0.0.3", other)] },
@@ -519,23 +519,23 @@ describe("messages name what is wrong and the way out", () => {
     ],
     [
       { service: serviceOf("web", { annotations: { "berth.dev/ips": "fd99::1" } }) },
-      "spec.ipFamilies of the Service has no IPv6: add it there",
+      "spec.ipFamilies does not include IPv6. Add it",
     ],
     [
       { service: serviceOf("web", { annotations: { "berth.dev/ips": "10.0.0.1,10.0.0.2" } }) },
-      "asks for 10.0.0.1 and 10.0.0.2 (berth.dev/ips): one address per family",
+      "both 10.0.0.1 and 10.0.0.2 are requested (berth.dev/ips). Request at most one address per IP family",
     ],
     [
       { service: serviceOf("web", { annotations: { "berth.dev/pool": "b" } }) },
-      "there is no IPPool b: create it, or correct the annotation berth.dev/pool",
+      'IPPool "b" not found. Create it, or fix the berth.dev/pool annotation',
     ],
     [
       { service: web, pools: [poolOf("first", ["lan"])] },
-      'the IPPool first cannot be used: spec.addresses[0]: "lan" is not an IP address: write a range such as 10.0.0.200-10.0.0.220 or a network such as 10.0.0.16/28',
+      'IPPool "first" cannot be used: spec.addresses[0]: "lan" is not an IP address: use a range such as 10.0.0.200-10.0.0.220 or a CIDR such as 10.0.0.16/28',
     ],
     [
       { service: serviceOf("web", { families: ["IPv4", "IPv6"], policy: "RequireDualStack" }), pools: [full] },
-      "its IPv4 address is withheld until the other family has one too",
+      "IPv4 address not assigned until the other IP family has one too",
     ],
   ] as const)("%#: %s", (scene, text) => {
     expect(messageOf(scene)).toContain(text);

@@ -57,7 +57,7 @@ describe("status of a pool", () => {
     const { apply, warning } = statusOf("first", [bad], setPool(new Map(), "first", good));
     const condition = conditionOf(apply);
     expect(condition).toMatchObject({ status: "False", reason: "InvalidRange", observedGeneration: 2 });
-    for (const text of ['"lan"', "swap the two addresses", "stay in force: 10.0.0.0-10.0.0.7"])
+    for (const text of ['"lan"', "swap the two addresses", "remain in effect: 10.0.0.0-10.0.0.7"])
       expect(condition.message).toContain(text);
     expect(warning?.reason).toBe("InvalidRange");
     expect(apply).toMatchObject({ status: { totalIPv4: 8 } });
@@ -70,7 +70,7 @@ describe("status of a pool", () => {
       of: "first",
       ready: "False",
       reason: "Overlap",
-      text: "the IPPool a",
+      text: 'IPPool "a"',
     },
     {
       name: "its winner",
@@ -78,7 +78,7 @@ describe("status of a pool", () => {
       of: "a",
       ready: "True",
       reason: "Valid",
-      text: "also belongs to the IPPool first; this one comes first",
+      text: 'is also in IPPool "first". This pool takes precedence',
     },
     {
       name: "a harmless repetition",
@@ -86,7 +86,7 @@ describe("status of a pool", () => {
       of: "first",
       ready: "True",
       reason: "Valid",
-      text: "repeats",
+      text: "overlaps",
     },
     {
       name: "nothing left",

@@ -101,7 +101,7 @@ describe("what a spec gives out", () => {
       problems: [
         [
           "InvalidRange",
-          'spec.addresses[1]: "lan" is not an IP address: write a range such as 10.0.0.200-10.0.0.220 or a network such as 10.0.0.16/28',
+          'spec.addresses[1]: "lan" is not an IP address: use a range such as 10.0.0.200-10.0.0.220 or a CIDR such as 10.0.0.16/28',
         ],
       ],
     },
@@ -146,7 +146,7 @@ describe("what a spec gives out", () => {
     expect(twice.problems).toEqual([
       {
         reason: "Duplicate",
-        message: expect.stringContaining("10.0.0.9-10.0.0.9 repeats addresses of 10.0.0.0-10.0.0.255"),
+        message: expect.stringContaining("10.0.0.9-10.0.0.9 overlaps 10.0.0.0-10.0.0.255"),
       },
     ]);
     expect(size(twice.config?.spaces[4])).toBe(256n);
@@ -183,15 +183,13 @@ describe("several pools", () => {
     expect(first?.problems).toEqual([
       {
         reason: "OverlapWon",
-        message: "10.0.0.10-10.0.0.11 also belongs to the IPPool b; this one comes first and gives it out",
+        message: '10.0.0.10-10.0.0.11 is also in IPPool "b". This pool takes precedence',
       },
     ]);
     expect(second?.problems).toEqual([
       {
         reason: "Overlap",
-        message: expect.stringContaining(
-          "10.0.0.10-10.0.0.11 also belongs to the IPPool a, which comes first and gives it out",
-        ),
+        message: expect.stringContaining('10.0.0.10-10.0.0.11 is also in IPPool "a", which takes precedence'),
       },
     ]);
     const allocator = allocatorOf(poolOf("b", ["10.0.0.8/29"]), poolOf("a", ["10.0.0.10-10.0.0.11"]));
@@ -269,12 +267,12 @@ describe("addresses that are off limits", () => {
       ],
     );
     expect(found.map(({ ip: address, what }) => `${formatIp(address)} ${what}`)).toEqual([
-      "10.0.0.0 the network address of the subnet 10.0.0.0/24",
-      "10.0.0.1 an address of the Node n1",
-      "10.0.0.2 an address of the Node n2",
-      "10.0.0.255 the broadcast address of the subnet 10.0.0.0/24",
-      "fd99:: the routers' address of the subnet fd99::/64",
-      "fd99::11 an address of the Node n1",
+      "10.0.0.0 the network address of subnet 10.0.0.0/24",
+      "10.0.0.1 an address of node n1",
+      "10.0.0.2 an address of node n2",
+      "10.0.0.255 the broadcast address of subnet 10.0.0.0/24",
+      "fd99:: the subnet-router anycast address of fd99::/64",
+      "fd99::11 an address of node n1",
     ]);
     const own = found.filter((one) => one.isNodesOwn === true);
     expect(own.map(({ ip: address }) => formatIp(address))).toEqual(["10.0.0.1", "fd99::11"]);

@@ -5,7 +5,7 @@ export const MAC = "02:aa:00:00:00:01";
 
 /** It answers for the address. */
 export function foreignHost(scene: Scene, address: string, mac = MAC, holder?: { node: string; epoch: number }): void {
-  const message = `${mac}, no node of this cluster, answers for ${address} as well: give that host another address`;
+  const message = `${mac}, a host outside the cluster, replies for ${address} as well. Change that host's address`;
   write(scene, address, { status: "True", reason: "ForeignHost", message }, holder);
 }
 

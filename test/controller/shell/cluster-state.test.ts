@@ -117,7 +117,7 @@ describe("the echo of an own write", () => {
 
   test("of a VirtualIP that a foreign host uses is looked at by its Service too", () => {
     const { vips, cluster, queued } = stage();
-    const message = "02:aa:00:00:00:01, no node of this cluster, answers for 10.0.0.1";
+    const message = "02:aa:00:00:00:01, a host outside the cluster, replies for 10.0.0.1";
     const conditions = parseConditions([{ type: "Conflict", status: "True", reason: "ForeignHost", message }]);
     const vip = { ...vipOf("10.0.0.1", web), conditions };
     cluster.open();

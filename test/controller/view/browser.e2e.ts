@@ -20,7 +20,7 @@ test("a move arrives in the open page, and is marked", async () => {
   shown = await show(WELL);
   await browser.open(shown.url, { width: 1440 });
   await browser.until(READY);
-  expect(await browser.ask(text("#verdict"))).toBe("✓ Nothing is wrong".slice(2));
+  expect(await browser.ask(text("#verdict"))).toBe("✓ No problems".slice(2));
   expect(await browser.ask(text("#addresses tr"))).toMatch(/^10\.0\.0\.10\s+default\/web\s+n1\s+eth0\s+lan/);
   expect(await browser.ask(text("#pools"))).toContain("1 of 2 IPv4");
   shown.change("virtualips", vip("10.0.0.10", "web", { holder: "n2", epoch: 2 }));

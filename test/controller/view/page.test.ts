@@ -21,7 +21,7 @@ test("the same as the status of the command, in the order in which people look",
     leases: [speaker("n10"), controller()],
   });
   expect(await stateOf(shown)).toMatchObject({
-    problems: ["no speaker works on n9: kubectl -n berth-system get pods -o wide"],
+    problems: ["No speaker is running on n9. Check: kubectl -n berth-system get pods -o wide"],
     pools: [
       { name: "lan", use: [{ text: "2 of 2 IPv4", share: 1 }] },
       { name: "large", use: [{ text: "0 of 254 IPv4" }, { text: "0 of a large IPv6 range" }] },
@@ -60,7 +60,7 @@ test("while the API server is silent, nobody is taken for dead", async () => {
   const old = [speaker("n1", 300_000), speaker("n2", 300_000)];
   for (const lease of old) shown.change("leases", lease);
   expect((await stateOf(shown)).problems).toEqual([
-    "the API server does not answer the controller: what stands here may be old",
+    "The controller cannot reach the API server. This page may be out of date",
   ]);
 });
 

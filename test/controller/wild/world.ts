@@ -114,7 +114,7 @@ export function speakerActs(wild: Wild, hearing = true): void {
 }
 
 function tellConflict(wild: Wild, vip: VirtualIP, status: "True" | "False"): void {
-  const message = `02:00:00:00:00:0${below(wild, 3)}, no node of this cluster, answers for ${vip.address}`;
+  const message = `02:00:00:00:00:0${below(wild, 3)}, a host outside the cluster, replies for ${vip.address}`;
   patchVipStatus(wild, vip, { conditions: [{ type: "Conflict", status, reason: "ForeignHost", message }] });
 }
 

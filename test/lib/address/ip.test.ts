@@ -79,7 +79,7 @@ describe("refused texts", () => {
   });
 
   test("a zone is refused with a way out", () => {
-    expect(parseIp("fe80::1%eth0")).toEqual({ ok: false, reason: expect.stringContaining("without") });
+    expect(parseIp("fe80::1%eth0")).toEqual({ ok: false, reason: expect.stringContaining('remove "%') });
   });
 
   test("only 4 or 16 bytes are an address", () => {

@@ -31,10 +31,10 @@ test.each(RANGES)("$text", ({ text, is, size }) => {
 });
 
 const REFUSED = [
-  ["10.0.0.200/24", "write 10.0.0.0/24 for the whole network or 10.0.0.200/32"],
-  ["fd99::1/64", "write fd99::/64 for the whole network or fd99::1/128"],
-  ["10.0.0.250-260", '"10.0.0.260" is not an IP address: write a range such as'],
-  ["10.0.0.185.10.0.0.186", "write a range such as 10.0.0.200-10.0.0.220"],
+  ["10.0.0.200/24", "use 10.0.0.0/24 for the whole network or 10.0.0.200/32"],
+  ["fd99::1/64", "use fd99::/64 for the whole network or fd99::1/128"],
+  ["10.0.0.250-260", '"10.0.0.260" is not an IP address: use a range such as'],
+  ["10.0.0.185.10.0.0.186", "use a range such as 10.0.0.200-10.0.0.220"],
   ["10.0.0.0/33", "0 to 32"],
   ["10.0.0.0/", "0 to 32"],
   ["10.0.0.0/08", "0 to 32"],
@@ -43,7 +43,7 @@ const REFUSED = [
   ["10.0.0.9-10.0.0.1", "swap"],
   ["fd99::9-fd99::1", "swap"],
   ["10.0.0.1-fd99::1", "mixes"],
-  ["10.0.0.1-2-3", "more than two ends: write a range such as"],
+  ["10.0.0.1-2-3", "more than one hyphen: use a range such as"],
   ["10.0.0.1-", "not an IP"],
   ["", "not an IP"],
   ["lan", "not an IP"],

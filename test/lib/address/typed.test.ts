@@ -24,9 +24,9 @@ test.each([
 });
 
 test.each([
-  ["", '"" names no address: write a range such as 10.0.0.200-10.0.0.220 or a network such as 10.0.0.16/28'],
-  ["10.0.0.1-10.0.0.2,lan", '"lan" is not an IP address: write a range such as'],
-  ["10.0.0.5/32,10.0.0.9/28", "write 10.0.0.0/28 for the whole network or 10.0.0.9/32 for one address"],
+  ["", '"" contains no address: use a range such as 10.0.0.200-10.0.0.220 or a CIDR such as 10.0.0.16/28'],
+  ["10.0.0.1-10.0.0.2,lan", '"lan" is not an IP address: use a range such as'],
+  ["10.0.0.5/32,10.0.0.9/28", "use 10.0.0.0/28 for the whole network or 10.0.0.9/32 for one address"],
 ])("the ranges of %j cannot be read: %s", (text, reason) => {
   expect(parseRanges(text)).toEqual({ ok: false, reason: expect.stringContaining(reason) });
 });
@@ -47,14 +47,14 @@ test.each([
 });
 
 test.each([
-  ["10.0.0.170:80", '"10.0.0.170:80" is not an IP address: write one address, such as 10.0.0.170'],
+  ["10.0.0.170:80", '"10.0.0.170:80" is not an IP address: use a single address, such as 10.0.0.170'],
   ["http://10.0.0.170/", "such as 10.0.0.170"],
   ["10.0.0.171-10.0.0.172", "such as 10.0.0.171"],
   ["10.0.0.171/24", "such as 10.0.0.171"],
   ["10.0.0.16/28", "such as 10.0.0.16"],
   ["fe80::1%eth0", "such as fe80::1"],
-  ["web.home.lan", '"web.home.lan" is not an IP address: write an address such as 10.0.0.200'],
-  [" ", "names no address: write an address such as 10.0.0.200"],
+  ["web.home.lan", '"web.home.lan" is not an IP address: use an address such as 10.0.0.200'],
+  [" ", "contains no address: use an address such as 10.0.0.200"],
 ])("the addresses of %j cannot be read: %s", (text, reason) => {
   expect(parseAddresses(text)).toEqual({ ok: false, reason: expect.stringContaining(reason) });
 });

@@ -74,7 +74,7 @@ describe("the informer", () => {
     informer.doubt();
     const doubted = api.last;
     expect(doubted.options).toMatchObject({ timeoutMs: 10_000 });
-    await doubted.refuse(new KubeError("api-timeout", "nothing was heard for 10000 ms"));
+    await doubted.refuse(new KubeError("api-timeout", "no data received for 10000 ms"));
     await time.advance(100);
     expect(api.last).not.toBe(doubted);
     expect(api.last.options).toMatchObject({ timeoutMs: 30_000 });

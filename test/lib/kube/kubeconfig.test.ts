@@ -24,8 +24,8 @@ function write(user: object, server = "https://127.0.0.1:1"): string {
 
 describe("loadKubeConfig", () => {
   const helpers = [
-    ["exec", { exec: { command: "log-me-in" } }, "by exec"],
-    ["a provider", { "auth-provider": { name: "oidc", config: { "id-token": "x" } } }, "by auth-provider oidc"],
+    ["exec", { exec: { command: "log-me-in" } }, "with exec"],
+    ["a provider", { "auth-provider": { name: "oidc", config: { "id-token": "x" } } }, "with auth-provider oidc"],
   ] as const;
   test.each(helpers)("a user who logs in through %s is refused", (_, user, said) => {
     const file = write(user);
@@ -37,7 +37,7 @@ describe("loadKubeConfig", () => {
   test("where a person works another program may log in, and nothing else", () => {
     const at = { isPersons: true };
     expect(loadKubeConfig(write({ exec: { command: "log-me-in" } }), at).getCurrentUser()).toMatchObject({ name: "u" });
-    expect(() => loadKubeConfig(write({ "auth-provider": { name: "oidc" } }), at)).toThrow("by auth-provider oidc");
+    expect(() => loadKubeConfig(write({ "auth-provider": { name: "oidc" } }), at)).toThrow("with auth-provider oidc");
   });
 
   test("a kubeconfig that is not there is bad-config", () => {
@@ -64,7 +64,7 @@ describe("loadKubeConfig", () => {
     try {
       loadKubeConfig(file);
     } catch (error) {
-      log.error({ error }, "the controller cannot start");
+      log.error({ error }, "Failed to start controller");
     }
     expect(lines.join("")).toContain("bad indentation of a mapping entry (5:4)");
     expect(lines.join("")).not.toContain("hunter2");

@@ -20,19 +20,19 @@ test("the annotation counts while it is there, for parts that were made before a
   expect(said()).toEqual([]);
   follow("n1", "debug");
   child.debug({}, "why");
-  expect([child.level, ...said()]).toEqual(["debug", "info log level", "debug why"]);
+  expect([child.level, ...said()]).toEqual(["debug", "info Log level set", "debug why"]);
   follow("n1", "debug");
   expect(said()).toEqual([]);
   follow("n1", undefined);
   child.debug({}, "no more");
-  expect([log.level, ...said()]).toEqual(["info", "info log level"]);
+  expect([log.level, ...said()]).toEqual(["info", "info Log level set"]);
 });
 
 test("to say less is told before it counts", () => {
   const { child, said, follow } = program();
   follow("n1", "error");
   child.warn({}, "no");
-  expect(said()).toEqual(["info log level"]);
+  expect(said()).toEqual(["info Log level set"]);
 });
 
 test("a value that is no level is told with those that are, and changes nothing", () => {
@@ -40,7 +40,7 @@ test("a value that is no level is told with those that are, and changes nothing"
   follow("n1", "verbose");
   expect([log.level, ...said()]).toEqual([
     "error",
-    'error annotation berth.dev/log-level of the Node is "verbose", which changes nothing: write debug, info, warn, error, silent',
+    'error Ignoring Node annotation berth.dev/log-level: unsupported value "verbose". Supported values: debug, info, warn, error, silent',
   ]);
   follow("n1", "verbose");
   follow("n1", "x".repeat(200_000));

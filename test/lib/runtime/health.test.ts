@@ -31,7 +31,7 @@ describe("startHealthServer", () => {
     [{ ready: "no Lease yet" }, "/readyz", 503, "no Lease yet\n"],
     [{ ready: "no Lease yet" }, "/healthz", 200, "ok\n"],
     [{ alive: "worker is stuck" }, "/healthz?verbose", 503, "worker is stuck\n"],
-    [{}, "/", 404, "try /healthz, /readyz or /metrics\n"],
+    [{}, "/", 404, "not found: use /healthz, /readyz or /metrics\n"],
   ])("%j %s -> %i", async (problems, path, status, body) => {
     expect(await ask(await start(problems), path)).toEqual([status, body]);
   });

@@ -35,7 +35,7 @@ test("the same name gives the same metric, another kind is refused, and so is a 
   counter("berth_test_same_total", "Same.").inc({});
   counter("berth_test_same_total", "Same.").inc({});
   expect(await series("berth_test_same_total")).toEqual(["berth_test_same_total 2"]);
-  expect(() => gauge("berth_test_same_total", "Same.")).toThrow("another kind");
+  expect(() => gauge("berth_test_same_total", "Same.")).toThrow("a different type");
   expect(() => counter("test_total", "Wrong.")).toThrow("must start with berth_");
 });
 

@@ -76,7 +76,7 @@ describe("the startup socket", () => {
   test("keeps no result of a process that has ended", async () => {
     const name = randomUUID();
     await (await serveStartupSocket(name, () => undefined))[Symbol.asyncDispose]();
-    expect(await waitForStartup(name, 0)).toContain("does not answer");
+    expect(await waitForStartup(name, 0)).toContain("is not responding");
   });
 
   test("one probe waits for the start", async () => {

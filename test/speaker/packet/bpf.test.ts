@@ -140,7 +140,7 @@ describe("the assembler", () => {
     ["backward", [{ op: "label", name: "back" } as const, { op: "equal", value: 1, yes: "back" } as const]],
     ["too distant", [{ op: "equal", value: 1, yes: "far" } as const, ...far, { op: "label", name: "far" } as const]],
   ])("refuses a label that is %s", (_what, lines) => {
-    expect(() => assemble(lines)).toThrow("out of reach");
+    expect(() => assemble(lines)).toThrow("out of range");
   });
   test("refuses a program that the kernel would refuse", () => {
     expect(() => assemble(Array.from({ length: 4097 }, () => ({ op: "return", bytes: 0 }) as const))).toThrow("4097");

@@ -91,9 +91,9 @@ test("an address is given its first holder", async () => {
   await speaker.told(...KNOWN, { type: "virtual-ip", name: ADDRESS, vip: virtualIP(ADDRESS, 10) });
   await speaker.unanswered();
   expect(speaker.said()).toEqual([
-    "info first-holder: record written",
+    "info first-holder: Updated holder record",
     "info first-holder: answering",
-    `info Announced: n1 answers for ${ADDRESS} on eth0 with ${macOf("n1")}`,
+    `info Announced: Node n1 announces ${ADDRESS} on eth0 with MAC ${macOf("n1")}`,
   ]);
 });
 
@@ -104,7 +104,10 @@ test("a node is drained: each of its addresses goes to another node", async () =
   await speaker.told(
     worker({ type: "heard", address: ADDRESS, interface: "eth0", mac: macOf("n2"), how: "announcement" }),
   );
-  expect(speaker.said()).toEqual(["info hand-over-drained: record written", "info successor-heard: stopped answering"]);
+  expect(speaker.said()).toEqual([
+    "info hand-over-drained: Updated holder record",
+    "info successor-heard: Stopped announcing address",
+  ]);
 });
 
 test("a host outside the cluster answers for the address as well", async () => {
@@ -112,7 +115,7 @@ test("a host outside the cluster answers for the address as well", async () => {
   speaker.lines();
   await speaker.told(worker({ type: "heard", address: ADDRESS, interface: "eth0", mac: FOREIGN, how: "announcement" }));
   expect(speaker.said()).toEqual([
-    `info ForeignHost: ${FOREIGN}, no node of this cluster, answers for ${ADDRESS} as well: give that host another address`,
+    `info ForeignHost: ${FOREIGN}, a host outside the cluster, replies for ${ADDRESS} as well. Change that host's address`,
   ]);
 });
 
@@ -125,9 +128,9 @@ test("a station falls silent, which is repeated every second, and is heard again
   };
   await speaker.told(worker(verdict));
   await speaker.told(worker(verdict));
-  expect(speaker.said()).toEqual(["info gone: this station does not answer"]);
+  expect(speaker.said()).toEqual(["info gone: Probed host is unresponsive"]);
   await speaker.told(worker({ type: "back", node: "n2", interface: "eth0" }));
-  expect(speaker.said()).toEqual(["info gone: nothing is said against this station any more"]);
+  expect(speaker.said()).toEqual(["info gone: Probed host is no longer unresponsive"]);
 });
 
 test("at debug: what the frame worker hears, and who may hold each address, also when nothing changes", async () => {
@@ -136,9 +139,9 @@ test("at debug: what the frame worker hears, and who may hold each address, also
   speaker.log.level = "debug";
   await speaker.told(worker({ type: "met", node: "n2", interface: "eth0" }));
   expect(speaker.lines()).toMatchObject([
-    { msg: "from the frame worker", type: "met", node: "n2" },
+    { msg: "Received frame worker message", type: "met", node: "n2" },
     {
-      msg: "who may hold the address, best first",
+      msg: "Candidate nodes for address, best first",
       vip: ADDRESS,
       candidates: expect.stringMatching(/^(n1, n2|n2, n1)$/),
     },

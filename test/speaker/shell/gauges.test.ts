@@ -30,9 +30,9 @@ test("a broken path: by peer and interface, and their number", async () => {
   expect(await renderMetrics()).toMatch(/^berth_speaker_broken_paths 2$/m);
   show(["n3 eth1", true]);
   expect(lines).toEqual([
-    "warn n2 eth0: the path to this peer is broken: it finds this node gone, and this node does not hear it",
-    "warn n3 eth1: the path to this peer is broken: it finds this node gone, and this node does not hear it",
-    "info n2 eth0: the path to this peer is broken no more: it is heard, or it has gone",
+    "warn n2 eth0: Path to peer is broken: it reports this node as down, and this node receives nothing from it",
+    "warn n3 eth1: Path to peer is broken: it reports this node as down, and this node receives nothing from it",
+    "info n2 eth0: Path to peer is no longer broken: the peer is reachable or gone",
   ]);
 });
 

@@ -23,14 +23,16 @@ describe("before the first announcement", () => {
     expect(scene.addresses("web")).toEqual(["10.0.0.2"]);
     expect(scene.table()).toEqual(["10.0.0.1 of first: ", "10.0.0.2 of first: default/web"]);
     expect(scene.warnings.map(({ reason, message }) => `${reason}: ${message}`)).toEqual([
-      `AddressConflict: 10.0.0.1 was given back before it was ever announced: a host with the MAC ${MAC} uses it`,
+      `AddressConflict: 10.0.0.1 was released before it was announced: it is in use by a host with MAC ${MAC}`,
     ]);
     expect(scene.poolSays("first", "Quarantined")).toMatch(
-      new RegExp(`^True ForeignHost: 10.0.0.1 \\(used by ${MAC}, until 2026-06-01T00:10:.*: give these hosts other`),
+      new RegExp(
+        `^True ForeignHost: 10.0.0.1 \\(used by ${MAC}, until 2026-06-01T00:10:.*\\. Change the addresses of these hosts`,
+      ),
     );
     scene.service("asks", { annotations: { "berth.dev/ips": "10.0.0.1" } });
     await scene.settle();
-    expect(scene.says("asks")).toMatch(/^AddressInUse: 10.0.0.1 is put aside until 2026-06-01T00:10/);
+    expect(scene.says("asks")).toMatch(/^AddressInUse: 10.0.0.1 is quarantined until 2026-06-01T00:10/);
   });
 
   test("ten minutes, then twenty: twice as long each time", async () => {
@@ -112,7 +114,7 @@ describe("before the first announcement", () => {
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
     expect(scene.says("web")).toBe(
-      `AddressConflict: 10.0.0.1 from IPPool first; a host with the MAC ${MAC} uses 10.0.0.1, so it is not announced: give that host or the Service another address`,
+      `AddressConflict: 10.0.0.1 from IPPool first; 10.0.0.1 is in use by a host with MAC ${MAC} and is not announced. Change the address of that host or of the Service`,
     );
   });
 
@@ -132,7 +134,9 @@ describe("before the first announcement", () => {
     foreignHost(scene, "10.0.0.1");
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
-    expect(scene.says("web")).toMatch(/^AddressConflict: 10.0.0.1 from IPPool first; a host with the MAC/);
+    expect(scene.says("web")).toMatch(
+      /^AddressConflict: 10.0.0.1 from IPPool first; 10.0.0.1 is in use by a host with MAC/,
+    );
     scene.editPool("first", { addresses: ["10.0.0.1-10.0.0.2"] });
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.2"]);
@@ -144,7 +148,9 @@ describe("excluding what hosts outside use, as the condition advises", () => {
     const scene = await served(["10.0.0.1-10.0.0.9"]);
     foreignHost(scene, "10.0.0.1");
     await scene.settle();
-    expect(scene.poolSays("first", "Quarantined")).toMatch(/: give these hosts other addresses, or exclude them here$/);
+    expect(scene.poolSays("first", "Quarantined")).toMatch(
+      /\. Change the addresses of these hosts, or add them to spec\.excluded$/,
+    );
     scene.editPool("first", { excluded: ["10.0.0.1/32"] });
     await scene.settle();
     expect(scene.table()).toEqual(["10.0.0.2 of first: default/web"]);
@@ -158,7 +164,7 @@ describe("excluding what hosts outside use, as the condition advises", () => {
       foreignHost(scene, `10.0.0.${at}`, `02:aa:00:00:00:0${at}`);
       await scene.settle();
     }
-    expect(scene.says("web")).toMatch(/^AddressConflict: 10.0.0.5 .* as may be are put aside/);
+    expect(scene.says("web")).toMatch(/^AddressConflict: 10.0.0.5 .* has reached its limit of quarantined addresses/);
     scene.editPool("first", { excluded: ["10.0.0.1-10.0.0.4"] });
     await scene.settle();
     expect(scene.says("web")).toBe("Assigned: 10.0.0.6 from IPPool first");
@@ -174,9 +180,7 @@ describe("limits", () => {
       await scene.settle();
     }
     expect(scene.addresses("web")).toEqual(["10.0.0.3"]);
-    expect(scene.says("web")).toMatch(
-      /^ProxyARP: 10.0.0.3 from IPPool first; the host with the MAC .* seems to do proxy ARP/,
-    );
+    expect(scene.says("web")).toMatch(/^ProxyARP: 10.0.0.3 from IPPool first; The host with MAC .* suggests proxy ARP/);
   });
 
   test("four addresses of a small pool at most", async () => {
@@ -187,7 +191,7 @@ describe("limits", () => {
     }
     expect(scene.addresses("web")).toEqual(["10.0.0.5"]);
     expect(scene.says("web")).toMatch(
-      /^AddressConflict: .* as many addresses of the IPPool first as may be are put aside/,
+      /^AddressConflict: .* IPPool "first" has reached its limit of quarantined addresses/,
     );
   });
 
@@ -208,7 +212,7 @@ test("an address that was released for a host that took it while there were no e
   await scene.settle();
   expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
   expect(scene.says("web")).toMatch(
-    /^AddressConflict: .* uses 10.0.0.1, so it is not announced: give that host another/,
+    /^AddressConflict: .*10.0.0.1 is in use by .* and is not announced\. Change that host's address/,
   );
 });
 
@@ -217,7 +221,7 @@ test("after the first announcement nothing is taken away, only told", async () =
   foreignHost(scene, "10.0.0.1", MAC, { node: "n1", epoch: 1 });
   await scene.settle();
   expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
-  expect(scene.says("web")).toMatch(/^AddressConflict: .* uses 10.0.0.1 as well/);
+  expect(scene.says("web")).toMatch(/^AddressConflict: .* 10.0.0.1 is in use by .* as well/);
   noForeignHost(scene, "10.0.0.1");
   await scene.settle();
   expect(scene.says("web")).toBe("Assigned: 10.0.0.1 from IPPool first");

@@ -158,7 +158,7 @@ describe("who writes there as well is named on the Service", () => {
     ["kube-controllers", /Calico.*allowedUses/],
     ["kube-vip-cloud-provider", /kube-vip.*svc_enable/],
     ["cilium-operator-generic", /Cilium.*ciliumloadbalancerippools/],
-    ["acme-cloud-controller-manager", /cloud's controller.*berth\.dev\/l2/],
+    ["acme-cloud-controller-manager", /cloud controller manager.*berth\.dev\/l2/],
   ])("%s at once, with the way out", async (manager, message) => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.3"]);
@@ -170,8 +170,8 @@ describe("who writes there as well is named on the Service", () => {
   });
 
   test.each([
-    ["a program that Berth does not know", ["192.168.1.10"], /"somebody".*end that program/],
-    ["who leaves the list empty, so that nobody is named", [], /empties the addresses.*--disable=servicelb/],
+    ["a program that Berth does not know", ["192.168.1.10"], /"somebody".*stop that program/],
+    ["who leaves the list empty, so that nobody is named", [], /clearing the addresses.*--disable=servicelb/],
   ] as const)("%s: the second time, for once may be a slip", async (_, addresses, message) => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.3"]);

@@ -31,12 +31,15 @@ test("an address is given, refused, exchanged, given up, and free again", async 
   scene.annotate("web", { "berth.dev/renumber": "1" });
   const moved = await said();
   expect(moved).toContain("Assigned default/web: 10.0.0.2 from IPPool first (renumber 1)");
-  expect(moved).toContain("released 10.0.0.1: address released");
+  expect(moved).toContain("released 10.0.0.1: Released address");
   expect(moved).toContain("Assigned default/db: 10.0.0.1 from IPPool first");
   scene.edit("db", { spec: { type: "ClusterIP" } });
-  expect(await said()).toEqual(["released default/db: no longer Berth's", "released 10.0.0.1: address released"]);
+  expect(await said()).toEqual([
+    "released default/db: Service is no longer managed by Berth",
+    "released 10.0.0.1: Released address",
+  ]);
   scene.delete("web");
-  expect(await said()).toEqual(["released 10.0.0.2: address released"]);
+  expect(await said()).toEqual(["released 10.0.0.2: Released address"]);
 });
 
 test("at debug: what every look at a Service came to, and nothing that only its owner should read", async () => {

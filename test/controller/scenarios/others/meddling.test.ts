@@ -122,7 +122,7 @@ describe("marks of berth.dev/renumber", () => {
       meddle();
       await scene.settle();
       expect(scene.vips()[0]?.services[0]?.renumber ?? "").toBe(had.stays);
-      const waits = "berth.dev/renumber two%3B%20%28at%29%20noon waits: no IPv4 address is free";
+      const waits = "berth.dev/renumber two%3B%20%28at%29%20noon waits: No free IPv4 addresses";
       expect(scene.says("web")).toContain(`RequestNotMet: 10.0.0.1 from IPPool first${had.noted}; ${waits}`);
       scene.restart();
     }
@@ -251,7 +251,7 @@ describe("Services that were edited apart keep their address when the VirtualIP 
     expect(addressesOf(scene, "web", "copy")).toEqual({ web: ["10.0.0.1"], copy: ["10.0.0.2"] });
     expect(scene.warnings.map(({ reason, message }) => `${reason}: ${message}`)).toEqual([
       expect.stringMatching(
-        /^AddressLost: 10.0.0.1 belongs to default\/web by its .*; instead of it this Service has 10.0.0.2$/,
+        /^AddressLost: 10.0.0.1 belongs to default\/web according to its .*\. This Service now has 10.0.0.2$/,
       ),
     ]);
   });
@@ -270,7 +270,7 @@ describe("what a VirtualIP that comes again knows of the one before", () => {
     scene.edit("web", { spec: { ports: [{ name: "p", protocol: "TCP", port: 8080 }] } });
     await scene.settle();
     expect(scene.table()).toEqual(["10.0.0.1 of first: default/web"]);
-    expect(scene.says("web")).toMatch(/^AddressConflict: 10.0.0.1 from IPPool first; .*, so it is not announced: /);
+    expect(scene.says("web")).toMatch(/^AddressConflict: 10.0.0.1 from IPPool first; .* and is not announced\. /);
   });
 
   const RULES = { l2: { interfaces: ["eth7"] } };

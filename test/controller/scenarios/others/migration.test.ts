@@ -74,7 +74,7 @@ describe("addresses that MetalLB gave stay", () => {
       }
       expect(scene.addresses("b", "shop")).toEqual(["10.0.0.1"]);
       expect(scene.warnings.map(({ message }) => message)).toEqual([
-        "10.0.0.1 is given to this Service alone: 10.0.0.2 is not shared: it is in use by default/a of another namespace, and spec.sharing of the IPPool first is SameNamespace: AcrossNamespaces allows it",
+        '10.0.0.1 is assigned to this Service only: 10.0.0.2 is not shared: it is in use by default/a in another namespace, and IPPool "first" has spec.sharing: SameNamespace (set AcrossNamespaces to allow this)',
       ]);
     }
   });
@@ -101,7 +101,7 @@ test("a host that answers for an address from before Berth, such as a MetalLB sp
   for (const ip of ["10.0.0.5", "10.0.0.1"]) foreignHost(scene, ip);
   await scene.settle();
   expect(scene.addresses("old")).toEqual(["10.0.0.5"]);
-  expect(scene.says("old")).toMatch(/^AddressConflict: 10.0.0.5 from IPPool first; .*, so it is not announced: /);
+  expect(scene.says("old")).toMatch(/^AddressConflict: 10.0.0.5 from IPPool first; .* and is not announced\. /);
   // Nobody has used that one by Berth or before.
   expect(scene.addresses("new")).toEqual(["10.0.0.2"]);
   noForeignHost(scene, "10.0.0.5");
@@ -121,7 +121,7 @@ describe("the addresses of nodes, which k3s's own load balancer writes into ever
     scene.restart();
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.3", "fd99::12"]);
-    expect(scene.says("named")).toMatch(/^AddressReserved: 10.0.0.2 is an address of the Node n2, /);
+    expect(scene.says("named")).toMatch(/^AddressReserved: 10.0.0.2 is an address of node n2 and cannot be assigned/);
     expect(scene.table()).toEqual(["10.0.0.3 of first: default/web", "fd99::12 of first: default/web"]);
     expect(scene.poolSays("first")).toMatch(/^True Valid: /);
   });
@@ -182,12 +182,21 @@ describe("requests as MetalLB takes them", () => {
   });
 
   test.each([
-    [{ "metallb.io/loadBalancerIPs": "," }, /^BadRequest: annotation metallb.io\/loadBalancerIPs: "," names no/],
+    [{ "metallb.io/loadBalancerIPs": "," }, /^BadRequest: annotation metallb.io\/loadBalancerIPs: "," contains no/],
     [{ "metallb.io/loadBalancerIPs": "10.0.0.0/24" }, /metallb.io\/loadBalancerIPs: "10.0.0.0\/24" is not an IP/],
     [{ "metallb.io/loadBalancerIPs": "010.0.0.1" }, /metallb.io\/loadBalancerIPs: "010.0.0.1" is not an IP/],
-    [{ "metallb.io/loadBalancerIPs": "fe80::1" }, /fe80::1 is a link-local address, which no Service can have/],
-    [{ [KEY]: "x".repeat(300) }, /^BadRequest: annotation metallb.universe.tf\/allow-shared-ip is longer than 253/],
-    [{ [KEY]: "x", "metallb.io/allow-shared-ip": "y" }, /allow-shared-ip has the key y and .* has x: remove one/],
+    [
+      { "metallb.io/loadBalancerIPs": "fe80::1" },
+      /fe80::1 is a link-local address and cannot be assigned to a Service/,
+    ],
+    [
+      { [KEY]: "x".repeat(300) },
+      /^BadRequest: annotation metallb.universe.tf\/allow-shared-ip must be no more than 253/,
+    ],
+    [
+      { [KEY]: "x", "metallb.io/allow-shared-ip": "y" },
+      /allow-shared-ip sets sharing key "y", but .* sets "x"\. Remove one/,
+    ],
   ])("refused: %j", async (annotations, says) => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.9", "fd99::1-fd99::f"]);

@@ -213,7 +213,7 @@ describe("what stood there before stays", () => {
     const scene = new Scene();
     scene.service("web");
     await scene.settle();
-    expect(scene.says("web")).toMatch(/^NoPool: there is no IPPool: /);
+    expect(scene.says("web")).toMatch(/^NoPool: No IPPool found\. /);
     scene.overwrite("web", ["10.0.0.5"]);
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.5"]);

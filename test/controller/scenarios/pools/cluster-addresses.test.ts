@@ -30,7 +30,7 @@ describe("without the ServiceCIDR API", () => {
     scene.service("web", { families: ["IPv4", "IPv6"] });
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.96.0.3", "fd96::2"]);
-    expect(scene.poolSays("lan")).toContain("10.96.0.1 (the ClusterIP of the Service default/kubernetes)");
+    expect(scene.poolSays("lan")).toContain("10.96.0.1 (the ClusterIP of Service default/kubernetes)");
   });
 
   test("a request for a ClusterIP waits until its Service is deleted", async () => {
@@ -80,7 +80,7 @@ test.each([
   await scene.settle();
   use();
   await scene.settle();
-  expect(scene.poolSays("lan")).toMatch(/^False ReservedAddressInUse: 10.96.0.1 of default\/web is /);
+  expect(scene.poolSays("lan")).toMatch(/^False ReservedAddressInUse: 10.96.0.1 \(assigned to default\/web\) is /);
   expect(warnings()).toEqual(["IPPool ReservedAddressInUse", "Service ReservedAddressInUse"]);
   scene.service("tls", { annotations, ports: [443] });
   scene.service("named", { annotations, ports: [53], loadBalancerIP: "10.96.0.1" });
@@ -108,8 +108,8 @@ describe("a gateway", () => {
     scene.pool("lan", ["10.0.0.0/28", "fd00::/120"]);
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.2", "fd00::2"]);
-    expect(scene.says("named")).toMatch(/^AddressReserved: 10.0.0.1 is a gateway of the Node n1/);
-    expect(scene.poolSays("lan")).toMatch(/^True Valid: .*10.0.0.1 \(a gateway of the Node n1\)/);
+    expect(scene.says("named")).toMatch(/^AddressReserved: 10.0.0.1 is a gateway of node n1/);
+    expect(scene.poolSays("lan")).toMatch(/^True Valid: .*10.0.0.1 \(a gateway of node n1\)/);
   });
 
   test("is guessed until the first speaker reports", async () => {

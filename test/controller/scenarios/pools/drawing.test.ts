@@ -37,7 +37,7 @@ describe("who draws from which pool", () => {
       ["10.0.2.1"],
       ["10.0.3.1"],
     ]);
-    expect(scene.says("other")).toMatch(/^PoolNotAllowed: the IPPool ten is not for the namespace default/);
+    expect(scene.says("other")).toMatch(/^PoolNotAllowed: IPPool "ten" does not allow namespace "default"/);
   });
 
   test("a pool for some comes before a pool for all of the same priority", async () => {
@@ -118,7 +118,7 @@ describe("who draws from which pool", () => {
     await scene.settle();
     expect(scene.addresses("web", "shop")).toEqual(["10.0.1.0"]);
     expect(scene.says("plain", "shop")).toMatch(/serviceSelector/);
-    expect(scene.says("web")).toMatch(/not for the namespace default/);
+    expect(scene.says("web")).toMatch(/does not allow namespace "default"/);
   });
 
   test("relabelling a namespace: the next Service draws from the better pool, the first keeps its address", async () => {
@@ -172,7 +172,7 @@ describe("who draws from which pool", () => {
     expect(scene.says("by-pool")).toMatch(/^PoolNotAllowed/);
     expect(scene.says("by-address")).toMatch(/^PoolNotAllowed/);
     expect(scene.addresses("allowed", "shop")).toEqual(["10.0.1.0"]);
-    expect(scene.says("unasked", "shop")).toMatch(/^NoPool: no IPPool with autoAssign/);
+    expect(scene.says("unasked", "shop")).toMatch(/^NoPool: No IPPool with autoAssign/);
   });
 
   test("quota: a namespace holds so many addresses of the pool and no more, until one is free again", async () => {
@@ -184,7 +184,9 @@ describe("who draws from which pool", () => {
     expect(scene.table()).toHaveLength(3);
     const waiting = ["a", "b", "c"].filter((name) => scene.addresses(name).length === 0);
     expect(waiting).toHaveLength(1);
-    expect(scene.says(waiting[0] ?? "")).toMatch(/^QuotaExceeded: the namespace default has its quota of 2 addresses/);
+    expect(scene.says(waiting[0] ?? "")).toMatch(
+      /^QuotaExceeded: namespace "default" has reached its quota of 2 addresses/,
+    );
     expect(scene.addresses("d", "shop")).toHaveLength(1);
     scene.delete(["a", "b", "c"].find((name) => name !== waiting[0]) ?? "");
     await scene.settle();

@@ -24,7 +24,7 @@ describe("a living host in a pool", () => {
     await scene.settle();
     expect(addressesOf(scene, "first", "second")).toEqual({ first: ["10.0.0.11"], second: ["10.0.0.13"] });
     expect(scene.poolSays("lan")).toBe(
-      `True Valid: not given out: 10.0.0.10 (in use by a host with the MAC ${HOST}, no node of this cluster), 10.0.0.12 (in use by a host with the MAC ${OTHER}, no node of this cluster)`,
+      `True Valid: Not allocatable: 10.0.0.10 (in use by a host outside the cluster with MAC ${HOST}), 10.0.0.12 (in use by a host outside the cluster with MAC ${OTHER})`,
     );
   });
 
@@ -34,7 +34,7 @@ describe("a living host in a pool", () => {
     await scene.settle();
     expect(scene.addresses("web")).toEqual([]);
     expect(scene.says("web")).toBe(
-      `AddressConflict: 10.0.0.10 is in use by a host with the MAC ${HOST}, no node of this cluster: give that host another address, or ask for another one here`,
+      `AddressConflict: 10.0.0.10 is in use by a host outside the cluster with MAC ${HOST}. Change that host's address, or request a different one`,
     );
     scene.renew("n1", {});
     await scene.settle(30_000);
@@ -90,7 +90,7 @@ describe("what must not empty a pool", () => {
     await scene.settle();
     expect(scene.addresses("first")).toEqual(["10.0.0.11"]);
     for (let at = 0; at < 8; at++) await scene.settle(15_000);
-    expect(scene.poolSays("lan")).toBe("True Valid: every address of the spec can be given out");
+    expect(scene.poolSays("lan")).toBe("True Valid: All addresses in the spec are allocatable");
     await renew(1);
     scene.service("second");
     await scene.settle();

@@ -32,7 +32,7 @@ describe("a pool that was valid", () => {
     await scene.settle();
     expect(scene.table()).toEqual(["10.0.0.1 of first: default/a", "10.0.0.2 of first: default/b"]);
     expect(scene.poolSays("first")).toMatch(
-      /^False InvalidRange: .* until this is corrected the last valid addresses stay in force: 10.0.0.1-10.0.0.9$/,
+      /^False InvalidRange: .* Until this is fixed, the last valid addresses remain in effect: 10.0.0.1-10.0.0.9$/,
     );
     expect(scene.vipSays("10.0.0.1")).toBe("");
     const status = schemaOf(readCrd("ippool.yaml")).properties?.["status"];
@@ -94,7 +94,7 @@ describe("a pool that never was valid", () => {
     await scene.settle();
     scene.restart();
     await scene.settle();
-    expect(scene.says("a")).toMatch(/^PoolNotReady: the IPPool first cannot be used: spec.addresses\[0\]/);
+    expect(scene.says("a")).toMatch(/^PoolNotReady: IPPool "first" cannot be used: spec.addresses\[0\]/);
     expect(scene.poolStatus("first")).not.toHaveProperty("lastValidSpec");
   });
 

@@ -12,13 +12,13 @@ describe("addresses that nobody gets", () => {
     await scene.settle();
     expect(scene.table().map((line) => line.split(" ")[0])).toEqual(["10.0.0.3", "10.0.0.4", "10.0.0.5", "10.0.0.6"]);
     const says = scene.poolSays("first");
-    expect(says).toMatch(/^True Valid: not given out: /);
+    expect(says).toMatch(/^True Valid: Not allocatable: /);
     for (const text of [
-      "10.0.0.0 (the network address of the subnet 10.0.0.0/29)",
-      "10.0.0.1 (an address of the Node n1)",
-      "10.0.0.2 (an address of the Node n2)",
-      "10.0.0.7 (the broadcast address of the subnet 10.0.0.0/29)",
-      "fd99::11 (an address of the Node n1)",
+      "10.0.0.0 (the network address of subnet 10.0.0.0/29)",
+      "10.0.0.1 (an address of node n1)",
+      "10.0.0.2 (an address of node n2)",
+      "10.0.0.7 (the broadcast address of subnet 10.0.0.0/29)",
+      "fd99::11 (an address of node n1)",
     ])
       expect(says).toContain(text);
     expect(scene.poolStatus("first")).toMatchObject({ totalIPv4: 4, assignedIPv4: 4, availableIPv4: 0 });
@@ -35,11 +35,11 @@ describe("addresses that nobody gets", () => {
     await scene.settle();
     const said = ["one", "two", "many", "none", "excluded"].map((name) => scene.poolSays(name));
     expect(said).toEqual([
-      "True Valid: not given out: fd99:: (the routers' address of the subnet fd99::/64)",
-      "True Valid: not given out: fd98:: (the routers' address of the subnet fd98::/64), fd98:0:0:1:: (the routers' address of the subnet fd98:0:0:1::/64)",
-      "True Valid: not given out: the first address of each of 257 IPv6 subnets (the routers' address of a /64)",
-      "True Valid: every address of the spec can be given out",
-      "True Valid: every address of the spec can be given out",
+      "True Valid: Not allocatable: fd99:: (the subnet-router anycast address of fd99::/64)",
+      "True Valid: Not allocatable: fd98:: (the subnet-router anycast address of fd98::/64), fd98:0:0:1:: (the subnet-router anycast address of fd98:0:0:1::/64)",
+      "True Valid: Not allocatable: the first address of each of 257 IPv6 subnets (the subnet-router anycast address of a /64)",
+      "True Valid: All addresses in the spec are allocatable",
+      "True Valid: All addresses in the spec are allocatable",
     ]);
   });
 
@@ -48,7 +48,7 @@ describe("addresses that nobody gets", () => {
     for (let at = 1; at <= 20; at++) scene.node(`n${at}`, `10.0.0.${at}`);
     scene.pool("first", ["10.0.0.1-10.0.0.50"]);
     await scene.settle();
-    expect(scene.poolSays("first")).toMatch(/, 10.0.0.16 \(an address of the Node n16\) and 4 more$/);
+    expect(scene.poolSays("first")).toMatch(/, 10.0.0.16 \(an address of node n16\) and 4 more$/);
   });
 
   test("nor who asks for one of them by name", async () => {
@@ -58,7 +58,7 @@ describe("addresses that nobody gets", () => {
     scene.service("web", { annotations: { "berth.dev/ips": "10.0.0.1" } });
     await scene.settle();
     expect(scene.says("web")).toBe(
-      "AddressReserved: 10.0.0.1 is an address of the Node n1, which no Service can have: ask for another address; at a node's own address a Service of type NodePort can be reached",
+      "AddressReserved: 10.0.0.1 is an address of node n1 and cannot be assigned to a Service. Request a different address. To expose a Service on a node's own address, use type NodePort",
     );
   });
 
@@ -71,7 +71,7 @@ describe("addresses that nobody gets", () => {
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.0"]);
     expect(scene.poolSays("first")).toMatch(
-      /^False ReservedAddressInUse: 10.0.0.0 of default\/web is an address of the Node n9/,
+      /^False ReservedAddressInUse: 10.0.0.0 \(assigned to default\/web\) is an address of node n9/,
     );
     scene.annotate("web", { "berth.dev/renumber": "1" });
     await scene.settle();
@@ -91,10 +91,10 @@ describe("further addresses of a node, which its Node object does not name", () 
     await scene.settle();
     expect(scene.addresses("a")).toEqual(["10.0.0.3", "fd99::2"]);
     expect(scene.says("b")).toBe(
-      "AddressReserved: 10.0.0.2 is an address of the Node n1, which no Service can have: ask for another address",
+      "AddressReserved: 10.0.0.2 is an address of node n1 and cannot be assigned to a Service. Request a different address",
     );
     expect(scene.poolSays("first")).toBe(
-      "True Valid: not given out: 10.0.0.1 (an address of the Node n1), 10.0.0.2 (an address of the Node n1), fd99::1 (an address of the Node n1)",
+      "True Valid: Not allocatable: 10.0.0.1 (an address of node n1), 10.0.0.2 (an address of node n1), fd99::1 (an address of node n1)",
     );
   });
 
@@ -117,7 +117,7 @@ describe("further addresses of a node, which its Node object does not name", () 
     await scene.settle();
     expect(scene.addresses("web")).toEqual([]);
     expect(scene.poolSays("first")).toBe(
-      "False Empty: no address of the pool can be given out: add others that no node or router has; not given out: 10.0.0.1 (an address of the Node n2)",
+      "False Empty: The pool has no allocatable addresses. Add addresses that no node or router uses; Not allocatable: 10.0.0.1 (an address of node n2)",
     );
     scene.speaker("n2", ["10.0.0.0/24"], "10.0.0.12", ["10.0.0.12"]);
     await scene.settle();
@@ -134,7 +134,7 @@ describe("further addresses of a node, which its Node object does not name", () 
     await scene.settle(60_000);
     expect(scene.addresses("web")).toEqual([]);
     expect(scene.poolSays("first")).toBe(
-      "False Empty: no address of the pool can be given out: add others that no node or router has; not given out: 10.0.0.1 (an address of the Node n2)",
+      "False Empty: The pool has no allocatable addresses. Add addresses that no node or router uses; Not allocatable: 10.0.0.1 (an address of node n2)",
     );
     // For good.
     scene.speaker("n2", ["10.0.0.0/24"], "10.0.0.12", ["10.0.0.12"]);
@@ -171,7 +171,7 @@ describe("further addresses of a node, which its Node object does not name", () 
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
     expect(scene.poolSays("first")).toMatch(
-      /^False ReservedAddressInUse: 10.0.0.1 of default\/web is an address of the Node n1/,
+      /^False ReservedAddressInUse: 10.0.0.1 \(assigned to default\/web\) is an address of node n1/,
     );
   });
 });
@@ -183,18 +183,18 @@ describe("a Node that is gone", () => {
     scene.pool("first", ["10.0.0.0/29"]);
     scene.service("web", { annotations: { "berth.dev/ips": "10.0.0.5" } });
     await scene.settle();
-    expect(scene.says("web")).toMatch(/^AddressReserved: 10.0.0.5 is an address of the Node n5/);
+    expect(scene.says("web")).toMatch(/^AddressReserved: 10.0.0.5 is an address of node n5/);
     scene.deleteNode("n5");
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.5"]);
-    expect(scene.poolSays("first")).toBe("True Valid: every address of the spec can be given out");
+    expect(scene.poolSays("first")).toBe("True Valid: All addresses in the spec are allocatable");
     expect(scene.poolStatus("first")).toMatchObject({ totalIPv4: 8 });
     // A machine that is put back under its name counts again; what a Service got meanwhile it keeps.
     scene.node("n5");
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.5"]);
     expect(scene.poolSays("first")).toMatch(
-      /^False ReservedAddressInUse: 10.0.0.5 of default\/web is an address of the Node n5/,
+      /^False ReservedAddressInUse: 10.0.0.5 \(assigned to default\/web\) is an address of node n5/,
     );
   });
 
@@ -215,7 +215,7 @@ describe("a Node that is gone", () => {
     scene.speaker("n5", ["172.16.0.0/16"]);
     scene.pool("first", ["10.0.0.0/29"]);
     await scene.settle();
-    expect(scene.poolSays("first")).toBe("True Valid: every address of the spec can be given out");
+    expect(scene.poolSays("first")).toBe("True Valid: All addresses in the spec are allocatable");
     scene.deleteNode("n5");
     scene.service("web");
     await scene.settle();
@@ -231,7 +231,7 @@ describe("before the first speaker has told its subnets", () => {
     await scene.settle();
     expect(scene.table().map((line) => line.split(" ")[0])).toEqual(["10.0.0.253", "10.0.0.254", "10.0.0.9"]);
     expect(scene.poolSays("first")).toBe(
-      "True Valid: not given out: 10.0.0.252 (perhaps the network address of a subnet (no speaker has told its subnets yet)), 10.0.0.255 (perhaps the broadcast address of a subnet (no speaker has told its subnets yet))",
+      "True Valid: Not allocatable: 10.0.0.252 (possibly the network address of a subnet (no speaker has reported its subnets yet)), 10.0.0.255 (possibly the broadcast address of a subnet (no speaker has reported its subnets yet))",
     );
     expect(scene.addresses("d")).toEqual([]);
     scene.restart();
@@ -239,7 +239,7 @@ describe("before the first speaker has told its subnets", () => {
     await scene.settle();
     expect(scene.addresses("d")).toEqual(["10.0.0.252"]);
     expect(scene.poolSays("first")).toBe(
-      "True Valid: not given out: 10.0.0.255 (the broadcast address of the subnet 10.0.0.0/24)",
+      "True Valid: Not allocatable: 10.0.0.255 (the broadcast address of subnet 10.0.0.0/24)",
     );
   });
 
@@ -247,7 +247,7 @@ describe("before the first speaker has told its subnets", () => {
     const scene = new Scene({ isBlind: true });
     scene.pool("first", ["10.0.0.1-10.0.0.4", "10.0.1.0/31", "10.0.1.4-10.0.1.6"], { excluded: ["10.0.1.4/32"] });
     await scene.settle();
-    expect(scene.poolSays("first")).toBe("True Valid: every address of the spec can be given out");
+    expect(scene.poolSays("first")).toBe("True Valid: All addresses in the spec are allocatable");
     expect(scene.poolStatus("first")).toMatchObject({ availableIPv4: 8 });
   });
 
@@ -263,7 +263,7 @@ describe("before the first speaker has told its subnets", () => {
     await scene.settle();
     expect([scene.addresses("first"), scene.addresses("last")]).toEqual([["10.0.0.240"], ["10.0.0.255"]]);
     expect(scene.poolSays("first")).toMatch(
-      /^False ReservedAddressInUse: 10.0.0.255 of default\/last is the broadcast address of the subnet 10.0.0.0\/24: /,
+      /^False ReservedAddressInUse: 10.0.0.255 \(assigned to default\/last\) is the broadcast address of subnet 10.0.0.0\/24\. /,
     );
   });
 
@@ -286,18 +286,18 @@ describe("while a Node's speaker has not told its subnets", () => {
     scene.service("web");
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
-    const why = "of a subnet (the speaker of the Node n2 has not told its subnets yet)";
+    const why = "of a subnet (the speaker on node n2 has not reported its subnets yet)";
     expect(scene.poolSays("first")).toBe(
-      `True Valid: not given out: 10.0.0.3 (an address of the Node n2), 10.0.0.0 (perhaps the network address ${why}), 10.0.0.7 (perhaps the broadcast address ${why})`,
+      `True Valid: Not allocatable: 10.0.0.3 (an address of node n2), 10.0.0.0 (possibly the network address ${why}), 10.0.0.7 (possibly the broadcast address ${why})`,
     );
     scene.node("n3");
     await scene.settle();
-    expect(scene.poolSays("first")).toContain("(the speakers of 2 Nodes, that of n2 among them, have not told");
+    expect(scene.poolSays("first")).toContain("(the speakers on 2 nodes, including n2, have not reported");
     scene.speaker("n2", ["10.0.0.0/24"], "10.0.0.3");
     scene.speaker("n3", ["10.0.0.0/24"]);
     await scene.settle();
     expect(scene.poolSays("first")).toBe(
-      "True Valid: not given out: 10.0.0.0 (the network address of the subnet 10.0.0.0/24), 10.0.0.3 (an address of the Node n2)",
+      "True Valid: Not allocatable: 10.0.0.0 (the network address of subnet 10.0.0.0/24), 10.0.0.3 (an address of node n2)",
     );
   });
 
@@ -310,6 +310,6 @@ describe("while a Node's speaker has not told its subnets", () => {
     scene.deleteNode("other-system");
     await scene.settle();
     expect(scene.poolStatus("first")).toMatchObject({ availableIPv4: 4 });
-    expect(scene.poolSays("first")).toBe("True Valid: every address of the spec can be given out");
+    expect(scene.poolSays("first")).toBe("True Valid: All addresses in the spec are allocatable");
   });
 });

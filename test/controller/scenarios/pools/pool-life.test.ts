@@ -25,7 +25,7 @@ test("a pool in use is gone at once; its addresses stay as they are, and say so"
   await scene.settle();
   expect(scene.table()).toEqual(IN_USE);
   expect(scene.vips().map((vip) => vip.l2.interfaces)).toEqual([["eth1"], ["eth1"]]);
-  expect(scene.vipSays("10.0.0.1")).toMatch(/^False PoolNotFound: there is no IPPool first in force/);
+  expect(scene.vipSays("10.0.0.1")).toMatch(/^False PoolNotFound: IPPool "first" not found or invalid/);
   expect(scene.addresses("late")).toEqual([]);
 });
 

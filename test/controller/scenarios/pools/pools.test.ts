@@ -11,10 +11,10 @@ describe("pools that overlap", () => {
     await scene.settle();
     expect(scene.table()).toEqual(["10.0.0.9 of b: default/web"]);
     expect(scene.poolSays("a")).toBe(
-      "False Overlap: 10.0.0.8-10.0.0.15 also belongs to the IPPool b, which comes first and gives it out; take it out of one of the two",
+      'False Overlap: 10.0.0.8-10.0.0.15 is also in IPPool "b", which takes precedence. Remove it from one of the pools',
     );
     expect(scene.poolSays("b")).toBe(
-      "True Valid: 10.0.0.8-10.0.0.15 also belongs to the IPPool a; this one comes first and gives it out",
+      'True Valid: 10.0.0.8-10.0.0.15 is also in IPPool "a". This pool takes precedence',
     );
     expect(scene.poolStatus("a")).toMatchObject({ totalIPv4: 8 });
   });
@@ -70,15 +70,15 @@ describe("nothing moves without a wish", () => {
     await scene.settle();
     expect(addressesOf(scene, "a", "b")).toEqual({ a: ["10.0.0.1"], b: ["10.0.0.2"] });
     expect(scene.poolSays("first", "Retained")).toBe(
-      "True OutsideSpec: 10.0.0.1 (default/a): kept until the Services that have them go or ask for others",
+      "True OutsideSpec: 10.0.0.1 (default/a): retained until their Services are deleted or request other addresses",
     );
     expect(scene.vipSays("10.0.0.1")).toMatch(
-      /^False OutsideSpec: the IPPool first does not have 10.0.0.1 \(any more\)/,
+      /^False OutsideSpec: IPPool "first" does not contain 10.0.0.1\. The address is retained/,
     );
     expect(scene.vipSays("10.0.0.2")).toBe("");
     scene.editPool("first", { addresses: ["10.0.0.1-10.0.0.3"] });
     await scene.settle();
-    expect(scene.vipSays("10.0.0.1")).toBe("True InPool: the IPPool first has 10.0.0.1");
+    expect(scene.vipSays("10.0.0.1")).toBe('True InPool: IPPool "first" contains 10.0.0.1');
     scene.editPool("first", { addresses: ["10.0.0.2-10.0.0.3"] });
     await scene.settle();
     scene.delete("a");
@@ -98,7 +98,7 @@ describe("nothing moves without a wish", () => {
     scene.service("b");
     await scene.settle();
     expect(scene.addresses("a")).toEqual(["10.0.0.1"]);
-    expect(scene.says("b")).toBe("PoolDeleting: the IPPool first is being deleted: ask for another pool");
+    expect(scene.says("b")).toBe('PoolDeleting: IPPool "first" is being deleted. Request a different pool');
     expect(scene.poolSays("first")).toMatch(/^False Deleting/);
     expect(scene.vipSays("10.0.0.1")).toMatch(/^False PoolDeleting/);
     expect(scene.poolSays("first", "Retained")).toMatch(/^True Deleting: 10.0.0.1 \(default\/a\)/);
@@ -161,7 +161,7 @@ describe("nothing moves without a wish", () => {
     await scene.settle();
     expect(scene.addresses("a")).toEqual(["10.0.0.1"]);
     expect(scene.says("a")).toMatch(
-      /^RequestNotMet: 10.0.0.1 from IPPool first; berth.dev\/renumber 1 waits: no IPv4 address is free/,
+      /^RequestNotMet: 10.0.0.1 from IPPool first; berth.dev\/renumber 1 waits: No free IPv4 addresses/,
     );
     scene.editPool("first", { addresses: ["10.0.0.1-10.0.0.2"] });
     await scene.settle();

@@ -20,7 +20,7 @@ describe("pools that are removed", () => {
     scene.service("late");
     await scene.settle();
     expect(addressesOf(scene, "a", "b", "c", "late")).toEqual({ ...had, late: [] });
-    expect(scene.says("late")).toMatch(/^NoPool: there is no IPPool/);
+    expect(scene.says("late")).toMatch(/^NoPool: No IPPool found/);
     scene.delete("a");
     scene.edit("c", { spec: { type: "ClusterIP" } });
     await scene.settle();

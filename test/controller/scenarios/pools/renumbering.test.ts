@@ -38,7 +38,7 @@ test("after a range is corrected the address stays, and events give the command 
   for (const waitMs of [10_000, HOUR_MS]) {
     await scene.settle(waitMs);
     expect(takeWarnings(scene)).toEqual([
-      "AddressOutsidePool: 10.0.0.1 is no longer in the IPPool lan: to get a new address, run kubectl berth renumber lan",
+      'AddressOutsidePool: 10.0.0.1 is no longer in IPPool "lan": to get a new address, run kubectl berth renumber lan',
     ]);
   }
   expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
@@ -52,6 +52,6 @@ test("the event mentions a deleted pool, and a request that would defeat the com
   scene.deletePool("lan");
   await scene.settle();
   expect(takeWarnings(scene)).toEqual([
-    expect.stringContaining("lan, which was deleted: default/web requests it by name"),
+    expect.stringContaining('"lan", which was deleted: default/web requests this address explicitly'),
   ]);
 });

@@ -31,7 +31,7 @@ describe.each(METALLB_POOL)("a list of pools in %s", (annotation) => {
     await world.settle();
     expect(addressesOf(world, "same", "other")).toEqual({ same: ["10.0.1.1"], other: [] });
     expect(world.says("other")).toBe(
-      `BadRequest: annotation berth.dev/pool asks for the pool both,v4 and ${annotation} for v4,both: remove one`,
+      `BadRequest: annotation berth.dev/pool requests pool "both,v4", but ${annotation} requests "v4,both". Remove one`,
     );
   });
 
@@ -45,8 +45,11 @@ describe.each(METALLB_POOL)("a list of pools in %s", (annotation) => {
 
 describe("Berth's own annotation that is empty is a mistake, and told", () => {
   test.each([
-    ["berth.dev/pool", "BadRequest: annotation berth.dev/pool is empty: name a pool or remove it"],
-    ["berth.dev/ips", 'BadRequest: annotation berth.dev/ips: "" names no address: write an address such as 10.0.0.200'],
+    ["berth.dev/pool", "BadRequest: annotation berth.dev/pool is empty. Specify a pool, or remove the annotation"],
+    [
+      "berth.dev/ips",
+      'BadRequest: annotation berth.dev/ips: "" contains no address: use an address such as 10.0.0.200',
+    ],
   ])("%s: nothing is given, and what a Service has it keeps", async (annotation, says) => {
     const world = scene();
     world.service("had");
@@ -83,7 +86,7 @@ describe("spec.loadBalancerIP for one family and an annotation for the other", (
     await world.settle();
     expect(addressesOf(world, "web")).toEqual({ web: [] });
     expect(world.says("web")).toBe(
-      "BadRequest: asks for 10.0.0.4 and 10.0.0.3 (metallb.io/loadBalancerIPs and spec.loadBalancerIP): one address per family can be asked for",
+      "BadRequest: both 10.0.0.4 and 10.0.0.3 are requested (metallb.io/loadBalancerIPs and spec.loadBalancerIP). Request at most one address per IP family",
     );
   });
 });

@@ -118,15 +118,15 @@ describe("requests", () => {
     cluster.annotate("b", { "berth.dev/ips": "10.0.0.1" });
     cluster.annotate("a", { "berth.dev/ips": "10.0.0.2" });
     await cluster.settle();
-    expect(cluster.says("b")).toContain("default/a waits for 10.0.0.2, which this Service has");
+    expect(cluster.says("b")).toContain("default/a is waiting for this Service's address 10.0.0.2");
     // One that asks no more is not in the way any more.
     cluster.annotate("a", { "berth.dev/ips": "10.0.0.1" });
     await cluster.settle();
     expect(cluster.says("b")).toContain("10.0.0.1 is in use by default/a");
-    expect(cluster.says("b")).not.toContain("waits for");
+    expect(cluster.says("b")).not.toContain("is waiting for");
     cluster.annotate("a", { "berth.dev/ips": "10.0.0.2" });
     await cluster.settle();
-    expect(cluster.says("b")).toContain("default/a waits for 10.0.0.2, which this Service has");
+    expect(cluster.says("b")).toContain("default/a is waiting for this Service's address 10.0.0.2");
     cluster.annotate("a", { "berth.dev/ips": "10.0.0.3" });
     await cluster.settle();
     cluster.annotate("a", { "berth.dev/ips": "10.0.0.2" });
@@ -178,7 +178,7 @@ describe("who shares", () => {
     await cluster.settle();
     expect(addressesOf(cluster, "a", "b")).toEqual({ a: ["10.0.0.1"], b: ["10.0.0.1"] });
     expect(cluster.says("b")).toBe(
-      "SharingConflict: 10.0.0.1 from IPPool first (shared); 10.0.0.1 is shared with default/a, which has no annotation berth.dev/sharing-key: align the Services, or give one of them another address",
+      "SharingConflict: 10.0.0.1 from IPPool first (shared); 10.0.0.1 is shared with default/a, which has no berth.dev/sharing-key annotation. Make the Services compatible, or move one to a different address",
     );
     cluster.service("c", { annotations: KEY, ports: [82] });
     await cluster.settle();
@@ -231,7 +231,7 @@ test("a pool that was edited while no controller ran: what is in use stays, noth
   await cluster.settle();
   expect(cluster.addresses("before")).toEqual(["10.0.0.2"]);
   expect(cluster.poolSays("first")).toContain(
-    "until this is corrected the last valid addresses stay in force: 10.0.0.1-10.0.0.9",
+    "Until this is fixed, the last valid addresses remain in effect: 10.0.0.1-10.0.0.9",
   );
   cluster.editPool("first", { addresses: ["10.0.0.1-10.0.0.9"] });
   await cluster.settle();
@@ -246,7 +246,7 @@ test("a pool that was edited while no controller ran: what is in use stays, noth
     after: [],
   });
   expect(cluster.says("after")).toBe(
-    'PoolNotReady: the IPPool first cannot be used: spec.addresses[1]: "fd99::9-fd99::1" ends before it begins: swap the two addresses',
+    'PoolNotReady: IPPool "first" cannot be used: spec.addresses[1]: "fd99::9-fd99::1" ends before it begins: swap the two addresses',
   );
   cluster.editPool("first", { addresses: ["10.0.0.1-10.0.0.9"] });
   await cluster.settle();

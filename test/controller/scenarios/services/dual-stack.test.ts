@@ -23,7 +23,7 @@ describe("PreferDualStack", () => {
     scene.service("web", { families: BOTH });
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
-    expect(scene.says("web")).toMatch(/^PartlyAssigned: 10.0.0.1 from IPPool four; no IPPool .* has IPv6 addresses/);
+    expect(scene.says("web")).toMatch(/^PartlyAssigned: 10.0.0.1 from IPPool four; No IPPool .* has IPv6 addresses/);
   });
 
   test("two pools of one family each: one address from each, in the order of ipFamilies", async () => {
@@ -141,7 +141,7 @@ describe("RequireDualStack", () => {
     scene.service("web", { families: BOTH, policy: "RequireDualStack" });
     await scene.settle();
     expect(scene.addresses("web")).toEqual([]);
-    expect(scene.says("web")).toMatch(/^NoPool: its IPv4 address is withheld until the other family has one too/);
+    expect(scene.says("web")).toMatch(/^NoPool: IPv4 address not assigned until the other IP family has one too/);
     expect(scene.table()).toEqual([]);
     scene.pool("six", ["fd99::1/128"]);
     await scene.settle();
@@ -210,11 +210,11 @@ describe("a request for two addresses", () => {
   test.each([
     {
       taken: "10.0.1.3",
-      says: /10.0.1.3 is in use by default\/other; .*; fd99::1 stays until 10.0.1.3 can be had too$/,
+      says: /10.0.1.3 is in use by default\/other; .*; fd99::1 is kept until 10.0.1.3 is also available$/,
     },
     {
       taken: "fd99::1:3",
-      says: /; 10.0.0.1 stays until fd99::1:3 can be had too; fd99::1:3 is in use by default\/other/,
+      says: /; 10.0.0.1 is kept until fd99::1:3 is also available; fd99::1:3 is in use by default\/other/,
     },
   ])(
     "of which $taken is another's: both stay as they are, and both change when it is free",

@@ -36,7 +36,7 @@ const STORIES: readonly Story[] = [
     stay: { "default/web": ["10.0.0.1"] },
     end: (scene) => {
       expect(scene.says("web")).toBe("Assigned: 10.0.0.1 from IPPool old");
-      expect(scene.poolSays("old", "Retained")).toMatch(/^True OutsideSpec: 10.0.0.1 \(default\/web\): kept until/);
+      expect(scene.poolSays("old", "Retained")).toMatch(/^True OutsideSpec: 10.0.0.1 \(default\/web\): retained until/);
     },
   },
   {
@@ -225,14 +225,14 @@ const STORIES: readonly Story[] = [
     ],
     stay: { "default/a": ["10.0.0.1"], "default/b": ["10.0.0.2"] },
     end: (scene) => {
-      const way = "which this Service has: let one of the two ask for a third address for a moment";
+      const way = "To swap them, temporarily request a third address for one of the Services";
       for (const [name, has, other, asks] of [
         ["a", "10.0.0.1", "b", "10.0.0.2"],
         ["b", "10.0.0.2", "a", "10.0.0.1"],
       ] as const) {
         const says = scene.says(name);
         expect(says).toContain(`RequestNotMet: ${has} from IPPool first; ${asks} is in use by default/${other}`);
-        expect(says.endsWith(`; default/${other} waits for ${has}, ${way}`)).toBe(true);
+        expect(says.endsWith(`; default/${other} is waiting for this Service's address ${has}. ${way}`)).toBe(true);
       }
     },
   },

@@ -10,24 +10,24 @@ function told(scene: Scene, name: string): readonly string[] {
 
 describe("an annotation that nobody reads is told with the nearest one that exists", () => {
   test.each([
-    ["berth.dev/ip", "there is no annotation berth.dev/ip: the nearest one that exists is berth.dev/ips"],
-    ["berth.dev/address", "is berth.dev/ips"],
-    ["berth.dev/loadBalancerIPs", "is berth.dev/ips"],
-    ["berth.dev/pools", "is berth.dev/pool"],
-    ["berth.dev/address-pool", "is berth.dev/pool"],
-    ["berth.dev/share", "is berth.dev/sharing-key"],
-    ["berth.dev/sharing_key", "is berth.dev/sharing-key"],
-    ["berth.dev/re-number", "is berth.dev/renumber"],
-    ["berth.io/ip", "is berth.dev/ips"],
-    ["metalb.io/loadBalancerIP", "is metallb.io/loadBalancerIPs"],
-    ["projectcalico.org/loadBalancerIPs", "is not read: write berth.dev/ips"],
-    ["berth.io/ips", "is berth.dev/ips"],
-    ["metallb.universe.tf/loadBalancerIP", "is metallb.universe.tf/loadBalancerIPs"],
-    ["metallb.io/allow-shared", "is metallb.io/allow-shared-ip"],
-    ["metalb.io/address-pool", "is metallb.io/address-pool"],
-    ["kube-vip.io/loadbalancerIPs", "the annotation kube-vip.io/loadbalancerIPs is not read: write berth.dev/ips"],
-    ["lbipam.cilium.io/sharing-key", "is not read: write berth.dev/sharing-key"],
-    ["purelb.io/service-group", "is not read: write berth.dev/pool"],
+    ["berth.dev/ip", 'Unknown annotation "berth.dev/ip". Closest match: berth.dev/ips'],
+    ["berth.dev/address", "Closest match: berth.dev/ips"],
+    ["berth.dev/loadBalancerIPs", "Closest match: berth.dev/ips"],
+    ["berth.dev/pools", "Closest match: berth.dev/pool"],
+    ["berth.dev/address-pool", "Closest match: berth.dev/pool"],
+    ["berth.dev/share", "Closest match: berth.dev/sharing-key"],
+    ["berth.dev/sharing_key", "Closest match: berth.dev/sharing-key"],
+    ["berth.dev/re-number", "Closest match: berth.dev/renumber"],
+    ["berth.io/ip", "Closest match: berth.dev/ips"],
+    ["metalb.io/loadBalancerIP", "Closest match: metallb.io/loadBalancerIPs"],
+    ["projectcalico.org/loadBalancerIPs", "is ignored. Use berth.dev/ips"],
+    ["berth.io/ips", "Closest match: berth.dev/ips"],
+    ["metallb.universe.tf/loadBalancerIP", "Closest match: metallb.universe.tf/loadBalancerIPs"],
+    ["metallb.io/allow-shared", "Closest match: metallb.io/allow-shared-ip"],
+    ["metalb.io/address-pool", "Closest match: metallb.io/address-pool"],
+    ["kube-vip.io/loadbalancerIPs", 'Annotation "kube-vip.io/loadbalancerIPs" is ignored. Use berth.dev/ips'],
+    ["lbipam.cilium.io/sharing-key", "is ignored. Use berth.dev/sharing-key"],
+    ["purelb.io/service-group", "is ignored. Use berth.dev/pool"],
   ])("%s", async (name, says) => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
@@ -43,7 +43,7 @@ describe("an annotation that nobody reads is told with the nearest one that exis
     scene.service("web", { labels: { "berth.dev/pool": "first" } });
     await scene.settle();
     expect(told(scene, "web")).toEqual([
-      "UnknownAnnotation: the label berth.dev/pool is not read: make it an annotation",
+      'UnknownAnnotation: Label "berth.dev/pool" is ignored. Set it as an annotation',
     ]);
   });
 
@@ -73,7 +73,7 @@ describe("a state that lasts is told again before its event is gone", () => {
     await scene.settle();
     scene.service("second");
     await scene.settle();
-    const text = "PoolExhausted: no IPv4 address is free in any IPPool (small): widen one or delete a Service";
+    const text = "PoolExhausted: No free IPv4 addresses in any IPPool (small). Add addresses or delete a Service";
     expect(told(scene, "second")).toEqual([text]);
     await scene.settle(31 * MINUTE_MS);
     expect(told(scene, "second")).toEqual([text, text]);
@@ -99,7 +99,7 @@ describe("a state that lasts is told again before its event is gone", () => {
     await scene.settle();
     await scene.settle(31 * MINUTE_MS);
     const says = (ip: string, other: string) =>
-      expect.stringMatching(`^NotShared: ${ip} is given to this Service alone: .* default/${other}, which`);
+      expect.stringMatching(`^NotShared: ${ip} is assigned to this Service only: .* default/${other}, which`);
     expect(told(scene, "mail")).toEqual([says("10.0.0.2", "web"), says("10.0.0.2", "web")]);
     expect(new Set(told(scene, "mail")).size).toBe(1);
     scene.annotate("web", { "example.com/touched": "yes" });
@@ -159,7 +159,7 @@ describe("spec.externalIPs", () => {
       "10.0.0.6",
     ]);
     expect(told(scene, "dns")).toContain(
-      "ExternalIPs: spec.externalIPs asks for no address, and nobody announces what stands there: write the annotation berth.dev/ips: 10.0.0.5 instead",
+      "ExternalIPs: Addresses in spec.externalIPs are neither assigned nor announced. Use the annotation berth.dev/ips: 10.0.0.5 instead",
     );
     scene.annotate("dns", { "berth.dev/ips": "10.0.0.5" });
     await scene.settle();
@@ -173,5 +173,5 @@ test("a pool of nothing but a node's own address is Empty, and says what works",
   scene.node("n2", "10.0.0.12");
   scene.pool("own", ["10.0.0.12/32"]);
   await scene.settle();
-  expect(scene.poolSays("own")).toMatch(/^False Empty: no address of the pool can be given out: .*NodePort/);
+  expect(scene.poolSays("own")).toMatch(/^False Empty: The pool has no allocatable addresses\. .*NodePort/);
 });

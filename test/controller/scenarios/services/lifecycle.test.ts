@@ -204,7 +204,7 @@ test("of two Services with one address the VirtualIP decides, and the other one 
   await scene.settle();
   expect(addressesOf(scene, "a", "b")).toEqual({ a: ["10.0.0.1"], b: ["10.0.0.2"] });
   expect(scene.warnings.map(({ reason, message }) => `${reason}: ${message}`)).toEqual([
-    "AddressLost: 10.0.0.1 belongs to default/a by its VirtualIP; instead of it this Service has 10.0.0.2",
+    "AddressLost: 10.0.0.1 belongs to default/a according to its VirtualIP. This Service now has 10.0.0.2",
   ]);
 });
 

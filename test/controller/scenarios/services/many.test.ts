@@ -50,7 +50,7 @@ test("256 ranges that cannot be read, and 256 that stay in force", async () => {
   scene.editPool("first", { addresses: Array<string>(256).fill("fd99::9999-fd99::1111") });
   await scene.settle();
   expect(scene.poolSays("first")).toMatch(
-    /^False InvalidRange: .*; and 240 more; until this is corrected .* stay in force: 10\.0\.0\.1-.* and 240 more$/,
+    /^False InvalidRange: .*; and 240 more\. Until this is fixed, .* remain in effect: 10\.0\.0\.1-.* and 240 more$/,
   );
   await expectFit(scene, "first");
 });
@@ -61,7 +61,7 @@ test("what is wrong comes before what is only worth knowing, however much of tha
   scene.pool("best", ["10.0.0.1/32"], { priority: 1 });
   await scene.settle();
   expect(scene.poolSays("last")).toMatch(
-    /^False Overlap: 10\.0\.0\.1-10\.0\.0\.1 also belongs to the IPPool best, .*; and 85 more$/,
+    /^False Overlap: 10\.0\.0\.1-10\.0\.0\.1 is also in IPPool "best", .*; and 85 more$/,
   );
 });
 
@@ -70,7 +70,7 @@ test("a request of any length is answered in a text that fits, the same by every
   scene.pool("first", ["10.0.0.1/32"]);
   scene.service("web", { annotations: { "berth.dev/pool": "ü".repeat(100_000) } });
   await scene.settle();
-  expect(scene.says("web")).toMatch(/^PoolNotFound: there is no IPPool ü+…/);
+  expect(scene.says("web")).toMatch(/^PoolNotFound: IPPool "ü+…/);
   const service = fields(fields(scene.api.get("services", "default/web"))["status"]);
   for (const { message } of conditionsOf(service)) expect(Buffer.byteLength(`${message}`)).toBeLessThanOrEqual(32_768);
   const from = scene.api.events.length;

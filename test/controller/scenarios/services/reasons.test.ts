@@ -20,45 +20,45 @@ describe("a Service without an address", () => {
       addresses: ["10.0.0.1-10.0.0.9", "fd99::1-fd99::9"],
       spec: { quota: 1 },
       wish: { families: BOTH, policy: "RequireDualStack" },
-      says: "QuotaExceeded: its IPv4 address is withheld until the other family has one too (ipFamilyPolicy RequireDualStack); the namespace default has its quota of 1 addresses of the IPPool first: delete a Service, or raise the quota",
+      says: 'QuotaExceeded: IPv4 address not assigned until the other IP family has one too (ipFamilyPolicy: RequireDualStack); namespace "default" has reached its quota of 1 addresses in IPPool "first". Delete a Service, or raise the quota',
     },
     {
       name: "the same, the pool being named",
       addresses: ["10.0.0.1-10.0.0.9", "fd99::1-fd99::9"],
       spec: { quota: 1 },
       wish: { families: BOTH, policy: "RequireDualStack", annotations: { "berth.dev/pool": "first" } },
-      says: "QuotaExceeded: its IPv4 address is withheld until the other family has one too (ipFamilyPolicy RequireDualStack); the namespace default has its quota of 1 addresses of the IPPool first: delete a Service, or raise the quota",
+      says: 'QuotaExceeded: IPv4 address not assigned until the other IP family has one too (ipFamilyPolicy: RequireDualStack); namespace "default" has reached its quota of 1 addresses in IPPool "first". Delete a Service, or raise the quota',
     },
     {
       name: "a quota of one address and two of them asked for by name",
       addresses: ["10.0.0.1-10.0.0.9", "fd99::1-fd99::9"],
       spec: { quota: 1 },
       wish: { families: BOTH, policy: "RequireDualStack", annotations: { "berth.dev/ips": "10.0.0.1,fd99::1" } },
-      says: "QuotaExceeded: its IPv4 address is withheld until the other family has one too (ipFamilyPolicy RequireDualStack); the namespace default has its quota of 1 addresses of the IPPool first: delete a Service, or raise the quota",
+      says: 'QuotaExceeded: IPv4 address not assigned until the other IP family has one too (ipFamilyPolicy: RequireDualStack); namespace "default" has reached its quota of 1 addresses in IPPool "first". Delete a Service, or raise the quota',
     },
     {
       name: "the first address of an IPv6 subnet, asked for by name",
       addresses: ["fd99::/60"],
       wish: { families: ["IPv6"], annotations: { "berth.dev/ips": "fd99:0:0:3::" } },
-      says: "AddressReserved: fd99:0:0:3:: is the routers' address of the subnet fd99:0:0:3::/64, which no Service can have: ask for another address",
+      says: "AddressReserved: fd99:0:0:3:: is the subnet-router anycast address of fd99:0:0:3::/64 and cannot be assigned to a Service. Request a different address",
     },
     {
       name: "the same, of the pool's first subnet",
       addresses: ["fd99::/60"],
       wish: { families: ["IPv6"], annotations: { "berth.dev/ips": "fd99::" } },
-      says: "AddressReserved: fd99:: is the routers' address of the subnet fd99::/64, which no Service can have: ask for another address",
+      says: "AddressReserved: fd99:: is the subnet-router anycast address of fd99::/64 and cannot be assigned to a Service. Request a different address",
     },
     {
       name: "an address that avoidBuggyIPs leaves out, asked for by name",
       addresses: ["10.0.0.0/24"],
       spec: { avoidBuggyIPs: true },
       wish: { annotations: { "berth.dev/ips": "10.0.0.255" } },
-      says: "AddressNotInPool: no IPPool gives out 10.0.0.255: add it to one (and see that neither spec.excluded nor spec.avoidBuggyIPs leaves it out), or ask for another address",
+      says: "AddressNotInPool: 10.0.0.255 is not in any IPPool. Add it to one (check that spec.excluded and spec.avoidBuggyIPs do not exclude it), or request a different address",
     },
     {
       name: "no pool at all",
       addresses: [],
-      says: "NoPool: there is no IPPool: create one with addresses of your network",
+      says: "NoPool: No IPPool found. Create one with free addresses from your network",
     },
   ])("$name", async ({ addresses, spec = {}, wish = {}, says }) => {
     const scene = new Scene();
@@ -78,7 +78,7 @@ describe("a Service without an address", () => {
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
     const says =
-      "10.0.0.1 from IPPool first; the namespace default has its quota of 1 addresses of the IPPool first: delete a Service, or raise the quota";
+      '10.0.0.1 from IPPool first; namespace "default" has reached its quota of 1 addresses in IPPool "first". Delete a Service, or raise the quota';
     expect(scene.says("web")).toBe(`PartlyAssigned: ${says}`);
     expect(scene.warnings.map(({ message }) => message)).toEqual([says]);
     scene.editPool("first", { quota: 2 });
@@ -95,7 +95,7 @@ describe("a pool that has addresses and can give out none of them", () => {
         scene.pool("a", ["10.0.0.1-10.0.0.9"]);
         scene.pool("b", ["10.0.0.0/24"], { priority: 1, autoAssign: false });
       },
-      since: "the IPPool b has them and comes first",
+      since: 'IPPool "b" contains them and takes precedence',
     },
     {
       name: "it is a Node's",
@@ -103,7 +103,7 @@ describe("a pool that has addresses and can give out none of them", () => {
         scene.speaker("n1", ["192.0.2.0/24"], "10.0.0.1");
         scene.pool("a", ["10.0.0.1/32"]);
       },
-      since: "10.0.0.1 is an address of the Node n1",
+      since: "10.0.0.1 is an address of node n1",
     },
     {
       name: "both, each of some of them",
@@ -112,13 +112,13 @@ describe("a pool that has addresses and can give out none of them", () => {
         scene.pool("a", ["fd99::1-fd99::2", "10.0.0.1/32"]);
         scene.pool("b", ["fd99::2/128", "10.0.0.0/24"], { priority: 1, autoAssign: false });
       },
-      since: "the IPPool b has some of them and comes first, fd99::1 is an address of the Node n1",
+      since: 'IPPool "b" contains some of them and takes precedence, fd99::1 is an address of node n1',
       family: "IPv6",
     },
     {
       name: "they are left out",
       arrange: (scene) => scene.pool("a", ["10.0.0.1/32", "fd99::1/128"], { excluded: ["10.0.0.0/24"] }),
-      since: "spec.excluded or spec.avoidBuggyIPs takes them out",
+      since: "spec.excluded or spec.avoidBuggyIPs excludes them all",
     },
   ];
 
@@ -128,7 +128,7 @@ describe("a pool that has addresses and can give out none of them", () => {
     scene.service("named", { families: [family], annotations: { "berth.dev/pool": "a" } });
     scene.service("any", { families: [family] });
     await scene.settle();
-    const says = `PoolExhausted: no ${family} address of the IPPool a can be given out, since ${since}: add others, or ask for another pool`;
+    const says = `PoolExhausted: IPPool "a" has no allocatable ${family} addresses: ${since}. Add other addresses, or request a different pool`;
     expect([scene.says("named"), scene.says("any")]).toEqual([says, says]);
   });
 
@@ -140,9 +140,11 @@ describe("a pool that has addresses and can give out none of them", () => {
     for (const pool of ["none", "others"]) scene.service(pool, { annotations: { "berth.dev/pool": pool } });
     scene.service("any");
     await scene.settle();
-    expect(scene.says("none")).toBe("NoPool: the IPPool none has no IPv4 addresses: add some, or ask for another pool");
-    expect(scene.says("others")).toMatch(/^PoolNotAllowed: the IPPool others is not for the namespace default/);
-    expect(scene.says("any")).toMatch(/^NoPool: no IPPool with autoAssign has IPv4 addresses: add some, /);
+    expect(scene.says("none")).toBe(
+      'NoPool: IPPool "none" has no IPv4 addresses. Add some, or request a different pool',
+    );
+    expect(scene.says("others")).toMatch(/^PoolNotAllowed: IPPool "others" does not allow namespace "default"/);
+    expect(scene.says("any")).toMatch(/^NoPool: No IPPool with autoAssign has IPv4 addresses\. Add some, /);
   });
 });
 
@@ -152,18 +154,18 @@ describe("a pool that is not Ready", () => {
       name: "nothing left by avoidBuggyIPs",
       addresses: ["10.0.0.0/32", "10.0.0.255/32"],
       spec: { avoidBuggyIPs: true },
-      says: "False Empty: spec.avoidBuggyIPs: every IPv4 address of the pool ends in .0 or .255; add others, or switch this off",
+      says: "False Empty: spec.avoidBuggyIPs: every IPv4 address in the pool ends in .0 or .255. Add other addresses, or set it to false",
     },
     {
       name: "nothing but the routers' address of an IPv6 subnet",
       addresses: ["fd99::/128"],
-      says: "False Empty: spec.addresses: every IPv6 address of the pool is the routers' address of a subnet (the first of its /64), which no Service can have; add others",
+      says: "False Empty: spec.addresses: every IPv6 address in the pool is a subnet-router anycast address (the first of its /64) and cannot be assigned to a Service. Add other addresses",
     },
     {
       name: "nothing left by excluded",
       addresses: ["10.0.0.1/32"],
       spec: { excluded: ["10.0.0.0/24"] },
-      says: "False Empty: spec.excluded: it takes out every address of the pool",
+      says: "False Empty: spec.excluded: excludes every address in the pool",
     },
     {
       name: "everything",
@@ -178,7 +180,7 @@ describe("a pool that is not Ready", () => {
     {
       name: "host bits",
       addresses: ["10.0.0.200/24"],
-      says: 'False InvalidRange: spec.addresses[0]: "10.0.0.200/24" has host bits set: write 10.0.0.0/24 for the whole network or 10.0.0.200/32 for one address',
+      says: 'False InvalidRange: spec.addresses[0]: "10.0.0.200/24" has host bits set: use 10.0.0.0/24 for the whole network or 10.0.0.200/32 for one address',
     },
   ])("$name", async ({ addresses, spec = {}, says }) => {
     const scene = new Scene();
@@ -215,7 +217,7 @@ describe("a pool that is not Ready", () => {
     scene.deletePool("first");
     await scene.settle();
     expect(scene.poolSays("first")).toBe(
-      "False Deleting: the pool is being deleted: it gives nothing out; what is in use stays, and an IPPool with the same addresses takes it over as it is",
+      "False Deleting: The pool is being deleted and allocates no new addresses. Assigned addresses are kept, and an IPPool that contains them adopts them unchanged",
     );
   });
 

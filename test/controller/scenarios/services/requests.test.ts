@@ -75,32 +75,32 @@ describe("an address", () => {
     {
       name: "two of one family",
       wish: { annotations: { "berth.dev/ips": "10.0.0.1,10.0.0.2" } },
-      says: "BadRequest: asks for 10.0.0.1 and 10.0.0.2 (berth.dev/ips): one address per family can be asked for",
+      says: "BadRequest: both 10.0.0.1 and 10.0.0.2 are requested (berth.dev/ips). Request at most one address per IP family",
     },
     {
       name: "the field and an annotation that differ",
       wish: { loadBalancerIP: "10.0.0.1", annotations: { "metallb.io/loadBalancerIPs": "10.0.0.2" } },
-      says: "BadRequest: asks for 10.0.0.2 and 10.0.0.1 (metallb.io/loadBalancerIPs and spec.loadBalancerIP): one address per family can be asked for",
+      says: "BadRequest: both 10.0.0.2 and 10.0.0.1 are requested (metallb.io/loadBalancerIPs and spec.loadBalancerIP). Request at most one address per IP family",
     },
     {
       name: "a family that the Service does not have",
       wish: { annotations: { "berth.dev/ips": "fd99::1" } },
-      says: "BadRequest: asks for fd99::1, but spec.ipFamilies of the Service has no IPv6: add it there, or ask for another address",
+      says: "BadRequest: fd99::1 is requested (berth.dev/ips), but spec.ipFamilies does not include IPv6. Add it, or request a different address",
     },
     {
       name: "no address at all",
       wish: { annotations: { "berth.dev/ips": "lan" } },
-      says: 'BadRequest: annotation berth.dev/ips: "lan" is not an IP address: write an address such as 10.0.0.200',
+      says: 'BadRequest: annotation berth.dev/ips: "lan" is not an IP address: use an address such as 10.0.0.200',
     },
     {
       name: "an address of no pool",
       wish: { annotations: { "berth.dev/ips": "192.0.2.1" } },
-      says: "AddressNotInPool: no IPPool gives out 192.0.2.1: add it to one (and see that neither spec.excluded nor spec.avoidBuggyIPs leaves it out), or ask for another address",
+      says: "AddressNotInPool: 192.0.2.1 is not in any IPPool. Add it to one (check that spec.excluded and spec.avoidBuggyIPs do not exclude it), or request a different address",
     },
     {
       name: "an address of another pool than the one asked for",
       wish: { annotations: { "berth.dev/ips": "10.0.0.1", "berth.dev/pool": "second" } },
-      says: "AddressNotInPool: 10.0.0.1 belongs to the IPPool first, not to second: ask for one of the two",
+      says: 'AddressNotInPool: 10.0.0.1 belongs to IPPool "first", not to the requested second. Request either the address or the pool',
     },
   ])("refused: $name", async ({ wish, says }) => {
     const cluster = scene();
@@ -161,7 +161,7 @@ describe("a pool", () => {
     cluster.service("y", { annotations: { "berth.dev/pool": "a,b" } });
     await cluster.settle();
     expect(cluster.says("y")).toBe(
-      "PoolExhausted: no IPv4 address of the IPPool a is free: widen it or delete a Service; there is no IPPool b: create it, or correct the annotation berth.dev/pool",
+      'PoolExhausted: IPPool "a" has no free IPv4 addresses. Add addresses or delete a Service; IPPool "b" not found. Create it, or fix the berth.dev/pool annotation',
     );
   });
 
@@ -170,7 +170,7 @@ describe("a pool", () => {
     cluster.service("web", { annotations: { "berth.dev/pool": "first", "metallb.io/address-pool": "second" } });
     await cluster.settle();
     expect(cluster.says("web")).toBe(
-      "BadRequest: annotation berth.dev/pool asks for the pool first and metallb.io/address-pool for second: remove one",
+      'BadRequest: annotation berth.dev/pool requests pool "first", but metallb.io/address-pool requests "second". Remove one',
     );
   });
 });
@@ -197,7 +197,7 @@ describe("a request that changes", () => {
       annotations: { "berth.dev/ips": "10.0.0.2" },
       says: "10.0.0.2 is in use by default/other",
     },
-    { name: "a pool that is not there", annotations: { "berth.dev/pool": "none" }, says: "there is no IPPool none" },
+    { name: "a pool that is not there", annotations: { "berth.dev/pool": "none" }, says: 'IPPool "none" not found' },
     { name: "nonsense", annotations: { "berth.dev/ips": "soon" }, says: "is not an IP address" },
   ])("impossible ($name): the Service stays as it was and says why", async ({ annotations, says }) => {
     const cluster = scene();
@@ -228,7 +228,7 @@ describe("a request that changes", () => {
     await cluster.settle();
     expect(cluster.addresses("web")).toEqual(["10.0.0.1"]);
     expect(cluster.says("web")).toMatch(
-      /^RequestNotMet: 10.0.0.1 from IPPool first; no IPv4 address of the IPPool second is free/,
+      /^RequestNotMet: 10.0.0.1 from IPPool first; IPPool "second" has no free IPv4 addresses/,
     );
     cluster.delete("other");
     await cluster.settle();

@@ -115,12 +115,12 @@ describe("an address is judged by the others that foreign hosts use", () => {
     foreignHost(scene, "10.0.0.9", "02:aa:00:00:00:09");
     for (let at = 1; at <= 4; at++) {
       await scene.settle();
-      expect(scene.says("asks")).toMatch(/^AddressConflict: .* give that host or the Service another address$/);
+      expect(scene.says("asks")).toMatch(/^AddressConflict: .* Change the address of that host or of the Service$/);
       foreignHost(scene, `10.0.0.${at}`, `02:aa:00:00:00:0${at}`);
     }
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.5"]);
-    expect(scene.says("asks")).toMatch(/^AddressConflict: .* as many addresses of the IPPool first as may be are put/);
+    expect(scene.says("asks")).toMatch(/^AddressConflict: .* IPPool "first" has reached its limit of quarantined/);
   });
 });
 
@@ -149,7 +149,7 @@ test("who asks for an address that he may not have is told who has it now", asyn
   scene.service("a", { annotations: { "berth.dev/ips": "10.0.0.5" } });
   await scene.settle();
   expect(scene.says("a")).toBe(
-    "PoolNotAllowed: the IPPool first is not for a Service with these labels (its serviceSelector)",
+    'PoolNotAllowed: IPPool "first" does not select this Service\'s labels (see its spec.serviceSelector)',
   );
   scene.service("b", { annotations: { "berth.dev/ips": "10.0.0.5" }, labels: { expose: "public" } });
   await scene.settle();

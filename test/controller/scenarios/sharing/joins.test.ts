@@ -90,8 +90,8 @@ describe("an address that its pool does not have any more", () => {
     scene.service("b", { annotations: KEY, ports: [81] });
     await scene.settle();
     expect(scene.warnings.map(({ message }) => message)).toEqual([
-      expect.stringContaining("10.0.0.1 is no longer in the IPPool first"),
-      "10.0.0.2 is given to this Service alone: 10.0.0.1 is not shared: the IPPool first does not have it any more, so only a Service that asks for it by name (berth.dev/ips) is added",
+      expect.stringContaining('10.0.0.1 is no longer in IPPool "first"'),
+      '10.0.0.2 is assigned to this Service only: 10.0.0.1 is not shared: it is no longer in IPPool "first", so only Services that request it explicitly (berth.dev/ips) can share it',
     ]);
     // The next one goes with b.
     scene.service("c", { annotations: { ...KEY, "berth.dev/pool": "first" }, ports: [82] });

@@ -20,11 +20,11 @@ longTest(
       ["10.0.0.2", 2],
     ]);
     expect(cluster.warnings.map(({ reason, message }) => `${reason}: ${message}`)).toEqual([
-      "NotShared: 10.0.0.2 is given to this Service alone: 10.0.0.1 is not shared: it is in use by 256 Services already, which is the most",
+      "NotShared: 10.0.0.2 is assigned to this Service only: 10.0.0.1 is not shared: it is in use by 256 Services, which is the maximum",
     ]);
     cluster.service("late", { annotations: { ...KEY, "berth.dev/ips": "10.0.0.1" }, ports: [99] });
     await cluster.settle();
-    expect(cluster.says("late")).toBe("AddressInUse: 10.0.0.1 is in use by 256 Services already, which is the most");
+    expect(cluster.says("late")).toBe("AddressInUse: 10.0.0.1 is in use by 256 Services, which is the maximum");
     cluster.delete("s7");
     await cluster.settle();
     expect(cluster.addresses("late")).toEqual(["10.0.0.1"]);

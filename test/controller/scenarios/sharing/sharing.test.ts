@@ -116,27 +116,27 @@ describe("the refusal names the Service and what collides", () => {
     {
       name: "a port",
       wish: { annotations: ask },
-      says: "AddressInUse: 10.0.0.1 is in use by default/a, which has the port 80/TCP as well",
+      says: "AddressInUse: 10.0.0.1 is in use by default/a, which also uses port 80/TCP",
     },
     {
       name: "another key",
       wish: { annotations: { ...ask, "berth.dev/sharing-key": "other" }, ports: [81] },
-      says: "AddressInUse: 10.0.0.1 is in use by default/a with the sharing key edge, not other",
+      says: 'AddressInUse: 10.0.0.1 is in use by default/a with sharing key "edge", not "other"',
     },
     {
       name: "no key",
       wish: { annotations: { "berth.dev/ips": "10.0.0.1" }, ports: [81] },
-      says: "AddressInUse: 10.0.0.1 is in use by default/a; Services share an address when all have the same annotation berth.dev/sharing-key",
+      says: "AddressInUse: 10.0.0.1 is in use by default/a; to share an address, all Services need the same berth.dev/sharing-key annotation",
     },
     {
       name: "another externalTrafficPolicy",
       wish: { annotations: ask, ports: [81], local: true },
-      says: "AddressInUse: 10.0.0.1 is in use by default/a, which has externalTrafficPolicy Cluster, this one Local",
+      says: "AddressInUse: 10.0.0.1 is in use by default/a, which has externalTrafficPolicy Cluster while this Service has Local",
     },
     {
       name: "another namespace",
       wish: { annotations: ask, ports: [81], namespace: "shop" },
-      says: "AddressInUse: 10.0.0.1 is in use by default/a of another namespace, and spec.sharing of the IPPool first is SameNamespace: AcrossNamespaces allows it",
+      says: 'AddressInUse: 10.0.0.1 is in use by default/a in another namespace, and IPPool "first" has spec.sharing: SameNamespace (set AcrossNamespaces to allow this)',
     },
   ])("$name", async ({ wish, says }) => {
     const cluster = scene();
@@ -153,7 +153,7 @@ describe("the refusal names the Service and what collides", () => {
       ["b", { annotations: ask, local: true, ports: [81] }],
     );
     expect(cluster.says("b")).toBe(
-      "AddressInUse: 10.0.0.1 is in use by default/a, which selects other pods; with externalTrafficPolicy Local the selectors must be the same",
+      "AddressInUse: 10.0.0.1 is in use by default/a, which has a different selector (selectors must match with externalTrafficPolicy Local)",
     );
   });
 
@@ -162,7 +162,7 @@ describe("the refusal names the Service and what collides", () => {
     await place(cluster, ["a", { annotations: KEY }], ["b", { annotations: KEY }]);
     expect(addressesOf(cluster, "a", "b")).toEqual({ a: ["10.0.0.1"], b: ["10.0.0.2"] });
     expect(cluster.warnings.map(({ reason, message }) => `${reason}: ${message}`)).toEqual([
-      "NotShared: 10.0.0.2 is given to this Service alone: 10.0.0.1 is not shared: it is in use by default/a, which has the port 80/TCP as well",
+      "NotShared: 10.0.0.2 is assigned to this Service only: 10.0.0.1 is not shared: it is in use by default/a, which also uses port 80/TCP",
     ]);
   });
 
@@ -170,27 +170,27 @@ describe("the refusal names the Service and what collides", () => {
     {
       name: "it asks for another pool",
       wish: { annotations: { ...KEY, "berth.dev/pool": "spare" } },
-      says: "it belongs to the IPPool first, and this Service asks for spare",
+      says: 'it belongs to IPPool "first", but this Service requests spare',
     },
     {
       name: "the pool gives only to who names it",
       change: { autoAssign: false },
-      says: "the IPPool first gives only to Services that name it (autoAssign: false), in the annotation berth.dev/pool",
+      says: 'IPPool "first" has autoAssign: false and must be requested with the berth.dev/pool annotation',
     },
     {
       name: "the pool is for another namespace",
       change: { namespaces: ["shop"] },
-      says: "the IPPool first is not for the namespace default (its namespaces and namespaceSelector)",
+      says: 'IPPool "first" does not allow namespace "default" (see its spec.namespaces and spec.namespaceSelector)',
     },
     {
       name: "the pool is for other labels",
       change: { serviceSelector: { matchLabels: { tier: "gold" } } },
-      says: "the IPPool first is not for a Service with these labels (its serviceSelector)",
+      says: 'IPPool "first" does not select this Service\'s labels (see its spec.serviceSelector)',
     },
     {
       name: "the pool is being deleted",
       change: undefined,
-      says: "the IPPool first is being deleted: ask for another pool",
+      says: 'IPPool "first" is being deleted. Request a different pool',
     },
   ])("who is kept from the pool of the address is told so as well: $name", async ({ wish, change, says }) => {
     const cluster = scene();
@@ -205,7 +205,7 @@ describe("the refusal names the Service and what collides", () => {
     await place(cluster, ["b", { annotations: KEY, ...wish, ports: [81] }]);
     expect(addressesOf(cluster, "a", "b")).toEqual({ a: ["10.0.0.1"], b: ["10.0.1.1"] });
     expect(cluster.warnings.flatMap(({ reason, message }) => (reason === "NotShared" ? [message] : []))).toEqual([
-      `10.0.1.1 is given to this Service alone: 10.0.0.1 is not shared: ${says}`,
+      `10.0.1.1 is assigned to this Service only: 10.0.0.1 is not shared: ${says}`,
     ]);
   });
 
@@ -221,8 +221,10 @@ describe("the refusal names the Service and what collides", () => {
     await cluster.settle();
     await place(cluster, ["c", { annotations: KEY, ports: [82] }]);
     expect(cluster.warnings.flatMap(({ reason, message }) => (reason === "NotShared" ? [message] : []))).toEqual([
-      expect.stringMatching(/^10.0.1.1 .* 10.0.0.1 is not shared: the namespace shop has its quota of 1 addresses/),
-      expect.stringMatching(/ 10.0.0.1 is not shared: a host with the MAC 02:00:00:00:00:99 uses it$/),
+      expect.stringMatching(
+        /^10.0.1.1 .* 10.0.0.1 is not shared: namespace "shop" has reached its quota of 1 addresses/,
+      ),
+      expect.stringMatching(/ 10.0.0.1 is not shared: it is in use by a host with MAC 02:00:00:00:00:99$/),
     ]);
   });
 
@@ -231,8 +233,8 @@ describe("the refusal names the Service and what collides", () => {
     const others = { namespace: "shop", annotations: KEY };
     await place(cluster, ["theirs", others], ["a", { annotations: KEY }], ["b", { annotations: KEY }]);
     expect(cluster.warnings.flatMap(({ reason, message }) => (reason === "NotShared" ? [message] : []))).toEqual([
-      expect.stringMatching(/^10.0.0.2 .* 10.0.0.1 is not shared: it is in use by shop\/theirs of another namespace/),
-      expect.stringMatching(/^10.0.0.3 .* 10.0.0.2 is not shared: it is in use by default\/a, which has the port 80/),
+      expect.stringMatching(/^10.0.0.2 .* 10.0.0.1 is not shared: it is in use by shop\/theirs in another namespace/),
+      expect.stringMatching(/^10.0.0.3 .* 10.0.0.2 is not shared: it is in use by default\/a, which also uses port 80/),
     ]);
   });
 
@@ -269,7 +271,7 @@ describe("Services that do not go together any more", () => {
       name: "ports",
       change: { spec: { ports: [{ name: "p", protocol: "TCP", port: 80 }] } },
       back: { spec: { ports: [{ name: "p", protocol: "TCP", port: 81 }] } },
-      says: "has the port 80/TCP as well",
+      says: "also uses port 80/TCP",
     },
     {
       name: "the key",

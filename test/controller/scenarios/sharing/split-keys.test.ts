@@ -19,7 +19,7 @@ async function split(namespace: string, sharing = "SameNamespace"): Promise<Scen
 function takeWarned(scene: Scene): readonly string[] {
   const warnings = scene.warnings
     .splice(0)
-    .filter(({ message }) => /split over 10.0.0.4. .* and 10.0.0.4/.test(message));
+    .filter(({ message }) => /split across 10.0.0.4. .* and 10.0.0.4/.test(message));
   return warnings.map(({ meta, reason }) => `${meta.name} ${reason}`).sort();
 }
 
