@@ -66,5 +66,5 @@ export function arpProxyOf(
 /** With the way out. The key has slashes, since the name of a VLAN has a dot. */
 export function arpProxyMessage(at: ArpProxy): string {
   const command = `sysctl -w net/ipv4/conf/${at.interface}/proxy_arp=0 net/ipv4/conf/all/proxy_arp=0`;
-  return `the kernel of ${at.node} answers for it as well on ${at.interface} (proxy ARP), and draws clients away: on that node run ${command}, and write it into /etc/sysctl.d`;
+  return `the kernel on node ${at.node} also replies for this address on ${at.interface} (proxy ARP) and diverts client traffic. On that node, run ${command}, and persist it in /etc/sysctl.d`;
 }

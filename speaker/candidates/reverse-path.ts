@@ -73,21 +73,21 @@ function parseRoute(line: string): readonly Route[] {
 
 /** What the user of the address is told, with the way out. */
 export function unheardMessage(who: Unheard, at: { readonly node: string; readonly interface: string }): string {
-  const whom = who.startsWith("everybody") ? "its clients" : "clients behind a router";
+  const whom = who.startsWith("everybody") ? "all clients" : "clients behind a router";
   // A dot in a name, as in eth0.7, is a slash to sysctl.
   const setting = `net.ipv4.conf.${at.interface.replaceAll(".", "/")}.rp_filter`;
   if (who.endsWith("-unnumbered")) {
     // The kernel uses the larger of the two values, so both have to be 0.
     return (
-      `the kernel of ${at.node} drops what ${whom} send on ${at.interface}, since the interface has no IPv4 address ` +
-      "and no route back to them (reverse path filtering, also in loose mode): on that node run " +
-      `sysctl -w net.ipv4.conf.all.rp_filter=0 ${setting}=0, and write it into /etc/sysctl.d; ` +
-      `or give ${at.interface} an IPv4 address and set its rp_filter to 2`
+      `the kernel on node ${at.node} drops packets from ${whom} on ${at.interface} because the interface has no IPv4 address ` +
+      "and no route back to them (reverse path filtering, even in loose mode). On that node, run " +
+      `sysctl -w net.ipv4.conf.all.rp_filter=0 ${setting}=0, and persist it in /etc/sysctl.d; ` +
+      `or assign ${at.interface} an IPv4 address and set its rp_filter to 2`
     );
   }
   const command = `sysctl -w ${setting}=2`;
   return (
-    `the kernel of ${at.node} drops what ${whom} send on ${at.interface}, since it would answer them through another interface ` +
-    `(strict reverse path filtering): on that node run ${command}, and write it into /etc/sysctl.d`
+    `the kernel on node ${at.node} drops packets from ${whom} on ${at.interface} because the route back uses another interface ` +
+    `(strict reverse path filtering). On that node, run ${command}, and persist it in /etc/sysctl.d`
   );
 }

@@ -39,7 +39,7 @@ function announced(d: Draft): ConditionClaim | undefined {
   const { s, view, place } = d;
   if (s.serving !== undefined) {
     if (!isMine(d) || view.appliedGeneration < s.serving.generation) return undefined;
-    const message = `${view.node} answers for ${s.address} on ${s.serving.interface} with ${s.serving.mac}`;
+    const message = `Node ${view.node} announces ${s.address} on ${s.serving.interface} with MAC ${s.serving.mac}`;
     return { type: "Announced", status: "True", reason: "Announced", message };
   }
   // It goes in a moment, and a write would only stand in the way; or it is put aside, and says why already.
@@ -56,7 +56,7 @@ function announced(d: Draft): ConditionClaim | undefined {
     };
   }
   if (unheld && s.foreign !== undefined) {
-    const message = `${s.foreign.mac}, no node of this cluster, answers for ${s.address}: it is not announced until that host gives it up`;
+    const message = `${s.foreign.mac}, a host outside the cluster, replies for ${s.address}. The address is not announced until that host stops using it`;
     return { type: "Announced", status: "False", reason: "AddressInUse", message };
   }
   return undefined;
@@ -85,17 +85,17 @@ function conflict(d: Draft): ConditionClaim | undefined {
   if (!hasAsked && (!isUnheld(s) || firstRankOf(d) !== 0)) return undefined;
   if (s.foreign !== undefined) {
     const both = s.serving === undefined ? "" : " as well";
-    const message = `${s.foreign.mac}, no node of this cluster, answers for ${s.address}${both}: give that host another address`;
+    const message = `${s.foreign.mac}, a host outside the cluster, replies for ${s.address}${both}. Change that host's address`;
     return { type: "Conflict", status: "True", reason: "ForeignHost", message };
   }
   const rivals = d.place.kernelRivals ?? [];
   if (s.serving !== undefined && rivals.length > 0) {
-    const message = `${rivals.slice(0, NODES_NAMED_MAX).join(", ")} answers for ${s.address} as well: ${exclusionText("answered-by-kernel")}`;
+    const message = `${rivals.slice(0, NODES_NAMED_MAX).join(", ")} also replies for ${s.address}: ${exclusionText("answered-by-kernel")}`;
     return { type: "Conflict", status: "True", reason: "AnsweredByKernel", message };
   }
   // A first use that has not been probed yet knows nothing, and so clears nothing.
   if (!hasAsked || findCondition(s.conditions, "Conflict")?.status !== "True") return undefined;
-  const message = `no other host has answered for ${s.address} for a minute`;
+  const message = `No other host has replied for ${s.address} in the last minute`;
   return { type: "Conflict", status: "False", reason: "NoConflict", message };
 }
 
@@ -118,14 +118,14 @@ function unreachable(d: Draft): ConditionClaim | undefined {
       message: `${address}: ${arpProxyMessage(d.place.arpProxy)}`,
     };
   if (findCondition(conditions, type)?.status !== "True") return undefined;
-  return { type, status: "False", reason: "Reachable", message: `${d.view.node} takes what is sent to ${address}` };
+  return { type, status: "False", reason: "Reachable", message: `Node ${d.view.node} accepts traffic for ${address}` };
 }
 
 /** What the last holder found ends with its answers. */
 function notAnnounced({ s }: Draft): ConditionClaim | undefined {
   const type = "Unreachable";
   if (findCondition(s.conditions, type)?.status !== "True") return undefined;
-  const message = `no node answers for ${s.address}: the condition Announced says why`;
+  const message = `No node announces ${s.address}. See the Announced condition for the reason`;
   return { type, status: "False", reason: "NotAnnounced", message };
 }
 

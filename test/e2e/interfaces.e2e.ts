@@ -63,7 +63,7 @@ describe("nodes with two interfaces", () => {
       return conditions.find((one) => one.type === "Unreachable" && one.status === status)?.message;
     };
     const message = await lab.waitFor(`${address} to say what is in the way`, told("True"), { timeoutMs: 30_000 });
-    expect(message).toContain(`the kernel of ${node}`);
+    expect(message).toContain(`the kernel on node ${node}`);
     const [command = ""] = /sysctl -w [^,]+/.exec(message) ?? [];
     await lab.exec(node, command.split(" "));
     await lab.waitFor(`${address} to be reachable again`, told("False"), { timeoutMs: 30_000 });

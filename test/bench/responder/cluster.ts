@@ -70,7 +70,7 @@ function heldAddress(ip: Ip, { mac }: Place): Json {
     type: "Announced",
     status: "True",
     reason: "Announced",
-    message: `${NODE} answers for ${address} on ${INTERFACE} with ${mac}`,
+    message: `Node ${NODE} announces ${address} on ${INTERFACE} with MAC ${mac}`,
     lastTransitionTime: BEFORE,
     observedGeneration: undefined,
   } as const;

@@ -292,7 +292,7 @@ describe("named sequences", () => {
     const conditions = cluster.api.vips.get(ADDRESS)?.conditions ?? [];
     const announced = conditions.find((one) => one.type === "Announced");
     expect(announced?.status).toBe("False");
-    expect(announced?.message).toContain(`${cluster.names.join(", ")}: its kernel has the address`);
+    expect(announced?.message).toContain(`${cluster.names.join(", ")}: its kernel treats the address as local`);
     expect(announced?.message).toContain("strictARP: true");
     for (const node of cluster.names) tell(node, 1);
     cluster.run(10_000);

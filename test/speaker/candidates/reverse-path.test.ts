@@ -64,7 +64,7 @@ test("the remedy for an unnumbered interface turns off both settings that apply 
 
 test("the user is told the command that mends it, and on which node", () => {
   expect(unheardMessage("routed", { node: "n1", interface: "eth1" })).toMatch(
-    /^the kernel of n1 drops what clients behind a router send on eth1.*sysctl -w net\.ipv4\.conf\.eth1\.rp_filter=2/,
+    /^the kernel on node n1 drops packets from clients behind a router on eth1.*sysctl -w net\.ipv4\.conf\.eth1\.rp_filter=2/,
   );
   expect(unheardMessage("routed", { node: "n1", interface: "eth0.7" })).toContain("conf.eth0/7.rp_filter=2");
 });

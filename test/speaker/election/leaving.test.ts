@@ -239,7 +239,10 @@ describe("conditions", () => {
     const applied: Beat = { world: { appliedGeneration: 8, nextGeneration: 9 } };
     const said = next(HOLDING, applied);
     expect(said.effects).toMatchObject([
-      { type: "condition", claim: { status: "True", message: `a answers for ${ADDRESS} on eth0 with ${MACS["a"]}` } },
+      {
+        type: "condition",
+        claim: { status: "True", message: `Node a announces ${ADDRESS} on eth0 with MAC ${MACS["a"]}` },
+      },
     ]);
     expect(next(said, { ...applied, afterMs: 29_000 }).effects).toEqual([]);
     expect(sketch(next(said, { ...applied, afterMs: 30_000 }))).toBe("answers | Announced=True Announced");
@@ -253,7 +256,7 @@ describe("conditions", () => {
         type: "Announced",
         status: "False",
         reason: "NoNodeSelected",
-        message: `No node can announce ${ADDRESS}. a, b, c: the pool's nodeSelector does not take the node`,
+        message: `No node can announce ${ADDRESS}. a, b, c: the node does not match the pool's nodeSelector`,
       },
     });
   });

@@ -134,10 +134,10 @@ describe("what a probe's answer means", () => {
         one.type === "condition" && one.claim.type === "Conflict" ? [one.claim.message] : [],
       );
     const start = play(vip(), {});
-    const text = `${FOREIGN}, no node of this cluster, answers for ${start.state.address}`;
-    expect(said(next(start, { input: probed(start, [FOREIGN]) }))).toEqual([`${text}: give that host another address`]);
+    const text = `${FOREIGN}, a host outside the cluster, replies for ${start.state.address}`;
+    expect(said(next(start, { input: probed(start, [FOREIGN]) }))).toEqual([`${text}. Change that host's address`]);
     const heard = next(HOLDING, { input: { type: "heard", mac: FOREIGN, how: "announcement" } });
-    expect(said(heard)).toEqual([`${text} as well: give that host another address`]);
+    expect(said(heard)).toEqual([`${text} as well. Change that host's address`]);
   });
 
   test("a probe that could not be sent is no silence", () => {

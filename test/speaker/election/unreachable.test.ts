@@ -23,13 +23,13 @@ test("the holder says so, with the way out, and takes it back when it is mended"
     conditions: [{ ...condition, lastTransitionTime: "", observedGeneration: 1 }],
   };
   const mended = next(told, { input: { type: "seen", vip: shown } });
-  expect(claims(mended)).toEqual([expect.stringMatching(/^False a takes what is sent/)]);
+  expect(claims(mended)).toEqual([expect.stringMatching(/^False Node a accepts traffic/)]);
 });
 
 test("who says that nobody answers takes back what the last holder found", () => {
   const condition = { type: "Unreachable", status: "True", reason: "ReversePathFilter", message: "" } as const;
   const shown = { ...vip(), conditions: [{ ...condition, lastTransitionTime: "", observedGeneration: 1 }] };
-  expect(claims(play(shown, { place: place("") }))).toEqual([expect.stringMatching(/^False no node answers/)]);
+  expect(claims(play(shown, { place: place("") }))).toEqual([expect.stringMatching(/^False No node announces/)]);
 });
 
 test("who does not hold the address says nothing", () => {
@@ -46,12 +46,12 @@ test("a node whose kernel has the address, and answers beside the holder, is nam
     status: "True",
     reason: "AnsweredByKernel",
     message: expect.stringMatching(
-      /^c answers for .* as well: its kernel has the address as its own .* must be removed/,
+      /^c also replies for .*: its kernel treats the address as local .* remove the address/,
     ),
   });
 });
 
 test("a node that does proxy ARP for it is named with the command", () => {
   const told = play(vip(holder("a", 3)), { place: { ...place(), arpProxy: { node: "c", interface: "eth0.7" } } });
-  expect(claims(told)).toEqual([expect.stringMatching(/^True .*kernel of c .*conf\/eth0\.7\/proxy_arp=0/)]);
+  expect(claims(told)).toEqual([expect.stringMatching(/^True .*kernel on node c .*conf\/eth0\.7\/proxy_arp=0/)]);
 });
