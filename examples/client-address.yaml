@@ -1,5 +1,5 @@
-# The pods see the address of the client, for access lists or logs. The Service's address stands on a node with a ready pod and
-# moves with the pods. With the policy Cluster, the default, any node may have it, and pods see the address of that node.
+# Preserves the client's source IP, for access lists or logs. The IP is announced by a node with a ready pod and moves with the
+# pods. With the default policy, Cluster, any node can announce it and the pods see that node's address instead.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,6 +1,5 @@
-# The smallest pool. Put addresses of your own network here: free ones, outside the range of your DHCP server, in a
-# subnet that your nodes have an interface in. Leave out the line of the family that you do not use.
-# One line per range; a CIDR such as 192.168.1.240/28 does as well.
+# A minimal pool. Use unused addresses from the nodes' subnet, outside your DHCP range, and remove the IP family that you do not
+# need. A CIDR such as 192.168.1.240/28 works too.
 apiVersion: berth.dev/v1alpha1
 kind: IPPool
 metadata:

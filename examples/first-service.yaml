@@ -1,6 +1,6 @@
-# Two pods behind a Service that gets an address of each family from a pool, IPv4 alone where the cluster has one only.
-# The image is the demo's own small web server, which says which pod and node answered. On your cluster put any image
-# that serves HTTP on port 8080 (and leave out imagePullPolicy, which keeps the demo from looking for a registry).
+# Two pods behind a Service that gets an IPv4 and an IPv6 address, or only one in a single-stack cluster.
+# The image exists only in the demo's cluster. On your own cluster, replace it with any image that serves HTTP on port 8080,
+# and remove imagePullPolicy.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

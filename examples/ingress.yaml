@@ -1,6 +1,6 @@
-# Many web sites behind one address. An Ingress provider, here Traefik, has the only Service of type LoadBalancer and leads
-# each path to a Service without an address of its own (type ClusterIP). docs/examples.md says how to install Traefik.
-# Put your own host name here and point it to the address that `kubectl get ingress shop` shows. The certificate comes from
+# Several sites behind one IP. The ingress controller, here Traefik, has the only LoadBalancer Service and routes each path to a
+# ClusterIP Service. docs/examples.md shows how to install Traefik.
+# Use your own host name and point it at the IP that `kubectl get ingress shop` shows. Create the certificate's Secret with:
 #   kubectl create secret tls shop-tls --cert=FILE --key=FILE
 apiVersion: networking.k8s.io/v1
 kind: Ingress

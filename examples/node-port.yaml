@@ -1,5 +1,5 @@
-# Without an address of its own: port 30080 of every node leads to the pods of first-service.yaml. Leave nodePort out to get a
-# free port. This is enough for a client that can be told a node's address and can wait while that node is down.
+# No load balancer IP: port 30080 on every node forwards to the pods of first-service.yaml. Omit nodePort to get a free port
+# between 30000 and 32767. This is enough if clients can use a node's address and tolerate that node being down.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,5 +1,5 @@
-# Addresses for the namespaces with the label team=shop, five for each, and preferred there before pools for everybody.
-# The gateway's own address lies inside the range and is left out.
+# A pool for namespaces labelled team=shop, with up to five addresses each. Its priority puts it ahead of general pools.
+# The gateway's address is inside the range, so it is excluded.
 apiVersion: berth.dev/v1alpha1
 kind: IPPool
 metadata:

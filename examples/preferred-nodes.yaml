@@ -1,5 +1,5 @@
-# Addresses that should stand on the nodes labelled edge=yes, on the one in rack a if it can be had; on any other node while those are away.
-# Only nodes with an interface named eth0 or en… take part at all. The weights of all entries that take a node add up.
+# Prefers nodes labelled edge=yes, and among them those in rack a. Other nodes announce while these are unavailable.
+# The weights of all entries that match a node are added up. Only nodes with an interface named eth0 or en* are eligible.
 apiVersion: berth.dev/v1alpha1
 kind: IPPool
 metadata:

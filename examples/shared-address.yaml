@@ -1,5 +1,5 @@
-# One address for two Services: port 80 goes to the shop, port 8080 to its admin pages. The key is any text; Services with
-# the same one share an address as long as no port of the same protocol is in two of them.
+# Two Services on one IP: port 80 goes to the shop and port 8080 to its admin pages. The key can be any string. Services with
+# the same key share an IP as long as no two use the same port and protocol.
 apiVersion: v1
 kind: Service
 metadata:

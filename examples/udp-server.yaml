@@ -1,4 +1,4 @@
-# A DNS or game server: UDP, and TCP on the same port. The address is asked for by name, since clients or a router have it written down.
+# A DNS or game server with UDP and TCP on the same port. It requests a fixed IP, because clients or routers are configured with it.
 apiVersion: v1
 kind: Service
 metadata:
