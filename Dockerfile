@@ -1,4 +1,4 @@
-# For users of Docker, podman or buildah: the same root tree that `make image` packs by itself. Run `make image` first.
+# For Docker, Podman or Buildah. Run `make image` first: this file copies the same root filesystem that it packages.
 FROM scratch
 COPY build/image/root/ /
 USER 65532:65532

@@ -7,9 +7,9 @@ export default {
       { jsc: { target: "es2024", parser: { syntax: "typescript" } }, module: { type: "es6" } },
     ],
   },
-  // No unit test waits for real time, but the machine may have other work.
+  // Unit tests never wait on a real clock, but the machine may be under load.
   testTimeout: 60_000,
   testMatch: ["<rootDir>/test/**/*.test.ts"],
-  // The two Go modules of the lab have no package.json, but haste would still walk their caches.
+  // The lab's two Go modules have no package.json, but jest-haste-map would still crawl their caches.
   modulePathIgnorePatterns: ["<rootDir>/build/(?!test)"],
 };

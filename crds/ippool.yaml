@@ -19,7 +19,7 @@ spec:
       subresources:
         status: {}
       additionalPrinterColumns:
-        - { name: ADDRESSES, type: string, jsonPath: .status.addresses, description: The ranges that the pool gives out }
+        - { name: ADDRESSES, type: string, jsonPath: .status.addresses, description: Address ranges of the pool }
         - { name: IPV4 ASSIGNED, type: integer, jsonPath: .status.assignedIPv4 }
         - { name: IPV4 AVAILABLE, type: integer, jsonPath: .status.availableIPv4 }
         - { name: IPV6 ASSIGNED, type: integer, jsonPath: .status.assignedIPv6 }
@@ -29,19 +29,29 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: A set of addresses that Berth gives to Services of type LoadBalancer and announces on the local network.
+          description: >-
+            IPPool is a set of IP addresses that Berth assigns to Services of type LoadBalancer and announces on the
+            local network by ARP or NDP.
           required: [spec]
           properties:
-            apiVersion: { type: string }
-            kind: { type: string }
+            apiVersion:
+              type: string
+              description: Versioned schema of this representation of the object.
+            kind:
+              type: string
+              description: REST resource that this object represents.
             metadata: { type: object }
             spec:
               type: object
+              description: Defines the pool's addresses, which Services may use them, and which nodes announce them.
               required: [addresses]
               properties:
                 addresses:
                   type: array
-                  description: "What the pool gives out, lowest first: CIDRs (10.0.0.16/28) or ranges (10.0.0.200-10.0.0.220), IPv4 and IPv6 mixed. The first address of an IPv6 /64 is left out: it is its routers' own."
+                  description: >-
+                    CIDRs (10.0.0.16/28) or ranges (10.0.0.200-10.0.0.220) to allocate from, lowest address first. IPv4
+                    and IPv6 can be mixed. The first address of an IPv6 /64 is skipped, because it is the subnet-router
+                    anycast address.
                   minItems: 1
                   maxItems: 1024
                   x-kubernetes-list-type: atomic
@@ -49,170 +59,209 @@ spec:
                     type: string
                     maxLength: 90
                     x-kubernetes-validations:
-                      # Several ranges in one text, quotes and the like are read by the controller, which says in the condition Ready what is wrong.
+                      # Entries with several ranges, quotes or similar pass this rule. The controller parses them and
+                      # reports errors in the Ready condition.
                       - rule: >-
                           self.trim().matches('[^0-9a-zA-Z:.%/ -]|[0-9a-fA-F] +[0-9a-fA-F]') || (self.contains('-')
                           ? (self.indexOf('-') == self.lastIndexOf('-') && isIP(self.split('-')[0].trim())
                           && (isIP(self.split('-')[1].trim()) || self.split('-')[1].trim().matches('^[0-9a-fA-F]{1,4}$')))
                           : (isCIDR(self.trim()) || isIP(self.trim())))
-                        message: "write a CIDR such as 10.0.0.16/28 or a range such as 10.0.0.200-10.0.0.220"
+                        message: "must be a CIDR such as 10.0.0.16/28 or a range such as 10.0.0.200-10.0.0.220"
                         messageExpression: >-
                           "'" + self.trim() + "' is neither a CIDR such as 10.0.0.16/28 nor a range such as 10.0.0.200-10.0.0.220"
-                          + (self.contains('%') ? ": write the addresses without a zone" : "")
-                          + (self.startsWith('::ffff:') ? ": write IPv4 addresses in dotted form" : "")
-                      # `in [x]` says `== x`: Kubernetes 1.31 has no bound for the cost of comparing two addresses, and refuses the CRD.
+                          + (self.contains('%') ? ": zones are not allowed" : "")
+                          + (self.startsWith('::ffff:') ? ": use dotted decimal for IPv4" : "")
+                      # `in [x]` means `== x`. Kubernetes 1.31 cannot bound the cost of comparing two addresses with ==,
+                      # and would reject the CRD.
                       - rule: "!isCIDR(self) || cidr(self) in [cidr(self).masked()]"
-                        message: "the network has host bits set: write its first address before the '/'"
+                        message: "must not have host bits set: use the network address before the '/'"
                         messageExpression: >-
-                          "'" + self + "' has host bits set: write the first address of the network before the '/', or /"
-                          + (self.contains(':') ? "128" : "32") + " after it for one address"
+                          "'" + self + "' has host bits set: use the network address before the '/', or /"
+                          + (self.contains(':') ? "128" : "32") + " for a single address"
                       - rule: >-
                           !self.contains('-') || !isIP(self.split('-')[0].trim()) || !isIP(self.split('-')[1].trim())
                           || ip(self.split('-')[0].trim()).family() == ip(self.split('-')[1].trim()).family()
-                        message: "a range mixes IPv4 and IPv6: write one for each"
-                        messageExpression: "\"'\" + self + \"' mixes IPv4 and IPv6: write one range for each\""
-                      # The order of two IPv6 addresses is beyond CEL; the controller says it in the condition Ready.
+                        message: "must not mix IPv4 and IPv6: use a separate range for each"
+                        messageExpression: "\"'\" + self + \"' mixes IPv4 and IPv6: use one range per family\""
+                      # CEL cannot order IPv6 addresses. The controller reports a reversed IPv6 range in the Ready
+                      # condition.
                       - rule: >-
                           !self.contains('-') || self.contains(':') || !isIP(self.split('-')[0].trim()) || !isIP(self.split('-')[1].trim())
                           || int(self.split('-')[0].trim().split('.')[0]) * 16777216 + int(self.split('-')[0].trim().split('.')[1]) * 65536 + int(self.split('-')[0].trim().split('.')[2]) * 256 + int(self.split('-')[0].trim().split('.')[3]) * 1
                           <= int(self.split('-')[1].trim().split('.')[0]) * 16777216 + int(self.split('-')[1].trim().split('.')[1]) * 65536 + int(self.split('-')[1].trim().split('.')[2]) * 256 + int(self.split('-')[1].trim().split('.')[3]) * 1
-                        message: "a range ends before it begins: swap the two addresses"
+                        message: "must not end before it begins: swap the two addresses"
                         messageExpression: "\"'\" + self + \"' ends before it begins: swap the two addresses\""
                       - rule: >-
                           self.contains('-')
                           ? (!isIP(self.split('-')[0].trim()) || !isIP(self.split('-')[1].trim())
                           || (ip(self.split('-')[0].trim()).isGlobalUnicast() && ip(self.split('-')[1].trim()).isGlobalUnicast()))
                           : (!isCIDR(self) || cidr(self).ip().isGlobalUnicast())
-                        message: "these are link-local, multicast, loopback or unspecified addresses, which no Service can have"
-                        messageExpression: "\"'\" + self + \"' holds link-local, multicast, loopback or unspecified addresses, which no Service can have\""
+                        message: "must not contain link-local, multicast, loopback or unspecified addresses"
+                        messageExpression: "\"'\" + self + \"' must not contain link-local, multicast, loopback or unspecified addresses\""
                 excluded:
                   type: array
-                  description: "Addresses inside the pool that are never given out: same syntax."
+                  description: Addresses in the pool that are never allocated. Same syntax as addresses.
                   maxItems: 1024
                   x-kubernetes-list-type: atomic
                   items:
                     type: string
                     maxLength: 90
                     x-kubernetes-validations:
-                      # Several ranges in one text, quotes and the like are read by the controller, which says in the condition Ready what is wrong.
+                      # Entries with several ranges, quotes or similar pass this rule. The controller parses them and
+                      # reports errors in the Ready condition.
                       - rule: >-
                           self.trim().matches('[^0-9a-zA-Z:.%/ -]|[0-9a-fA-F] +[0-9a-fA-F]') || (self.contains('-')
                           ? (self.indexOf('-') == self.lastIndexOf('-') && isIP(self.split('-')[0].trim())
                           && (isIP(self.split('-')[1].trim()) || self.split('-')[1].trim().matches('^[0-9a-fA-F]{1,4}$')))
                           : (isCIDR(self.trim()) || isIP(self.trim())))
-                        message: "write a CIDR such as 10.0.0.16/28 or a range such as 10.0.0.200-10.0.0.220"
+                        message: "must be a CIDR such as 10.0.0.16/28 or a range such as 10.0.0.200-10.0.0.220"
                         messageExpression: >-
                           "'" + self.trim() + "' is neither a CIDR such as 10.0.0.16/28 nor a range such as 10.0.0.200-10.0.0.220"
-                          + (self.contains('%') ? ": write the addresses without a zone" : "")
-                          + (self.startsWith('::ffff:') ? ": write IPv4 addresses in dotted form" : "")
-                      # `in [x]` says `== x`: Kubernetes 1.31 has no bound for the cost of comparing two addresses, and refuses the CRD.
+                          + (self.contains('%') ? ": zones are not allowed" : "")
+                          + (self.startsWith('::ffff:') ? ": use dotted decimal for IPv4" : "")
+                      # `in [x]` means `== x`. Kubernetes 1.31 cannot bound the cost of comparing two addresses with ==,
+                      # and would reject the CRD.
                       - rule: "!isCIDR(self) || cidr(self) in [cidr(self).masked()]"
-                        message: "the network has host bits set: write its first address before the '/'"
+                        message: "must not have host bits set: use the network address before the '/'"
                         messageExpression: >-
-                          "'" + self + "' has host bits set: write the first address of the network before the '/', or /"
-                          + (self.contains(':') ? "128" : "32") + " after it for one address"
+                          "'" + self + "' has host bits set: use the network address before the '/', or /"
+                          + (self.contains(':') ? "128" : "32") + " for a single address"
                       - rule: >-
                           !self.contains('-') || !isIP(self.split('-')[0].trim()) || !isIP(self.split('-')[1].trim())
                           || ip(self.split('-')[0].trim()).family() == ip(self.split('-')[1].trim()).family()
-                        message: "a range mixes IPv4 and IPv6: write one for each"
-                        messageExpression: "\"'\" + self + \"' mixes IPv4 and IPv6: write one range for each\""
-                      # The order of two IPv6 addresses is beyond CEL; the controller says it in the condition Ready.
+                        message: "must not mix IPv4 and IPv6: use a separate range for each"
+                        messageExpression: "\"'\" + self + \"' mixes IPv4 and IPv6: use one range per family\""
+                      # CEL cannot order IPv6 addresses. The controller reports a reversed IPv6 range in the Ready
+                      # condition.
                       - rule: >-
                           !self.contains('-') || self.contains(':') || !isIP(self.split('-')[0].trim()) || !isIP(self.split('-')[1].trim())
                           || int(self.split('-')[0].trim().split('.')[0]) * 16777216 + int(self.split('-')[0].trim().split('.')[1]) * 65536 + int(self.split('-')[0].trim().split('.')[2]) * 256 + int(self.split('-')[0].trim().split('.')[3]) * 1
                           <= int(self.split('-')[1].trim().split('.')[0]) * 16777216 + int(self.split('-')[1].trim().split('.')[1]) * 65536 + int(self.split('-')[1].trim().split('.')[2]) * 256 + int(self.split('-')[1].trim().split('.')[3]) * 1
-                        message: "a range ends before it begins: swap the two addresses"
+                        message: "must not end before it begins: swap the two addresses"
                         messageExpression: "\"'\" + self + \"' ends before it begins: swap the two addresses\""
                 autoAssign:
                   type: boolean
+                  description: >-
+                    If false, only Services that request this pool (annotation berth.dev/pool) or one of its addresses
+                    (berth.dev/ips) are assigned an address from it.
                   default: true
-                  description: "false: only Services that ask for this pool (annotation berth.dev/pool) or for one of its addresses (berth.dev/ips) get one."
                 avoidBuggyIPs:
                   type: boolean
+                  description: If true, skips IPv4 addresses ending in .0 or .255, which some old equipment rejects.
                   default: false
-                  description: Skips IPv4 addresses that end in .0 or .255, which some old equipment refuses.
                 priority:
                   type: integer
+                  description: >-
+                    Order in which pools are used: lowest value first, unset last. Ties go to a pool with autoAssign
+                    false that lies inside a larger pool, then to pools restricted to certain namespaces or Services,
+                    then by name.
                   format: int32
                   minimum: 1
-                  description: "Which pool comes first: 1 before 2, pools without a priority last. At the same priority a pool without autoAssign inside a larger one comes first, then pools that only some may draw from, then the name decides."
                 namespaces:
                   type: array
-                  description: "Namespaces whose Services may draw from the pool. With namespaceSelector one of the two is enough; with neither every namespace may."
+                  description: >-
+                    Namespaces whose Services may use the pool, in addition to those matching namespaceSelector. If
+                    neither is set, all namespaces may use it.
                   maxItems: 1024
                   x-kubernetes-list-type: atomic
                   items: { type: string, minLength: 1, maxLength: 63 }
                 namespaceSelector:
                   type: object
-                  description: "Namespaces whose Services may draw from the pool, by their labels."
+                  description: Selects the namespaces whose Services may use the pool, in addition to those listed in namespaces.
                   x-kubernetes-map-type: atomic
                   properties:
                     matchLabels:
                       type: object
+                      description: Labels that an object must have. All of matchLabels and matchExpressions must match.
                       maxProperties: 128
                       additionalProperties: { type: string, maxLength: 63 }
                     matchExpressions:
                       type: array
+                      description: Label selector requirements. All of them must match.
                       maxItems: 64
                       x-kubernetes-list-type: atomic
                       items:
                         type: object
                         required: [key, operator]
                         properties:
-                          key: { type: string, minLength: 1, maxLength: 317 }
-                          operator: { type: string, enum: [In, NotIn, Exists, DoesNotExist] }
+                          key:
+                            type: string
+                            description: Label key that the requirement applies to.
+                            minLength: 1
+                            maxLength: 317
+                          operator:
+                            type: string
+                            description: Relationship of the key to the values. One of In, NotIn, Exists or DoesNotExist.
+                            enum: [In, NotIn, Exists, DoesNotExist]
                           values:
                             type: array
+                            description: Label values. Must be non-empty for In and NotIn, and empty for Exists and DoesNotExist.
                             maxItems: 256
                             x-kubernetes-list-type: atomic
                             items: { type: string, maxLength: 63 }
                         x-kubernetes-validations:
                           - rule: "self.operator in ['In', 'NotIn'] == (has(self.values) && self.values.size() > 0)"
-                            message: operators In and NotIn need values; Exists and DoesNotExist take none
+                            message: values must be non-empty for In and NotIn, and empty for Exists and DoesNotExist
                 serviceSelector:
                   type: object
-                  description: "Services that may draw from the pool, by their labels; the namespace must be allowed as well."
+                  description: Selects the Services that may use the pool. Their namespace must also be allowed.
                   x-kubernetes-map-type: atomic
                   properties:
                     matchLabels:
                       type: object
+                      description: Labels that an object must have. All of matchLabels and matchExpressions must match.
                       maxProperties: 128
                       additionalProperties: { type: string, maxLength: 63 }
                     matchExpressions:
                       type: array
+                      description: Label selector requirements. All of them must match.
                       maxItems: 64
                       x-kubernetes-list-type: atomic
                       items:
                         type: object
                         required: [key, operator]
                         properties:
-                          key: { type: string, minLength: 1, maxLength: 317 }
-                          operator: { type: string, enum: [In, NotIn, Exists, DoesNotExist] }
+                          key:
+                            type: string
+                            description: Label key that the requirement applies to.
+                            minLength: 1
+                            maxLength: 317
+                          operator:
+                            type: string
+                            description: Relationship of the key to the values. One of In, NotIn, Exists or DoesNotExist.
+                            enum: [In, NotIn, Exists, DoesNotExist]
                           values:
                             type: array
+                            description: Label values. Must be non-empty for In and NotIn, and empty for Exists and DoesNotExist.
                             maxItems: 256
                             x-kubernetes-list-type: atomic
                             items: { type: string, maxLength: 63 }
                         x-kubernetes-validations:
                           - rule: "self.operator in ['In', 'NotIn'] == (has(self.values) && self.values.size() > 0)"
-                            message: operators In and NotIn need values; Exists and DoesNotExist take none
+                            message: values must be non-empty for In and NotIn, and empty for Exists and DoesNotExist
                 quota:
                   type: integer
+                  description: Maximum number of addresses from this pool per namespace. A shared address counts once.
                   format: int32
                   minimum: 1
-                  description: How many addresses of the pool the Services of one namespace may hold; one that several of them share counts once.
                 sharing:
                   type: string
+                  description: >-
+                    Whether Services that share an address (annotation berth.dev/sharing-key) must be in one namespace
+                    (SameNamespace) or not (AcrossNamespaces).
                   enum: [SameNamespace, AcrossNamespaces]
                   default: SameNamespace
-                  description: Whether Services of several namespaces may share an address of the pool (annotation berth.dev/sharing-key), or only those of one.
                 l2:
                   type: object
-                  description: "Who announces the addresses, and where. Absent: every node that has an interface in the address's subnet."
+                  description: >-
+                    Controls which nodes and interfaces announce the addresses. By default, any node with an interface
+                    in the address's subnet may announce it.
                   properties:
                     interfaces:
                       type: array
-                      description: "Names or globs of interfaces (eth0, en*). Absent: the interface whose connected subnet contains the address."
+                      description: >-
+                        Names or globs of the interfaces to announce on (eth0, en*). Defaults to the interface whose
+                        connected subnet contains the address.
                       maxItems: 64
                       x-kubernetes-list-type: atomic
                       items:
@@ -221,101 +270,158 @@ spec:
                         maxLength: 32
                         x-kubernetes-validations:
                           - rule: "!self.contains('/') && !self.trim().contains(' ')"
-                            message: "write an interface name or glob such as eth0 or en*"
+                            message: "must be an interface name or glob such as eth0 or en*"
                             messageExpression: "\"'\" + self + \"' is not an interface name or glob such as eth0 or en*\""
                     nodeSelector:
                       type: object
-                      description: "Nodes that may announce, by their labels. Absent: every node."
+                      description: Selects the nodes that may announce. Defaults to all nodes.
                       x-kubernetes-map-type: atomic
                       properties:
                         matchLabels:
                           type: object
+                          description: Labels that an object must have. All of matchLabels and matchExpressions must match.
                           maxProperties: 128
                           additionalProperties: { type: string, maxLength: 63 }
                         matchExpressions:
                           type: array
+                          description: Label selector requirements. All of them must match.
                           maxItems: 64
                           x-kubernetes-list-type: atomic
                           items:
                             type: object
                             required: [key, operator]
                             properties:
-                              key: { type: string, minLength: 1, maxLength: 317 }
-                              operator: { type: string, enum: [In, NotIn, Exists, DoesNotExist] }
+                              key:
+                                type: string
+                                description: Label key that the requirement applies to.
+                                minLength: 1
+                                maxLength: 317
+                              operator:
+                                type: string
+                                description: Relationship of the key to the values. One of In, NotIn, Exists or DoesNotExist.
+                                enum: [In, NotIn, Exists, DoesNotExist]
                               values:
                                 type: array
+                                description: Label values. Must be non-empty for In and NotIn, and empty for Exists and DoesNotExist.
                                 maxItems: 256
                                 x-kubernetes-list-type: atomic
                                 items: { type: string, maxLength: 63 }
                             x-kubernetes-validations:
                               - rule: "self.operator in ['In', 'NotIn'] == (has(self.values) && self.values.size() > 0)"
-                                message: operators In and NotIn need values; Exists and DoesNotExist take none
+                                message: values must be non-empty for In and NotIn, and empty for Exists and DoesNotExist
                     preferred:
                       type: array
                       description: >-
-                        Nodes that should announce, where there is a choice: the weights of all entries that take a node add up, and the largest sum
-                        comes first. A preferred node gets an address when it has been able to hold it for 30 s without a gap; each such move within two
-                        hours doubles that time, up to an hour.
+                        Node preferences. The eligible node with the highest sum of matching weights is preferred. An
+                        address moves to it once it has been continuously eligible for 30 seconds. Each such move within
+                        two hours doubles this delay, up to one hour.
                       maxItems: 32
                       x-kubernetes-list-type: atomic
                       items:
                         type: object
                         required: [weight, selector]
                         properties:
-                          weight: { type: integer, minimum: 1, maximum: 100 }
+                          weight:
+                            type: integer
+                            description: Weight added to each node that matches the selector, from 1 to 100.
+                            minimum: 1
+                            maximum: 100
                           selector:
                             type: object
-                            description: The nodes that the weight is for, by their labels.
+                            description: Selects the nodes that the weight applies to. Must not be empty.
                             x-kubernetes-map-type: atomic
                             properties:
                               matchLabels:
                                 type: object
+                                description: Labels that an object must have. All of matchLabels and matchExpressions must match.
                                 maxProperties: 128
                                 additionalProperties: { type: string, maxLength: 63 }
                               matchExpressions:
                                 type: array
+                                description: Label selector requirements. All of them must match.
                                 maxItems: 64
                                 x-kubernetes-list-type: atomic
                                 items:
                                   type: object
                                   required: [key, operator]
                                   properties:
-                                    key: { type: string, minLength: 1, maxLength: 317 }
-                                    operator: { type: string, enum: [In, NotIn, Exists, DoesNotExist] }
+                                    key:
+                                      type: string
+                                      description: Label key that the requirement applies to.
+                                      minLength: 1
+                                      maxLength: 317
+                                    operator:
+                                      type: string
+                                      description: Relationship of the key to the values. One of In, NotIn, Exists or DoesNotExist.
+                                      enum: [In, NotIn, Exists, DoesNotExist]
                                     values:
                                       type: array
+                                      description: >-
+                                        Label values. Must be non-empty for In and NotIn, and empty for Exists and
+                                        DoesNotExist.
                                       maxItems: 256
                                       x-kubernetes-list-type: atomic
                                       items: { type: string, maxLength: 63 }
                                   x-kubernetes-validations:
                                     - rule: "self.operator in ['In', 'NotIn'] == (has(self.values) && self.values.size() > 0)"
-                                      message: operators In and NotIn need values; Exists and DoesNotExist take none
+                                      message: values must be non-empty for In and NotIn, and empty for Exists and DoesNotExist
                             x-kubernetes-validations:
                               - rule: "(has(self.matchLabels) && self.matchLabels.size() > 0) || (has(self.matchExpressions) && self.matchExpressions.size() > 0)"
-                                message: "a selector without matchLabels and matchExpressions prefers every node to every other: name the nodes that should announce"
+                                message: "must specify matchLabels or matchExpressions: an empty selector matches all nodes, so it prefers none"
             status:
               type: object
-              # Who waits for a pool to be ready, such as Flux, takes one without a status for ready.
+              description: >-
+                Observed state of the pool, written by the controller. The condition types are Ready, Retained and
+                Quarantined.
+              # Without this default, tools that wait for readiness, such as Flux, treat a pool with no status as ready.
               default: { observedGeneration: -1 }
               properties:
-                observedGeneration: { type: integer, format: int64 }
+                observedGeneration:
+                  type: integer
+                  description: The metadata.generation that this status is based on, or -1 until the controller has processed the pool.
+                  format: int64
                 addresses:
                   type: string
+                  description: spec.addresses as one normalised string, for display by kubectl get.
                   maxLength: 96000
-                  description: spec.addresses in one text and normal form, for the column of kubectl.
-                totalIPv4: { type: integer, format: int64, description: "Addresses that the pool gives out: without the excluded ones, those of Nodes and those that another pool has. All counts stop at 9007199254740991 (2^53 - 1)." }
-                totalIPv6: { type: integer, format: int64 }
-                assignedIPv4: { type: integer, format: int64, description: "VirtualIPs of this pool, those still being released included." }
-                assignedIPv6: { type: integer, format: int64 }
-                availableIPv4: { type: integer, format: int64, description: Addresses that the pool could give out now. }
-                availableIPv6: { type: integer, format: int64 }
+                totalIPv4:
+                  type: integer
+                  description: >-
+                    Number of allocatable IPv4 addresses. Does not count excluded addresses, reserved ones such as Node
+                    addresses, or those that belong to another pool. All counts are capped at 9007199254740991 (2^53 -
+                    1).
+                  format: int64
+                totalIPv6:
+                  type: integer
+                  description: >-
+                    Number of allocatable IPv6 addresses. Does not count excluded addresses, reserved ones such as Node
+                    addresses, or those that belong to another pool. All counts are capped at 9007199254740991 (2^53 -
+                    1).
+                  format: int64
+                assignedIPv4:
+                  type: integer
+                  description: Number of IPv4 VirtualIPs from this pool, including those still being released.
+                  format: int64
+                assignedIPv6:
+                  type: integer
+                  description: Number of IPv6 VirtualIPs from this pool, including those still being released.
+                  format: int64
+                availableIPv4:
+                  type: integer
+                  description: Number of IPv4 addresses currently available for allocation.
+                  format: int64
+                availableIPv6:
+                  type: integer
+                  description: Number of IPv6 addresses currently available for allocation.
+                  format: int64
                 lastValidSpec:
                   type: object
+                  description: Last valid spec, which stays in effect while the current spec is invalid. Only set during that time.
                   x-kubernetes-preserve-unknown-fields: true
                   x-kubernetes-map-type: atomic
-                  description: "The spec that stays in force while the present one cannot be followed; only then is it here."
                 conditions:
                   type: array
+                  description: Latest observations of the object's state, one per condition type.
                   maxItems: 16
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys: [type]
@@ -323,9 +429,27 @@ spec:
                     type: object
                     required: [type, status, reason, message, lastTransitionTime]
                     properties:
-                      type: { type: string, maxLength: 316 }
-                      status: { type: string, enum: ["True", "False", "Unknown"] }
-                      reason: { type: string, maxLength: 1024 }
-                      message: { type: string, maxLength: 32768 }
-                      lastTransitionTime: { type: string, format: date-time }
-                      observedGeneration: { type: integer, format: int64 }
+                      type:
+                        type: string
+                        description: Type of the condition, in CamelCase.
+                        maxLength: 316
+                      status:
+                        type: string
+                        description: Status of the condition. One of True, False or Unknown.
+                        enum: ["True", "False", "Unknown"]
+                      reason:
+                        type: string
+                        description: Machine-readable reason for the current status, in CamelCase.
+                        maxLength: 1024
+                      message:
+                        type: string
+                        description: Human-readable details about the current status.
+                        maxLength: 32768
+                      lastTransitionTime:
+                        type: string
+                        description: Time at which the condition last changed from one status to another.
+                        format: date-time
+                      observedGeneration:
+                        type: integer
+                        description: The metadata.generation that the condition is based on.
+                        format: int64

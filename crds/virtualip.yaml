@@ -32,115 +32,172 @@ spec:
         openAPIV3Schema:
           type: object
           description: >-
-            One address in use, written by the controller and held by a speaker. The name is the address, so the API server refuses to
-            hand one address out twice. There is no need to write one by hand.
+            VirtualIP is one allocated IP address. The controller creates it, and the speaker on one node (the holder)
+            announces it. It is named after the address, so the API server prevents duplicate allocations. You do not
+            need to create VirtualIPs yourself.
           required: [spec]
           x-kubernetes-validations:
-            # `in [x]` says `== x`: Kubernetes 1.31 has no bound for the cost of comparing two addresses, and refuses the CRD.
+            # `in [x]` means `== x`. Kubernetes 1.31 cannot bound the cost of comparing two addresses with ==, and would
+            # reject the CRD.
             - rule: >-
                 !isIP(self.spec.address) || (self.spec.address.contains(':')
                 ? (self.metadata.name.matches('^([0-9a-f]{4}-){7}[0-9a-f]{4}$') && ip(self.metadata.name.replace('-', ':')) in [ip(self.spec.address)])
                 : self.metadata.name == self.spec.address)
-              message: "the name is not that of the address"
+              message: "metadata.name must match spec.address"
               messageExpression: >-
-                "the name '" + self.metadata.name + "' is not that of the address " + self.spec.address
-                + ": the name is the address, IPv6 fully written out with '-' for ':' (fd99-0000-0000-0000-0000-0000-0000-0001)"
-            # The two rules of the election that the API server itself keeps. They stand at the root because `status: null` would bypass them below.
+                "metadata.name '" + self.metadata.name + "' must match spec.address " + self.spec.address
+                + ": for IPv6, use the fully expanded address with '-' for ':' (fd99-0000-0000-0000-0000-0000-0000-0001)"
+            # The API server enforces these two election rules. They are at the root because `status: null` would bypass
+            # rules placed under status.
             - rule: "!has(oldSelf.status) || !has(oldSelf.status.holder) || (has(self.status) && has(self.status.holder))"
-              message: "status.holder is never removed once it was written: to release the address write node \"\" with a higher epoch"
+              message: "status.holder cannot be removed once set: to release the address, set node to \"\" with a higher epoch"
             - rule: >-
                 !has(oldSelf.status) || !has(oldSelf.status.holder) || !has(self.status) || !has(self.status.holder)
                 || self.status.holder.epoch > oldSelf.status.holder.epoch
                 || (self.status.holder.epoch == oldSelf.status.holder.epoch && self.status.holder.node == oldSelf.status.holder.node)
-              message: "status.holder changes only with a higher epoch: somebody else was faster, read the object again"
+              message: "status.holder can only change with a higher epoch: the object has been modified, read it again and retry"
           properties:
-            apiVersion: { type: string }
-            kind: { type: string }
+            apiVersion:
+              type: string
+              description: Versioned schema of this representation of the object.
+            kind:
+              type: string
+              description: REST resource that this object represents.
             metadata: { type: object }
             spec:
               type: object
+              description: Describes the address, the Services that use it, and which nodes may announce it. Written by the controller.
               required: [address, pool, services]
               x-kubernetes-validations:
-                # The controller cannot know it from anything else, so what somebody else writes here it could not undo. It may go: a controller
-                # of a version that does not know it writes the spec without.
+                # The controller has no other source for inUseBefore, so it could not undo another client's change.
+                # Removal is allowed because an older controller that does not know the field writes the spec without
+                # it.
                 - rule: "!has(self.inUseBefore) || (has(oldSelf.inUseBefore) && self.inUseBefore == oldSelf.inUseBefore)"
-                  message: "inUseBefore is never added or changed later: it says how the object came to be"
+                  message: "inUseBefore cannot be added or changed after creation"
               properties:
                 address:
                   type: string
-                  description: The address in canonical text (RFC 5952 for IPv6).
+                  description: IP address in canonical form (RFC 5952 for IPv6). Immutable.
                   maxLength: 45
                   x-kubernetes-validations:
                     - rule: isIP(self)
-                      message: "write an IP address"
+                      message: "must be a valid IP address"
                       messageExpression: >-
-                        "'" + self + "' is not an IP address" + (self.contains('%') ? ": write it without a zone" : "")
-                        + (self.startsWith('::ffff:') ? ": write an IPv4 address in dotted form" : "")
+                        "'" + self + "' is not an IP address" + (self.contains('%') ? ": zones are not allowed" : "")
+                        + (self.startsWith('::ffff:') ? ": use dotted decimal for IPv4" : "")
                     - rule: "!isIP(self) || ip.isCanonical(self)"
-                      message: "write the address in canonical form (RFC 5952)"
-                      messageExpression: "\"'\" + self + \"' is not canonical: write IPv6 in lower case, without leading zeroes, the longest run of zero groups as '::' (RFC 5952)\""
+                      message: "must be in canonical form (RFC 5952)"
+                      messageExpression: "\"'\" + self + \"' is not canonical: use lower case, no leading zeroes, and '::' for the longest run of zero groups (RFC 5952)\""
                     - rule: "!isIP(self) || (ip(self).isGlobalUnicast() && !(self in ['255.255.255.255']))"
-                      message: "link-local, multicast, loopback and unspecified addresses cannot belong to a Service"
-                      messageExpression: "\"'\" + self + \"' cannot belong to a Service: link-local, multicast, loopback and unspecified addresses are refused\""
+                      message: "must not be a link-local, multicast, loopback or unspecified address"
+                      messageExpression: "\"'\" + self + \"' must not be a link-local, multicast, loopback or unspecified address\""
                     - rule: self == oldSelf
-                      message: "the address of a VirtualIP never changes"
-                      messageExpression: "\"the address of a VirtualIP never changes (was \" + oldSelf + \"): delete it and let the controller make another\""
+                      message: "field is immutable"
+                      messageExpression: "\"field is immutable (was \" + oldSelf + \"): delete the VirtualIP and let the controller create a new one\""
                 pool:
                   type: string
+                  description: Name of the IPPool that the address was allocated from.
                   maxLength: 253
-                  description: The IPPool that the address came from.
                 usedBy:
                   type: string
+                  description: spec.services as a comma-separated list of namespace/name, for display by kubectl get.
                   maxLength: 32768
-                  description: "`services` in one text (namespace/name), for the column of kubectl."
                 services:
                   type: array
-                  description: The Services that have this address.
+                  description: Services that the address is assigned to. Empty while the address is being released or is quarantined.
                   maxItems: 256
                   x-kubernetes-list-type: atomic
                   items:
                     type: object
                     required: [namespace, name, uid, externalTrafficPolicy, ports]
                     properties:
-                      namespace: { type: string, minLength: 1, maxLength: 63 }
-                      name: { type: string, minLength: 1, maxLength: 63 }
-                      uid: { type: string, minLength: 1, maxLength: 128 }
-                      externalTrafficPolicy: { type: string, enum: [Cluster, Local] }
+                      namespace:
+                        type: string
+                        description: Namespace of the Service.
+                        minLength: 1
+                        maxLength: 63
+                      name:
+                        type: string
+                        description: Name of the Service.
+                        minLength: 1
+                        maxLength: 63
+                      uid:
+                        type: string
+                        description: UID of the Service.
+                        minLength: 1
+                        maxLength: 128
+                      externalTrafficPolicy:
+                        type: string
+                        description: The Service's spec.externalTrafficPolicy, either Cluster or Local.
+                        enum: [Cluster, Local]
                       ports:
                         type: array
+                        description: Ports that the Service exposes on this address.
                         x-kubernetes-list-type: atomic
                         items:
                           type: object
                           required: [protocol, port]
                           properties:
-                            name: { type: string, maxLength: 63 }
-                            protocol: { type: string, enum: [TCP, UDP, SCTP] }
-                            port: { type: integer, minimum: 1, maximum: 65535 }
-                      renumber: { type: string, maxLength: 63, description: "The annotation berth.dev/renumber of the Service when it got this address." }
+                            name:
+                              type: string
+                              description: Name of the port in the Service. Omitted for an unnamed port.
+                              maxLength: 63
+                            protocol:
+                              type: string
+                              description: Protocol of the port. One of TCP, UDP or SCTP.
+                              enum: [TCP, UDP, SCTP]
+                            port:
+                              type: integer
+                              description: Port number.
+                              minimum: 1
+                              maximum: 65535
+                      renumber:
+                        type: string
+                        description: Value of the Service's berth.dev/renumber annotation when it was assigned this address.
+                        maxLength: 63
                 sharingKey:
                   type: string
+                  description: >-
+                    Value of the berth.dev/sharing-key annotation that the Services have in common. If unset, the
+                    address cannot be shared.
                   maxLength: 253
-                  description: "The annotation berth.dev/sharing-key that the Services have in common. Absent: the address is for one Service alone."
                 quarantine:
                   type: object
-                  description: "Present on an address that is put aside because a host outside the cluster uses it. No Service has it."
+                  description: >-
+                    Set while the address is withheld from allocation because a host outside the cluster uses it. A
+                    quarantined address has no Services.
                   required: [until]
                   properties:
-                    until: { type: string, format: date-time }
-                    times: { type: integer, minimum: 1, description: How often it was put aside in a row. }
-                    mac: { type: string, maxLength: 17, description: Of the host that uses it. }
+                    until:
+                      type: string
+                      description: Time at which the quarantine expires.
+                      format: date-time
+                    times:
+                      type: integer
+                      description: Number of consecutive times that the address has been quarantined.
+                      minimum: 1
+                    mac:
+                      type: string
+                      description: MAC address of the host that uses the address.
+                      maxLength: 17
                 inUseBefore:
                   type: boolean
                   description: >-
-                    True on an object that was made in the place of one that somebody deleted while a Service had the address, or for an address that
-                    another load balancer had given: a host outside the cluster that answers for it is reported, and the Service keeps the address.
+                    True if the address was already in use when this object was created: either its previous VirtualIP
+                    was deleted while assigned to a Service, or another load balancer assigned it. If a host outside the
+                    cluster replies for the address, the conflict is reported and the Service keeps the address. Can
+                    only be set at creation.
                 l2:
                   type: object
-                  description: "Copied from the pool. Who announces the address, and where. Absent: every node that has an interface in the address's subnet."
+                  description: >-
+                    Controls which nodes and interfaces announce the address. Copied from the IPPool. By default, any
+                    node with an interface in the address's subnet may announce it.
                   properties:
                     interfaces:
                       type: array
-                      description: "Names or globs of interfaces (eth0, en*). Absent: the interface whose connected subnet contains the address."
+                      description: >-
+                        Names or globs of the interfaces to announce on (eth0, en*). Defaults to the interface whose
+                        connected subnet contains the address.
                       maxItems: 64
                       x-kubernetes-list-type: atomic
                       items:
@@ -149,96 +206,155 @@ spec:
                         maxLength: 32
                         x-kubernetes-validations:
                           - rule: "!self.contains('/') && !self.trim().contains(' ')"
-                            message: "write an interface name or glob such as eth0 or en*"
+                            message: "must be an interface name or glob such as eth0 or en*"
                             messageExpression: "\"'\" + self + \"' is not an interface name or glob such as eth0 or en*\""
                     nodeSelector:
                       type: object
-                      description: "Nodes that may announce, by their labels. Absent: every node."
+                      description: Selects the nodes that may announce. Defaults to all nodes.
                       x-kubernetes-map-type: atomic
                       properties:
                         matchLabels:
                           type: object
+                          description: Labels that an object must have. All of matchLabels and matchExpressions must match.
                           maxProperties: 128
                           additionalProperties: { type: string, maxLength: 63 }
                         matchExpressions:
                           type: array
+                          description: Label selector requirements. All of them must match.
                           maxItems: 64
                           x-kubernetes-list-type: atomic
                           items:
                             type: object
                             required: [key, operator]
                             properties:
-                              key: { type: string, minLength: 1, maxLength: 317 }
-                              operator: { type: string, enum: [In, NotIn, Exists, DoesNotExist] }
+                              key:
+                                type: string
+                                description: Label key that the requirement applies to.
+                                minLength: 1
+                                maxLength: 317
+                              operator:
+                                type: string
+                                description: Relationship of the key to the values. One of In, NotIn, Exists or DoesNotExist.
+                                enum: [In, NotIn, Exists, DoesNotExist]
                               values:
                                 type: array
+                                description: Label values. Must be non-empty for In and NotIn, and empty for Exists and DoesNotExist.
                                 maxItems: 256
                                 x-kubernetes-list-type: atomic
                                 items: { type: string, maxLength: 63 }
                             x-kubernetes-validations:
                               - rule: "self.operator in ['In', 'NotIn'] == (has(self.values) && self.values.size() > 0)"
-                                message: operators In and NotIn need values; Exists and DoesNotExist take none
+                                message: values must be non-empty for In and NotIn, and empty for Exists and DoesNotExist
                     preferred:
                       type: array
                       description: >-
-                        Nodes that should announce, where there is a choice: the weights of all entries that take a node add up, and the largest sum
-                        comes first. A preferred node gets an address when it has been able to hold it for 30 s without a gap; each such move within two
-                        hours doubles that time, up to an hour.
+                        Node preferences. The eligible node with the highest sum of matching weights is preferred. An
+                        address moves to it once it has been continuously eligible for 30 seconds. Each such move within
+                        two hours doubles this delay, up to one hour.
                       maxItems: 32
                       x-kubernetes-list-type: atomic
                       items:
                         type: object
                         required: [weight, selector]
                         properties:
-                          weight: { type: integer, minimum: 1, maximum: 100 }
+                          weight:
+                            type: integer
+                            description: Weight added to each node that matches the selector, from 1 to 100.
+                            minimum: 1
+                            maximum: 100
                           selector:
                             type: object
-                            description: The nodes that the weight is for, by their labels.
+                            description: Selects the nodes that the weight applies to. Must not be empty.
                             x-kubernetes-map-type: atomic
                             properties:
                               matchLabels:
                                 type: object
+                                description: Labels that an object must have. All of matchLabels and matchExpressions must match.
                                 maxProperties: 128
                                 additionalProperties: { type: string, maxLength: 63 }
                               matchExpressions:
                                 type: array
+                                description: Label selector requirements. All of them must match.
                                 maxItems: 64
                                 x-kubernetes-list-type: atomic
                                 items:
                                   type: object
                                   required: [key, operator]
                                   properties:
-                                    key: { type: string, minLength: 1, maxLength: 317 }
-                                    operator: { type: string, enum: [In, NotIn, Exists, DoesNotExist] }
+                                    key:
+                                      type: string
+                                      description: Label key that the requirement applies to.
+                                      minLength: 1
+                                      maxLength: 317
+                                    operator:
+                                      type: string
+                                      description: Relationship of the key to the values. One of In, NotIn, Exists or DoesNotExist.
+                                      enum: [In, NotIn, Exists, DoesNotExist]
                                     values:
                                       type: array
+                                      description: >-
+                                        Label values. Must be non-empty for In and NotIn, and empty for Exists and
+                                        DoesNotExist.
                                       maxItems: 256
                                       x-kubernetes-list-type: atomic
                                       items: { type: string, maxLength: 63 }
                                   x-kubernetes-validations:
                                     - rule: "self.operator in ['In', 'NotIn'] == (has(self.values) && self.values.size() > 0)"
-                                      message: operators In and NotIn need values; Exists and DoesNotExist take none
+                                      message: values must be non-empty for In and NotIn, and empty for Exists and DoesNotExist
                             x-kubernetes-validations:
                               - rule: "(has(self.matchLabels) && self.matchLabels.size() > 0) || (has(self.matchExpressions) && self.matchExpressions.size() > 0)"
-                                message: "a selector without matchLabels and matchExpressions prefers every node to every other: name the nodes that should announce"
+                                message: "must specify matchLabels or matchExpressions: an empty selector matches all nodes, so it prefers none"
             status:
               type: object
+              description: >-
+                Observed state of the address. The speakers write the holder and the Announced, Conflict and Unreachable
+                conditions. The controller writes the InPool condition.
               properties:
                 holder:
                   type: object
-                  description: The outcome of the election. Written by the speakers, by compare-and-set on the epoch.
+                  description: The node elected to announce the address. Speakers update it by compare-and-set on the epoch.
                   required: [node, epoch]
                   properties:
-                    node: { type: string, maxLength: 253, description: "The node that answers for the address; empty when it was released." }
-                    instance: { type: string, maxLength: 253 }
-                    epoch: { type: integer, format: int64, minimum: 1 }
-                    since: { type: string, format: date-time }
-                    interface: { type: string, maxLength: 32 }
-                    mac: { type: string, maxLength: 17 }
-                    from: { type: string, maxLength: 253, description: "During a hand-over: the node that hands over." }
-                    reason: { type: string, maxLength: 64, description: Why the last change happened. }
+                    node:
+                      type: string
+                      description: Name of the node that announces the address. Empty if the address was released.
+                      maxLength: 253
+                    instance:
+                      type: string
+                      description: >-
+                        ID of the speaker process that won the election. After a rolling update, a newer process on the
+                        same node announces the address, and the node's Lease identifies it.
+                      maxLength: 253
+                    epoch:
+                      type: integer
+                      description: >-
+                        Counter that increases with every change of holder. The API server accepts a different node only
+                        with a higher epoch, so only one speaker can win each election.
+                      format: int64
+                      minimum: 1
+                    since:
+                      type: string
+                      description: Time at which the node became the holder. Informational only.
+                      format: date-time
+                    interface:
+                      type: string
+                      description: Network interface on which the holder announces the address.
+                      maxLength: 32
+                    mac:
+                      type: string
+                      description: MAC address of the holder's interface, sent in ARP and NDP replies.
+                      maxLength: 17
+                    from:
+                      type: string
+                      description: Name of the node that is handing the address over. Only set for a hand-over.
+                      maxLength: 253
+                    reason:
+                      type: string
+                      description: Reason for the last change of holder, such as first-holder or holder-unreachable.
+                      maxLength: 64
                 conditions:
                   type: array
+                  description: Latest observations of the object's state, one per condition type.
                   maxItems: 16
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys: [type]
@@ -246,9 +362,27 @@ spec:
                     type: object
                     required: [type, status, reason, message, lastTransitionTime]
                     properties:
-                      type: { type: string, maxLength: 316 }
-                      status: { type: string, enum: ["True", "False", "Unknown"] }
-                      reason: { type: string, maxLength: 1024 }
-                      message: { type: string, maxLength: 32768 }
-                      lastTransitionTime: { type: string, format: date-time }
-                      observedGeneration: { type: integer, format: int64 }
+                      type:
+                        type: string
+                        description: Type of the condition, in CamelCase.
+                        maxLength: 316
+                      status:
+                        type: string
+                        description: Status of the condition. One of True, False or Unknown.
+                        enum: ["True", "False", "Unknown"]
+                      reason:
+                        type: string
+                        description: Machine-readable reason for the current status, in CamelCase.
+                        maxLength: 1024
+                      message:
+                        type: string
+                        description: Human-readable details about the current status.
+                        maxLength: 32768
+                      lastTransitionTime:
+                        type: string
+                        description: Time at which the condition last changed from one status to another.
+                        format: date-time
+                      observedGeneration:
+                        type: integer
+                        description: The metadata.generation that the condition is based on.
+                        format: int64

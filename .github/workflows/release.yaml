@@ -1,5 +1,5 @@
-# A tag such as v1.2.3 makes a release: what `make release` builds, with the image in a registry.
-# Settings of the repository that it takes: the variable IMAGE (registry/name), and the secrets REGISTRY_USER and REGISTRY_PASSWORD.
+# Pushing a tag such as v1.2.3 publishes the output of `make release` and pushes the image to a registry.
+# Requires the repository variable IMAGE (registry/name) and the secrets REGISTRY_USER and REGISTRY_PASSWORD.
 name: release
 on:
   push:
@@ -9,12 +9,12 @@ permissions:
 jobs:
   release:
     runs-on: ubuntu-latest
-    # Debian has the libraries for both processors in one package source.
+    # Debian provides the libraries for both CPU architectures from one package repository.
     container: debian:12
     env:
       IMAGE: ${{ vars.IMAGE }}
     steps:
-      - name: Tools
+      - name: Install tools
         run: |
           apt-get update
           apt-get install -y --no-install-recommends binutils ca-certificates g++ gh git make python3 skopeo
@@ -27,14 +27,14 @@ jobs:
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           make release VERSION="$VERSION" IMAGE="$IMAGE"
-      - name: Push the image, under the digest that berth-registry.yaml names
+      - name: Push the image with the digest pinned in berth-registry.yaml
         env:
           REGISTRY_USER: ${{ secrets.REGISTRY_USER }}
           REGISTRY_PASSWORD: ${{ secrets.REGISTRY_PASSWORD }}
         run: |
           printf %s "$REGISTRY_PASSWORD" | skopeo login --username "$REGISTRY_USER" --password-stdin "${IMAGE%%/*}"
           skopeo copy --all --preserve-digests "oci-archive:dist/berth-image-$VERSION.tar" "docker://$IMAGE:$VERSION"
-      - name: Publish the files
+      - name: Publish release assets
         env:
           GH_TOKEN: ${{ github.token }}
         run: |

@@ -1,8 +1,8 @@
 apiVersion: v2
 name: berth
-description: LoadBalancer Services for bare-metal Kubernetes, with addresses from a pool, answered on the local network by an elected node
+description: Load balancer for bare-metal Kubernetes that assigns Service IPs from a pool and announces each from an elected node by ARP or NDP
 type: application
 version: 0.1.0
-# The tag of the image, where the values name none.
+# Default image tag, used when image.tag is empty.
 appVersion: dev
 kubeVersion: ">=1.31.0-0"

@@ -1,51 +1,58 @@
-# What is empty here is as in the plain manifest, files/berth.yaml. What is not is laid over it: maps key by key, lists as a whole.
+# Empty values keep the defaults of the plain manifest, files/berth.yaml. Other values override them: maps are merged
+# key by key, and lists are replaced.
 
 image:
   repository: localhost/berth
-  # Empty: the chart's appVersion. A digest may follow: "1.0@sha256:…".
+  # Defaults to the chart's appVersion. May include a digest: "1.0@sha256:…".
   tag: ""
   pullPolicy: ""
-# Secrets in the namespace berth-system: [{ name: … }]
+# Image pull Secrets in the berth-system namespace: [{ name: … }]
 imagePullSecrets: []
 
-# berth.dev/l2: only Services of this class get an address. Empty: those without a class as well.
+# Set to berth.dev/l2 to handle only Services of that class. If "", Services without a class are also handled.
 loadBalancerClass: ""
 
-# Gives addresses.
+# The controller allocates addresses to Services.
 controller:
   replicas: 2
-  # debug, info, warn, error, silent
+  # One of debug, info, warn, error or silent.
   logLevel: info
-  # A page to look at, for `kubectl berth ui`. Nobody reaches it but who may forward a port to the pods.
+  # Serve the read-only status page for `kubectl berth ui`. Access requires permission to port-forward to the pods.
   ui: false
-  # Speakers probe the pools' free addresses for other hosts. Turn it off where that counts as a network scan.
+  # Have speakers probe free pool addresses to detect other hosts using them. Disable this if your network treats it as
+  # a scan.
   probeFreeAddresses: true
   resources: {}
   nodeSelector: {}
+  # Replaces the default toleration for control plane nodes.
   tolerations: []
   affinity: {}
   priorityClassName: ""
   runtimeClassName: ""
   podAnnotations: {}
-  # Further labels of the pods.
+  # Additional pod labels.
   labels: {}
-  # Off, since `kubectl drain` hangs with it where both replicas are on one node and no other has room. Addresses are answered without a controller.
+  # Disabled by default, because it blocks `kubectl drain` when both replicas are on one node and no other node has
+  # room. Assigned addresses are still announced while the controller is down.
   podDisruptionBudget:
     enabled: false
 
-# Answers for addresses, on every node.
+# The speaker runs on every node and announces addresses by ARP and NDP.
 speaker:
   logLevel: info
-  # A node whose default gateway stops answering hands its addresses to one whose gateway answers.
+  # If a node's default gateway stops replying, hand its addresses over to a node whose gateway replies.
   uplinkCheck: false
-  # Seconds after which each held address is announced once more, for switches that forget it. 0: only when it moves.
+  # Interval in seconds for repeating each address's gratuitous ARP or unsolicited NA, for switches that forget it. If
+  # 0, they are sent only when an address moves.
   announceEvery: 0
-  # Nodes with the label node.kubernetes.io/exclude-from-external-load-balancers never answer, even where no other node can.
+  # Never announce from nodes labelled node.kubernetes.io/exclude-from-external-load-balancers, even if no other node is
+  # eligible.
   strictExcludeLabel: false
-  # The port of /metrics on each node. Choose another one where a program there has this one.
+  # Host port for /metrics. Change it if another program on the nodes uses this port.
   metricsPort: 7473
   resources: {}
   nodeSelector: {}
+  # Replaces the default, which tolerates all taints. In MetalLB's chart, this key adds to the defaults instead.
   tolerations: []
   affinity: {}
   priorityClassName: ""
@@ -54,27 +61,28 @@ speaker:
   labels: {}
 
 prometheus:
-  # For the Prometheus Operator, which must have been installed before.
+  # Create PodMonitors. The Prometheus Operator must already be installed.
   podMonitor:
     enabled: false
-    # What your Prometheus selects PodMonitors by, such as { release: kube-prometheus-stack }.
+    # Labels that your Prometheus uses to select PodMonitors, such as { release: kube-prometheus-stack }.
     additionalLabels: {}
     annotations: {}
     jobLabel: app.kubernetes.io/name
-    # Such as 30s. Empty: as Prometheus does with all.
+    # Scrape interval, such as 30s. Defaults to Prometheus' global interval.
     interval: ""
     metricRelabelings: []
     relabelings: []
 
-# The controller may speak to the API server and nobody else, and is asked for its health and metrics. Speakers live in the network of their
-# nodes, where no NetworkPolicy applies.
+# Restrict the controller to egress on the API server's ports, and ingress for health checks and metrics. Speakers use
+# the host network, where NetworkPolicies do not apply.
 networkpolicies:
   enabled: false
-  # Where the API server listens on its own machine.
+  # Port that the API server listens on, behind the `kubernetes` Service.
   apiPort: 6443
 
 crds:
-  # false: you install them yourself, before the chart. To switch it off later deletes them as an uninstall does.
+  # Install the CRDs. If false, install them yourself before the chart. Changing this to false later deletes them, as an
+  # uninstall does.
   enabled: true
-  # true: an uninstall leaves them, and with them every IPPool and every address that was given.
+  # Keep the CRDs on uninstall, and with them all IPPools and assigned addresses.
   keep: false

@@ -1,7 +1,8 @@
-# Optional: what a speaker writes must be about its own node, by the node that its token is bound to. Without this the token of
-# one speaker could write any holder and any Lease. Apply it beside deploy/berth.yaml; names and namespace must be those of that file.
+# Optional admission policies that restrict each speaker to writes about its own node, identified by its node-bound
+# token. Without them, any speaker's token can write any holder record and any Lease. Apply this file in addition to
+# deploy/berth.yaml. The names and namespace must match that manifest.
 #
-# What it cannot stop: whoever has the token of a node can pull addresses to that node, which is what speakers are for.
+# Limitation: a node's token can still move addresses to that node, because speakers need to do that.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -29,14 +30,15 @@ spec:
       expression: "has(object.status) && has(object.status.holder) ? [object.status.holder] : []"
   validations:
     - expression: variables.node != ''
-      message: the token of this speaker is not bound to a node
-    # The new holder, the old one (which hands over, or gives up), or the one whose hand-over was not answered and goes on to another.
+      message: service account token of the speaker is not bound to a node
+    # Allow writes by the new holder, by the current holder (handing over or releasing), or by a node that is
+    # redirecting its unanswered hand-over to another node.
     - expression: >-
         variables.node == '' || variables.after == variables.before
         || variables.after.exists(holder, holder.node == variables.node)
         || variables.before.exists(holder, holder.node == variables.node || (has(holder.from) && holder.from == variables.node))
       messageExpression: >-
-        'the speaker of node ' + variables.node + ' may write itself as the holder, or hand over what it holds'
+        'speaker on node ' + variables.node + ' may only set its own node as the holder or hand over an address that it holds'
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -76,9 +78,9 @@ spec:
       expression: "has(object.metadata.annotations) ? object.metadata.annotations : {}"
   validations:
     - expression: variables.node != ''
-      message: the token of this speaker is not bound to a node
-    # A speaker may write all of its own Lease. On another Lease it may only set fenced-by, in its own name: older
-    # speakers still do that during an update or after a rollback.
+      message: service account token of the speaker is not bound to a node
+    # A speaker has full write access to its own Lease. On another speaker's Lease it may only set fenced-by, in its own
+    # name. Older speakers still do that during an update or after a rollback.
     - expression: >-
         variables.node == '' || object.metadata.name == 'berth-speaker-' + variables.node
         || (request.operation == 'UPDATE'
@@ -91,7 +93,7 @@ spec:
         && variables.after.all(key, key == variables.mark || (key in variables.before && variables.before[key] == variables.after[key]))
         && variables.before.all(key, key in variables.after))
       messageExpression: >-
-        'the speaker of node ' + variables.node + ' may write its own Lease, and the annotation ' + variables.mark + ' of others'
+        'speaker on node ' + variables.node + ' may only modify its own Lease or set the ' + variables.mark + ' annotation on the Leases of other speakers'
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -1,5 +1,5 @@
-# Optional: alerts for clusters with the Prometheus operator. docs/operations.md says what to do about each, and what else it takes.
-# Prometheus without the operator reads what stands under `spec` as a rules file.
+# Optional alerts for clusters that run the Prometheus Operator. See docs/operations.md for prerequisites and for how to
+# respond to each alert. Without the operator, use the contents of `spec` as a Prometheus rules file.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
@@ -15,41 +15,41 @@ spec:
           for: 5m
           labels: { severity: warning }
           annotations:
-            summary: A Service has no address, or not the one it asks for
-            description: "{{ $value }} Services lack an address or a part of their request. `kubectl describe svc NAME` says why."
+            summary: A Service is waiting for an IP address
+            description: "{{ $value }} Services have no address, or their request is only partly fulfilled. Run `kubectl describe svc NAME` for the reason."
             runbook: docs/operations.md#alerts
         - alert: BerthPoolInvalid
           expr: berth_pools_invalid > 0
           for: 5m
           labels: { severity: warning }
           annotations:
-            summary: The spec of an IPPool cannot be followed
-            description: "{{ $value }} pools go on with their last valid spec, or give nothing. `kubectl describe ipp` says what is wrong."
+            summary: An IPPool has an invalid spec
+            description: "{{ $value }} IPPools are invalid. They use their last valid spec, or allocate nothing if they have none. Run `kubectl describe ipp` for details."
             runbook: docs/operations.md#alerts
-        # Smaller pools are often full on purpose: one address for one Service.
+        # Ignore small pools, which are often full by design, such as a single address for one Service.
         - alert: BerthPoolNearlyFull
           expr: berth_pool_addresses_in_use / berth_pool_addresses >= 0.9 and berth_pool_addresses >= 10
           for: 5m
           labels: { severity: warning }
           annotations:
-            summary: "The pool {{ $labels.pool }} is nearly full"
-            description: "{{ $value | humanizePercentage }} of the {{ $labels.family }} addresses of the pool {{ $labels.pool }} are in use. When nothing is free, new Services wait."
+            summary: "IPPool {{ $labels.pool }} is nearly full"
+            description: "{{ $value | humanizePercentage }} of the {{ $labels.family }} addresses in IPPool {{ $labels.pool }} are in use. Once it is exhausted, new Services stay pending."
             runbook: docs/operations.md#alerts
         - alert: BerthAddressConflict
           expr: berth_speaker_addresses_contested > 0
           for: 1m
           labels: { severity: critical }
           annotations:
-            summary: A host outside the cluster uses the address of a Service
-            description: "{{ $value }} addresses that {{ $labels.instance }} answers for are answered by a host outside the cluster, too: some clients reach that host. The condition Conflict of the VirtualIP has its MAC."
+            summary: A host outside the cluster is using a Service's IP address
+            description: "A host outside the cluster also replies for {{ $value }} addresses announced by {{ $labels.instance }}, so some clients reach that host instead. The VirtualIP's Conflict condition shows its MAC address."
             runbook: docs/operations.md#alerts
         - alert: BerthAddressQuarantined
           expr: berth_addresses_quarantined > 0
           for: 5m
           labels: { severity: warning }
           annotations:
-            summary: "A host outside the cluster uses addresses of the pool {{ $labels.pool }}"
-            description: "{{ $value }} addresses of the pool {{ $labels.pool }} are given to no Service, since a host outside the cluster has them. `kubectl describe ipp {{ $labels.pool }}` names them."
+            summary: "A host outside the cluster is using addresses in IPPool {{ $labels.pool }}"
+            description: "{{ $value }} addresses in IPPool {{ $labels.pool }} are quarantined and cannot be assigned, because a host outside the cluster uses them. Run `kubectl describe ipp {{ $labels.pool }}` to list them."
             runbook: docs/operations.md#alerts
     - name: berth-programs
       rules:
@@ -59,9 +59,9 @@ spec:
           labels: { severity: warning }
           annotations:
             summary: No controller is active
-            description: "{{ $value }} controllers are active, or seen by Prometheus, instead of one. Addresses are answered; new Services wait."
+            description: "Prometheus sees {{ $value }} active controllers, expected 1. Assigned addresses are still announced, but new Services stay pending."
             runbook: docs/operations.md#alerts
-        # Each speaker has a Lease, which goes with its Node. The active controller counts them.
+        # Each speaker has a Lease, which is deleted with its Node. The active controller counts these Leases.
         - alert: BerthSpeakerMissing
           expr: >-
             max(berth_informer_objects{resource="leases"} and on (instance) berth_leader == 1)
@@ -70,16 +70,16 @@ spec:
           labels: { severity: warning }
           annotations:
             summary: A node has no working speaker
-            description: "{{ $value }} nodes have no speaker that works, or none that Prometheus sees. They answer for no address."
+            description: "{{ $value }} nodes have no working speaker, or Prometheus cannot scrape it. A node without a speaker cannot announce addresses."
             runbook: docs/operations.md#alerts
         - alert: BerthSpeakerFenced
           expr: sum by (instance, reason) (increase(berth_speaker_fences_total[1h])) > 0
           labels: { severity: warning }
           annotations:
-            summary: A speaker was kept from running
-            description: "The speaker on {{ $labels.instance }} did not run for a while and stopped answering until it knew again which addresses are its own ({{ $labels.reason }})."
+            summary: A speaker stalled and fenced itself
+            description: "The speaker on {{ $labels.instance }} stalled ({{ $labels.reason }}) and stopped announcing until it had confirmed which addresses it holds."
             runbook: docs/operations.md#alerts
-        # 404 and 409 are answers that both programs expect.
+        # Both components expect 404 and 409 responses in normal operation.
         - alert: BerthApiCallsFailing
           expr: >-
             sum by (instance) (rate(berth_api_requests_total{result!~"ok|404|409"}[5m]))
@@ -87,8 +87,8 @@ spec:
           for: 10m
           labels: { severity: warning }
           annotations:
-            summary: Calls to the API server fail
-            description: "{{ $value | humanizePercentage }} of the calls of {{ $labels.instance }} to the API server fail. Addresses are answered, and a dead node is replaced; new Services may wait."
+            summary: API server requests are failing
+            description: "{{ $value | humanizePercentage }} of API server requests from {{ $labels.instance }} are failing. Addresses are still announced and failover still works, but new Services may stay pending."
             runbook: docs/operations.md#alerts
     - name: berth-network
       rules:
@@ -97,44 +97,44 @@ spec:
             sum by (reason) (increase(berth_speaker_moves_total{reason=~"holder-(unreachable|speaker-silent|address-silent|lease-expired)|hand-over-(network-unavailable|uplink-lost|isolated)"}[1h])) > 0
           labels: { severity: warning }
           annotations:
-            summary: Addresses have moved because of a fault
-            description: "Other nodes answer for addresses of a node that had a fault: {{ $labels.reason }}. `kubectl get virtualips` shows where they are."
+            summary: Addresses failed over to another node
+            description: "Addresses moved because of a node or network fault ({{ $labels.reason }}). Run `kubectl get virtualips` to see which nodes announce them now."
             runbook: docs/operations.md#alerts
         - alert: BerthFailoverSlow
           expr: histogram_quantile(0.9, sum by (le) (increase(berth_speaker_failover_seconds_bucket[1h]))) > 2.5
           labels: { severity: warning }
           annotations:
-            summary: Addresses of a dead node were answered late
-            description: "One in ten addresses of a dead node was answered by another one after {{ $value | humanizeDuration }} or more."
+            summary: Failover is slow
+            description: "The slowest 10% of address failovers in the last hour took {{ $value | humanizeDuration }} or longer."
             runbook: docs/operations.md#alerts
         - alert: BerthPathBroken
           expr: berth_speaker_broken_paths > 0
           for: 1m
           labels: { severity: warning }
           annotations:
-            summary: Two nodes do not hear each other
-            description: "{{ $labels.instance }} and {{ $value }} other nodes do not hear each other, though others hear both. Both sides may answer for an address."
+            summary: Two nodes cannot reach each other
+            description: "{{ $labels.instance }} and {{ $value }} other nodes cannot reach each other, although the remaining nodes reach both sides. Both sides may announce the same address."
             runbook: docs/operations.md#alerts
         - alert: BerthInterfaceIsolated
           expr: berth_speaker_isolated_interfaces > 0
           for: 1m
           labels: { severity: warning }
           annotations:
-            summary: A node hears nobody
-            description: "{{ $labels.instance }} hears nobody on {{ $value }} interfaces. It takes no address there."
+            summary: A node's interface is isolated
+            description: "{{ $labels.instance }} receives nothing from other hosts on {{ $value }} interfaces. It will not take over addresses on them."
             runbook: docs/operations.md#alerts
         - alert: BerthUplinkLost
           expr: berth_speaker_uplink_lost_interfaces > 0
           for: 1m
           labels: { severity: warning }
           annotations:
-            summary: The gateway of a node is silent
-            description: "The default gateway does not answer {{ $labels.instance }} on {{ $value }} interfaces. Its addresses go to nodes whose gateway answers."
+            summary: A node's default gateway is unresponsive
+            description: "The default gateway does not reply to {{ $labels.instance }} on {{ $value }} interfaces. The node's addresses move to nodes whose gateway replies."
             runbook: docs/operations.md#alerts
         - alert: BerthFramesDropped
           expr: increase(berth_speaker_frames_total{what="receive-dropped"}[1h]) > 0
           labels: { severity: warning }
           annotations:
-            summary: More frames came than a speaker could read
-            description: "{{ $labels.instance }} lost ARP or neighbour discovery frames in the last hour: questions for its addresses may have had no answer."
+            summary: A speaker is receiving frames faster than it can read them
+            description: "{{ $labels.instance }} dropped ARP or NDP frames in the last hour. Some requests for its addresses may not have received a reply."
             runbook: docs/operations.md#alerts

@@ -1,5 +1,5 @@
-# Pod Security: "privileged", for the speaker alone. It lives in the node's network and opens packet sockets, and the
-# level "baseline" forbids both hostNetwork and NET_RAW. The controller would pass "restricted".
+# Only the speaker needs the "privileged" Pod Security level. It uses the host network and opens packet sockets, and
+# "baseline" forbids both hostNetwork and NET_RAW. The controller meets "restricted".
 apiVersion: v1
 kind: Namespace
 metadata:

@@ -20,7 +20,7 @@ metadata:
   name: berth-controller
   labels: { app.kubernetes.io/name: berth, app.kubernetes.io/component: controller }
 rules:
-  # Services: address and condition are written together, through the status; the spec is the user's alone.
+  # The controller writes a Service's address and condition in one status patch. It never modifies the spec.
   - apiGroups: [""]
     resources: [services]
     verbs: [get, list, watch]
@@ -30,35 +30,37 @@ rules:
   - apiGroups: [berth.dev]
     resources: [ippools]
     verbs: [get, list, watch]
-  # Status: counts and conditions. The objects themselves: finalizers of earlier versions are taken off.
+  # Patch IPPools to remove finalizers left by earlier versions, and their status to report counts and conditions.
   - apiGroups: [berth.dev]
     resources: [ippools]
     verbs: [patch]
   - apiGroups: [berth.dev]
     resources: [ippools/status]
     verbs: [patch]
-  # VirtualIPs: created when an address is given, changed when its Services do, deleted when it is taken back.
+  # A VirtualIP is created on allocation, patched when its Services change, and deleted on release.
   - apiGroups: [berth.dev]
     resources: [virtualips]
     verbs: [get, list, watch, create, patch, delete]
-  # One condition of its own on them: that the pool does not have the address any more.
+  # For the InPool condition, which reports that the pool no longer contains the address.
   - apiGroups: [berth.dev]
     resources: [virtualips/status]
     verbs: [patch]
-  # Nodes: their addresses are never given out, and an address whose holder's Node is gone needs nobody's silence any more.
-  # Namespaces: pools select them by their labels.
+  # Nodes: their addresses are never allocated, and once a holder's Node is deleted, the controller need not wait for it
+  # to stop announcing.
+  # Namespaces: pools select them by label.
   - apiGroups: [""]
     resources: [nodes, namespaces]
     verbs: [get, list, watch]
-  # ServiceCIDRs: their addresses are never allocated. Optional: without it only ClusterIPs are avoided.
+  # Addresses in ServiceCIDRs are never allocated. This rule is optional: without it, only ClusterIPs are avoided.
   - apiGroups: [networking.k8s.io]
     resources: [servicecidrs]
     verbs: [list, watch]
-  # EndpointSlices: not for the controller, but for `kubectl-berth explain`, which people run in its pod. They say where pods are, no more.
+  # Only for `kubectl-berth explain`, which users can run in the controller's pod. EndpointSlices reveal only where pods
+  # run.
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     verbs: [list]
-  # get and patch: what lasts is told in one event that goes on.
+  # get and patch let the controller update one Event for an ongoing problem.
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, get, patch]
@@ -78,7 +80,7 @@ metadata:
   name: berth-speaker
   labels: { app.kubernetes.io/name: berth, app.kubernetes.io/component: speaker }
 rules:
-  # VirtualIPs: speakers write the outcome of the election, which is status, and no verb on the spec.
+  # Speakers write the election result to the VirtualIP's status. They cannot modify the spec.
   - apiGroups: [berth.dev]
     resources: [virtualips]
     verbs: [get, list, watch]
@@ -104,8 +106,9 @@ roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: berth-s
 subjects:
   - { kind: ServiceAccount, name: berth-speaker, namespace: berth-system }
 ---
-# Leases live in this namespace only: the controllers' own, and one per speaker, which the controller reads to learn
-# that a holder is gone, and which subnets there are. Both programs write them by JSON patch.
+# Lease access is limited to this namespace. There is one Lease for controller leader election and one per speaker. The
+# controller reads the speakers' Leases to detect failed holders and to learn the nodes' subnets. Both components write
+# Leases with JSON patch.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

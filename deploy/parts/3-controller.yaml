@@ -1,5 +1,5 @@
-# The controller gives addresses. Two replicas, of which a Lease makes one active; while neither runs, every address
-# that was given goes on being answered.
+# The controller allocates addresses. It runs two replicas, with leader election through a Lease. Assigned addresses are
+# still announced while no replica is running.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -24,10 +24,10 @@ spec:
       priorityClassName: system-cluster-critical
       terminationGracePeriodSeconds: 30
       nodeSelector: { kubernetes.io/os: linux }
-      # A cluster may be its control plane and nothing else.
+      # Some clusters have only control plane nodes.
       tolerations:
         - { key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule }
-      # Apart where there are two nodes, together where there is one.
+      # Spread the replicas across nodes, but allow both on a single-node cluster.
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -45,7 +45,8 @@ spec:
         - name: controller
           image: localhost/berth:dev
           imagePullPolicy: IfNotPresent
-          # V8 sizes its heap by the node's memory. These hold it down (docs/operations.md), for a tenth to a fifth more processor time.
+          # V8 sizes its heap from the node's memory. These flags limit it, at a cost of 10-20% more CPU time
+          # (docs/operations.md).
           command:
             - /usr/local/bin/node
             - --optimize-for-size
@@ -60,7 +61,7 @@ spec:
             - { name: BERTH_STARTUP_SOCKET, valueFrom: { fieldRef: { fieldPath: metadata.uid } } }
           # Lets `kubectl berth doctor` show why the container exited.
           terminationMessagePolicy: FallbackToLogsOnError
-          # Passes once this pod could take over, like the speaker's.
+          # Succeeds once this pod is able to take over, like the speaker's startup probe.
           startupProbe:
             exec:
               command:

@@ -1,5 +1,5 @@
-# The speaker answers for addresses. One on every node that clients could reach, control plane included; pools say
-# which of them may announce what (spec.l2.nodeSelector).
+# The speaker announces addresses by ARP and NDP. It runs on every node that clients might reach, including control
+# plane nodes. Each IPPool's spec.l2.nodeSelector controls which nodes may announce its addresses.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -9,8 +9,8 @@ metadata:
 spec:
   selector:
     matchLabels: { app.kubernetes.io/name: berth, app.kubernetes.io/component: speaker }
-  # An update moves no address: the new speaker of a node runs beside the old one and takes over from it. That needs
-  # maxSurge, and maxSurge needs a pod without declared ports, since both share the node's.
+  # A rolling update does not move addresses: the new speaker starts next to the old one and takes over from it. This
+  # requires maxSurge, so the pod must not declare ports: both pods share the host network.
   updateStrategy:
     type: RollingUpdate
     rollingUpdate: { maxSurge: 1, maxUnavailable: 0 }
@@ -23,12 +23,12 @@ spec:
       enableServiceLinks: false
       priorityClassName: system-node-critical
       hostNetwork: true
-      # The node's own resolver: a speaker must not depend on the cluster's DNS, which may be down when it is needed.
+      # Use the node's resolver. Cluster DNS may be down just when the speaker is needed.
       dnsPolicy: Default
-      # Time to hand every address over.
+      # Allows time to hand over all addresses.
       terminationGracePeriodSeconds: 30
       nodeSelector: { kubernetes.io/os: linux }
-      # A node that is not ready, or drained, may still be the one that answers.
+      # A node that is NotReady or drained may still have to announce addresses.
       tolerations:
         - { operator: Exists }
       securityContext:
@@ -37,7 +37,8 @@ spec:
         - name: speaker
           image: localhost/berth:dev
           imagePullPolicy: IfNotPresent
-          # As the controller's. Compacting gives back the pages that a burst has left half empty. Small semi-spaces also keep each collection short.
+          # Limit the V8 heap, as for the controller. Compaction frees pages left half empty by a load spike. Small
+          # semi-spaces also keep garbage collection pauses short.
           command:
             - /usr/local/bin/node
             - --optimize-for-size
@@ -53,8 +54,9 @@ spec:
             - { name: BERTH_STARTUP_SOCKET, valueFrom: { fieldRef: { fieldPath: metadata.uid } } }
           # Lets `kubectl berth doctor` show why the container exited.
           terminationMessagePolicy: FallbackToLogsOnError
-          # Passes once this pod itself could take over, so a broken update stalls while the old speakers keep serving.
-          # Each attempt waits up to 20 s. Restarts are thus 20 minutes apart, and an API outage builds up no back-off.
+          # Succeeds once this pod is able to take over, so a broken rollout stalls while the old speakers keep
+          # announcing. Each attempt waits up to 20 s, so restarts are 20 minutes apart and an API server outage builds
+          # up no restart back-off.
           startupProbe:
             exec:
               command:
@@ -77,13 +79,13 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # No limit on the processor: a speaker that is throttled falls silent.
+          # No CPU limit, because a throttled speaker stops replying.
           resources:
             requests: { cpu: 50m, memory: 96Mi }
             limits: { memory: 320Mi }
           securityContext:
-            # Kubernetes gives capabilities to root only (no ambient ones), so this is root with everything taken away
-            # except NET_RAW: packet sockets, and nothing of the node's configuration.
+            # Kubernetes does not support ambient capabilities, so the speaker must run as root to get NET_RAW. All
+            # other capabilities are dropped: it can open packet sockets but cannot change the node's configuration.
             runAsUser: 0
             runAsGroup: 0
             allowPrivilegeEscalation: false

@@ -1,5 +1,6 @@
-# When the API server has more to do than it can, renewals do not wait behind the requests of other service accounts: a speaker whose renewals
-# come too late is taken for dead. Both priority levels are Kubernetes' own; the kubelets' renewals are in node-high as well.
+# These FlowSchemas keep Lease renewals from queueing behind other service accounts' requests when the API server is
+# overloaded. A speaker that renews too late is considered failed. Both priority levels are built into Kubernetes, and
+# kubelet Lease renewals also use node-high.
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: FlowSchema
 metadata:
@@ -7,7 +8,7 @@ metadata:
   labels: { app.kubernetes.io/name: berth, app.kubernetes.io/component: controller }
 spec:
   priorityLevelConfiguration: { name: leader-election }
-  # Before Kubernetes' schema service-accounts, 9000, which takes all that is left.
+  # Must match before the built-in service-accounts FlowSchema (9000), which catches all remaining requests.
   matchingPrecedence: 1000
   rules:
     - subjects:

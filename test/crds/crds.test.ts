@@ -36,7 +36,25 @@ function comparesAddresses(rule: string): boolean {
   return new RegExp(`${address}\\s*[!=]=|[!=]=\\s*${address}`).test(text);
 }
 
+/** Returns the path of every property, at any depth, that has no description. */
+function undescribedProperties(schema: Schema, path = ""): readonly string[] {
+  if (schema.items !== undefined) return undescribedProperties(schema.items, `${path}[]`);
+  return Object.entries(schema.properties ?? {}).flatMap(([name, child]) => [
+    ...(child.description?.trim() ? [] : [`${path}.${name}`]),
+    ...undescribedProperties(child, `${path}.${name}`),
+  ]);
+}
+
 describe("CRDs and model", () => {
+  test.each([
+    { crd: pool, kind: "IPPool" },
+    { crd: vip, kind: "VirtualIP" },
+  ])("every field of $kind has a description for kubectl explain", ({ crd }) => {
+    expect(schemaOf(crd).description).toBeTruthy();
+    // The API server rejects a CRD that describes metadata.
+    expect(undescribedProperties(schemaOf(crd))).toEqual([".metadata"]);
+  });
+
   test.each([
     { crd: pool, kind: "IPPool", short: "ipp" },
     { crd: vip, kind: "VirtualIP", short: "vip" },

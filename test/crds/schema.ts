@@ -5,6 +5,7 @@ import type { Json } from "../../lib/model/decode.ts";
 
 export interface Schema {
   readonly type: "object" | "array" | "string" | "integer" | "boolean";
+  readonly description?: string;
   readonly properties?: Readonly<Record<string, Schema>>;
   readonly additionalProperties?: Schema;
   readonly items?: Schema;

@@ -99,7 +99,7 @@ describe("the optional admission policy", () => {
       expect(status).toBe(422);
       expect(body).toContain("berth-speaker-holders");
     }
-    expect(refusals[0]?.body).toContain(`the speaker of node ${other} may write itself as the holder`);
+    expect(refusals[0]?.body).toContain(`speaker on node ${other} may only set its own node as the holder`);
     expect(refusals[3]?.body).toContain("not bound to a node");
   });
 

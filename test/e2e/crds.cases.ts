@@ -49,13 +49,13 @@ const refusedRanges: readonly (readonly [string, readonly string[]])[] = [
   ["10.0.0.1-", ["neither a CIDR"]],
   ["lan", ["'lan' is neither a CIDR such as 10.0.0.16/28 nor a range"]],
   ["", ["neither a CIDR"]],
-  ["10.0.0.200/24", ["'10.0.0.200/24' has host bits set", "/32 after it for one address"]],
-  ["fd99::1/64", ["'fd99::1/64' has host bits set", "/128 after it for one address"]],
+  ["10.0.0.200/24", ["'10.0.0.200/24' has host bits set", "/32 for a single address"]],
+  ["fd99::1/64", ["'fd99::1/64' has host bits set", "/128 for a single address"]],
   ["10.0.0.20-10.0.0.10", ["ends before it begins: swap the two addresses"]],
   ["10.0.1.0-10.0.0.255", ["ends before it begins"]],
   ["10.0.0.1-fd99::1", ["mixes IPv4 and IPv6"]],
-  ["::ffff:10.0.0.0/120", ["write IPv4 addresses in dotted form"]],
-  ["fe80::1%eth0-fe80::2%eth0", ["without a zone"]],
+  ["::ffff:10.0.0.0/120", ["use dotted decimal for IPv4"]],
+  ["fe80::1%eth0-fe80::2%eth0", ["zones are not allowed"]],
 ];
 
 /** As people type them: test/lib/address/typed.test.ts has what the controller makes of each. */
@@ -128,7 +128,10 @@ export const poolCases: readonly CrdCase[] = [
   ...unusableRanges.map((text) => ({
     name: `unusable: ${text}`,
     object: pool({ addresses: [text] }),
-    refusal: ["spec.addresses[0]", `'${text}' holds link-local, multicast, loopback or unspecified addresses`],
+    refusal: [
+      "spec.addresses[0]",
+      `'${text}' must not contain link-local, multicast, loopback or unspecified addresses`,
+    ],
   })),
   {
     name: "an IPv6 range in the wrong order is left to the condition Ready",
@@ -151,7 +154,7 @@ export const poolCases: readonly CrdCase[] = [
       addresses: ["10.1.0.0/24"],
       serviceSelector: { matchExpressions: [{ key: "expose", operator: "In" }] },
     }),
-    refusal: ["spec.serviceSelector.matchExpressions[0]", "In and NotIn need values"],
+    refusal: ["spec.serviceSelector.matchExpressions[0]", "must be non-empty for In and NotIn"],
   },
   { name: "no addresses", object: pool({ addresses: [] }), refusal: ["spec.addresses"] },
   { name: "addresses left out", object: pool({}), refusal: ["spec.addresses", "Required"] },
@@ -166,12 +169,12 @@ export const poolCases: readonly CrdCase[] = [
       addresses: ["10.1.0.0/24"],
       l2: { nodeSelector: { matchExpressions: [{ key: "rack", operator: "In" }] } },
     }),
-    refusal: ["spec.l2.nodeSelector.matchExpressions[0]", "In and NotIn need values"],
+    refusal: ["spec.l2.nodeSelector.matchExpressions[0]", "must be non-empty for In and NotIn"],
   },
   {
     name: "a preference for every node",
     object: pool({ addresses: ["10.1.0.0/24"], l2: { preferred: [{ weight: 1, selector: {} }] } }),
-    refusal: ["spec.l2.preferred[0].selector", "prefers every node to every other"],
+    refusal: ["spec.l2.preferred[0].selector", "must specify matchLabels or matchExpressions"],
   },
   {
     name: "a preference for whom",
@@ -198,22 +201,22 @@ export const virtualIpCases: readonly CrdCase[] = [
   {
     name: "another name",
     object: vip("10.99.0.201", "10.99.0.200"),
-    refusal: ["is not that of the address 10.99.0.200"],
+    refusal: ["must match spec.address 10.99.0.200"],
   },
   {
     name: "the short IPv6 name, which would be a second name for one address",
     object: vip("fd99--c8", "fd99::c8"),
-    refusal: ["the name 'fd99--c8' is not that of the address fd99::c8"],
+    refusal: ["metadata.name 'fd99--c8' must match spec.address fd99::c8"],
   },
   {
     name: "a name that is not fully written out",
     object: vip("fd99-0-0-0-0-0-0-c8", "fd99::c8"),
-    refusal: ["fully written out"],
+    refusal: ["fully expanded"],
   },
   {
     name: "the name of another IPv6 address",
     object: vip("fd99-0000-0000-0000-0000-0000-0000-00c9", "fd99::c8"),
-    refusal: ["is not that of the address fd99::c8"],
+    refusal: ["must match spec.address fd99::c8"],
   },
   {
     name: "not canonical: upper case",
@@ -225,22 +228,22 @@ export const virtualIpCases: readonly CrdCase[] = [
     object: vip("fd99-0000-0000-0000-0000-0000-0000-00c8", "fd99:0::c8"),
     refusal: ["'fd99:0::c8' is not canonical"],
   },
-  { name: "v4-mapped", object: vip("x", "::ffff:10.0.0.1"), refusal: ["write an IPv4 address in dotted form"] },
-  { name: "link-local", object: vip("169.254.1.1", "169.254.1.1"), refusal: ["cannot belong to a Service"] },
+  { name: "v4-mapped", object: vip("x", "::ffff:10.0.0.1"), refusal: ["use dotted decimal for IPv4"] },
+  { name: "link-local", object: vip("169.254.1.1", "169.254.1.1"), refusal: ["must not be a link-local"] },
   {
     name: "link-local IPv6",
     object: vip("fe80-0000-0000-0000-0000-0000-0000-0001", "fe80::1"),
-    refusal: ["cannot belong to a Service"],
+    refusal: ["must not be a link-local"],
   },
-  { name: "multicast", object: vip("224.0.0.9", "224.0.0.9"), refusal: ["cannot belong to a Service"] },
-  { name: "a zone", object: vip("x", "fe80::1%eth0"), refusal: ["write it without a zone"] },
+  { name: "multicast", object: vip("224.0.0.9", "224.0.0.9"), refusal: ["must not be a link-local"] },
+  { name: "a zone", object: vip("x", "fe80::1%eth0"), refusal: ["zones are not allowed"] },
   { name: "no address", object: vip("lan", "lan"), refusal: ["'lan' is not an IP address"] },
 ];
 
 const since = "2026-11-01T10:00:00Z";
-const epochRefusal = ["status.holder changes only with a higher epoch"];
-const inUseRefusal = ["inUseBefore is never added or changed later"];
-const removalRefusal = ["status.holder is never removed"];
+const epochRefusal = ["status.holder can only change with a higher epoch"];
+const inUseRefusal = ["inUseBefore cannot be added or changed"];
+const removalRefusal = ["status.holder cannot be removed"];
 
 /** The nodes named in the stories are none of the lab: its speakers act on records that name them. */
 function holder(node: string, epoch: number): CrdStep["patch"] {
@@ -275,7 +278,7 @@ export const stories: readonly CrdStory[] = [
     name: "the address of a VirtualIP never changes",
     object: vip("10.99.0.202", "10.99.0.202"),
     steps: [
-      { patch: { spec: { address: "10.99.0.203" } }, subresource: "", refusal: ["never changes (was 10.99.0.202)"] },
+      { patch: { spec: { address: "10.99.0.203" } }, subresource: "", refusal: ["is immutable (was 10.99.0.202)"] },
       { patch: { spec: { pool: "other" } }, subresource: "", refusal: undefined },
       // status is not writable here, so this changes nothing and is no way around the rule.
       { patch: { status: null }, subresource: "", refusal: undefined },

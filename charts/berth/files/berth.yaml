@@ -1,8 +1,8 @@
 # Berth: everything it takes to run, except an IPPool (examples/first-pool.yaml).
 # Made by `make manifest` from crds/ and deploy/parts/; change those. The image is the one `make image` builds.
 ---
-# Pod Security: "privileged", for the speaker alone. It lives in the node's network and opens packet sockets, and the
-# level "baseline" forbids both hostNetwork and NET_RAW. The controller would pass "restricted".
+# Only the speaker needs the "privileged" Pod Security level. It uses the host network and opens packet sockets, and
+# "baseline" forbids both hostNetwork and NET_RAW. The controller meets "restricted".
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -33,7 +33,7 @@ spec:
       subresources:
         status: {}
       additionalPrinterColumns:
-        - { name: ADDRESSES, type: string, jsonPath: .status.addresses, description: The ranges that the pool gives out }
+        - { name: ADDRESSES, type: string, jsonPath: .status.addresses, description: Address ranges of the pool }
         - { name: IPV4 ASSIGNED, type: integer, jsonPath: .status.assignedIPv4 }
         - { name: IPV4 AVAILABLE, type: integer, jsonPath: .status.availableIPv4 }
         - { name: IPV6 ASSIGNED, type: integer, jsonPath: .status.assignedIPv6 }
@@ -43,19 +43,29 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: A set of addresses that Berth gives to Services of type LoadBalancer and announces on the local network.
+          description: >-
+            IPPool is a set of IP addresses that Berth assigns to Services of type LoadBalancer and announces on the
+            local network by ARP or NDP.
           required: [spec]
           properties:
-            apiVersion: { type: string }
-            kind: { type: string }
+            apiVersion:
+              type: string
+              description: Versioned schema of this representation of the object.
+            kind:
+              type: string
+              description: REST resource that this object represents.
             metadata: { type: object }
             spec:
               type: object
+              description: Defines the pool's addresses, which Services may use them, and which nodes announce them.
               required: [addresses]
               properties:
                 addresses:
                   type: array
-                  description: "What the pool gives out, lowest first: CIDRs (10.0.0.16/28) or ranges (10.0.0.200-10.0.0.220), IPv4 and IPv6 mixed. The first address of an IPv6 /64 is left out: it is its routers' own."
+                  description: >-
+                    CIDRs (10.0.0.16/28) or ranges (10.0.0.200-10.0.0.220) to allocate from, lowest address first. IPv4
+                    and IPv6 can be mixed. The first address of an IPv6 /64 is skipped, because it is the subnet-router
+                    anycast address.
                   minItems: 1
                   maxItems: 1024
                   x-kubernetes-list-type: atomic
@@ -63,170 +73,209 @@ spec:
                     type: string
                     maxLength: 90
                     x-kubernetes-validations:
-                      # Several ranges in one text, quotes and the like are read by the controller, which says in the condition Ready what is wrong.
+                      # Entries with several ranges, quotes or similar pass this rule. The controller parses them and
+                      # reports errors in the Ready condition.
                       - rule: >-
                           self.trim().matches('[^0-9a-zA-Z:.%/ -]|[0-9a-fA-F] +[0-9a-fA-F]') || (self.contains('-')
                           ? (self.indexOf('-') == self.lastIndexOf('-') && isIP(self.split('-')[0].trim())
                           && (isIP(self.split('-')[1].trim()) || self.split('-')[1].trim().matches('^[0-9a-fA-F]{1,4}$')))
                           : (isCIDR(self.trim()) || isIP(self.trim())))
-                        message: "write a CIDR such as 10.0.0.16/28 or a range such as 10.0.0.200-10.0.0.220"
+                        message: "must be a CIDR such as 10.0.0.16/28 or a range such as 10.0.0.200-10.0.0.220"
                         messageExpression: >-
                           "'" + self.trim() + "' is neither a CIDR such as 10.0.0.16/28 nor a range such as 10.0.0.200-10.0.0.220"
-                          + (self.contains('%') ? ": write the addresses without a zone" : "")
-                          + (self.startsWith('::ffff:') ? ": write IPv4 addresses in dotted form" : "")
-                      # `in [x]` says `== x`: Kubernetes 1.31 has no bound for the cost of comparing two addresses, and refuses the CRD.
+                          + (self.contains('%') ? ": zones are not allowed" : "")
+                          + (self.startsWith('::ffff:') ? ": use dotted decimal for IPv4" : "")
+                      # `in [x]` means `== x`. Kubernetes 1.31 cannot bound the cost of comparing two addresses with ==,
+                      # and would reject the CRD.
                       - rule: "!isCIDR(self) || cidr(self) in [cidr(self).masked()]"
-                        message: "the network has host bits set: write its first address before the '/'"
+                        message: "must not have host bits set: use the network address before the '/'"
                         messageExpression: >-
-                          "'" + self + "' has host bits set: write the first address of the network before the '/', or /"
-                          + (self.contains(':') ? "128" : "32") + " after it for one address"
+                          "'" + self + "' has host bits set: use the network address before the '/', or /"
+                          + (self.contains(':') ? "128" : "32") + " for a single address"
                       - rule: >-
                           !self.contains('-') || !isIP(self.split('-')[0].trim()) || !isIP(self.split('-')[1].trim())
                           || ip(self.split('-')[0].trim()).family() == ip(self.split('-')[1].trim()).family()
-                        message: "a range mixes IPv4 and IPv6: write one for each"
-                        messageExpression: "\"'\" + self + \"' mixes IPv4 and IPv6: write one range for each\""
-                      # The order of two IPv6 addresses is beyond CEL; the controller says it in the condition Ready.
+                        message: "must not mix IPv4 and IPv6: use a separate range for each"
+                        messageExpression: "\"'\" + self + \"' mixes IPv4 and IPv6: use one range per family\""
+                      # CEL cannot order IPv6 addresses. The controller reports a reversed IPv6 range in the Ready
+                      # condition.
                       - rule: >-
                           !self.contains('-') || self.contains(':') || !isIP(self.split('-')[0].trim()) || !isIP(self.split('-')[1].trim())
                           || int(self.split('-')[0].trim().split('.')[0]) * 16777216 + int(self.split('-')[0].trim().split('.')[1]) * 65536 + int(self.split('-')[0].trim().split('.')[2]) * 256 + int(self.split('-')[0].trim().split('.')[3]) * 1
                           <= int(self.split('-')[1].trim().split('.')[0]) * 16777216 + int(self.split('-')[1].trim().split('.')[1]) * 65536 + int(self.split('-')[1].trim().split('.')[2]) * 256 + int(self.split('-')[1].trim().split('.')[3]) * 1
-                        message: "a range ends before it begins: swap the two addresses"
+                        message: "must not end before it begins: swap the two addresses"
                         messageExpression: "\"'\" + self + \"' ends before it begins: swap the two addresses\""
                       - rule: >-
                           self.contains('-')
                           ? (!isIP(self.split('-')[0].trim()) || !isIP(self.split('-')[1].trim())
                           || (ip(self.split('-')[0].trim()).isGlobalUnicast() && ip(self.split('-')[1].trim()).isGlobalUnicast()))
                           : (!isCIDR(self) || cidr(self).ip().isGlobalUnicast())
-                        message: "these are link-local, multicast, loopback or unspecified addresses, which no Service can have"
-                        messageExpression: "\"'\" + self + \"' holds link-local, multicast, loopback or unspecified addresses, which no Service can have\""
+                        message: "must not contain link-local, multicast, loopback or unspecified addresses"
+                        messageExpression: "\"'\" + self + \"' must not contain link-local, multicast, loopback or unspecified addresses\""
                 excluded:
                   type: array
-                  description: "Addresses inside the pool that are never given out: same syntax."
+                  description: Addresses in the pool that are never allocated. Same syntax as addresses.
                   maxItems: 1024
                   x-kubernetes-list-type: atomic
                   items:
                     type: string
                     maxLength: 90
                     x-kubernetes-validations:
-                      # Several ranges in one text, quotes and the like are read by the controller, which says in the condition Ready what is wrong.
+                      # Entries with several ranges, quotes or similar pass this rule. The controller parses them and
+                      # reports errors in the Ready condition.
                       - rule: >-
                           self.trim().matches('[^0-9a-zA-Z:.%/ -]|[0-9a-fA-F] +[0-9a-fA-F]') || (self.contains('-')
                           ? (self.indexOf('-') == self.lastIndexOf('-') && isIP(self.split('-')[0].trim())
                           && (isIP(self.split('-')[1].trim()) || self.split('-')[1].trim().matches('^[0-9a-fA-F]{1,4}$')))
                           : (isCIDR(self.trim()) || isIP(self.trim())))
-                        message: "write a CIDR such as 10.0.0.16/28 or a range such as 10.0.0.200-10.0.0.220"
+                        message: "must be a CIDR such as 10.0.0.16/28 or a range such as 10.0.0.200-10.0.0.220"
                         messageExpression: >-
                           "'" + self.trim() + "' is neither a CIDR such as 10.0.0.16/28 nor a range such as 10.0.0.200-10.0.0.220"
-                          + (self.contains('%') ? ": write the addresses without a zone" : "")
-                          + (self.startsWith('::ffff:') ? ": write IPv4 addresses in dotted form" : "")
-                      # `in [x]` says `== x`: Kubernetes 1.31 has no bound for the cost of comparing two addresses, and refuses the CRD.
+                          + (self.contains('%') ? ": zones are not allowed" : "")
+                          + (self.startsWith('::ffff:') ? ": use dotted decimal for IPv4" : "")
+                      # `in [x]` means `== x`. Kubernetes 1.31 cannot bound the cost of comparing two addresses with ==,
+                      # and would reject the CRD.
                       - rule: "!isCIDR(self) || cidr(self) in [cidr(self).masked()]"
-                        message: "the network has host bits set: write its first address before the '/'"
+                        message: "must not have host bits set: use the network address before the '/'"
                         messageExpression: >-
-                          "'" + self + "' has host bits set: write the first address of the network before the '/', or /"
-                          + (self.contains(':') ? "128" : "32") + " after it for one address"
+                          "'" + self + "' has host bits set: use the network address before the '/', or /"
+                          + (self.contains(':') ? "128" : "32") + " for a single address"
                       - rule: >-
                           !self.contains('-') || !isIP(self.split('-')[0].trim()) || !isIP(self.split('-')[1].trim())
                           || ip(self.split('-')[0].trim()).family() == ip(self.split('-')[1].trim()).family()
-                        message: "a range mixes IPv4 and IPv6: write one for each"
-                        messageExpression: "\"'\" + self + \"' mixes IPv4 and IPv6: write one range for each\""
-                      # The order of two IPv6 addresses is beyond CEL; the controller says it in the condition Ready.
+                        message: "must not mix IPv4 and IPv6: use a separate range for each"
+                        messageExpression: "\"'\" + self + \"' mixes IPv4 and IPv6: use one range per family\""
+                      # CEL cannot order IPv6 addresses. The controller reports a reversed IPv6 range in the Ready
+                      # condition.
                       - rule: >-
                           !self.contains('-') || self.contains(':') || !isIP(self.split('-')[0].trim()) || !isIP(self.split('-')[1].trim())
                           || int(self.split('-')[0].trim().split('.')[0]) * 16777216 + int(self.split('-')[0].trim().split('.')[1]) * 65536 + int(self.split('-')[0].trim().split('.')[2]) * 256 + int(self.split('-')[0].trim().split('.')[3]) * 1
                           <= int(self.split('-')[1].trim().split('.')[0]) * 16777216 + int(self.split('-')[1].trim().split('.')[1]) * 65536 + int(self.split('-')[1].trim().split('.')[2]) * 256 + int(self.split('-')[1].trim().split('.')[3]) * 1
-                        message: "a range ends before it begins: swap the two addresses"
+                        message: "must not end before it begins: swap the two addresses"
                         messageExpression: "\"'\" + self + \"' ends before it begins: swap the two addresses\""
                 autoAssign:
                   type: boolean
+                  description: >-
+                    If false, only Services that request this pool (annotation berth.dev/pool) or one of its addresses
+                    (berth.dev/ips) are assigned an address from it.
                   default: true
-                  description: "false: only Services that ask for this pool (annotation berth.dev/pool) or for one of its addresses (berth.dev/ips) get one."
                 avoidBuggyIPs:
                   type: boolean
+                  description: If true, skips IPv4 addresses ending in .0 or .255, which some old equipment rejects.
                   default: false
-                  description: Skips IPv4 addresses that end in .0 or .255, which some old equipment refuses.
                 priority:
                   type: integer
+                  description: >-
+                    Order in which pools are used: lowest value first, unset last. Ties go to a pool with autoAssign
+                    false that lies inside a larger pool, then to pools restricted to certain namespaces or Services,
+                    then by name.
                   format: int32
                   minimum: 1
-                  description: "Which pool comes first: 1 before 2, pools without a priority last. At the same priority a pool without autoAssign inside a larger one comes first, then pools that only some may draw from, then the name decides."
                 namespaces:
                   type: array
-                  description: "Namespaces whose Services may draw from the pool. With namespaceSelector one of the two is enough; with neither every namespace may."
+                  description: >-
+                    Namespaces whose Services may use the pool, in addition to those matching namespaceSelector. If
+                    neither is set, all namespaces may use it.
                   maxItems: 1024
                   x-kubernetes-list-type: atomic
                   items: { type: string, minLength: 1, maxLength: 63 }
                 namespaceSelector:
                   type: object
-                  description: "Namespaces whose Services may draw from the pool, by their labels."
+                  description: Selects the namespaces whose Services may use the pool, in addition to those listed in namespaces.
                   x-kubernetes-map-type: atomic
                   properties:
                     matchLabels:
                       type: object
+                      description: Labels that an object must have. All of matchLabels and matchExpressions must match.
                       maxProperties: 128
                       additionalProperties: { type: string, maxLength: 63 }
                     matchExpressions:
                       type: array
+                      description: Label selector requirements. All of them must match.
                       maxItems: 64
                       x-kubernetes-list-type: atomic
                       items:
                         type: object
                         required: [key, operator]
                         properties:
-                          key: { type: string, minLength: 1, maxLength: 317 }
-                          operator: { type: string, enum: [In, NotIn, Exists, DoesNotExist] }
+                          key:
+                            type: string
+                            description: Label key that the requirement applies to.
+                            minLength: 1
+                            maxLength: 317
+                          operator:
+                            type: string
+                            description: Relationship of the key to the values. One of In, NotIn, Exists or DoesNotExist.
+                            enum: [In, NotIn, Exists, DoesNotExist]
                           values:
                             type: array
+                            description: Label values. Must be non-empty for In and NotIn, and empty for Exists and DoesNotExist.
                             maxItems: 256
                             x-kubernetes-list-type: atomic
                             items: { type: string, maxLength: 63 }
                         x-kubernetes-validations:
                           - rule: "self.operator in ['In', 'NotIn'] == (has(self.values) && self.values.size() > 0)"
-                            message: operators In and NotIn need values; Exists and DoesNotExist take none
+                            message: values must be non-empty for In and NotIn, and empty for Exists and DoesNotExist
                 serviceSelector:
                   type: object
-                  description: "Services that may draw from the pool, by their labels; the namespace must be allowed as well."
+                  description: Selects the Services that may use the pool. Their namespace must also be allowed.
                   x-kubernetes-map-type: atomic
                   properties:
                     matchLabels:
                       type: object
+                      description: Labels that an object must have. All of matchLabels and matchExpressions must match.
                       maxProperties: 128
                       additionalProperties: { type: string, maxLength: 63 }
                     matchExpressions:
                       type: array
+                      description: Label selector requirements. All of them must match.
                       maxItems: 64
                       x-kubernetes-list-type: atomic
                       items:
                         type: object
                         required: [key, operator]
                         properties:
-                          key: { type: string, minLength: 1, maxLength: 317 }
-                          operator: { type: string, enum: [In, NotIn, Exists, DoesNotExist] }
+                          key:
+                            type: string
+                            description: Label key that the requirement applies to.
+                            minLength: 1
+                            maxLength: 317
+                          operator:
+                            type: string
+                            description: Relationship of the key to the values. One of In, NotIn, Exists or DoesNotExist.
+                            enum: [In, NotIn, Exists, DoesNotExist]
                           values:
                             type: array
+                            description: Label values. Must be non-empty for In and NotIn, and empty for Exists and DoesNotExist.
                             maxItems: 256
                             x-kubernetes-list-type: atomic
                             items: { type: string, maxLength: 63 }
                         x-kubernetes-validations:
                           - rule: "self.operator in ['In', 'NotIn'] == (has(self.values) && self.values.size() > 0)"
-                            message: operators In and NotIn need values; Exists and DoesNotExist take none
+                            message: values must be non-empty for In and NotIn, and empty for Exists and DoesNotExist
                 quota:
                   type: integer
+                  description: Maximum number of addresses from this pool per namespace. A shared address counts once.
                   format: int32
                   minimum: 1
-                  description: How many addresses of the pool the Services of one namespace may hold; one that several of them share counts once.
                 sharing:
                   type: string
+                  description: >-
+                    Whether Services that share an address (annotation berth.dev/sharing-key) must be in one namespace
+                    (SameNamespace) or not (AcrossNamespaces).
                   enum: [SameNamespace, AcrossNamespaces]
                   default: SameNamespace
-                  description: Whether Services of several namespaces may share an address of the pool (annotation berth.dev/sharing-key), or only those of one.
                 l2:
                   type: object
-                  description: "Who announces the addresses, and where. Absent: every node that has an interface in the address's subnet."
+                  description: >-
+                    Controls which nodes and interfaces announce the addresses. By default, any node with an interface
+                    in the address's subnet may announce it.
                   properties:
                     interfaces:
                       type: array
-                      description: "Names or globs of interfaces (eth0, en*). Absent: the interface whose connected subnet contains the address."
+                      description: >-
+                        Names or globs of the interfaces to announce on (eth0, en*). Defaults to the interface whose
+                        connected subnet contains the address.
                       maxItems: 64
                       x-kubernetes-list-type: atomic
                       items:
@@ -235,101 +284,158 @@ spec:
                         maxLength: 32
                         x-kubernetes-validations:
                           - rule: "!self.contains('/') && !self.trim().contains(' ')"
-                            message: "write an interface name or glob such as eth0 or en*"
+                            message: "must be an interface name or glob such as eth0 or en*"
                             messageExpression: "\"'\" + self + \"' is not an interface name or glob such as eth0 or en*\""
                     nodeSelector:
                       type: object
-                      description: "Nodes that may announce, by their labels. Absent: every node."
+                      description: Selects the nodes that may announce. Defaults to all nodes.
                       x-kubernetes-map-type: atomic
                       properties:
                         matchLabels:
                           type: object
+                          description: Labels that an object must have. All of matchLabels and matchExpressions must match.
                           maxProperties: 128
                           additionalProperties: { type: string, maxLength: 63 }
                         matchExpressions:
                           type: array
+                          description: Label selector requirements. All of them must match.
                           maxItems: 64
                           x-kubernetes-list-type: atomic
                           items:
                             type: object
                             required: [key, operator]
                             properties:
-                              key: { type: string, minLength: 1, maxLength: 317 }
-                              operator: { type: string, enum: [In, NotIn, Exists, DoesNotExist] }
+                              key:
+                                type: string
+                                description: Label key that the requirement applies to.
+                                minLength: 1
+                                maxLength: 317
+                              operator:
+                                type: string
+                                description: Relationship of the key to the values. One of In, NotIn, Exists or DoesNotExist.
+                                enum: [In, NotIn, Exists, DoesNotExist]
                               values:
                                 type: array
+                                description: Label values. Must be non-empty for In and NotIn, and empty for Exists and DoesNotExist.
                                 maxItems: 256
                                 x-kubernetes-list-type: atomic
                                 items: { type: string, maxLength: 63 }
                             x-kubernetes-validations:
                               - rule: "self.operator in ['In', 'NotIn'] == (has(self.values) && self.values.size() > 0)"
-                                message: operators In and NotIn need values; Exists and DoesNotExist take none
+                                message: values must be non-empty for In and NotIn, and empty for Exists and DoesNotExist
                     preferred:
                       type: array
                       description: >-
-                        Nodes that should announce, where there is a choice: the weights of all entries that take a node add up, and the largest sum
-                        comes first. A preferred node gets an address when it has been able to hold it for 30 s without a gap; each such move within two
-                        hours doubles that time, up to an hour.
+                        Node preferences. The eligible node with the highest sum of matching weights is preferred. An
+                        address moves to it once it has been continuously eligible for 30 seconds. Each such move within
+                        two hours doubles this delay, up to one hour.
                       maxItems: 32
                       x-kubernetes-list-type: atomic
                       items:
                         type: object
                         required: [weight, selector]
                         properties:
-                          weight: { type: integer, minimum: 1, maximum: 100 }
+                          weight:
+                            type: integer
+                            description: Weight added to each node that matches the selector, from 1 to 100.
+                            minimum: 1
+                            maximum: 100
                           selector:
                             type: object
-                            description: The nodes that the weight is for, by their labels.
+                            description: Selects the nodes that the weight applies to. Must not be empty.
                             x-kubernetes-map-type: atomic
                             properties:
                               matchLabels:
                                 type: object
+                                description: Labels that an object must have. All of matchLabels and matchExpressions must match.
                                 maxProperties: 128
                                 additionalProperties: { type: string, maxLength: 63 }
                               matchExpressions:
                                 type: array
+                                description: Label selector requirements. All of them must match.
                                 maxItems: 64
                                 x-kubernetes-list-type: atomic
                                 items:
                                   type: object
                                   required: [key, operator]
                                   properties:
-                                    key: { type: string, minLength: 1, maxLength: 317 }
-                                    operator: { type: string, enum: [In, NotIn, Exists, DoesNotExist] }
+                                    key:
+                                      type: string
+                                      description: Label key that the requirement applies to.
+                                      minLength: 1
+                                      maxLength: 317
+                                    operator:
+                                      type: string
+                                      description: Relationship of the key to the values. One of In, NotIn, Exists or DoesNotExist.
+                                      enum: [In, NotIn, Exists, DoesNotExist]
                                     values:
                                       type: array
+                                      description: >-
+                                        Label values. Must be non-empty for In and NotIn, and empty for Exists and
+                                        DoesNotExist.
                                       maxItems: 256
                                       x-kubernetes-list-type: atomic
                                       items: { type: string, maxLength: 63 }
                                   x-kubernetes-validations:
                                     - rule: "self.operator in ['In', 'NotIn'] == (has(self.values) && self.values.size() > 0)"
-                                      message: operators In and NotIn need values; Exists and DoesNotExist take none
+                                      message: values must be non-empty for In and NotIn, and empty for Exists and DoesNotExist
                             x-kubernetes-validations:
                               - rule: "(has(self.matchLabels) && self.matchLabels.size() > 0) || (has(self.matchExpressions) && self.matchExpressions.size() > 0)"
-                                message: "a selector without matchLabels and matchExpressions prefers every node to every other: name the nodes that should announce"
+                                message: "must specify matchLabels or matchExpressions: an empty selector matches all nodes, so it prefers none"
             status:
               type: object
-              # Who waits for a pool to be ready, such as Flux, takes one without a status for ready.
+              description: >-
+                Observed state of the pool, written by the controller. The condition types are Ready, Retained and
+                Quarantined.
+              # Without this default, tools that wait for readiness, such as Flux, treat a pool with no status as ready.
               default: { observedGeneration: -1 }
               properties:
-                observedGeneration: { type: integer, format: int64 }
+                observedGeneration:
+                  type: integer
+                  description: The metadata.generation that this status is based on, or -1 until the controller has processed the pool.
+                  format: int64
                 addresses:
                   type: string
+                  description: spec.addresses as one normalised string, for display by kubectl get.
                   maxLength: 96000
-                  description: spec.addresses in one text and normal form, for the column of kubectl.
-                totalIPv4: { type: integer, format: int64, description: "Addresses that the pool gives out: without the excluded ones, those of Nodes and those that another pool has. All counts stop at 9007199254740991 (2^53 - 1)." }
-                totalIPv6: { type: integer, format: int64 }
-                assignedIPv4: { type: integer, format: int64, description: "VirtualIPs of this pool, those still being released included." }
-                assignedIPv6: { type: integer, format: int64 }
-                availableIPv4: { type: integer, format: int64, description: Addresses that the pool could give out now. }
-                availableIPv6: { type: integer, format: int64 }
+                totalIPv4:
+                  type: integer
+                  description: >-
+                    Number of allocatable IPv4 addresses. Does not count excluded addresses, reserved ones such as Node
+                    addresses, or those that belong to another pool. All counts are capped at 9007199254740991 (2^53 -
+                    1).
+                  format: int64
+                totalIPv6:
+                  type: integer
+                  description: >-
+                    Number of allocatable IPv6 addresses. Does not count excluded addresses, reserved ones such as Node
+                    addresses, or those that belong to another pool. All counts are capped at 9007199254740991 (2^53 -
+                    1).
+                  format: int64
+                assignedIPv4:
+                  type: integer
+                  description: Number of IPv4 VirtualIPs from this pool, including those still being released.
+                  format: int64
+                assignedIPv6:
+                  type: integer
+                  description: Number of IPv6 VirtualIPs from this pool, including those still being released.
+                  format: int64
+                availableIPv4:
+                  type: integer
+                  description: Number of IPv4 addresses currently available for allocation.
+                  format: int64
+                availableIPv6:
+                  type: integer
+                  description: Number of IPv6 addresses currently available for allocation.
+                  format: int64
                 lastValidSpec:
                   type: object
+                  description: Last valid spec, which stays in effect while the current spec is invalid. Only set during that time.
                   x-kubernetes-preserve-unknown-fields: true
                   x-kubernetes-map-type: atomic
-                  description: "The spec that stays in force while the present one cannot be followed; only then is it here."
                 conditions:
                   type: array
+                  description: Latest observations of the object's state, one per condition type.
                   maxItems: 16
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys: [type]
@@ -337,12 +443,30 @@ spec:
                     type: object
                     required: [type, status, reason, message, lastTransitionTime]
                     properties:
-                      type: { type: string, maxLength: 316 }
-                      status: { type: string, enum: ["True", "False", "Unknown"] }
-                      reason: { type: string, maxLength: 1024 }
-                      message: { type: string, maxLength: 32768 }
-                      lastTransitionTime: { type: string, format: date-time }
-                      observedGeneration: { type: integer, format: int64 }
+                      type:
+                        type: string
+                        description: Type of the condition, in CamelCase.
+                        maxLength: 316
+                      status:
+                        type: string
+                        description: Status of the condition. One of True, False or Unknown.
+                        enum: ["True", "False", "Unknown"]
+                      reason:
+                        type: string
+                        description: Machine-readable reason for the current status, in CamelCase.
+                        maxLength: 1024
+                      message:
+                        type: string
+                        description: Human-readable details about the current status.
+                        maxLength: 32768
+                      lastTransitionTime:
+                        type: string
+                        description: Time at which the condition last changed from one status to another.
+                        format: date-time
+                      observedGeneration:
+                        type: integer
+                        description: The metadata.generation that the condition is based on.
+                        format: int64
 ---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -378,115 +502,172 @@ spec:
         openAPIV3Schema:
           type: object
           description: >-
-            One address in use, written by the controller and held by a speaker. The name is the address, so the API server refuses to
-            hand one address out twice. There is no need to write one by hand.
+            VirtualIP is one allocated IP address. The controller creates it, and the speaker on one node (the holder)
+            announces it. It is named after the address, so the API server prevents duplicate allocations. You do not
+            need to create VirtualIPs yourself.
           required: [spec]
           x-kubernetes-validations:
-            # `in [x]` says `== x`: Kubernetes 1.31 has no bound for the cost of comparing two addresses, and refuses the CRD.
+            # `in [x]` means `== x`. Kubernetes 1.31 cannot bound the cost of comparing two addresses with ==, and would
+            # reject the CRD.
             - rule: >-
                 !isIP(self.spec.address) || (self.spec.address.contains(':')
                 ? (self.metadata.name.matches('^([0-9a-f]{4}-){7}[0-9a-f]{4}$') && ip(self.metadata.name.replace('-', ':')) in [ip(self.spec.address)])
                 : self.metadata.name == self.spec.address)
-              message: "the name is not that of the address"
+              message: "metadata.name must match spec.address"
               messageExpression: >-
-                "the name '" + self.metadata.name + "' is not that of the address " + self.spec.address
-                + ": the name is the address, IPv6 fully written out with '-' for ':' (fd99-0000-0000-0000-0000-0000-0000-0001)"
-            # The two rules of the election that the API server itself keeps. They stand at the root because `status: null` would bypass them below.
+                "metadata.name '" + self.metadata.name + "' must match spec.address " + self.spec.address
+                + ": for IPv6, use the fully expanded address with '-' for ':' (fd99-0000-0000-0000-0000-0000-0000-0001)"
+            # The API server enforces these two election rules. They are at the root because `status: null` would bypass
+            # rules placed under status.
             - rule: "!has(oldSelf.status) || !has(oldSelf.status.holder) || (has(self.status) && has(self.status.holder))"
-              message: "status.holder is never removed once it was written: to release the address write node \"\" with a higher epoch"
+              message: "status.holder cannot be removed once set: to release the address, set node to \"\" with a higher epoch"
             - rule: >-
                 !has(oldSelf.status) || !has(oldSelf.status.holder) || !has(self.status) || !has(self.status.holder)
                 || self.status.holder.epoch > oldSelf.status.holder.epoch
                 || (self.status.holder.epoch == oldSelf.status.holder.epoch && self.status.holder.node == oldSelf.status.holder.node)
-              message: "status.holder changes only with a higher epoch: somebody else was faster, read the object again"
+              message: "status.holder can only change with a higher epoch: the object has been modified, read it again and retry"
           properties:
-            apiVersion: { type: string }
-            kind: { type: string }
+            apiVersion:
+              type: string
+              description: Versioned schema of this representation of the object.
+            kind:
+              type: string
+              description: REST resource that this object represents.
             metadata: { type: object }
             spec:
               type: object
+              description: Describes the address, the Services that use it, and which nodes may announce it. Written by the controller.
               required: [address, pool, services]
               x-kubernetes-validations:
-                # The controller cannot know it from anything else, so what somebody else writes here it could not undo. It may go: a controller
-                # of a version that does not know it writes the spec without.
+                # The controller has no other source for inUseBefore, so it could not undo another client's change.
+                # Removal is allowed because an older controller that does not know the field writes the spec without
+                # it.
                 - rule: "!has(self.inUseBefore) || (has(oldSelf.inUseBefore) && self.inUseBefore == oldSelf.inUseBefore)"
-                  message: "inUseBefore is never added or changed later: it says how the object came to be"
+                  message: "inUseBefore cannot be added or changed after creation"
               properties:
                 address:
                   type: string
-                  description: The address in canonical text (RFC 5952 for IPv6).
+                  description: IP address in canonical form (RFC 5952 for IPv6). Immutable.
                   maxLength: 45
                   x-kubernetes-validations:
                     - rule: isIP(self)
-                      message: "write an IP address"
+                      message: "must be a valid IP address"
                       messageExpression: >-
-                        "'" + self + "' is not an IP address" + (self.contains('%') ? ": write it without a zone" : "")
-                        + (self.startsWith('::ffff:') ? ": write an IPv4 address in dotted form" : "")
+                        "'" + self + "' is not an IP address" + (self.contains('%') ? ": zones are not allowed" : "")
+                        + (self.startsWith('::ffff:') ? ": use dotted decimal for IPv4" : "")
                     - rule: "!isIP(self) || ip.isCanonical(self)"
-                      message: "write the address in canonical form (RFC 5952)"
-                      messageExpression: "\"'\" + self + \"' is not canonical: write IPv6 in lower case, without leading zeroes, the longest run of zero groups as '::' (RFC 5952)\""
+                      message: "must be in canonical form (RFC 5952)"
+                      messageExpression: "\"'\" + self + \"' is not canonical: use lower case, no leading zeroes, and '::' for the longest run of zero groups (RFC 5952)\""
                     - rule: "!isIP(self) || (ip(self).isGlobalUnicast() && !(self in ['255.255.255.255']))"
-                      message: "link-local, multicast, loopback and unspecified addresses cannot belong to a Service"
-                      messageExpression: "\"'\" + self + \"' cannot belong to a Service: link-local, multicast, loopback and unspecified addresses are refused\""
+                      message: "must not be a link-local, multicast, loopback or unspecified address"
+                      messageExpression: "\"'\" + self + \"' must not be a link-local, multicast, loopback or unspecified address\""
                     - rule: self == oldSelf
-                      message: "the address of a VirtualIP never changes"
-                      messageExpression: "\"the address of a VirtualIP never changes (was \" + oldSelf + \"): delete it and let the controller make another\""
+                      message: "field is immutable"
+                      messageExpression: "\"field is immutable (was \" + oldSelf + \"): delete the VirtualIP and let the controller create a new one\""
                 pool:
                   type: string
+                  description: Name of the IPPool that the address was allocated from.
                   maxLength: 253
-                  description: The IPPool that the address came from.
                 usedBy:
                   type: string
+                  description: spec.services as a comma-separated list of namespace/name, for display by kubectl get.
                   maxLength: 32768
-                  description: "`services` in one text (namespace/name), for the column of kubectl."
                 services:
                   type: array
-                  description: The Services that have this address.
+                  description: Services that the address is assigned to. Empty while the address is being released or is quarantined.
                   maxItems: 256
                   x-kubernetes-list-type: atomic
                   items:
                     type: object
                     required: [namespace, name, uid, externalTrafficPolicy, ports]
                     properties:
-                      namespace: { type: string, minLength: 1, maxLength: 63 }
-                      name: { type: string, minLength: 1, maxLength: 63 }
-                      uid: { type: string, minLength: 1, maxLength: 128 }
-                      externalTrafficPolicy: { type: string, enum: [Cluster, Local] }
+                      namespace:
+                        type: string
+                        description: Namespace of the Service.
+                        minLength: 1
+                        maxLength: 63
+                      name:
+                        type: string
+                        description: Name of the Service.
+                        minLength: 1
+                        maxLength: 63
+                      uid:
+                        type: string
+                        description: UID of the Service.
+                        minLength: 1
+                        maxLength: 128
+                      externalTrafficPolicy:
+                        type: string
+                        description: The Service's spec.externalTrafficPolicy, either Cluster or Local.
+                        enum: [Cluster, Local]
                       ports:
                         type: array
+                        description: Ports that the Service exposes on this address.
                         x-kubernetes-list-type: atomic
                         items:
                           type: object
                           required: [protocol, port]
                           properties:
-                            name: { type: string, maxLength: 63 }
-                            protocol: { type: string, enum: [TCP, UDP, SCTP] }
-                            port: { type: integer, minimum: 1, maximum: 65535 }
-                      renumber: { type: string, maxLength: 63, description: "The annotation berth.dev/renumber of the Service when it got this address." }
+                            name:
+                              type: string
+                              description: Name of the port in the Service. Omitted for an unnamed port.
+                              maxLength: 63
+                            protocol:
+                              type: string
+                              description: Protocol of the port. One of TCP, UDP or SCTP.
+                              enum: [TCP, UDP, SCTP]
+                            port:
+                              type: integer
+                              description: Port number.
+                              minimum: 1
+                              maximum: 65535
+                      renumber:
+                        type: string
+                        description: Value of the Service's berth.dev/renumber annotation when it was assigned this address.
+                        maxLength: 63
                 sharingKey:
                   type: string
+                  description: >-
+                    Value of the berth.dev/sharing-key annotation that the Services have in common. If unset, the
+                    address cannot be shared.
                   maxLength: 253
-                  description: "The annotation berth.dev/sharing-key that the Services have in common. Absent: the address is for one Service alone."
                 quarantine:
                   type: object
-                  description: "Present on an address that is put aside because a host outside the cluster uses it. No Service has it."
+                  description: >-
+                    Set while the address is withheld from allocation because a host outside the cluster uses it. A
+                    quarantined address has no Services.
                   required: [until]
                   properties:
-                    until: { type: string, format: date-time }
-                    times: { type: integer, minimum: 1, description: How often it was put aside in a row. }
-                    mac: { type: string, maxLength: 17, description: Of the host that uses it. }
+                    until:
+                      type: string
+                      description: Time at which the quarantine expires.
+                      format: date-time
+                    times:
+                      type: integer
+                      description: Number of consecutive times that the address has been quarantined.
+                      minimum: 1
+                    mac:
+                      type: string
+                      description: MAC address of the host that uses the address.
+                      maxLength: 17
                 inUseBefore:
                   type: boolean
                   description: >-
-                    True on an object that was made in the place of one that somebody deleted while a Service had the address, or for an address that
-                    another load balancer had given: a host outside the cluster that answers for it is reported, and the Service keeps the address.
+                    True if the address was already in use when this object was created: either its previous VirtualIP
+                    was deleted while assigned to a Service, or another load balancer assigned it. If a host outside the
+                    cluster replies for the address, the conflict is reported and the Service keeps the address. Can
+                    only be set at creation.
                 l2:
                   type: object
-                  description: "Copied from the pool. Who announces the address, and where. Absent: every node that has an interface in the address's subnet."
+                  description: >-
+                    Controls which nodes and interfaces announce the address. Copied from the IPPool. By default, any
+                    node with an interface in the address's subnet may announce it.
                   properties:
                     interfaces:
                       type: array
-                      description: "Names or globs of interfaces (eth0, en*). Absent: the interface whose connected subnet contains the address."
+                      description: >-
+                        Names or globs of the interfaces to announce on (eth0, en*). Defaults to the interface whose
+                        connected subnet contains the address.
                       maxItems: 64
                       x-kubernetes-list-type: atomic
                       items:
@@ -495,96 +676,155 @@ spec:
                         maxLength: 32
                         x-kubernetes-validations:
                           - rule: "!self.contains('/') && !self.trim().contains(' ')"
-                            message: "write an interface name or glob such as eth0 or en*"
+                            message: "must be an interface name or glob such as eth0 or en*"
                             messageExpression: "\"'\" + self + \"' is not an interface name or glob such as eth0 or en*\""
                     nodeSelector:
                       type: object
-                      description: "Nodes that may announce, by their labels. Absent: every node."
+                      description: Selects the nodes that may announce. Defaults to all nodes.
                       x-kubernetes-map-type: atomic
                       properties:
                         matchLabels:
                           type: object
+                          description: Labels that an object must have. All of matchLabels and matchExpressions must match.
                           maxProperties: 128
                           additionalProperties: { type: string, maxLength: 63 }
                         matchExpressions:
                           type: array
+                          description: Label selector requirements. All of them must match.
                           maxItems: 64
                           x-kubernetes-list-type: atomic
                           items:
                             type: object
                             required: [key, operator]
                             properties:
-                              key: { type: string, minLength: 1, maxLength: 317 }
-                              operator: { type: string, enum: [In, NotIn, Exists, DoesNotExist] }
+                              key:
+                                type: string
+                                description: Label key that the requirement applies to.
+                                minLength: 1
+                                maxLength: 317
+                              operator:
+                                type: string
+                                description: Relationship of the key to the values. One of In, NotIn, Exists or DoesNotExist.
+                                enum: [In, NotIn, Exists, DoesNotExist]
                               values:
                                 type: array
+                                description: Label values. Must be non-empty for In and NotIn, and empty for Exists and DoesNotExist.
                                 maxItems: 256
                                 x-kubernetes-list-type: atomic
                                 items: { type: string, maxLength: 63 }
                             x-kubernetes-validations:
                               - rule: "self.operator in ['In', 'NotIn'] == (has(self.values) && self.values.size() > 0)"
-                                message: operators In and NotIn need values; Exists and DoesNotExist take none
+                                message: values must be non-empty for In and NotIn, and empty for Exists and DoesNotExist
                     preferred:
                       type: array
                       description: >-
-                        Nodes that should announce, where there is a choice: the weights of all entries that take a node add up, and the largest sum
-                        comes first. A preferred node gets an address when it has been able to hold it for 30 s without a gap; each such move within two
-                        hours doubles that time, up to an hour.
+                        Node preferences. The eligible node with the highest sum of matching weights is preferred. An
+                        address moves to it once it has been continuously eligible for 30 seconds. Each such move within
+                        two hours doubles this delay, up to one hour.
                       maxItems: 32
                       x-kubernetes-list-type: atomic
                       items:
                         type: object
                         required: [weight, selector]
                         properties:
-                          weight: { type: integer, minimum: 1, maximum: 100 }
+                          weight:
+                            type: integer
+                            description: Weight added to each node that matches the selector, from 1 to 100.
+                            minimum: 1
+                            maximum: 100
                           selector:
                             type: object
-                            description: The nodes that the weight is for, by their labels.
+                            description: Selects the nodes that the weight applies to. Must not be empty.
                             x-kubernetes-map-type: atomic
                             properties:
                               matchLabels:
                                 type: object
+                                description: Labels that an object must have. All of matchLabels and matchExpressions must match.
                                 maxProperties: 128
                                 additionalProperties: { type: string, maxLength: 63 }
                               matchExpressions:
                                 type: array
+                                description: Label selector requirements. All of them must match.
                                 maxItems: 64
                                 x-kubernetes-list-type: atomic
                                 items:
                                   type: object
                                   required: [key, operator]
                                   properties:
-                                    key: { type: string, minLength: 1, maxLength: 317 }
-                                    operator: { type: string, enum: [In, NotIn, Exists, DoesNotExist] }
+                                    key:
+                                      type: string
+                                      description: Label key that the requirement applies to.
+                                      minLength: 1
+                                      maxLength: 317
+                                    operator:
+                                      type: string
+                                      description: Relationship of the key to the values. One of In, NotIn, Exists or DoesNotExist.
+                                      enum: [In, NotIn, Exists, DoesNotExist]
                                     values:
                                       type: array
+                                      description: >-
+                                        Label values. Must be non-empty for In and NotIn, and empty for Exists and
+                                        DoesNotExist.
                                       maxItems: 256
                                       x-kubernetes-list-type: atomic
                                       items: { type: string, maxLength: 63 }
                                   x-kubernetes-validations:
                                     - rule: "self.operator in ['In', 'NotIn'] == (has(self.values) && self.values.size() > 0)"
-                                      message: operators In and NotIn need values; Exists and DoesNotExist take none
+                                      message: values must be non-empty for In and NotIn, and empty for Exists and DoesNotExist
                             x-kubernetes-validations:
                               - rule: "(has(self.matchLabels) && self.matchLabels.size() > 0) || (has(self.matchExpressions) && self.matchExpressions.size() > 0)"
-                                message: "a selector without matchLabels and matchExpressions prefers every node to every other: name the nodes that should announce"
+                                message: "must specify matchLabels or matchExpressions: an empty selector matches all nodes, so it prefers none"
             status:
               type: object
+              description: >-
+                Observed state of the address. The speakers write the holder and the Announced, Conflict and Unreachable
+                conditions. The controller writes the InPool condition.
               properties:
                 holder:
                   type: object
-                  description: The outcome of the election. Written by the speakers, by compare-and-set on the epoch.
+                  description: The node elected to announce the address. Speakers update it by compare-and-set on the epoch.
                   required: [node, epoch]
                   properties:
-                    node: { type: string, maxLength: 253, description: "The node that answers for the address; empty when it was released." }
-                    instance: { type: string, maxLength: 253 }
-                    epoch: { type: integer, format: int64, minimum: 1 }
-                    since: { type: string, format: date-time }
-                    interface: { type: string, maxLength: 32 }
-                    mac: { type: string, maxLength: 17 }
-                    from: { type: string, maxLength: 253, description: "During a hand-over: the node that hands over." }
-                    reason: { type: string, maxLength: 64, description: Why the last change happened. }
+                    node:
+                      type: string
+                      description: Name of the node that announces the address. Empty if the address was released.
+                      maxLength: 253
+                    instance:
+                      type: string
+                      description: >-
+                        ID of the speaker process that won the election. After a rolling update, a newer process on the
+                        same node announces the address, and the node's Lease identifies it.
+                      maxLength: 253
+                    epoch:
+                      type: integer
+                      description: >-
+                        Counter that increases with every change of holder. The API server accepts a different node only
+                        with a higher epoch, so only one speaker can win each election.
+                      format: int64
+                      minimum: 1
+                    since:
+                      type: string
+                      description: Time at which the node became the holder. Informational only.
+                      format: date-time
+                    interface:
+                      type: string
+                      description: Network interface on which the holder announces the address.
+                      maxLength: 32
+                    mac:
+                      type: string
+                      description: MAC address of the holder's interface, sent in ARP and NDP replies.
+                      maxLength: 17
+                    from:
+                      type: string
+                      description: Name of the node that is handing the address over. Only set for a hand-over.
+                      maxLength: 253
+                    reason:
+                      type: string
+                      description: Reason for the last change of holder, such as first-holder or holder-unreachable.
+                      maxLength: 64
                 conditions:
                   type: array
+                  description: Latest observations of the object's state, one per condition type.
                   maxItems: 16
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys: [type]
@@ -592,12 +832,30 @@ spec:
                     type: object
                     required: [type, status, reason, message, lastTransitionTime]
                     properties:
-                      type: { type: string, maxLength: 316 }
-                      status: { type: string, enum: ["True", "False", "Unknown"] }
-                      reason: { type: string, maxLength: 1024 }
-                      message: { type: string, maxLength: 32768 }
-                      lastTransitionTime: { type: string, format: date-time }
-                      observedGeneration: { type: integer, format: int64 }
+                      type:
+                        type: string
+                        description: Type of the condition, in CamelCase.
+                        maxLength: 316
+                      status:
+                        type: string
+                        description: Status of the condition. One of True, False or Unknown.
+                        enum: ["True", "False", "Unknown"]
+                      reason:
+                        type: string
+                        description: Machine-readable reason for the current status, in CamelCase.
+                        maxLength: 1024
+                      message:
+                        type: string
+                        description: Human-readable details about the current status.
+                        maxLength: 32768
+                      lastTransitionTime:
+                        type: string
+                        description: Time at which the condition last changed from one status to another.
+                        format: date-time
+                      observedGeneration:
+                        type: integer
+                        description: The metadata.generation that the condition is based on.
+                        format: int64
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -621,7 +879,7 @@ metadata:
   name: berth-controller
   labels: { app.kubernetes.io/name: berth, app.kubernetes.io/component: controller }
 rules:
-  # Services: address and condition are written together, through the status; the spec is the user's alone.
+  # The controller writes a Service's address and condition in one status patch. It never modifies the spec.
   - apiGroups: [""]
     resources: [services]
     verbs: [get, list, watch]
@@ -631,35 +889,37 @@ rules:
   - apiGroups: [berth.dev]
     resources: [ippools]
     verbs: [get, list, watch]
-  # Status: counts and conditions. The objects themselves: finalizers of earlier versions are taken off.
+  # Patch IPPools to remove finalizers left by earlier versions, and their status to report counts and conditions.
   - apiGroups: [berth.dev]
     resources: [ippools]
     verbs: [patch]
   - apiGroups: [berth.dev]
     resources: [ippools/status]
     verbs: [patch]
-  # VirtualIPs: created when an address is given, changed when its Services do, deleted when it is taken back.
+  # A VirtualIP is created on allocation, patched when its Services change, and deleted on release.
   - apiGroups: [berth.dev]
     resources: [virtualips]
     verbs: [get, list, watch, create, patch, delete]
-  # One condition of its own on them: that the pool does not have the address any more.
+  # For the InPool condition, which reports that the pool no longer contains the address.
   - apiGroups: [berth.dev]
     resources: [virtualips/status]
     verbs: [patch]
-  # Nodes: their addresses are never given out, and an address whose holder's Node is gone needs nobody's silence any more.
-  # Namespaces: pools select them by their labels.
+  # Nodes: their addresses are never allocated, and once a holder's Node is deleted, the controller need not wait for it
+  # to stop announcing.
+  # Namespaces: pools select them by label.
   - apiGroups: [""]
     resources: [nodes, namespaces]
     verbs: [get, list, watch]
-  # ServiceCIDRs: their addresses are never allocated. Optional: without it only ClusterIPs are avoided.
+  # Addresses in ServiceCIDRs are never allocated. This rule is optional: without it, only ClusterIPs are avoided.
   - apiGroups: [networking.k8s.io]
     resources: [servicecidrs]
     verbs: [list, watch]
-  # EndpointSlices: not for the controller, but for `kubectl-berth explain`, which people run in its pod. They say where pods are, no more.
+  # Only for `kubectl-berth explain`, which users can run in the controller's pod. EndpointSlices reveal only where pods
+  # run.
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     verbs: [list]
-  # get and patch: what lasts is told in one event that goes on.
+  # get and patch let the controller update one Event for an ongoing problem.
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, get, patch]
@@ -679,7 +939,7 @@ metadata:
   name: berth-speaker
   labels: { app.kubernetes.io/name: berth, app.kubernetes.io/component: speaker }
 rules:
-  # VirtualIPs: speakers write the outcome of the election, which is status, and no verb on the spec.
+  # Speakers write the election result to the VirtualIP's status. They cannot modify the spec.
   - apiGroups: [berth.dev]
     resources: [virtualips]
     verbs: [get, list, watch]
@@ -705,8 +965,9 @@ roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: berth-s
 subjects:
   - { kind: ServiceAccount, name: berth-speaker, namespace: berth-system }
 ---
-# Leases live in this namespace only: the controllers' own, and one per speaker, which the controller reads to learn
-# that a holder is gone, and which subnets there are. Both programs write them by JSON patch.
+# Lease access is limited to this namespace. There is one Lease for controller leader election and one per speaker. The
+# controller reads the speakers' Leases to detect failed holders and to learn the nodes' subnets. Both components write
+# Leases with JSON patch.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -749,8 +1010,8 @@ roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: berth-speaker 
 subjects:
   - { kind: ServiceAccount, name: berth-speaker, namespace: berth-system }
 ---
-# The controller gives addresses. Two replicas, of which a Lease makes one active; while neither runs, every address
-# that was given goes on being answered.
+# The controller allocates addresses. It runs two replicas, with leader election through a Lease. Assigned addresses are
+# still announced while no replica is running.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -775,10 +1036,10 @@ spec:
       priorityClassName: system-cluster-critical
       terminationGracePeriodSeconds: 30
       nodeSelector: { kubernetes.io/os: linux }
-      # A cluster may be its control plane and nothing else.
+      # Some clusters have only control plane nodes.
       tolerations:
         - { key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule }
-      # Apart where there are two nodes, together where there is one.
+      # Spread the replicas across nodes, but allow both on a single-node cluster.
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -796,7 +1057,8 @@ spec:
         - name: controller
           image: localhost/berth:dev
           imagePullPolicy: IfNotPresent
-          # V8 sizes its heap by the node's memory. These hold it down (docs/operations.md), for a tenth to a fifth more processor time.
+          # V8 sizes its heap from the node's memory. These flags limit it, at a cost of 10-20% more CPU time
+          # (docs/operations.md).
           command:
             - /usr/local/bin/node
             - --optimize-for-size
@@ -811,7 +1073,7 @@ spec:
             - { name: BERTH_STARTUP_SOCKET, valueFrom: { fieldRef: { fieldPath: metadata.uid } } }
           # Lets `kubectl berth doctor` show why the container exited.
           terminationMessagePolicy: FallbackToLogsOnError
-          # Passes once this pod could take over, like the speaker's.
+          # Succeeds once this pod is able to take over, like the speaker's startup probe.
           startupProbe:
             exec:
               command:
@@ -839,8 +1101,8 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: { drop: [ALL] }
 ---
-# The speaker answers for addresses. One on every node that clients could reach, control plane included; pools say
-# which of them may announce what (spec.l2.nodeSelector).
+# The speaker announces addresses by ARP and NDP. It runs on every node that clients might reach, including control
+# plane nodes. Each IPPool's spec.l2.nodeSelector controls which nodes may announce its addresses.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -850,8 +1112,8 @@ metadata:
 spec:
   selector:
     matchLabels: { app.kubernetes.io/name: berth, app.kubernetes.io/component: speaker }
-  # An update moves no address: the new speaker of a node runs beside the old one and takes over from it. That needs
-  # maxSurge, and maxSurge needs a pod without declared ports, since both share the node's.
+  # A rolling update does not move addresses: the new speaker starts next to the old one and takes over from it. This
+  # requires maxSurge, so the pod must not declare ports: both pods share the host network.
   updateStrategy:
     type: RollingUpdate
     rollingUpdate: { maxSurge: 1, maxUnavailable: 0 }
@@ -864,12 +1126,12 @@ spec:
       enableServiceLinks: false
       priorityClassName: system-node-critical
       hostNetwork: true
-      # The node's own resolver: a speaker must not depend on the cluster's DNS, which may be down when it is needed.
+      # Use the node's resolver. Cluster DNS may be down just when the speaker is needed.
       dnsPolicy: Default
-      # Time to hand every address over.
+      # Allows time to hand over all addresses.
       terminationGracePeriodSeconds: 30
       nodeSelector: { kubernetes.io/os: linux }
-      # A node that is not ready, or drained, may still be the one that answers.
+      # A node that is NotReady or drained may still have to announce addresses.
       tolerations:
         - { operator: Exists }
       securityContext:
@@ -878,7 +1140,8 @@ spec:
         - name: speaker
           image: localhost/berth:dev
           imagePullPolicy: IfNotPresent
-          # As the controller's. Compacting gives back the pages that a burst has left half empty. Small semi-spaces also keep each collection short.
+          # Limit the V8 heap, as for the controller. Compaction frees pages left half empty by a load spike. Small
+          # semi-spaces also keep garbage collection pauses short.
           command:
             - /usr/local/bin/node
             - --optimize-for-size
@@ -894,8 +1157,9 @@ spec:
             - { name: BERTH_STARTUP_SOCKET, valueFrom: { fieldRef: { fieldPath: metadata.uid } } }
           # Lets `kubectl berth doctor` show why the container exited.
           terminationMessagePolicy: FallbackToLogsOnError
-          # Passes once this pod itself could take over, so a broken update stalls while the old speakers keep serving.
-          # Each attempt waits up to 20 s. Restarts are thus 20 minutes apart, and an API outage builds up no back-off.
+          # Succeeds once this pod is able to take over, so a broken rollout stalls while the old speakers keep
+          # announcing. Each attempt waits up to 20 s, so restarts are 20 minutes apart and an API server outage builds
+          # up no restart back-off.
           startupProbe:
             exec:
               command:
@@ -918,21 +1182,22 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # No limit on the processor: a speaker that is throttled falls silent.
+          # No CPU limit, because a throttled speaker stops replying.
           resources:
             requests: { cpu: 50m, memory: 96Mi }
             limits: { memory: 320Mi }
           securityContext:
-            # Kubernetes gives capabilities to root only (no ambient ones), so this is root with everything taken away
-            # except NET_RAW: packet sockets, and nothing of the node's configuration.
+            # Kubernetes does not support ambient capabilities, so the speaker must run as root to get NET_RAW. All
+            # other capabilities are dropped: it can open packet sockets but cannot change the node's configuration.
             runAsUser: 0
             runAsGroup: 0
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: { drop: [ALL], add: [NET_RAW] }
 ---
-# When the API server has more to do than it can, renewals do not wait behind the requests of other service accounts: a speaker whose renewals
-# come too late is taken for dead. Both priority levels are Kubernetes' own; the kubelets' renewals are in node-high as well.
+# These FlowSchemas keep Lease renewals from queueing behind other service accounts' requests when the API server is
+# overloaded. A speaker that renews too late is considered failed. Both priority levels are built into Kubernetes, and
+# kubelet Lease renewals also use node-high.
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: FlowSchema
 metadata:
@@ -940,7 +1205,7 @@ metadata:
   labels: { app.kubernetes.io/name: berth, app.kubernetes.io/component: controller }
 spec:
   priorityLevelConfiguration: { name: leader-election }
-  # Before Kubernetes' schema service-accounts, 9000, which takes all that is left.
+  # Must match before the built-in service-accounts FlowSchema (9000), which catches all remaining requests.
   matchingPrecedence: 1000
   rules:
     - subjects:

@@ -1,6 +1,6 @@
 {{- /*
-Lays the values over the Deployment or the DaemonSet, in place.
-object: it; values: those of its program; env: variables to set, empty ones left out; root: the chart's scope
+Applies the chart values to the Deployment or DaemonSet, modifying it in place.
+Arguments: object (the workload), values (the component's values), env (variables to set; empty ones are skipped), root (the chart's root context).
 */ -}}
 {{- define "berth.workload" }}
 {{- $template := .object.spec.template }}

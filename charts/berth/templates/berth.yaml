@@ -1,11 +1,11 @@
-{{- /* Every object of the plain manifest, with the values laid over it: the chart cannot be another Berth than `kubectl apply` gives. */ -}}
+{{- /* Renders every object of the plain manifest with the values applied, so the chart cannot drift from what `kubectl apply` installs. */ -}}
 {{- /*
-Helm 3 makes the namespace of --create-namespace before it makes what is in here, and then fails, since it is there already. Helm 4 merges the two.
-Without a cluster (helm template, Argo CD) a lookup finds nothing, not even the namespace default.
+With --create-namespace, Helm 3 creates the namespace first and then fails because the chart's Namespace already exists. Helm 4 merges the two.
+Without a cluster (helm template, Argo CD) lookup returns nothing, even for the default namespace, so the check is skipped.
 */ -}}
 {{- if and (eq .Release.Namespace "berth-system") (hasPrefix "v3" .Capabilities.HelmVersion.Version)
   (lookup "v1" "Namespace" "" "default") (not (lookup "v1" "Namespace" "" "berth-system")) }}
-{{- fail "leave out -n berth-system and --create-namespace: the chart makes this namespace itself, and Helm 3 cannot make it twice" }}
+{{- fail "omit -n berth-system and --create-namespace: the chart creates this namespace, and Helm 3 fails if it already exists" }}
 {{- end }}
 {{- $values := .Values }}
 {{- range regexSplit "(?m)^---$" (.Files.Get "files/berth.yaml") -1 }}

@@ -10,9 +10,9 @@ spec:
     matchLabels: { app.kubernetes.io/name: berth, app.kubernetes.io/component: controller }
   policyTypes: [Ingress, Egress]
   ingress:
-    # Probes and metrics.
+    # Health probes and metrics.
     - ports: [{ protocol: TCP, port: 7472 }]
   egress:
-    # Some network plugins judge by the port of the Service `kubernetes`, others by the one behind it.
+    # Some network plugins match the port of the `kubernetes` Service, others its target port.
     - ports: [{ protocol: TCP, port: 443 }, { protocol: TCP, port: {{ .Values.networkpolicies.apiPort }} }]
 {{- end }}

@@ -17,8 +17,8 @@ spec:
   selector:
     matchLabels: { app.kubernetes.io/name: berth, app.kubernetes.io/component: {{ $component }} }
   podMetricsEndpoints:
-    # The pods declare no port, since an old and a new speaker share their node's during an update. So none is named here, and the address is
-    # made of the pod's own; IPv6 needs brackets.
+    # The pods declare no ports, because the old and new speaker share the host network during an update. The scrape
+    # address is therefore built from the pod IP, in brackets for IPv6.
     - path: /metrics
       {{- with $monitor.interval }}
       interval: {{ . }}

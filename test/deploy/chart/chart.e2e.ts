@@ -169,7 +169,7 @@ describe("the chart", () => {
   });
 
   test.each([
-    { set: "speaker.loglevel=debug", says: ["/speaker/loglevel", "no such key"] },
+    { set: "speaker.loglevel=debug", says: ["/speaker/loglevel", "Unknown key"] },
     { set: "controller.logLevel=all", says: ["/controller/logLevel", "'debug', 'info', 'warn', 'error', 'silent'"] },
     { set: "loadBalancerClass=metallb", says: ["/loadBalancerClass", "'berth.dev/l2'"] },
     { set: "controller.replicas=0", says: ["/controller/replicas", "want 1"] },
