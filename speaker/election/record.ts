@@ -30,6 +30,8 @@ export function onRead(d: Draft, id: number, result: ReadResult): void {
     case "failed":
       backOff(d);
       s.reading = { ...reading, id: 0, failed: true };
+      // The API server was already unreachable when the peer probed, but this node did not know yet (onAsked).
+      if (reading.why === "peer-asks" && !reading.failed) reassert(d);
       return;
     case "gone":
       s.reading = undefined;

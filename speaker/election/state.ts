@@ -135,7 +135,14 @@ interface UnderWay {
 /** What was heard of other nodes: heard.ts. */
 interface HeardOfPeers {
   /** The known peer that was last heard to announce the address. */
-  readonly announcer: { readonly node: string; readonly atMs: number; readonly onlyReplied?: boolean } | undefined;
+  readonly announcer:
+    | {
+        readonly node: string;
+        readonly atMs: number;
+        readonly onlyReplied?: boolean;
+        readonly holderPrompted?: boolean;
+      }
+    | undefined;
   /** Announced while a write of this node was under way: the successor may see the record before the write is answered. */
   readonly heardEarly: string;
   /** When a peer's question last made this node read. */

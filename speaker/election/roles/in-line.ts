@@ -26,6 +26,7 @@ export function standInLine(d: Draft): void {
     takeOnWire(d, on, lost);
     return;
   }
+  if (on !== undefined) promptResumedHolder(d, on);
   if (on !== undefined && takeLeft(d, on)) return;
   if (s.record?.node === d.view.node && (on === undefined || d.view.stopping)) {
     giveUpFormer(d);
@@ -42,6 +43,22 @@ export function standInLine(d: Draft): void {
   if (!due(d, want.notBeforeMs)) return;
   if (want.probeFirst) startProbe(d, want.why);
   else if (on !== undefined) claim(d, on, want.why);
+}
+
+/**
+ * The recorded holder is alive, but another node announced the address last and has gone quiet. A holder that was paused
+ * cannot learn that without the API server, and clients keep the other node's MAC. One probe makes it announce (onAsked).
+ */
+function promptResumedHolder(d: Draft, on: On): void {
+  const { s } = d;
+  const { announcer, record } = s;
+  if (d.view.hasApi || announcer === undefined || announcer.holderPrompted === true) return;
+  if (announcer.node === record?.node || announcer.atMs < s.recordSeenMs) return;
+  if (!due(d, announcer.atMs + TIMES.announcedMs)) return;
+  s.announcer = { ...announcer, holderPrompted: true };
+  // The replies do not matter, so no task waits for them.
+  s.serial += 1;
+  d.effects.push({ type: "probe", id: s.serial, address: s.address, interface: on.interface, to: undefined });
 }
 
 /** Why this node would be the holder, or undefined when the address is in good hands. */
