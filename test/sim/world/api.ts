@@ -1,7 +1,7 @@
 /** The API server of the simulation: calls with latency and outages, lists that may be old, watches that lag, stay silent, or break. */
 import type { ReflectorFailure } from "../../../lib/kube/reflector-types.ts";
 import type { Json } from "../../../lib/model/decode.ts";
-import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
+import { type SpeakerLease, serializeSpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { Random } from "../../../lib/runtime/random.ts";
 import type { ServiceEndpoints } from "../../../speaker/candidates/endpoints.ts";
@@ -243,7 +243,7 @@ export class SimApi {
   }
 
   #publish(change: Change): void {
-    this.#options.transcript?.note(change.atMs, "stored", change.kind, change.key, plain(change.value));
+    this.#options.transcript?.note(change.atMs, "stored", change.kind, change.key, plain(writtenBySpeaker(change)));
     for (const watcher of this.#watchers) {
       if (watcher.attached && watcher.kind === change.kind) this.#send(watcher, change);
     }
@@ -296,4 +296,13 @@ function itemOf({ kind, key, value, revision }: Change): Json {
   const uid = kind === "vips" ? (value as VirtualIP | undefined)?.meta.uid : "";
   const item = { metadata: { name: key, uid: uid ?? "", resourceVersion: String(revision) }, value };
   return item as unknown as Json;
+}
+
+/**
+ * The part of a change that enters the transcript: VirtualIPs, and Leases in their API form, so that renaming an
+ * internal field does not change the hash. Nodes and endpoints are written only by the test.
+ */
+function writtenBySpeaker({ kind, value }: Change): unknown {
+  if (value === undefined || kind === "vips") return value;
+  return kind === "leases" ? serializeSpeakerLease(value as SpeakerLease) : null;
 }
