@@ -2,7 +2,7 @@
 import { globSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "@jest/globals";
-import { reference, referencePath } from "../../scripts/deploy/reference.ts";
+import { buildReference, referencePath } from "../../scripts/deploy/reference.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
 const page = readFileSync(referencePath, "utf8");
@@ -11,7 +11,7 @@ const code = globSync("{lib,controller,speaker}/**/*.ts", { cwd: root })
   .join("\n");
 
 test("it is what make manifest writes", () => {
-  expect(page).toBe(reference());
+  expect(page).toBe(buildReference());
 });
 
 test.each([
