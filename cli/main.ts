@@ -2,39 +2,39 @@
 import { styleText } from "node:util";
 import { Argument, Command, Option } from "commander";
 import { dump } from "js-yaml";
-import { statusOf } from "../controller/view/status.ts";
+import { buildStatus } from "../controller/view/status.ts";
 import { PAGE_PORT } from "../controller/view/view.ts";
 import { BerthError } from "../lib/runtime/errors.ts";
-import { wholeNumber } from "../lib/runtime/flags.ts";
+import { parseIntegerInRange } from "../lib/runtime/flags.ts";
 import { version } from "../lib/runtime/version.ts";
-import { placeOf, wordsToComplete } from "./completion/place.ts";
-import { HOW_TO_LOAD, SCRIPTS, type Shell } from "./completion/scripts.ts";
-import { examine, unreachedWayOut } from "./doctor/checks.ts";
+import { parseCursorContext, wordsToComplete } from "./completion/place.ts";
+import { COMPLETION_HELP, COMPLETION_SCRIPTS, type Shell } from "./completion/scripts.ts";
+import { runChecks, unreachableRemedy } from "./doctor/checks.ts";
 import { explainAddress } from "./explain/address.ts";
 import { explainService } from "./explain/service.ts";
 import { importFrom, type Product } from "./import/import.ts";
-import { problemText } from "./output/problem.ts";
-import { chainText, findingsText, type Paint, statusText } from "./output/render.ts";
-import { plain } from "./output/text.ts";
-import { drainNode, moveAddresses, pin, renumber, undrainNode } from "./shell/changes.ts";
+import { formatError } from "./output/problem.ts";
+import { type Colourise, renderChain, renderFindings, renderStatus } from "./output/render.ts";
+import { escapeControlCharacters } from "./output/text.ts";
+import { drainNode, moveAddresses, pinAddresses, renumberPool, undrainNode } from "./shell/changes.ts";
 import { readCluster } from "./shell/cluster.ts";
-import { answer } from "./shell/complete.ts";
+import { listCompletions } from "./shell/complete.ts";
 import { watchMoves } from "./shell/moves.ts";
-import { PRODUCTS, readFiles, readProduct } from "./shell/other-products.ts";
-import { tryAddresses } from "./shell/reach.ts";
-import { type Connection, connect, find, type Session } from "./shell/session.ts";
-import { readSurroundings } from "./shell/surroundings.ts";
-import { showPage } from "./shell/ui.ts";
-import { examineWorkloads } from "./shell/workloads.ts";
+import { PRODUCTS, readFiles, readProductConfig } from "./shell/other-products.ts";
+import { checkReachability } from "./shell/reach.ts";
+import { type ConnectionOptions, connect, resolveSubject, type Session } from "./shell/session.ts";
+import { readClusterEnvironment } from "./shell/surroundings.ts";
+import { serveUi } from "./shell/ui.ts";
+import { checkWorkloads } from "./shell/workloads.ts";
 
 /** The command could not do what it was asked. */
-const FAILED = 1;
+const EXIT_FAILED = 1;
 /** It was not understood. */
-const MISUSED = 2;
+const EXIT_USAGE = 2;
 /** `doctor` has found something. */
-const UNWELL = 3;
+const EXIT_DOCTOR_FOUND_PROBLEMS = 3;
 
-interface Output {
+interface OutputOptions {
   readonly output?: "json" | "yaml" | "wide";
 }
 
@@ -51,7 +51,7 @@ const program = new Command("kubectl-berth")
   .option("-n, --namespace <namespace>", "Namespace of the Service (default: the context's namespace)")
   .addHelpText(
     "after",
-    `\nExit codes: 0 success, ${FAILED} command failed (see the error message), ${MISUSED} invalid usage, ${UNWELL} doctor found a problem.`,
+    `\nExit codes: 0 success, ${EXIT_FAILED} command failed (see the error message), ${EXIT_USAGE} invalid usage, ${EXIT_DOCTOR_FOUND_PROBLEMS} doctor found a problem.`,
   )
   .helpOption("-h, --help", "Show help")
   .helpCommand("help [command]", "Show help for a command")
@@ -60,16 +60,16 @@ const program = new Command("kubectl-berth")
     if (![...command.args, ...Object.values(command.opts())].includes("")) return;
     command.error("error: an argument or flag value is empty. Check for an unset shell variable");
   })
-  .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : MISUSED));
+  .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT_USAGE));
 
 program
   .command("status")
   .description("Show problems, pools, addresses and the nodes that announce them")
   .addOption(new Option("-o, --output <format>", "Output format").choices(["json", "yaml", "wide"]))
-  .action(async ({ output }: Output) => {
-    const { api } = session();
-    const status = statusOf(await readCluster(api));
-    print(output, status, () => statusText(status, output === "wide", paint));
+  .action(async ({ output }: OutputOptions) => {
+    const { api } = openSession();
+    const status = buildStatus(await readCluster(api));
+    printResult(output, status, () => renderStatus(status, output === "wide", colourise));
   });
 
 program
@@ -77,30 +77,30 @@ program
   .argument("<svc/NAME or address>", "Service or IP address to diagnose")
   .description("Diagnose why a Service or address is unreachable, and suggest a fix")
   .addOption(new Option("-o, --output <format>", "Output format").choices(["json", "yaml"]))
-  .action(async (text: string, { output }: Output) => {
-    const { snapshot, subject } = await find(session(), text);
+  .action(async (text: string, { output }: OutputOptions) => {
+    const { snapshot, subject } = await resolveSubject(openSession(), text);
     const chain = "ip" in subject ? explainAddress(snapshot, subject.ip) : explainService(snapshot, subject.service);
-    print(output, chain, () => chainText(chain, paint));
+    printResult(output, chain, () => renderChain(chain, colourise));
   });
 
 program
   .command("doctor")
   .description("Check the cluster for problems, before or after installing Berth")
   .addOption(new Option("-o, --output <format>", "Output format").choices(["json", "yaml"]))
-  .action(async ({ output }: Output) => {
-    const { api } = session();
-    const [cluster, around, workloads] = await Promise.all([
+  .action(async ({ output }: OutputOptions) => {
+    const { api } = openSession();
+    const [cluster, environment, workloads] = await Promise.all([
       readCluster(api, true),
-      readSurroundings(api),
-      examineWorkloads(api),
+      readClusterEnvironment(api),
+      checkWorkloads(api),
     ]);
     const findings = [
-      ...examine(cluster, around),
+      ...runChecks(cluster, environment),
       ...workloads,
-      ...(await tryAddresses(cluster.services, unreachedWayOut(around))),
+      ...(await checkReachability(cluster.services, unreachableRemedy(environment))),
     ];
-    print(output, findings, () => findingsText(findings, paint));
-    if (findings.some((one) => !one.isGood)) process.exitCode = UNWELL;
+    printResult(output, findings, () => renderFindings(findings, colourise));
+    if (findings.some((finding) => !finding.isGood)) process.exitCode = EXIT_DOCTOR_FOUND_PROBLEMS;
   });
 
 program
@@ -108,31 +108,33 @@ program
   .argument("<svc/NAME or address>", "Service or IP address to move")
   .requiredOption("--to <node>", "Node that should announce the address")
   .description("Move an address to another node without losing new connections. It stays there until that node fails")
-  .action((text: string, { to }: { readonly to: string }) => moveAddresses(session(), text, to, tell));
+  .action((text: string, { to }: { readonly to: string }) => moveAddresses(openSession(), text, to, printLine));
 
 program
   .command("drain")
   .argument("<node>")
   .description("Move all addresses off a node. The node is a last resort until you undrain it, even after a reboot")
-  .action((node: string) => drainNode(session(), node, tell));
+  .action((node: string) => drainNode(openSession(), node, printLine));
 
 program
   .command("undrain")
   .argument("<node>")
   .description("Allow a drained node to announce addresses again")
-  .action((node: string) => undrainNode(session(), node, tell));
+  .action((node: string) => undrainNode(openSession(), node, printLine));
 
 program
   .command("pin")
   .option("-A, --all-namespaces", "Pin Services in all namespaces")
   .description("Annotate each Service so that it requests its current addresses from now on")
-  .action(({ allNamespaces = false }: { readonly allNamespaces?: boolean }) => pin(session(), allNamespaces, tell));
+  .action(({ allNamespaces = false }: { readonly allNamespaces?: boolean }) =>
+    pinAddresses(openSession(), allNamespaces, printLine),
+  );
 
 program
   .command("renumber")
   .argument("<pool>")
   .description("Assign new addresses to Services whose address is no longer in the pool")
-  .action((pool: string) => renumber(session(), pool, tell));
+  .action((pool: string) => renumberPool(openSession(), pool, printLine));
 
 program
   .command("import")
@@ -142,55 +144,55 @@ program
     "Convert another load balancer's configuration to IPPools and print them for kubectl apply. Makes no changes",
   )
   .action(async (product: Product, files: readonly string[]) => {
-    const sources = files.length > 0 ? readFiles(files) : await readProduct(session().api, product);
+    const sources = files.length > 0 ? readFiles(files) : await readProductConfig(openSession().api, product);
     const { yaml, problems } = importFrom(product, sources);
     process.stdout.write(yaml);
-    if (problems.length > 0) process.exitCode = FAILED;
+    if (problems.length > 0) process.exitCode = EXIT_FAILED;
   });
 
 program
   .command("watch")
   .description("Watch addresses move between nodes")
   .action(async () => {
-    const { api } = session();
+    const { api } = openSession();
     // What keeps it from watching is told at once.
     await readCluster(api);
-    watchMoves(api, tell);
+    watchMoves(api, printLine);
   });
 
 program
   .command("completion")
-  .addArgument(new Argument("<shell>", "Shell to generate the script for").choices(Object.keys(SCRIPTS)))
+  .addArgument(new Argument("<shell>", "Shell to generate the script for").choices(Object.keys(COMPLETION_SCRIPTS)))
   .description("Print a shell completion script for commands, flags and resource names")
-  .addHelpText("after", HOW_TO_LOAD)
-  .action((shell: Shell) => void process.stdout.write(SCRIPTS[shell]));
+  .addHelpText("after", COMPLETION_HELP)
+  .action((shell: Shell) => void process.stdout.write(COMPLETION_SCRIPTS[shell]));
 
 program
   .command("ui")
   .addOption(
     new Option("--port <number>", "Local port to listen on, or 0 for any free port")
       .default(PAGE_PORT)
-      .argParser((text) => wholeNumber(text, 0, 65_535)),
+      .argParser((text) => parseIntegerInRange(text, 0, 65_535)),
   )
   .description("Serve the status page on a local port. The page must be enabled in the controller")
-  .action(({ port }: { readonly port: number }) => showPage(session(), port, tell));
+  .action(({ port }: { readonly port: number }) => serveUi(openSession(), port, printLine));
 
-function session(): Session {
-  return connect(program.opts<Connection>());
+function openSession(): Session {
+  return connect(program.opts<ConnectionOptions>());
 }
 
-function tell(line: string): void {
-  console.log(plain(line));
+function printLine(line: string): void {
+  console.log(escapeControlCharacters(line));
 }
 
-function print(form: Output["output"], answer: object, text: () => string): void {
-  if (form === "json") console.log(JSON.stringify(answer, null, 2));
-  else if (form === "yaml") console.log(dump(answer, { lineWidth: -1 }).trimEnd());
+function printResult(format: OutputOptions["output"], result: object, text: () => string): void {
+  if (format === "json") console.log(JSON.stringify(result, null, 2));
+  else if (format === "yaml") console.log(dump(result, { lineWidth: -1 }).trimEnd());
   else console.log(text());
 }
 
 /** Plain where the output is no terminal, or NO_COLOR is set. */
-function paint(...[colour, text]: Parameters<Paint>): string {
+function colourise(...[colour, text]: Parameters<Colourise>): string {
   return styleText(colour, text, { stream: process.stdout });
 }
 
@@ -201,11 +203,11 @@ const done =
   words === undefined
     ? // kubectl takes -n=shop for -n shop.
       program.parseAsync(process.argv.map((word) => word.replace(/^(-[a-z])=/, "$1")))
-    : answer(placeOf(program, words)).then((lines) => console.log(lines.join("\n")));
+    : listCompletions(parseCursorContext(program, words)).then((lines) => console.log(lines.join("\n")));
 done.catch((thrown: unknown) => {
   const error = styleText("red", "error", { stream: process.stderr });
-  console.error(`${error}: ${plain(problemText(BerthError.from(thrown)))}`);
+  console.error(`${error}: ${escapeControlCharacters(formatError(BerthError.from(thrown)))}`);
   // process.exit() can deadlock with V8's background compiler, so it is only the fallback for a request that hangs.
-  process.exitCode = FAILED;
+  process.exitCode = EXIT_FAILED;
   setTimeout(() => process.exit(), 500).unref();
 });

@@ -1,6 +1,6 @@
 /** What the controller is told at its start: flags, each also an environment variable. */
 import { Command, Option } from "commander";
-import { addCommonFlags, type CommonFlags, trueOrFalse, wholeNumber } from "../lib/runtime/flags.ts";
+import { addCommonFlags, type CommonFlags, parseBoolean, parseIntegerInRange } from "../lib/runtime/flags.ts";
 
 export interface ControllerFlags extends CommonFlags {
   readonly nodeName: string;
@@ -31,7 +31,7 @@ export function controllerCommand(): Command {
       )
         .env("BERTH_CLASS_LESS")
         .default(true)
-        .argParser(trueOrFalse),
+        .argParser(parseBoolean),
     )
     .addOption(
       new Option(
@@ -40,19 +40,19 @@ export function controllerCommand(): Command {
       )
         .env("BERTH_PROBE_FREE_ADDRESSES")
         .default(true)
-        .argParser(trueOrFalse),
+        .argParser(parseBoolean),
     )
     .addOption(
       new Option("--concurrency <count>", "Number of Services, VirtualIPs and IPPools to reconcile concurrently")
         .env("BERTH_CONCURRENCY")
         .default(32)
-        .argParser((text) => wholeNumber(text, 1, 256)),
+        .argParser((text) => parseIntegerInRange(text, 1, 256)),
     )
     .addOption(
       new Option("--ui <true|false>", "If true, serve the status page for `kubectl berth ui`")
         .env("BERTH_UI")
         .default(false)
-        .argParser(trueOrFalse),
+        .argParser(parseBoolean),
     );
   return addCommonFlags(command, { podUid: "used in its leader election identity", healthPort: 7472 });
 }

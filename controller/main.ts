@@ -2,7 +2,7 @@
 import { randomUUID } from "node:crypto";
 import { createKubeApi } from "../lib/kube/client.ts";
 import { loadKubeConfig } from "../lib/kube/kubeconfig.ts";
-import { levelByNode } from "../lib/kube/log-level.ts";
+import { createLogLevelHandler } from "../lib/kube/log-level.ts";
 import { instanceId } from "../lib/model/speaker-lease.ts";
 import { systemClock } from "../lib/runtime/clock.ts";
 import { BerthError } from "../lib/runtime/errors.ts";
@@ -38,22 +38,22 @@ async function start(options: ControllerFlags, log: ProgramLogger): Promise<void
     classLess,
     probeFreeAddresses: options.probeFreeAddresses,
     concurrency,
-    onLogLevel: levelByNode(log, options.nodeName),
+    onLogLevel: createLogLevelHandler(log, options.nodeName),
     // Not even loaded unless somebody wants it.
     startPage: options.ui ? (await import("./shell/page.ts")).startPage : undefined,
   });
   const health = {
     port: options.healthPort,
     host: options.healthHost,
-    ready: () => app.notReady(),
-    alive: () => undefined,
+    readinessProblem: () => app.notReady(),
+    livenessProblem: () => undefined,
     log,
   };
   onShutdown(() => app.stop(), log);
   const steps: StartupSteps = {
     preflight: () => controllerPreflight(api, namespace),
     join: () => app.start(),
-    notReady: health.ready,
+    notReady: health.readinessProblem,
     listen: async () => void (await startHealthServer(health)),
   };
   await startProgram(options.startupSocket, steps, log);

@@ -1,24 +1,24 @@
 import { counter, gauge, histogram } from "../lib/runtime/metrics.ts";
 
-export const passes = counter("berth_service_passes_total", "Service reconciles, by outcome", ["outcome"]);
+export const reconciles = counter("berth_service_passes_total", "Service reconciles, by outcome", ["outcome"]);
 export const writes = counter("berth_writes_total", "Writes to the API server, by kind and result", [
   "write",
   "result",
 ]);
-export const taken = counter(
+export const addressCollisions = counter(
   "berth_address_taken_total",
   "Allocations rejected by the API server because the VirtualIP already exists",
 );
-export const released = counter(
+export const addressesReleased = counter(
   "berth_addresses_released_total",
   "VirtualIPs released, by how the holder was known to have stopped announcing",
   ["because"],
 );
 export const eventsDropped = counter("berth_events_dropped_total", "Events dropped as duplicates or by the rate limit");
-export const addresses = gauge("berth_addresses_in_use", "Number of VirtualIPs, including those being released", [
+export const addressesInUse = gauge("berth_addresses_in_use", "Number of VirtualIPs, including those being released", [
   "family",
 ]);
-export const waiting = gauge("berth_services_waiting", "Services with no address or with a partly met request");
+export const pendingServices = gauge("berth_services_waiting", "Services with no address or with a partly met request");
 export const poolsInvalid = gauge("berth_pools_invalid", "IPPools with an invalid spec");
 /* BOUNDED by the IPPools: these series go with their pool. */
 export const poolAddresses = gauge("berth_pool_addresses", "Allocatable addresses in an IPPool, both used and free", [
@@ -34,4 +34,7 @@ export const quarantined = gauge(
   "Addresses quarantined because a host outside the cluster uses them",
   ["pool"],
 );
-export const passSeconds = histogram("berth_service_pass_seconds", "Duration of a Service reconcile, including writes");
+export const reconcileSeconds = histogram(
+  "berth_service_pass_seconds",
+  "Duration of a Service reconcile, including writes",
+);

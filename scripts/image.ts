@@ -7,31 +7,31 @@
 import { relative } from "node:path";
 import { writeArchive } from "./image/archive.ts";
 import { archivePath, imageName, packageVersion, root } from "./image/names.ts";
-import { readyPlatforms } from "./image/tools.ts";
-import { layTree } from "./image/tree.ts";
+import { preparePlatforms } from "./image/tools.ts";
+import { buildRootFs } from "./image/tree.ts";
 
 const megabytes = (bytes: number): string => `${(bytes / 1e6).toFixed(1)} MB`;
 
-async function main(list: string): Promise<void> {
-  const platforms = readyPlatforms(list);
+async function main(platformList: string): Promise<void> {
+  const platforms = preparePlatforms(platformList);
   if (typeof platforms === "string") {
     console.error(platforms);
     process.exitCode = 1;
     return;
   }
-  for (const platform of platforms) await layTree(platform);
-  const written = writeArchive(platforms, {
+  for (const platform of platforms) await buildRootFs(platform);
+  const archive = writeArchive(platforms, {
     name: imageName,
     version: packageVersion,
     // No clock: equal sources give an equal digest.
     createdAt: new Date(0),
     path: archivePath,
   });
-  console.log(`${imageName} ${written.digest}`);
-  for (const { name, sizePacked, sizeUnpacked } of written.images) {
+  console.log(`${imageName} ${archive.digest}`);
+  for (const { name, sizePacked, sizeUnpacked } of archive.images) {
     console.log(`${name}: ${megabytes(sizePacked)} compressed, ${megabytes(sizeUnpacked)} unpacked`);
   }
-  console.log(`${relative(root, archivePath)}: ${megabytes(written.sizePacked)}`);
+  console.log(`${relative(root, archivePath)}: ${megabytes(archive.sizePacked)}`);
 }
 
 await main(process.argv.slice(2).join(","));

@@ -1,7 +1,7 @@
 /** `make manifest`: writes deploy/berth.yaml, the chart's copy of it and docs/reference.md. A test fails while they are not what this would write. */
 import { writeFileSync } from "node:fs";
-import { chartManifestPath, manifest, manifestPath } from "./deploy/manifest.ts";
-import { reference, referencePath } from "./deploy/reference.ts";
+import { buildManifest, chartManifestPath, manifestPath } from "./deploy/manifest.ts";
+import { buildReference, referencePath } from "./deploy/reference.ts";
 
-for (const path of [manifestPath, chartManifestPath]) writeFileSync(path, manifest());
-writeFileSync(referencePath, reference());
+for (const path of [manifestPath, chartManifestPath]) writeFileSync(path, buildManifest());
+writeFileSync(referencePath, buildReference());

@@ -5,12 +5,12 @@
 import { join } from "node:path";
 import { root } from "./image/names.ts";
 import { parsePlatforms, platformNames } from "./image/platform.ts";
-import { layPackage } from "./package/lay.ts";
+import { buildPackage } from "./package/lay.ts";
 
 const platforms = process.platform === "linux" ? parsePlatforms("") : undefined;
 if (platforms === undefined) {
   console.error(`Unsupported platform "${process.platform}/${process.arch}". Supported: ${platformNames.join(", ")}`);
   process.exitCode = 1;
 } else {
-  await layPackage(join(root, "build/package"), platforms);
+  await buildPackage(join(root, "build/package"), platforms);
 }

@@ -4,32 +4,32 @@ import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { root } from "./image/names.ts";
 import { platformNames } from "./image/platform.ts";
-import { readyPlatforms } from "./image/tools.ts";
+import { preparePlatforms } from "./image/tools.ts";
 import { buildRelease } from "./release/build.ts";
-import { parseWanted } from "./release/wanted.ts";
+import { parseReleaseOptions } from "./release/wanted.ts";
 
 /** When the commit was made, so that everybody who builds it gets the same; else what is wrong, and the way out. */
-function createdAt(): Date | string {
+function readBuildTime(): Date | string {
   const args = ["log", "-1", "--format=%ct"];
   const seconds = process.env["SOURCE_DATE_EPOCH"] || spawnSync("git", args, { cwd: root, encoding: "utf8" }).stdout;
   if (/^\d{1,11}\s*$/.test(seconds ?? "")) return new Date(Number(seconds) * 1000);
   return `SOURCE_DATE_EPOCH="${process.env["SOURCE_DATE_EPOCH"] ?? ""}" is invalid: must be a time in seconds since 1970. It is required when git cannot provide the commit time.`;
 }
 
-function refuse(problem: string): void {
+function reportError(problem: string): void {
   console.error(problem);
   process.exitCode = 1;
 }
 
-async function main(version = "", image = "", list = ""): Promise<void> {
-  const wanted = parseWanted(version, image);
-  if (typeof wanted === "string") return refuse(wanted);
-  const time = createdAt();
-  if (typeof time === "string") return refuse(time);
-  const platforms = readyPlatforms(list || platformNames.join(","));
-  if (typeof platforms === "string") return refuse(platforms);
+async function main(version = "", image = "", platformList = ""): Promise<void> {
+  const release = parseReleaseOptions(version, image);
+  if (typeof release === "string") return reportError(release);
+  const time = readBuildTime();
+  if (typeof time === "string") return reportError(time);
+  const platforms = preparePlatforms(platformList || platformNames.join(","));
+  if (typeof platforms === "string") return reportError(platforms);
   const directory = join(root, "dist");
-  await buildRelease(wanted, platforms, time, directory);
+  await buildRelease(release, platforms, time, directory);
   for (const file of readdirSync(directory).sort()) {
     console.log(`dist/${file}: ${Math.ceil(statSync(join(directory, file)).size / 1000)} kB`);
   }

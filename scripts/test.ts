@@ -7,15 +7,23 @@ import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { type HostState, hostChanges, readHostState } from "./testing/host-state.ts";
-import { OTHERS, RELEASES, USUAL } from "./testing/lab-stories.ts";
-import { type Slice, sliceOf } from "./testing/slices.ts";
+import { DEFAULT_TESTS, EXTENDED_TESTS, RELEASE_TESTS } from "./testing/lab-stories.ts";
+import { type Slice, selectSlice } from "./testing/slices.ts";
 import { allStages, checkStages, root, type Stage } from "./testing/stages.ts";
-import { add, failure, nothing, ofJest, single, summaryLine, type Tally } from "./testing/tally.ts";
+import {
+  addTallies,
+  emptyTally,
+  failureTally,
+  summaryLine,
+  type Tally,
+  tallyExitCode,
+  tallyJestRun,
+} from "./testing/tally.ts";
 
 const killAfterMs = 30_000;
 
 /** Runs one command to its end; undefined standard input, so that nothing waits for a person. */
-function run(stage: Stage): Promise<number | null> {
+function runCommand(stage: Stage): Promise<number | null> {
   const [program = "", ...args] = stage.command;
   const child = spawn(program, args, {
     cwd: root,
@@ -42,57 +50,57 @@ function run(stage: Stage): Promise<number | null> {
 /** @param failedStages names of the stages before this one that had a failure */
 async function runStage(stage: Stage, failedStages: ReadonlySet<string>): Promise<Tally> {
   if (stage.rootFiles?.length === 0) {
-    return failure(`${stage.name}: no test files found`);
+    return failureTally(`${stage.name}: no test files found`);
   }
   if (stage.rootFiles !== undefined && process.getuid?.() !== 0) {
-    return leaveOut(stage.name, stage.rootFiles);
+    return skipWithoutRoot(stage.name, stage.rootFiles);
   }
   if (stage.needs !== undefined && failedStages.has(stage.needs)) {
-    return failure(`${stage.name}: not run, because ${stage.needs} failed`);
+    return failureTally(`${stage.name}: not run, because ${stage.needs} failed`);
   }
   if (stage.report === undefined) {
-    return single(stage.name, await run(stage));
+    return tallyExitCode(stage.name, await runCommand(stage));
   }
   mkdirSync(dirname(stage.report), { recursive: true });
   rmSync(stage.report, { force: true });
-  const exitCode = await run(stage);
-  return ofJest(stage.name, existsSync(stage.report) ? readFileSync(stage.report, "utf8") : undefined, exitCode);
+  const exitCode = await runCommand(stage);
+  return tallyJestRun(stage.name, existsSync(stage.report) ? readFileSync(stage.report, "utf8") : undefined, exitCode);
 }
 
 /** Without root nothing on real interfaces runs; it is said which files, and each counts as one skipped test. */
-function leaveOut(stage: string, files: readonly string[]): Tally {
+function skipWithoutRoot(stage: string, files: readonly string[]): Tally {
   console.log(`Skipped tests that require root (${stage}):${files.map((file) => `\n  ${file}`).join("")}`);
-  return { ...nothing, skipped: files.length };
+  return { ...emptyTally, skipped: files.length };
 }
 
 /** What is to run; undefined when it was not asked for in a way that is understood. */
-function stagesOf(suite: string, slice: Slice | undefined): readonly Stage[] | undefined {
-  const usual = Object.keys(USUAL);
+function selectStages(suite: string, slice: Slice | undefined): readonly Stage[] | undefined {
+  const defaultTests = Object.keys(DEFAULT_TESTS);
   if (suite === "check") return checkStages();
-  if (suite === "test") return allStages([...usual, ...(slice?.names ?? [])]);
-  if (suite === "all") return allStages([...usual, ...Object.keys(OTHERS), ...RELEASES]);
+  if (suite === "test") return allStages([...defaultTests, ...(slice?.names ?? [])]);
+  if (suite === "all") return allStages([...defaultTests, ...Object.keys(EXTENDED_TESTS), ...RELEASE_TESTS]);
   return undefined;
 }
 
 /** The last test of a run: the machine is as it was before the first. */
-function compareHost(before: HostState): Tally {
+function checkHostUnchanged(before: HostState): Tally {
   const name = "host unchanged";
   const changes = hostChanges(before, readHostState());
-  const tally = changes.length === 0 ? single(name, 0) : failure(`${name}:\n  ${changes.join("\n  ")}`);
+  const tally = changes.length === 0 ? tallyExitCode(name, 0) : failureTally(`${name}:\n  ${changes.join("\n  ")}`);
   console.log(`== ${name}: ${summaryLine(tally)}`);
   return tally;
 }
 
-async function main(suite = "", number = ""): Promise<void> {
-  const slice = /^\d+$/.test(number) ? sliceOf(OTHERS, Number(number)) : undefined;
-  const stages = number === "" || slice !== undefined ? stagesOf(suite, slice) : undefined;
+async function main(suite = "", sliceNumber = ""): Promise<void> {
+  const slice = /^\d+$/.test(sliceNumber) ? selectSlice(EXTENDED_TESTS, Number(sliceNumber)) : undefined;
+  const stages = sliceNumber === "" || slice !== undefined ? selectStages(suite, slice) : undefined;
   if (stages === undefined) {
     console.error("usage: test.ts check|test|all, or test.ts test NUMBER");
     process.exitCode = 2;
     return;
   }
   const hostBefore = suite === "check" ? undefined : readHostState();
-  let total = nothing;
+  let total = emptyTally;
   const failedStages = new Set<string>();
   for (const stage of stages) {
     const startedAtMs = performance.now();
@@ -103,13 +111,13 @@ async function main(suite = "", number = ""): Promise<void> {
     if (tally.failed > 0) {
       failedStages.add(stage.name);
     }
-    total = add(total, tally);
+    total = addTallies(total, tally);
   }
-  if (hostBefore !== undefined) total = add(total, compareHost(hostBefore));
+  if (hostBefore !== undefined) total = addTallies(total, checkHostUnchanged(hostBefore));
   for (const text of total.failures) {
     console.log(`\nFAILED ${text}`);
   }
-  if (slice !== undefined) console.log(`\nRan in addition to the default tests: ${slice.told}`);
+  if (slice !== undefined) console.log(`\nRan in addition to the default tests: ${slice.description}`);
   console.log(summaryLine(total));
   process.exitCode = total.failed === 0 ? 0 : 1;
 }

@@ -1,6 +1,12 @@
 /** What the speaker is told at its start: flags, each also an environment variable. */
 import { Command, Option } from "commander";
-import { addCommonFlags, type CommonFlags, nonEmpty, trueOrFalse, wholeNumber } from "../lib/runtime/flags.ts";
+import {
+  addCommonFlags,
+  type CommonFlags,
+  parseBoolean,
+  parseIntegerInRange,
+  parseNonEmpty,
+} from "../lib/runtime/flags.ts";
 
 /** The speaker shares the ports of its node: one that no other program of a cluster is known to use, below those that the kernel gives out. */
 const PROBE_PORT = 17_473;
@@ -23,13 +29,13 @@ export function speakerCommand(): Command {
       new Option("--node-name <name>", "Name of the Node this pod runs on (downward API: spec.nodeName)")
         .env("NODE_NAME")
         .makeOptionMandatory()
-        .argParser(nonEmpty),
+        .argParser(parseNonEmpty),
     )
     .addOption(
       new Option("--probe-port <port>", "Port on 127.0.0.1 for the kubelet's probes (/healthz and /readyz)")
         .env("BERTH_PROBE_PORT")
         .default(PROBE_PORT)
-        .argParser((text) => wholeNumber(text, 1, 65_535)),
+        .argParser((text) => parseIntegerInRange(text, 1, 65_535)),
     )
     .addOption(
       new Option(
@@ -38,7 +44,7 @@ export function speakerCommand(): Command {
       )
         .env("BERTH_UPLINK_CHECK")
         .default(false)
-        .argParser(trueOrFalse),
+        .argParser(parseBoolean),
     )
     .addOption(
       new Option(
@@ -47,7 +53,7 @@ export function speakerCommand(): Command {
       )
         .env("BERTH_ANNOUNCE_EVERY")
         .default(0)
-        .argParser((text) => wholeNumber(text, 0, 86_400)),
+        .argParser((text) => parseIntegerInRange(text, 0, 86_400)),
     )
     .addOption(
       new Option(
@@ -56,7 +62,7 @@ export function speakerCommand(): Command {
       )
         .env("BERTH_STRICT_EXCLUDE_LABEL")
         .default(false)
-        .argParser(trueOrFalse),
+        .argParser(parseBoolean),
     );
   const podUid = "used by a restarted container to recognise its previous instance";
   return addCommonFlags(command, { podUid, healthPort: 7473 });

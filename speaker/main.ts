@@ -4,7 +4,7 @@ import { networkInterfaces } from "node:os";
 import type { KubeApi } from "../lib/kube/api.ts";
 import { createKubeApi } from "../lib/kube/client.ts";
 import { loadKubeConfig } from "../lib/kube/kubeconfig.ts";
-import { levelByNode } from "../lib/kube/log-level.ts";
+import { createLogLevelHandler } from "../lib/kube/log-level.ts";
 import { instanceId, LEASE_EXPIRY_MS, type SpeakerLease } from "../lib/model/speaker-lease.ts";
 import { systemClock } from "../lib/runtime/clock.ts";
 import { BerthError } from "../lib/runtime/errors.ts";
@@ -15,20 +15,20 @@ import { onShutdown } from "../lib/runtime/shutdown.ts";
 import { type StartupSteps, startProgram } from "../lib/runtime/startup.ts";
 import { uplinkTargets } from "./candidates/uplink.ts";
 import { readSpeakerFlags, type SpeakerFlags } from "./flags.ts";
-import { createHeartbeat, type Heartbeat, type HeartbeatNews } from "./lease/heartbeat-loop.ts";
+import { createHeartbeat, type Heartbeat, type HeartbeatEvent } from "./lease/heartbeat-loop.ts";
 import { type ProxyMonitor, startProxyMonitor } from "./shell/host/proxy-monitor.ts";
 import { startUplinkMonitor } from "./shell/host/uplink-monitor.ts";
 import { LeaseOwner } from "./shell/lease-owner.ts";
 import { serveMetrics } from "./shell/metrics-port.ts";
-import { newsInputs } from "./shell/news.ts";
+import { heartbeatEventToInputs } from "./shell/news.ts";
 import { speakerPreflight, takeOverProblem } from "./shell/preflight.ts";
 import { SpeakerShell } from "./shell/speaker-shell.ts";
 import { createWatches, type Watches } from "./shell/watches.ts";
-import { endProcess } from "./sockets/libc.ts";
+import { exitImmediately } from "./sockets/libc.ts";
 import { tryPacketSocket } from "./sockets/packet-socket.ts";
 import { FramePort } from "./worker/frame-port.ts";
 
-const ARP_IGNORE_POLL_MS = 5_000;
+const KERNEL_POLL_MS = 5_000;
 const flags = readSpeakerFlags(process.argv);
 const log = createLogger({ name: "berth-speaker", level: flags.logLevel });
 start(flags, log).catch((thrown) => {
@@ -42,12 +42,12 @@ async function start(options: SpeakerFlags, log: ProgramLogger): Promise<void> {
   const config = loadKubeConfig(options.kubeconfig);
   const api = createKubeApi({ config, userAgent: "berth-speaker" });
   const frames = new FramePort();
-  const own = { api, namespace: options.namespace, node, instance, clock: systemClock, log };
-  const leaseOwner = new LeaseOwner(own);
+  const common = { api, namespace: options.namespace, node, instance, clock: systemClock, log };
+  const leaseOwner = new LeaseOwner(common);
   const heartbeat = createHeartbeat({
-    ...own,
+    ...common,
     random: systemRandom,
-    onNews: (news) => onNews(news, shell, watches),
+    onEvent: (event) => onHeartbeatEvent(event, shell, watches),
   });
   const shell = new SpeakerShell({
     node,
@@ -59,34 +59,34 @@ async function start(options: SpeakerFlags, log: ProgramLogger): Promise<void> {
     log,
     frames,
     heartbeat: {
-      setFacts: (facts) => heartbeat.facts(facts),
-      tell: (input) => {
+      setNodeInfo: (nodeInfo) => heartbeat.setNodeInfo(nodeInfo),
+      send: (input) => {
         if (input === "shutdown") heartbeat.shutdown();
         else heartbeat.release();
       },
     },
-    doubt: (all) => watches.doubt(all),
-    onReady: () => begin(shell, heartbeat, proxy, options.uplinkCheck, log),
+    relistIfStale: (all) => watches.relistIfStale(all),
+    onReady: () => startHeartbeat(shell, heartbeat, proxy, options.uplinkCheck, log),
   });
   const watches = createWatches({
     api,
     namespace: options.namespace,
     deps: { clock: systemClock, random: systemRandom, log },
     post: (input) => shell.post(input),
-    onLogLevel: levelByNode(log, node),
+    onLogLevel: createLogLevelHandler(log, node),
     onLease: (name: string, lease: SpeakerLease | undefined) => {
       shell.post({ type: "lease", input: lease ? { type: "lease", lease } : { type: "gone", node: name } });
       if (name !== node) return;
-      heartbeat.observed(lease);
-      leaseOwner.observed(lease);
+      heartbeat.observeLease(lease);
+      leaseOwner.observeLease(lease);
     },
   });
   shell.onLost(async () => {
     // Another process acts for this node, or the frame worker is gone or hangs: this one starts again.
     await frames.close();
-    endProcess(1);
+    exitImmediately(1);
   });
-  const proxy = watchKernel(shell, log);
+  const proxy = startHostMonitors(shell, log);
   if (options.announceEvery > 0) setInterval(() => shell.announceAgain(), options.announceEvery * 1_000);
   onShutdown(async () => {
     await shell.leave();
@@ -94,7 +94,7 @@ async function start(options: SpeakerFlags, log: ProgramLogger): Promise<void> {
   }, log);
   log.info({ node, instance, namespace: options.namespace }, "Starting speaker");
   const steps: StartupSteps = {
-    preflight: () => speakerPreflight({ ...own, tryPacketSocket }),
+    preflight: () => speakerPreflight({ ...common, tryPacketSocket }),
     join: () => watches.start(),
     notReady: () => takeOverProblem(instance, heartbeat.lease, shell.notReady()),
     listen: () => openPorts(options, shell, api, log),
@@ -103,47 +103,47 @@ async function start(options: SpeakerFlags, log: ProgramLogger): Promise<void> {
 }
 
 async function openPorts(options: SpeakerFlags, shell: SpeakerShell, api: KubeApi, log: Logger): Promise<void> {
-  const health = { ready: () => shell.notReady(), alive: () => shell.notAlive(), log };
+  const health = { readinessProblem: () => shell.notReady(), livenessProblem: () => shell.notAlive(), log };
   await startHealthServer({ ...health, port: options.probePort, host: "127.0.0.1" });
   const { healthHost: host, healthPort: port, namespace, podName, podUid } = options;
   serveMetrics({ ...health, host, port, api, clock: systemClock, pod: { namespace, name: podName, uid: podUid } });
 }
 
 /** The Lease is asked for after the step that learns what was lost before this process: it must not say that such an uplink is whole. */
-function begin(
+function startHeartbeat(
   shell: SpeakerShell,
   heartbeat: Heartbeat,
   proxy: ProxyMonitor,
   uplinkCheck: boolean,
   log: Logger,
 ): void {
-  if (wasProxyReady(shell)) proxy.wasReady();
+  if (wasProxyReady(shell)) proxy.assumeReady();
   if (uplinkCheck) watchUplink(shell, log);
   setImmediate(() => heartbeat.start());
 }
 
 /** Both end with the process. */
-function watchKernel(shell: SpeakerShell, log: Logger): ProxyMonitor {
+function startHostMonitors(shell: SpeakerShell, log: Logger): ProxyMonitor {
   const onReady = (ready: boolean): void => shell.post({ type: "proxy", ready });
-  setInterval(() => shell.readKernel(), ARP_IGNORE_POLL_MS);
+  setInterval(() => shell.readKernel(), KERNEL_POLL_MS);
   return startProxyMonitor({ clock: systemClock, log, addresses: ownAddresses, onReady });
 }
 
 /** By the Lease of the speaker before this one, if that is as young as no machine can start again. */
 function wasProxyReady(shell: SpeakerShell): boolean {
-  const { node, peers } = shell.state;
-  const lease = peers.peers.get(node)?.lease;
-  if (lease === undefined || !lease.facts.proxyReady) return false;
+  const { node, peerLeases } = shell.state;
+  const lease = peerLeases.peers.get(node)?.lease;
+  if (lease === undefined || !lease.nodeInfo.proxyReady) return false;
   return Math.abs(systemClock.wallMs() - Date.parse(lease.renewTime)) < LEASE_EXPIRY_MS;
 }
 
 /** Ends with the process, too. */
 function watchUplink(shell: SpeakerShell, log: Logger): void {
-  const { node, peers } = shell.state;
+  const { node, peerLeases } = shell.state;
   startUplinkMonitor({
     log,
-    former: peers.peers.get(node)?.lease.facts.uplinkLost ?? [],
-    interfaces: () => shell.state.interfaces.map((one) => one.name),
+    initiallyLost: peerLeases.peers.get(node)?.lease.nodeInfo.uplinkLost ?? [],
+    interfaces: () => shell.state.interfaces.map((iface) => iface.name),
     targets: () => uplinkTargets(shell.state.listening.interfaces, shell.state.gateways),
     onLost: (interfaces) => shell.post({ type: "uplink", lost: interfaces }),
   });
@@ -152,11 +152,11 @@ function watchUplink(shell: SpeakerShell, log: Logger): void {
 /** The node's own addresses, without loopback and link-local ones; asked for again each time, for they change. */
 function ownAddresses(): readonly string[] {
   const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
-  return all.filter((one) => !one.internal && !one.address.startsWith("fe80:")).map((one) => one.address);
+  return all.filter((info) => !info.internal && !info.address.startsWith("fe80:")).map((one) => one.address);
 }
 
-function onNews(news: HeartbeatNews, shell: SpeakerShell, watches: Watches): void {
-  for (const input of newsInputs(news)) shell.post(input);
-  if (news.type === "pulse" && news.restored) watches.retryNow();
-  if (news.type === "rollback") watches.relist();
+function onHeartbeatEvent(event: HeartbeatEvent, shell: SpeakerShell, watches: Watches): void {
+  for (const input of heartbeatEventToInputs(event)) shell.post(input);
+  if (event.type === "api-responded" && event.restored) watches.retryNow();
+  if (event.type === "rollback") watches.relist();
 }

@@ -43,13 +43,13 @@ export type MoveReason = (typeof MOVE_REASONS)[number];
 
 /** Moves by choice: they wait, longer each time (E13). An address that nobody answers is never delayed by these. */
 export function isVoluntary(reason: string): boolean {
-  return VOLUNTARY.has(reason);
+  return VOLUNTARY_REASONS.has(reason);
 }
 
-const VOLUNTARY: ReadonlySet<string> = new Set<MoveReason>(["hand-over-preferred", ...FAULT_REASONS]);
+const VOLUNTARY_REASONS: ReadonlySet<string> = new Set<MoveReason>(["hand-over-preferred", ...FAULT_REASONS]);
 
 /** Why a node stopped answering for an address. Reaches metric and log. */
-export type YieldReason =
+export type WithdrawalReason =
   | "successor-heard"
   | "hand-over-timeout"
   | "record-names-other"
@@ -84,8 +84,8 @@ export type ExclusionReason =
   | "local-endpoint-terminating"
   | "no-local-endpoint";
 
-export function lacksEndpoint(rule: ExclusionReason | undefined): boolean {
-  return rule === "no-endpoint" || rule === "no-local-endpoint";
+export function lacksEndpoint(exclusion: ExclusionReason | undefined): boolean {
+  return exclusion === "no-endpoint" || exclusion === "no-local-endpoint";
 }
 
 /** The exclusions in words a user can act on, for the message of a condition. */
@@ -128,7 +128,7 @@ export type AnnounceFailure =
   /** Different things on different nodes: the message names them. */
   | "NoCandidate";
 
-const FAILURES: Readonly<Record<ExclusionReason, AnnounceFailure>> = {
+const FAILURE_BY_EXCLUSION: Readonly<Record<ExclusionReason, AnnounceFailure>> = {
   "no-service": "NoService",
   "no-endpoint": "NoEndpoint",
   "node-unknown": "NoCandidate",
@@ -146,13 +146,13 @@ const FAILURES: Readonly<Record<ExclusionReason, AnnounceFailure>> = {
   "no-local-endpoint": "NoLocalEndpoint",
 };
 
-const RULED_OUT: ReadonlySet<AnnounceFailure> = new Set(["NoNodeSelected", "NodesExcluded"]);
+const DELIBERATE_EXCLUSIONS: ReadonlySet<AnnounceFailure> = new Set(["NoNodeSelected", "NodesExcluded"]);
 
 /** One word for why no node can hold the address. Nodes that somebody ruled out say nothing while there are others. */
-export function announceFailure(excluded: readonly { readonly reason: ExclusionReason }[]): AnnounceFailure {
-  const reasons = new Set(excluded.map((one) => FAILURES[one.reason]));
-  for (const whole of ["NoService", "NoEndpoint"] as const) if (reasons.has(whole)) return whole;
-  const unplanned = reasons.difference(RULED_OUT);
+export function summariseExclusions(excluded: readonly { readonly reason: ExclusionReason }[]): AnnounceFailure {
+  const reasons = new Set(excluded.map((exclusion) => FAILURE_BY_EXCLUSION[exclusion.reason]));
+  for (const serviceWide of ["NoService", "NoEndpoint"] as const) if (reasons.has(serviceWide)) return serviceWide;
+  const unplanned = reasons.difference(DELIBERATE_EXCLUSIONS);
   const [only, ...others] = unplanned.size > 0 ? unplanned : reasons;
   return only === undefined || others.length > 0 ? "NoCandidate" : only;
 }

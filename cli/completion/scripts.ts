@@ -70,10 +70,10 @@ end
 complete -c kubectl-berth -f -a '(__kubectl_berth)'
 `;
 
-export const SCRIPTS = { bash, zsh, fish } as const;
-export type Shell = keyof typeof SCRIPTS;
+export const COMPLETION_SCRIPTS = { bash, zsh, fish } as const;
+export type Shell = keyof typeof COMPLETION_SCRIPTS;
 
-export const HOW_TO_LOAD = `
+export const COMPLETION_HELP = `
   bash   source <(kubectl berth completion bash)
   zsh    source <(kubectl berth completion zsh)
   fish   kubectl berth completion fish | source

@@ -12,24 +12,24 @@ export interface Workloads {
 }
 
 const COMPONENT_LABEL = "app.kubernetes.io/component";
-const OUTPUT_CHARACTERS_MAX = 500;
+const MAX_OUTPUT_CHARACTERS = 500;
 
 /** A pod that is still starting and has shown no fault yet is not reported. */
 export function checkRollouts({ daemonSets, deployments, pods, warnings }: Workloads): readonly Finding[] {
   const check = (kind: "daemonset" | "deployment", workload: Json): readonly Finding[] => {
     const meta = parseMeta(workload);
     if (meta === undefined) return [];
-    const own = pods.filter((pod) => parseMeta(pod)?.labels[COMPONENT_LABEL] === meta.labels[COMPONENT_LABEL]);
-    const unready = own.filter((pod) => condition(pod, "Ready")["status"] !== "True" && !hasEnded(pod));
+    const workloadPods = pods.filter((pod) => parseMeta(pod)?.labels[COMPONENT_LABEL] === meta.labels[COMPONENT_LABEL]);
+    const unready = workloadPods.filter((pod) => findCondition(pod, "Ready")["status"] !== "True" && !hasEnded(pod));
     const problems = unready.flatMap((pod) => describePod(pod, warnings));
-    const refusal = unready.length === 0 ? creationFailure(workload, warnings) : undefined;
-    if (refusal !== undefined) problems.push(`${kind}/${meta.name} cannot create a pod: ${refusal}`);
+    const creationError = unready.length === 0 ? creationFailure(workload, warnings) : undefined;
+    if (creationError !== undefined) problems.push(`${kind}/${meta.name} cannot create a pod: ${creationError}`);
     const undo = `. To undo the update: kubectl -n ${meta.namespace} rollout undo ${kind}/${meta.name}`;
     return problems.map((problem) => ({ isGood: false, message: isUpdating(workload) ? problem + undo : problem }));
   };
   return [
-    ...daemonSets.flatMap((one) => check("daemonset", one)),
-    ...deployments.flatMap((one) => check("deployment", one)),
+    ...daemonSets.flatMap((daemonSet) => check("daemonset", daemonSet)),
+    ...deployments.flatMap((deployment) => check("deployment", deployment)),
   ];
 }
 
@@ -45,12 +45,12 @@ function isUpdating(workload: Json): boolean {
 function creationFailure(workload: Json, warnings: readonly Json[]): string | undefined {
   const { updatedNumberScheduled, desiredNumberScheduled } = statusOf(workload);
   const lacksPods = (asInteger(updatedNumberScheduled) ?? 0) < (asInteger(desiredNumberScheduled) ?? 0);
-  return lacksPods ? latestWarning(workload, warnings) : asText(condition(workload, "ReplicaFailure")["message"]);
+  return lacksPods ? latestWarning(workload, warnings) : asText(findCondition(workload, "ReplicaFailure")["message"]);
 }
 
 function describePod(pod: Json, warnings: readonly Json[]): readonly string[] {
   const cause =
-    containerFailure(pod) ?? asText(condition(pod, "PodScheduled")["message"]) ?? latestWarning(pod, warnings);
+    containerFailure(pod) ?? asText(findCondition(pod, "PodScheduled")["message"]) ?? latestWarning(pod, warnings);
   if (cause === undefined) return [];
   const node = asText(fields(fields(pod)["spec"])["nodeName"]);
   return [`Pod ${parseMeta(pod)?.name}${node === undefined ? "" : ` on node ${node}`} is not ready: ${cause}`];
@@ -70,14 +70,14 @@ function containerFailure(pod: Json): string | undefined {
 /** The termination message is the end of the log. Routine lines and stack frames would crowd out the error. */
 function lastOutput(log: Json): string {
   const lines = (asText(log) ?? "").split("\n").filter((line) => !/^\s+at |^\{"level":"(debug|info)"/.test(line));
-  return oneLine(lines.join(" ")).slice(-OUTPUT_CHARACTERS_MAX);
+  return oneLine(lines.join(" ")).slice(-MAX_OUTPUT_CHARACTERS);
 }
 
 function latestWarning(object: Json, warnings: readonly Json[]): string | undefined {
   const uid = parseMeta(object)?.uid;
-  const own = warnings.map(fields).filter(({ involvedObject }) => fields(involvedObject)["uid"] === uid);
-  const timeOf = (event: (typeof own)[number]): string => asText(event["lastTimestamp"] ?? event["eventTime"]) ?? "";
-  const latest = own.toSorted((a, b) => timeOf(a).localeCompare(timeOf(b))).at(-1);
+  const events = warnings.map(fields).filter(({ involvedObject }) => fields(involvedObject)["uid"] === uid);
+  const timeOf = (event: (typeof events)[number]): string => asText(event["lastTimestamp"] ?? event["eventTime"]) ?? "";
+  const latest = events.toSorted((a, b) => timeOf(a).localeCompare(timeOf(b))).at(-1);
   return latest && oneLine(latest["message"]);
 }
 
@@ -87,8 +87,8 @@ function hasEnded(pod: Json): boolean {
   return phase === "Failed" || phase === "Succeeded" || "deletionTimestamp" in fields(fields(pod)["metadata"]);
 }
 
-function condition(object: Json, type: string) {
-  return fields(items(statusOf(object)["conditions"]).find((one) => fields(one)["type"] === type));
+function findCondition(object: Json, type: string) {
+  return fields(items(statusOf(object)["conditions"]).find((entry) => fields(entry)["type"] === type));
 }
 
 function statusOf(object: Json) {

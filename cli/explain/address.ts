@@ -1,56 +1,62 @@
 /** Whose an address is, and who answers for it. */
 import { poolOf } from "../../controller/books/allocator.ts";
 import { type Owner, ownerOf } from "../../controller/books/ledger.ts";
-import { skippedIn } from "../../controller/pools/pools.ts";
+import { findReservedAddress } from "../../controller/pools/pools.ts";
 import { formatIp, type Ip } from "../../lib/address/ip.ts";
 import { serviceKey } from "../../lib/model/service.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
 import type { Snapshot } from "../snapshot.ts";
-import { type Chain, chainOf, type Link } from "./chain.ts";
+import { buildChain, type Chain, type Link } from "./chain.ts";
 import { holderLink } from "./holder.ts";
 import { controllerLink, warningLink } from "./service.ts";
 
 export function explainAddress(snapshot: Snapshot, ip: Ip): Chain {
-  const { ledger } = snapshot.world;
-  const owner = ownerOf(ledger, ip);
+  const { allocations } = snapshot.context;
+  const owner = ownerOf(allocations, ip);
   const warning = owner.type === "vip" ? warningLink(snapshot, owner.vip) : undefined;
-  const links = [warning ?? poolLink(snapshot, ip), controllerLink(snapshot), useLink(owner)];
+  const links = [warning ?? poolLink(snapshot, ip), controllerLink(snapshot), usageLink(owner)];
   const subject = `Address ${formatIp(ip)}`;
   if (owner.type !== "vip")
-    return chainOf(subject, links, "A Service can request this address with the berth.dev/ips annotation");
-  const users = owner.vip.services.map(serviceKey);
-  const whole =
-    users.length === 0 ? "The address is being released" : `See also: kubectl berth explain svc/${users[0]}`;
-  return chainOf(subject, [...links, ...(users.length === 0 ? [] : [holderLink(snapshot, owner.vip)])], whole);
+    return buildChain(subject, links, "A Service can request this address with the berth.dev/ips annotation");
+  const serviceKeys = owner.vip.services.map(serviceKey);
+  const defaultConclusion =
+    serviceKeys.length === 0
+      ? "The address is being released"
+      : `See also: kubectl berth explain svc/${serviceKeys[0]}`;
+  return buildChain(
+    subject,
+    [...links, ...(serviceKeys.length === 0 ? [] : [holderLink(snapshot, owner.vip)])],
+    defaultConclusion,
+  );
 }
 
-function poolLink({ world }: Snapshot, ip: Ip): Link {
+function poolLink({ context }: Snapshot, ip: Ip): Link {
   const what = "Pool";
-  const pool = poolOf(world.ledger.allocator, ip);
+  const pool = poolOf(context.allocations.allocator, ip);
   if (pool === undefined) {
-    const wayOut = `${formatIp(ip)} is not in any IPPool. Add it to one if it is unused on your network`;
-    return { what, state: "broken", lines: ["not in any IPPool"], wayOut };
+    const remedy = `${formatIp(ip)} is not in any IPPool. Add it to one if it is unused on your network`;
+    return { what, state: "broken", lines: ["not in any IPPool"], wayOut: remedy };
   }
-  const skipped = skippedIn(pool, ip);
+  const skipped = findReservedAddress(pool, ip);
   if (skipped === undefined) return { what, state: "ok", lines: [pool.name] };
-  const wayOut = `${formatIp(ip)} is ${skipped.what}, so it cannot be assigned to a Service`;
-  return { what, state: "broken", lines: [`${pool.name} (reserved address)`], wayOut };
+  const remedy = `${formatIp(ip)} is ${skipped.description}, so it cannot be assigned to a Service`;
+  return { what, state: "broken", lines: [`${pool.name} (reserved address)`], wayOut: remedy };
 }
 
-function useLink(owner: Owner): Link {
+function usageLink(owner: Owner): Link {
   const what = "Used by";
   switch (owner.type) {
     case "nobody":
       return { what, state: "open", lines: ["<none>"] };
-    case "reserved":
+    case "creating":
       return { what, state: "open", lines: [owner.key] };
     case "claim":
       return { what, state: "open", lines: [`${owner.claim.key} (only in the Service status)`] };
     case "vip": {
       const { quarantine, services } = owner.vip;
       if (quarantine === undefined) return { what, state: "ok", lines: services.map(serviceKey) };
-      const wayOut = `The host with MAC ${quarantine.mac} uses this address, so it is quarantined until ${quarantine.until}. Change that host's address`;
-      return { what, state: "broken", lines: ["a host outside the cluster"], wayOut };
+      const remedy = `The host with MAC ${quarantine.mac} uses this address, so it is quarantined until ${quarantine.until}. Change that host's address`;
+      return { what, state: "broken", lines: ["a host outside the cluster"], wayOut: remedy };
     }
     default:
       return assertNever(owner);

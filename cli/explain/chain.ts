@@ -15,7 +15,11 @@ export interface Chain {
 }
 
 /** `whole` is what to say where there is nothing to do. */
-export function chainOf(subject: string, links: readonly Link[], whole: string): Chain {
+export function buildChain(subject: string, links: readonly Link[], defaultConclusion: string): Chain {
   const first = links.find(({ state }) => state === "broken") ?? links.find(({ wayOut }) => wayOut !== undefined);
-  return { subject, links, conclusion: first === undefined ? whole : (first.wayOut ?? first.lines[0] ?? "") };
+  return {
+    subject,
+    links,
+    conclusion: first === undefined ? defaultConclusion : (first.wayOut ?? first.lines[0] ?? ""),
+  };
 }

@@ -1,54 +1,54 @@
 /** Why a Service has its address, or none, and why nobody answers. */
 
 import { vipsOfService } from "../../controller/books/ledger.ts";
-import { withoutPrior } from "../../controller/books/prior-status.ts";
+import { withoutPriorNote } from "../../controller/books/prior-status.ts";
 import { ASSIGNED_CONDITION } from "../../controller/books/published.ts";
 import { addressWarning } from "../../controller/plan/address-warnings.ts";
 import { findSplitKeys } from "../../controller/plan/split-keys.ts";
 import { otherWriterMessage } from "../../controller/rules/other-writers.ts";
 import { familiesOf } from "../../controller/rules/requests.ts";
-import { unreadAnnotations } from "../../controller/rules/unread-annotations.ts";
-import { isLed, NO_CONTROLLER } from "../../controller/view/view.ts";
-import { findCondition, isTrouble } from "../../lib/model/conditions.ts";
+import { describeUnknownAnnotations } from "../../controller/rules/unread-annotations.ts";
+import { hasActiveController, NO_CONTROLLER_MESSAGE } from "../../controller/view/view.ts";
+import { findCondition, isProblemCondition } from "../../lib/model/conditions.ts";
 import { LB_CLASS } from "../../lib/model/meta.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
-import { listed } from "../../lib/model/text.ts";
+import { joinWithLimit } from "../../lib/model/text.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
-import { serviceEndpoints } from "../../speaker/candidates/endpoints.ts";
-import { isOverwritten, type Snapshot } from "../snapshot.ts";
-import { type Chain, chainOf, type Link } from "./chain.ts";
+import { mergeServiceSlices } from "../../speaker/candidates/endpoints.ts";
+import { isStatusOverwritten, type Snapshot } from "../snapshot.ts";
+import { buildChain, type Chain, type Link } from "./chain.ts";
 import { holderLink } from "./holder.ts";
-import { poolLines } from "./pools.ts";
+import { describePools } from "./pools.ts";
 
 export function explainService(snapshot: Snapshot, service: Service): Chain {
   const subject = `Service ${serviceKey(service.meta)}`;
-  const kind = kindLink(service);
-  if (kind.state === "broken") return chainOf(subject, [kind], "");
-  const vips = vipsOfService(snapshot.world.ledger, serviceKey(service.meta));
+  const specLink = serviceSpecLink(service);
+  if (specLink.state === "broken") return buildChain(subject, [specLink], "");
+  const vips = vipsOfService(snapshot.context.allocations, serviceKey(service.meta));
   const links = [
-    kind,
+    specLink,
     controllerLink(snapshot),
     ...vips.flatMap((vip) => warningLink(snapshot, vip) ?? []),
     addressLink(snapshot, service),
     ...sharingLinks(snapshot, vips),
-    ...(isOverwritten(snapshot, service) ? [statusLink(service)] : []),
+    ...(isStatusOverwritten(snapshot, service) ? [statusLink(service)] : []),
     endpointsLink(snapshot, service),
     ...vips.map((vip) => holderLink(snapshot, vip)),
   ];
-  return chainOf(subject, links, reachText(service));
+  return buildChain(subject, links, connectionHint(service));
 }
 
 /** Ping is not answered: `docs/troubleshooting.md` says why. */
-function reachText({ ingress, ports }: Service): string {
+function connectionHint({ ingress, ports }: Service): string {
   const ip = ingress[0]?.ip ?? "";
   const port = ports[0];
   const host = ip.includes(":") ? `[${ip}]` : ip;
-  const how =
+  const suggestion =
     port?.protocol === "TCP" ? `run: curl http://${host}:${port.port}` : `connect to ${host} port ${port?.port}`;
-  return `No problems found. To test from a machine on the same network, ${how}`;
+  return `No problems found. To test from a machine on the same network, ${suggestion}`;
 }
 
-function kindLink(service: Service): Link {
+function serviceSpecLink(service: Service): Link {
   const { type, loadBalancerClass, ipFamilies, externalTrafficPolicy, meta } = service;
   const what = "Service";
   if (type !== "LoadBalancer") {
@@ -61,32 +61,32 @@ function kindLink(service: Service): Link {
     };
   }
   if (loadBalancerClass !== undefined && loadBalancerClass !== LB_CLASS) {
-    const wayOut = `spec.loadBalancerClass cannot be changed. Recreate the Service with class ${LB_CLASS} or without a class`;
+    const remedy = `spec.loadBalancerClass cannot be changed. Recreate the Service with class ${LB_CLASS} or without a class`;
     return {
       what,
       state: "broken",
       lines: [`spec.loadBalancerClass "${loadBalancerClass}" belongs to another load balancer`],
-      wayOut,
+      wayOut: remedy,
     };
   }
-  const unread = unreadAnnotations(service);
+  const annotationWarning = describeUnknownAnnotations(service);
   const lines = [`${ipFamilies.join(" and ")}, externalTrafficPolicy ${externalTrafficPolicy}`];
-  if (unread === undefined) return { what, state: "ok", lines };
-  return { what, state: "open", lines: [...lines, unread], wayOut: unread };
+  if (annotationWarning === undefined) return { what, state: "ok", lines };
+  return { what, state: "open", lines: [...lines, annotationWarning], wayOut: annotationWarning };
 }
 
 export function controllerLink(snapshot: Snapshot): Link {
   const what = "Controller";
-  if (isLed(snapshot)) return { what, state: "ok", lines: ["running"] };
+  if (hasActiveController(snapshot)) return { what, state: "ok", lines: ["running"] };
   const lines = ["no active controller, so addresses are not being assigned"];
-  return { what, state: "broken", lines, wayOut: NO_CONTROLLER };
+  return { what, state: "broken", lines, wayOut: NO_CONTROLLER_MESSAGE };
 }
 
-function addressLink({ world }: Snapshot, service: Service): Link {
+function addressLink({ context }: Snapshot, service: Service): Link {
   const what = "Address";
-  const told = findCondition(withoutPrior(service.conditions), ASSIGNED_CONDITION);
-  const pools = poolLines(world, service);
-  if (told === undefined) {
+  const assigned = findCondition(withoutPriorNote(service.conditions), ASSIGNED_CONDITION);
+  const pools = describePools(context, service);
+  if (assigned === undefined) {
     const lines = ["the controller has not reported a status for this Service yet", ...pools];
     return {
       what,
@@ -95,49 +95,52 @@ function addressLink({ world }: Snapshot, service: Service): Link {
       wayOut: "No address is assigned yet. If this persists, check the controller logs",
     };
   }
-  if (told.status === "True" && told.reason === "Assigned") return { what, state: "ok", lines: [told.message] };
+  if (assigned.status === "True" && assigned.reason === "Assigned")
+    return { what, state: "ok", lines: [assigned.message] };
   return {
     what,
-    state: told.status === "True" ? "open" : "broken",
-    lines: [told.message, ...pools],
-    wayOut: told.message,
+    state: assigned.status === "True" ? "open" : "broken",
+    lines: [assigned.message, ...pools],
+    wayOut: assigned.message,
   };
 }
 
 /** Set for an address that left its pool or that the cluster itself uses. */
-export function warningLink({ world }: Snapshot, vip: VirtualIP): Link | undefined {
-  const warning = addressWarning(vip, world);
+export function warningLink({ context }: Snapshot, vip: VirtualIP): Link | undefined {
+  const warning = addressWarning(vip, context);
   if (warning === undefined) return undefined;
-  const stillWorks = warning.reason === "AddressOutsidePool" && !vip.conditions.some(isTrouble);
+  const stillWorks = warning.reason === "AddressOutsidePool" && !vip.conditions.some(isProblemCondition);
   return { what: "Pool", state: stillWorks ? "open" : "broken", lines: [warning.message], wayOut: warning.message };
 }
 
-function sharingLinks({ world }: Snapshot, vips: readonly VirtualIP[]): readonly Link[] {
-  const splits = findSplitKeys(world);
+function sharingLinks({ context }: Snapshot, vips: readonly VirtualIP[]): readonly Link[] {
+  const splits = findSplitKeys(context);
   const messages = vips.flatMap(({ meta }) => splits.get(meta.name)?.message ?? []);
   return messages.map((message) => ({ what: "Sharing", state: "open", lines: [message], wayOut: message }));
 }
 
 function statusLink({ ingress, ingressWriter }: Service): Link {
   const addresses = ingress.map(({ ip, hostname }) => ip || hostname);
-  const line = `"${ingressWriter}" set the address to ${listed(addresses, 8)}`;
+  const line = `"${ingressWriter}" set the address to ${joinWithLimit(addresses, 8)}`;
   return { what: "Status", state: "broken", lines: [line], wayOut: otherWriterMessage(ingressWriter, true) ?? line };
 }
 
 function endpointsLink({ slices }: Snapshot, service: Service): Link {
   const what = "Endpoints";
   const { namespace, name } = service.meta;
-  const own = serviceEndpoints(slices.filter((one) => one.service === serviceKey(service.meta)));
+  const endpoints = mergeServiceSlices(slices.filter((slice) => slice.service === serviceKey(service.meta)));
   const families = familiesOf(service);
   const lines = families.map((family) => {
-    const nodes = [...own[family].ready].sort();
-    return own[family].anywhere ? `IPv${family}: ready on ${listed(nodes, 8)}` : `IPv${family}: no pod is ready`;
+    const nodes = [...endpoints[family].ready].sort();
+    return endpoints[family].hasAny
+      ? `IPv${family}: ready on ${joinWithLimit(nodes, 8)}`
+      : `IPv${family}: no pod is ready`;
   });
-  if (families.some((family) => own[family].anywhere)) return { what, state: "ok", lines };
+  if (families.some((family) => endpoints[family].hasAny)) return { what, state: "ok", lines };
   const labels = Object.entries(service.selector).map(([key, value]) => `${key}=${value}`);
-  const wayOut =
+  const remedy =
     labels.length === 0
       ? `The Service has no selector and no endpoints. Create an EndpointSlice for ${name}`
       : `No pod is ready. Check the pods: kubectl -n ${namespace} get pods -l ${labels.join()}`;
-  return { what, state: "broken", lines, wayOut };
+  return { what, state: "broken", lines, wayOut: remedy };
 }

@@ -1,34 +1,34 @@
 /** The heart of `kubectl berth import`: objects of another load balancer in, those of Berth out. */
-import { routersFrom } from "../../controller/pools/pool-config.ts";
+import { nextAnycastAddress } from "../../controller/pools/pool-config.ts";
 import { compareIps, formatIp, type Ip } from "../../lib/address/ip.ts";
 import type { IpRange } from "../../lib/address/range.ts";
 import { parseService } from "../../lib/model/service.ts";
-import { listed } from "../../lib/model/text.ts";
-import { type Findings, findAll, type Marks, type SourceFile } from "./input/find.ts";
-import { type Note, type Problem, type Report, refuse, tell, unique } from "./input/report.ts";
+import { joinWithLimit } from "../../lib/model/text.ts";
+import { type FoundConfig, findConfig, type ProductMatchers, type SourceFile } from "./input/find.ts";
+import { addNote, addProblem, deduplicate, type Note, type Problem, type Report } from "./input/report.ts";
 import {
-  ADDRESSES_MAX,
-  freeName,
-  type NewPool,
+  buildPoolObject,
+  findPoolContaining,
+  formatHostCidr,
+  MAX_RANGES_PER_POOL,
+  type NamedPool,
   namePools,
   type PoolDraft,
   type PoolObject,
-  poolObject,
-  poolWith,
-  rangeOfOne,
+  uniqueValidName,
 } from "./pools/pools.ts";
-import { kubeVipHabits, kubeVipMarks, kubeVipPools } from "./products/kube-vip.ts";
-import { metallbMarks, metallbPools } from "./products/metallb.ts";
-import { metallbHabits } from "./products/metallb-services.ts";
-import { openelbHabits, openelbMarks, openelbPools } from "./products/openelb.ts";
-import { purelbHabits, purelbMarks, purelbPools } from "./products/purelb.ts";
-import type { Habits } from "./services/movers.ts";
-import { moveServices, type ServicePatch } from "./services/services.ts";
-import { writeYaml } from "./write.ts";
+import { kubeVipMatchers, kubeVipServiceRules, readKubeVipPools } from "./products/kube-vip.ts";
+import { metallbMatchers, readMetallbPools } from "./products/metallb.ts";
+import { metallbServiceRules } from "./products/metallb-services.ts";
+import { openelbMatchers, openelbServiceRules, readOpenelbPools } from "./products/openelb.ts";
+import { purelbMatchers, purelbServiceRules, readPurelbPools } from "./products/purelb.ts";
+import type { ServiceRules } from "./services/movers.ts";
+import { migrateServices, type ServicePatch } from "./services/services.ts";
+import { formatImportYaml } from "./write.ts";
 
 export type Product = "metallb" | "openelb" | "purelb" | "kube-vip";
 
-export interface Imported {
+export interface ImportResult {
   /** IPPools to be applied, then merge patches for Services, in this order: both before Berth's controller starts. */
   readonly objects: readonly (PoolObject | ServicePatch)[];
   /** What is different in Berth, and what to do; the most important first. */
@@ -42,112 +42,132 @@ export interface Imported {
   readonly yaml: string;
 }
 
-interface Source {
-  readonly marks: Marks;
-  readonly habits: Habits;
-  readonly poolsOf: (report: Report, found: Findings) => readonly PoolDraft[];
+interface ProductImporter {
+  readonly matchers: ProductMatchers;
+  readonly serviceRules: ServiceRules;
+  readonly readPools: (report: Report, found: FoundConfig) => readonly PoolDraft[];
   /** What prints the configuration of a cluster. */
   readonly command: string;
 }
 
-const SOURCES: Readonly<Record<Product, Source>> = {
+const IMPORTERS: Readonly<Record<Product, ProductImporter>> = {
   metallb: {
-    marks: metallbMarks,
-    habits: metallbHabits,
-    poolsOf: metallbPools,
+    matchers: metallbMatchers,
+    serviceRules: metallbServiceRules,
+    readPools: readMetallbPools,
     command: "kubectl get ipaddresspools,l2advertisements,bgpadvertisements,services -A -o yaml",
   },
   openelb: {
-    marks: openelbMarks,
-    habits: openelbHabits,
-    poolsOf: openelbPools,
+    matchers: openelbMatchers,
+    serviceRules: openelbServiceRules,
+    readPools: readOpenelbPools,
     command: "kubectl get eips,services -A -o yaml",
   },
   purelb: {
-    marks: purelbMarks,
-    habits: purelbHabits,
-    poolsOf: purelbPools,
+    matchers: purelbMatchers,
+    serviceRules: purelbServiceRules,
+    readPools: readPurelbPools,
     command: "kubectl get servicegroups,lbnodeagents,services -A -o yaml",
   },
   "kube-vip": {
-    marks: kubeVipMarks,
-    habits: kubeVipHabits,
-    poolsOf: kubeVipPools,
+    matchers: kubeVipMatchers,
+    serviceRules: kubeVipServiceRules,
+    readPools: readKubeVipPools,
     command: "kubectl -n kube-system get configmaps,daemonsets -o yaml; kubectl get services -A -o yaml",
   },
 };
 
 /** A message names so many. */
-const KINDS_MAX = 5;
+const MAX_KINDS_PER_MESSAGE = 5;
 
 /** For addresses in use that no pool of the input has. */
-const STRAYS = "kept-addresses";
+const UNPOOLED_POOL_NAME = "kept-addresses";
 
 /** Pure: equal files give equal results. Nothing that can be wrong in a file throws. */
-export function importFrom(product: Product, files: readonly SourceFile[]): Imported {
-  const { marks, habits, poolsOf, command } = SOURCES[product];
+export function importFrom(product: Product, files: readonly SourceFile[]): ImportResult {
+  const { matchers, serviceRules, readPools, command } = IMPORTERS[product];
   const report: Report = { notes: [], problems: [] };
-  const found = findAll(files, marks, report);
-  const pools = namePools(report, poolsOf(report, found));
-  const { patches, strays, sharedAcross } = moveServices(report, found.services, pools, habits);
-  const objects = [...pools, ...strayPools(report, strays, pools)].map((pool) =>
-    poolObject(
+  const found = findConfig(files, matchers, report);
+  const pools = namePools(report, readPools(report, found));
+  const { patches, unpooledAddresses, sharedAcrossNamespaces } = migrateServices(
+    report,
+    found.services,
+    pools,
+    serviceRules,
+  );
+  const objects = [...pools, ...createPoolsForUnpooled(report, unpooledAddresses, pools)].map((pool) =>
+    buildPoolObject(
       pool,
-      sharedAcross.some((ip) => poolWith([pool], ip) !== undefined),
+      sharedAcrossNamespaces.some((ip) => findPoolContaining([pool], ip) !== undefined),
     ),
   );
   if (objects.length + patches.length + report.problems.length === 0) {
     const at = { file: files.map(({ name }) => name).join(", ") || "the input", document: 1, object: "", path: "" };
-    const others = listed([...found.kinds], KINDS_MAX);
-    const what = others === "" ? "" : ` (the input contains ${others})`;
-    refuse(report, at, "", `no ${habits.product} pools found${what}. Import the output of \`${command}\``);
+    const foundKinds = joinWithLimit([...found.kinds], MAX_KINDS_PER_MESSAGE);
+    const foundSuffix = foundKinds === "" ? "" : ` (the input contains ${foundKinds})`;
+    addProblem(
+      report,
+      at,
+      "",
+      `no ${serviceRules.product} pools found${foundSuffix}. Import the output of \`${command}\``,
+    );
   }
-  const isAddressed = found.services.some(({ raw }) => (parseService(raw)?.ingress.length ?? 0) > 0);
-  if (!isAddressed && objects.length > 0) tellUnlooked(report, pools, command);
-  const [notes, problems] = [unique(report.notes), unique(report.problems)];
+  const hasServiceAddresses = found.services.some(({ raw }) => (parseService(raw)?.ingress.length ?? 0) > 0);
+  if (!hasServiceAddresses && objects.length > 0) noteServicesNotChecked(report, pools, command);
+  const [notes, problems] = [deduplicate(report.notes), deduplicate(report.problems)];
   return {
     objects: [...objects, ...patches],
     notes,
     problems,
-    yaml: writeYaml(habits.product, objects, patches, notes, problems),
+    yaml: formatImportYaml(serviceRules.product, objects, patches, notes, problems),
   };
 }
 
 /** Without the Services nobody knows who has what cannot be kept. */
-function tellUnlooked(report: Report, pools: readonly NewPool[], command: string): void {
-  const wayOut = `To check them, import the output of \`${command}\``;
-  const text = `Existing Service addresses were not checked, because the input contains no Service with an address. ${wayOut}`;
-  tell(report, "", text);
+function noteServicesNotChecked(report: Report, pools: readonly NamedPool[], command: string): void {
+  const remedy = `To check them, import the output of \`${command}\``;
+  const text = `Existing Service addresses were not checked, because the input contains no Service with an address. ${remedy}`;
+  addNote(report, "", text);
   for (const { newName, ranges } of pools) {
-    const firsts = ranges.flatMap(({ range }) => firstOf64(range) ?? []);
-    if (firsts.length === 0) continue;
-    const text = `Berth never assigns the first address of a /64, which is reserved for routers. A Service that uses ${firsts.map(formatIp).join(" or ")} will get a new address`;
-    tell(report, `IPPool ${newName}`, text);
+    const anycastAddresses = ranges.flatMap(({ range }) => firstAnycastAddress(range) ?? []);
+    if (anycastAddresses.length === 0) continue;
+    const text = `Berth never assigns the first address of a /64, which is reserved for routers. A Service that uses ${anycastAddresses.map(formatIp).join(" or ")} will get a new address`;
+    addNote(report, `IPPool ${newName}`, text);
   }
 }
 
 /** The lowest address in the range that is the first of a /64; load balancers that know no such rule give it out first. */
-function firstOf64({ family, first, last }: IpRange): Ip | undefined {
-  const value = routersFrom(first);
+function firstAnycastAddress({ family, first, last }: IpRange): Ip | undefined {
+  const value = nextAnycastAddress(first);
   return family === 6 && value <= last ? { family, value } : undefined;
 }
 
 /** Pools that give nothing unasked: their Services keep what they have, and nobody else gets it. */
-function strayPools(report: Report, strays: readonly Ip[], pools: readonly NewPool[]): readonly NewPool[] {
-  const ranges = strays.toSorted(compareIps).map((ip) => ({
+function createPoolsForUnpooled(
+  report: Report,
+  unpooledAddresses: readonly Ip[],
+  pools: readonly NamedPool[],
+): readonly NamedPool[] {
+  const ranges = unpooledAddresses.toSorted(compareIps).map((ip) => ({
     range: { family: ip.family, first: ip.value, last: ip.value },
-    text: rangeOfOne(ip),
+    text: formatHostCidr(ip),
   }));
   const taken = new Set(pools.map(({ newName }) => newName));
-  const made: NewPool[] = [];
-  for (let from = 0; from < ranges.length; from += ADDRESSES_MAX) {
-    const name = freeName(STRAYS, taken);
+  const created: NamedPool[] = [];
+  for (let from = 0; from < ranges.length; from += MAX_RANGES_PER_POOL) {
+    const name = uniqueValidName(UNPOOLED_POOL_NAME, taken);
     taken.add(name);
     const at = { file: "", document: 1, object: "", path: "" };
-    made.push({ at, name, newName: name, ranges: ranges.slice(from, from + ADDRESSES_MAX), autoAssign: false });
+    created.push({
+      at,
+      name,
+      newName: name,
+      ranges: ranges.slice(from, from + MAX_RANGES_PER_POOL),
+      autoAssign: false,
+    });
     const text =
       "This pool contains Service addresses that are not in any imported pool. Exclude them from your DHCP server's range. If a pool is missing from the input, import it too";
-    tell(report, `IPPool ${name}`, text);
+    addNote(report, `IPPool ${name}`, text);
   }
-  return made;
+  return created;
 }

@@ -5,38 +5,42 @@ import type { PoolObject } from "./pools/pools.ts";
 import type { ServicePatch } from "./services/services.ts";
 
 const COMMENT_WIDTH = 110;
-const PARTIAL =
+const INCOMPLETE_WARNING =
   "IMPORT FAILED. The IPPools are commented out, because applying only some of them would change the address of every Service that they do not cover. Fix these errors, or remove the input that you do not need, and import again:";
 
-export function writeYaml(
+export function formatImportYaml(
   product: string,
   pools: readonly PoolObject[],
   patches: readonly ServicePatch[],
   notes: readonly Note[],
   problems: readonly Problem[],
 ): string {
-  const named = new Set(pools.map((pool) => `IPPool ${pool.metadata.name}`));
-  const general = notes.filter(({ about }) => !named.has(about));
-  const head = [
-    comment(`Berth IPPools imported from ${product}.`),
-    ...(problems.length === 0 ? [] : [comment(PARTIAL)]),
-    ...problems.map(({ text }) => item(text)),
-    ...general.map(({ about, text }) => item(about === "" ? text : `${about}: ${text}`)),
+  const poolSubjects = new Set(pools.map((pool) => `IPPool ${pool.metadata.name}`));
+  const generalNotes = notes.filter(({ about }) => !poolSubjects.has(about));
+  const header = [
+    formatComment(`Berth IPPools imported from ${product}.`),
+    ...(problems.length === 0 ? [] : [formatComment(INCOMPLETE_WARNING)]),
+    ...problems.map(({ text }) => formatBullet(text)),
+    ...generalNotes.map(({ about, text }) => formatBullet(about === "" ? text : `${about}: ${text}`)),
   ];
   const documents = pools.map((pool) => {
-    const own = notes.filter(({ about }) => about === `IPPool ${pool.metadata.name}`);
+    const poolNotes = notes.filter(({ about }) => about === `IPPool ${pool.metadata.name}`);
     const text = dump(pool, { lineWidth: -1, noRefs: true });
     return [
-      ...own.map((note) => item(note.text)),
+      ...poolNotes.map((note) => formatBullet(note.text)),
       problems.length === 0 ? text : text.replace(/^/gm, "# ").replace(/# $/, ""),
     ].join("");
   });
   const commands = patches.map((patch) => `# ${patchCommand(patch)}\n`);
-  const foot =
+  const footer =
     commands.length === 0
       ? []
-      : [[comment("Run these commands to patch Services before the Berth controller starts."), ...commands].join("")];
-  return [head.join(""), ...documents, ...foot].join("---\n");
+      : [
+          [formatComment("Run these commands to patch Services before the Berth controller starts."), ...commands].join(
+            "",
+          ),
+        ];
+  return [header.join(""), ...documents, ...footer].join("---\n");
 }
 
 /** `kubectl patch` for one Service, for a POSIX shell. */
@@ -56,7 +60,7 @@ export function patchCommand({ metadata, spec }: ServicePatch): string {
     "-p",
     asciiJson(body),
   ];
-  return parts.map(quoted).join(" ");
+  return parts.map(shellQuote).join(" ");
 }
 
 /** Some YAML readers take other characters for line ends, which would end the comment. */
@@ -67,16 +71,16 @@ function asciiJson(body: object): string {
   );
 }
 
-function quoted(part: string): string {
+function shellQuote(part: string): string {
   return /^[\w.=/-]+$/.test(part) ? part : `'${part.replace(/'/g, "'\\''")}'`;
 }
 
-function item(text: string): string {
-  return comment(`- ${text}`, "  ");
+function formatBullet(text: string): string {
+  return formatComment(`- ${text}`, "  ");
 }
 
 /** Text of users may have line ends, which would end the comment. */
-function comment(text: string, indent = ""): string {
+function formatComment(text: string, indent = ""): string {
   const lines: string[] = [];
   let line = "#";
   for (const word of text.split(/[\s\u0085\u2028\u2029]+/)) {

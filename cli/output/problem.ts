@@ -2,7 +2,7 @@
 import { KubeError } from "../../lib/kube/errors.ts";
 import type { BerthError } from "../../lib/runtime/errors.ts";
 
-export function problemText(error: BerthError): string {
+export function formatError(error: BerthError): string {
   const { code, message } = error;
   if (code === "internal") return `${message}. This is a bug in kubectl berth. Please report it`;
   if (!(error instanceof KubeError)) return message;
@@ -10,12 +10,12 @@ export function problemText(error: BerthError): string {
     return `unable to connect to the cluster (${message}). Check that "kubectl get nodes" works with the same --kubeconfig and --context`;
   }
   if (error.status === 401) return `authentication failed (${message}). Log in to the cluster again`;
-  if (error.status === 403) return `permission denied (${message}). ${otherAccount(message)}`;
+  if (error.status === 403) return `permission denied (${message}). ${forbiddenRemedy(message)}`;
   return message;
 }
 
 /** The API server names the account. That of a pod is the controller's, for who runs the command in its image. */
-function otherAccount(message: string): string {
+function forbiddenRemedy(message: string): string {
   return message.includes("system:serviceaccount:")
     ? "Run kubectl berth on your own machine, with a kubeconfig that has this permission"
     : "Use --context to select a user with this permission, or ask an administrator for it. To list your permissions, run: kubectl auth can-i --list";

@@ -1,7 +1,7 @@
 /** Reads the cluster, and lets the controller's own books say what they make of it. */
 
-import { LEADER_LEASE, readLease } from "../../controller/leader/leader-loop.ts";
-import { worldOf } from "../../controller/shell/cluster-state.ts";
+import { LEADER_LEASE, parseLeaderLease } from "../../controller/leader/leader-loop.ts";
+import { buildPlanContext } from "../../controller/shell/cluster-state.ts";
 import type { Cache } from "../../controller/shell/watches.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { isForbidden, isMissingOrForbidden } from "../../lib/kube/errors.ts";
@@ -14,13 +14,13 @@ import { parseNamespace } from "../../lib/model/namespace.ts";
 import { parseNode, parseNodeAddresses } from "../../lib/model/node.ts";
 import { parseService, type Service } from "../../lib/model/service.ts";
 import { parseServiceCidr, SERVICE_CIDR_API, type ServiceCidr } from "../../lib/model/service-cidr.ts";
-import { LEASE_SELECTOR, parseNetworksText, parseSpeakerLease } from "../../lib/model/speaker-lease.ts";
+import { LEASE_SELECTOR, parseRawNodeNetworks, parseSpeakerLease } from "../../lib/model/speaker-lease.ts";
 import { parseVirtualIP } from "../../lib/model/virtual-ip.ts";
 import { systemClock } from "../../lib/runtime/clock.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
-import { type SliceFacts, sliceFacts } from "../../speaker/candidates/endpoints.ts";
+import { type SliceSummary, summariseSlice } from "../../speaker/candidates/endpoints.ts";
 import type { Snapshot } from "../snapshot.ts";
-import { during } from "./progress.ts";
+import { withProgress } from "./progress.ts";
 
 /** Thousands of objects come in one answer. */
 const LIST_TIMEOUT_MS = 30_000;
@@ -28,7 +28,7 @@ const LIST_TIMEOUT_MS = 30_000;
 /** Throws "not-found" where Berth is not installed, unless `isOptional`: then there are no pools. */
 export async function readCluster(api: KubeApi, isOptional = false): Promise<Snapshot> {
   const list = (apiVersion: string, resource: string) =>
-    listOf(api, apiVersion, resource).catch((thrown: unknown) => {
+    listResource(api, apiVersion, resource).catch((thrown: unknown) => {
       if (isOptional && thrown instanceof BerthError && thrown.code === "not-found") return [];
       throw thrown;
     });
@@ -38,32 +38,35 @@ export async function readCluster(api: KubeApi, isOptional = false): Promise<Sna
     list("v1", "services"),
     list("v1", "nodes"),
     list("v1", "namespaces"),
-    leasesOf(api),
-    serviceCidrsOf(api),
+    listLeases(api),
+    listServiceCidrs(api),
   ]);
-  const [pools, vips, services, nodes, namespaces, leases, serviceCidrs] = await during("reading the cluster", lists);
+  const [pools, vips, services, nodes, namespaces, leases, serviceCidrs] = await withProgress(
+    "reading the cluster",
+    lists,
+  );
   const parsed = {
     pools: pools.flatMap((raw) => parseIPPool(raw) ?? []),
     vips: vips.flatMap((raw) => parseVirtualIP(raw) ?? []),
     services: services.flatMap((raw) => parseService(raw) ?? []),
   };
-  const byMeta = <T extends { readonly meta: ObjectMeta }>(all: readonly T[]) =>
-    cacheOf(all, ({ meta }) => objectKey(meta.namespace, meta.name));
-  const networks = leases.flatMap((raw) => parseNetworksText(raw) ?? []);
-  const world = worldOf({
-    services: byMeta(parsed.services),
-    vips: byMeta(parsed.vips),
-    pools: byMeta(parsed.pools),
-    namespaces: cacheOf(
+  const cacheByObjectKey = <T extends { readonly meta: ObjectMeta }>(objects: readonly T[]) =>
+    createCache(objects, ({ meta }) => objectKey(meta.namespace, meta.name));
+  const networks = leases.flatMap((raw) => parseRawNodeNetworks(raw) ?? []);
+  const world = buildPlanContext({
+    services: cacheByObjectKey(parsed.services),
+    vips: cacheByObjectKey(parsed.vips),
+    pools: cacheByObjectKey(parsed.pools),
+    namespaces: createCache(
       namespaces.flatMap((raw) => parseNamespace(raw) ?? []),
       ({ name }) => name,
     ),
-    nodes: cacheOf(
+    nodes: createCache(
       nodes.flatMap((raw) => parseNodeAddresses(raw) ?? []),
       ({ name }) => name,
     ),
-    leases: cacheOf(networks, ({ node }) => node),
-    serviceCidrs: cacheOf(serviceCidrs, ({ name }) => name),
+    leases: createCache(networks, ({ node }) => node),
+    serviceCidrs: createCache(serviceCidrs, ({ name }) => name),
     clock: systemClock,
   });
   return {
@@ -71,28 +74,28 @@ export async function readCluster(api: KubeApi, isOptional = false): Promise<Sna
     nodes: nodes.flatMap((raw) => parseNode(raw) ?? []),
     speakers: leases.flatMap((raw) => parseSpeakerLease(raw) ?? []),
     slices: [],
-    controller: leases.filter((raw) => parseMeta(raw)?.name === LEADER_LEASE).map(readLease)[0],
-    world,
+    controller: leases.filter((raw) => parseMeta(raw)?.name === LEADER_LEASE).map(parseLeaderLease)[0],
+    context: world,
     wallMs: systemClock.wallMs(),
   };
 }
 
 /** The endpoints of these Services. */
-export async function readSlices(api: KubeApi, services: readonly Service[]): Promise<readonly SliceFacts[]> {
+export async function readSlices(api: KubeApi, services: readonly Service[]): Promise<readonly SliceSummary[]> {
   const lists = services.map(({ meta }) => {
     const path = apiPath("discovery.k8s.io/v1", "endpointslices", { namespace: meta.namespace });
-    return itemsOf(api, path, { labelSelector: `${SERVICE_NAME_LABEL}=${meta.name}` });
+    return listItems(api, path, { labelSelector: `${SERVICE_NAME_LABEL}=${meta.name}` });
   });
-  const all = await Promise.all(lists);
-  return all.flat().flatMap((raw) => {
+  const responses = await Promise.all(lists);
+  return responses.flat().flatMap((raw) => {
     const slice = parseEndpointSlice(raw);
-    return slice === undefined ? [] : [sliceFacts(slice)];
+    return slice === undefined ? [] : [summariseSlice(slice)];
   });
 }
 
-async function listOf(api: KubeApi, apiVersion: string, resource: string): Promise<readonly Json[]> {
+async function listResource(api: KubeApi, apiVersion: string, resource: string): Promise<readonly Json[]> {
   try {
-    return await itemsOf(api, apiPath(apiVersion, resource));
+    return await listItems(api, apiPath(apiVersion, resource));
   } catch (thrown) {
     if (apiVersion !== API_VERSION || BerthError.from(thrown).code !== "not-found") throw thrown;
     throw new BerthError(
@@ -105,9 +108,9 @@ async function listOf(api: KubeApi, apiVersion: string, resource: string): Promi
   }
 }
 
-async function serviceCidrsOf(api: KubeApi): Promise<readonly ServiceCidr[]> {
+async function listServiceCidrs(api: KubeApi): Promise<readonly ServiceCidr[]> {
   try {
-    return (await listOf(api, SERVICE_CIDR_API, "servicecidrs")).flatMap((raw) => parseServiceCidr(raw) ?? []);
+    return (await listResource(api, SERVICE_CIDR_API, "servicecidrs")).flatMap((raw) => parseServiceCidr(raw) ?? []);
   } catch (thrown) {
     if (isMissingOrForbidden(thrown)) return [];
     throw thrown;
@@ -115,9 +118,9 @@ async function serviceCidrsOf(api: KubeApi): Promise<readonly ServiceCidr[]> {
 }
 
 /** Wherever Berth lives; who may not look everywhere, as its own controller, looks where it lives by its manifest. */
-async function leasesOf(api: KubeApi): Promise<readonly Json[]> {
-  const read = (at: { readonly namespace?: string }) =>
-    itemsOf(api, apiPath("coordination.k8s.io/v1", "leases", at), { labelSelector: LEASE_SELECTOR });
+async function listLeases(api: KubeApi): Promise<readonly Json[]> {
+  const read = (scope: { readonly namespace?: string }) =>
+    listItems(api, apiPath("coordination.k8s.io/v1", "leases", scope), { labelSelector: LEASE_SELECTOR });
   try {
     return await read({});
   } catch (thrown) {
@@ -126,7 +129,7 @@ async function leasesOf(api: KubeApi): Promise<readonly Json[]> {
   }
 }
 
-export async function itemsOf(
+export async function listItems(
   api: KubeApi,
   path: string,
   query: Readonly<Record<string, string>> = {},
@@ -134,7 +137,7 @@ export async function itemsOf(
   return items(fields(await api.get(path, { query, timeoutMs: LIST_TIMEOUT_MS }))["items"]);
 }
 
-function cacheOf<T>(all: readonly T[], keyOf: (one: T) => string): Cache<T> {
-  const byKey = new Map(all.map((one) => [keyOf(one), one]));
-  return { get: (key) => byKey.get(key), list: () => all };
+function createCache<T>(objects: readonly T[], keyOf: (object: T) => string): Cache<T> {
+  const byKey = new Map(objects.map((object) => [keyOf(object), object]));
+  return { get: (key) => byKey.get(key), list: () => objects };
 }

@@ -1,5 +1,5 @@
 /** Says of each address that comes, goes or moves when and why, as it happens. */
-import { MoveFinder, moveText } from "../../controller/view/moves.ts";
+import { formatMove, MoveFinder } from "../../controller/view/moves.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { createInformer } from "../../lib/kube/informer.ts";
 import { apiPath } from "../../lib/kube/path.ts";
@@ -10,7 +10,7 @@ import { silentLogger } from "../../lib/runtime/log.ts";
 import { systemRandom } from "../../lib/runtime/random.ts";
 
 /** Until the returned function is called. */
-export function watchMoves(api: KubeApi, tell: (line: string) => void): () => void {
+export function watchMoves(api: KubeApi, printLine: (line: string) => void): () => void {
   const moves = new MoveFinder();
   const vips = createInformer<VirtualIP>(
     api,
@@ -20,11 +20,11 @@ export function watchMoves(api: KubeApi, tell: (line: string) => void): () => vo
       onChange: (name) => {
         const move = moves.next(name, vips.get(name));
         if (move === undefined) return;
-        tell(`${new Date(systemClock.wallMs()).toLocaleTimeString("en-GB")}  ${moveText(move)}`);
+        printLine(`${new Date(systemClock.wallMs()).toLocaleTimeString("en-GB")}  ${formatMove(move)}`);
       },
       onSynced: () => {
         moves.begin(vips.list());
-        tell(`Watching ${vips.list().length} address(es) for moves. Press Ctrl+C to stop`);
+        printLine(`Watching ${vips.list().length} address(es) for moves. Press Ctrl+C to stop`);
       },
     },
     { clock: systemClock, random: systemRandom, log: silentLogger },

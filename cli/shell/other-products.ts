@@ -1,6 +1,6 @@
 /** Reads what another load balancer is configured by: files, standard input, or the cluster. */
 import { readFileSync } from "node:fs";
-import { unlessMissing } from "../../controller/shell/writes.ts";
+import { ignoreNotFound } from "../../controller/shell/writes.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { fields, items } from "../../lib/model/decode.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
@@ -8,7 +8,7 @@ import type { Product } from "../import/import.ts";
 import type { SourceFile } from "../import/input/find.ts";
 
 /** Where each keeps its pools, the versions that are in use; what a cluster does not have is left out. */
-const LISTS: Readonly<Record<Product, readonly string[]>> = {
+const CONFIG_PATHS: Readonly<Record<Product, readonly string[]>> = {
   metallb: [
     "/apis/metallb.io/v1beta1/ipaddresspools",
     "/apis/metallb.io/v1beta1/l2advertisements",
@@ -25,7 +25,7 @@ const LISTS: Readonly<Record<Product, readonly string[]>> = {
   "kube-vip": ["/api/v1/namespaces/kube-system/configmaps", "/apis/apps/v1/namespaces/kube-system/daemonsets"],
 };
 
-export const PRODUCTS = Object.keys(LISTS) as readonly Product[];
+export const PRODUCTS = Object.keys(CONFIG_PATHS) as readonly Product[];
 
 /** `-` is standard input. */
 export function readFiles(names: readonly string[]): readonly SourceFile[] {
@@ -39,13 +39,16 @@ export function readFiles(names: readonly string[]): readonly SourceFile[] {
 }
 
 /** Throws "not-found" where the cluster has nothing of it. */
-export async function readProduct(api: KubeApi, product: Product): Promise<readonly SourceFile[]> {
+export async function readProductConfig(api: KubeApi, product: Product): Promise<readonly SourceFile[]> {
   const read = async (path: string): Promise<readonly SourceFile[]> => {
-    const list = await unlessMissing(api.get(path));
+    const list = await ignoreNotFound(api.get(path));
     return items(fields(list)["items"]).length === 0 ? [] : [{ name: path, content: JSON.stringify(list) }];
   };
-  const [own, services] = await Promise.all([Promise.all(LISTS[product].map(read)), read("/api/v1/services")]);
-  if (own.flat().length > 0) return [...own.flat(), ...services];
-  const wayOut = "Use --context to select another cluster, or pass the files it was installed from";
-  throw new BerthError("not-found", `no ${product} configuration found in this cluster. ${wayOut}`);
+  const [config, services] = await Promise.all([
+    Promise.all(CONFIG_PATHS[product].map(read)),
+    read("/api/v1/services"),
+  ]);
+  if (config.flat().length > 0) return [...config.flat(), ...services];
+  const remedy = "Use --context to select another cluster, or pass the files it was installed from";
+  throw new BerthError("not-found", `no ${product} configuration found in this cluster. ${remedy}`);
 }

@@ -3,14 +3,14 @@ import { clearLine, cursorTo } from "node:readline";
 
 const SECOND_MS = 1_000;
 
-export async function during<T>(what: string, work: Promise<T>): Promise<T> {
+export async function withProgress<T>(label: string, work: Promise<T>): Promise<T> {
   const terminal = process.stderr;
   if (!terminal.isTTY) return work;
   const clear = () => cursorTo(terminal, 0) && clearLine(terminal, 0);
   let seconds = 0;
   const timer = setInterval(() => {
     clear();
-    terminal.write(`${what} … ${++seconds} s`);
+    terminal.write(`${label} … ${++seconds} s`);
   }, SECOND_MS);
   try {
     return await work;

@@ -6,22 +6,22 @@ import type { Finding } from "../doctor/checks.ts";
 
 const TIMEOUT_MS = 2_000;
 /** BOUNDED: one Service tells nearly as much as all. */
-const TRIED_MAX = 5;
+const MAX_SERVICES_TESTED = 5;
 
 /** The first TCP port of the first Services that have an address of Berth's. */
-export function tryAddresses(services: readonly Service[], wayOut: string): Promise<readonly Finding[]> {
-  const tries = services.flatMap((service) => {
-    const port = service.ports.find((one) => one.protocol === "TCP")?.port;
+export function checkReachability(services: readonly Service[], remedy: string): Promise<readonly Finding[]> {
+  const targets = services.flatMap((service) => {
+    const port = service.ports.find((servicePort) => servicePort.protocol === "TCP")?.port;
     const isOurs = service.conditions.some(({ type }) => type === ASSIGNED_CONDITION);
     const ip = service.ingress[0]?.ip ?? "";
     return isOurs && ip !== "" && port !== undefined ? [{ name: serviceKey(service.meta), ip, port }] : [];
   });
-  return Promise.all(tries.slice(0, TRIED_MAX).map((one) => tryOne(one, wayOut)));
+  return Promise.all(targets.slice(0, MAX_SERVICES_TESTED).map((target) => checkTarget(target, remedy)));
 }
 
-async function tryOne(
+async function checkTarget(
   { name, ip, port }: { name: string; ip: string; port: number },
-  wayOut: string,
+  remedy: string,
 ): Promise<Finding> {
   const error = await new Promise<string>((resolve) => {
     const socket = connect({ host: ip, port, timeout: TIMEOUT_MS });
@@ -35,5 +35,5 @@ async function tryOne(
   });
   const subject = `${name}: ${ip} port ${port}`;
   if (error === "") return { isGood: true, message: `${subject} is reachable from this machine` };
-  return { isGood: false, message: `${subject} is not reachable from this machine (${error}). ${wayOut}` };
+  return { isGood: false, message: `${subject} is not reachable from this machine (${error}). ${remedy}` };
 }

@@ -1,26 +1,26 @@
 /** Reads what else is in the cluster. */
 import { load } from "js-yaml";
-import { unlessMissing } from "../../controller/shell/writes.ts";
+import { ignoreNotFound } from "../../controller/shell/writes.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { isForbidden } from "../../lib/kube/errors.ts";
 import { apiPath, objectKey } from "../../lib/kube/path.ts";
 import { asBoolean, asText, fields, items, type Json, parseMeta } from "../../lib/model/decode.ts";
 import { API_VERSION } from "../../lib/model/meta.ts";
-import type { DaemonSet, Surroundings } from "../doctor/checks.ts";
+import type { ClusterEnvironment, DaemonSet } from "../doctor/checks.ts";
 
-export async function readSurroundings(api: KubeApi): Promise<Surroundings> {
+export async function readClusterEnvironment(api: KubeApi): Promise<ClusterEnvironment> {
   const [version, proxy, daemonSets, pools] = await Promise.all([
     api.get("/version"),
     unlessForbidden(
-      unlessMissing(api.get(apiPath("v1", "configmaps", { namespace: "kube-system", name: "kube-proxy" }))),
+      ignoreNotFound(api.get(apiPath("v1", "configmaps", { namespace: "kube-system", name: "kube-proxy" }))),
     ),
     unlessForbidden(api.get(apiPath("apps/v1", "daemonsets"))),
-    unlessMissing(api.get(apiPath(API_VERSION, "ippools"))),
+    ignoreNotFound(api.get(apiPath(API_VERSION, "ippools"))),
   ]);
   return {
     version: asText(fields(version)["gitVersion"]) ?? "",
-    proxy: proxy === undefined ? undefined : proxyOf(proxy),
-    daemonSets: daemonSets === undefined ? undefined : items(fields(daemonSets)["items"]).flatMap(daemonSetOf),
+    proxy: proxy === undefined ? undefined : parseKubeProxyConfig(proxy),
+    daemonSets: daemonSets === undefined ? undefined : items(fields(daemonSets)["items"]).flatMap(parseDaemonSet),
     isInstalled: pools !== undefined,
   };
 }
@@ -35,7 +35,7 @@ async function unlessForbidden(call: Promise<Json | undefined>): Promise<Json | 
   }
 }
 
-function daemonSetOf(raw: Json): readonly DaemonSet[] {
+function parseDaemonSet(raw: Json): readonly DaemonSet[] {
   const meta = parseMeta(raw);
   if (meta === undefined) return [];
   const template = fields(fields(fields(raw)["spec"])["template"]);
@@ -47,7 +47,7 @@ function daemonSetOf(raw: Json): readonly DaemonSet[] {
 }
 
 /** As kubeadm writes it: the file stands as text in the ConfigMap. */
-function proxyOf(configMap: Json): Surroundings["proxy"] {
+function parseKubeProxyConfig(configMap: Json): ClusterEnvironment["proxy"] {
   const text = asText(fields(fields(configMap)["data"])["config.conf"]) ?? "";
   try {
     const config = fields(load(text) as Json);

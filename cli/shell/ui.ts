@@ -10,56 +10,63 @@ import type { Session } from "./session.ts";
 
 const NAMESPACE = "berth-system";
 const SELECTOR = "app.kubernetes.io/name=berth,app.kubernetes.io/component=controller";
-const OFF =
+const UI_DISABLED_MESSAGE =
   "the status page is disabled. Enable it with this command, then retry after the controllers have restarted: kubectl -n berth-system set env deployment/berth-controller BERTH_UI=true";
-const RIGHTS = "You need permission to list pods, and to get and create pods/portforward, in namespace berth-system";
+const REQUIRED_PERMISSIONS =
+  "You need permission to list pods, and to get and create pods/portforward, in namespace berth-system";
 
 /** Ends with the process. A port of 0 lets the kernel choose. */
-export async function showPage(session: Session, port: number, tell: (line: string) => void): Promise<void> {
-  let problem = "";
-  let isShown = false;
+export async function serveUi(session: Session, port: number, printLine: (line: string) => void): Promise<void> {
+  let lastError = "";
+  let isReachable = false;
   const server = createServer((socket) => {
     // The browser tries again by itself, and then gets another controller.
     socket.on("error", () => socket.destroy());
-    joinPage(session, socket).catch((thrown: unknown) => {
+    forwardToController(session, socket).catch((thrown: unknown) => {
       const { message } = BerthError.from(thrown);
-      if (isShown && message !== problem) tell(message);
-      problem = message;
+      if (isReachable && message !== lastError) printLine(message);
+      lastError = message;
       socket.destroy();
     });
   });
-  const listens = new Promise((resolve, reject) => server.once("listening", resolve).once("error", reject));
+  const listening = new Promise((resolve, reject) => server.once("listening", resolve).once("error", reject));
   server.listen(port, "127.0.0.1");
-  await listens.catch((thrown: unknown) => {
+  await listening.catch((thrown: unknown) => {
     const message = `cannot listen on local port ${port} (${BerthError.from(thrown).message}). Use --port to choose another port`;
     throw new BerthError("os", message, { cause: thrown });
   });
   const bound = server.address();
   const url = `http://localhost:${typeof bound === "object" ? bound?.port : port}/`;
-  isShown = await fetch(url).then(
+  isReachable = await fetch(url).then(
     ({ ok }) => ok,
     () => false,
   );
-  if (!isShown) throw new BerthError("not-found", problem || OFF);
-  tell(`${url} serves the Berth status page. Press Ctrl+C to stop`);
+  if (!isReachable) throw new BerthError("not-found", lastError || UI_DISABLED_MESSAGE);
+  printLine(`${url} serves the Berth status page. Press Ctrl+C to stop`);
 }
 
-async function joinPage({ api, forward }: Session, socket: Socket): Promise<void> {
+async function forwardToController({ api, forward }: Session, socket: Socket): Promise<void> {
   try {
     await forward({ namespace: NAMESPACE, name: await findController(api) }, PAGE_PORT, socket);
   } catch (thrown) {
     const { message } = BerthError.from(thrown);
     if (thrown instanceof KubeError && thrown.status === 403) {
-      throw new BerthError("api-refused", `cannot access the status page (${message}). ${RIGHTS}`, { cause: thrown });
+      throw new BerthError("api-refused", `cannot access the status page (${message}). ${REQUIRED_PERMISSIONS}`, {
+        cause: thrown,
+      });
     }
-    throw message.includes("connection refused") ? new BerthError("not-found", OFF, { cause: thrown }) : thrown;
+    throw message.includes("connection refused")
+      ? new BerthError("not-found", UI_DISABLED_MESSAGE, { cause: thrown })
+      : thrown;
   }
 }
 
 /** The youngest that is ready: where the page has just been switched on, the older ones do not have it. */
 async function findController(api: Session["api"]): Promise<string> {
-  const answer = await api.get(apiPath("v1", "pods", { namespace: NAMESPACE }), { query: { labelSelector: SELECTOR } });
-  const ready = items(fields(answer)["items"]).flatMap((raw) => {
+  const response = await api.get(apiPath("v1", "pods", { namespace: NAMESPACE }), {
+    query: { labelSelector: SELECTOR },
+  });
+  const ready = items(fields(response)["items"]).flatMap((raw) => {
     const conditions = parseConditions(fields(fields(raw)["status"])["conditions"]);
     const isReady = conditions.some(({ type, status }) => type === "Ready" && status === "True");
     const meta = parseMeta(raw);

@@ -7,12 +7,12 @@ import { API_VERSION } from "../../lib/model/meta.ts";
 import { DRAINED_ANNOTATION } from "../../lib/model/node.ts";
 import { MOVE_TO_ANNOTATION, parseVirtualIP, type VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
-import { during } from "./progress.ts";
+import { withProgress } from "./progress.ts";
 import type { Session } from "./session.ts";
 
 /** A hand-over takes less than a second. */
-const WAIT_MS = 10_000;
-const LOOK_MS = 250;
+const WAIT_TIMEOUT_MS = 10_000;
+const POLL_INTERVAL_MS = 250;
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 /** Returns when the node answers for the address. A move that fails or is interrupted is cancelled. */
@@ -23,7 +23,7 @@ export async function moveTo(
 ): Promise<void> {
   const path = apiPath(API_VERSION, "virtualips", { name: meta.name });
   const request = `${node}/${holder?.epoch}`;
-  const isThere = async () => parseVirtualIP(await api.get(path))?.holder?.node === node;
+  const hasMoved = async () => parseVirtualIP(await api.get(path))?.holder?.node === node;
   let isInterrupted = false;
   const interrupt = (): void => {
     isInterrupted = true;
@@ -31,13 +31,13 @@ export async function moveTo(
   for (const signal of SIGNALS) process.once(signal, interrupt);
   try {
     await annotate(api, path, MOVE_TO_ANNOTATION, request);
-    await comesTrue(
+    await waitUntil(
       sleep,
       `waiting for ${node} to announce ${address}`,
-      async () => isInterrupted || (await isThere()),
+      async () => isInterrupted || (await hasMoved()),
     );
-    if (await isThere()) return;
-    const when = isInterrupted ? "interrupted" : `timed out after ${WAIT_MS / 1_000} s`;
+    if (await hasMoved()) return;
+    const when = isInterrupted ? "interrupted" : `timed out after ${WAIT_TIMEOUT_MS / 1_000} s`;
     const message = `the move of ${address} to node "${node}" was cancelled: ${when}. To see which nodes are eligible, run: kubectl berth explain ${address}`;
     throw new BerthError("api-timeout", message);
   } catch (thrown) {
@@ -70,10 +70,10 @@ async function cancelMove(api: KubeApi, name: string, request: string): Promise<
 }
 
 /** Returns when the node answers for nothing, or with the addresses that it still has when the time is over. */
-export async function drain({ api, sleep }: Session, node: string, nowText: string): Promise<readonly string[]> {
-  await annotate(api, apiPath("v1", "nodes", { name: node }), DRAINED_ANNOTATION, nowText);
+export async function drain({ api, sleep }: Session, node: string, timestamp: string): Promise<readonly string[]> {
+  await annotate(api, apiPath("v1", "nodes", { name: node }), DRAINED_ANNOTATION, timestamp);
   let held: readonly string[] = [];
-  await comesTrue(sleep, `waiting for ${node} to hand over its addresses`, async () => {
+  await waitUntil(sleep, `waiting for ${node} to hand over its addresses`, async () => {
     const vips = items(fields(await api.get(apiPath(API_VERSION, "virtualips")))["items"]);
     held = vips.flatMap((raw) => {
       const vip = parseVirtualIP(raw);
@@ -94,19 +94,19 @@ export async function annotate(api: KubeApi, path: string, name: string, value: 
 }
 
 /** Looks until it is so, or the time is over; `what` is told meanwhile. */
-export function comesTrue(
+export function waitUntil(
   sleep: Session["sleep"],
-  what: string,
-  isTrue: () => Promise<boolean>,
-  limitMs = WAIT_MS,
+  label: string,
+  condition: () => Promise<boolean>,
+  limitMs = WAIT_TIMEOUT_MS,
 ): Promise<boolean> {
-  return during(what, look(sleep, isTrue, limitMs));
+  return withProgress(label, poll(sleep, condition, limitMs));
 }
 
-async function look(sleep: Session["sleep"], isTrue: () => Promise<boolean>, limitMs: number): Promise<boolean> {
-  for (let waitedMs = 0; waitedMs < limitMs; waitedMs += LOOK_MS) {
-    if (await isTrue()) return true;
-    await sleep(LOOK_MS);
+async function poll(sleep: Session["sleep"], condition: () => Promise<boolean>, limitMs: number): Promise<boolean> {
+  for (let waitedMs = 0; waitedMs < limitMs; waitedMs += POLL_INTERVAL_MS) {
+    if (await condition()) return true;
+    await sleep(POLL_INTERVAL_MS);
   }
-  return isTrue();
+  return condition();
 }

@@ -5,11 +5,11 @@ import { apiPath } from "../../lib/kube/path.ts";
 import { parseMeta } from "../../lib/model/decode.ts";
 import type { Finding } from "../doctor/checks.ts";
 import { checkRollouts, type Workloads } from "../doctor/rollout.ts";
-import { itemsOf } from "./cluster.ts";
+import { listItems } from "./cluster.ts";
 
-const BERTH = { labelSelector: "app.kubernetes.io/name=berth" };
+const BERTH_SELECTOR = { labelSelector: "app.kubernetes.io/name=berth" };
 
-export async function examineWorkloads(api: KubeApi): Promise<readonly Finding[]> {
+export async function checkWorkloads(api: KubeApi): Promise<readonly Finding[]> {
   try {
     return checkRollouts(await readWorkloads(api));
   } catch (thrown) {
@@ -22,14 +22,14 @@ export async function examineWorkloads(api: KubeApi): Promise<readonly Finding[]
 
 async function readWorkloads(api: KubeApi): Promise<Workloads> {
   const [daemonSets, deployments] = await Promise.all([
-    itemsOf(api, apiPath("apps/v1", "daemonsets"), BERTH),
-    itemsOf(api, apiPath("apps/v1", "deployments"), BERTH),
+    listItems(api, apiPath("apps/v1", "daemonsets"), BERTH_SELECTOR),
+    listItems(api, apiPath("apps/v1", "deployments"), BERTH_SELECTOR),
   ]);
-  const [namespace] = [...daemonSets, ...deployments].map((one) => parseMeta(one)?.namespace);
+  const [namespace] = [...daemonSets, ...deployments].map((workload) => parseMeta(workload)?.namespace);
   if (namespace === undefined) return { daemonSets, deployments, pods: [], warnings: [] };
   const [pods, warnings] = await Promise.all([
-    itemsOf(api, apiPath("v1", "pods", { namespace }), BERTH),
-    itemsOf(api, apiPath("v1", "events", { namespace }), { fieldSelector: "type=Warning" }),
+    listItems(api, apiPath("v1", "pods", { namespace }), BERTH_SELECTOR),
+    listItems(api, apiPath("v1", "events", { namespace }), { fieldSelector: "type=Warning" }),
   ]);
   return { daemonSets, deployments, pods, warnings };
 }

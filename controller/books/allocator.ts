@@ -4,9 +4,9 @@
  */
 import type { Family, Ip } from "../../lib/address/ip.ts";
 import { add, contains, type IntervalSet, lowest, remove, runs } from "../pools/interval-set.ts";
-import { type ActivePool, skippedIn } from "../pools/pools.ts";
-import { type BitSet, bitSet, common, flipped } from "./bit-set.ts";
-import { entryAt, type PersistentList, persistentList, withEntry } from "./persistent-list.ts";
+import { type ActivePool, findReservedAddress } from "../pools/pools.ts";
+import { type BitSet, createBitSet, intersection, withBitFlipped } from "./bit-set.ts";
+import { createPersistentList, entryAt, type PersistentList, withEntry } from "./persistent-list.ts";
 
 export interface PoolSpace {
   readonly pool: ActivePool;
@@ -19,36 +19,36 @@ export interface Allocator {
   /** What each of them has left, by its place in `pools`. */
   readonly free: Readonly<Record<Family, PersistentList<IntervalSet>>>;
   /** Which pool has an address, given out or not: disjoint runs in ascending order. */
-  readonly homes: Readonly<Record<Family, readonly Home[]>>;
+  readonly poolRanges: Readonly<Record<Family, readonly PoolRange[]>>;
   /** Index into `pools`, by name. */
-  readonly places: ReadonlyMap<string, number>;
+  readonly indexByName: ReadonlyMap<string, number>;
   /** The places that have a free address of the family: full pools cost nothing. */
-  readonly open: Readonly<Record<Family, BitSet>>;
+  readonly poolsWithFree: Readonly<Record<Family, BitSet>>;
 }
 
 /** Some of the places, in the order in which they are tried. */
-export interface DrawOrder {
+export interface PoolOrder {
   /** As a user wrote them. */
-  readonly places: readonly number[];
+  readonly indexes: readonly number[];
   /** Instead of them, if the order is that of the pools. */
-  readonly among: BitSet | undefined;
+  readonly indexSet: BitSet | undefined;
   /** A user wrote it: his order holds for each family by itself. */
-  readonly isWished: boolean;
+  readonly isUserOrder: boolean;
   /** What is left of it for Services with certain labels. */
-  readonly byLabels?: ByLabels;
+  readonly byLabels?: LabelCache;
 }
 
-export interface ByLabels {
+export interface LabelCache {
   /** The labels that a rule of one of the pools asks for: others make no difference. */
   readonly names: ReadonlySet<string>;
   /** By the names and values of those that a Service has. */
-  readonly known: Map<string, DrawOrder>;
+  readonly cache: Map<string, PoolOrder>;
 }
 
-interface Home {
+interface PoolRange {
   readonly first: bigint;
   readonly last: bigint;
-  readonly at: number;
+  readonly poolIndex: number;
 }
 
 export interface Choice {
@@ -58,68 +58,71 @@ export interface Choice {
 
 /** Everything is free but what is in use. O((pools + in use) × log). */
 export function buildAllocator(pools: readonly ActivePool[], inUse: Iterable<Ip>): Allocator {
-  const homesOf = (family: Family): readonly Home[] => {
-    const all = pools.flatMap((pool, at) => runs(pool.whole[family]).map((run) => ({ ...run, at })));
+  const rangesOf = (family: Family): readonly PoolRange[] => {
+    const all = pools.flatMap((pool, poolIndex) => runs(pool.owned[family]).map((run) => ({ ...run, poolIndex })));
     return all.sort((left, right) => (left.first < right.first ? -1 : 1));
   };
-  const homes = { 4: homesOf(4), 6: homesOf(6) };
-  const places = new Map(pools.map((pool, at) => [pool.name, at]));
+  const poolRanges = { 4: rangesOf(4), 6: rangesOf(6) };
+  const indexByName = new Map(pools.map((pool, poolIndex) => [pool.name, poolIndex]));
   const used = new Map<string, Ip[]>();
   for (const ip of inUse) {
-    const at = find(homes[ip.family], ip.value);
-    if (at === undefined) continue;
-    const key = `${at}/${ip.family}`;
-    const known = used.get(key);
-    if (known === undefined) used.set(key, [ip]);
-    else known.push(ip);
+    const poolIndex = findPoolIndex(poolRanges[ip.family], ip.value);
+    if (poolIndex === undefined) continue;
+    const key = `${poolIndex}/${ip.family}`;
+    const group = used.get(key);
+    if (group === undefined) used.set(key, [ip]);
+    else group.push(ip);
   }
-  const free = (pool: ActivePool, at: number, family: Family): IntervalSet =>
-    (used.get(`${at}/${family}`) ?? []).reduce(without, pool.spaces[family]);
-  const left = { 4: pools.map((pool, at) => free(pool, at, 4)), 6: pools.map((pool, at) => free(pool, at, 6)) };
-  const openOf = (family: Family): BitSet => {
-    const some = left[family].flatMap((one, at) => (one === undefined ? [] : [at]));
-    return bitSet(some, pools.length);
+  const free = (pool: ActivePool, poolIndex: number, family: Family): IntervalSet =>
+    (used.get(`${poolIndex}/${family}`) ?? []).reduce(withoutAddress, pool.allocatable[family]);
+  const freeSets = {
+    4: pools.map((pool, poolIndex) => free(pool, poolIndex, 4)),
+    6: pools.map((pool, poolIndex) => free(pool, poolIndex, 6)),
+  };
+  const findPoolsWithFree = (family: Family): BitSet => {
+    const nonEmpty = freeSets[family].flatMap((freeSet, poolIndex) => (freeSet === undefined ? [] : [poolIndex]));
+    return createBitSet(nonEmpty, pools.length);
   };
   return {
     pools,
-    homes,
-    places,
-    free: { 4: persistentList(left[4]), 6: persistentList(left[6]) },
-    open: { 4: openOf(4), 6: openOf(6) },
+    poolRanges,
+    indexByName,
+    free: { 4: createPersistentList(freeSets[4]), 6: createPersistentList(freeSets[6]) },
+    poolsWithFree: { 4: findPoolsWithFree(4), 6: findPoolsWithFree(6) },
   };
 }
 
 /** The address is in use from now on; no change if no pool has it. */
-export function occupy(allocator: Allocator, ip: Ip): Allocator {
-  return change(allocator, ip, remove);
+export function markUsed(allocator: Allocator, ip: Ip): Allocator {
+  return updateFreeSet(allocator, ip, remove);
 }
 
 /** The address is free from now on, if a pool gives it out. */
-export function vacate(allocator: Allocator, ip: Ip): Allocator {
-  return change(allocator, ip, add);
+export function markFree(allocator: Allocator, ip: Ip): Allocator {
+  return updateFreeSet(allocator, ip, add);
 }
 
 /** The pool that has this address, whether or not it is free or ever given out. */
 export function poolOf(allocator: Allocator, ip: Ip): ActivePool | undefined {
-  const at = find(allocator.homes[ip.family], ip.value);
-  return at === undefined ? undefined : allocator.pools[at];
+  const poolIndex = findPoolIndex(allocator.poolRanges[ip.family], ip.value);
+  return poolIndex === undefined ? undefined : allocator.pools[poolIndex];
 }
 
 /** What the cluster itself uses this address of a pool for, to end the sentence "ADDRESS is …". */
 export function clusterUseOf(allocator: Allocator, ip: Ip | undefined): string | undefined {
   const pool = ip && poolOf(allocator, ip);
-  const limit = ip && pool && skippedIn(pool, ip);
-  return limit?.isUsedByCluster === true ? limit.what : undefined;
+  const reserved = ip && pool && findReservedAddress(pool, ip);
+  return reserved?.isUsedByCluster === true ? reserved.description : undefined;
 }
 
-export function spaceOf(allocator: Allocator, name: string): PoolSpace | undefined {
-  const at = allocator.places.get(name);
-  return at === undefined ? undefined : spaceAt(allocator, at);
+export function findPoolSpace(allocator: Allocator, name: string): PoolSpace | undefined {
+  const poolIndex = allocator.indexByName.get(name);
+  return poolIndex === undefined ? undefined : spaceAt(allocator, poolIndex);
 }
 
 export function isFree(allocator: Allocator, ip: Ip): boolean {
-  const at = find(allocator.homes[ip.family], ip.value);
-  return at !== undefined && contains(entryAt(allocator.free[ip.family], at), ip.value);
+  const poolIndex = findPoolIndex(allocator.poolRanges[ip.family], ip.value);
+  return poolIndex !== undefined && contains(entryAt(allocator.free[ip.family], poolIndex), ip.value);
 }
 
 /**
@@ -128,21 +131,28 @@ export function isFree(allocator: Allocator, ip: Ip): boolean {
  * family comes before two pools with one each, so that both lie in one network plan; but not in a user's own list, whose
  * first choice comes first: each family has its address from the first pool that has one.
  */
-export function choose(
+export function chooseAddresses(
   allocator: Allocator,
-  order: DrawOrder,
+  order: PoolOrder,
   families: readonly Family[],
-  room: (space: PoolSpace, families: readonly Family[]) => number,
+  remainingQuota: (space: PoolSpace, families: readonly Family[]) => number,
 ): ReadonlyMap<Family, Choice> {
   const choices = new Map<Family, Choice>();
-  const [some] = families;
-  if (some === undefined) return choices;
-  const fits = (space: PoolSpace) => hasAll(space, families) && room(space, families) >= families.length;
-  const whole = order.isWished ? undefined : first(allocator, order, some, fits);
+  const [firstFamily] = families;
+  if (firstFamily === undefined) return choices;
+  const fits = (space: PoolSpace) =>
+    hasFreeInAllFamilies(space, families) && remainingQuota(space, families) >= families.length;
+  const singlePool = order.isUserOrder ? undefined : findFirstPool(allocator, order, firstFamily, fits);
   for (const family of families) {
-    const chosen = (space: PoolSpace) => [...choices.values()].filter(({ pool }) => pool === space.pool).length;
+    const countChosen = (space: PoolSpace) => [...choices.values()].filter(({ pool }) => pool === space.pool).length;
     const space =
-      whole ?? first(allocator, order, family, (one) => room(one, [...choices.keys(), family]) > chosen(one));
+      singlePool ??
+      findFirstPool(
+        allocator,
+        order,
+        family,
+        (candidate) => remainingQuota(candidate, [...choices.keys(), family]) > countChosen(candidate),
+      );
     const value = space && lowest(space.free[family]);
     if (space !== undefined && value !== undefined) choices.set(family, { ip: { family, value }, pool: space.pool });
   }
@@ -150,55 +160,57 @@ export function choose(
 }
 
 /** The first that has a free address of the family and fits. */
-function first(
+function findFirstPool(
   allocator: Allocator,
-  { places, among }: DrawOrder,
+  { indexes, indexSet }: PoolOrder,
   family: Family,
   fits: (space: PoolSpace) => boolean,
 ): PoolSpace | undefined {
-  for (const at of among === undefined ? places : common(among, allocator.open[family])) {
-    const space = spaceAt(allocator, at);
+  for (const poolIndex of indexSet === undefined ? indexes : intersection(indexSet, allocator.poolsWithFree[family])) {
+    const space = spaceAt(allocator, poolIndex);
     if (space?.free[family] !== undefined && fits(space)) return space;
   }
   return undefined;
 }
 
-function spaceAt({ pools, free }: Allocator, at: number): PoolSpace | undefined {
-  const pool = pools[at];
-  return pool && { pool, free: { 4: entryAt(free[4], at), 6: entryAt(free[6], at) } };
+function spaceAt({ pools, free }: Allocator, poolIndex: number): PoolSpace | undefined {
+  const pool = pools[poolIndex];
+  return pool && { pool, free: { 4: entryAt(free[4], poolIndex), 6: entryAt(free[6], poolIndex) } };
 }
 
-function hasAll({ free }: PoolSpace, families: readonly Family[]): boolean {
+function hasFreeInAllFamilies({ free }: PoolSpace, families: readonly Family[]): boolean {
   for (const family of families) if (free[family] === undefined) return false;
   return true;
 }
 
-function change(allocator: Allocator, { family, value }: Ip, how: typeof add): Allocator {
-  const at = find(allocator.homes[family], value);
-  if (at === undefined || !contains(allocator.pools[at]?.spaces[family], value)) return allocator;
-  const before = entryAt(allocator.free[family], at);
-  const changed = how(before, { first: value, last: value });
-  const free = { ...allocator.free, [family]: withEntry(allocator.free[family], at, changed) };
-  const flips = (changed === undefined) !== (before === undefined);
-  const open = flips ? { ...allocator.open, [family]: flipped(allocator.open[family], at) } : allocator.open;
-  return { ...allocator, free, open };
+function updateFreeSet(allocator: Allocator, { family, value }: Ip, operation: typeof add): Allocator {
+  const poolIndex = findPoolIndex(allocator.poolRanges[family], value);
+  if (poolIndex === undefined || !contains(allocator.pools[poolIndex]?.allocatable[family], value)) return allocator;
+  const before = entryAt(allocator.free[family], poolIndex);
+  const changed = operation(before, { first: value, last: value });
+  const free = { ...allocator.free, [family]: withEntry(allocator.free[family], poolIndex, changed) };
+  const emptinessChanged = (changed === undefined) !== (before === undefined);
+  const poolsWithFree = emptinessChanged
+    ? { ...allocator.poolsWithFree, [family]: withBitFlipped(allocator.poolsWithFree[family], poolIndex) }
+    : allocator.poolsWithFree;
+  return { ...allocator, free, poolsWithFree };
 }
 
-function without(set: IntervalSet, { value }: Ip): IntervalSet {
+function withoutAddress(set: IntervalSet, { value }: Ip): IntervalSet {
   return remove(set, { first: value, last: value });
 }
 
 /** Binary search. */
-function find(homes: readonly Home[], value: bigint): number | undefined {
+function findPoolIndex(poolRanges: readonly PoolRange[], value: bigint): number | undefined {
   let low = 0;
-  let high = homes.length - 1;
+  let high = poolRanges.length - 1;
   while (low <= high) {
     const middle = (low + high) >> 1;
-    const home = homes[middle];
-    if (home === undefined) return undefined;
-    if (value < home.first) high = middle - 1;
-    else if (value > home.last) low = middle + 1;
-    else return home.at;
+    const range = poolRanges[middle];
+    if (range === undefined) return undefined;
+    if (value < range.first) high = middle - 1;
+    else if (value > range.last) low = middle + 1;
+    else return range.poolIndex;
   }
   return undefined;
 }

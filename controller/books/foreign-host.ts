@@ -3,7 +3,7 @@ import { findCondition } from "../../lib/model/conditions.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 
 /** The MAC of the foreign host that the speakers have found, if they still say so. */
-export function foreignMac(vip: VirtualIP): string | undefined {
+export function reportedForeignMac(vip: VirtualIP): string | undefined {
   const condition = findCondition(vip.conditions, "Conflict");
   // Another node of the cluster can be in conflict too (AnsweredByKernel).
   if (condition?.status !== "True" || condition.reason !== "ForeignHost") return undefined;
@@ -12,7 +12,7 @@ export function foreignMac(vip: VirtualIP): string | undefined {
 }
 
 /** The foreign host that uses the address, by the speakers or by the controller's own record; "" without one. */
-export function macOf(vip: VirtualIP | undefined): string {
+export function knownForeignMac(vip: VirtualIP | undefined): string {
   if (vip === undefined) return "";
-  return vip.quarantine?.mac ?? foreignMac(vip) ?? "";
+  return vip.quarantine?.mac ?? reportedForeignMac(vip) ?? "";
 }

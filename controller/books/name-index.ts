@@ -2,11 +2,11 @@
 export type NameIndex = Map<string, Set<string>>;
 
 /** "" is no key. */
-export function link(index: NameIndex, key: string, name: string): void {
+export function addToIndex(index: NameIndex, key: string, name: string): void {
   if (key !== "") index.set(key, (index.get(key) ?? new Set()).add(name));
 }
 
-export function unlink(index: NameIndex, key: string, name: string): void {
+export function removeFromIndex(index: NameIndex, key: string, name: string): void {
   const names = index.get(key);
   names?.delete(name);
   if (names?.size === 0) index.delete(key);

@@ -14,7 +14,7 @@ type Branch<T> = readonly T[] | readonly Branch<T>[];
 const BITS = 5;
 const WIDTH = 1 << BITS;
 
-export function persistentList<T>(items: readonly T[]): PersistentList<T> {
+export function createPersistentList<T>(items: readonly T[]): PersistentList<T> {
   let depth = 0;
   let nodes: readonly Branch<T>[] = chunks(items);
   while (nodes.length > 1) {
@@ -36,16 +36,18 @@ export function entryAt<T>({ length, depth, root }: PersistentList<T>, index: nu
 
 /** O(log entries). The index is one of the list's. */
 export function withEntry<T>(list: PersistentList<T>, index: number, entry: T): PersistentList<T> {
-  return { ...list, root: changed(list.root, list.depth, index, entry) };
+  return { ...list, root: replaceInBranch(list.root, list.depth, index, entry) };
 }
 
-function changed<T>(node: Branch<T>, level: number, index: number, entry: T): Branch<T> {
-  const at = (index >> (level * BITS)) & (WIDTH - 1);
-  if (level === 0) return (node as readonly T[]).with(at, entry);
+function replaceInBranch<T>(node: Branch<T>, level: number, index: number, entry: T): Branch<T> {
+  const slot = (index >> (level * BITS)) & (WIDTH - 1);
+  if (level === 0) return (node as readonly T[]).with(slot, entry);
   const nodes = node as readonly Branch<T>[];
-  return nodes.with(at, changed(nodes[at] ?? [], level - 1, index, entry));
+  return nodes.with(slot, replaceInBranch(nodes[slot] ?? [], level - 1, index, entry));
 }
 
 function chunks<E>(items: readonly E[]): readonly (readonly E[])[] {
-  return Array.from({ length: Math.ceil(items.length / WIDTH) }, (_, at) => items.slice(at * WIDTH, (at + 1) * WIDTH));
+  return Array.from({ length: Math.ceil(items.length / WIDTH) }, (_, chunk) =>
+    items.slice(chunk * WIDTH, (chunk + 1) * WIDTH),
+  );
 }

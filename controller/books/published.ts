@@ -7,7 +7,7 @@
 import { formatIp, type Ip, isUsable, parseIp, sameIp } from "../../lib/address/ip.ts";
 import { findCondition } from "../../lib/model/conditions.ts";
 import type { Ingress, Service } from "../../lib/model/service.ts";
-import { RENUMBER_MAX } from "../../lib/model/virtual-ip.ts";
+import { RENUMBER_MAX_LENGTH } from "../../lib/model/virtual-ip.ts";
 
 /** On Services: whether every address that the Service can have is there. Its presence marks a Service that Berth manages. */
 export const ASSIGNED_CONDITION = "berth.dev/AddressAssigned";
@@ -21,17 +21,20 @@ export interface PublishedAddress {
    * Several Services had it together that do not go together any more: should the VirtualIP be lost, they get it back all the same. A note of all
    * that share would cost the first one a write when the second comes.
    */
-  readonly isContested: boolean;
+  readonly hasSharingConflict: boolean;
 }
 
 /** The message of the condition: the addresses first, then what is wrong. `publishedAddresses` reads the first part back. */
-export function assignedMessage(given: readonly PublishedAddress[], problems: readonly string[]): string {
-  const addresses = given.map(publishedText).join(", ");
+export function formatAssignedMessage(assigned: readonly PublishedAddress[], problems: readonly string[]): string {
+  const addresses = assigned.map(formatPublishedAddress).join(", ");
   return [addresses, ...problems].filter((text) => text !== "").join("; ");
 }
 
-function publishedText({ ip, pool, renumber, isContested }: PublishedAddress): string {
-  const notes = [...(renumber === "" ? [] : [`renumber ${encodeNote(renumber)}`]), ...(isContested ? ["shared"] : [])];
+function formatPublishedAddress({ ip, pool, renumber, hasSharingConflict }: PublishedAddress): string {
+  const notes = [
+    ...(renumber === "" ? [] : [`renumber ${encodeNote(renumber)}`]),
+    ...(hasSharingConflict ? ["shared"] : []),
+  ];
   return [`${formatIp(ip)} from IPPool ${pool}`, ...notes.map((note) => `(${note})`)].join(" ");
 }
 
@@ -39,13 +42,13 @@ function publishedText({ ip, pool, renumber, isContested }: PublishedAddress): s
  * Why a wish of `berth.dev/renumber` is not fulfilled yet. It stands behind the addresses and is read back: that a wish waits is known from the
  * Service alone, whatever somebody writes into the VirtualIP.
  */
-export function waitingText(wish: string, because: string): string {
-  return `berth.dev/renumber ${encodeNote(wish)} waits: ${because}`;
+export function formatRenumberPending(renumber: string, cause: string): string {
+  return `berth.dev/renumber ${encodeNote(renumber)} waits: ${cause}`;
 }
 
 /** Whether Berth has told the Service that this wish waits. */
-export function isToldToWait(service: Service, wish: string): boolean {
-  return isPublished(service) && messageOf(service).includes(`; ${waitingText(wish, "")}`);
+export function isRenumberPending(service: Service, renumber: string): boolean {
+  return isPublished(service) && messageOf(service).includes(`; ${formatRenumberPending(renumber, "")}`);
 }
 
 /** Any text of a user without what separates the parts of the message. */
@@ -58,7 +61,7 @@ function encodeNote(text: string): string {
 function decodeNote(encoded: string): string {
   try {
     const text = decodeURIComponent(encoded);
-    return text.length > RENUMBER_MAX ? "" : text;
+    return text.length > RENUMBER_MAX_LENGTH ? "" : text;
   } catch {
     return "";
   }
@@ -74,8 +77,13 @@ export function publishedAddresses(service: Service): readonly PublishedAddress[
   if (!isPublished(service)) return [];
   const parts = messageOf(service).split("; ")[0]?.split(", ") ?? [];
   return parts.flatMap((part) => {
-    const [, text = "", pool = "", renumber = "", shared = ""] = GIVEN.exec(part) ?? [];
-    return usable([text]).map((ip) => ({ ip, pool, renumber: decodeNote(renumber), isContested: shared !== "" }));
+    const [, text = "", pool = "", renumber = "", shared = ""] = PUBLISHED_ADDRESS_PATTERN.exec(part) ?? [];
+    return parseUsableIps([text]).map((ip) => ({
+      ip,
+      pool,
+      renumber: decodeNote(renumber),
+      hasSharingConflict: shared !== "",
+    }));
   });
 }
 
@@ -84,11 +92,11 @@ function messageOf(service: Service): string {
 }
 
 /** As `publishedText` writes it. */
-const GIVEN = /^(\S+) from IPPool (\S+)(?: \(renumber ([^()\s]+)\))?( \(shared\))?$/;
+const PUBLISHED_ADDRESS_PATTERN = /^(\S+) from IPPool (\S+)(?: \(renumber ([^()\s]+)\))?( \(shared\))?$/;
 
 /** What Berth has published of this address; undefined if nothing. */
-export function recordOf(service: Service, ip: Ip): PublishedAddress | undefined {
-  return publishedAddresses(service).find((given) => sameIp(given.ip, ip));
+export function findPublishedAddress(service: Service, ip: Ip): PublishedAddress | undefined {
+  return publishedAddresses(service).find((record) => sameIp(record.ip, ip));
 }
 
 /** The same without the pools. */
@@ -98,7 +106,7 @@ export function publishedIps(service: Service): readonly Ip[] {
 
 /** The addresses in entries of an ingress list, whoever wrote them. */
 export function listedIps(ingress: readonly Ingress[]): readonly Ip[] {
-  return usable(ingress.map((entry) => entry.ip));
+  return parseUsableIps(ingress.map((entry) => entry.ip));
 }
 
 /** Both: no other Service may get any of these. */
@@ -109,11 +117,11 @@ export function claimedIps(service: Service): readonly Ip[] {
 /** What Berth has published first, then those of the others that are not among it. */
 export function withPublished(service: Service, others: readonly Ip[]): readonly Ip[] {
   const published = publishedIps(service);
-  return [...published, ...others.filter((ip) => !published.some((one) => sameIp(one, ip)))];
+  return [...published, ...others.filter((ip) => !published.some((publishedIp) => sameIp(publishedIp, ip)))];
 }
 
 /** Those of the texts that are addresses which a Service can have. */
-function usable(texts: readonly string[]): readonly Ip[] {
+function parseUsableIps(texts: readonly string[]): readonly Ip[] {
   return texts.flatMap((text) => {
     const ip = parseIp(text);
     return ip.ok && isUsable(ip.value).ok ? [ip.value] : [];

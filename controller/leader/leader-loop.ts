@@ -1,6 +1,6 @@
 /** The shell of the leader election: sends its requests, and tells the program when it leads. */
 import type { KubeApi } from "../../lib/kube/api.ts";
-import { isUnanswered, KubeError } from "../../lib/kube/errors.ts";
+import { isNoResponse, KubeError } from "../../lib/kube/errors.ts";
 import { apiPath } from "../../lib/kube/path.ts";
 import { asInteger, asText, fields, type Json, parseMeta } from "../../lib/model/decode.ts";
 import { COMPONENT_LABEL, CONTROLLER_COMPONENT } from "../../lib/model/speaker-lease.ts";
@@ -9,12 +9,12 @@ import type { Clock } from "../../lib/runtime/clock.ts";
 import { assertNever, BerthError } from "../../lib/runtime/errors.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import { counter, gauge } from "../../lib/runtime/metrics.ts";
-import { OneAtATime } from "../../lib/runtime/one-at-a-time.ts";
+import { SerialQueue } from "../../lib/runtime/one-at-a-time.ts";
 import { type Random, randomSeed } from "../../lib/runtime/random.ts";
 import { Alarm, type Scheduler, systemScheduler } from "../../lib/runtime/scheduler.ts";
 import {
   DEFAULT_TIMING,
-  initialLeader,
+  initialLeaderState,
   isLeading,
   type LeaderCall,
   type LeaderEffect,
@@ -28,15 +28,15 @@ import {
 /** The Lease of the controllers, in Berth's namespace. */
 export const LEADER_LEASE = "berth-controller";
 
-const API = "coordination.k8s.io/v1";
-const calls = counter("berth_leader_calls_total", "API requests for the leader Lease, by purpose and outcome.", [
+const LEASE_API_VERSION = "coordination.k8s.io/v1";
+const callsCounter = counter("berth_leader_calls_total", "API requests for the leader Lease, by purpose and outcome.", [
   "call",
   "outcome",
 ]);
-const leading = gauge("berth_leader", "1 if this controller is the leader, 0 otherwise.");
+const leaderGauge = gauge("berth_leader", "1 if this controller is the leader, 0 otherwise.");
 
 /** What the program hears of; `pulse-lost` has closed the connections already. */
-export type LeaderNews = Exclude<LeaderEffect, { type: "request" }>;
+export type LeaderEvent = Exclude<LeaderEffect, { type: "request" }>;
 
 export interface LeaderOptions {
   readonly api: KubeApi;
@@ -45,7 +45,7 @@ export interface LeaderOptions {
   readonly name: string;
   /** `<podUid>/<random>` (instanceId in lib/model/speaker-lease.ts). */
   readonly identity: string;
-  readonly onNews: (news: LeaderNews) => void;
+  readonly onEvent: (event: LeaderEvent) => void;
   /** What the Lease says beside, written with each renewal: all of its annotations, or undefined to leave them as they are. */
   readonly annotations?: () => Readonly<Record<string, string>> | undefined;
   readonly clock: Clock;
@@ -64,7 +64,7 @@ export interface Leader {
   /** identity of the leader as last seen, "" if nobody. */
   readonly holder: string;
   /** The Lease as last seen, and when it last was another one, in monotonic milliseconds: every two seconds while one of the controllers leads. */
-  readonly seen: Pick<LeaderState, "lease" | "changedMs">;
+  readonly observed: Pick<LeaderState, "lease" | "changedMs">;
 }
 
 export function createLeader(options: LeaderOptions): Leader {
@@ -74,32 +74,32 @@ export function createLeader(options: LeaderOptions): Leader {
 class LeaderLoop implements Leader {
   readonly #options: LeaderOptions;
   readonly #alarm: Alarm;
-  readonly #inbox = new OneAtATime<LeaderInput>((input) => this.#handle(input));
+  readonly #inbox = new SerialQueue<LeaderInput>((input) => this.#handle(input));
   readonly #ended = Promise.withResolvers<void>();
   #state: LeaderState;
 
   constructor(options: LeaderOptions) {
     this.#options = options;
-    this.#state = initialLeader(options.identity, randomSeed(options.random), options.timing ?? DEFAULT_TIMING);
-    this.#alarm = new Alarm(options.scheduler ?? systemScheduler, () => this.#inbox.put({ type: "tick" }));
-    leading.set({}, 0);
+    this.#state = initialLeaderState(options.identity, randomSeed(options.random), options.timing ?? DEFAULT_TIMING);
+    this.#alarm = new Alarm(options.scheduler ?? systemScheduler, () => this.#inbox.enqueue({ type: "tick" }));
+    leaderGauge.set({}, 0);
   }
 
   get holder(): string {
     return this.#state.lease?.holder ?? "";
   }
-  get seen(): Leader["seen"] {
+  get observed(): Leader["observed"] {
     return this.#state;
   }
   start(): void {
-    this.#inbox.put({ type: "start" });
+    this.#inbox.enqueue({ type: "start" });
   }
   isLeading(): boolean {
     return isLeading(this.#state, this.#options.clock.monotonicMs());
   }
   stop(): Promise<void> {
     if (!this.#state.started) return Promise.resolve();
-    this.#inbox.put({ type: "stop" });
+    this.#inbox.enqueue({ type: "stop" });
     return this.#ended.promise;
   }
 
@@ -110,50 +110,52 @@ class LeaderLoop implements Leader {
     this.#alarm.set(step.wakeAt, now);
     for (const effect of step.effects) {
       if (effect.type === "request") void this.#send(effect.request, effect.call, effect.timeoutMs);
-      else this.#tell(effect);
+      else this.#emit(effect);
     }
   }
 
-  #tell(news: LeaderNews): void {
+  #emit(event: LeaderEvent): void {
     const { log, api, identity } = this.#options;
-    if (news.type === "pulse-lost") api.closeConnections();
-    if (news.type === "leading") leading.set({}, 1);
-    if (news.type === "not-leading") leading.set({}, 0);
-    if (news.type === "ended") this.#ended.resolve();
-    if (news.type !== "pulse") log.info({ ...news, identity, holder: this.holder }, "Leader election state changed");
-    this.#options.onNews(news);
+    if (event.type === "pulse-lost") api.closeConnections();
+    if (event.type === "leading") leaderGauge.set({}, 1);
+    if (event.type === "not-leading") leaderGauge.set({}, 0);
+    if (event.type === "ended") this.#ended.resolve();
+    if (event.type !== "api-responded")
+      log.info({ ...event, identity, holder: this.holder }, "Leader election state changed");
+    this.#options.onEvent(event);
   }
 
   async #send(request: number, call: LeaderCall, timeoutMs: number): Promise<void> {
     const outcome = await this.#call(request, call, timeoutMs);
-    calls.inc({ call: call.type, outcome: outcome.type });
-    this.#inbox.put(outcome);
+    callsCounter.inc({ call: call.type, outcome: outcome.type });
+    this.#inbox.enqueue(outcome);
   }
 
   async #call(request: number, call: LeaderCall, timeoutMs: number): Promise<LeaderInput> {
     try {
-      return { type: "answered", request, lease: readLease(await this.#request(call, timeoutMs)) };
+      return { type: "answered", request, lease: parseLeaderLease(await this.#request(call, timeoutMs)) };
     } catch (thrown) {
       const error = BerthError.from(thrown);
       if (call.type === "read" && error.code === "not-found") return { type: "answered", request, lease: undefined };
       this.#options.log.warn({ call: call.type, error }, "Leader Lease request failed");
-      if (isUnanswered(error)) return { type: "failed", request };
+      if (isNoResponse(error)) return { type: "failed", request };
       return { type: "refused", request, retryAfterMs: error instanceof KubeError ? error.retryAfterMs : undefined };
     }
   }
 
   #request(call: LeaderCall, timeoutMs: number): Promise<Json> {
     const { api, namespace, name } = this.#options;
-    const path = apiPath(API, "leases", { namespace, name });
+    const path = apiPath(LEASE_API_VERSION, "leases", { namespace, name });
     if (call.type === "read") return api.get(path, { timeoutMs });
-    const body = leaderBody(call, this.#options);
-    if (call.type === "create") return api.create(apiPath(API, "leases", { namespace }), body, { timeoutMs });
+    const body = buildLeaseWrite(call, this.#options);
+    if (call.type === "create")
+      return api.create(apiPath(LEASE_API_VERSION, "leases", { namespace }), body, { timeoutMs });
     return api.patch(path, "json", body, { timeoutMs });
   }
 }
 
 /** The body of a write: a new Lease, or a JSON patch that tests what it relies on (422 when that is not so). */
-export function leaderBody(
+export function buildLeaseWrite(
   call: Exclude<LeaderCall, { type: "read" }>,
   options: Pick<LeaderOptions, "namespace" | "name" | "identity" | "clock" | "timing" | "annotations">,
 ): Json {
@@ -163,7 +165,7 @@ export function leaderBody(
   switch (call.type) {
     case "create":
       return {
-        apiVersion: API,
+        apiVersion: LEASE_API_VERSION,
         kind: "Lease",
         metadata: { namespace, name, labels: { [COMPONENT_LABEL]: CONTROLLER_COMPONENT } },
         spec: {
@@ -204,7 +206,7 @@ export function leaderBody(
 }
 
 /** The parts of a Lease that the election looks at; throws "bad-object" for anything else. */
-export function readLease(raw: Json): LeaderLease {
+export function parseLeaderLease(raw: Json): LeaderLease {
   const meta = parseMeta(raw);
   const spec = fields(fields(raw)["spec"]);
   if (meta === undefined) throw new BerthError("bad-object", "the API server response is not a valid Lease");

@@ -8,7 +8,7 @@
  * This is no fencing: a request that is under way when the time is over still arrives. What must never happen twice is
  * kept by the API server (an address is the name of its VirtualIP), not by this.
  */
-import { higherResourceVersion, isPutBack } from "../../lib/kube/resource-version.ts";
+import { higherResourceVersion, indicatesEtcdRestore } from "../../lib/kube/resource-version.ts";
 import { isSamePod } from "../../lib/model/speaker-lease.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
 import { drawRandom } from "../../lib/runtime/random.ts";
@@ -54,20 +54,20 @@ export interface LeaderState {
   readonly identity: string;
   readonly timing: LeaderTiming;
   readonly started: boolean;
-  readonly known: boolean;
+  readonly hasObserved: boolean;
   readonly lease: LeaderLease | undefined;
   /** When the resourceVersion last changed before these eyes. */
   readonly changedMs: number;
-  readonly floor: string;
+  readonly highestVersion: string;
   /** The store went back: an own name in it, or none, is old news, and somebody may be leading on what was lost. */
-  readonly distrust: boolean;
+  readonly isLeaseSuspect: boolean;
   /** Leads until this time; undefined: does not lead. */
   readonly leadsUntilMs: number | undefined;
   readonly mustRead: boolean;
   readonly request: number;
   readonly inFlight: { readonly request: number; readonly call: LeaderCall; readonly sentMs: number } | undefined;
   readonly dueMs: number;
-  readonly stopping: "no" | "asked" | "ended";
+  readonly stopping: "no" | "requested" | "ended";
   readonly random: number;
 }
 
@@ -91,7 +91,7 @@ export type LeaderEffect =
   | { readonly type: "request"; readonly request: number; readonly call: LeaderCall; readonly timeoutMs: number }
   | { readonly type: "leading" }
   | { readonly type: "not-leading"; readonly reason: LeaderLoss }
-  | { readonly type: "pulse" }
+  | { readonly type: "api-responded" }
   /** The API server did not answer: close every connection. */
   | { readonly type: "pulse-lost" }
   /** The API server's store went back: relist everything. */
@@ -104,16 +104,16 @@ export interface LeaderStep {
   readonly wakeAt: number | undefined;
 }
 
-export function initialLeader(identity: string, seed: number, timing: LeaderTiming = DEFAULT_TIMING): LeaderState {
+export function initialLeaderState(identity: string, seed: number, timing: LeaderTiming = DEFAULT_TIMING): LeaderState {
   return {
     identity,
     timing,
     started: false,
-    known: false,
+    hasObserved: false,
     lease: undefined,
     changedMs: 0,
-    floor: "",
-    distrust: false,
+    highestVersion: "",
+    isLeaseSuspect: false,
     leadsUntilMs: undefined,
     mustRead: false,
     request: 0,
@@ -130,7 +130,7 @@ export function isLeading(state: LeaderState, now: number): boolean {
 }
 
 export function stepLeader(state: LeaderState, input: LeaderInput, now: number): LeaderStep {
-  const expired = expire(state, now);
+  const expired = checkDeadline(state, now);
   const result = handle(expired.state, input, now);
   return { ...result, effects: [...expired.effects, ...result.effects] };
 }
@@ -138,117 +138,125 @@ export function stepLeader(state: LeaderState, input: LeaderInput, now: number):
 function handle(state: LeaderState, input: LeaderInput, now: number): LeaderStep {
   switch (input.type) {
     case "start":
-      return plan({ ...state, started: true, dueMs: now }, [], now);
+      return sendIfDue({ ...state, started: true, dueMs: now }, [], now);
     case "answered":
-      return state.inFlight?.request === input.request ? onAnswered(state, input.lease, now) : plan(state, [], now);
+      return state.inFlight?.request === input.request
+        ? onAnswered(state, input.lease, now)
+        : sendIfDue(state, [], now);
     case "refused":
-      if (state.inFlight?.request !== input.request) return plan(state, [], now);
+      if (state.inFlight?.request !== input.request) return sendIfDue(state, [], now);
       return onRefused(state, input.retryAfterMs, now);
     case "failed":
-      return state.inFlight?.request === input.request ? onFailed(state, now) : plan(state, [], now);
+      return state.inFlight?.request === input.request ? onFailed(state, now) : sendIfDue(state, [], now);
     case "stop": {
-      const stopped = lose(state, "stopped");
-      return plan({ ...stopped.state, stopping: "asked", dueMs: now }, stopped.effects, now);
+      const stopped = loseLeadership(state, "stopped");
+      return sendIfDue({ ...stopped.state, stopping: "requested", dueMs: now }, stopped.effects, now);
     }
     case "tick": {
       const isLost = state.inFlight !== undefined && now >= state.inFlight.sentMs + REQUEST_LOST_MS;
-      return isLost ? onFailed(state, now) : plan(state, [], now);
+      return isLost ? onFailed(state, now) : sendIfDue(state, [], now);
     }
     default:
       return assertNever(input);
   }
 }
 
-interface Partially {
+interface Transition {
   readonly state: LeaderState;
   readonly effects: readonly LeaderEffect[];
 }
 
-function expire(state: LeaderState, now: number): Partially {
+function checkDeadline(state: LeaderState, now: number): Transition {
   const isOver = state.leadsUntilMs !== undefined && now >= state.leadsUntilMs;
-  return isOver ? lose(state, "deadline") : { state, effects: [] };
+  return isOver ? loseLeadership(state, "deadline") : { state, effects: [] };
 }
 
-function lose(state: LeaderState, reason: LeaderLoss): Partially {
+function loseLeadership(state: LeaderState, reason: LeaderLoss): Transition {
   if (state.leadsUntilMs === undefined) return { state, effects: [] };
   return { state: { ...state, leadsUntilMs: undefined }, effects: [{ type: "not-leading", reason }] };
 }
 
 function onAnswered(state: LeaderState, lease: LeaderLease | undefined, now: number): LeaderStep {
   const sent = state.inFlight;
-  const effects: LeaderEffect[] = [{ type: "pulse" }];
-  const base: LeaderState = { ...state, inFlight: undefined, known: true, mustRead: false };
+  const effects: LeaderEffect[] = [{ type: "api-responded" }];
+  const base: LeaderState = { ...state, inFlight: undefined, hasObserved: true, mustRead: false };
   if (lease === undefined) {
-    const isNews = state.lease !== undefined || !state.known;
-    const absent: LeaderState = { ...base, lease: undefined, changedMs: isNews ? now : state.changedMs };
-    const soon = canCreate(absent, now);
-    return plan(soon ? { ...absent, dueMs: now } : beat(absent, now), effects, now);
+    const isChanged = state.lease !== undefined || !state.hasObserved;
+    const absent: LeaderState = { ...base, lease: undefined, changedMs: isChanged ? now : state.changedMs };
+    const canCreateNow = canCreate(absent, now);
+    return sendIfDue(canCreateNow ? { ...absent, dueMs: now } : scheduleNextCall(absent, now), effects, now);
   }
-  if (sent?.call.type === "release") return end({ ...base, lease }, effects);
-  const rolledBack = isPutBack(lease.resourceVersion, state.floor, !isSameLease(lease, state.lease));
+  if (sent?.call.type === "release") return finish({ ...base, lease }, effects);
+  const rolledBack = indicatesEtcdRestore(
+    lease.resourceVersion,
+    state.highestVersion,
+    !isSameLease(lease, state.lease),
+  );
   if (rolledBack) effects.push({ type: "rollback" });
   const isChanged = rolledBack || lease.resourceVersion !== state.lease?.resourceVersion;
   const wrote = sent !== undefined && sent.call.type !== "read";
-  const seen: LeaderState = {
+  const observed: LeaderState = {
     ...base,
     lease,
     changedMs: isChanged ? now : state.changedMs,
-    floor: rolledBack ? lease.resourceVersion : higherResourceVersion(state.floor, lease.resourceVersion),
-    distrust: wrote ? false : rolledBack || state.distrust,
+    highestVersion: rolledBack
+      ? lease.resourceVersion
+      : higherResourceVersion(state.highestVersion, lease.resourceVersion),
+    isLeaseSuspect: wrote ? false : rolledBack || state.isLeaseSuspect,
   };
-  const placed = wrote ? lead(seen, sent.sentMs, now) : notice(seen, lease);
-  return plan(beat(placed.state, now), [...effects, ...placed.effects], now);
+  const transition = wrote ? extendLeadership(observed, sent.sentMs, now) : stepDownIfReplaced(observed, lease);
+  return sendIfDue(scheduleNextCall(transition.state, now), [...effects, ...transition.effects], now);
 }
 
 /** Each write has another holder or time. */
-function isSameLease(lease: LeaderLease, known: LeaderLease | undefined): boolean {
-  return lease.holder === known?.holder && lease.renewTime === known.renewTime;
+function isSameLease(lease: LeaderLease, previous: LeaderLease | undefined): boolean {
+  return lease.holder === previous?.holder && lease.renewTime === previous.renewTime;
 }
 
 /** A write that succeeded names this process, as of when it was sent. */
-function lead(state: LeaderState, sentMs: number, now: number): Partially {
+function extendLeadership(state: LeaderState, sentMs: number, now: number): Transition {
   const untilMs = sentMs + state.timing.deadlineMs;
   if (state.stopping !== "no" || now >= untilMs) return { state, effects: [] };
   const effects: LeaderEffect[] = state.leadsUntilMs === undefined ? [{ type: "leading" }] : [];
   return { state: { ...state, leadsUntilMs: untilMs }, effects };
 }
 
-function notice(state: LeaderState, lease: LeaderLease): Partially {
-  return lease.holder === state.identity ? { state, effects: [] } : lose(state, "taken");
+function stepDownIfReplaced(state: LeaderState, lease: LeaderLease): Transition {
+  return lease.holder === state.identity ? { state, effects: [] } : loseLeadership(state, "taken");
 }
 
 function onRefused(state: LeaderState, retryAfterMs: number | undefined, now: number): LeaderStep {
-  const effects: LeaderEffect[] = [{ type: "pulse" }];
+  const effects: LeaderEffect[] = [{ type: "api-responded" }];
   const base: LeaderState = { ...state, inFlight: undefined, mustRead: true };
   // Not ours any more, so there is nothing to release.
-  if (state.inFlight?.call.type === "release") return end(base, effects);
+  if (state.inFlight?.call.type === "release") return finish(base, effects);
   // A leader has its deadline to meet; for the others a refusal mostly means that somebody else was faster.
   const waitMs = state.leadsUntilMs === undefined ? state.timing.renewMs : RETRY_MS;
-  return plan({ ...base, dueMs: now + Math.max(waitMs, retryAfterMs ?? 0) }, effects, now);
+  return sendIfDue({ ...base, dueMs: now + Math.max(waitMs, retryAfterMs ?? 0) }, effects, now);
 }
 
 function onFailed(state: LeaderState, now: number): LeaderStep {
   const effects: LeaderEffect[] = [{ type: "pulse-lost" }];
   const base: LeaderState = { ...state, inFlight: undefined };
-  if (state.inFlight?.call.type === "release") return end(base, effects);
-  const drawn = drawRandom(state.random);
-  const dueMs = now + RETRY_MS * (1 + JITTER * (2 * drawn.value - 1));
-  return plan({ ...base, random: drawn.next, dueMs }, effects, now);
+  if (state.inFlight?.call.type === "release") return finish(base, effects);
+  const draw = drawRandom(state.random);
+  const dueMs = now + RETRY_MS * (1 + JITTER * (2 * draw.value - 1));
+  return sendIfDue({ ...base, random: draw.next, dueMs }, effects, now);
 }
 
 /** The next look: at the beat, or when the Lease of another can be taken, whichever comes first. */
-function beat(state: LeaderState, now: number): LeaderState {
-  const drawn = drawRandom(state.random);
-  const beatMs = state.timing.renewMs * (1 + JITTER * (2 * drawn.value - 1));
-  const next: LeaderState = { ...state, random: drawn.next, dueMs: now + beatMs };
+function scheduleNextCall(state: LeaderState, now: number): LeaderState {
+  const draw = drawRandom(state.random);
+  const intervalMs = state.timing.renewMs * (1 + JITTER * (2 * draw.value - 1));
+  const next: LeaderState = { ...state, random: draw.next, dueMs: now + intervalMs };
   if (state.leadsUntilMs !== undefined || state.lease === undefined) return next;
-  const takeAt = isFree(state, state.lease) ? now : state.changedMs + state.timing.durationMs;
+  const takeAt = canTakeImmediately(state, state.lease) ? now : state.changedMs + state.timing.durationMs;
   return { ...next, dueMs: Math.min(next.dueMs, Math.max(now, takeAt)) };
 }
 
 /** Nobody else can be leading on this Lease: it is released, our own, or of a dead process of this very pod. */
-function isFree(state: LeaderState, lease: LeaderLease): boolean {
-  if (state.distrust) return false;
+function canTakeImmediately(state: LeaderState, lease: LeaderLease): boolean {
+  if (state.isLeaseSuspect) return false;
   return lease.holder === "" || lease.holder === state.identity || isSamePod(lease.holder, state.identity);
 }
 
@@ -257,37 +265,40 @@ function isFree(state: LeaderState, lease: LeaderLease): boolean {
  * noticed: whoever saw it waits as if it had not changed, and the leader itself makes it anew.
  */
 function canCreate(state: LeaderState, now: number): boolean {
-  return state.floor === "" || state.leadsUntilMs !== undefined || now - state.changedMs >= state.timing.durationMs;
+  return (
+    state.highestVersion === "" || state.leadsUntilMs !== undefined || now - state.changedMs >= state.timing.durationMs
+  );
 }
 
 function nextCall(state: LeaderState, now: number): LeaderCall {
   const { lease } = state;
-  if (state.stopping === "asked") return { type: "release" };
-  if (!state.known || state.mustRead) return { type: "read" };
+  if (state.stopping === "requested") return { type: "release" };
+  if (!state.hasObserved || state.mustRead) return { type: "read" };
   if (lease === undefined) return canCreate(state, now) ? { type: "create" } : { type: "read" };
-  if (lease.holder === state.identity && !state.distrust) return { type: "renew" };
-  if (isFree(state, lease) || now - state.changedMs >= state.timing.durationMs) return { type: "take", from: lease };
+  if (lease.holder === state.identity && !state.isLeaseSuspect) return { type: "renew" };
+  if (canTakeImmediately(state, lease) || now - state.changedMs >= state.timing.durationMs)
+    return { type: "take", from: lease };
   return { type: "read" };
 }
 
-function plan(state: LeaderState, effects: readonly LeaderEffect[], now: number): LeaderStep {
+function sendIfDue(state: LeaderState, effects: readonly LeaderEffect[], now: number): LeaderStep {
   if (!state.started || state.stopping === "ended") return { state, effects, wakeAt: undefined };
   if (state.inFlight !== undefined)
-    return { state, effects, wakeAt: earliest(state, state.inFlight.sentMs + REQUEST_LOST_MS) };
-  if (now < state.dueMs) return { state, effects, wakeAt: earliest(state, state.dueMs) };
+    return { state, effects, wakeAt: capAtDeadline(state, state.inFlight.sentMs + REQUEST_LOST_MS) };
+  if (now < state.dueMs) return { state, effects, wakeAt: capAtDeadline(state, state.dueMs) };
   // One that never held the Lease has nothing to release.
-  if (state.stopping === "asked" && state.lease?.holder !== state.identity) return end(state, effects);
+  if (state.stopping === "requested" && state.lease?.holder !== state.identity) return finish(state, effects);
   const call = nextCall(state, now);
   const request = state.request + 1;
   const next: LeaderState = { ...state, request, inFlight: { request, call, sentMs: now } };
-  const sent: LeaderEffect = { type: "request", request, call, timeoutMs: REQUEST_TIMEOUT_MS };
-  return { state: next, effects: [...effects, sent], wakeAt: earliest(next, now + REQUEST_LOST_MS) };
+  const requestEffect: LeaderEffect = { type: "request", request, call, timeoutMs: REQUEST_TIMEOUT_MS };
+  return { state: next, effects: [...effects, requestEffect], wakeAt: capAtDeadline(next, now + REQUEST_LOST_MS) };
 }
 
-function end(state: LeaderState, effects: readonly LeaderEffect[]): LeaderStep {
+function finish(state: LeaderState, effects: readonly LeaderEffect[]): LeaderStep {
   return { state: { ...state, stopping: "ended" }, effects: [...effects, { type: "ended" }], wakeAt: undefined };
 }
 
-function earliest(state: LeaderState, at: number): number {
-  return state.leadsUntilMs === undefined ? at : Math.min(at, state.leadsUntilMs);
+function capAtDeadline(state: LeaderState, wakeMs: number): number {
+  return state.leadsUntilMs === undefined ? wakeMs : Math.min(wakeMs, state.leadsUntilMs);
 }

@@ -1,21 +1,22 @@
 /** Warnings about an address that stays assigned. Events, `explain` and `doctor` use the same texts. */
-import { isTrouble } from "../../lib/model/conditions.ts";
+import { isProblemCondition } from "../../lib/model/conditions.ts";
 import type { Condition } from "../../lib/model/meta.ts";
 import { serviceKey } from "../../lib/model/service.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { clusterUseOf } from "../books/allocator.ts";
-import { familyOfName, ipOfName } from "../books/vip-names.ts";
-import { isMoving, isOutsidePool } from "../rules/pool-source.ts";
-import { asksByName, RENUMBER_ANNOTATION } from "../rules/requests.ts";
-import type { Told } from "./effects.ts";
-import type { World } from "./problems.ts";
+import { familyOfVipName, ipOfVipName } from "../books/vip-names.ts";
+import { isMovingToOtherPool, isOutsidePool } from "../rules/pool-source.ts";
+import { RENUMBER_ANNOTATION, requestsSpecificAddress } from "../rules/requests.ts";
+import type { Notice } from "./effects.ts";
+import type { PlanContext } from "./problems.ts";
 
 /** The address is no longer in its pool. Berth never renumbers by itself, since clients may still use the address. */
-export function outsidePoolWarning(vip: VirtualIP, world: World): Told | undefined {
-  const { ledger, pools, serviceOf = () => undefined } = world;
-  if (vip.services.length === 0 || !isOutsidePool(vip, world) || isMoving(vip, serviceOf, ledger)) return undefined;
+export function outsidePoolWarning(vip: VirtualIP, context: PlanContext): Notice | undefined {
+  const { allocations, pools, serviceOf = () => undefined } = context;
+  if (vip.services.length === 0 || !isOutsidePool(vip, context) || isMovingToOtherPool(vip, serviceOf, allocations))
+    return undefined;
   const deleted = pools.has(vip.pool) ? "" : ", which was deleted";
-  const remedy = remedyFor(vip, world, `run kubectl berth renumber ${vip.pool}`);
+  const remedy = remedyFor(vip, context, `run kubectl berth renumber ${vip.pool}`);
   return {
     reason: "AddressOutsidePool",
     message: `${vip.address} is no longer in IPPool "${vip.pool}"${deleted}: ${remedy}`,
@@ -23,23 +24,23 @@ export function outsidePoolWarning(vip: VirtualIP, world: World): Told | undefin
 }
 
 /** The address left its pool, or the cluster itself uses it. */
-export function addressWarning(vip: VirtualIP, world: World): Told | undefined {
-  const use = clusterUseOf(world.ledger.allocator, ipOfName(vip.meta.name));
-  if (use === undefined) return outsidePoolWarning(vip, world);
-  const remedy = remedyFor(vip, world, `annotate the Service with ${RENUMBER_ANNOTATION}`);
+export function addressWarning(vip: VirtualIP, context: PlanContext): Notice | undefined {
+  const use = clusterUseOf(context.allocations.allocator, ipOfVipName(vip.meta.name));
+  if (use === undefined) return outsidePoolWarning(vip, context);
+  const remedy = remedyFor(vip, context, `annotate the Service with ${RENUMBER_ANNOTATION}`);
   return { reason: "ReservedAddressInUse", message: `${vip.address} is ${use}: ${remedy}` };
 }
 
 /** The faults that speakers report. Their advice to set `l2.interfaces` is wrong for an address that left its pool. */
-export function speakerTroubles(vip: VirtualIP, world: World): readonly Condition[] {
+export function speakerProblems(vip: VirtualIP, context: PlanContext): readonly Condition[] {
   const isMisleading = ({ reason }: Condition) =>
-    reason === "NoInterface" && outsidePoolWarning(vip, world) !== undefined;
-  return vip.conditions.filter((one) => isTrouble(one) && !isMisleading(one));
+    reason === "NoInterface" && outsidePoolWarning(vip, context) !== undefined;
+  return vip.conditions.filter((condition) => isProblemCondition(condition) && !isMisleading(condition));
 }
 
-function remedyFor(vip: VirtualIP, { serviceOf }: World, howToRenumber: string): string {
-  const services = vip.services.flatMap((one) => serviceOf?.(serviceKey(one)) ?? []);
-  const requester = services.find((one) => asksByName(one, familyOfName(vip.meta.name)));
+function remedyFor(vip: VirtualIP, { serviceOf }: PlanContext, howToRenumber: string): string {
+  const services = vip.services.flatMap((entry) => serviceOf?.(serviceKey(entry)) ?? []);
+  const requester = services.find((service) => requestsSpecificAddress(service, familyOfVipName(vip.meta.name)));
   if (requester === undefined) return `to get a new address, ${howToRenumber}`;
   return `${serviceKey(requester.meta)} requests this address explicitly. Change the request, or remove it and ${howToRenumber}`;
 }

@@ -1,78 +1,79 @@
 /** What `kubectl describe svc` should explain for as long as it is true, beyond the life of one event. */
-import { findCondition, isTrouble } from "../../lib/model/conditions.ts";
+import { findCondition, isProblemCondition } from "../../lib/model/conditions.ts";
 import type { Service } from "../../lib/model/service.ts";
-import { bounded, NOTE_MAX_BYTES } from "../../lib/model/text.ts";
+import { NOTE_MAX_BYTES, truncateToBytes } from "../../lib/model/text.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
-import { withoutPrior } from "../books/prior-status.ts";
+import { withoutPriorNote } from "../books/prior-status.ts";
 import { ASSIGNED_CONDITION } from "../books/published.ts";
-import { type Fact, REMIND_MS } from "../queue/reminders.ts";
-import { unreadAnnotations } from "../rules/unread-annotations.ts";
+import { REMINDER_INTERVAL_MS, type Reminder } from "../queue/reminders.ts";
+import { describeUnknownAnnotations } from "../rules/unread-annotations.ts";
 import { addressWarning } from "./address-warnings.ts";
-import type { Plan, Told } from "./effects.ts";
-import type { World } from "./problems.ts";
+import type { Notice, Plan } from "./effects.ts";
+import type { PlanContext } from "./problems.ts";
 import { findSplitKeys } from "./split-keys.ts";
 
 /** An event lives an hour; the speaker writes one when an address falls silent. */
-const AFTER_SPEAKER_MS = 3_480_000;
+const SPEAKER_EVENT_REPEAT_MS = 3_480_000;
 /** What every new Service is for a moment is told when it lasts: no speaker writes an event for it. */
-const EXPECTED_MS = 300_000;
-const EXPECTED: ReadonlySet<string> = new Set(["NoService", "NoEndpoint"]);
+const TRANSIENT_GRACE_MS = 300_000;
+const TRANSIENT_REASONS: ReadonlySet<string> = new Set(["NoService", "NoEndpoint"]);
 
 /** Of a Service of Berth's, after a pass over it was planned. */
-export function factsOfService(service: Service, plan: Plan, nowMs: number): readonly Fact[] {
-  const unread = unreadAnnotations(service);
+export function serviceReminders(service: Service, plan: Plan, nowMs: number): readonly Reminder[] {
+  const unread = describeUnknownAnnotations(service);
   // That it is not shared was told when it got its address.
-  const notes = (plan.notes ?? []).map((note) => ({
-    ...note,
-    dueMs: note.reason === "NotShared" ? nowMs + REMIND_MS : nowMs,
+  const notices = (plan.notices ?? []).map((notice) => ({
+    ...notice,
+    dueMs: notice.reason === "NotShared" ? nowMs + REMINDER_INTERVAL_MS : nowMs,
   }));
   const advice =
-    unread === undefined ? notes : [...notes, { reason: "UnknownAnnotation", message: unread, dueMs: nowMs }];
-  if (!plan.waiting) return advice;
-  const written = plan.effects.find((one) => one.type === "write-service")?.condition;
-  const told = findCondition(withoutPrior(service.conditions), ASSIGNED_CONDITION);
-  const reason = written?.reason ?? told?.reason ?? "Assigned";
+    unread === undefined ? notices : [...notices, { reason: "UnknownAnnotation", message: unread, dueMs: nowMs }];
+  if (!plan.isPending) return advice;
+  const written = plan.effects.find((effect) => effect.type === "write-service")?.condition;
+  const existing = findCondition(withoutPriorNote(service.conditions), ASSIGNED_CONDITION);
+  const reason = written?.reason ?? existing?.reason ?? "Assigned";
   if (reason === "Assigned") return advice;
-  const warned = plan.effects.find((one) => one.type === "warn" && one.reason === reason);
-  if (warned?.type === "warn") return [{ ...factOf(warned), dueMs: nowMs + REMIND_MS }, ...advice];
+  const warned = plan.effects.find((effect) => effect.type === "warn" && effect.reason === reason);
+  if (warned?.type === "warn") return [{ ...truncateNotice(warned), dueMs: nowMs + REMINDER_INTERVAL_MS }, ...advice];
   // Told by whoever led before, some time ago.
-  return told === undefined ? advice : [{ ...factOf(told), dueMs: nowMs }, ...advice];
+  return existing === undefined ? advice : [{ ...truncateNotice(existing), dueMs: nowMs }, ...advice];
 }
 
 /** Of an address: why nobody answers for it, or who else does. `wallMs`: the same moment as `nowMs`, since 1970. */
-export function factsOfVip(vip: Pick<VirtualIP, "conditions">, nowMs: number, wallMs: number): readonly Fact[] {
-  return vip.conditions.filter(isTrouble).map((condition) => {
+export function vipReminders(vip: Pick<VirtualIP, "conditions">, nowMs: number, wallMs: number): readonly Reminder[] {
+  return vip.conditions.filter(isProblemCondition).map((condition) => {
     const sinceMs = Date.parse(condition.lastTransitionTime);
     const ageMs = Number.isNaN(sinceMs) ? 0 : Math.max(0, wallMs - sinceMs);
-    const restMs = (EXPECTED.has(condition.reason) ? EXPECTED_MS : AFTER_SPEAKER_MS) - ageMs;
-    return { ...factOf(condition), dueMs: nowMs + Math.max(0, restMs) };
+    const remainingMs =
+      (TRANSIENT_REASONS.has(condition.reason) ? TRANSIENT_GRACE_MS : SPEAKER_EVENT_REPEAT_MS) - ageMs;
+    return { ...truncateNotice(condition), dueMs: nowMs + Math.max(0, remainingMs) };
   });
 }
 
 /** The warnings about assigned addresses, by VirtualIP name. Many objects affect them, so the sweep recomputes them. */
-export function addressFacts(world: World, nowMs: number): ReadonlyMap<string, readonly Fact[]> {
-  const splits = findSplitKeys(world);
-  const facts = new Map<string, readonly Fact[]>();
-  for (const [name, vip] of world.ledger.vips) {
+export function addressReminders(context: PlanContext, nowMs: number): ReadonlyMap<string, readonly Reminder[]> {
+  const splits = findSplitKeys(context);
+  const reminders = new Map<string, readonly Reminder[]>();
+  for (const [name, vip] of context.allocations.vips) {
     const split = splits.get(name);
     const notShared = split?.isReported === false ? { reason: "NotShared", message: split.message } : undefined;
-    const warnings = [addressWarning(vip, world), notShared].filter((one) => one !== undefined);
+    const warnings = [addressWarning(vip, context), notShared].filter((warning) => warning !== undefined);
     if (warnings.length > 0)
-      facts.set(
+      reminders.set(
         name,
-        warnings.map((one) => ({ ...factOf(one), dueMs: nowMs })),
+        warnings.map((warning) => ({ ...truncateNotice(warning), dueMs: nowMs })),
       );
   }
-  return facts;
+  return reminders;
 }
 
 /** Of every address while no speaker works: nobody is there to write that into its conditions, or to keep them true. */
-export function noSpeakerFact({ address }: VirtualIP, namespace: string, nowMs: number): Fact {
+export function noSpeakerReminder({ address }: VirtualIP, namespace: string, nowMs: number): Reminder {
   const message = `${address} might not be announced: no speaker is running, or none can reach the API server. Check: kubectl -n ${namespace} describe daemonset,pods`;
   return { reason: "NoSpeaker", message, dueMs: nowMs };
 }
 
-function factOf({ reason, message }: Told): Told {
+function truncateNotice({ reason, message }: Notice): Notice {
   // As an event has it: what is cut later was the same text.
-  return { reason, message: bounded(message, NOTE_MAX_BYTES) };
+  return { reason, message: truncateToBytes(message, NOTE_MAX_BYTES) };
 }

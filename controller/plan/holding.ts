@@ -21,20 +21,25 @@ import { type Family, formatIp, type Ip, parseIp, sameIp } from "../../lib/addre
 import type { L2Rules } from "../../lib/model/selector.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
 import type { VirtualIP, VirtualIPService } from "../../lib/model/virtual-ip.ts";
-import { poolOf, spaceOf } from "../books/allocator.ts";
-import { type Claim, claimantsOf, ownerOf, vipsOfService } from "../books/ledger.ts";
+import { findPoolSpace, poolOf } from "../books/allocator.ts";
+import { claimsOn, ownerOf, type StatusClaim, vipsOfService } from "../books/ledger.ts";
 import { priorIps } from "../books/prior-status.ts";
-import { isToldToWait, type PublishedAddress, publishedAddresses, recordOf } from "../books/published.ts";
-import { skippedIn } from "../pools/pools.ts";
-import { asksFor } from "../rules/pool-rules.ts";
+import {
+  findPublishedAddress,
+  isRenumberPending,
+  type PublishedAddress,
+  publishedAddresses,
+} from "../books/published.ts";
+import { findReservedAddress } from "../pools/pools.ts";
+import { isPoolRequestedByAny } from "../rules/pool-rules.ts";
 import type { PoolSource } from "../rules/pool-source.ts";
-import { judgeConflict } from "../rules/quarantine.ts";
-import { type AddressRequest, askedKey, renumberPrefix } from "../rules/requests.ts";
-import { goesWith, shareConflict, shareRefusal } from "../rules/sharing.ts";
-import type { Problem, World } from "./problems.ts";
+import { evaluateConflict } from "../rules/quarantine.ts";
+import { type AddressRequest, renumberPrefix, sharingKeyOf } from "../rules/requests.ts";
+import { canShareWith, describeSharingConflict, shareRefusal } from "../rules/sharing.ts";
+import type { PlanContext, Problem } from "./problems.ts";
 
 /** How an address is had, or comes to be had. */
-export type Holding =
+export type CurrentAddress =
   | { readonly type: "keep"; readonly ip: Ip; readonly vip: VirtualIP }
   /** The VirtualIP is to be created: a new address, or the one of the status whose VirtualIP was lost. */
   | { readonly type: "create"; readonly ip: Ip; readonly pool: PoolSource; readonly inUseBefore?: true }
@@ -48,21 +53,21 @@ export type FamilyDecision = {
   readonly family: Family;
   /** What the owner of the Service should know; also beside an address that stays, when he asked for another. */
   readonly problem: Problem | undefined;
-} & (Holding | { readonly type: "none" });
+} & (CurrentAddress | { readonly type: "none" });
 
 /** The pool may be gone for good; what it said of the wire is lost then, and the address is announced where its subnet is. */
-const NO_RULES: L2Rules = { interfaces: [], nodeSelector: undefined, preferred: [] };
+const DEFAULT_L2_RULES: L2Rules = { interfaces: [], nodeSelector: undefined, preferred: [] };
 
 /** The VirtualIPs that belong to this very Service (by uid), those being deleted included. */
-export function ownVips(world: World, service: Service): readonly VirtualIP[] {
+export function ownVips(context: PlanContext, service: Service): readonly VirtualIP[] {
   const key = serviceKey(service.meta);
-  return vipsOfService(world.ledger, key).filter((vip) => entryIn(vip, service) !== undefined);
+  return vipsOfService(context.allocations, key).filter((vip) => findServiceEntry(vip, service) !== undefined);
 }
 
 /** What the VirtualIP says of this very Service. */
-export function entryIn(vip: VirtualIP, service: Service): VirtualIPService | undefined {
+export function findServiceEntry(vip: VirtualIP, service: Service): VirtualIPService | undefined {
   const { namespace, name, uid } = service.meta;
-  return vip.services.find((one) => one.namespace === namespace && one.name === name && one.uid === uid);
+  return vip.services.find((entry) => entry.namespace === namespace && entry.name === name && entry.uid === uid);
 }
 
 export function isDeleting(object: { readonly meta: { readonly deletionTimestamp: string | undefined } }): boolean {
@@ -74,67 +79,78 @@ export function isDeleting(object: { readonly meta: { readonly deletionTimestamp
  * cut off half-way. One that is noted to fulfil `berth.dev/renumber` counts more than one of which it is not known: a store that went back in the middle of the change has
  * the Service out of the VirtualIP that it was to leave, while its status still names that address.
  */
-export function findHolding(
-  world: World,
+export function findCurrentAddress(
+  context: PlanContext,
   service: Service,
   family: Family,
   request: AddressRequest | undefined,
-): Holding | undefined {
-  const found = candidates(world, service, family, askedKey(service));
+): CurrentAddress | undefined {
+  const found = listCandidates(context, service, family, sharingKeyOf(service));
   if (request === undefined) return found[0];
-  const met = found.filter((held) => isMet(world, service, held, family, request));
-  const noted = request.renumber !== "" && met.find((held) => isNoted(service, held, request.renumber));
-  return noted || (met[0] ?? found[0]);
+  const satisfying = found.filter((current) => satisfiesRequest(context, service, current, family, request));
+  const renumbered =
+    request.renumber !== "" && satisfying.find((current) => recordsRenumber(service, current, request.renumber));
+  return renumbered || (satisfying[0] ?? found[0]);
 }
 
-function isNoted(service: Service, held: Holding, wish: string): boolean {
-  const entry = held.type === "create" ? undefined : entryIn(held.vip, service);
-  return entry?.renumber === wish || recordOf(service, held.ip)?.renumber === wish;
+function recordsRenumber(service: Service, current: CurrentAddress, renumber: string): boolean {
+  const entry = current.type === "create" ? undefined : findServiceEntry(current.vip, service);
+  return entry?.renumber === renumber || findPublishedAddress(service, current.ip)?.renumber === renumber;
 }
 
 /** In the order of the table above. `sharingKey` is undefined if it cannot be read: then that of the VirtualIP counts. */
-function candidates(
-  world: World,
+function listCandidates(
+  context: PlanContext,
   service: Service,
   family: Family,
   sharingKey: string | undefined,
-): readonly Holding[] {
-  const own = ownVips(world, service).flatMap((vip) => {
+): readonly CurrentAddress[] {
+  const own = ownVips(context, service).flatMap((vip) => {
     const ip = parseIp(vip.address);
     return ip.ok && ip.value.family === family ? [{ vip, ip: ip.value }] : [];
   });
   const published = publishedAddresses(service).filter(({ ip }) => ip.family === family);
-  const fromRecord = published.flatMap((given): readonly Holding[] => {
-    const mine = own.find(({ ip }) => sameIp(ip, given.ip));
+  const fromRecord = published.flatMap((record): readonly CurrentAddress[] => {
+    const mine = own.find(({ ip }) => sameIp(ip, record.ip));
     if (mine !== undefined) return [{ type: isDeleting(mine.vip) ? "await" : "keep", ...mine }];
-    const lost = reclaim(world, service, given.ip, given, sharingKey);
+    const lost = reclaim(context, service, record.ip, record, sharingKey);
     return lost === undefined ? [] : [lost];
   });
   const listed = priorIps(service).filter((ip) => ip.family === family);
-  const isListed = (ip: Ip) => listed.some((one) => sameIp(one, ip));
-  const living = own.filter(
+  const isListed = (ip: Ip) => listed.some((listedIp) => sameIp(listedIp, ip));
+  const active = own.filter(
     ({ vip, ip }) =>
       !isDeleting(vip) &&
-      !published.some((given) => sameIp(given.ip, ip)) &&
-      !isAnothers(world, service, vip, ip, sharingKey),
+      !published.some((record) => sameIp(record.ip, ip)) &&
+      !belongsToOtherService(context, service, vip, ip, sharingKey),
   );
-  const inOrder = [...living.filter(({ ip }) => isListed(ip)), ...living.filter(({ ip }) => !isListed(ip))];
+  const listedFirst = [...active.filter(({ ip }) => isListed(ip)), ...active.filter(({ ip }) => !isListed(ip))];
   const fromStatus = listed.flatMap((ip) => {
-    const found = reclaim(world, service, ip, undefined, sharingKey);
-    return found === undefined || fromRecord.some((one) => sameIp(one.ip, ip)) ? [] : [found];
+    const found = reclaim(context, service, ip, undefined, sharingKey);
+    return found === undefined || fromRecord.some((candidate) => sameIp(candidate.ip, ip)) ? [] : [found];
   });
-  return [...fromRecord, ...inOrder.map((one): Holding => ({ type: "keep", ...one })), ...fromStatus];
+  return [
+    ...fromRecord,
+    ...listedFirst.map((candidate): CurrentAddress => ({ type: "keep", ...candidate })),
+    ...fromStatus,
+  ];
 }
 
 /** Another Service has published it, and this one cannot share it: somebody else than Berth wrote it into the VirtualIP. */
-function isAnothers(world: World, service: Service, vip: VirtualIP, ip: Ip, sharingKey: string | undefined): boolean {
-  const claimed = claimantsOf(world.ledger, ip).some((claim) => claim.uid !== service.meta.uid);
-  return claimed && !isShareable(world, service, vip, sharingKey);
+function belongsToOtherService(
+  context: PlanContext,
+  service: Service,
+  vip: VirtualIP,
+  ip: Ip,
+  sharingKey: string | undefined,
+): boolean {
+  const claimed = claimsOn(context.allocations, ip).some((claim) => claim.uid !== service.meta.uid);
+  return claimed && !isShareable(context, service, vip, sharingKey);
 }
 
-function isShareable(world: World, service: Service, vip: VirtualIP, sharingKey: string | undefined): boolean {
+function isShareable(context: PlanContext, service: Service, vip: VirtualIP, sharingKey: string | undefined): boolean {
   const key = sharingKey ?? vip.sharingKey ?? "";
-  return key !== "" && vip.sharingKey === key && shareRefusal(world, service, key, vip) === undefined;
+  return key !== "" && vip.sharingKey === key && shareRefusal(context, service, key, vip) === undefined;
 }
 
 /**
@@ -142,38 +158,40 @@ function isShareable(world: World, service: Service, vip: VirtualIP, sharingKey:
  * which has no record of it then.
  */
 function reclaim(
-  world: World,
+  context: PlanContext,
   service: Service,
   ip: Ip,
   record: PublishedAddress | undefined,
   sharingKey: string | undefined,
-): Holding | undefined {
-  const owner = ownerOf(world.ledger, ip);
-  if (owner.type === "reserved") return undefined;
+): CurrentAddress | undefined {
+  const owner = ownerOf(context.allocations, ip);
+  if (owner.type === "creating") return undefined;
   if (owner.type === "claim" && owner.claim.uid !== service.meta.uid) {
     // Of several that have shared it, whoever comes first makes the VirtualIP, and the others join.
-    const other = world.ledger.sharers.get(owner.claim.key);
-    const isShared = record !== undefined && (sharingKey ?? "") !== "" && other?.key === sharingKey;
-    const isOld = record?.isContested === true && owner.claim.isContested;
-    if (!isShared && !isOld && !goesWith(world, service, sharingKey ?? "", owner.claim.key, ip)) return undefined;
+    const other = context.allocations.sharers.get(owner.claim.key);
+    const isShared = record !== undefined && (sharingKey ?? "") !== "" && other?.sharingKey === sharingKey;
+    const hadSharingConflict = record?.hasSharingConflict === true && owner.claim.hasSharingConflict;
+    if (!isShared && !hadSharingConflict && !canShareWith(context, service, sharingKey ?? "", owner.claim.key, ip))
+      return undefined;
   }
   if (owner.type === "vip") {
-    if (owner.vip.quarantine !== undefined || isRefused(world, service, ip, record, owner.vip, sharingKey)) {
+    if (owner.vip.quarantine !== undefined || isRejoinRefused(context, service, ip, record, owner.vip, sharingKey)) {
       return undefined;
     }
     if (isDeleting(owner.vip)) return record === undefined ? undefined : { type: "await", ip, vip: owner.vip };
     return { type: "join", ip, vip: owner.vip };
   }
-  const pool = poolOf(world.ledger.allocator, ip);
+  const pool = poolOf(context.allocations.allocator, ip);
   if (record === undefined) {
     // Another load balancer (k3s has one) wrote the addresses of its nodes there.
-    if (pool === undefined || skippedIn(pool, ip)?.isNodesOwn === true) return undefined;
+    if (pool === undefined || findReservedAddress(pool, ip)?.isNodeAddress === true) return undefined;
     return { type: "create", ip, pool, inUseBefore: true };
   }
-  const claimants = claimantsOf(world.ledger, ip).map(({ key }) => key);
-  const isAsked = asksFor(world.ledger, record.pool, service, claimants);
+  const claimants = claimsOn(context.allocations, ip).map(({ key }) => key);
+  const isPoolRequested = isPoolRequestedByAny(context.allocations, record.pool, service, claimants);
   // A pool that was shrunk or is gone takes nothing away that Berth has given.
-  const source = pool === undefined || isAsked ? { name: record.pool, l2: rulesOf(world, record.pool) } : pool;
+  const source =
+    pool === undefined || isPoolRequested ? { name: record.pool, l2: l2RulesOf(context, record.pool) } : pool;
   return { type: "create", ip, pool: source, inUseBefore: true };
 }
 
@@ -182,54 +200,71 @@ function reclaim(
  * has published it too. Of several that have, all keep it who had it together when they were edited apart: the records of those that
  * collide say so. From before Berth: what was shared then, if it can be shared now.
  */
-function isRefused(
-  world: World,
+function isRejoinRefused(
+  context: PlanContext,
   service: Service,
   ip: Ip,
   record: PublishedAddress | undefined,
   vip: VirtualIP,
   sharingKey: string | undefined,
 ): boolean {
-  const others = new Set(vip.services.map((one) => one.uid));
-  const rivals = claimantsOf(world.ledger, ip).filter(({ uid }) => uid !== service.meta.uid && others.has(uid));
-  if (record !== undefined && rivals.length === 0) return false;
+  const others = new Set(vip.services.map((entry) => entry.uid));
+  const otherClaims = claimsOn(context.allocations, ip).filter(
+    ({ uid }) => uid !== service.meta.uid && others.has(uid),
+  );
+  if (record !== undefined && otherClaims.length === 0) return false;
   // Of three of which two collide, the third has no such note: it goes with both.
-  const goes = (claim: Claim) => goesWith(world, service, sharingKey ?? vip.sharingKey ?? "", claim.key, ip);
-  if (record?.isContested === true && rivals.every((claim) => claim.isContested || goes(claim))) return false;
-  return !isShareable(world, service, vip, sharingKey);
+  const isCompatible = (claim: StatusClaim) =>
+    canShareWith(context, service, sharingKey ?? vip.sharingKey ?? "", claim.key, ip);
+  if (
+    record?.hasSharingConflict === true &&
+    otherClaims.every((claim) => claim.hasSharingConflict || isCompatible(claim))
+  )
+    return false;
+  return !isShareable(context, service, vip, sharingKey);
 }
 
 /**
  * What a pool says of the wire for an address that it, or nobody, has. Of one that is not in force (it is invalid, and this process
  * has seen no valid spec of it) the ranges are at fault: its rules are read all the same, so that nothing is announced where it must not be.
  */
-function rulesOf(world: World, pool: string): L2Rules {
-  return spaceOf(world.ledger.allocator, pool)?.pool.l2 ?? world.pools.get(pool)?.pool.l2 ?? NO_RULES;
+function l2RulesOf(context: PlanContext, pool: string): L2Rules {
+  return (
+    findPoolSpace(context.allocations.allocator, pool)?.pool.l2 ?? context.pools.get(pool)?.pool.l2 ?? DEFAULT_L2_RULES
+  );
 }
 
 /** What Berth has published for the Service and cannot give back to it: it is another's by now. */
-export function isLost(world: World, service: Service, record: PublishedAddress, sharingKey: string): boolean {
-  const isOwn = ownVips(world, service).some((vip) => vip.address === formatIp(record.ip));
-  return !isOwn && reclaim(world, service, record.ip, record, sharingKey) === undefined;
+export function isLost(context: PlanContext, service: Service, record: PublishedAddress, sharingKey: string): boolean {
+  const isOwn = ownVips(context, service).some((vip) => vip.address === formatIp(record.ip));
+  return !isOwn && reclaim(context, service, record.ip, record, sharingKey) === undefined;
 }
 
 /**
  * Whether Services have the address that do not go together: as the VirtualIP says, or, while it is lost or not all are in it again, as
  * the records said before.
  */
-export function hasRivals(world: World, service: Service, ip: Ip, vip: VirtualIP | undefined, key: string): boolean {
-  if (vip !== undefined && shareConflict(world, service, key, vip) !== undefined) return true;
-  const isMissing = ({ uid, isContested }: Claim) =>
-    isContested && uid !== service.meta.uid && vip?.services.some((one) => one.uid === uid) !== true;
-  return recordOf(service, ip)?.isContested === true && claimantsOf(world.ledger, ip).some(isMissing);
+export function detectSharingConflict(
+  context: PlanContext,
+  service: Service,
+  ip: Ip,
+  vip: VirtualIP | undefined,
+  key: string,
+): boolean {
+  if (vip !== undefined && describeSharingConflict(context, service, key, vip) !== undefined) return true;
+  const isMissing = ({ uid, hasSharingConflict }: StatusClaim) =>
+    hasSharingConflict && uid !== service.meta.uid && vip?.services.some((entry) => entry.uid === uid) !== true;
+  return (
+    findPublishedAddress(service, ip)?.hasSharingConflict === true && claimsOn(context.allocations, ip).some(isMissing)
+  );
 }
 
 /** An address by Berth's record of the Service whose VirtualIP another Service is making just now: who may be in it is known once it stands. */
-export function isUnderWay(world: World, service: Service): boolean {
+export function isVipBeingCreatedByOther(context: PlanContext, service: Service): boolean {
   const key = serviceKey(service.meta);
   return publishedAddresses(service).some(({ ip }) => {
-    const owner = ownerOf(world.ledger, ip);
-    return owner.type === "reserved" && owner.key !== key;
+    const owner = ownerOf(context.allocations, ip);
+    return owner.type === "creating" && owner.key !== key;
   });
 }
 
@@ -239,35 +274,42 @@ export function isUnderWay(world: World, service: Service): boolean {
  * One without a value may be of a Berth that had it in the VirtualIP alone. Beside an address that was asked for by name the wish is
  * void. `request` is undefined if it cannot be read. A text that somebody writes into the VirtualIP before the Service was told that the wish waits counts as fulfilled.
  */
-export function fulfilledWish(
+export function fulfilledRenumber(
   service: Service,
   ip: Ip,
   entry: VirtualIPService | undefined,
   request: AddressRequest | undefined,
 ): string {
-  const wish = request?.renumber ?? "";
+  const renumber = request?.renumber ?? "";
   // The other family records the value too, so a controller that ignores the prefix changes nothing after a rollback.
-  if (wish.startsWith(renumberPrefix(ip.family === 4 ? 6 : 4))) return wish;
-  const asked = request?.ips.get(ip.family);
-  if (wish !== "" && asked !== undefined && sameIp(asked, ip)) return wish;
-  const record = recordOf(service, ip);
-  const written = entry?.renumber ?? "";
-  if (record === undefined) return entry === undefined ? wish : written;
-  if (wish !== "" && record.renumber !== wish && isToldToWait(service, wish)) return record.renumber;
-  if (wish !== "" && written === wish) return wish;
+  if (renumber.startsWith(renumberPrefix(ip.family === 4 ? 6 : 4))) return renumber;
+  const requested = request?.ips.get(ip.family);
+  if (renumber !== "" && requested !== undefined && sameIp(requested, ip)) return renumber;
+  const record = findPublishedAddress(service, ip);
+  const inVip = entry?.renumber ?? "";
+  if (record === undefined) return entry === undefined ? renumber : inVip;
+  if (renumber !== "" && record.renumber !== renumber && isRenumberPending(service, renumber)) return record.renumber;
+  if (renumber !== "" && inVip === renumber) return renumber;
   if (record.renumber !== "") return record.renumber;
-  if (entry === undefined) return wish;
-  return request === undefined ? written : "";
+  if (entry === undefined) return renumber;
+  return request === undefined ? inVip : "";
 }
 
 /** A pool that was edited takes nothing away; only an explicit wish for another address or pool is one. */
-export function isMet(world: World, service: Service, held: Holding, family: Family, request: AddressRequest): boolean {
+export function satisfiesRequest(
+  context: PlanContext,
+  service: Service,
+  current: CurrentAddress,
+  family: Family,
+  request: AddressRequest,
+): boolean {
   const ip = request.ips.get(family);
-  if (ip !== undefined) return sameIp(ip, held.ip);
-  const entry = held.type === "create" ? undefined : entryIn(held.vip, service);
-  if (request.renumber !== "" && fulfilledWish(service, held.ip, entry, request) !== request.renumber) return false;
-  if (held.type === "keep" && judgeConflict(world.ledger, held.vip) === "quarantine") return false;
-  if (request.pools === undefined || held.type === "await") return true;
-  const named = request.pools.includes(held.type === "create" ? held.pool.name : held.vip.pool);
-  return named || request.pools.includes(poolOf(world.ledger.allocator, held.ip)?.name ?? "");
+  if (ip !== undefined) return sameIp(ip, current.ip);
+  const entry = current.type === "create" ? undefined : findServiceEntry(current.vip, service);
+  if (request.renumber !== "" && fulfilledRenumber(service, current.ip, entry, request) !== request.renumber)
+    return false;
+  if (current.type === "keep" && evaluateConflict(context.allocations, current.vip) === "quarantine") return false;
+  if (request.pools === undefined || current.type === "await") return true;
+  const named = request.pools.includes(current.type === "create" ? current.pool.name : current.vip.pool);
+  return named || request.pools.includes(poolOf(context.allocations.allocator, current.ip)?.name ?? "");
 }

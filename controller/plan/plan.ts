@@ -4,38 +4,46 @@
  * and the next one, of this process or another, ends in the same state.
  */
 import { formatIp, parseIp, virtualIpName } from "../../lib/address/ip.ts";
-import { type ConditionClaim, findCondition, saysAlready } from "../../lib/model/conditions.ts";
+import { type DesiredCondition, findCondition, isConditionUpToDate } from "../../lib/model/conditions.ts";
 import { LB_CLASS, SERVICE_FINALIZER } from "../../lib/model/meta.ts";
 import { type Ingress, type Service, serviceKey } from "../../lib/model/service.ts";
-import { bounded } from "../../lib/model/text.ts";
+import { truncateToBytes } from "../../lib/model/text.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import type { Result } from "../../lib/runtime/result.ts";
-import { isBeingShared, ownerOf, vipsOfService } from "../books/ledger.ts";
-import { priorEntries, TOLD_MAX_BYTES, withoutPrior, withPrior } from "../books/prior-status.ts";
-import { ASSIGNED_CONDITION, assignedMessage, isPublished, publishedIps } from "../books/published.ts";
-import { sourceOf } from "../rules/pool-source.ts";
-import { judgeConflict } from "../rules/quarantine.ts";
-import { type AddressRequest, askedKey, parseRequest } from "../rules/requests.ts";
-import { goesWith } from "../rules/sharing.ts";
-import type { Effect, PassOutcome, Plan, ServiceWrite } from "./effects.ts";
-import { decideFamilies, keepOnly } from "./families.ts";
-import { entryIn, type FamilyDecision, fulfilledWish, hasRivals, isDeleting, isUnderWay, ownVips } from "./holding.ts";
-import type { World } from "./problems.ts";
+import { isSharedAddressBeingCreated, ownerOf, vipsOfService } from "../books/ledger.ts";
+import { MAX_PROBLEM_BYTES, priorEntries, withoutPriorNote, withPriorNote } from "../books/prior-status.ts";
+import { ASSIGNED_CONDITION, formatAssignedMessage, isPublished, publishedIps } from "../books/published.ts";
+import { resolvePool } from "../rules/pool-source.ts";
+import { evaluateConflict } from "../rules/quarantine.ts";
+import { type AddressRequest, parseRequest, sharingKeyOf } from "../rules/requests.ts";
+import { canShareWith } from "../rules/sharing.ts";
+import type { Effect, Plan, ReconcileOutcome, ServiceWrite } from "./effects.ts";
+import { decideFamilies, keepCurrentAddresses } from "./families.ts";
 import {
-  dropAll,
-  dropOrDelete,
-  externalWish,
-  giveVip,
-  lostAddresses,
-  notShared,
-  putAside,
-  stillAlone,
+  detectSharingConflict,
+  type FamilyDecision,
+  findServiceEntry,
+  fulfilledRenumber,
+  isDeleting,
+  isVipBeingCreatedByOther,
+  ownVips,
+} from "./holding.ts";
+import type { PlanContext } from "./problems.ts";
+import {
+  externalIpNotices,
+  lostAddressWarnings,
+  notSharedNotices,
+  notSharedWarnings,
+  planQuarantine,
+  planVipWrite,
+  removeServiceFromVips,
+  removeServiceOrDeleteVip,
 } from "./vip-effects.ts";
 
 export interface PlanInput {
   readonly key: string;
   readonly service: Service | undefined;
-  readonly world: World;
+  readonly context: PlanContext;
   /** Whether Services without loadBalancerClass are Berth's. */
   readonly classLess: boolean;
   /** For the end of a quarantine: milliseconds since 1970. */
@@ -46,110 +54,129 @@ export function planService(input: PlanInput): Plan {
   const { service } = input;
   const stale = staleVips(input);
   if (service === undefined) {
-    const effects = confirmed(stale.flatMap((vip) => dropOrDelete(vip, input.key, input.world)));
-    return { effects, outcome: "released", waiting: false };
+    const effects = withConfirmation(stale.flatMap((vip) => removeServiceOrDeleteVip(vip, input.key, input.context)));
+    return { effects, outcome: "released", isPending: false };
   }
-  if (!isOurs(service, input.classLess)) return planRelease(service, stale, input);
-  return planGive(service, stale, input);
+  if (!isManagedByBerth(service, input.classLess)) return planRelease(service, stale, input);
+  return planAssignment(service, stale, input);
 }
 
 /**
  * Whether the plan only sets right what somebody else overwrote: nothing new is given, and Berth's condition stands as it
  * should, whatever it says: who is told that something is missing can be fought over as well.
  */
-export function isRepair(service: Service, plan: Plan): boolean {
-  if (!isMarked(service) || plan.outcome === "released" || plan.outcome === "not-ours") return false;
-  const changes = plan.effects.some((one) => one.type === "write-service" && one.condition !== undefined);
-  return !changes && !plan.effects.some((one) => one.type === "create-vip");
+export function isStatusRepair(service: Service, plan: Plan): boolean {
+  if (!hasBerthCondition(service) || plan.outcome === "released" || plan.outcome === "not-ours") return false;
+  const changesCondition = plan.effects.some(
+    (effect) => effect.type === "write-service" && effect.condition !== undefined,
+  );
+  return !changesCondition && !plan.effects.some((effect) => effect.type === "create-vip");
 }
 
 /** Type LoadBalancer, of Berth's class or (if the flag allows) of none, and not being deleted, even if somebody's finalizer still holds it. */
-export function isOurs(service: Service, classLess: boolean): boolean {
+export function isManagedByBerth(service: Service, classLess: boolean): boolean {
   if (service.type !== "LoadBalancer" || isDeleting(service)) return false;
   return service.loadBalancerClass === undefined ? classLess : service.loadBalancerClass === LB_CLASS;
 }
 
 /** VirtualIPs that name this Service by a uid that it does not have (any more). */
-function staleVips({ key, service, world }: PlanInput): readonly VirtualIP[] {
+function staleVips({ key, service, context }: PlanInput): readonly VirtualIP[] {
   const uid = service?.meta.uid;
-  return vipsOfService(world.ledger, key).filter(
-    (vip) => !isDeleting(vip) && !vip.services.some((one) => serviceKey(one) === key && one.uid === uid),
+  return vipsOfService(context.allocations, key).filter(
+    (vip) => !isDeleting(vip) && !vip.services.some((entry) => serviceKey(entry) === key && entry.uid === uid),
   );
 }
 
-function planGive(service: Service, stale: readonly VirtualIP[], { world, wallMs }: PlanInput): Plan {
+function planAssignment(service: Service, stale: readonly VirtualIP[], { context, wallMs }: PlanInput): Plan {
   const request = parseRequest(service);
   // Another Service with the same sharing key is being given an address: this one may join it in a moment.
-  const sharingKey = askedKey(service) ?? "";
-  const joinsSoon = sharingKey !== "" && isBeingShared(world.ledger, sharingKey, serviceKey(service.meta));
-  if (joinsSoon || isUnderWay(world, service)) {
-    return { effects: [], outcome: "not-assigned", waiting: true };
+  const sharingKey = sharingKeyOf(service) ?? "";
+  const joinsSoon =
+    sharingKey !== "" && isSharedAddressBeingCreated(context.allocations, sharingKey, serviceKey(service.meta));
+  if (joinsSoon || isVipBeingCreatedByOther(context, service)) {
+    return { effects: [], outcome: "not-assigned", isPending: true };
   }
   const decisions = request.ok
-    ? decideFamilies(world, service, request.value)
-    : keepOnly(world, service, { reason: "BadRequest", message: request.reason });
-  const asked = request.ok ? request.value : undefined;
-  const ingress = decisions.flatMap((one) => (one.type === "none" ? [] : [ingressOf(formatIp(one.ip))]));
-  const kept = new Set(decisions.map((one) => (one.type === "keep" || one.type === "join" ? one.vip.meta.name : "")));
-  const surplus = ownVips(world, service).filter((vip) => !isDeleting(vip) && !kept.has(vip.meta.name));
-  const condition = conditionOf(decisions, service, asked, world);
-  const write = giveWrite(service, ingress, condition, world);
+    ? decideFamilies(context, service, request.value)
+    : keepCurrentAddresses(context, service, { reason: "BadRequest", message: request.reason });
+  const validRequest = request.ok ? request.value : undefined;
+  const ingress = decisions.flatMap((decision) => (decision.type === "none" ? [] : [ingressOf(formatIp(decision.ip))]));
+  const kept = new Set(
+    decisions.map((decision) => (decision.type === "keep" || decision.type === "join" ? decision.vip.meta.name : "")),
+  );
+  const surplus = ownVips(context, service).filter((vip) => !isDeleting(vip) && !kept.has(vip.meta.name));
+  const condition = conditionOf(decisions, service, validRequest, context);
+  const write = planStatusWrite(service, ingress, condition, context);
   const leftover = [...surplus, ...stale].filter((vip) => !kept.has(vip.meta.name));
-  const aside = leftover.filter((vip) => judgeConflict(world.ledger, vip) === "quarantine");
+  const toQuarantine = leftover.filter((vip) => evaluateConflict(context.allocations, vip) === "quarantine");
   const key = serviceKey(service.meta);
-  const deletes = [
-    ...dropAll(
-      leftover.filter((vip) => !aside.includes(vip)),
+  const removals = [
+    ...removeServiceFromVips(
+      leftover.filter((vip) => !toQuarantine.includes(vip)),
       key,
     ),
-    ...aside.flatMap((vip) => putAside(vip, key, world, wallMs)),
+    ...toQuarantine.flatMap((vip) => planQuarantine(vip, key, context, wallMs)),
   ];
-  const warn = condition.reason !== "Assigned" && !saysAlready(withoutPrior(service.conditions), condition);
+  const warn = condition.reason !== "Assigned" && !isConditionUpToDate(withoutPriorNote(service.conditions), condition);
   const effects: Effect[] = [
-    ...decisions.flatMap((one) => giveVip(one, service, asked, world)),
+    ...decisions.flatMap((decision) => planVipWrite(decision, service, validRequest, context)),
     ...(write === undefined ? [] : [write]),
-    ...(write === undefined ? confirmed(deletes) : deletes),
+    ...(write === undefined ? withConfirmation(removals) : removals),
     ...(warn ? [{ type: "warn" as const, reason: condition.reason, message: condition.message }] : []),
-    ...(request.ok ? notShared(decisions, service, request.value, world) : []),
-    ...lostAddresses(decisions, service, sharingKey, world),
+    ...(request.ok ? notSharedWarnings(decisions, service, request.value, context) : []),
+    ...lostAddressWarnings(decisions, service, sharingKey, context),
   ];
-  const waiting = decisions.some((one) => one.problem !== undefined || one.type === "await");
+  const isPending = decisions.some((decision) => decision.problem !== undefined || decision.type === "await");
   const outcome = outcomeOf(condition);
-  const notes = request.ok
-    ? [...stillAlone(decisions, service, request.value, world), ...externalWish(service, request.value, world)]
+  const notices = request.ok
+    ? [
+        ...notSharedNotices(decisions, service, request.value, context),
+        ...externalIpNotices(service, request.value, context),
+      ]
     : [];
-  if (!waiting) return { effects, outcome, waiting, ...(notes.length === 0 ? {} : { notes }) };
-  const asks = [...(asked?.ips.values() ?? [])].map(virtualIpName);
-  return { effects, outcome, waiting, kind: kindOf(service, request, decisions), asks };
+  if (!isPending) return { effects, outcome, isPending, ...(notices.length === 0 ? {} : { notices }) };
+  const requestedVips = [...(validRequest?.ips.values() ?? [])].map(virtualIpName);
+  return {
+    effects,
+    outcome,
+    isPending,
+    requestFingerprint: fingerprintRequest(service, request, decisions),
+    requestedVips,
+  };
 }
 
 /** What decides whether the Service is given anything, as a text; "" if that is more than what it asks for. */
-function kindOf(service: Service, request: Result<AddressRequest>, decisions: readonly FamilyDecision[]): string {
-  const hasSome = decisions.some((one) => one.type !== "none") || service.ingress.length > 0 || isPublished(service);
-  if (hasSome || !request.ok || request.value.ips.size > 0 || request.value.sharingKey !== "") return "";
+function fingerprintRequest(
+  service: Service,
+  request: Result<AddressRequest>,
+  decisions: readonly FamilyDecision[],
+): string {
+  const hasAnyAddress =
+    decisions.some((decision) => decision.type !== "none") || service.ingress.length > 0 || isPublished(service);
+  if (hasAnyAddress || !request.ok || request.value.ips.size > 0 || request.value.sharingKey !== "") return "";
   const { meta, ipFamilies, ipFamilyPolicy } = service;
   return JSON.stringify([meta.namespace, meta.labels, ipFamilies, ipFamilyPolicy, request.value.pools ?? null]);
 }
 
-function outcomeOf(condition: ConditionClaim): PassOutcome {
+function outcomeOf(condition: DesiredCondition): ReconcileOutcome {
   if (condition.status === "False") return "not-assigned";
   return condition.reason === "Assigned" ? "assigned" : "partly-assigned";
 }
 
 /** The one patch that publishes: addresses and condition together; undefined if both stand already. */
-function giveWrite(
+function planStatusWrite(
   service: Service,
   ingress: readonly Ingress[],
-  condition: ConditionClaim,
-  world: World,
+  condition: DesiredCondition,
+  context: PlanContext,
 ): ServiceWrite | undefined {
-  const wanted = ingress.length > 0 ? ingress : ingressWithoutAddress(service, world);
-  const noted = ingress.length > 0 ? condition : withPrior(condition, wanted);
+  const wanted = ingress.length > 0 ? ingress : ingressWithoutAddress(service, context);
+  const conditionWithNote = ingress.length > 0 ? condition : withPriorNote(condition, wanted);
   const write: ServiceWrite = {
     type: "write-service",
     ingress: sameIngress(service.ingress, wanted) ? undefined : wanted,
-    unmarks: hasOldFinalizer(service),
-    condition: saysAlready(service.conditions, noted) ? undefined : noted,
+    removeFinalizer: hasOldFinalizer(service),
+    condition: isConditionUpToDate(service.conditions, conditionWithNote) ? undefined : conditionWithNote,
   };
   return isEmptyWrite(write) ? undefined : write;
 }
@@ -159,87 +186,97 @@ function giveWrite(
  * another controller wrote before Berth ever managed the Service stays, but for addresses that belong to somebody else. Where there is no
  * IPPool at all, nothing is Berth's to give, and the other load balancer is still the one that serves.
  */
-function ingressWithoutAddress(service: Service, world: World): readonly Ingress[] {
+function ingressWithoutAddress(service: Service, context: PlanContext): readonly Ingress[] {
   if (isPublished(service)) return [];
-  const found = world.pools.size === 0 ? service.ingress : priorEntries(service);
+  const found = context.pools.size === 0 ? service.ingress : priorEntries(service);
   return found.filter((entry) => {
     const ip = parseIp(entry.ip);
     if (!ip.ok) return true;
-    const owner = ownerOf(world.ledger, ip.value);
+    const owner = ownerOf(context.allocations, ip.value);
     if (owner.type !== "claim" || owner.claim.uid === service.meta.uid)
-      return owner.type !== "vip" && owner.type !== "reserved";
-    return goesWith(world, service, askedKey(service) ?? "", owner.claim.key, ip.value);
+      return owner.type !== "vip" && owner.type !== "creating";
+    return canShareWith(context, service, sharingKeyOf(service) ?? "", owner.claim.key, ip.value);
   });
 }
 
 /** What neither Berth's record nor a VirtualIP has: the controller of another class may have been faster than this one. */
-function ingressOfOthers(service: Service, world: World): readonly Ingress[] {
-  const own = new Set([...publishedIps(service).map(formatIp), ...ownVips(world, service).map((vip) => vip.address)]);
+function ingressOfOthers(service: Service, context: PlanContext): readonly Ingress[] {
+  const own = new Set([...publishedIps(service).map(formatIp), ...ownVips(context, service).map((vip) => vip.address)]);
   return service.ingress.filter(({ ip }) => !own.has(ip));
 }
 
 /** A Service that is not, or no longer, Berth's: everything of Berth's goes, its marks last. */
-function planRelease(service: Service, stale: readonly VirtualIP[], { key, world }: PlanInput): Plan {
-  const own = ownVips(world, service).filter((vip) => !isDeleting(vip));
-  if (!isMarked(service) && own.length === 0) {
-    const effects = confirmed(dropAll(stale, key));
-    return { effects, outcome: effects.length > 0 ? "released" : "not-ours", waiting: false };
+function planRelease(service: Service, stale: readonly VirtualIP[], { key, context }: PlanInput): Plan {
+  const own = ownVips(context, service).filter((vip) => !isDeleting(vip));
+  if (!hasBerthCondition(service) && own.length === 0) {
+    const effects = withConfirmation(removeServiceFromVips(stale, key));
+    return { effects, outcome: effects.length > 0 ? "released" : "not-ours", isPending: false };
   }
-  const left = ingressOfOthers(service, world);
-  const clears = left.length < service.ingress.length;
-  const deletes = dropAll([...own, ...stale], key);
-  const clear: ServiceWrite = { type: "write-service", ingress: left, unmarks: false, condition: undefined };
-  const last: ServiceWrite = {
+  const remaining = ingressOfOthers(service, context);
+  const mustClear = remaining.length < service.ingress.length;
+  const removals = removeServiceFromVips([...own, ...stale], key);
+  const clearIngress: ServiceWrite = {
+    type: "write-service",
+    ingress: remaining,
+    removeFinalizer: false,
+    condition: undefined,
+  };
+  const removeMarkers: ServiceWrite = {
     type: "write-service",
     ingress: undefined,
-    unmarks: service.meta.finalizers.includes(SERVICE_FINALIZER),
-    condition: isMarked(service) ? null : undefined,
+    removeFinalizer: service.meta.finalizers.includes(SERVICE_FINALIZER),
+    condition: hasBerthCondition(service) ? null : undefined,
   };
-  const effects = [...(clears ? [clear, ...deletes] : confirmed(deletes)), ...(isEmptyWrite(last) ? [] : [last])];
-  return { effects, outcome: "released", waiting: false };
+  const effects = [
+    ...(mustClear ? [clearIngress, ...removals] : withConfirmation(removals)),
+    ...(isEmptyWrite(removeMarkers) ? [] : [removeMarkers]),
+  ];
+  return { effects, outcome: "released", isPending: false };
 }
 
 /** The condition is written in the same patch as the addresses, so it marks them. */
-function isMarked(service: Service): boolean {
+function hasBerthCondition(service: Service): boolean {
   return findCondition(service.conditions, ASSIGNED_CONDITION) !== undefined;
 }
 
 /** Other load balancers write the same one: on a Service that Berth has not marked it is theirs. */
 function hasOldFinalizer(service: Service): boolean {
-  return isMarked(service) && service.meta.finalizers.includes(SERVICE_FINALIZER);
+  return hasBerthCondition(service) && service.meta.finalizers.includes(SERVICE_FINALIZER);
 }
 
 /** Problems of an address that the Service has and that is what it asked for. */
-const TOLD_ONLY: ReadonlySet<string> = new Set(["AddressConflict", "ProxyARP", "SharingConflict"]);
+const INFORMATIONAL_REASONS: ReadonlySet<string> = new Set(["AddressConflict", "ProxyARP", "SharingConflict"]);
 
 function conditionOf(
   decisions: readonly FamilyDecision[],
   service: Service,
   request: AddressRequest | undefined,
-  world: World,
-): ConditionClaim {
-  const given = decisions.flatMap((one) => {
-    if (one.type === "none") return [];
-    const vip = one.type === "create" ? undefined : one.vip;
-    const pool = one.type === "create" ? one.pool.name : sourceOf(one.vip, service, world.ledger).name;
-    const renumber = fulfilledWish(service, one.ip, vip && entryIn(vip, service), request);
-    const isContested = hasRivals(world, service, one.ip, vip, askedKey(service) ?? "");
-    return [{ ip: one.ip, pool, renumber, isContested }];
+  context: PlanContext,
+): DesiredCondition {
+  const assigned = decisions.flatMap((decision) => {
+    if (decision.type === "none") return [];
+    const vip = decision.type === "create" ? undefined : decision.vip;
+    const pool =
+      decision.type === "create" ? decision.pool.name : resolvePool(decision.vip, service, context.allocations).name;
+    const renumber = fulfilledRenumber(service, decision.ip, vip && findServiceEntry(vip, service), request);
+    const hasSharingConflict = detectSharingConflict(context, service, decision.ip, vip, sharingKeyOf(service) ?? "");
+    return [{ ip: decision.ip, pool, renumber, hasSharingConflict }];
   });
-  const problems = decisions.flatMap((one) => (one.problem === undefined ? [] : [one.problem]));
-  const message = assignedMessage(given, [...new Set(problems.map((problem) => problem.message))]);
+  const problems = decisions.flatMap((decision) => (decision.problem === undefined ? [] : [decision.problem]));
+  const message = formatAssignedMessage(assigned, [...new Set(problems.map((problem) => problem.message))]);
   const type = ASSIGNED_CONDITION;
-  if (given.length === 0) {
+  if (assigned.length === 0) {
     const reason = problems.find((problem) => problem.reason !== "OtherFamilyMissing")?.reason ?? "BadRequest";
-    return { type, status: "False", reason, message: bounded(message, TOLD_MAX_BYTES) };
+    return { type, status: "False", reason, message: truncateToBytes(message, MAX_PROBLEM_BYTES) };
   }
   if (problems.length === 0) return { type, status: "True", reason: "Assigned", message };
-  if (decisions.some((one) => one.type === "none")) return { type, status: "True", reason: "PartlyAssigned", message };
-  const told = problems.find((problem) => TOLD_ONLY.has(problem.reason));
-  return { type, status: "True", reason: told?.reason ?? "RequestNotMet", message };
+  if (decisions.some((decision) => decision.type === "none"))
+    return { type, status: "True", reason: "PartlyAssigned", message };
+  const informational = problems.find((problem) => INFORMATIONAL_REASONS.has(problem.reason));
+  return { type, status: "True", reason: informational?.reason ?? "RequestNotMet", message };
 }
 
-function confirmed(effects: readonly Effect[]): readonly Effect[] {
+function withConfirmation(effects: readonly Effect[]): readonly Effect[] {
   return effects.length === 0 ? [] : [{ type: "confirm-service" }, ...effects];
 }
 
@@ -252,5 +289,5 @@ function sameIngress(left: readonly Ingress[], right: readonly Ingress[]): boole
 }
 
 function isEmptyWrite(write: ServiceWrite): boolean {
-  return write.ingress === undefined && !write.unmarks && write.condition === undefined;
+  return write.ingress === undefined && !write.removeFinalizer && write.condition === undefined;
 }

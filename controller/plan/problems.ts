@@ -2,16 +2,16 @@
 
 import { type Family, formatIp, type Ip } from "../../lib/address/ip.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
-import { listed } from "../../lib/model/text.ts";
+import { joinWithLimit } from "../../lib/model/text.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
-import { poolOf, spaceOf } from "../books/allocator.ts";
+import { findPoolSpace, poolOf } from "../books/allocator.ts";
 import { ownerOf, vipsOfService } from "../books/ledger.ts";
 import { overlap, runs } from "../pools/interval-set.ts";
 import { NODE_PORT_HINT } from "../pools/off-limits.ts";
-import { isRouters, type PoolConfig, routersText } from "../pools/pool-config.ts";
-import { type ActivePool, type PoolEntry, type Pools, skippedIn } from "../pools/pools.ts";
-import { type DrawWorld, quotaProblem, ruleProblem } from "../rules/pool-rules.ts";
+import { describeAnycastAddress, isSubnetRouterAnycast, type PoolConfig } from "../pools/pool-config.ts";
+import { type ActivePool, findReservedAddress, type PoolEntry, type Pools } from "../pools/pools.ts";
+import { quotaProblem, type RuleContext, ruleProblem } from "../rules/pool-rules.ts";
 import { parseRequest } from "../rules/requests.ts";
 import { shareRefusal } from "../rules/sharing.ts";
 import { isReleased } from "./vip-release.ts";
@@ -39,21 +39,21 @@ export interface Problem {
 }
 
 /** What takes every address of a family out of a pool that has some in its spec. */
-const LEFT_OUT: Readonly<Record<Family, string>> = {
+const EXCLUSION_CAUSES: Readonly<Record<Family, string>> = {
   4: "spec.excluded or spec.avoidBuggyIPs excludes them all",
   6: "each is in spec.excluded or is the first address of its /64",
 };
 
-export interface World extends DrawWorld {
+export interface PlanContext extends RuleContext {
   readonly pools: Pools;
   /** By `namespace/name`. */
   readonly serviceOf?: (key: string) => Service | undefined;
 }
 
 /** Pools that a message names. */
-const NAMED_MAX = 8;
+const MAX_POOLS_PER_MESSAGE = 8;
 /** What tells the owner most comes first: a pool that he may use and that is full before one that is not for him. */
-const BY_WEIGHT: readonly NoAddressReason[] = [
+const REASONS_BY_PRIORITY: readonly NoAddressReason[] = [
   "PoolExhausted",
   "QuotaExceeded",
   "PoolDeleting",
@@ -64,37 +64,40 @@ const BY_WEIGHT: readonly NoAddressReason[] = [
 
 /** Why no address of this family could be chosen; `named` are the pools asked for. */
 export function explainNoChoice(
-  world: World,
+  context: PlanContext,
   service: Service,
   family: Family,
-  named: readonly string[] | undefined,
+  requestedPools: readonly string[] | undefined,
 ): Problem {
-  if (named === undefined) return explainOpenPools(world, service, family);
-  const all = named.map((name) => explainNamedPool(world, service, family, name));
-  const first = BY_WEIGHT.map((reason) => all.find((one) => one.reason === reason)).find((one) => one !== undefined);
-  return { reason: first?.reason ?? "NoPool", message: all.map((one) => one.message).join("; ") };
+  if (requestedPools === undefined) return explainAutoAssignPools(context, service, family);
+  const all = requestedPools.map((name) => explainNamedPool(context, service, family, name));
+  const first = REASONS_BY_PRIORITY.map((reason) => all.find((problem) => problem.reason === reason)).find(
+    (problem) => problem !== undefined,
+  );
+  return { reason: first?.reason ?? "NoPool", message: all.map((problem) => problem.message).join("; ") };
 }
 
 /** Why the address that was asked for cannot be given, or undefined if it can. */
 export function explainRequestedIp(
-  world: World,
+  context: PlanContext,
   service: Service,
   ip: Ip,
-  named: readonly string[] | undefined,
+  requestedPools: readonly string[] | undefined,
   sharingKey: string,
 ): Problem | undefined {
-  const home = poolOf(world.ledger.allocator, ip);
-  if (isRouters(ip)) return reserved(ip, routersText(ip));
-  if (home === undefined) return { reason: "AddressNotInPool", message: explainHomeless(world, ip, named) };
-  if (named !== undefined && !named.includes(home.name)) {
-    const message = `${formatIp(ip)} belongs to IPPool "${home.name}", not to the requested ${named.join(" or ")}. Request either the address or the pool`;
+  const pool = poolOf(context.allocations.allocator, ip);
+  if (isSubnetRouterAnycast(ip)) return reservedProblem(ip, describeAnycastAddress(ip));
+  if (pool === undefined)
+    return { reason: "AddressNotInPool", message: explainNotInAnyPool(context, ip, requestedPools) };
+  if (requestedPools !== undefined && !requestedPools.includes(pool.name)) {
+    const message = `${formatIp(ip)} belongs to IPPool "${pool.name}", not to the requested ${requestedPools.join(" or ")}. Request either the address or the pool`;
     return { reason: "AddressNotInPool", message };
   }
-  return explainOwner(world, service, ip, sharingKey) ?? explainRules(world, service, ip, home);
+  return explainOwner(context, service, ip, sharingKey) ?? explainRules(context, service, ip, pool);
 }
 
-function explainOwner(world: World, service: Service, ip: Ip, sharingKey: string): Problem | undefined {
-  const owner = ownerOf(world.ledger, ip);
+function explainOwner(context: PlanContext, service: Service, ip: Ip, sharingKey: string): Problem | undefined {
+  const owner = ownerOf(context.allocations, ip);
   switch (owner.type) {
     case "nobody":
       return undefined;
@@ -105,12 +108,12 @@ function explainOwner(world: World, service: Service, ip: Ip, sharingKey: string
         return { reason: "AddressInUse", message };
       }
       if (isReleased(owner.vip)) return { reason: "AddressInUse", message: `${formatIp(ip)} is still being released` };
-      const refusal = shareRefusal(world, service, sharingKey, owner.vip);
+      const refusal = shareRefusal(context, service, sharingKey, owner.vip);
       if (refusal === undefined) return undefined;
-      const exchange = exchangeText(world, service, owner.vip);
-      return { reason: "AddressInUse", message: `${formatIp(ip)} is in use by ${refusal}${exchange}` };
+      const hint = swapDeadlockHint(context, service, owner.vip);
+      return { reason: "AddressInUse", message: `${formatIp(ip)} is in use by ${refusal}${hint}` };
     }
-    case "reserved":
+    case "creating":
       return { reason: "AddressInUse", message: `${formatIp(ip)} is in use by ${owner.key}` };
     case "claim":
       return { reason: "AddressInUse", message: `${formatIp(ip)} is listed in the status of ${owner.claim.key}` };
@@ -120,14 +123,14 @@ function explainOwner(world: World, service: Service, ip: Ip, sharingKey: string
 }
 
 /** The way out where two ask for each other's address: neither goes first by itself, since it would give up what it has for nothing yet. */
-function exchangeText({ ledger, serviceOf }: World, service: Service, vip: VirtualIP): string {
-  const own = vipsOfService(ledger, serviceKey(service.meta)).map(({ address }) => address);
+function swapDeadlockHint({ allocations, serviceOf }: PlanContext, service: Service, vip: VirtualIP): string {
+  const own = vipsOfService(allocations, serviceKey(service.meta)).map(({ address }) => address);
   for (const key of vip.services.map(serviceKey)) {
     const other = serviceOf?.(key);
     const request = other && parseRequest(other);
-    const asked = request?.ok === true ? [...request.value.ips.values()].map(formatIp) : [];
-    const has = vipsOfService(ledger, key).map((one) => one.address);
-    const address = asked.find((one) => own.includes(one) && !has.includes(one));
+    const requested = request?.ok === true ? [...request.value.ips.values()].map(formatIp) : [];
+    const otherAddresses = vipsOfService(allocations, key).map((vip) => vip.address);
+    const address = requested.find((ip) => own.includes(ip) && !otherAddresses.includes(ip));
     if (address !== undefined)
       return `; ${key} is waiting for this Service's address ${address}. To swap them, temporarily request a third address for one of the Services`;
   }
@@ -135,44 +138,51 @@ function exchangeText({ ledger, serviceOf }: World, service: Service, vip: Virtu
 }
 
 /** Why this pool gives nothing to this Service, whether or not anything is free there. */
-function explainRules(world: World, service: Service, ip: Ip, pool: ActivePool): Problem | undefined {
-  const skipped = skippedIn(pool, ip);
-  if (skipped?.mac !== undefined) {
-    const message = `${formatIp(ip)} is ${skipped.what}. Change that host's address, or request a different one`;
+function explainRules(context: PlanContext, service: Service, ip: Ip, pool: ActivePool): Problem | undefined {
+  const reserved = findReservedAddress(pool, ip);
+  if (reserved?.mac !== undefined) {
+    const message = `${formatIp(ip)} is ${reserved.description}. Change that host's address, or request a different one`;
     return { reason: "AddressConflict", message };
   }
-  if (skipped !== undefined && skipped.isGuess !== true) return reserved(ip, skipped.what, skipped.isNodesOwn);
-  return explainDrawing(world, service, ip.family, pool);
+  if (reserved !== undefined && reserved.isGuess !== true)
+    return reservedProblem(ip, reserved.description, reserved.isNodeAddress);
+  return explainRulesOrQuota(context, service, ip.family, pool);
 }
 
-function reserved(ip: Ip, what: string, isNodesOwn = false): Problem {
-  const message = `${formatIp(ip)} is ${what} and cannot be assigned to a Service. Request a different address${isNodesOwn ? NODE_PORT_HINT : ""}`;
+function reservedProblem(ip: Ip, description: string, isNodeAddress = false): Problem {
+  const message = `${formatIp(ip)} is ${description} and cannot be assigned to a Service. Request a different address${isNodeAddress ? NODE_PORT_HINT : ""}`;
   return { reason: "AddressReserved", message };
 }
 
-function explainDrawing(world: World, service: Service, family: Family, pool: ActivePool): Problem | undefined {
-  const space = spaceOf(world.ledger.allocator, pool.name);
-  return ruleProblem(world, service, pool) ?? (space && quotaProblem(world, service, family, space));
+function explainRulesOrQuota(
+  context: PlanContext,
+  service: Service,
+  family: Family,
+  pool: ActivePool,
+): Problem | undefined {
+  const space = findPoolSpace(context.allocations.allocator, pool.name);
+  return ruleProblem(context, service, pool) ?? (space && quotaProblem(context, service, family, space));
 }
 
-function explainNamedPool(world: World, service: Service, family: Family, name: string): Problem {
-  const entry = world.pools.get(name);
+function explainNamedPool(context: PlanContext, service: Service, family: Family, name: string): Problem {
+  const entry = context.pools.get(name);
   if (entry === undefined) {
     return {
       reason: "PoolNotFound",
       message: `IPPool "${name}" not found. Create it, or fix the berth.dev/pool annotation`,
     };
   }
-  const pool = spaceOf(world.ledger.allocator, name)?.pool;
-  if (entry.inForce === undefined || pool === undefined) return notReady(name, entry);
-  if (pool.spaces[family] === undefined) {
-    const isNamed = namesFamily(entry.inForce, family);
-    if (isNamed) return ruleProblem(world, service, pool) ?? explainBare(world, entry.inForce, pool, family);
+  const pool = findPoolSpace(context.allocations.allocator, name)?.pool;
+  if (entry.effectiveConfig === undefined || pool === undefined) return poolNotReadyProblem(name, entry);
+  if (pool.allocatable[family] === undefined) {
+    const specHasAddresses = specHasFamily(entry.effectiveConfig, family);
+    if (specHasAddresses)
+      return ruleProblem(context, service, pool) ?? explainNoAllocatable(context, entry.effectiveConfig, pool, family);
     const message = `IPPool "${name}" has no IPv${family} addresses. Add some, or request a different pool`;
     return { reason: "NoPool", message };
   }
   return (
-    explainDrawing(world, service, family, pool) ?? {
+    explainRulesOrQuota(context, service, family, pool) ?? {
       reason: "PoolExhausted",
       message: `IPPool "${name}" has no free IPv${family} addresses. Add addresses or delete a Service`,
     }
@@ -180,82 +190,90 @@ function explainNamedPool(world: World, service: Service, family: Family, name: 
 }
 
 /** Why a pool has nothing of the family to give although its spec, which is `config`, names some. */
-function explainBare(world: World, config: PoolConfig, pool: ActivePool, family: Family): Problem {
-  const reserved = pool.skipped
+function explainNoAllocatable(context: PlanContext, config: PoolConfig, pool: ActivePool, family: Family): Problem {
+  const reservedCauses = pool.reserved
     .filter(({ ip }) => ip.family === family)
-    .map(({ ip, what }) => `${formatIp(ip)} is ${what}`);
-  const cidrs = pool.serviceCidrs.filter((one) => one.family === family).map((one) => `it overlaps ${one.description}`);
-  const isLeftOut = config.spaces[family] === undefined;
-  const causes = isLeftOut ? [LEFT_OUT[family]] : [...wonTexts(world, config, pool, family), ...cidrs, ...reserved];
-  const message = `IPPool "${pool.name}" has no allocatable IPv${family} addresses: ${listed(causes, NAMED_MAX)}. Add other addresses, or request a different pool`;
+    .map(({ ip, description }) => `${formatIp(ip)} is ${description}`);
+  const cidrs = pool.serviceCidrs
+    .filter((cidr) => cidr.family === family)
+    .map((problem) => `it overlaps ${problem.description}`);
+  const isAllExcluded = config.allocatable[family] === undefined;
+  const causes = isAllExcluded
+    ? [EXCLUSION_CAUSES[family]]
+    : [...overlapCauses(context, config, pool, family), ...cidrs, ...reservedCauses];
+  const message = `IPPool "${pool.name}" has no allocatable IPv${family} addresses: ${joinWithLimit(causes, MAX_POOLS_PER_MESSAGE)}. Add other addresses, or request a different pool`;
   return { reason: "PoolExhausted", message };
 }
 
 /** Whether the spec has addresses of the family, given out or not. */
-function namesFamily({ text }: PoolConfig, family: Family): boolean {
+function specHasFamily({ text }: PoolConfig, family: Family): boolean {
   return text.split(",").some((range) => range.includes(":") === (family === 6));
 }
 
 /** Which pools come before this one and have addresses of it. */
-function wonTexts(world: World, config: PoolConfig, pool: ActivePool, family: Family): readonly string[] {
-  const all = runs(config.spaces[family]);
-  const winners = world.ledger.allocator.pools.filter(
-    (one) => one !== pool && all.some((run) => overlap(one.whole[family], run).length > 0),
+function overlapCauses(context: PlanContext, config: PoolConfig, pool: ActivePool, family: Family): readonly string[] {
+  const all = runs(config.allocatable[family]);
+  const winners = context.allocations.allocator.pools.filter(
+    (other) => other !== pool && all.some((run) => overlap(other.owned[family], run).length > 0),
   );
-  const hasAll = winners.length === 1 && pool.whole[family] === undefined;
-  return winners.map((one) => `IPPool "${one.name}" contains ${hasAll ? "them" : "some of them"} and takes precedence`);
+  const hasAll = winners.length === 1 && pool.owned[family] === undefined;
+  return winners.map(
+    (other) => `IPPool "${other.name}" contains ${hasAll ? "them" : "some of them"} and takes precedence`,
+  );
 }
 
-function explainOpenPools(world: World, service: Service, family: Family): Problem {
-  const { ledger, pools } = world;
+function explainAutoAssignPools(context: PlanContext, service: Service, family: Family): Problem {
+  const { allocations, pools } = context;
   if (pools.size === 0)
     return { reason: "NoPool", message: "No IPPool found. Create one with free addresses from your network" };
-  const open = ledger.allocator.pools.filter((pool) => pool.autoAssign && pool.spaces[family]);
-  const refusals = open.flatMap((pool) => explainDrawing(world, service, family, pool) ?? []);
-  const full = open.filter((pool) => explainDrawing(world, service, family, pool) === undefined);
+  const autoAssignPools = allocations.allocator.pools.filter((pool) => pool.autoAssign && pool.allocatable[family]);
+  const refusals = autoAssignPools.flatMap((pool) => explainRulesOrQuota(context, service, family, pool) ?? []);
+  const full = autoAssignPools.filter((pool) => explainRulesOrQuota(context, service, family, pool) === undefined);
   if (full.length > 0) {
-    const message = `No free IPv${family} addresses in any IPPool (${listed(
+    const message = `No free IPv${family} addresses in any IPPool (${joinWithLimit(
       full.map((pool) => pool.name),
-      NAMED_MAX,
+      MAX_POOLS_PER_MESSAGE,
     )}). Add addresses or delete a Service`;
-    const quotas = refusals.filter((one) => one.reason === "QuotaExceeded").map((one) => one.message);
-    return { reason: "PoolExhausted", message: [message, ...quotas.slice(0, NAMED_MAX)].join("; ") };
+    const quotas = refusals.filter((problem) => problem.reason === "QuotaExceeded").map((problem) => problem.message);
+    return { reason: "PoolExhausted", message: [message, ...quotas.slice(0, MAX_POOLS_PER_MESSAGE)].join("; ") };
   }
-  const reason = BY_WEIGHT.find((weight) => refusals.some((one) => one.reason === weight));
+  const reason = REASONS_BY_PRIORITY.find((candidate) => refusals.some((problem) => problem.reason === candidate));
   if (reason !== undefined) {
-    const named = refusals.filter((one) => one.reason === reason).map((one) => one.message);
-    return { reason, message: listed(named, NAMED_MAX, "; ") };
+    const messages = refusals.filter((problem) => problem.reason === reason).map((problem) => problem.message);
+    return { reason, message: joinWithLimit(messages, MAX_POOLS_PER_MESSAGE, "; ") };
   }
-  const bare = explainBarePool(world, service, family);
-  if (bare !== undefined) return bare;
-  const broken = [...pools].filter(([, entry]) => entry.inForce === undefined).sort(([a], [b]) => (a < b ? -1 : 1))[0];
-  if (broken !== undefined) return notReady(...broken);
+  const emptyPoolProblem = explainEmptyAutoAssignPool(context, service, family);
+  if (emptyPoolProblem !== undefined) return emptyPoolProblem;
+  const broken = [...pools]
+    .filter(([, entry]) => entry.effectiveConfig === undefined)
+    .sort(([a], [b]) => (a < b ? -1 : 1))[0];
+  if (broken !== undefined) return poolNotReadyProblem(...broken);
   const message = `No IPPool with autoAssign has IPv${family} addresses. Add some, or select a pool with the berth.dev/pool annotation`;
   return { reason: "NoPool", message };
 }
 
 /** The first pool that gives without being asked, names addresses of the family and can give none of them out. */
-function explainBarePool(world: World, service: Service, family: Family): Problem | undefined {
-  for (const pool of world.ledger.allocator.pools) {
-    const config = world.pools.get(pool.name)?.inForce;
-    if (config === undefined || pool.spaces[family] !== undefined || !pool.autoAssign) continue;
-    const isHis = namesFamily(config, family) && ruleProblem(world, service, pool) === undefined;
-    if (isHis) return explainBare(world, config, pool, family);
+function explainEmptyAutoAssignPool(context: PlanContext, service: Service, family: Family): Problem | undefined {
+  for (const pool of context.allocations.allocator.pools) {
+    const config = context.pools.get(pool.name)?.effectiveConfig;
+    if (config === undefined || pool.allocatable[family] !== undefined || !pool.autoAssign) continue;
+    const isUsable = specHasFamily(config, family) && ruleProblem(context, service, pool) === undefined;
+    if (isUsable) return explainNoAllocatable(context, config, pool, family);
   }
   return undefined;
 }
 
-function explainHomeless(world: World, ip: Ip, named: readonly string[] | undefined): string {
-  const missing = named?.find((name) => !world.pools.has(name));
+function explainNotInAnyPool(context: PlanContext, ip: Ip, requestedPools: readonly string[] | undefined): string {
+  const missing = requestedPools?.find((name) => !context.pools.has(name));
   if (missing !== undefined) return `IPPool "${missing}" not found. Create it, or fix the berth.dev/pool annotation`;
   return `${formatIp(ip)} is not in any IPPool. Add it to one (check that spec.excluded and spec.avoidBuggyIPs do not exclude it), or request a different address`;
 }
 
-function notReady(name: string, entry: PoolEntry): Problem {
-  return { reason: "PoolNotReady", message: `IPPool "${name}" ${unusableText(entry)}` };
+function poolNotReadyProblem(name: string, entry: PoolEntry): Problem {
+  return { reason: "PoolNotReady", message: `IPPool "${name}" ${describeInvalidPool(entry)}` };
 }
 
 /** What keeps a pool without a valid spec from giving anything, to end the sentence "NAME …". */
-export function unusableText({ compiled }: PoolEntry): string {
+export function describeInvalidPool({ compiled }: PoolEntry): string {
   return `cannot be used: ${compiled.problems[0]?.message ?? "spec.addresses is invalid"}`;
 }

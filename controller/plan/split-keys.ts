@@ -1,13 +1,13 @@
 /** Finds sharing keys that ended up on several addresses. Services keep their addresses, so this is only reported. */
 import { serviceKey } from "../../lib/model/service.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
-import { spaceOf } from "../books/allocator.ts";
-import type { Ledger } from "../books/ledger.ts";
-import { familyOfName } from "../books/vip-names.ts";
-import { askedPools, IPS_ANNOTATION } from "../rules/requests.ts";
-import { joinRefusal, SHARERS_MAX } from "../rules/sharing.ts";
-import { usersOf } from "./pool-status.ts";
-import type { World } from "./problems.ts";
+import { findPoolSpace } from "../books/allocator.ts";
+import type { Allocations } from "../books/ledger.ts";
+import { familyOfVipName } from "../books/vip-names.ts";
+import { IPS_ANNOTATION, requestedPoolsOf } from "../rules/requests.ts";
+import { joinRefusal, MAX_SERVICES_PER_ADDRESS } from "../rules/sharing.ts";
+import { formatServices } from "./pool-status.ts";
+import type { PlanContext } from "./problems.ts";
 
 export interface SplitKey {
   readonly message: string;
@@ -16,19 +16,19 @@ export interface SplitKey {
 }
 
 /** By VirtualIP name. O(n log n) in the VirtualIPs that have a sharing key. */
-export function findSplitKeys(world: World): ReadonlyMap<string, SplitKey> {
-  const { ledger } = world;
+export function findSplitKeys(context: PlanContext): ReadonlyMap<string, SplitKey> {
+  const { allocations } = context;
   const found = new Map<string, SplitKey>();
-  for (const [key, names] of ledger.byKey) {
-    const vips = [...names].sort().flatMap((name) => ledger.vips.get(name) ?? []);
+  for (const [key, names] of allocations.vipsBySharingKey) {
+    const vips = [...names].sort().flatMap((name) => allocations.vips.get(name) ?? []);
     // A key that has filled one address is meant to continue on the next.
     const entries = vips
-      .filter(({ services }) => services.length < SHARERS_MAX)
-      .flatMap((vip) => scopesOf(vip, ledger).map((scope) => ({ scope, vip })));
+      .filter(({ services }) => services.length < MAX_SERVICES_PER_ADDRESS)
+      .flatMap((vip) => scopesOf(vip, allocations).map((scope) => ({ scope, vip })));
     for (const group of Map.groupBy(entries, ({ scope }) => scope).values()) {
       for (const { vip } of group) {
-        const other = group.find((one) => one.vip !== vip)?.vip;
-        if (other !== undefined) found.set(vip.meta.name, describeSplit(world, key, vip, other));
+        const other = group.find((entry) => entry.vip !== vip)?.vip;
+        if (other !== undefined) found.set(vip.meta.name, describeSplit(context, key, vip, other));
       }
     }
   }
@@ -36,27 +36,27 @@ export function findSplitKeys(world: World): ReadonlyMap<string, SplitKey> {
 }
 
 /** A key applies within one family and namespace, or across namespaces ("*") where the pool allows that. */
-function scopesOf({ meta, pool, services }: VirtualIP, { allocator }: Ledger): readonly string[] {
+function scopesOf({ meta, pool, services }: VirtualIP, { allocator }: Allocations): readonly string[] {
   const namespaces = new Set(services.map(({ namespace }) => namespace));
-  if (spaceOf(allocator, pool)?.pool.sharing === "AcrossNamespaces") namespaces.add("*");
-  return [...namespaces].map((namespace) => `${familyOfName(meta.name)} ${namespace}`);
+  if (findPoolSpace(allocator, pool)?.pool.sharing === "AcrossNamespaces") namespaces.add("*");
+  return [...namespaces].map((namespace) => `${familyOfVipName(meta.name)} ${namespace}`);
 }
 
-function describeSplit(world: World, key: string, vip: VirtualIP, other: VirtualIP): SplitKey {
-  const obstacles = [obstacle(world, key, vip, other), obstacle(world, key, other, vip)];
-  const addresses = [vip, other].map((one) => `${one.address} (${usersOf(one)})`).join(" and ");
+function describeSplit(context: PlanContext, key: string, vip: VirtualIP, other: VirtualIP): SplitKey {
+  const obstacles = [findObstacle(context, key, vip, other), findObstacle(context, key, other, vip)];
+  const addresses = [vip, other].map((address) => `${address.address} (${formatServices(address)})`).join(" and ");
   const remedy = `request the same address in all of these Services with the ${IPS_ANNOTATION} annotation`;
   return {
     message: `Sharing key "${key}" is split across ${addresses}: ${obstacles[0] ?? obstacles[1] ?? remedy}`,
-    isReported: [vip, other].some(({ services }, at) => services.length === 1 && obstacles[at] !== undefined),
+    isReported: [vip, other].some(({ services }, index) => services.length === 1 && obstacles[index] !== undefined),
   };
 }
 
 /** Why the first Service of one VirtualIP cannot move to the other. */
-function obstacle(world: World, key: string, from: VirtualIP, to: VirtualIP): string | undefined {
-  const service = from.services[0] && world.serviceOf?.(serviceKey(from.services[0]));
+function findObstacle(context: PlanContext, key: string, from: VirtualIP, to: VirtualIP): string | undefined {
+  const service = from.services[0] && context.serviceOf?.(serviceKey(from.services[0]));
   if (service === undefined) return undefined;
-  const pools = askedPools(service);
-  const refusal = joinRefusal(world, service, key, to, pools?.length === 0 ? undefined : pools);
+  const pools = requestedPoolsOf(service);
+  const refusal = joinRefusal(context, service, key, to, pools?.length === 0 ? undefined : pools);
   return refusal && `${serviceKey(service.meta)} cannot share ${to.address} because ${refusal}`;
 }

@@ -12,7 +12,7 @@ import type { Quarantine, VirtualIP } from "../../lib/model/virtual-ip.ts";
 /** How often a holder that stands in the way is looked at. */
 export const HOLDER_CHECK_MS = 2_000;
 /** Reads further apart than this prove nothing: through an outage of the API no Lease is renewed. */
-const READ_GAP_MAX_MS = 5_000;
+const MAX_READ_GAP_MS = 5_000;
 
 /** What the reads of one speaker's Lease showed. */
 export interface LeaseReads {
@@ -23,30 +23,30 @@ export interface LeaseReads {
   readonly lastMs: number;
 }
 
-export function noteRead(before: LeaseReads | undefined, version: string, now: number): LeaseReads {
-  const goesOn = before?.version === version && now - before.lastMs <= READ_GAP_MAX_MS;
-  return { version, sinceMs: goesOn ? before.sinceMs : now, lastMs: now };
+export function recordLeaseRead(before: LeaseReads | undefined, version: string, now: number): LeaseReads {
+  const isContinuous = before?.version === version && now - before.lastMs <= MAX_READ_GAP_MS;
+  return { version, sinceMs: isContinuous ? before.sinceMs : now, lastMs: now };
 }
 
 export function isExpired(reads: LeaseReads): boolean {
   return reads.lastMs - reads.sinceMs >= LEASE_EXPIRY_MS;
 }
 
-export type ReleaseVerdict =
+export type ReleaseDecision =
   /** In use, or it goes as soon as somebody else takes his finalizer off. */
   | { readonly type: "stays" }
   /** An earlier version of Berth has left its finalizer on it, which would hold whoever removes Berth. */
-  | { readonly type: "unmark" }
+  | { readonly type: "remove-finalizer" }
   /** Put aside: released when its time is over. */
   | { readonly type: "quarantined"; readonly quarantine: Quarantine }
   | { readonly type: "released" };
 
-export function judgeRelease(vip: VirtualIP): ReleaseVerdict {
+export function evaluateRelease(vip: VirtualIP): ReleaseDecision {
   const { meta, services, quarantine } = vip;
-  const isMarked = meta.finalizers.includes(HELD_FINALIZER);
-  if (meta.deletionTimestamp !== undefined) return { type: isMarked ? "released" : "stays" };
+  const hasOldFinalizer = meta.finalizers.includes(HELD_FINALIZER);
+  if (meta.deletionTimestamp !== undefined) return { type: hasOldFinalizer ? "released" : "stays" };
   if (isReleased(vip)) return { type: "released" };
-  if (isMarked) return { type: "unmark" };
+  if (hasOldFinalizer) return { type: "remove-finalizer" };
   return services.length > 0 || quarantine === undefined ? { type: "stays" } : { type: "quarantined", quarantine };
 }
 
@@ -61,9 +61,9 @@ export function holderOf({ holder }: VirtualIP): string | undefined {
 }
 
 /** What the reads of a holder's Node and Lease say. */
-export type HolderFinding = "node-gone" | "lease-expired" | "holding";
+export type HolderStatus = "node-gone" | "lease-expired" | "holding";
 
-export function judgeHolder(nodeExists: boolean, reads: LeaseReads | undefined): HolderFinding {
+export function evaluateHolder(nodeExists: boolean, reads: LeaseReads | undefined): HolderStatus {
   if (!nodeExists) return "node-gone";
   return reads !== undefined && isExpired(reads) ? "lease-expired" : "holding";
 }

@@ -3,10 +3,10 @@ import { parseIp } from "../../lib/address/ip.ts";
 import { cidrRange, type IpRange, parseCidr, rangeContains } from "../../lib/address/range.ts";
 import type { NodeAddressList } from "../../lib/model/node.ts";
 import type { ServiceCidr } from "../../lib/model/service-cidr.ts";
-import { listed } from "../../lib/model/text.ts";
+import { joinWithLimit } from "../../lib/model/text.ts";
 import { overlap } from "./interval-set.ts";
-import type { OffLimit } from "./off-limits.ts";
-import type { PoolProblem, Spaces } from "./pool-config.ts";
+import type { ReservedAddress } from "./off-limits.ts";
+import type { AddressSets, PoolProblem } from "./pool-config.ts";
 
 export interface ClusterRange extends IpRange {
   /** For messages: "the Service CIDR 10.96.0.0/16 (ServiceCIDR kubernetes)". */
@@ -30,21 +30,21 @@ export function clusterRanges(serviceCidrs: readonly ServiceCidr[], nodes: reado
 }
 
 /** The ClusterIPs outside the known Service CIDRs: all of them where the ServiceCIDR API is unavailable. */
-export function clusterIpLimits(
+export function reservedClusterIps(
   byService: ReadonlyMap<string, readonly string[]>,
   { services }: ClusterRanges,
-): readonly OffLimit[] {
+): readonly ReservedAddress[] {
   return [...byService.keys()].sort().flatMap((key) =>
-    (byService.get(key) ?? []).flatMap((text): readonly OffLimit[] => {
+    (byService.get(key) ?? []).flatMap((text): readonly ReservedAddress[] => {
       const ip = parseIp(text);
       if (!ip.ok || services.some((range) => rangeContains(range, ip.value))) return [];
-      return [{ ip: ip.value, what: `the ClusterIP of Service ${key}`, isUsedByCluster: true }];
+      return [{ ip: ip.value, description: `the ClusterIP of Service ${key}`, isUsedByCluster: true }];
     }),
   );
 }
 
 /** The ranges that have an address in common with a pool. */
-export function overlappingRanges({ services, pods }: ClusterRanges, pool: Spaces): ClusterRanges {
+export function overlappingRanges({ services, pods }: ClusterRanges, pool: AddressSets): ClusterRanges {
   const overlaps = (range: ClusterRange) => overlap(pool[range.family], range).length > 0;
   return { services: services.filter(overlaps), pods: pods.filter(overlaps) };
 }
@@ -53,18 +53,18 @@ export function overlappingRanges({ services, pods }: ClusterRanges, pool: Space
 export function overlapProblems({ services, pods }: ClusterRanges): readonly PoolProblem[] {
   const problems: PoolProblem[] = [];
   if (services.length > 0) {
-    const message = `spec.addresses overlaps ${describe(services)}, whose addresses are never allocated. Use a free range of the node network`;
+    const message = `spec.addresses overlaps ${describeRanges(services)}, whose addresses are never allocated. Use a free range of the node network`;
     problems.push({ reason: "ServiceCIDROverlap", message });
   }
   if (pods.length > 0) {
-    const message = `spec.addresses overlaps ${describe(pods)}. Use a different range, unless your CNI ignores spec.podCIDRs`;
+    const message = `spec.addresses overlaps ${describeRanges(pods)}. Use a different range, unless your CNI ignores spec.podCIDRs`;
     problems.push({ reason: "PodCIDROverlap", message });
   }
   return problems;
 }
 
-function describe(ranges: readonly ClusterRange[]): string {
-  return listed(
+function describeRanges(ranges: readonly ClusterRange[]): string {
+  return joinWithLimit(
     ranges.map(({ description }) => description),
     MAX_RANGES_PER_MESSAGE,
   );

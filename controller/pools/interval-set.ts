@@ -29,27 +29,27 @@ export function lowest(set: IntervalSet): bigint | undefined {
 }
 
 /** The lowest `count` integers, as far as they lie in `runsMax` runs. */
-export function lowestRuns(set: IntervalSet, count: number, runsMax: number): readonly Run[] {
+export function lowestRuns(set: IntervalSet, count: number, maxRuns: number): readonly Run[] {
   const found: Run[] = [];
-  let left = BigInt(count);
-  const visit = (at: IntervalSet): void => {
-    if (at === undefined) return;
-    visit(at.left);
-    if (left === 0n || found.length === runsMax) return;
-    const last = smaller(at.last, at.first + left - 1n);
-    found.push({ first: at.first, last });
-    left -= last - at.first + 1n;
-    visit(at.right);
+  let remaining = BigInt(count);
+  const visit = (current: IntervalSet): void => {
+    if (current === undefined) return;
+    visit(current.left);
+    if (remaining === 0n || found.length === maxRuns) return;
+    const last = smaller(current.last, current.first + remaining - 1n);
+    found.push({ first: current.first, last });
+    remaining -= last - current.first + 1n;
+    visit(current.right);
   };
   visit(set);
   return found;
 }
 
 export function contains(set: IntervalSet, value: bigint): boolean {
-  let at = set;
-  while (at !== undefined) {
-    if (value < at.first) at = at.left;
-    else if (value > at.last) at = at.right;
+  let current = set;
+  while (current !== undefined) {
+    if (value < current.first) current = current.left;
+    else if (value > current.last) current = current.right;
     else return true;
   }
   return false;
@@ -57,7 +57,7 @@ export function contains(set: IntervalSet, value: bigint): boolean {
 
 /** Adds first to last, both included, whether or not some are in it. */
 export function add(set: IntervalSet, run: Run): IntervalSet {
-  const [below, above] = cut(set, run);
+  const [below, above] = cutOut(set, run);
   const before = lastRun(below);
   const after = firstRun(above);
   const touchesBefore = before !== undefined && before.last + 1n === run.first;
@@ -68,53 +68,53 @@ export function add(set: IntervalSet, run: Run): IntervalSet {
   };
   const left = touchesBefore ? split(below, before.first)[0] : below;
   const right = touchesAfter ? split(above, after.last + 1n)[1] : above;
-  return join(join(left, node(merged)), right);
+  return join(join(left, createNode(merged)), right);
 }
 
 /** Takes first to last out, both included, whether or not they are in it. */
 export function remove(set: IntervalSet, run: Run): IntervalSet {
-  const [below, above] = cut(set, run);
+  const [below, above] = cutOut(set, run);
   return join(below, above);
 }
 
 /** The runs in ascending order; no two of them touch. */
 export function runs(set: IntervalSet): readonly Run[] {
   const sorted: Run[] = [];
-  const visit = (at: IntervalSet): void => {
-    if (at === undefined) return;
-    visit(at.left);
-    sorted.push({ first: at.first, last: at.last });
-    visit(at.right);
+  const visit = (current: IntervalSet): void => {
+    if (current === undefined) return;
+    visit(current.left);
+    sorted.push({ first: current.first, last: current.last });
+    visit(current.right);
   };
   visit(set);
   return sorted;
 }
 
-export function addAll(set: IntervalSet, more: readonly Run[]): IntervalSet {
-  return more.reduce(add, set);
+export function addAll(set: IntervalSet, toAdd: readonly Run[]): IntervalSet {
+  return toAdd.reduce(add, set);
 }
 
-export function removeAll(set: IntervalSet, less: readonly Run[]): IntervalSet {
-  return less.reduce(remove, set);
+export function removeAll(set: IntervalSet, toRemove: readonly Run[]): IntervalSet {
+  return toRemove.reduce(remove, set);
 }
 
 /** The runs of the set that lie within `run`. */
 export function overlap(set: IntervalSet, run: Run): readonly Run[] {
   const found: Run[] = [];
-  const visit = (at: IntervalSet): void => {
-    if (at === undefined) return;
-    if (run.first < at.first) visit(at.left);
-    if (at.first <= run.last && run.first <= at.last) {
-      found.push({ first: larger(at.first, run.first), last: smaller(at.last, run.last) });
+  const visit = (current: IntervalSet): void => {
+    if (current === undefined) return;
+    if (run.first < current.first) visit(current.left);
+    if (current.first <= run.last && run.first <= current.last) {
+      found.push({ first: larger(current.first, run.first), last: smaller(current.last, run.last) });
     }
-    if (run.last > at.last) visit(at.right);
+    if (run.last > current.last) visit(current.right);
   };
   visit(set);
   return found;
 }
 
 /** What lies below the run and what lies above it; the parts of a run that is cut through stay on their side. */
-function cut(set: IntervalSet, { first, last }: Run): readonly [IntervalSet, IntervalSet] {
+function cutOut(set: IntervalSet, { first, last }: Run): readonly [IntervalSet, IntervalSet] {
   const [low, rest] = split(set, first);
   const [middle, high] = split(rest, last + 1n);
   const crossing = lastRun(low);
@@ -122,9 +122,9 @@ function cut(set: IntervalSet, { first, last }: Run): readonly [IntervalSet, Int
   const end = larger(crossing?.last ?? -1n, inside?.last ?? -1n);
   const below =
     crossing !== undefined && crossing.last >= first
-      ? join(split(low, crossing.first)[0], node({ first: crossing.first, last: first - 1n }))
+      ? join(split(low, crossing.first)[0], createNode({ first: crossing.first, last: first - 1n }))
       : low;
-  const above = end > last ? join(node({ first: last + 1n, last: end }), high) : high;
+  const above = end > last ? join(createNode({ first: last + 1n, last: end }), high) : high;
   return [below, above];
 }
 
@@ -133,10 +133,10 @@ function split(set: IntervalSet, value: bigint): readonly [IntervalSet, Interval
   if (set === undefined) return [undefined, undefined];
   if (set.first < value) {
     const [low, high] = split(set.right, value);
-    return [node(set, set.left, low), high];
+    return [createNode(set, set.left, low), high];
   }
   const [low, high] = split(set.left, value);
-  return [low, node(set, high, set.right)];
+  return [low, createNode(set, high, set.right)];
 }
 
 /** Every run of `low` lies before every run of `high`. */
@@ -144,12 +144,12 @@ function join(low: IntervalSet, high: IntervalSet): IntervalSet {
   if (low === undefined) return high;
   if (high === undefined) return low;
   if (low.priority > high.priority || (low.priority === high.priority && low.first < high.first)) {
-    return node(low, low.left, join(low.right, high));
+    return createNode(low, low.left, join(low.right, high));
   }
-  return node(high, join(low, high.left), high.right);
+  return createNode(high, join(low, high.left), high.right);
 }
 
-function node({ first, last }: Run, left?: IntervalSet, right?: IntervalSet): RunNode {
+function createNode({ first, last }: Run, left?: IntervalSet, right?: IntervalSet): RunNode {
   const total = last - first + 1n + size(left) + size(right);
   return { first, last, priority: priorityOf(first), total, left, right };
 }
@@ -163,15 +163,15 @@ function priorityOf(first: bigint): number {
 }
 
 function firstRun(set: IntervalSet): Run | undefined {
-  let at = set;
-  while (at?.left !== undefined) at = at.left;
-  return at;
+  let current = set;
+  while (current?.left !== undefined) current = current.left;
+  return current;
 }
 
 function lastRun(set: IntervalSet): Run | undefined {
-  let at = set;
-  while (at?.right !== undefined) at = at.right;
-  return at;
+  let current = set;
+  while (current?.right !== undefined) current = current.right;
+  return current;
 }
 
 function larger(left: bigint, right: bigint): bigint {

@@ -5,19 +5,19 @@
  */
 import { compareIps, type Family, formatIp, type Ip, parseIp, virtualIpName } from "../../lib/address/ip.ts";
 import { cidrRange, type IpRange, parseCidr, rangeContains } from "../../lib/address/range.ts";
-import { type NetworksText, parseForeignHosts, parseInterfaces } from "../../lib/model/speaker-lease.ts";
+import { parseForeignHosts, parseInterfaces, type RawNodeNetworks } from "../../lib/model/speaker-lease.ts";
 
-export interface OffLimit {
+export interface ReservedAddress {
   readonly ip: Ip;
   /** What the address is, to end the sentence "… is …". */
-  readonly what: string;
+  readonly description: string;
   /** Not known, but likely: whoever asks for it by name gets it, and one in use is no fault. */
   readonly isGuess?: boolean;
   /**
    * It stands in a Node object, so it is the node's own. One that is merely on an interface may be there for a Service: kube-vip puts
    * them there, and leaves them until it is removed.
    */
-  readonly isNodesOwn?: true;
+  readonly isNodeAddress?: true;
   /** A ClusterIP, an address in a Service CIDR, or a gateway: a Service on it takes traffic that the cluster needs. */
   readonly isUsedByCluster?: true;
   /** The Node whose address it is, or whose speaker has found it in use; undefined for what belongs to a subnet. */
@@ -27,23 +27,23 @@ export interface OffLimit {
 }
 
 /** Addresses in `spec.externalIPs`, by Service: all nodes would bring another Service's visitors there. Who asks for one by name gets it. */
-export function externalLimits(byService: ReadonlyMap<string, readonly string[]>): readonly OffLimit[] {
+export function reservedExternalIps(byService: ReadonlyMap<string, readonly string[]>): readonly ReservedAddress[] {
   return [...byService].flatMap(([key, texts]) =>
     texts.flatMap((text) => {
       const ip = parseIp(text);
-      return ip.ok ? [{ ip: ip.value, what: `in spec.externalIPs of Service ${key}`, isGuess: true }] : [];
+      return ip.ok ? [{ ip: ip.value, description: `in spec.externalIPs of Service ${key}`, isGuess: true }] : [];
     }),
   );
 }
 
 /** What was off limits when it was last looked, and what a Node that is still there has lost a moment ago. */
-export interface Recent {
-  readonly limits: readonly OffLimit[];
-  readonly gone: readonly { readonly limit: OffLimit; readonly untilMs: number }[];
+export interface ReservedHistory {
+  readonly reserved: readonly ReservedAddress[];
+  readonly recentlyRemoved: readonly { readonly address: ReservedAddress; readonly untilMs: number }[];
 }
 
 /** keepalived takes a second or two to move an address to another node, and a speaker some more to tell of it. */
-const GONE_MS = 10_000;
+const REMOVED_HOLD_MS = 10_000;
 
 /** The addresses of one Node, as texts that may also be names. */
 export interface NodeAddresses {
@@ -59,86 +59,91 @@ export interface NodeNetworks {
   readonly addresses: readonly string[];
 }
 
-export function networksOf({ node, text }: NetworksText): NodeNetworks {
-  const interfaces = parseInterfaces(text);
+export function parseNodeNetworks({ node, interfacesJson }: RawNodeNetworks): NodeNetworks {
+  const interfaces = parseInterfaces(interfacesJson);
   // An older speaker tells of one address only.
   const addresses = interfaces.flatMap(({ address4, addresses }) =>
     address4 === "" ? addresses : [address4, ...addresses],
   );
-  const gateways = interfaces.flatMap((one) => one.gateways ?? []);
-  return { node, subnets: interfaces.flatMap((one) => one.subnets), addresses, gateways };
+  const gateways = interfaces.flatMap((iface) => iface.gateways ?? []);
+  return { node, subnets: interfaces.flatMap((iface) => iface.subnets), addresses, gateways };
 }
 
 /** In the order of the addresses, each once: a Node object counts before an interface, that before a subnet, and a foreign host last. */
-export function offLimits(
+export function collectReservedAddresses(
   nodes: readonly NodeAddresses[],
   networks: readonly NodeNetworks[],
-  foreign: readonly OffLimit[] = [],
-): readonly OffLimit[] {
-  const found = new Map<string, OffLimit>();
-  const note = (limit: OffLimit): void => {
-    const name = virtualIpName(limit.ip);
-    if (!found.has(name)) found.set(name, limit);
+  foreign: readonly ReservedAddress[] = [],
+): readonly ReservedAddress[] {
+  const found = new Map<string, ReservedAddress>();
+  const addIfNew = (address: ReservedAddress): void => {
+    const name = virtualIpName(address.ip);
+    if (!found.has(name)) found.set(name, address);
   };
-  for (const limit of addressesOf(nodes)) note({ ...limit, isNodesOwn: true });
-  for (const limit of addressesOf(networks.map(({ node, addresses }) => ({ name: node, addresses })))) note(limit);
-  for (const limit of addressesOf(networks.map(({ node, gateways = [] }) => ({ name: node, addresses: gateways })))) {
-    note({ ...limit, what: `a gateway of node ${limit.node}`, isUsedByCluster: true });
+  for (const address of reservedNodeAddresses(nodes)) addIfNew({ ...address, isNodeAddress: true });
+  for (const address of reservedNodeAddresses(networks.map(({ node, addresses }) => ({ name: node, addresses }))))
+    addIfNew(address);
+  for (const address of reservedNodeAddresses(
+    networks.map(({ node, gateways = [] }) => ({ name: node, addresses: gateways })),
+  )) {
+    addIfNew({ ...address, description: `a gateway of node ${address.node}`, isUsedByCluster: true });
   }
-  const subnets = new Set(networks.flatMap((one) => one.subnets));
-  for (const subnet of [...subnets].sort()) for (const limit of endsOf(subnet)) note(limit);
-  for (const limit of foreign) note(limit);
+  const subnets = new Set(networks.flatMap((network) => network.subnets));
+  for (const subnet of [...subnets].sort()) for (const address of reservedSubnetEnds(subnet)) addIfNew(address);
+  for (const address of foreign) addIfNew(address);
   return [...found.values()].sort((left, right) => compareIps(left.ip, right.ip));
 }
 
 /** What is off limits now is `limits`. An address that a Node has no more is held back for a while, since it may be on its way to another; not when the Node is gone. */
-export function noteGone(
-  before: Recent,
-  limits: readonly OffLimit[],
-  isThere: (node: string) => boolean,
+export function updateReservedHistory(
+  before: ReservedHistory,
+  reserved: readonly ReservedAddress[],
+  nodeExists: (node: string) => boolean,
   nowMs: number,
-): Recent {
-  const names = new Set(limits.map(({ ip }) => virtualIpName(ip)));
-  const left = before.limits.map((limit) => ({ limit, untilMs: nowMs + GONE_MS }));
-  const gone = [...left, ...before.gone].filter(
-    ({ limit: { ip, node }, untilMs }) =>
-      node !== undefined && isThere(node) && untilMs > nowMs && !names.has(virtualIpName(ip)),
+): ReservedHistory {
+  const names = new Set(reserved.map(({ ip }) => virtualIpName(ip)));
+  const previous = before.reserved.map((address) => ({ address, untilMs: nowMs + REMOVED_HOLD_MS }));
+  const recentlyRemoved = [...previous, ...before.recentlyRemoved].filter(
+    ({ address: { ip, node }, untilMs }) =>
+      node !== undefined && nodeExists(node) && untilMs > nowMs && !names.has(virtualIpName(ip)),
   );
-  return { limits, gone };
+  return { reserved, recentlyRemoved };
 }
 
 /** Both, in the order of the addresses. */
-export function allLimits({ limits, gone }: Recent): readonly OffLimit[] {
-  if (gone.length === 0) return limits;
-  return [...limits, ...gone.map(({ limit }) => limit)].sort((left, right) => compareIps(left.ip, right.ip));
-}
-
-/** A host that answers for this many addresses counts as proxy ARP, unless others in the pool go unanswered. */
-export const PROXY_MIN = 3;
-
-/** What the speakers have found before anybody had the address. Hosts that do proxy ARP would take the whole pool. */
-export function foreignLimits(
-  told: readonly Pick<NetworksText, "node" | "hosts">[],
-  isProxyRuledOut: (ip: Ip) => boolean,
-): readonly OffLimit[] {
-  const found = new Map<string, OffLimit & { readonly mac: string }>();
-  for (const { node, hosts } of told) {
-    for (const { ip, mac } of parseForeignHosts(hosts)) {
-      const what = `in use by a host outside the cluster with MAC ${mac}`;
-      found.set(virtualIpName(ip), { ip, what, node, mac });
-    }
-  }
-  const byMac = Map.groupBy(found.values(), ({ mac }) => mac);
-  return [...byMac.values()].flatMap((limits) =>
-    limits.length < PROXY_MIN ? limits : limits.filter(({ ip }) => isProxyRuledOut(ip)),
+export function allReservedAddresses({ reserved, recentlyRemoved }: ReservedHistory): readonly ReservedAddress[] {
+  if (recentlyRemoved.length === 0) return reserved;
+  return [...reserved, ...recentlyRemoved.map(({ address }) => address)].sort((left, right) =>
+    compareIps(left.ip, right.ip),
   );
 }
 
-function addressesOf(nodes: readonly NodeAddresses[]): readonly OffLimit[] {
+/** A host that answers for this many addresses counts as proxy ARP, unless others in the pool go unanswered. */
+export const PROXY_ARP_THRESHOLD = 3;
+
+/** What the speakers have found before anybody had the address. Hosts that do proxy ARP would take the whole pool. */
+export function reservedForeignAddresses(
+  reports: readonly Pick<RawNodeNetworks, "node" | "foreignHostsJson">[],
+  isProxyRuledOut: (ip: Ip) => boolean,
+): readonly ReservedAddress[] {
+  const found = new Map<string, ReservedAddress & { readonly mac: string }>();
+  for (const { node, foreignHostsJson } of reports) {
+    for (const { ip, mac } of parseForeignHosts(foreignHostsJson)) {
+      const description = `in use by a host outside the cluster with MAC ${mac}`;
+      found.set(virtualIpName(ip), { ip, description, node, mac });
+    }
+  }
+  const byMac = Map.groupBy(found.values(), ({ mac }) => mac);
+  return [...byMac.values()].flatMap((reserved) =>
+    reserved.length < PROXY_ARP_THRESHOLD ? reserved : reserved.filter(({ ip }) => isProxyRuledOut(ip)),
+  );
+}
+
+function reservedNodeAddresses(nodes: readonly NodeAddresses[]): readonly ReservedAddress[] {
   return [...nodes].sort(byName).flatMap(({ name, addresses }) =>
     addresses.flatMap((text) => {
       const ip = parseIp(text);
-      return ip.ok ? [{ ip: ip.value, what: `an address of node ${name}`, node: name }] : [];
+      return ip.ok ? [{ ip: ip.value, description: `an address of node ${name}`, node: name }] : [];
     }),
   );
 }
@@ -147,35 +152,43 @@ function addressesOf(nodes: readonly NodeAddresses[]): readonly OffLimit[] {
 export function likelyGateways(
   nodes: readonly NodeAddresses[],
   networks: readonly NodeNetworks[],
-): readonly OffLimit[] {
+): readonly ReservedAddress[] {
   if (networks.some(({ subnets }) => subnets.length > 0)) return [];
-  const what = "possibly a gateway (no speaker has reported its routes yet)";
-  return addressesOf(nodes)
+  const description = "possibly a gateway (no speaker has reported its routes yet)";
+  return reservedNodeAddresses(nodes)
     .filter(({ ip }) => ip.family === 4)
-    .flatMap(({ ip }) => [1n, 254n].map((host) => ({ ip: at(4, (ip.value & ~0xffn) | host), what, isGuess: true })));
+    .flatMap(({ ip }) =>
+      [1n, 254n].map((host) => ({ ip: toIp(4, (ip.value & ~0xffn) | host), description, isGuess: true })),
+    );
 }
 
 /** That not every subnet is known. */
-export interface Blindness {
-  readonly known: readonly IpRange[];
+export interface UnknownSubnets {
+  readonly knownSubnets: readonly IpRange[];
   /** Who has not told, for a message. */
-  readonly why: string;
+  readonly explanation: string;
 }
 
 /** undefined when the speaker of every one of these Nodes has told the subnets that it is connected to. */
-export function blindness(
+export function findUnknownSubnets(
   nodes: readonly { readonly name: string }[],
   networks: readonly NodeNetworks[],
-): Blindness | undefined {
-  const told = networks.filter(({ subnets }) => subnets.length > 0);
-  const tellers = new Set(told.map(({ node }) => node));
-  const silent = nodes.map(({ name }) => name).filter((name) => !tellers.has(name));
-  if (told.length > 0 && silent.length === 0) return undefined;
-  const known = [...new Set(told.flatMap(({ subnets }) => subnets))].flatMap((subnet) => {
+): UnknownSubnets | undefined {
+  const reports = networks.filter(({ subnets }) => subnets.length > 0);
+  const reportingNodes = new Set(reports.map(({ node }) => node));
+  const unreportedNodes = nodes.map(({ name }) => name).filter((name) => !reportingNodes.has(name));
+  if (reports.length > 0 && unreportedNodes.length === 0) return undefined;
+  const knownSubnets = [...new Set(reports.flatMap(({ subnets }) => subnets))].flatMap((subnet) => {
     const cidr = parseCidr(subnet);
     return cidr.ok ? [cidrRange(cidr.value)] : [];
   });
-  return { known, why: told.length === 0 ? "no speaker has reported its subnets yet" : silenceText(silent.sort()) };
+  return {
+    knownSubnets,
+    explanation:
+      reports.length === 0
+        ? "no speaker has reported its subnets yet"
+        : describeUnreportedNodes(unreportedNodes.sort()),
+  };
 }
 
 /**
@@ -186,12 +199,16 @@ export function blindness(
  * holding two addresses back for ever from who means just these would be no better; `spec.excluded` is for the others. A Node
  * that never gets a speaker (of another operating system) does hold them back: the pool names it, and who asks by name has them.
  */
-export function guessedLimits(
+export function guessSubnetEnds(
   runs: readonly { readonly first: bigint; readonly last: bigint }[],
-  { known, why }: Blindness,
-): readonly OffLimit[] {
-  const guess = (value: bigint, end: string): OffLimit => {
-    return { ip: at(4, value), what: `possibly the ${end} address of a subnet (${why})`, isGuess: true };
+  { knownSubnets, explanation }: UnknownSubnets,
+): readonly ReservedAddress[] {
+  const guess = (value: bigint, end: string): ReservedAddress => {
+    return {
+      ip: toIp(4, value),
+      description: `possibly the ${end} address of a subnet (${explanation})`,
+      isGuess: true,
+    };
   };
   return runs
     .filter(({ first, last }) => last - first >= 3n)
@@ -199,31 +216,32 @@ export function guessedLimits(
       ...(first % 4n === 0n ? [guess(first, "network")] : []),
       ...(last % 4n === 3n ? [guess(last, "broadcast")] : []),
     ])
-    .filter(({ ip }) => !known.some((subnet) => rangeContains(subnet, ip)));
+    .filter(({ ip }) => !knownSubnets.some((subnet) => rangeContains(subnet, ip)));
 }
 
-function silenceText(silent: readonly string[]): string {
-  const [first = ""] = silent;
-  if (silent.length === 1) return `the speaker on node ${first} has not reported its subnets yet`;
-  return `the speakers on ${silent.length} nodes, including ${first}, have not reported their subnets yet`;
+function describeUnreportedNodes(unreportedNodes: readonly string[]): string {
+  const [first = ""] = unreportedNodes;
+  if (unreportedNodes.length === 1) return `the speaker on node ${first} has not reported its subnets yet`;
+  return `the speakers on ${unreportedNodes.length} nodes, including ${first}, have not reported their subnets yet`;
 }
 
 /** Links of two addresses (RFC 3021, RFC 6164) and single addresses have no ends to spare. IPv6 has no broadcast. */
-function endsOf(subnet: string): readonly OffLimit[] {
+function reservedSubnetEnds(subnet: string): readonly ReservedAddress[] {
   const cidr = parseCidr(subnet);
   if (!cidr.ok) return [];
   const { family, first, last } = cidrRange(cidr.value);
   if (last - first < 3n) return [];
   const text = `${formatIp({ family, value: first })}/${cidr.value.prefixLength}`;
   // RFC 4291 section 2.6.1: the subnet-router anycast address.
-  if (family === 6) return [{ ip: { family, value: first }, what: `the subnet-router anycast address of ${text}` }];
+  if (family === 6)
+    return [{ ip: { family, value: first }, description: `the subnet-router anycast address of ${text}` }];
   return [
-    { ip: at(family, first), what: `the network address of subnet ${text}` },
-    { ip: at(family, last), what: `the broadcast address of subnet ${text}` },
+    { ip: toIp(family, first), description: `the network address of subnet ${text}` },
+    { ip: toIp(family, last), description: `the broadcast address of subnet ${text}` },
   ];
 }
 
-function at(family: Family, value: bigint): Ip {
+function toIp(family: Family, value: bigint): Ip {
   return { family, value };
 }
 

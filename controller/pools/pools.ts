@@ -4,29 +4,29 @@ import { formatRange, rangeContains } from "../../lib/address/range.ts";
 import type { IPPool, IPPoolSpec } from "../../lib/model/ip-pool.ts";
 import { type ClusterRange, type ClusterRanges, overlapProblems, overlappingRanges } from "./cluster-ranges.ts";
 import { addAll, contains, type IntervalSet, lowest, overlap, type Run, remove, runs, size } from "./interval-set.ts";
-import { type Blindness, guessedLimits, type OffLimit } from "./off-limits.ts";
+import { guessSubnetEnds, type ReservedAddress, type UnknownSubnets } from "./off-limits.ts";
 import {
+  type AddressSets,
   type CompiledPool,
   compilePool,
   isFatal,
-  isRouters,
+  isSubnetRouterAnycast,
   type PoolConfig,
   type PoolProblem,
-  type Spaces,
-  withoutRouters,
+  withoutAnycastAddresses,
 } from "./pool-config.ts";
 
 /** How many ranges a message names. */
-const NAMED_MAX = 3;
-const SKIPPED_NAMED_MAX = 16;
+const MAX_RANGES_PER_MESSAGE = 3;
+const MAX_RESERVED_PER_MESSAGE = 16;
 
 export interface PoolEntry {
   readonly pool: IPPool;
   readonly compiled: CompiledPool;
   /** The configuration in force: that of the spec, else the last valid one of this object that is known. */
-  readonly inForce: PoolConfig | undefined;
+  readonly effectiveConfig: PoolConfig | undefined;
   /** The spec that `inForce` comes from, if that is not the present one. */
-  readonly kept: IPPoolSpec | undefined;
+  readonly fallbackSpec: IPPoolSpec | undefined;
 }
 
 /** By name. BOUNDED by the IPPools of the cluster. */
@@ -35,12 +35,12 @@ export type Pools = ReadonlyMap<string, PoolEntry>;
 /** A pool as the allocator sees it: without what an earlier pool has. */
 export interface ActivePool extends PoolConfig {
   /** What is its own, whether or not it is given out; `spaces` is this less `skipped` and `serviceCidrs`. */
-  readonly whole: Spaces;
-  readonly skipped: readonly OffLimit[];
+  readonly owned: AddressSets;
+  readonly reserved: readonly ReservedAddress[];
   /** The Service CIDRs that it overlaps. */
   readonly serviceCidrs: readonly ClusterRange[];
   /** Being deleted: it keeps what is in use and gives nothing out. */
-  readonly leaving: boolean;
+  readonly deleting: boolean;
   readonly problems: readonly PoolProblem[];
 }
 
@@ -58,20 +58,25 @@ export function setPool(pools: Pools, name: string, pool: IPPool | undefined): P
     return next;
   }
   const before = pools.get(name);
-  const isKnown = before !== undefined && sameSpec(before.pool, pool);
+  const isSpecUnchanged = before !== undefined && sameSpec(before.pool, pool);
   // Whoever led before may have written the last valid spec when this process had read the pool already.
-  if (isKnown && (before.inForce !== undefined || pool.lastValid === undefined)) {
+  if (isSpecUnchanged && (before.effectiveConfig !== undefined || pool.lastValid === undefined)) {
     return next.set(name, { ...before, pool });
   }
   const compiled = compilePool(name, pool);
   if (compiled.config !== undefined)
-    return next.set(name, { pool, compiled, inForce: compiled.config, kept: undefined });
-  const isSame = before?.pool.meta.uid === pool.meta.uid;
-  if (isSame && before.inForce !== undefined) {
-    return next.set(name, { pool, compiled, inForce: before.inForce, kept: before.kept ?? before.pool });
+    return next.set(name, { pool, compiled, effectiveConfig: compiled.config, fallbackSpec: undefined });
+  const isSameObject = before?.pool.meta.uid === pool.meta.uid;
+  if (isSameObject && before.effectiveConfig !== undefined) {
+    return next.set(name, {
+      pool,
+      compiled,
+      effectiveConfig: before.effectiveConfig,
+      fallbackSpec: before.fallbackSpec ?? before.pool,
+    });
   }
-  const inForce = pool.lastValid && compilePool(name, pool.lastValid).config;
-  return next.set(name, { pool, compiled, inForce, kept: inForce && pool.lastValid });
+  const effectiveConfig = pool.lastValid && compilePool(name, pool.lastValid).config;
+  return next.set(name, { pool, compiled, effectiveConfig, fallbackSpec: effectiveConfig && pool.lastValid });
 }
 
 /**
@@ -84,51 +89,59 @@ export function setPool(pools: Pools, name: string, pool: IPPool | undefined): P
  */
 export function activePools(
   pools: Pools,
-  offLimits: readonly OffLimit[] = [],
-  blind?: Blindness,
+  reservedAddresses: readonly ReservedAddress[] = [],
+  unknownSubnets?: UnknownSubnets,
   ranges: ClusterRanges = { services: [], pods: [] },
 ): readonly ActivePool[] {
-  const earlier: { readonly entry: Ordered; readonly won: PoolProblem[] }[] = [];
-  let taken: Spaces = { 4: undefined, 6: undefined };
-  const active: { readonly pool: ActivePool; readonly won: readonly PoolProblem[] }[] = [];
-  for (const entry of inOrder(pools)) {
-    const { config, leaving } = entry;
+  const earlier: { readonly entry: RankedPool; readonly overlapsWon: PoolProblem[] }[] = [];
+  let taken: AddressSets = { 4: undefined, 6: undefined };
+  const active: { readonly pool: ActivePool; readonly overlapsWon: readonly PoolProblem[] }[] = [];
+  for (const entry of rankPools(pools)) {
+    const { config, deleting } = entry;
     const collides = ([4, 6] as const).some((family) =>
-      runs(config.spaces[family]).some((run) => overlap(taken[family], run).length > 0),
+      runs(config.allocatable[family]).some((run) => overlap(taken[family], run).length > 0),
     );
-    const { whole, problems } = collides ? cutOut(entry, earlier) : { whole: config.spaces, problems: [] };
-    const known = offLimits.filter(({ ip }) => hasAddress({ whole }, ip));
-    const guessed = blind === undefined ? [] : guessedLimits(runs(whole[4]), blind);
-    const skipped = [...known, ...guessed.filter(({ ip }) => !known.some((one) => sameIp(one.ip, ip)))];
-    const overlaps = overlappingRanges(ranges, whole);
+    const { owned, problems } = collides ? removeOverlaps(entry, earlier) : { owned: config.allocatable, problems: [] };
+    const known = reservedAddresses.filter(({ ip }) => hasAddress({ owned }, ip));
+    const guessed = unknownSubnets === undefined ? [] : guessSubnetEnds(runs(owned[4]), unknownSubnets);
+    const reserved = [...known, ...guessed.filter(({ ip }) => !known.some((address) => sameIp(address.ip, ip)))];
+    const overlaps = overlappingRanges(ranges, owned);
     const serviceCidrs = overlaps.services;
-    const allocatable = (family: Family) =>
-      serviceCidrs.filter((one) => one.family === family).reduce(remove, less(whole[family], family, skipped));
-    const spaces = { 4: allocatable(4), 6: allocatable(6) };
+    const allocatableIn = (family: Family) =>
+      serviceCidrs
+        .filter((cidr) => cidr.family === family)
+        .reduce(remove, withoutReserved(owned[family], family, reserved));
+    const allocatable = { 4: allocatableIn(4), 6: allocatableIn(6) };
     const allProblems = [...problems, ...overlapProblems(overlaps)];
-    const won: PoolProblem[] = [];
-    active.push({ pool: { ...config, spaces, whole, skipped, serviceCidrs, leaving, problems: allProblems }, won });
-    earlier.push({ entry, won });
-    taken = { 4: addAll(taken[4], runs(config.spaces[4])), 6: addAll(taken[6], runs(config.spaces[6])) };
+    const overlapsWon: PoolProblem[] = [];
+    active.push({
+      pool: { ...config, allocatable, owned, reserved, serviceCidrs, deleting, problems: allProblems },
+      overlapsWon,
+    });
+    earlier.push({ entry, overlapsWon });
+    taken = { 4: addAll(taken[4], runs(config.allocatable[4])), 6: addAll(taken[6], runs(config.allocatable[6])) };
   }
-  return active.map(({ pool, won }) => ({ ...pool, problems: [...pool.problems, ...won, ...skipNote(pool)] }));
+  return active.map(({ pool, overlapsWon }) => ({
+    ...pool,
+    problems: [...pool.problems, ...overlapsWon, ...reservedAddressProblems(pool)],
+  }));
 }
 
 /** Whether the address is the pool's own, given out or not. */
-export function hasAddress({ whole }: Pick<ActivePool, "whole">, ip: Ip): boolean {
-  return contains(whole[ip.family], ip.value);
+export function hasAddress({ owned }: Pick<ActivePool, "owned">, ip: Ip): boolean {
+  return contains(owned[ip.family], ip.value);
 }
 
 /** Why the pool gives this address to nobody new, if it leaves it out by itself. */
-export function skippedIn(pool: ActivePool, ip: Ip): OffLimit | undefined {
-  const cidr = pool.serviceCidrs.find((one) => rangeContains(one, ip));
-  if (cidr !== undefined) return { ip, what: `in ${cidr.description}`, isUsedByCluster: true };
-  return pool.skipped.find((one) => sameIp(one.ip, ip));
+export function findReservedAddress(pool: ActivePool, ip: Ip): ReservedAddress | undefined {
+  const cidr = pool.serviceCidrs.find((cidr) => rangeContains(cidr, ip));
+  if (cidr !== undefined) return { ip, description: `in ${cidr.description}`, isUsedByCluster: true };
+  return pool.reserved.find((address) => sameIp(address.ip, ip));
 }
 
 /** Whether only some Services may draw from the pool. */
-export function isRestricted({ drawers }: Pick<PoolConfig, "drawers">): boolean {
-  const { namespaces, namespaceSelector, serviceSelector } = drawers;
+export function isRestricted({ access }: Pick<PoolConfig, "access">): boolean {
+  const { namespaces, namespaceSelector, serviceSelector } = access;
   return namespaces.length > 0 || namespaceSelector !== undefined || serviceSelector !== undefined;
 }
 
@@ -137,104 +150,115 @@ export function isInvalid(entry: PoolEntry): boolean {
   return entry.compiled.problems.some((problem) => isFatal(problem.reason));
 }
 
-interface Ordered {
+interface RankedPool {
   readonly config: PoolConfig;
-  readonly leaving: boolean;
+  readonly deleting: boolean;
   /** It must be asked for, and lies inside a pool that gives without being asked: somebody keeps these addresses for a purpose. */
-  readonly isKeptApart: boolean;
+  readonly isCarveOut: boolean;
 }
 
-function inOrder(pools: Pools): readonly Ordered[] {
-  const all = [...pools.values()].flatMap(({ pool, inForce }) =>
-    inForce === undefined ? [] : [{ config: inForce, leaving: pool.meta.deletionTimestamp !== undefined }],
+function rankPools(pools: Pools): readonly RankedPool[] {
+  const all = [...pools.values()].flatMap(({ pool, effectiveConfig }) =>
+    effectiveConfig === undefined
+      ? []
+      : [{ config: effectiveConfig, deleting: pool.meta.deletionTimestamp !== undefined }],
   );
-  const open = all.filter(({ config, leaving }) => config.autoAssign && !leaving).map(({ config }) => config);
-  const asked = all.some(({ config }) => !config.autoAssign);
-  const given = (family: Family) =>
-    asked
+  const autoAssignPools = all
+    .filter(({ config, deleting }) => config.autoAssign && !deleting)
+    .map(({ config }) => config);
+  const hasManualPools = all.some(({ config }) => !config.autoAssign);
+  const autoAssignAddresses = (family: Family) =>
+    hasManualPools
       ? addAll(
           undefined,
-          open.flatMap((one) => runs(one.spaces[family])),
+          autoAssignPools.flatMap((config) => runs(config.allocatable[family])),
         )
       : undefined;
-  const general: Spaces = { 4: given(4), 6: given(6) };
-  const ordered = all.map((one) => {
+  const autoAssignSets: AddressSets = { 4: autoAssignAddresses(4), 6: autoAssignAddresses(6) };
+  const ordered = all.map((entry) => {
     // Most pools have nothing in common with others, and one look is enough.
-    const mayBe = !one.config.autoAssign && ([4, 6] as const).some((family) => touches(general, one.config, family));
-    return { ...one, isKeptApart: mayBe && open.some((outer) => isInside(one.config, outer)) };
+    const mayBeInside =
+      !entry.config.autoAssign &&
+      ([4, 6] as const).some((family) => startsInside(autoAssignSets, entry.config, family));
+    return { ...entry, isCarveOut: mayBeInside && autoAssignPools.some((outer) => isInside(entry.config, outer)) };
   });
   return ordered.sort(comparePools);
 }
 
-function touches(general: Spaces, { spaces }: PoolConfig, family: Family): boolean {
-  const first = lowest(spaces[family]);
-  return first !== undefined && contains(general[family], first);
+function startsInside(autoAssignSets: AddressSets, { allocatable }: PoolConfig, family: Family): boolean {
+  const first = lowest(allocatable[family]);
+  return first !== undefined && contains(autoAssignSets[family], first);
 }
 
 /** Whether all that the pool has is in the other one, which has more. */
-function isInside({ spaces }: PoolConfig, outer: PoolConfig): boolean {
+function isInside({ allocatable }: PoolConfig, outer: PoolConfig): boolean {
   const families = [4, 6] as const;
-  const isAll = families.every((family) =>
-    runs(spaces[family]).every((run) => {
-      const shared = overlap(outer.spaces[family], run);
+  const isContained = families.every((family) =>
+    runs(allocatable[family]).every((run) => {
+      const shared = overlap(outer.allocatable[family], run);
       return shared.length === 1 && shared[0]?.first === run.first && shared[0].last === run.last;
     }),
   );
-  return isAll && families.some((family) => size(outer.spaces[family]) > size(spaces[family]));
+  return isContained && families.some((family) => size(outer.allocatable[family]) > size(allocatable[family]));
 }
 
-function comparePools(left: Ordered, right: Ordered): number {
-  const keys = [left, right].map(({ config, leaving, isKeptApart }) => [
-    Number(leaving),
+function comparePools(left: RankedPool, right: RankedPool): number {
+  const keys = [left, right].map(({ config, deleting, isCarveOut }) => [
+    Number(deleting),
     config.priority ?? Number.POSITIVE_INFINITY,
-    Number(!isKeptApart),
+    Number(!isCarveOut),
     Number(!isRestricted(config)),
   ]);
-  const at = [0, 1, 2, 3].find((index) => keys[0]?.[index] !== keys[1]?.[index]);
-  if (at !== undefined) return (keys[0]?.[at] ?? 0) < (keys[1]?.[at] ?? 0) ? -1 : 1;
+  const differing = [0, 1, 2, 3].find((index) => keys[0]?.[index] !== keys[1]?.[index]);
+  if (differing !== undefined) return (keys[0]?.[differing] ?? 0) < (keys[1]?.[differing] ?? 0) ? -1 : 1;
   return left.config.name < right.config.name ? -1 : 1;
 }
 
 /** Takes out what earlier pools have, and tells both sides. */
-function cutOut(
-  { config }: Ordered,
-  earlier: readonly { readonly entry: Ordered; readonly won: PoolProblem[] }[],
-): { readonly whole: Spaces; readonly problems: readonly PoolProblem[] } {
+function removeOverlaps(
+  { config }: RankedPool,
+  earlier: readonly { readonly entry: RankedPool; readonly overlapsWon: PoolProblem[] }[],
+): { readonly owned: AddressSets; readonly problems: readonly PoolProblem[] } {
   const problems: PoolProblem[] = [];
-  const cut = (family: Family): IntervalSet => {
-    let space = config.spaces[family];
-    for (const { entry, won } of earlier) {
-      const shared = sharedRuns(space, entry.config.spaces[family]);
+  const removeInFamily = (family: Family): IntervalSet => {
+    let space = config.allocatable[family];
+    for (const { entry, overlapsWon } of earlier) {
+      const shared = sharedRuns(space, entry.config.allocatable[family]);
       if (shared.length === 0) continue;
       space = shared.reduce(remove, space);
-      const text = rangesText(shared, family);
+      const text = formatRanges(shared, family);
       const { name } = entry.config;
       const message = `${text} is also in IPPool "${name}", which takes precedence. Remove it from one of the pools`;
       problems.push({ reason: "Overlap", message });
       const wonMessage = `${text} is also in IPPool "${config.name}". This pool takes precedence`;
-      won.push({ reason: "OverlapWon", message: wonMessage });
+      overlapsWon.push({ reason: "OverlapWon", message: wonMessage });
     }
     return space;
   };
-  return { whole: { 4: cut(4), 6: withoutRouters(cut(6)) }, problems };
+  return { owned: { 4: removeInFamily(4), 6: withoutAnycastAddresses(removeInFamily(6)) }, problems };
 }
 
-function rangesText(all: readonly Run[], family: Family): string {
-  const text = all.slice(0, NAMED_MAX).map((run) => formatRange({ family, ...run }));
-  return `${text.join(", ")}${all.length > NAMED_MAX ? ` and ${all.length - NAMED_MAX} more` : ""}`;
+function formatRanges(all: readonly Run[], family: Family): string {
+  const text = all.slice(0, MAX_RANGES_PER_MESSAGE).map((run) => formatRange({ family, ...run }));
+  return `${text.join(", ")}${all.length > MAX_RANGES_PER_MESSAGE ? ` and ${all.length - MAX_RANGES_PER_MESSAGE} more` : ""}`;
 }
 
-function skipNote({ leftOut, skipped }: Pick<ActivePool, "leftOut" | "skipped">): readonly PoolProblem[] {
+function reservedAddressProblems({
+  omittedDescriptions,
+  reserved,
+}: Pick<ActivePool, "omittedDescriptions" | "reserved">): readonly PoolProblem[] {
   // Those of routers are told already, whether or not a speaker has told their subnet.
-  const others = skipped.filter(({ ip }) => !isRouters(ip));
-  if (leftOut.length + others.length === 0) return [];
-  const named = others.slice(0, SKIPPED_NAMED_MAX).map(({ ip, what }) => `${formatIp(ip)} (${what})`);
-  const more = others.length > SKIPPED_NAMED_MAX ? ` and ${others.length - SKIPPED_NAMED_MAX} more` : "";
-  return [{ reason: "Skipped", message: `Not allocatable: ${[...leftOut, ...named].join(", ")}${more}` }];
+  const others = reserved.filter(({ ip }) => !isSubnetRouterAnycast(ip));
+  if (omittedDescriptions.length + others.length === 0) return [];
+  const named = others
+    .slice(0, MAX_RESERVED_PER_MESSAGE)
+    .map(({ ip, description }) => `${formatIp(ip)} (${description})`);
+  const more = others.length > MAX_RESERVED_PER_MESSAGE ? ` and ${others.length - MAX_RESERVED_PER_MESSAGE} more` : "";
+  return [{ reason: "Skipped", message: `Not allocatable: ${[...omittedDescriptions, ...named].join(", ")}${more}` }];
 }
 
-function less(space: IntervalSet, family: Family, skipped: readonly OffLimit[]): IntervalSet {
-  const values = skipped.filter(({ ip }) => ip.family === family);
+function withoutReserved(space: IntervalSet, family: Family, reserved: readonly ReservedAddress[]): IntervalSet {
+  const values = reserved.filter(({ ip }) => ip.family === family);
   return values.reduce((rest, { ip }) => remove(rest, { first: ip.value, last: ip.value }), space);
 }
 
@@ -246,6 +270,6 @@ function sharedRuns(left: IntervalSet, right: IntervalSet): readonly Run[] {
 
 /** Uid and generation alone do not tell: a store that went back counts the generations a second time. */
 function sameSpec(left: IPPool, right: IPPool): boolean {
-  const isNumbered = left.meta.generation === right.meta.generation && left.meta.generation > 0;
-  return left.meta.uid === right.meta.uid && isNumbered && JSON.stringify(left.raw) === JSON.stringify(right.raw);
+  const isSameGeneration = left.meta.generation === right.meta.generation && left.meta.generation > 0;
+  return left.meta.uid === right.meta.uid && isSameGeneration && JSON.stringify(left.raw) === JSON.stringify(right.raw);
 }

@@ -3,7 +3,7 @@
  * has the reason whenever somebody asks. It is changed in place and knows no clock: same calls, same answers.
  */
 
-export interface Fact {
+export interface Reminder {
   readonly reason: string;
   readonly message: string;
   /** When it is to be told (next), unless it stood here before: milliseconds of the monotonic clock. */
@@ -11,52 +11,54 @@ export interface Fact {
 }
 
 /** Half the life of an event. */
-export const REMIND_MS = 1_800_000;
+export const REMINDER_INTERVAL_MS = 1_800_000;
 /** In one sweep: all sweeps together stay below what the limit of events lets through. */
-const AT_ONCE_MAX = 40;
+const MAX_REMINDERS_PER_SWEEP = 40;
 
 export class Reminders {
   /** By the key of the object. BOUNDED by the Services and VirtualIPs with something to tell. */
-  readonly #standing = new Map<string, readonly Fact[]>();
+  readonly #byKey = new Map<string, readonly Reminder[]>();
 
   clear(): void {
-    this.#standing.clear();
+    this.#byKey.clear();
   }
 
   /** What is true of the object from now on; what was true before keeps its time. */
-  note(key: string, facts: readonly Fact[]): void {
-    const before = this.#standing.get(key);
-    if (facts.length === 0) {
-      if (before !== undefined) this.#standing.delete(key);
+  set(key: string, reminders: readonly Reminder[]): void {
+    const before = this.#byKey.get(key);
+    if (reminders.length === 0) {
+      if (before !== undefined) this.#byKey.delete(key);
       return;
     }
-    const kept = facts.map((fact) => before?.find((one) => saysSame(one, fact)) ?? fact);
-    this.#standing.set(key, kept);
+    const kept = reminders.map((reminder) => before?.find((existing) => isSameWarning(existing, reminder)) ?? reminder);
+    this.#byKey.set(key, kept);
   }
 
   /** Like `note` for all keys with this prefix at once: those that `byName` lacks have nothing to report. */
-  noteAll(prefix: string, byName: ReadonlyMap<string, readonly Fact[]>): void {
-    for (const key of this.#standing.keys()) {
-      if (key.startsWith(prefix) && !byName.has(key.slice(prefix.length))) this.#standing.delete(key);
+  replaceAll(prefix: string, byName: ReadonlyMap<string, readonly Reminder[]>): void {
+    for (const key of this.#byKey.keys()) {
+      if (key.startsWith(prefix) && !byName.has(key.slice(prefix.length))) this.#byKey.delete(key);
     }
-    for (const [name, facts] of byName) this.note(`${prefix}${name}`, facts);
+    for (const [name, reminders] of byName) this.set(`${prefix}${name}`, reminders);
   }
 
   /** What is to be told now; it comes again after REMIND_MS. */
-  due(nowMs: number): readonly { readonly key: string; readonly fact: Fact }[] {
-    const found: { key: string; fact: Fact }[] = [];
-    for (const [key, facts] of this.#standing) {
-      const late = facts.filter((fact) => fact.dueMs <= nowMs);
-      if (late.length === 0) continue;
-      found.push(...late.map((fact) => ({ key, fact })));
-      const next = facts.map((fact) => (late.includes(fact) ? { ...fact, dueMs: nowMs + REMIND_MS } : fact));
-      this.#standing.set(key, next);
-      if (found.length >= AT_ONCE_MAX) break;
+  takeDue(nowMs: number): readonly { readonly key: string; readonly reminder: Reminder }[] {
+    const found: { key: string; reminder: Reminder }[] = [];
+    for (const [key, reminders] of this.#byKey) {
+      const overdue = reminders.filter((reminder) => reminder.dueMs <= nowMs);
+      if (overdue.length === 0) continue;
+      found.push(...overdue.map((reminder) => ({ key, reminder })));
+      const next = reminders.map((reminder) =>
+        overdue.includes(reminder) ? { ...reminder, dueMs: nowMs + REMINDER_INTERVAL_MS } : reminder,
+      );
+      this.#byKey.set(key, next);
+      if (found.length >= MAX_REMINDERS_PER_SWEEP) break;
     }
     return found;
   }
 }
 
-function saysSame(left: Fact, right: Fact): boolean {
+function isSameWarning(left: Reminder, right: Reminder): boolean {
   return left.reason === right.reason && left.message === right.message;
 }

@@ -4,35 +4,35 @@
  */
 import { asText, fields, type Json, type JsonObject } from "../../lib/model/decode.ts";
 import { parseService, type Service } from "../../lib/model/service.ts";
-import { bounded, byteLength } from "../../lib/model/text.ts";
-import { IPS_SOURCES, POOL_SOURCES, RENUMBER_ANNOTATION, SHARING_SOURCES } from "./requests.ts";
-import { mayBeMeant } from "./unread-annotations.ts";
+import { byteLength, truncateToBytes } from "../../lib/model/text.ts";
+import { IPS_ANNOTATIONS, POOL_ANNOTATIONS, RENUMBER_ANNOTATION, SHARING_ANNOTATIONS } from "./requests.ts";
+import { mayBeMeantForBerth } from "./unread-annotations.ts";
 
-const READ = [...POOL_SOURCES, ...IPS_SOURCES, RENUMBER_ANNOTATION, ...SHARING_SOURCES];
+const SUPPORTED_ANNOTATIONS = [...POOL_ANNOTATIONS, ...IPS_ANNOTATIONS, RENUMBER_ANNOTATION, ...SHARING_ANNOTATIONS];
 /** Others; a message names as many. */
-const OTHERS_MAX = 4;
+const MAX_UNSUPPORTED_ANNOTATIONS = 4;
 /** Of all values together, in the order above: some thirty names of pools, and addresses. */
-const VALUES_MAX_BYTES = 4_096;
+const MAX_TOTAL_VALUE_BYTES = 4_096;
 
 export function parseNarrowService(raw: Json): Service | undefined {
   const object = fields(raw);
   const metadata = fields(object["metadata"]);
-  const annotations = narrowed(fields(metadata["annotations"]));
+  const annotations = filterAnnotations(fields(metadata["annotations"]));
   return parseService({ ...object, metadata: { ...metadata, annotations } });
 }
 
-function narrowed(all: JsonObject): JsonObject {
-  const others: string[] = [];
+function filterAnnotations(all: JsonObject): JsonObject {
+  const unsupported: string[] = [];
   for (const name of Object.keys(all)) {
-    if (others.length === OTHERS_MAX) break;
-    if (!READ.includes(name) && mayBeMeant(name)) others.push(name);
+    if (unsupported.length === MAX_UNSUPPORTED_ANNOTATIONS) break;
+    if (!SUPPORTED_ANNOTATIONS.includes(name) && mayBeMeantForBerth(name)) unsupported.push(name);
   }
-  let restBytes = VALUES_MAX_BYTES;
-  const kept = [...READ, ...others].flatMap((name) => {
+  let remainingBytes = MAX_TOTAL_VALUE_BYTES;
+  const kept = [...SUPPORTED_ANNOTATIONS, ...unsupported].flatMap((name) => {
     const text = asText(all[name]);
     if (text === undefined) return [];
-    const value = bounded(text, restBytes);
-    restBytes = Math.max(0, restBytes - byteLength(value));
+    const value = truncateToBytes(text, remainingBytes);
+    remainingBytes = Math.max(0, remainingBytes - byteLength(value));
     return [[name, value] as const];
   });
   return Object.fromEntries(kept);

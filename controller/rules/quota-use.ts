@@ -3,39 +3,39 @@
  * until the VirtualIP says so or the write has failed: an address that is made, others that are joined, one that another pool takes over.
  */
 import type { VirtualIPSpec } from "../../lib/model/virtual-ip.ts";
-import type { Ledger, PendingVip } from "../books/ledger.ts";
+import type { Allocations, PendingVip } from "../books/ledger.ts";
 
-export function quotaUse(ledger: Ledger, pool: string, namespace: string): number {
+export function quotaUsage(allocations: Allocations, pool: string, namespace: string): number {
   const names = new Set<string>();
-  for (const all of ledger.pending.values()) {
-    for (const one of all) {
-      const isNew = one.pool === pool && one.namespaces.has(namespace) && !isCounted(ledger, one, namespace);
-      if (isNew) names.add(one.name);
+  for (const writes of allocations.pendingWrites.values()) {
+    for (const write of writes) {
+      const isNew = write.pool === pool && write.namespaces.has(namespace) && !isCounted(allocations, write, namespace);
+      if (isNew) names.add(write.name);
     }
   }
-  return (ledger.uses.get(pool)?.byNamespace.get(namespace) ?? 0) + names.size;
+  return (allocations.poolUsage.get(pool)?.byNamespace.get(namespace) ?? 0) + names.size;
 }
 
 /** The pass of this Service is about to write these VirtualIPs; call `endPending` when it is over. */
-export function notePending(
-  ledger: Ledger,
+export function beginPendingWrites(
+  allocations: Allocations,
   key: string,
   writes: readonly { readonly name: string; readonly spec: VirtualIPSpec }[],
 ): void {
   const pending = writes.map(({ name, spec }): PendingVip => {
-    return { name, pool: spec.pool, namespaces: new Set(spec.services.map((one) => one.namespace)) };
+    return { name, pool: spec.pool, namespaces: new Set(spec.services.map((entry) => entry.namespace)) };
   });
-  if (pending.length > 0) ledger.pending.set(key, pending);
+  if (pending.length > 0) allocations.pendingWrites.set(key, pending);
 }
 
 /** True if something of it did not come about: there is room in a quota again. */
-export function endPending(ledger: Ledger, key: string): boolean {
-  const pending = ledger.pending.get(key) ?? [];
-  ledger.pending.delete(key);
-  return pending.some((one) => [...one.namespaces].some((namespace) => !isCounted(ledger, one, namespace)));
+export function endPendingWrites(allocations: Allocations, key: string): boolean {
+  const pending = allocations.pendingWrites.get(key) ?? [];
+  allocations.pendingWrites.delete(key);
+  return pending.some((write) => [...write.namespaces].some((namespace) => !isCounted(allocations, write, namespace)));
 }
 
-function isCounted({ vips }: Ledger, { name, pool }: PendingVip, namespace: string): boolean {
+function isCounted({ vips }: Allocations, { name, pool }: PendingVip, namespace: string): boolean {
   const vip = vips.get(name);
-  return vip?.pool === pool && vip.services.some((one) => one.namespace === namespace);
+  return vip?.pool === pool && vip.services.some((entry) => entry.namespace === namespace);
 }

@@ -1,9 +1,9 @@
 /** What a Service asks for by annotation or field. MetalLB's annotations mean what they mean there. */
 import { type Family, formatIp, type Ip, isUsable, sameIp } from "../../lib/address/ip.ts";
-import { parseAddresses, typedNames } from "../../lib/address/typed.ts";
+import { parseAddresses, splitList } from "../../lib/address/typed.ts";
 import type { Labels } from "../../lib/model/meta.ts";
 import type { Service } from "../../lib/model/service.ts";
-import { RENUMBER_MAX } from "../../lib/model/virtual-ip.ts";
+import { RENUMBER_MAX_LENGTH } from "../../lib/model/virtual-ip.ts";
 import { fail, ok, type Result } from "../../lib/runtime/result.ts";
 
 /** One pool by name, or several, the first choice first; whatever their autoAssign. */
@@ -16,16 +16,16 @@ export const RENUMBER_ANNOTATION = "berth.dev/renumber";
 /** Services with the same text may have one address together. */
 export const SHARING_ANNOTATION = "berth.dev/sharing-key";
 
-export const SHARING_SOURCES = [
+export const SHARING_ANNOTATIONS = [
   SHARING_ANNOTATION,
   "metallb.io/allow-shared-ip",
   "metallb.universe.tf/allow-shared-ip",
 ];
-export const POOL_SOURCES = [POOL_ANNOTATION, "metallb.io/address-pool", "metallb.universe.tf/address-pool"];
-export const IPS_SOURCES = [IPS_ANNOTATION, "metallb.io/loadBalancerIPs", "metallb.universe.tf/loadBalancerIPs"];
-const SHARING_KEY_MAX = 253;
+export const POOL_ANNOTATIONS = [POOL_ANNOTATION, "metallb.io/address-pool", "metallb.universe.tf/address-pool"];
+export const IPS_ANNOTATIONS = [IPS_ANNOTATION, "metallb.io/loadBalancerIPs", "metallb.universe.tf/loadBalancerIPs"];
+const MAX_SHARING_KEY_LENGTH = 253;
 /** BOUNDED: the list is walked at every pass. */
-const POOLS_MAX = 32;
+const MAX_REQUESTED_POOLS = 32;
 
 export interface AddressRequest {
   /** In the order in which they are tried; undefined: any pool that gives without being asked. */
@@ -55,9 +55,9 @@ export function parseRequest(service: Service): Result<AddressRequest> {
   const pools = parsePools(annotations);
   if (!pools.ok) return pools;
   const renumber = annotations[RENUMBER_ANNOTATION]?.trim() ?? "";
-  if (renumber.length > RENUMBER_MAX) {
+  if (renumber.length > RENUMBER_MAX_LENGTH) {
     return fail(
-      `annotation ${RENUMBER_ANNOTATION} must be no more than ${RENUMBER_MAX} characters. Use any short value`,
+      `annotation ${RENUMBER_ANNOTATION} must be no more than ${RENUMBER_MAX_LENGTH} characters. Use any short value`,
     );
   }
   const sharingKey = parseSharingKey(annotations);
@@ -66,25 +66,25 @@ export function parseRequest(service: Service): Result<AddressRequest> {
 }
 
 /** Whether the Service requests a specific address in this family, which `berth.dev/renumber` cannot change. */
-export function asksByName(service: Service, family: Family): boolean {
+export function requestsSpecificAddress(service: Service, family: Family): boolean {
   const request = parseRequest(service);
   return request.ok && request.value.ips.has(family);
 }
 
 /** The pools that the Service names; none if it names none, undefined if what it says cannot be read. */
-export function askedPools({ meta }: Service): readonly string[] | undefined {
+export function requestedPoolsOf({ meta }: Service): readonly string[] | undefined {
   const pools = parsePools(meta.annotations);
   return pools.ok ? (pools.value ?? []) : undefined;
 }
 
 /** The sharing key by itself, "" for none: it counts also while the rest of the request cannot be read. Undefined if it cannot be read either. */
-export function askedKey({ meta }: Service): string | undefined {
+export function sharingKeyOf({ meta }: Service): string | undefined {
   const key = parseSharingKey(meta.annotations);
   return key.ok ? key.value : undefined;
 }
 
 export function parseSharingKey(annotations: Labels): Result<string> {
-  const [first, ...more] = present(annotations, SHARING_SOURCES);
+  const [first, ...more] = findAnnotations(annotations, SHARING_ANNOTATIONS);
   if (first === undefined) return ok("");
   const other = more.find(({ text }) => text !== first.text);
   if (other !== undefined) {
@@ -92,31 +92,31 @@ export function parseSharingKey(annotations: Labels): Result<string> {
       `annotation ${first.source} sets sharing key "${first.text}", but ${other.source} sets "${other.text}". Remove one`,
     );
   }
-  if (first.text.length <= SHARING_KEY_MAX) return ok(first.text);
-  return fail(`annotation ${first.source} must be no more than ${SHARING_KEY_MAX} characters`);
+  if (first.text.length <= MAX_SHARING_KEY_LENGTH) return ok(first.text);
+  return fail(`annotation ${first.source} must be no more than ${MAX_SHARING_KEY_LENGTH} characters`);
 }
 
-interface Asked {
+interface RequestedIp {
   readonly ip: Ip;
   readonly source: string;
 }
 
 function parseIps(service: Service): Result<ReadonlyMap<Family, Ip>> {
-  const asked: Asked[] = [];
-  const texts = present(service.meta.annotations, IPS_SOURCES);
+  const requested: RequestedIp[] = [];
+  const texts = findAnnotations(service.meta.annotations, IPS_ANNOTATIONS);
   if (service.loadBalancerIP !== "") texts.push({ source: "spec.loadBalancerIP", text: service.loadBalancerIP });
   for (const { source, text } of texts) {
     const list = parseList(source, text);
     if (!list.ok) return list;
-    asked.push(...list.value.map((ip) => ({ ip, source })));
+    requested.push(...list.value.map((ip) => ({ ip, source })));
   }
   const ips = new Map<Family, Ip>();
-  for (const { ip, source } of asked) {
-    const before = asked.find((one) => one.ip.family === ip.family);
-    if (before !== undefined && !sameIp(before.ip, ip)) {
-      const sources = before.source === source ? source : `${before.source} and ${source}`;
+  for (const { ip, source } of requested) {
+    const first = requested.find((other) => other.ip.family === ip.family);
+    if (first !== undefined && !sameIp(first.ip, ip)) {
+      const sources = first.source === source ? source : `${first.source} and ${source}`;
       return fail(
-        `both ${formatIp(before.ip)} and ${formatIp(ip)} are requested (${sources}). Request at most one address per IP family`,
+        `both ${formatIp(first.ip)} and ${formatIp(ip)} are requested (${sources}). Request at most one address per IP family`,
       );
     }
     if (!familiesOf(service).includes(ip.family)) {
@@ -130,22 +130,23 @@ function parseIps(service: Service): Result<ReadonlyMap<Family, Ip>> {
 }
 
 function parsePools(annotations: Labels): Result<readonly string[] | undefined> {
-  const [first, ...more] = present(annotations, POOL_SOURCES);
+  const [first, ...more] = findAnnotations(annotations, POOL_ANNOTATIONS);
   if (first === undefined) return ok(undefined);
-  const pools = [...new Set(typedNames(first.text))];
-  const other = more.find(({ text }) => typedNames(text).join() !== typedNames(first.text).join());
+  const pools = [...new Set(splitList(first.text))];
+  const other = more.find(({ text }) => splitList(text).join() !== splitList(first.text).join());
   if (other !== undefined) {
     return fail(
       `annotation ${first.source} requests pool "${first.text}", but ${other.source} requests "${other.text}". Remove one`,
     );
   }
   if (pools.length === 0) return fail(`annotation ${first.source} is empty. Specify a pool, or remove the annotation`);
-  if (pools.length > POOLS_MAX) return fail(`annotation ${first.source} must list no more than ${POOLS_MAX} pools`);
+  if (pools.length > MAX_REQUESTED_POOLS)
+    return fail(`annotation ${first.source} must list no more than ${MAX_REQUESTED_POOLS} pools`);
   return ok(pools);
 }
 
 /** Berth's own annotation counts also when it is empty, which is a mistake to be told; MetalLB takes an empty one for none. */
-function present(annotations: Labels, sources: readonly string[]): { source: string; text: string }[] {
+function findAnnotations(annotations: Labels, sources: readonly string[]): { source: string; text: string }[] {
   return sources.flatMap((source, index) => {
     const text = annotations[source];
     return text === undefined || (index > 0 && text.trim() === "") ? [] : [{ source, text: text.trim() }];
@@ -153,20 +154,20 @@ function present(annotations: Labels, sources: readonly string[]): { source: str
 }
 
 /** An IPv4 address that is written in IPv6 form (RFC 4291 section 2.5.5.2), as MetalLB reads it. */
-function unmapped(ip: Ip): Ip {
+function unmapIpv4(ip: Ip): Ip {
   return ip.family === 6 && ip.value >> 32n === 0xffffn ? { family: 4, value: ip.value & 0xffff_ffffn } : ip;
 }
 
 function parseList(source: string, text: string): Result<readonly Ip[]> {
-  const named = source.startsWith("spec.") ? source : `annotation ${source}`;
+  const label = source.startsWith("spec.") ? source : `annotation ${source}`;
   const list = parseAddresses(text);
-  if (!list.ok) return fail(`${named}: ${list.reason}`);
-  const ips = list.value.filter((ip) => !isAny(ip)).map(unmapped);
-  const unusable = ips.map(isUsable).find((one) => !one.ok);
-  return unusable?.ok === false ? fail(`${named}: ${unusable.reason} and cannot be assigned to a Service`) : ok(ips);
+  if (!list.ok) return fail(`${label}: ${list.reason}`);
+  const ips = list.value.filter((ip) => !isUnspecified(ip)).map(unmapIpv4);
+  const unusable = ips.map(isUsable).find((result) => !result.ok);
+  return unusable?.ok === false ? fail(`${label}: ${unusable.reason} and cannot be assigned to a Service`) : ok(ips);
 }
 
 /** 0.0.0.0 or ::, which stand for "any address" in kube-vip (there DHCP gives it) and are in Services that come from it. */
-export function isAny({ value }: Ip): boolean {
+export function isUnspecified({ value }: Ip): boolean {
   return value === 0n;
 }

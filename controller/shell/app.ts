@@ -6,10 +6,10 @@ import { assertNever } from "../../lib/runtime/errors.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { Random } from "../../lib/runtime/random.ts";
 import { type Scheduler, systemScheduler } from "../../lib/runtime/scheduler.ts";
-import { createLeader, LEADER_LEASE, type Leader, type LeaderNews } from "../leader/leader-loop.ts";
+import { createLeader, LEADER_LEASE, type Leader, type LeaderEvent } from "../leader/leader-loop.ts";
 import { Controller } from "./controller.ts";
 import type { Page, PageSource } from "./page.ts";
-import { createWarnings } from "./warnings.ts";
+import { createWarningSender } from "./warnings.ts";
 import { createWatches, type Watches } from "./watches.ts";
 
 export interface AppOptions {
@@ -31,7 +31,7 @@ export interface AppOptions {
   readonly startPage?: ((source: PageSource) => Page) | undefined;
 }
 
-const SWEEP_MS = 10_000;
+const SWEEP_INTERVAL_MS = 10_000;
 
 export class App {
   readonly #options: AppOptions;
@@ -63,11 +63,11 @@ export class App {
       onServiceCidr: () => this.#controller.onServiceCidr(),
       onSynced: () => {
         this.#page?.onSynced();
-        this.#workIfDue();
+        this.#startWorkingIfReady();
       },
     };
-    const isShown = options.startPage !== undefined;
-    this.#watches = createWatches(api, options.namespace, handlers, { clock, random, log }, isShown);
+    const isPageEnabled = options.startPage !== undefined;
+    this.#watches = createWatches(api, options.namespace, handlers, { clock, random, log }, isPageEnabled);
     this.#loop = createLoop({
       name: "controller",
       concurrency: options.concurrency,
@@ -81,8 +81,8 @@ export class App {
       namespace: options.namespace,
       name: LEADER_LEASE,
       identity: options.identity,
-      onNews: (news) => this.#onNews(news),
-      annotations: () => this.#controller.leaseNotes(options.probeFreeAddresses),
+      onEvent: (event) => this.#onLeaderEvent(event),
+      annotations: () => this.#controller.leaseAnnotations(options.probeFreeAddresses),
       clock,
       random,
       log,
@@ -93,19 +93,24 @@ export class App {
       enqueue: (key) => this.#loop.add(key),
       clock,
       isLeader: () => this.#leader.isLeading(),
-      warn: createWarnings({ api, clock, log, instance: options.podName || options.identity }),
+      warn: createWarningSender({ api, clock, log, instance: options.podName || options.identity }),
       log,
       classLess: options.classLess,
       namespace: options.namespace,
     });
-    this.#page = options.startPage?.({ watches: this.#watches, seen: () => this.#leader.seen, clock, log });
+    this.#page = options.startPage?.({
+      watches: this.#watches,
+      observedLease: () => this.#leader.observed,
+      clock,
+      log,
+    });
   }
 
   start(): void {
     this.#watches.start();
     this.#loop.start();
     this.#leader.start();
-    this.#sweepLater();
+    this.#scheduleSweep();
   }
 
   /** Finishes what is under way, then gives up the Lease so that the other controller takes over at once. */
@@ -120,25 +125,25 @@ export class App {
 
   /** Why this process could not take over now; undefined when it could. */
   notReady(): string | undefined {
-    const late = this.#watches.missing();
-    return late.length === 0 ? undefined : `waiting for caches to sync: ${late.join(", ")}`;
+    const missing = this.#watches.missing();
+    return missing.length === 0 ? undefined : `waiting for caches to sync: ${missing.join(", ")}`;
   }
 
-  #onNews(news: LeaderNews): void {
-    switch (news.type) {
+  #onLeaderEvent(event: LeaderEvent): void {
+    switch (event.type) {
       case "leading":
         this.#elected = true;
-        this.#workIfDue();
+        this.#startWorkingIfReady();
         return;
       case "not-leading":
         this.#elected = false;
         this.#stopWorking();
         return;
       case "rollback":
-        this.#controller.rolledBack();
+        this.#controller.onEtcdRestored();
         this.#watches.relist();
         return;
-      case "pulse":
+      case "api-responded":
         // The API server answers (every two seconds): a list that waits out a long back-off need not. After a restart of
         // the API server the first retries fail as well, so once is not enough.
         this.#watches.retryNow();
@@ -147,11 +152,11 @@ export class App {
       case "ended":
         return;
       default:
-        assertNever(news);
+        assertNever(event);
     }
   }
 
-  #workIfDue(): void {
+  #startWorkingIfReady(): void {
     if (!this.#elected || this.#working || this.notReady() !== undefined) return;
     this.#working = true;
     this.#options.log.info(
@@ -167,11 +172,11 @@ export class App {
     this.#controller.end();
   }
 
-  #sweepLater(): void {
+  #scheduleSweep(): void {
     const scheduler = this.#options.scheduler ?? systemScheduler;
-    scheduler.after(SWEEP_MS, () => {
+    scheduler.after(SWEEP_INTERVAL_MS, () => {
       this.#controller.sweep();
-      this.#sweepLater();
+      this.#scheduleSweep();
     });
   }
 }

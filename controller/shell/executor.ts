@@ -3,8 +3,8 @@ import type { KubeApi } from "../../lib/kube/api.ts";
 import type { Service } from "../../lib/model/service.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { assertNever, BerthError } from "../../lib/runtime/errors.ts";
-import { taken, writes } from "../metrics.ts";
-import type { Effect, Version } from "../plan/effects.ts";
+import { addressCollisions, writes } from "../metrics.ts";
+import type { Effect, ObjectVersion } from "../plan/effects.ts";
 import { createVip, deleteVip, readService, readVip, updateVip, writeService } from "./writes.ts";
 
 export interface ExecutorDeps {
@@ -16,75 +16,75 @@ export interface ExecutorDeps {
   /** The store went back since the plan was made: what its first writes gave may be another's by now. */
   isOutdated(): boolean;
   /** What a write or read has shown, to be believed before the watch delivers it. */
-  saw(object: Seen): void;
+  observe(object: Observation): void;
   warn(service: Service, reason: string, message: string): void;
   /** Its status was written. */
-  told(service: Service): void;
+  onStatusWritten(service: Service): void;
   /** Its VirtualIP was deleted. The address is free when the watch says so. */
-  released(address: string): void;
+  onAddressReleased(address: string): void;
 }
 
-export type Seen =
+export type Observation =
   | { readonly type: "service"; readonly key: string; readonly service: Service | undefined }
   | { readonly type: "vip"; readonly name: string; readonly vip: VirtualIP | undefined };
 
 /** "again": the API server knows better than the plan; what it knows was reported, so plan anew. */
-export type PassEnd = "done" | "again" | "not-leader";
+export type ExecutionResult = "done" | "replan" | "not-leader";
 
 /** Runs until an effect fails. Rejects with the error of the API call where planning again at once would not help. */
-export async function execute(
+export async function executePlan(
   deps: ExecutorDeps,
   key: string,
   service: Service | undefined,
   effects: readonly Effect[],
-): Promise<PassEnd> {
+): Promise<ExecutionResult> {
   let current = service;
   for (const effect of effects) {
     if (!deps.isLeader()) return "not-leader";
-    if (deps.isOutdated()) return "again";
+    if (deps.isOutdated()) return "replan";
     if (effect.type === "warn") {
       if (current !== undefined) deps.warn(current, effect.reason, effect.message);
       continue;
     }
-    const step = await counted(effect.type, () => perform(deps, key, current, effect));
-    if (step === "again") return "again";
-    if (step !== "done") current = step;
+    const result = await withWriteMetric(effect.type, () => executeEffect(deps, key, current, effect));
+    if (result === "replan") return "replan";
+    if (result !== "done") current = result;
   }
   return "done";
 }
 
-type Step = "done" | "again" | Service;
+type EffectResult = "done" | "replan" | Service;
 
-async function perform(
+async function executeEffect(
   deps: ExecutorDeps,
   key: string,
   current: Service | undefined,
   effect: Exclude<Effect, { type: "warn" }>,
-): Promise<Step> {
-  const { api, saw } = deps;
+): Promise<EffectResult> {
+  const { api, observe } = deps;
   switch (effect.type) {
     case "create-vip":
-      return orTaken(deps, effect.name, async () => {
-        saw({ type: "vip", name: effect.name, vip: await createVip(api, effect.name, effect.spec) });
+      return replanIfVipExists(deps, effect.name, async () => {
+        observe({ type: "vip", name: effect.name, vip: await createVip(api, effect.name, effect.spec) });
       });
     case "update-vip":
-      return orMoved(deps, effect, async () => {
-        saw({ type: "vip", name: effect.name, vip: await updateVip(api, effect, effect.spec) });
+      return replanIfVipChanged(deps, effect, async () => {
+        observe({ type: "vip", name: effect.name, vip: await updateVip(api, effect, effect.spec) });
       });
     case "delete-vip":
-      return orMoved(deps, effect, async () => {
+      return replanIfVipChanged(deps, effect, async () => {
         await deleteVip(api, effect);
-        deps.released(effect.address);
+        deps.onAddressReleased(effect.address);
       });
     case "confirm-service":
-      return confirm(deps, key, current);
+      return confirmService(deps, key, current);
     case "write-service": {
       if (current === undefined) throw new BerthError("internal", `cannot update Service ${key}: not found`);
       const target = current;
-      return orReread(deps, key, async () => {
+      return replanIfServiceChanged(deps, key, async () => {
         const written = await writeService(api, target, effect, deps.nowText());
-        saw({ type: "service", key, service: written });
-        deps.told(written);
+        observe({ type: "service", key, service: written });
+        deps.onStatusWritten(written);
         return written;
       });
     }
@@ -94,15 +94,15 @@ async function perform(
 }
 
 /** 409 on creation: the address belongs to somebody, who is read so that the next plan knows. */
-async function orTaken(deps: ExecutorDeps, name: string, create: () => Promise<void>): Promise<Step> {
+async function replanIfVipExists(deps: ExecutorDeps, name: string, create: () => Promise<void>): Promise<EffectResult> {
   try {
     await create();
     return "done";
   } catch (thrown) {
     if (BerthError.from(thrown).code !== "conflict") throw thrown;
-    taken.inc({});
-    deps.saw({ type: "vip", name, vip: await readVip(deps.api, name) });
-    return "again";
+    addressCollisions.inc({});
+    deps.observe({ type: "vip", name, vip: await readVip(deps.api, name) });
+    return "replan";
   }
 }
 
@@ -110,7 +110,11 @@ async function orTaken(deps: ExecutorDeps, name: string, create: () => Promise<v
  * The VirtualIP changed or went since the snapshot: it is read again and the plan thrown away. A JSON patch whose test fails
  * is answered 422, as is a spec that the API server refuses; whether it was the former, the version tells.
  */
-async function orMoved(deps: ExecutorDeps, effect: Version, write: () => Promise<void>): Promise<Step> {
+async function replanIfVipChanged(
+  deps: ExecutorDeps,
+  effect: ObjectVersion,
+  write: () => Promise<void>,
+): Promise<EffectResult> {
   try {
     await write();
     return "done";
@@ -119,42 +123,46 @@ async function orMoved(deps: ExecutorDeps, effect: Version, write: () => Promise
     if (code !== "conflict" && code !== "not-found" && code !== "api-refused") throw thrown;
     const vip = await readVip(deps.api, effect.name);
     if (vip?.meta.uid === effect.uid && vip.meta.resourceVersion === effect.resourceVersion) throw thrown;
-    deps.saw({ type: "vip", name: effect.name, vip });
-    return "again";
+    deps.observe({ type: "vip", name: effect.name, vip });
+    return "replan";
   }
 }
 
 /** The Service changed or went since the snapshot: it is read again and the plan thrown away. */
-async function orReread(deps: ExecutorDeps, key: string, write: () => Promise<Service>): Promise<Step> {
+async function replanIfServiceChanged(
+  deps: ExecutorDeps,
+  key: string,
+  write: () => Promise<Service>,
+): Promise<EffectResult> {
   try {
     return await write();
   } catch (thrown) {
     const { code } = BerthError.from(thrown);
     if (code !== "conflict" && code !== "not-found") throw thrown;
-    deps.saw({ type: "service", key, service: await readService(deps.api, nameOf(key)) });
-    return "again";
+    deps.observe({ type: "service", key, service: await readService(deps.api, splitKey(key)) });
+    return "replan";
   }
 }
 
-async function confirm(deps: ExecutorDeps, key: string, expected: Service | undefined): Promise<Step> {
-  const found = await readService(deps.api, nameOf(key));
+async function confirmService(deps: ExecutorDeps, key: string, expected: Service | undefined): Promise<EffectResult> {
+  const found = await readService(deps.api, splitKey(key));
   if (found?.meta.resourceVersion === expected?.meta.resourceVersion) return "done";
-  deps.saw({ type: "service", key, service: found });
-  return "again";
+  deps.observe({ type: "service", key, service: found });
+  return "replan";
 }
 
-async function counted(write: string, run: () => Promise<Step>): Promise<Step> {
+async function withWriteMetric(write: string, run: () => Promise<EffectResult>): Promise<EffectResult> {
   try {
-    const step = await run();
-    writes.inc({ write, result: step === "again" ? "refused" : "ok" });
-    return step;
+    const result = await run();
+    writes.inc({ write, result: result === "replan" ? "refused" : "ok" });
+    return result;
   } catch (thrown) {
     writes.inc({ write, result: BerthError.from(thrown).code });
     throw thrown;
   }
 }
 
-function nameOf(key: string): { readonly namespace: string; readonly name: string } {
+function splitKey(key: string): { readonly namespace: string; readonly name: string } {
   const [namespace = "", name = ""] = key.split("/");
   return { namespace, name };
 }

@@ -3,57 +3,63 @@ import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
 import { parseMeta } from "../../lib/model/decode.ts";
 import { speakerLeaseName } from "../../lib/model/speaker-lease.ts";
-import { HOLDER_CHECK_MS, type HolderFinding, judgeHolder, type LeaseReads, noteRead } from "../plan/vip-release.ts";
-import { unlessMissing } from "./writes.ts";
+import {
+  evaluateHolder,
+  HOLDER_CHECK_MS,
+  type HolderStatus,
+  type LeaseReads,
+  recordLeaseRead,
+} from "../plan/vip-release.ts";
+import { ignoreNotFound } from "./writes.ts";
 
-export interface Holders {
+export interface HolderChecker {
   /** What is known of this node now; asks the API server if the last answer is older than HOLDER_CHECK_MS. */
-  look(node: string, now: number): Promise<HolderFinding>;
+  check(node: string, now: number): Promise<HolderStatus>;
   /** Forgets nodes that nobody has asked about for a minute. */
   expire(now: number): void;
 }
 
-const FORGET_MS = 60_000;
+const CACHE_TTL_MS = 60_000;
 
-interface Look {
+interface CachedCheck {
   readonly reads: LeaseReads | undefined;
-  readonly askedMs: number;
-  readonly finding: Promise<HolderFinding>;
+  readonly checkedMs: number;
+  readonly status: Promise<HolderStatus>;
 }
 
-export function createHolders(api: KubeApi, namespace: string, clock: { monotonicMs(): number }): Holders {
+export function createHolderChecker(api: KubeApi, namespace: string, clock: { monotonicMs(): number }): HolderChecker {
   /** By node. BOUNDED by the nodes that hold an address which is being deleted. */
-  const entries = new Map<string, Look>();
+  const entries = new Map<string, CachedCheck>();
 
-  async function ask(
+  async function readHolder(
     node: string,
     before: LeaseReads | undefined,
-  ): Promise<{ finding: HolderFinding; reads: LeaseReads | undefined }> {
-    const found = await unlessMissing(api.get(apiPath("v1", "nodes", { name: node })));
-    if (found === undefined) return { finding: judgeHolder(false, before), reads: before };
+  ): Promise<{ status: HolderStatus; reads: LeaseReads | undefined }> {
+    const nodeObject = await ignoreNotFound(api.get(apiPath("v1", "nodes", { name: node })));
+    if (nodeObject === undefined) return { status: evaluateHolder(false, before), reads: before };
     const path = apiPath("coordination.k8s.io/v1", "leases", { namespace, name: speakerLeaseName(node) });
-    const lease = await unlessMissing(api.get(path));
+    const lease = await ignoreNotFound(api.get(path));
     const version = lease === undefined ? "" : (parseMeta(lease)?.resourceVersion ?? "");
-    const reads = noteRead(before, version, clock.monotonicMs());
-    return { finding: judgeHolder(true, reads), reads };
+    const reads = recordLeaseRead(before, version, clock.monotonicMs());
+    return { status: evaluateHolder(true, reads), reads };
   }
 
   return {
-    look(node, now) {
-      const known = entries.get(node);
+    check(node, now) {
+      const cached = entries.get(node);
       // A little less than the period, so that a caller that comes back after exactly that long gets a new answer.
-      if (known !== undefined && now - known.askedMs < HOLDER_CHECK_MS - 100) return known.finding;
-      const answer = ask(node, known?.reads);
-      const finding = answer.then((one) => one.finding);
-      entries.set(node, { reads: known?.reads, askedMs: now, finding });
-      answer.then(
-        ({ reads }) => entries.set(node, { reads, askedMs: now, finding }),
+      if (cached !== undefined && now - cached.checkedMs < HOLDER_CHECK_MS - 100) return cached.status;
+      const reading = readHolder(node, cached?.reads);
+      const status = reading.then((result) => result.status);
+      entries.set(node, { reads: cached?.reads, checkedMs: now, status });
+      reading.then(
+        ({ reads }) => entries.set(node, { reads, checkedMs: now, status }),
         () => entries.delete(node),
       );
-      return finding;
+      return status;
     },
     expire(now) {
-      for (const [node, entry] of entries) if (now - entry.askedMs >= FORGET_MS) entries.delete(node);
+      for (const [node, entry] of entries) if (now - entry.checkedMs >= CACHE_TTL_MS) entries.delete(node);
     },
   };
 }

@@ -7,15 +7,15 @@ import type { Leader } from "../leader/leader-loop.ts";
 import { Browser } from "../view/browser.ts";
 import { DOCUMENT } from "../view/document.ts";
 import { MoveFinder } from "../view/moves.ts";
-import { MOVES_MAX, type PageState, pageState, type TimedMove } from "../view/page-state.ts";
+import { buildPageState, MAX_MOVES, type PageState, type TimedMove } from "../view/page-state.ts";
 import { STYLE } from "../view/style.ts";
 import { PAGE_PORT } from "../view/view.ts";
-import { worldOf } from "./cluster-state.ts";
+import { buildPlanContext } from "./cluster-state.ts";
 import type { Watches } from "./watches.ts";
 
 export interface PageSource {
   readonly watches: Watches;
-  readonly seen: () => Leader["seen"];
+  readonly observedLease: () => Leader["observed"];
   readonly clock: Clock;
   readonly log: Logger;
   /** 0 lets the kernel choose. */
@@ -45,7 +45,7 @@ const HEADERS = {
   "cache-control": "no-store",
 };
 /** An address or localhost. Any other name may be another site's, which points it here to read along. */
-const OWN_HOST = /^(localhost|[\d.]+|\[[\da-f:.]+\])(:\d+)?$/i;
+const ALLOWED_HOST = /^(localhost|[\d.]+|\[[\da-f:.]+\])(:\d+)?$/i;
 
 /** A port that cannot be had is logged: the controller has other work. */
 export function startPage(source: PageSource): Page {
@@ -55,7 +55,7 @@ export function startPage(source: PageSource): Page {
   let moves: readonly TimedMove[] = [];
   const server = createServer((request, response) => {
     try {
-      answer(request, response, () => stateOf(source, moves));
+      handleRequest(request, response, () => currentPageState(source, moves));
     } catch (thrown) {
       log.error({ error: BerthError.from(thrown) }, "Failed to render status page");
       response.destroy();
@@ -69,7 +69,7 @@ export function startPage(source: PageSource): Page {
   return {
     onVip: (name) => {
       const move = finder.next(name, watches.vips.get(name));
-      if (move !== undefined) moves = [{ ...move, atMs: clock.wallMs() }, ...moves].slice(0, MOVES_MAX);
+      if (move !== undefined) moves = [{ ...move, atMs: clock.wallMs() }, ...moves].slice(0, MAX_MOVES);
     },
     onSynced: () => finder.begin(watches.vips.list()),
     close: () => {
@@ -80,34 +80,37 @@ export function startPage(source: PageSource): Page {
 }
 
 /** A text says why there is nothing to show yet. */
-function stateOf({ watches, seen, clock }: PageSource, moves: readonly TimedMove[]): PageState | string {
+function currentPageState(
+  { watches, observedLease, clock }: PageSource,
+  moves: readonly TimedMove[],
+): PageState | string {
   const missing = watches.missing().join(", ");
   if (missing !== "") return `The controller is starting. Waiting for caches to sync: ${missing}.`;
   const { services, vips, pools, nodes, leases } = watches;
-  const { lease, changedMs } = seen();
+  const { lease, changedMs } = observedLease();
   const view = {
     services: services.list(),
     vips: vips.list(),
     pools: pools.list(),
-    nodes: nodes.list().flatMap(({ whole }) => whole ?? []),
-    speakers: leases.list().flatMap(({ whole }) => whole ?? []),
+    nodes: nodes.list().flatMap(({ full }) => full ?? []),
+    speakers: leases.list().flatMap(({ full }) => full ?? []),
     controller: lease,
-    world: worldOf({ ...watches, clock }),
+    context: buildPlanContext({ ...watches, clock }),
     wallMs: clock.wallMs(),
   };
-  return pageState(view, moves, clock.monotonicMs() - changedMs);
+  return buildPageState(view, moves, clock.monotonicMs() - changedMs);
 }
 
-function answer(request: IncomingMessage, response: ServerResponse, state: () => PageState | string): void {
+function handleRequest(request: IncomingMessage, response: ServerResponse, state: () => PageState | string): void {
   const send = (status: number, type: string, text: string) =>
     response.writeHead(status, { ...HEADERS, "content-type": `${type}; charset=utf-8` }).end(text);
   if (request.method !== "GET") return void send(405, "text/plain", "method not allowed: use GET\n");
-  if (!OWN_HOST.test(request.headers.host ?? ""))
+  if (!ALLOWED_HOST.test(request.headers.host ?? ""))
     return void send(403, "text/plain", "forbidden: the Host header must be localhost\n");
   if (request.url === "/state") {
-    const told = state();
-    if (typeof told === "string") send(503, "text/plain", told);
-    else send(200, "application/json", JSON.stringify(told));
+    const result = state();
+    if (typeof result === "string") send(503, "text/plain", result);
+    else send(200, "application/json", JSON.stringify(result));
     return;
   }
   const [type, text] = FILES[request.url ?? ""] ?? [];

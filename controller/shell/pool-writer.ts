@@ -8,11 +8,11 @@ import type { Clock } from "../../lib/runtime/clock.ts";
 import { countVips } from "../books/ledger.ts";
 import * as metrics from "../metrics.ts";
 import type { Warning } from "../plan/events.ts";
-import { planPoolStatus, STATUS_PERIOD_MS } from "../plan/pool-status.ts";
-import type { World } from "../plan/problems.ts";
+import { MIN_STATUS_INTERVAL_MS, planPoolStatus } from "../plan/pool-status.ts";
+import type { PlanContext } from "../plan/problems.ts";
 import { isInvalid } from "../pools/pools.ts";
 import { FIELD_MANAGER } from "../rules/other-writers.ts";
-import { unmarkPool } from "./writes.ts";
+import { removePoolFinalizer } from "./writes.ts";
 
 export interface PoolWriterDeps {
   readonly api: KubeApi;
@@ -25,11 +25,11 @@ const DONE: Outcome = { type: "done" };
 export class PoolWriter {
   readonly #deps: PoolWriterDeps;
   /** When the status of a pool was last written. BOUNDED by the pools, as is the next. */
-  readonly #written = new Map<string, number>();
+  readonly #lastWriteMs = new Map<string, number>();
   /** Keys of pools that are looked at again as soon as they may be written. */
   readonly #queued = new Set<string>();
   /** Pools whose addresses have been counted. */
-  readonly #counted = new Set<string>();
+  readonly #poolsWithMetrics = new Set<string>();
 
   constructor(deps: PoolWriterDeps) {
     this.#deps = deps;
@@ -41,35 +41,36 @@ export class PoolWriter {
   }
 
   clear(): void {
-    this.#written.clear();
+    this.#lastWriteMs.clear();
     this.#queued.clear();
-    for (const pool of this.#counted) this.#forgetCounts(pool);
+    for (const pool of this.#poolsWithMetrics) this.#removePoolMetrics(pool);
   }
 
-  async reconcile(name: string, { ledger, pools }: World, nowText: string): Promise<Outcome> {
+  async reconcile(name: string, { allocations, pools }: PlanContext, nowText: string): Promise<Outcome> {
     const entry = pools.get(name);
     const now = this.#deps.clock.monotonicMs();
-    const due = dueMs(this.#written, name);
+    const due = nextWriteMs(this.#lastWriteMs, name);
     if (entry !== undefined && now < due) {
       this.#queued.add(`pool:${name}`);
       return { type: "requeue", afterMs: due - now };
     }
     this.#queued.delete(`pool:${name}`);
-    for (const family of [4, 6] as const) metrics.addresses.set({ family: `IPv${family}` }, countVips(ledger, family));
+    for (const family of [4, 6] as const)
+      metrics.addressesInUse.set({ family: `IPv${family}` }, countVips(allocations, family));
     metrics.poolsInvalid.set({}, [...pools.values()].filter(isInvalid).length);
     if (entry === undefined) {
-      this.#forgetCounts(name);
-      this.#written.delete(name);
+      this.#removePoolMetrics(name);
+      this.#lastWriteMs.delete(name);
       return DONE;
     }
-    const isMarked = entry.pool.meta.finalizers.includes(POOL_FINALIZER);
-    const { status, apply, warning } = planPoolStatus(entry, ledger, nowText);
-    this.#showCounts(name, status, ledger.uses.get(name)?.quarantined.size ?? 0);
-    if (!isMarked && apply === undefined) return DONE;
-    this.#written.set(name, now);
-    if (isMarked) await unmarkPool(this.#deps.api, entry.pool);
+    const hasOldFinalizer = entry.pool.meta.finalizers.includes(POOL_FINALIZER);
+    const { status, apply, warning } = planPoolStatus(entry, allocations, nowText);
+    this.#setPoolMetrics(name, status, allocations.poolUsage.get(name)?.quarantined.size ?? 0);
+    if (!hasOldFinalizer && apply === undefined) return DONE;
+    this.#lastWriteMs.set(name, now);
+    if (hasOldFinalizer) await removePoolFinalizer(this.#deps.api, entry.pool);
     // The watch brings what has become of it; a pool that was being deleted may be gone.
-    if (apply === undefined || isMarked) return DONE;
+    if (apply === undefined || hasOldFinalizer) return DONE;
     const path = apiPath(API_VERSION, "ippools", { name, subresource: "status" });
     await this.#deps.api.patch(path, "apply", apply, { query: { fieldManager: FIELD_MANAGER, force: "true" } });
     if (warning !== undefined) {
@@ -80,8 +81,8 @@ export class PoolWriter {
     return DONE;
   }
 
-  #showCounts(pool: string, status: IPPoolStatus, quarantined: number): void {
-    this.#counted.add(pool);
+  #setPoolMetrics(pool: string, status: IPPoolStatus, quarantined: number): void {
+    this.#poolsWithMetrics.add(pool);
     metrics.quarantined.set({ pool }, quarantined);
     metrics.poolAddresses.set({ pool, family: "IPv4" }, status.totalIPv4);
     metrics.poolAddresses.set({ pool, family: "IPv6" }, status.totalIPv6);
@@ -89,8 +90,8 @@ export class PoolWriter {
     metrics.poolAddressesInUse.set({ pool, family: "IPv6" }, status.assignedIPv6);
   }
 
-  #forgetCounts(pool: string): void {
-    this.#counted.delete(pool);
+  #removePoolMetrics(pool: string): void {
+    this.#poolsWithMetrics.delete(pool);
     metrics.quarantined.remove({ pool });
     for (const family of ["IPv4", "IPv6"]) {
       metrics.poolAddresses.remove({ pool, family });
@@ -100,6 +101,6 @@ export class PoolWriter {
 }
 
 /** When what was last done at that time may be done again. */
-function dueMs(times: ReadonlyMap<string, number>, name: string): number {
-  return (times.get(name) ?? Number.NEGATIVE_INFINITY) + STATUS_PERIOD_MS;
+function nextWriteMs(times: ReadonlyMap<string, number>, name: string): number {
+  return (times.get(name) ?? Number.NEGATIVE_INFINITY) + MIN_STATUS_INTERVAL_MS;
 }

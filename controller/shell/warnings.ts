@@ -3,15 +3,22 @@ import { createHash } from "node:crypto";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
 import type { Json } from "../../lib/model/decode.ts";
-import { bounded, NOTE_MAX_BYTES } from "../../lib/model/text.ts";
+import { NOTE_MAX_BYTES, truncateToBytes } from "../../lib/model/text.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import { eventsDropped } from "../metrics.ts";
-import { admitEvent, eventJson, eventNamespace, initialEventLimit, seriesJson, type Warning } from "../plan/events.ts";
+import {
+  admitEvent,
+  eventJson,
+  eventNamespace,
+  initialEventLimiter,
+  seriesJson,
+  type Warning,
+} from "../plan/events.ts";
 
 /** The name of an object may have 253 characters, the event's own part included. */
-const NAME_MAX = 200;
+const MAX_NAME_PREFIX_LENGTH = 200;
 
 export interface WarningDeps {
   readonly api: KubeApi;
@@ -21,27 +28,27 @@ export interface WarningDeps {
   readonly instance: string;
 }
 
-export function createWarnings({ api, clock, log, instance }: WarningDeps): (warning: Warning) => void {
-  let limit = initialEventLimit;
+export function createWarningSender({ api, clock, log, instance }: WarningDeps): (warning: Warning) => void {
+  let limit = initialEventLimiter;
   return (warning) => {
-    const decided = admitEvent(limit, warning, clock.monotonicMs());
-    limit = decided.limit;
+    const decision = admitEvent(limit, warning, clock.monotonicMs());
+    limit = decision.limit;
     const { kind, meta, reason, message } = warning;
-    log.warn({ kind, namespace: meta.namespace, object: meta.name, reason }, bounded(message, NOTE_MAX_BYTES));
-    if (!decided.admitted) {
+    log.warn({ kind, namespace: meta.namespace, object: meta.name, reason }, truncateToBytes(message, NOTE_MAX_BYTES));
+    if (!decision.admitted) {
       eventsDropped.inc({});
       return;
     }
     const nowText = new Date(clock.wallMs()).toISOString();
     const body = eventJson(warning, { name: eventName(warning), nowText, instance });
-    write(api, warning, body, nowText).catch((thrown) => {
+    createOrRepeatEvent(api, warning, body, nowText).catch((thrown) => {
       log.warn({ error: BerthError.from(thrown), object: meta.name }, "Failed to write event");
     });
   };
 }
 
 /** Who says the same again, also as another process, finds the event that is there: its age and count go on, and it lives longer. */
-async function write(api: KubeApi, warning: Warning, body: Json, nowText: string): Promise<void> {
+async function createOrRepeatEvent(api: KubeApi, warning: Warning, body: Json, nowText: string): Promise<void> {
   const namespace = eventNamespace(warning);
   try {
     await api.create(apiPath("events.k8s.io/v1", "events", { namespace }), body);
@@ -54,7 +61,7 @@ async function write(api: KubeApi, warning: Warning, body: Json, nowText: string
 
 /** One name for one fact about one object. */
 function eventName({ meta, reason, message }: Warning): string {
-  const text = JSON.stringify([meta.uid, reason, bounded(message, NOTE_MAX_BYTES)]);
+  const text = JSON.stringify([meta.uid, reason, truncateToBytes(message, NOTE_MAX_BYTES)]);
   const hash = createHash("sha256").update(text).digest("hex");
-  return `${meta.name.slice(0, NAME_MAX)}.${hash.slice(0, 16)}`;
+  return `${meta.name.slice(0, MAX_NAME_PREFIX_LENGTH)}.${hash.slice(0, 16)}`;
 }

@@ -10,9 +10,9 @@ import { type Node, type NodeAddressList, parseNode, parseNodeAddresses } from "
 import type { Service } from "../../lib/model/service.ts";
 import { parseServiceCidr, SERVICE_CIDR_API, type ServiceCidr } from "../../lib/model/service-cidr.ts";
 import {
-  type NetworksText,
-  parseNetworksText,
+  parseRawNodeNetworks,
   parseSpeakerLease,
+  type RawNodeNetworks,
   SPEAKER_LEASE_SELECTOR,
   type SpeakerLease,
 } from "../../lib/model/speaker-lease.ts";
@@ -26,9 +26,9 @@ export interface Cache<T> {
 }
 
 /** The little that the controller needs of an object, and the whole where a page shows it. */
-export type Kept<Little, Whole> = Little & { readonly whole?: Whole | undefined };
+export type WithFullObject<Summary, Full> = Summary & { readonly full?: Full | undefined };
 
-export interface ListHandlers {
+export interface WatchHandlers {
   onService(key: string): void;
   onVip(name: string): void;
   onPool(name: string): void;
@@ -45,8 +45,8 @@ export interface Watches {
   readonly vips: Informer<VirtualIP>;
   readonly pools: Informer<IPPool>;
   readonly namespaces: Informer<Namespace>;
-  readonly nodes: Informer<Kept<NodeAddressList, Node>>;
-  readonly leases: Informer<Kept<NetworksText, SpeakerLease>>;
+  readonly nodes: Informer<WithFullObject<NodeAddressList, Node>>;
+  readonly leases: Informer<WithFullObject<RawNodeNetworks, SpeakerLease>>;
   readonly serviceCidrs: Informer<ServiceCidr>;
   /** The lists that have not arrived yet, by resource. */
   missing(): readonly string[];
@@ -62,14 +62,14 @@ export interface Watches {
 export function createWatches(
   api: KubeApi,
   namespace: string,
-  handlers: ListHandlers,
+  handlers: WatchHandlers,
   deps: InformerDeps,
-  isShown = false,
+  keepFullObjects = false,
 ): Watches {
-  let open = 7;
+  let unsyncedCount = 7;
   const onSynced = (): void => {
-    open -= 1;
-    if (open === 0) handlers.onSynced();
+    unsyncedCount -= 1;
+    if (unsyncedCount === 0) handlers.onSynced();
   };
   function informer<T>(
     path: string,
@@ -83,16 +83,24 @@ export function createWatches(
   const vips = informer(apiPath(API_VERSION, "virtualips"), parseVirtualIP, (key) => handlers.onVip(key));
   const pools = informer(apiPath(API_VERSION, "ippools"), parseIPPool, (key) => handlers.onPool(key));
   const namespaces = informer(apiPath("v1", "namespaces"), parseNamespace, (key) => handlers.onNamespace(key));
-  const readNode = isShown ? withWhole(parseNodeAddresses, parseNode) : parseNodeAddresses;
+  const readNode = keepFullObjects ? withFullObject(parseNodeAddresses, parseNode) : parseNodeAddresses;
   const nodes = informer(apiPath("v1", "nodes"), readNode, (key) => handlers.onNode(key));
   const leasePath = apiPath("coordination.k8s.io/v1", "leases", { namespace });
   const onLease = (key: string) => handlers.onLease(key);
-  const readLease = isShown ? withWhole(parseNetworksText, parseSpeakerLease) : parseNetworksText;
+  const readLease = keepFullObjects ? withFullObject(parseRawNodeNetworks, parseSpeakerLease) : parseRawNodeNetworks;
   const leases = informer(leasePath, readLease, onLease, { query: { labelSelector: SPEAKER_LEASE_SELECTOR } });
   const cidrPath = apiPath(SERVICE_CIDR_API, "servicecidrs");
   const serviceCidrs = informer(cidrPath, parseServiceCidr, () => handlers.onServiceCidr(), { isOptional: true });
-  const named = { services, virtualips: vips, ippools: pools, namespaces, nodes, leases, servicecidrs: serviceCidrs };
-  const all: readonly Pick<Informer<unknown>, "start" | "stop" | "relist" | "retryNow">[] = Object.values(named);
+  const byResource = {
+    services,
+    virtualips: vips,
+    ippools: pools,
+    namespaces,
+    nodes,
+    leases,
+    servicecidrs: serviceCidrs,
+  };
+  const all: readonly Pick<Informer<unknown>, "start" | "stop" | "relist" | "retryNow">[] = Object.values(byResource);
   return {
     services,
     vips,
@@ -101,20 +109,20 @@ export function createWatches(
     nodes,
     leases,
     serviceCidrs,
-    missing: () => Object.entries(named).flatMap(([resource, one]) => (one.synced ? [] : [resource])),
-    start: () => all.forEach((one) => void one.start()),
-    stop: () => all.forEach((one) => void one.stop()),
-    relist: () => all.forEach((one) => void one.relist()),
-    retryNow: () => all.forEach((one) => void one.retryNow()),
+    missing: () => Object.entries(byResource).flatMap(([resource, watch]) => (watch.synced ? [] : [resource])),
+    start: () => all.forEach((watch) => void watch.start()),
+    stop: () => all.forEach((watch) => void watch.stop()),
+    relist: () => all.forEach((watch) => void watch.relist()),
+    retryNow: () => all.forEach((watch) => void watch.retryNow()),
   };
 }
 
-function withWhole<Little extends object, Whole>(
-  parseLittle: (raw: Json) => Little | undefined,
-  parseWhole: (raw: Json) => Whole | undefined,
-): (raw: Json) => Kept<Little, Whole> | undefined {
+function withFullObject<Summary extends object, Full>(
+  parseSummary: (raw: Json) => Summary | undefined,
+  parseFull: (raw: Json) => Full | undefined,
+): (raw: Json) => WithFullObject<Summary, Full> | undefined {
   return (raw) => {
-    const little = parseLittle(raw);
-    return little && { ...little, whole: parseWhole(raw) };
+    const summary = parseSummary(raw);
+    return summary && { ...summary, full: parseFull(raw) };
   };
 }

@@ -1,7 +1,7 @@
 /** The controller's calls to the API server: each is one request with its preconditions. Nothing is decided here. */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
-import { type ConditionClaim, conditionJson, stampCondition, withCondition } from "../../lib/model/conditions.ts";
+import { conditionJson, type DesiredCondition, stampCondition, withCondition } from "../../lib/model/conditions.ts";
 import type { Json } from "../../lib/model/decode.ts";
 import type { IPPool } from "../../lib/model/ip-pool.ts";
 import {
@@ -21,11 +21,11 @@ import {
 } from "../../lib/model/virtual-ip.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { ASSIGNED_CONDITION } from "../books/published.ts";
-import type { ServiceWrite, Version } from "../plan/effects.ts";
+import type { ObjectVersion, ServiceWrite } from "../plan/effects.ts";
 import { parseNarrowService } from "../rules/narrow-service.ts";
 import { FIELD_MANAGER } from "../rules/other-writers.ts";
 
-const MANAGER = { query: { fieldManager: FIELD_MANAGER } };
+const WRITE_OPTIONS = { query: { fieldManager: FIELD_MANAGER } };
 
 export function vipPath(name?: string): string {
   return apiPath(API_VERSION, "virtualips", name === undefined ? {} : { name });
@@ -41,57 +41,64 @@ export async function readService(
   meta: { readonly namespace: string; readonly name: string },
 ): Promise<Service | undefined> {
   const { namespace, name } = meta;
-  return parsed(await unlessMissing(api.get(servicePath({ namespace, name }))), parseNarrowService);
+  return parseIfPresent(await ignoreNotFound(api.get(servicePath({ namespace, name }))), parseNarrowService);
 }
 
 /** undefined on 404. */
 export async function readVip(api: KubeApi, name: string): Promise<VirtualIP | undefined> {
-  return parsed(await unlessMissing(api.get(vipPath(name))), parseVirtualIP);
+  return parseIfPresent(await ignoreNotFound(api.get(vipPath(name))), parseVirtualIP);
 }
 
 /** Rejects with "conflict" if the name, and so the address, is taken. */
 export async function createVip(api: KubeApi, name: string, spec: VirtualIPSpec): Promise<VirtualIP> {
-  return required(await api.create(vipPath(), virtualIPJson(name, spec), MANAGER), parseVirtualIP);
+  return parseOrThrow(await api.create(vipPath(), virtualIPJson(name, spec), WRITE_OPTIONS), parseVirtualIP);
 }
 
 /** Replaces the spec of exactly this version: another worker or controller may add a Service to it at the same time. */
-export async function updateVip(api: KubeApi, version: Version, spec: VirtualIPSpec): Promise<VirtualIP> {
+export async function updateVip(api: KubeApi, version: ObjectVersion, spec: VirtualIPSpec): Promise<VirtualIP> {
   const patch = [
     { op: "test", path: "/metadata/uid", value: version.uid },
     { op: "test", path: "/metadata/resourceVersion", value: version.resourceVersion },
     { op: "replace", path: "/spec", value: virtualIPSpecJson(spec) },
   ];
-  return required(await api.patch(vipPath(version.name), "json", patch, MANAGER), parseVirtualIP);
+  return parseOrThrow(await api.patch(vipPath(version.name), "json", patch, WRITE_OPTIONS), parseVirtualIP);
 }
 
 /** Deletes exactly this version; rejects with "conflict" if it is another one by now, for one that has a holder or Services again. */
-export async function deleteVip(api: KubeApi, { name, uid, resourceVersion }: Version): Promise<void> {
+export async function deleteVip(api: KubeApi, { name, uid, resourceVersion }: ObjectVersion): Promise<void> {
   const preconditions = { uid, resourceVersion };
-  await unlessMissing(api.delete(vipPath(name), { apiVersion: "v1", kind: "DeleteOptions", preconditions }));
+  await ignoreNotFound(api.delete(vipPath(name), { apiVersion: "v1", kind: "DeleteOptions", preconditions }));
 }
 
 /** Takes the finalizer of an earlier version off exactly this version of a pool; rejects with "conflict" if it is another one by now. */
-export async function unmarkPool(api: KubeApi, { meta }: IPPool): Promise<void> {
-  await unlessMissing(
-    api.patch(apiPath(API_VERSION, "ippools", { name: meta.name }), "merge", without(meta, POOL_FINALIZER), MANAGER),
+export async function removePoolFinalizer(api: KubeApi, { meta }: IPPool): Promise<void> {
+  await ignoreNotFound(
+    api.patch(
+      apiPath(API_VERSION, "ippools", { name: meta.name }),
+      "merge",
+      finalizerRemovalPatch(meta, POOL_FINALIZER),
+      WRITE_OPTIONS,
+    ),
   );
 }
 
 /** The same of a VirtualIP, which is gone then if it was being deleted. */
-export async function unmarkVip(api: KubeApi, { meta }: VirtualIP): Promise<void> {
-  await unlessMissing(api.patch(vipPath(meta.name), "merge", without(meta, HELD_FINALIZER), MANAGER));
+export async function removeVipFinalizer(api: KubeApi, { meta }: VirtualIP): Promise<void> {
+  await ignoreNotFound(
+    api.patch(vipPath(meta.name), "merge", finalizerRemovalPatch(meta, HELD_FINALIZER), WRITE_OPTIONS),
+  );
 }
 
 /** A merge patch. */
-function without({ uid, resourceVersion, finalizers }: ObjectMeta, finalizer: string): Json {
-  return { metadata: { uid, resourceVersion, finalizers: finalizers.filter((one) => one !== finalizer) } };
+function finalizerRemovalPatch({ uid, resourceVersion, finalizers }: ObjectMeta, finalizer: string): Json {
+  return { metadata: { uid, resourceVersion, finalizers: finalizers.filter((name) => name !== finalizer) } };
 }
 
 /** Server-side apply with a manager for this one condition: those of the speakers are not touched. */
 export async function writeVipCondition(
   api: KubeApi,
   vip: VirtualIP,
-  claim: ConditionClaim,
+  claim: DesiredCondition,
   nowText: string,
 ): Promise<void> {
   const { name, uid } = vip.meta;
@@ -101,7 +108,7 @@ export async function writeVipCondition(
   const status = { conditions: [conditionJson(condition)] };
   const query = { fieldManager: `${FIELD_MANAGER}-${claim.type.toLowerCase()}`, force: "true" };
   const path = apiPath(API_VERSION, "virtualips", { name, subresource: "status" });
-  await unlessMissing(api.patch(path, "apply", { ...body, status }, { query }));
+  await ignoreNotFound(api.patch(path, "apply", { ...body, status }, { query }));
 }
 
 /**
@@ -115,11 +122,11 @@ export async function writeService(
   nowText: string,
 ): Promise<Service> {
   const { uid, resourceVersion } = service.meta;
-  const others = service.meta.finalizers.filter((one) => one !== SERVICE_FINALIZER);
-  const finalizers = write.unmarks ? { finalizers: others } : {};
+  const others = service.meta.finalizers.filter((name) => name !== SERVICE_FINALIZER);
+  const finalizers = write.removeFinalizer ? { finalizers: others } : {};
   const body = { metadata: { uid, resourceVersion, ...finalizers }, status: statusPatch(service, write, nowText) };
   const path = `${servicePath({ namespace: service.meta.namespace, name: service.meta.name })}/status`;
-  return required(await api.patch(path, "merge", body, MANAGER), parseNarrowService);
+  return parseOrThrow(await api.patch(path, "merge", body, WRITE_OPTIONS), parseNarrowService);
 }
 
 function statusPatch(service: Service, write: ServiceWrite, nowText: string): Json {
@@ -134,19 +141,20 @@ function conditionsAfter(
   claim: NonNullable<ServiceWrite["condition"]> | null,
   nowText: string,
 ): Json {
-  if (claim === null) return service.conditions.filter((one) => one.type !== ASSIGNED_CONDITION).map(conditionJson);
-  const at = { nowText, observedGeneration: undefined };
-  return withCondition(service.conditions, stampCondition(service.conditions, claim, at)).map(conditionJson);
+  if (claim === null)
+    return service.conditions.filter((condition) => condition.type !== ASSIGNED_CONDITION).map(conditionJson);
+  const stamp = { nowText, observedGeneration: undefined };
+  return withCondition(service.conditions, stampCondition(service.conditions, claim, stamp)).map(conditionJson);
 }
 
 function ingressJson({ ports = [], ...texts }: Ingress): Json {
-  const named = Object.entries(texts).filter(([, text]) => text !== "");
+  const nonEmpty = Object.entries(texts).filter(([, text]) => text !== "");
   const portsJson = ports.map(({ error, ...port }): Json => (error === "" ? port : { ...port, error }));
-  return { ...Object.fromEntries(named), ...(ports.length === 0 ? {} : { ports: portsJson }) };
+  return { ...Object.fromEntries(nonEmpty), ...(ports.length === 0 ? {} : { ports: portsJson }) };
 }
 
 /** undefined instead of an error on 404. */
-export async function unlessMissing(call: Promise<Json>): Promise<Json | undefined> {
+export async function ignoreNotFound(call: Promise<Json>): Promise<Json | undefined> {
   try {
     return await call;
   } catch (thrown) {
@@ -155,11 +163,11 @@ export async function unlessMissing(call: Promise<Json>): Promise<Json | undefin
   }
 }
 
-function parsed<T>(raw: Json | undefined, parse: (raw: Json) => T | undefined): T | undefined {
-  return raw === undefined ? undefined : required(raw, parse);
+function parseIfPresent<T>(raw: Json | undefined, parse: (raw: Json) => T | undefined): T | undefined {
+  return raw === undefined ? undefined : parseOrThrow(raw, parse);
 }
 
-function required<T>(raw: Json, parse: (raw: Json) => T | undefined): T {
+function parseOrThrow<T>(raw: Json, parse: (raw: Json) => T | undefined): T {
   const value = parse(raw);
   if (value === undefined) throw new BerthError("bad-object", "cannot decode the object returned by the API server");
   return value;

@@ -6,144 +6,151 @@ import type { PageAddress, PagePool, PageState, TimedMove } from "./page-state.t
 import type { NodeRow } from "./status.ts";
 
 /** As much of an HTMLElement as is used: the types of browsers would give all other files their global names as well. */
-interface Part {
+interface DomElement {
   textContent: string | null;
   className: string;
   hidden: boolean;
   value: string;
   readonly style: { backgroundSize: string };
-  readonly children: Iterable<Part>;
-  append(...content: readonly (Part | string)[]): void;
-  replaceChildren(...content: readonly Part[]): void;
+  readonly children: Iterable<DomElement>;
+  append(...content: readonly (DomElement | string)[]): void;
+  replaceChildren(...content: readonly DomElement[]): void;
   addEventListener(type: string, run: () => void): void;
 }
 
 declare const document: {
   title: string;
   readonly hidden: boolean;
-  createElement(tag: string): Part;
-  getElementById(id: string): Part;
+  createElement(tag: string): DomElement;
+  getElementById(id: string): DomElement;
 };
 
 export class Browser {
   /** What each list shows: it is drawn again only when that changes, so that nothing flickers and what is selected stays so. */
-  readonly #drawn: Record<string, string> = {};
+  readonly #renderedJson: Record<string, string> = {};
   /** So often in a row nothing has come: once is the moment in which another controller takes over. */
-  #failed = 0;
+  #consecutiveFailures = 0;
 
   start(): void {
-    document.getElementById("find").addEventListener("input", () => this.#find());
-    void this.#follow();
+    document.getElementById("find").addEventListener("input", () => this.#applyFilter());
+    void this.#pollForever();
   }
 
-  async #follow(): Promise<never> {
+  async #pollForever(): Promise<never> {
     for (;;) {
       const startMs = Date.now();
       // A tab in the background costs the cluster nothing.
-      if (!document.hidden) await this.#look();
+      if (!document.hidden) await this.#refresh();
       // Each second; where thousands of addresses keep the controller busy for longer, it has nine tenths of its time for itself.
-      const pauseMs = this.#failed > 0 ? 1_000 : Math.max(1_000, 9 * (Date.now() - startMs));
+      const pauseMs = this.#consecutiveFailures > 0 ? 1_000 : Math.max(1_000, 9 * (Date.now() - startMs));
       await new Promise((resolve) => setTimeout(resolve, pauseMs));
     }
   }
 
-  async #look(): Promise<void> {
-    const late = document.getElementById("late");
+  async #refresh(): Promise<void> {
+    const banner = document.getElementById("late");
     try {
-      const answer = await fetch("state", { signal: AbortSignal.timeout(5_000) });
-      if (answer.ok) this.#draw((await answer.json()) as PageState);
-      late.textContent = answer.ok ? "" : await answer.text();
-      this.#failed = 0;
+      const response = await fetch("state", { signal: AbortSignal.timeout(5_000) });
+      if (response.ok) this.#render((await response.json()) as PageState);
+      banner.textContent = response.ok ? "" : await response.text();
+      this.#consecutiveFailures = 0;
     } catch {
-      this.#failed += 1;
-      if (this.#failed > 2)
-        late.textContent =
+      this.#consecutiveFailures += 1;
+      if (this.#consecutiveFailures > 2)
+        banner.textContent =
           "Connection lost. This page may be out of date. Check that kubectl berth ui is still running.";
     }
-    late.hidden = late.textContent === "";
+    banner.hidden = banner.textContent === "";
   }
 
-  #draw({ problems, pools, nodes, moves, addresses }: PageState): void {
+  #render({ problems, pools, nodes, moves, addresses }: PageState): void {
     const count = problems.length;
-    const verdict = document.getElementById("verdict");
+    const summary = document.getElementById("verdict");
     const text = count === 0 ? "No problems" : count === 1 ? "1 problem" : `${count} problems`;
     // It is read out when it changes.
-    if (verdict.textContent !== text) verdict.textContent = text;
-    verdict.className = count === 0 ? "good" : "bad";
+    if (summary.textContent !== text) summary.textContent = text;
+    summary.className = count === 0 ? "good" : "bad";
     document.title = count === 0 ? "Berth" : `(${count}) Berth`;
-    this.#list("problems", problems, (problem) => this.#make("li", "", problem));
-    this.#list("pools", pools, (pool) => this.#pool(pool));
-    this.#list("nodes", nodes, (node) => this.#node(node));
-    this.#list("moves", moves, (move) => this.#move(move));
-    this.#list("addresses", addresses, (address) => this.#address(address));
+    this.#renderList("problems", problems, (problem) => this.#element("li", "", problem));
+    this.#renderList("pools", pools, (pool) => this.#renderPool(pool));
+    this.#renderList("nodes", nodes, (node) => this.#renderNode(node));
+    this.#renderList("moves", moves, (move) => this.#renderMove(move));
+    this.#renderList("addresses", addresses, (address) => this.#renderAddress(address));
     document.getElementById("main").hidden = false;
   }
 
-  #list<T>(id: string, all: readonly T[], draw: (one: T) => Part): void {
-    const text = JSON.stringify(all);
-    if (this.#drawn[id] === text) return;
-    this.#drawn[id] = text;
-    document.getElementById(id).replaceChildren(...all.map(draw));
-    document.getElementById(`${id}-count`).textContent = String(all.length);
-    if (id === "addresses") this.#find();
+  #renderList<T>(id: string, items: readonly T[], renderItem: (item: T) => DomElement): void {
+    const text = JSON.stringify(items);
+    if (this.#renderedJson[id] === text) return;
+    this.#renderedJson[id] = text;
+    document.getElementById(id).replaceChildren(...items.map(renderItem));
+    document.getElementById(`${id}-count`).textContent = String(items.length);
+    if (id === "addresses") this.#applyFilter();
   }
 
-  #pool({ name, addresses, use }: PagePool): Part {
+  #renderPool({ name, addresses, use }: PagePool): DomElement {
     const bars = use.map(({ text, share }) => {
-      const fill = this.#make("i", share === 1 ? "full" : "");
+      const fill = this.#element("i", share === 1 ? "full" : "");
       // One address of a large range is seen as well.
       fill.style.backgroundSize = `${share === 0 ? 0 : Math.max(2, share * 100)}% 100%`;
-      return this.#make("div", "use", this.#make("span", "", share === 1 ? `${text}, full` : text), fill);
+      return this.#element("div", "use", this.#element("span", "", share === 1 ? `${text}, full` : text), fill);
     });
-    const none = use.length === 0 ? [this.#make("div", "bad", "no allocatable addresses")] : [];
-    return this.#make("li", "", this.#make("b", "", name), ...bars, ...none, this.#make("small", "", addresses));
-  }
-
-  #node({ name, speaker, holds, notes }: NodeRow): Part {
-    const held = holds === 1 ? "1 address" : `${holds} addresses`;
-    const parts = [this.#make("b", "", name), this.#make("span", "", held)];
-    if (speaker !== "runs")
-      parts.push(this.#make("div", "bad", speaker === "silent" ? "speaker is unresponsive" : "speaker is missing"));
-    return this.#make("li", "", ...parts, ...notes.map((note) => this.#make("small", "", note)));
-  }
-
-  #move({ atMs, address, services, what }: TimedMove): Part {
-    const head = [this.#make("b", "", address), this.#make("time", "", this.#time(atMs))];
-    return this.#make("li", "", ...head, this.#make("div", "", what), this.#make("small", "", services));
-  }
-
-  #address({ address, services, node, interface: name, pool, since, moved }: PageAddress): Part {
-    const holder = this.#make("td", node === "" ? "node bad" : "node", node || "<none>");
-    if (moved) holder.append(" ", this.#make("mark", "", "moved"));
-    return this.#make(
-      "tr",
-      moved ? "moved" : "",
-      this.#make("th", "", address),
-      this.#make("td", "service", services || "<none>"),
-      holder,
-      this.#make("td", "wide", name),
-      this.#make("td", "wide", pool),
-      this.#make("td", "since", since === "" ? "" : this.#time(Date.parse(since))),
+    const none = use.length === 0 ? [this.#element("div", "bad", "no allocatable addresses")] : [];
+    return this.#element(
+      "li",
+      "",
+      this.#element("b", "", name),
+      ...bars,
+      ...none,
+      this.#element("small", "", addresses),
     );
   }
 
-  #make(tag: string, className: string, ...content: readonly (Part | string)[]): Part {
-    const part = document.createElement(tag);
-    part.className = className;
-    part.append(...content);
-    return part;
+  #renderNode({ name, speaker, holds, notes }: NodeRow): DomElement {
+    const held = holds === 1 ? "1 address" : `${holds} addresses`;
+    const parts = [this.#element("b", "", name), this.#element("span", "", held)];
+    if (speaker !== "runs")
+      parts.push(this.#element("div", "bad", speaker === "silent" ? "speaker is unresponsive" : "speaker is missing"));
+    return this.#element("li", "", ...parts, ...notes.map((note) => this.#element("small", "", note)));
+  }
+
+  #renderMove({ atMs, address, services, what }: TimedMove): DomElement {
+    const head = [this.#element("b", "", address), this.#element("time", "", this.#formatTime(atMs))];
+    return this.#element("li", "", ...head, this.#element("div", "", what), this.#element("small", "", services));
+  }
+
+  #renderAddress({ address, services, node, interface: name, pool, since, moved }: PageAddress): DomElement {
+    const holder = this.#element("td", node === "" ? "node bad" : "node", node || "<none>");
+    if (moved) holder.append(" ", this.#element("mark", "", "moved"));
+    return this.#element(
+      "tr",
+      moved ? "moved" : "",
+      this.#element("th", "", address),
+      this.#element("td", "service", services || "<none>"),
+      holder,
+      this.#element("td", "wide", name),
+      this.#element("td", "wide", pool),
+      this.#element("td", "since", since === "" ? "" : this.#formatTime(Date.parse(since))),
+    );
+  }
+
+  #element(tag: string, className: string, ...content: readonly (DomElement | string)[]): DomElement {
+    const element = document.createElement(tag);
+    element.className = className;
+    element.append(...content);
+    return element;
   }
 
   /** The time of today; of any other day the day as well. */
-  #time(ms: number): string {
-    const at = new Date(ms);
-    const isToday = at.toDateString() === new Date().toDateString();
+  #formatTime(ms: number): string {
+    const date = new Date(ms);
+    const isToday = date.toDateString() === new Date().toDateString();
     const day = { day: "numeric", month: "short", hour: "2-digit", minute: "2-digit" } as const;
-    return isToday ? at.toLocaleTimeString("en-GB") : at.toLocaleString("en-GB", day);
+    return isToday ? date.toLocaleTimeString("en-GB") : date.toLocaleString("en-GB", day);
   }
 
   /** Leaves the addresses in which every word that was typed is found. */
-  #find(): void {
+  #applyFilter(): void {
     const words = document.getElementById("find").value.toLowerCase().split(/\s+/);
     for (const row of document.getElementById("addresses").children) {
       const text = [...row.children]

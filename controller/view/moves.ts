@@ -8,14 +8,14 @@ export interface Move {
 }
 
 /** undefined: nothing that a watcher wants to know. */
-export function moveOf(before: VirtualIP | undefined, after: VirtualIP | undefined): Move | undefined {
-  const one = after ?? before;
-  const what = whatOf(before, after);
-  if (one === undefined || what === undefined) return undefined;
-  return { address: one.address, services: usedByText(one.services), what };
+export function detectMove(before: VirtualIP | undefined, after: VirtualIP | undefined): Move | undefined {
+  const vip = after ?? before;
+  const what = describeChange(before, after);
+  if (vip === undefined || what === undefined) return undefined;
+  return { address: vip.address, services: usedByText(vip.services), what };
 }
 
-function whatOf(before: VirtualIP | undefined, after: VirtualIP | undefined): string | undefined {
+function describeChange(before: VirtualIP | undefined, after: VirtualIP | undefined): string | undefined {
   if (after === undefined) return "was released";
   const from = before?.holder?.node ?? "";
   const to = after.holder?.node ?? "";
@@ -27,27 +27,27 @@ function whatOf(before: VirtualIP | undefined, after: VirtualIP | undefined): st
 }
 
 /** One line for a terminal. */
-export function moveText({ address, services, what }: Move): string {
+export function formatMove({ address, services, what }: Move): string {
   return `${address} (${services || "<none>"})  ${what}`;
 }
 
 /** Finds the moves in what a watch tells of VirtualIPs. */
 export class MoveFinder {
   /** BOUNDED by the VirtualIPs there are. undefined before the first list: what is there already has not moved. */
-  #known: Map<string, VirtualIP> | undefined;
+  #lastSeen: Map<string, VirtualIP> | undefined;
 
   /** To be called with the first list. */
   begin(vips: readonly VirtualIP[]): void {
-    this.#known = new Map(vips.map((vip) => [vip.meta.name, vip]));
+    this.#lastSeen = new Map(vips.map((vip) => [vip.meta.name, vip]));
   }
 
   /** To be called with each that came, changed or went. */
   next(name: string, after: VirtualIP | undefined): Move | undefined {
-    const known = this.#known;
-    if (known === undefined) return undefined;
-    const move = moveOf(known.get(name), after);
-    if (after === undefined) known.delete(name);
-    else known.set(name, after);
+    const lastSeen = this.#lastSeen;
+    if (lastSeen === undefined) return undefined;
+    const move = detectMove(lastSeen.get(name), after);
+    if (after === undefined) lastSeen.delete(name);
+    else lastSeen.set(name, after);
     return move;
   }
 }

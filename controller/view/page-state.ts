@@ -1,14 +1,14 @@
 /** What the page shows: what `kubectl berth status` says, and the last moves. */
 import type { Move } from "./moves.ts";
-import { type AddressRow, type NodeRow, statusOf, useText } from "./status.ts";
-import type { View } from "./view.ts";
+import { type AddressRow, buildStatus, formatUsage, type NodeRow } from "./status.ts";
+import type { ClusterView } from "./view.ts";
 
 /** BOUNDED: as many moves are kept. */
-export const MOVES_MAX = 20;
+export const MAX_MOVES = 20;
 /** So long an address is marked as moved. */
-const MOVED_MS = 60_000;
+const MOVE_HIGHLIGHT_MS = 60_000;
 /** The Lease of the controllers changes every two seconds, and within ten where a leader has died. */
-const SILENT_MS = 12_000;
+const API_UNRESPONSIVE_MS = 12_000;
 
 export interface PageState {
   readonly problems: readonly string[];
@@ -35,15 +35,17 @@ export interface TimedMove extends Move {
 }
 
 /** `silentMs`: so long the API server has told nothing. */
-export function pageState(view: View, moves: readonly TimedMove[], silentMs: number): PageState {
-  const isSilent = silentMs > SILENT_MS;
+export function buildPageState(view: ClusterView, moves: readonly TimedMove[], leaseUnchangedMs: number): PageState {
+  const isApiUnresponsive = leaseUnchangedMs > API_UNRESPONSIVE_MS;
   // Leases that nobody could renew say nothing of who lives.
-  const status = statusOf({ ...view, wallMs: view.wallMs - silentMs });
-  const moved = new Set(moves.flatMap(({ address, atMs }) => (view.wallMs - atMs < MOVED_MS ? [address] : [])));
+  const status = buildStatus({ ...view, wallMs: view.wallMs - leaseUnchangedMs });
+  const moved = new Set(
+    moves.flatMap(({ address, atMs }) => (view.wallMs - atMs < MOVE_HIGHLIGHT_MS ? [address] : [])),
+  );
   return {
     ...status,
     problems: [
-      ...(isSilent ? ["The controller cannot reach the API server. This page may be out of date"] : []),
+      ...(isApiUnresponsive ? ["The controller cannot reach the API server. This page may be out of date"] : []),
       ...status.problems,
     ],
     // What is nearly full comes first.
@@ -51,14 +53,14 @@ export function pageState(view: View, moves: readonly TimedMove[], silentMs: num
       .map(({ name, addresses, use }) => ({
         name,
         addresses,
-        use: use.map((one) => ({ text: useText(one), share: one.share })),
+        use: use.map((usage) => ({ text: formatUsage(usage), share: usage.share })),
       }))
-      .sort((left, right) => fullness(right) - fullness(left) || byNumber(left.name, right.name)),
-    nodes: status.nodes.toSorted((left, right) => byNumber(left.name, right.name)),
+      .sort((left, right) => fullness(right) - fullness(left) || compareNatural(left.name, right.name)),
+    nodes: status.nodes.toSorted((left, right) => compareNatural(left.name, right.name)),
     moves,
     addresses: status.addresses
       .map((row) => ({ ...row, moved: moved.has(row.address) }))
-      .sort((left, right) => byNumber(left.address, right.address)),
+      .sort((left, right) => compareNatural(left.address, right.address)),
   };
 }
 
@@ -67,4 +69,4 @@ function fullness({ use }: PagePool): number {
 }
 
 /** n10 comes after n9. */
-const { compare: byNumber } = new Intl.Collator("en", { numeric: true });
+const { compare: compareNatural } = new Intl.Collator("en", { numeric: true });

@@ -1,18 +1,18 @@
 /** The whole of Berth on one screen: what is wrong first. */
 
 import type { Family } from "../../lib/address/ip.ts";
-import { findCondition, isTrouble } from "../../lib/model/conditions.ts";
+import { findCondition, isProblemCondition } from "../../lib/model/conditions.ts";
 import type { IPPool } from "../../lib/model/ip-pool.ts";
 import { isDrained, isExcluded, isOutOfService, type Node } from "../../lib/model/node.ts";
 import type { Service } from "../../lib/model/service.ts";
 import { usedByText } from "../../lib/model/virtual-ip.ts";
-import { type PoolSpace, spaceOf } from "../books/allocator.ts";
-import { withoutPrior } from "../books/prior-status.ts";
+import { findPoolSpace, type PoolSpace } from "../books/allocator.ts";
+import { withoutPriorNote } from "../books/prior-status.ts";
 import { ASSIGNED_CONDITION } from "../books/published.ts";
-import { outsidePoolWarning, speakerTroubles } from "../plan/address-warnings.ts";
-import { isOurs } from "../plan/plan.ts";
+import { outsidePoolWarning, speakerProblems } from "../plan/address-warnings.ts";
+import { isManagedByBerth } from "../plan/plan.ts";
 import { size } from "../pools/interval-set.ts";
-import { isLed, lateness, NO_CONTROLLER, type View } from "./view.ts";
+import { type ClusterView, createLeaseExpiryCheck, hasActiveController, NO_CONTROLLER_MESSAGE } from "./view.ts";
 
 export interface Status {
   readonly problems: readonly string[];
@@ -25,10 +25,10 @@ export interface PoolRow {
   readonly name: string;
   readonly addresses: string;
   /** By family; a pool without addresses of one has no entry. */
-  readonly use: readonly Use[];
+  readonly use: readonly FamilyUsage[];
 }
 
-export interface Use {
+export interface FamilyUsage {
   readonly family: Family;
   readonly used: string;
   readonly total: string;
@@ -55,7 +55,7 @@ export interface NodeRow {
   readonly notes: readonly string[];
 }
 
-export function statusOf(view: View): Status {
+export function buildStatus(view: ClusterView): Status {
   const nodes = nodeRows(view);
   const addresses = view.vips.map(({ address, pool, services, holder }) => ({
     address,
@@ -67,24 +67,26 @@ export function statusOf(view: View): Status {
     since: holder?.since ?? "",
     reason: holder?.reason ?? "",
   }));
-  const pools = view.pools.map((pool) => poolRow(pool, spaceOf(view.world.ledger.allocator, pool.meta.name)));
-  return { problems: problemsOf(view, nodes), pools, addresses, nodes };
+  const pools = view.pools.map((pool) =>
+    poolRow(pool, findPoolSpace(view.context.allocations.allocator, pool.meta.name)),
+  );
+  return { problems: listProblems(view, nodes), pools, addresses, nodes };
 }
 
-function problemsOf(view: View, nodes: readonly NodeRow[]): readonly string[] {
-  const silent = nodes.filter((one) => one.speaker !== "runs").map(({ name }) => name);
+function listProblems(view: ClusterView, nodes: readonly NodeRow[]): readonly string[] {
+  const nodesWithoutSpeaker = nodes.filter((node) => node.speaker !== "runs").map(({ name }) => name);
   const speakers =
-    silent.length === 0
+    nodesWithoutSpeaker.length === 0
       ? []
-      : [`No speaker is running on ${silent.join(", ")}. Check: kubectl -n berth-system get pods -o wide`];
+      : [`No speaker is running on ${nodesWithoutSpeaker.join(", ")}. Check: kubectl -n berth-system get pods -o wide`];
   return [
     ...(view.pools.length === 0 ? ["No IPPool found. Create one with free addresses from your network"] : []),
-    ...(isLed(view) ? [] : [NO_CONTROLLER]),
+    ...(hasActiveController(view) ? [] : [NO_CONTROLLER_MESSAGE]),
     ...speakers,
     // An address that left its pool and still works is left to doctor.
     ...outsidePoolProblems(
       view,
-      view.vips.filter(({ conditions }) => conditions.some(isTrouble)),
+      view.vips.filter(({ conditions }) => conditions.some(isProblemCondition)),
     ),
     ...view.pools.flatMap(({ meta, conditions }) => {
       const ready = findCondition(conditions, "Ready");
@@ -92,29 +94,31 @@ function problemsOf(view: View, nodes: readonly NodeRow[]): readonly string[] {
     }),
     ...view.services.flatMap(serviceProblem),
     ...view.vips.flatMap((vip) =>
-      speakerTroubles(vip, view.world).map((one) => `${vip.address} (${usedByText(vip.services)}): ${one.message}`),
+      speakerProblems(vip, view.context).map(
+        (condition) => `${vip.address} (${usedByText(vip.services)}): ${condition.message}`,
+      ),
     ),
   ];
 }
 
-export function outsidePoolProblems(view: View, vips: View["vips"]): readonly string[] {
+export function outsidePoolProblems(view: ClusterView, vips: ClusterView["vips"]): readonly string[] {
   return vips.flatMap((vip) => {
-    const warning = outsidePoolWarning(vip, view.world);
+    const warning = outsidePoolWarning(vip, view.context);
     return warning === undefined ? [] : [`${usedByText(vip.services)}: ${warning.message}`];
   });
 }
 
 function serviceProblem(service: Service): readonly string[] {
-  if (!isOurs(service, true)) return [];
-  const told = findCondition(withoutPrior(service.conditions), ASSIGNED_CONDITION);
+  if (!isManagedByBerth(service, true)) return [];
+  const condition = findCondition(withoutPriorNote(service.conditions), ASSIGNED_CONDITION);
   const subject = `svc/${service.meta.name} in ${service.meta.namespace}`;
-  if (told !== undefined) return told.reason === "Assigned" ? [] : [`${subject}: ${told.message}`];
+  if (condition !== undefined) return condition.reason === "Assigned" ? [] : [`${subject}: ${condition.message}`];
   return service.ingress.length > 0 ? [] : [`${subject}: not yet processed by the controller`];
 }
 
 function poolRow({ meta, addresses }: IPPool, space: PoolSpace | undefined): PoolRow {
   const use = ([4, 6] as const).flatMap((family) => {
-    const total = size(space?.pool.spaces[family]);
+    const total = size(space?.pool.allocatable[family]);
     if (total === 0n) return [];
     const used = total - size(space?.free[family]);
     return [{ family, used: String(used), total: String(total), share: Number(used) / Number(total) }];
@@ -122,17 +126,17 @@ function poolRow({ meta, addresses }: IPPool, space: PoolSpace | undefined): Poo
   return { name: meta.name, addresses: addresses.join(", "), use };
 }
 
-function nodeRows(view: View): readonly NodeRow[] {
-  const isLate = lateness(view);
+function nodeRows(view: ClusterView): readonly NodeRow[] {
+  const isExpired = createLeaseExpiryCheck(view);
   // A speaker that has released its Lease is gone.
-  const speakers = new Map(view.speakers.filter((one) => one.instance !== "").map((lease) => [lease.node, lease]));
-  const holds = Map.groupBy(view.vips, ({ holder }) => holder?.node);
+  const speakers = new Map(view.speakers.filter((lease) => lease.instance !== "").map((lease) => [lease.node, lease]));
+  const vipsByHolder = Map.groupBy(view.vips, ({ holder }) => holder?.node);
   return view.nodes.map((node) => {
     const { name } = node.meta;
     const lease = speakers.get(name);
-    const speaker = lease === undefined ? "missing" : isLate(lease.renewTime) ? "silent" : "runs";
-    const notes = [...nodeNotes(node), ...(lease?.facts.proxyReady === false ? ["kube-proxy is not ready"] : [])];
-    return { name, speaker, holds: holds.get(name)?.length ?? 0, notes };
+    const speaker = lease === undefined ? "missing" : isExpired(lease.renewTime) ? "silent" : "runs";
+    const notes = [...nodeNotes(node), ...(lease?.nodeInfo.proxyReady === false ? ["kube-proxy is not ready"] : [])];
+    return { name, speaker, holds: vipsByHolder.get(name)?.length ?? 0, notes };
   });
 }
 
@@ -146,6 +150,6 @@ function nodeNotes(node: Node): readonly string[] {
 }
 
 /** Nobody counts the addresses of a /64. */
-export function useText({ family, used, total }: Use): string {
+export function formatUsage({ family, used, total }: FamilyUsage): string {
   return total.length > 7 ? `${used} of a large IPv${family} range` : `${used} of ${total} IPv${family}`;
 }

@@ -5,12 +5,12 @@ import type { Service } from "../../lib/model/service.ts";
 import type { SpeakerLease } from "../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import type { LeaderLease } from "../leader/leader.ts";
-import type { World } from "../plan/problems.ts";
+import type { PlanContext } from "../plan/problems.ts";
 
 /** Where the page is, on 127.0.0.1 of each controller's pod. */
 export const PAGE_PORT = 7474;
 
-export interface View {
+export interface ClusterView {
   readonly services: readonly Service[];
   readonly vips: readonly VirtualIP[];
   readonly pools: readonly IPPool[];
@@ -19,31 +19,35 @@ export interface View {
   /** The Lease by which one of the controllers leads. */
   readonly controller: LeaderLease | undefined;
   /** What the controller decides from. */
-  readonly world: World;
+  readonly context: PlanContext;
   /** Milliseconds since 1970, by this machine's clock. */
   readonly wallMs: number;
 }
 
 /** A Lease is renewed every 3 s. */
-const LATE_MS = 15_000;
+const MAX_LEASE_LAG_MS = 15_000;
 /** How wrong the clock of this machine may be. */
-const SKEW_MS = 60_000;
+const MAX_CLOCK_SKEW_MS = 60_000;
 
 /** Whether a Lease with this time of renewal has run out: others were renewed since, or all of them are old. */
-export function lateness({ speakers, controller, wallMs }: Omit<View, "world">): (renewTime: string) => boolean {
-  const times = [...speakers.map((one) => one.renewTime), controller?.renewTime ?? ""].map(Date.parse);
+export function createLeaseExpiryCheck({
+  speakers,
+  controller,
+  wallMs,
+}: Omit<ClusterView, "context">): (renewTime: string) => boolean {
+  const times = [...speakers.map((speaker) => speaker.renewTime), controller?.renewTime ?? ""].map(Date.parse);
   const newest = Math.max(...times.filter((time) => !Number.isNaN(time)));
   return (renewTime) => {
     const renewed = Date.parse(renewTime);
-    return Number.isNaN(renewed) || newest - renewed > LATE_MS || wallMs - renewed > SKEW_MS;
+    return Number.isNaN(renewed) || newest - renewed > MAX_LEASE_LAG_MS || wallMs - renewed > MAX_CLOCK_SKEW_MS;
   };
 }
 
 /** Whether one of the controllers leads; while none does, no Service gets an address. */
-export function isLed(view: View): boolean {
+export function hasActiveController(view: ClusterView): boolean {
   const { controller } = view;
-  return controller !== undefined && controller.holder !== "" && !lateness(view)(controller.renewTime);
+  return controller !== undefined && controller.holder !== "" && !createLeaseExpiryCheck(view)(controller.renewTime);
 }
 
-export const NO_CONTROLLER =
+export const NO_CONTROLLER_MESSAGE =
   "No controller is running. Check: kubectl -n berth-system get pods -l app.kubernetes.io/component=controller";

@@ -10,15 +10,16 @@ export interface Ip {
   readonly value: bigint;
 }
 
-const BYTES = { 4: 4, 6: 16 } as const;
+const BYTE_LENGTH = { 4: 4, 6: 16 } as const;
 /** The longest text of an address: eight groups of four digits, or six of them and a dotted quad. */
-const TEXT_MAX = 45;
+const MAX_TEXT_LENGTH = 45;
 
 /** Reads an address without prefix length, zone, brackets or blanks (RFC 4291 section 2.2; dotted quads without leading zeroes). */
 export function parseIp(text: string): Result<Ip> {
-  if (text.length > TEXT_MAX) return fail(`${quote(text.slice(0, TEXT_MAX))}… is too long for an IP address`);
+  if (text.length > MAX_TEXT_LENGTH)
+    return fail(`${quote(text.slice(0, MAX_TEXT_LENGTH))}… is too long for an IP address`);
   if (text.includes("%")) return fail(`${quote(text)} must not have a zone: remove "%…"`);
-  const quad = parseQuad(text);
+  const quad = parseDottedQuad(text);
   if (quad !== undefined) return ok({ family: 4, value: quad });
   try {
     if (/^[0-9.]+$/.test(text)) return ok({ family: 4, value: new Address4(text).bigInt() });
@@ -31,11 +32,11 @@ export function parseIp(text: string): Result<Ip> {
 
 /** The canonical text: dotted quad, or RFC 5952 section 4 (lower case, longest run of zero groups as "::"). */
 export function formatIp(ip: Ip): string {
-  return ip.family === 4 ? formatQuad(Number(ip.value)) : Address6.fromBigInt(ip.value).correctForm();
+  return ip.family === 4 ? formatDottedQuad(Number(ip.value)) : Address6.fromBigInt(ip.value).correctForm();
 }
 
 /** The allocator reads and writes dotted quads by the ten thousand, at a tenth of what the package takes for one. */
-function parseQuad(text: string): bigint | undefined {
+function parseDottedQuad(text: string): bigint | undefined {
   const quad = /^(0|[1-9]\d{0,2})\.(0|[1-9]\d{0,2})\.(0|[1-9]\d{0,2})\.(0|[1-9]\d{0,2})$/.exec(text);
   if (quad === null) return undefined;
   const bytes = quad.slice(1).map(Number);
@@ -43,13 +44,13 @@ function parseQuad(text: string): bigint | undefined {
   return BigInt(bytes.reduce((value, byte) => value * 256 + byte, 0));
 }
 
-function formatQuad(value: number): string {
+function formatDottedQuad(value: number): string {
   return `${value >>> 24}.${(value >>> 16) & 255}.${(value >>> 8) & 255}.${value & 255}`;
 }
 
 /** The 4 or 16 bytes of the address in network order. */
 export function ipToBytes(ip: Ip): Uint8Array {
-  const bytes = new Uint8Array(BYTES[ip.family]);
+  const bytes = new Uint8Array(BYTE_LENGTH[ip.family]);
   let rest = ip.value;
   for (let index = bytes.length - 1; index >= 0; index--) {
     bytes[index] = Number(rest & 0xffn);
@@ -93,29 +94,33 @@ export interface AddressBlock {
 
 /** What no Service can be reached by (RFC 6890, RFC 4291 sections 2.4 and 2.5.5.2): sorted by family and first address. */
 export const UNUSABLE_BLOCKS: readonly AddressBlock[] = [
-  block("unspecified", 4, 0n, 24),
-  block("loopback", 4, 0x7f00_0000n, 24),
-  block("link-local", 4, 0xa9fe_0000n, 16),
-  block("multicast", 4, 0xe000_0000n, 28),
-  block("broadcast", 4, 0xffff_ffffn, 0),
-  block("unspecified", 6, 0n, 0),
-  block("loopback", 6, 1n, 0),
-  block("v4-mapped", 6, 0xffffn << 32n, 32),
-  block("link-local", 6, 0xfe80n << 112n, 118),
-  block("multicast", 6, 0xff00n << 112n, 120),
+  addressBlock("unspecified", 4, 0n, 24),
+  addressBlock("loopback", 4, 0x7f00_0000n, 24),
+  addressBlock("link-local", 4, 0xa9fe_0000n, 16),
+  addressBlock("multicast", 4, 0xe000_0000n, 28),
+  addressBlock("broadcast", 4, 0xffff_ffffn, 0),
+  addressBlock("unspecified", 6, 0n, 0),
+  addressBlock("loopback", 6, 1n, 0),
+  addressBlock("v4-mapped", 6, 0xffffn << 32n, 32),
+  addressBlock("link-local", 6, 0xfe80n << 112n, 118),
+  addressBlock("multicast", 6, 0xff00n << 112n, 120),
 ];
 
-function block(name: string, family: Family, first: bigint, hostBits: number): AddressBlock {
+function addressBlock(name: string, family: Family, first: bigint, hostBits: number): AddressBlock {
   return { family, first, last: first + (1n << BigInt(hostBits)) - 1n, name };
 }
 
 /** Whether a Service can have this address: not unspecified, loopback, link-local, multicast, broadcast or v4-mapped. */
 export function isUsable(ip: Ip): Result<Ip> {
-  const found = UNUSABLE_BLOCKS.find((b) => b.family === ip.family && b.first <= ip.value && ip.value <= b.last);
-  return found === undefined ? ok(ip) : fail(`${formatIp(ip)} is ${article(found.name)} ${found.name} address`);
+  const found = UNUSABLE_BLOCKS.find(
+    (block) => block.family === ip.family && block.first <= ip.value && ip.value <= block.last,
+  );
+  return found === undefined
+    ? ok(ip)
+    : fail(`${formatIp(ip)} is ${indefiniteArticle(found.name)} ${found.name} address`);
 }
 
-function article(word: string): string {
+function indefiniteArticle(word: string): string {
   return /^[aeiou]/.test(word) ? "an" : "a";
 }
 

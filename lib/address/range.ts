@@ -15,7 +15,7 @@ export interface Cidr {
 
 const BITS = { 4: 32, 6: 128 } as const;
 /** What to write, to end the reason why a text is no range. */
-export const RANGE_FORM = "use a range such as 10.0.0.200-10.0.0.220 or a CIDR such as 10.0.0.16/28";
+export const RANGE_FORMAT_HINT = "use a range such as 10.0.0.200-10.0.0.220 or a CIDR such as 10.0.0.16/28";
 
 /** Reads `address/length` (RFC 4632 section 3.1, RFC 4291 section 2.3). Host bits may be set, as in an interface's address. */
 export function parseCidr(text: string): Result<Cidr> {
@@ -37,26 +37,28 @@ export function parseRange(text: string): Result<IpRange> {
   if (text.includes("-")) return parseFirstLast(text);
   if (!text.includes("/")) {
     const ip = parseIp(text);
-    return ip.ok ? ok({ family: ip.value.family, first: ip.value.value, last: ip.value.value }) : withForm(ip.reason);
+    return ip.ok
+      ? ok({ family: ip.value.family, first: ip.value.value, last: ip.value.value })
+      : failWithHint(ip.reason);
   }
   const cidr = parseCidr(text);
-  if (!cidr.ok) return withForm(cidr.reason);
+  if (!cidr.ok) return failWithHint(cidr.reason);
   const range = cidrRange(cidr.value);
   if (range.first === cidr.value.address.value) return ok(range);
   const network = formatIp({ family: range.family, value: range.first });
-  const self = formatIp(cidr.value.address);
+  const hostAddress = formatIp(cidr.value.address);
   return fail(
-    `${JSON.stringify(text)} has host bits set: use ${network}/${cidr.value.prefixLength} for the whole network or ${self}/${BITS[range.family]} for one address`,
+    `${JSON.stringify(text)} has host bits set: use ${network}/${cidr.value.prefixLength} for the whole network or ${hostAddress}/${BITS[range.family]} for one address`,
   );
 }
 
 function parseFirstLast(text: string): Result<IpRange> {
   const ends = text.split("-");
-  if (ends.length !== 2) return withForm(`${JSON.stringify(text)} has more than one hyphen`);
+  if (ends.length !== 2) return failWithHint(`${JSON.stringify(text)} has more than one hyphen`);
   const first = parseIp(ends[0]?.trim() ?? "");
-  if (!first.ok) return withForm(first.reason);
-  const last = parseIp(wholeEnd(ends[0]?.trim() ?? "", ends[1]?.trim() ?? ""));
-  if (!last.ok) return withForm(last.reason);
+  if (!first.ok) return failWithHint(first.reason);
+  const last = parseIp(expandRangeEnd(ends[0]?.trim() ?? "", ends[1]?.trim() ?? ""));
+  if (!last.ok) return failWithHint(last.reason);
   if (first.value.family !== last.value.family)
     return fail(`${JSON.stringify(text)} mixes IPv4 and IPv6: use a separate range for each`);
   if (first.value.value > last.value.value) {
@@ -65,12 +67,12 @@ function parseFirstLast(text: string): Result<IpRange> {
   return ok({ family: first.value.family, first: first.value.value, last: last.value.value });
 }
 
-function withForm(reason: string): Result<never> {
-  return fail(`${reason}: ${RANGE_FORM}`);
+function failWithHint(reason: string): Result<never> {
+  return fail(`${reason}: ${RANGE_FORMAT_HINT}`);
 }
 
 /** The end of a range in full: `10.0.0.220` for the `220` after `10.0.0.200-`. */
-function wholeEnd(first: string, last: string): string {
+function expandRangeEnd(first: string, last: string): string {
   if (last === "" || /[.:]/.test(last)) return last;
   return first.slice(0, Math.max(first.lastIndexOf("."), first.lastIndexOf(":")) + 1) + last;
 }

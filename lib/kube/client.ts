@@ -11,7 +11,7 @@ import { counter, histogram } from "../runtime/metrics.ts";
 import type { KubeApi, PatchType, RequestOptions, WatchHandle, WatchHandlers } from "./api.ts";
 import { errorFromStatus, errorFromThrown, KubeError } from "./errors.ts";
 import { OpenWatch } from "./open-watch.ts";
-import { type HttpAnswer, type TlsMaterial, Transport } from "./transport.ts";
+import { type HttpResponse, type TlsMaterial, Transport } from "./transport.ts";
 
 /** How long a request may take unless its caller says otherwise. */
 const REQUEST_TIMEOUT_MS = 10_000;
@@ -21,7 +21,7 @@ const REQUEST_TIMEOUT_MS = 10_000;
  */
 const WATCH_IDLE_MS = 100_000;
 /** Credentials and certificates are read again after this time: bound service account tokens and CAs rotate. */
-const CREDENTIALS_MS = 10_000;
+const CREDENTIALS_TTL_MS = 10_000;
 
 const CONTENT_TYPE: Record<PatchType | "plain", string> = {
   json: "application/json-patch+json",
@@ -30,11 +30,12 @@ const CONTENT_TYPE: Record<PatchType | "plain", string> = {
   plain: "application/json",
 };
 
-const requests = counter("berth_api_requests_total", "API server requests, by verb and HTTP status or error code.", [
-  "verb",
-  "result",
-]);
-const seconds = histogram("berth_api_request_seconds", "Duration of API server requests.", ["verb"]);
+const requestCounter = counter(
+  "berth_api_requests_total",
+  "API server requests, by verb and HTTP status or error code.",
+  ["verb", "result"],
+);
+const requestDuration = histogram("berth_api_request_seconds", "Duration of API server requests.", ["verb"]);
 
 type Verb = "get" | "create" | "replace" | "patch" | "delete";
 const METHOD = { get: "GET", create: "POST", replace: "PUT", patch: "PATCH", delete: "DELETE" } as const;
@@ -63,7 +64,7 @@ class Client implements KubeApi {
   /** BOUNDED: one per open watch of the program's informers. */
   readonly #watches = new Set<OpenWatch>();
   #credentials: Promise<Credentials> | undefined;
-  #credentialsMs = 0;
+  #credentialsLoadedMs = 0;
 
   constructor(options: KubeApiOptions) {
     this.#options = options;
@@ -80,45 +81,45 @@ class Client implements KubeApi {
   replace(path: string, body: Json, options?: RequestOptions): Promise<Json> {
     return this.#call("replace", path, body, CONTENT_TYPE.plain, options);
   }
-  patch(path: string, type: PatchType, body: Json, options?: RequestOptions): Promise<Json> {
-    return this.#call("patch", path, body, CONTENT_TYPE[type], options);
+  patch(path: string, patchType: PatchType, body: Json, options?: RequestOptions): Promise<Json> {
+    return this.#call("patch", path, body, CONTENT_TYPE[patchType], options);
   }
   delete(path: string, body?: Json, options?: RequestOptions): Promise<Json> {
     return this.#call("delete", path, body, CONTENT_TYPE.plain, options);
   }
 
   watch(path: string, query: Readonly<Record<string, string>>, handlers: WatchHandlers): WatchHandle {
-    const open = new OpenWatch(handlers, () => this.#watches.delete(open));
-    this.#watches.add(open);
-    this.#openWatch(open, withQuery(path, { watch: "true", ...query })).catch((thrown: unknown) => {
-      open.end(errorFromThrown(thrown, "watch"));
+    const watch = new OpenWatch(handlers, () => this.#watches.delete(watch));
+    this.#watches.add(watch);
+    this.#openWatch(watch, withQuery(path, { watch: "true", ...query })).catch((thrown: unknown) => {
+      watch.end(errorFromThrown(thrown, "watch"));
     });
-    return open;
+    return watch;
   }
 
   closeConnections(): void {
     this.#forgetCredentials();
     const error = new KubeError("api-unreachable", "all connections to the API server were closed");
-    for (const open of [...this.#watches]) open.end(error);
+    for (const watch of [...this.#watches]) watch.end(error);
     this.#transport.destroy(error);
   }
 
-  async #openWatch(open: OpenWatch, path: string): Promise<void> {
+  async #openWatch(watch: OpenWatch, path: string): Promise<void> {
     const { headers, tls } = await this.#currentCredentials();
-    if (open.ended) return;
+    if (watch.ended) return;
     const call = { method: "GET", path, headers: { ...headers, accept: "application/json" } };
     const disconnect = this.#transport.stream(call, tls, this.#options.watchIdleMs ?? WATCH_IDLE_MS, {
-      onChunk: (chunk) => open.chunk(chunk),
-      onRefused: (answer) => open.end(this.#refusal(answer)),
-      onEnd: (error) => open.end(error === undefined ? undefined : errorFromThrown(error, "watch")),
+      onChunk: (chunk) => watch.handleChunk(chunk),
+      onErrorResponse: (response) => watch.end(this.#handleErrorResponse(response)),
+      onEnd: (error) => watch.end(error === undefined ? undefined : errorFromThrown(error, "watch")),
     });
-    open.connected(disconnect);
+    watch.attachConnection(disconnect);
   }
 
   #currentCredentials(): Promise<Credentials> {
     const now = performance.now();
-    if (this.#credentials === undefined || now - this.#credentialsMs > CREDENTIALS_MS) {
-      this.#credentialsMs = now;
+    if (this.#credentials === undefined || now - this.#credentialsLoadedMs > CREDENTIALS_TTL_MS) {
+      this.#credentialsLoadedMs = now;
       const reading = readCredentials(this.#config, this.#options.userAgent);
       // A failure must not be kept: the file may be there the next time.
       reading.catch(() => {
@@ -136,11 +137,17 @@ class Client implements KubeApi {
     this.#config.loadFromOptions(this.#options.config);
   }
 
-  async #call(verb: Verb, path: string, body: Json | undefined, type: string, options?: RequestOptions): Promise<Json> {
+  async #call(
+    verb: Verb,
+    path: string,
+    body: Json | undefined,
+    contentType: string,
+    options?: RequestOptions,
+  ): Promise<Json> {
     const started = performance.now();
     let result = "internal";
     try {
-      const value = await this.#send(verb, path, body, type, options ?? {});
+      const value = await this.#send(verb, path, body, contentType, options ?? {});
       result = "ok";
       return value;
     } catch (thrown) {
@@ -148,27 +155,37 @@ class Client implements KubeApi {
       result = error.status === undefined ? error.code : String(error.status);
       throw error;
     } finally {
-      requests.inc({ verb, result });
-      seconds.observe({ verb }, (performance.now() - started) / 1000);
+      requestCounter.inc({ verb, result });
+      requestDuration.observe({ verb }, (performance.now() - started) / 1000);
     }
   }
 
-  async #send(verb: Verb, path: string, body: Json | undefined, type: string, options: RequestOptions): Promise<Json> {
+  async #send(
+    verb: Verb,
+    path: string,
+    body: Json | undefined,
+    contentType: string,
+    options: RequestOptions,
+  ): Promise<Json> {
     const { headers, tls } = await this.#currentCredentials();
     const call = {
       method: METHOD[verb],
       path: withQuery(path, options.query ?? {}),
-      headers: { ...headers, accept: "application/json", ...(body === undefined ? {} : { "content-type": type }) },
+      headers: {
+        ...headers,
+        accept: "application/json",
+        ...(body === undefined ? {} : { "content-type": contentType }),
+      },
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),
     };
-    const answer = await this.#transport.send(call, tls, options.timeoutMs ?? REQUEST_TIMEOUT_MS);
-    if (answer.status >= 200 && answer.status < 300) return JSON.parse(answer.text) as Json;
-    throw this.#refusal(answer);
+    const response = await this.#transport.send(call, tls, options.timeoutMs ?? REQUEST_TIMEOUT_MS);
+    if (response.status >= 200 && response.status < 300) return JSON.parse(response.text) as Json;
+    throw this.#handleErrorResponse(response);
   }
 
-  #refusal({ status, headers, text }: HttpAnswer): KubeError {
+  #handleErrorResponse({ status, headers, text }: HttpResponse): KubeError {
     if (status === 401) this.#forgetCredentials();
-    return errorFromStatus(status, parseOrNothing(text), headers["retry-after"]);
+    return errorFromStatus(status, tryParseJson(text), headers["retry-after"]);
   }
 }
 
@@ -186,7 +203,7 @@ function withQuery(path: string, query: Readonly<Record<string, string>>): strin
   return text === "" ? path : `${path}?${text}`;
 }
 
-function parseOrNothing(text: string): Json | undefined {
+function tryParseJson(text: string): Json | undefined {
   try {
     return JSON.parse(text) as Json;
   } catch {

@@ -28,7 +28,7 @@ export class KubeError extends BerthError {
 }
 
 /** A server told to wait longer than this is asked again all the same. */
-const RETRY_AFTER_MAX_MS = 60_000;
+const MAX_RETRY_AFTER_MS = 60_000;
 
 /**
  * The error for an answer that is no success. `body` is a Status object where the API server wrote one; a proxy in
@@ -41,8 +41,8 @@ export function errorFromStatus(httpStatus: number, body: Json | undefined, retr
   const reason = asText(status["reason"]) ?? "";
   const message = asText(status["message"]) ?? `the API server returned HTTP ${httpStatus}`;
   const seconds = retryAfterSeconds(retryAfter) ?? asInteger(fields(status["details"])["retryAfterSeconds"]);
-  const retryAfterMs = seconds === undefined ? undefined : Math.min(Math.max(seconds, 0) * 1000, RETRY_AFTER_MAX_MS);
-  return new KubeError(codeOf(code), message, {
+  const retryAfterMs = seconds === undefined ? undefined : Math.min(Math.max(seconds, 0) * 1000, MAX_RETRY_AFTER_MS);
+  return new KubeError(errorCodeForStatus(code), message, {
     status: code,
     reason,
     ...(retryAfterMs === undefined ? {} : { retryAfterMs }),
@@ -50,10 +50,10 @@ export function errorFromStatus(httpStatus: number, body: Json | undefined, retr
 }
 
 /** The error for a call that ended without an answer. Tells the innermost cause, which is the one that says something. */
-export function errorFromThrown(thrown: unknown, doing: string): KubeError {
+export function errorFromThrown(thrown: unknown, operation: string): KubeError {
   if (thrown instanceof KubeError) return thrown;
-  const what = causes(thrown).at(-1)?.message ?? String(thrown);
-  return new KubeError("api-unreachable", `${doing}: ${what}`, { cause: thrown });
+  const message = causeChain(thrown).at(-1)?.message ?? String(thrown);
+  return new KubeError("api-unreachable", `${operation}: ${message}`, { cause: thrown });
 }
 
 /** True when the account has no right to it. */
@@ -67,11 +67,11 @@ export function isMissingOrForbidden(thrown: unknown): boolean {
 }
 
 /** True when nothing was answered: the connection may be dead, and whether a write took effect is not known. */
-export function isUnanswered(error: BerthError): boolean {
+export function isNoResponse(error: BerthError): boolean {
   return error.code === "api-timeout" || error.code === "api-unreachable";
 }
 
-function codeOf(status: number): ErrorCode {
+function errorCodeForStatus(status: number): ErrorCode {
   if (status === 404) return "not-found";
   if (status === 409) return "conflict";
   if (status === 410) return "gone";
@@ -83,12 +83,12 @@ function retryAfterSeconds(header: string | undefined): number | undefined {
 }
 
 /** The error and what led to it, outermost first. BOUNDED: eight deep. */
-function causes(thrown: unknown): readonly Error[] {
+function causeChain(thrown: unknown): readonly Error[] {
   const chain: Error[] = [];
-  let one = thrown;
-  while (Error.isError(one) && chain.length < 8) {
-    chain.push(one);
-    one = one.cause;
+  let current = thrown;
+  while (Error.isError(current) && chain.length < 8) {
+    chain.push(current);
+    current = current.cause;
   }
   return chain;
 }

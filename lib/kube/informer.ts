@@ -4,23 +4,26 @@ import type { Clock } from "../runtime/clock.ts";
 import { assertNever, BerthError } from "../runtime/errors.ts";
 import type { Logger } from "../runtime/log.ts";
 import { counter, gauge } from "../runtime/metrics.ts";
-import { OneAtATime } from "../runtime/one-at-a-time.ts";
+import { SerialQueue } from "../runtime/one-at-a-time.ts";
 import { type Random, randomSeed } from "../runtime/random.ts";
 import { Alarm, type Scheduler, systemScheduler } from "../runtime/scheduler.ts";
 import type { Informer, InformerOptions, KubeApi, WatchHandle } from "./api.ts";
 import { errorFromStatus, isMissingOrForbidden } from "./errors.ts";
 import { ObjectCache } from "./object-cache.ts";
 import { initialReflector, stepReflector } from "./reflector.ts";
-import { type Delivery, failureOf, type ReflectorEffect, type ReflectorInput } from "./reflector-types.ts";
+import { classifyFailure, type Delivery, type ReflectorEffect, type ReflectorInput } from "./reflector-types.ts";
 
-const restarts = counter("berth_informer_restarts_total", "List and watch restarts, by cause.", ["resource", "reason"]);
-const events = counter("berth_informer_events_total", "Watch events received.", ["resource", "type"]);
-const unreadable = counter(
+const restartCounter = counter("berth_informer_restarts_total", "List and watch restarts, by cause.", [
+  "resource",
+  "reason",
+]);
+const eventCounter = counter("berth_informer_events_total", "Watch events received.", ["resource", "type"]);
+const unreadableCounter = counter(
   "berth_informer_unreadable_total",
   "Objects that failed to decode. The last valid version of each stays in use.",
   ["resource"],
 );
-const objects = gauge("berth_informer_objects", "Objects in the cache.", ["resource"]);
+const objectsGauge = gauge("berth_informer_objects", "Objects in the cache.", ["resource"]);
 
 const UNAVAILABLE_RETRY_MS = 60_000;
 
@@ -45,13 +48,13 @@ class ReflectorInformer<T> implements Informer<T> {
   readonly #resource: string;
   readonly #alarm: Alarm;
   readonly #cache: ObjectCache<T>;
-  readonly #inbox = new OneAtATime<ReflectorInput>((input) => this.#handle(input));
+  readonly #inbox = new SerialQueue<ReflectorInput>((input) => this.#handle(input));
   #state;
   #synced = false;
   /** The resource is optional, and its last list was refused as missing or forbidden. */
   #unavailable = false;
   /** What the gauge shows: most deliveries change an object and not their number. */
-  #toldSize = -1;
+  #reportedSize = -1;
   #watch: { readonly number: number; readonly handle: WatchHandle } | undefined;
 
   constructor(api: KubeApi, options: InformerOptions<T>, deps: InformerDeps) {
@@ -62,26 +65,26 @@ class ReflectorInformer<T> implements Informer<T> {
     this.#log = deps.log.child({ resource: this.#resource });
     this.#cache = new ObjectCache(options.parse);
     this.#state = initialReflector(randomSeed(deps.random));
-    this.#alarm = new Alarm(deps.scheduler ?? systemScheduler, () => this.#inbox.put({ type: "tick" }));
+    this.#alarm = new Alarm(deps.scheduler ?? systemScheduler, () => this.#inbox.enqueue({ type: "tick" }));
   }
 
   get synced(): boolean {
     return this.#synced;
   }
   start(): void {
-    this.#inbox.put({ type: "start" });
+    this.#inbox.enqueue({ type: "start" });
   }
   stop(): void {
-    this.#inbox.put({ type: "stop" });
+    this.#inbox.enqueue({ type: "stop" });
   }
   relist(): void {
-    this.#inbox.put({ type: "relist" });
+    this.#inbox.enqueue({ type: "relist" });
   }
-  doubt(): void {
-    this.#inbox.put({ type: "doubt" });
+  relistIfStale(): void {
+    this.#inbox.enqueue({ type: "relist-if-stale" });
   }
   retryNow(): void {
-    this.#inbox.put({ type: "retry-now" });
+    this.#inbox.enqueue({ type: "retry-now" });
   }
   get(key: string): T | undefined {
     return this.#cache.get(key);
@@ -113,7 +116,7 @@ class ReflectorInformer<T> implements Informer<T> {
         this.#deliver(effect.delivery);
         return;
       case "restarted":
-        restarts.inc({ resource: this.#resource, reason: effect.reason });
+        restartCounter.inc({ resource: this.#resource, reason: effect.reason });
         // The end of each watch's time, and the silence of a resource in which nothing happens: counted, not told.
         if (effect.reason === "closed" || effect.reason === "idle" || this.#unavailable) return;
         this.#log.info({ reason: effect.reason, delayMs: Math.round(effect.delayMs) }, "Restarting watch");
@@ -125,13 +128,13 @@ class ReflectorInformer<T> implements Informer<T> {
 
   #list({ request, query, timeoutMs }: Extract<ReflectorEffect, { type: "list" }>): void {
     this.#api.get(this.#options.path, { query: { ...this.#options.query, ...query }, timeoutMs }).then(
-      (answer) => {
+      (response) => {
         this.#unavailable = false;
-        const meta = fields(fields(answer)["metadata"]);
-        this.#inbox.put({
+        const meta = fields(fields(response)["metadata"]);
+        this.#inbox.enqueue({
           type: "listed",
           request,
-          items: items(fields(answer)["items"]),
+          items: items(fields(response)["items"]),
           resourceVersion: asText(meta["resourceVersion"]) ?? "",
           continueToken: asText(meta["continue"]) ?? "",
         });
@@ -139,21 +142,25 @@ class ReflectorInformer<T> implements Informer<T> {
       (thrown) => {
         const error = BerthError.from(thrown);
         if (this.#options.isOptional === true && isMissingOrForbidden(error))
-          return this.#continueWithout(request, error);
+          return this.#markUnavailable(request, error);
         this.#log.warn({ error }, "Failed to list resource");
-        this.#inbox.put({ type: "list-failed", request, failure: failureOf(error) });
+        this.#inbox.enqueue({ type: "list-failed", request, failure: classifyFailure(error) });
       },
     );
   }
 
-  #continueWithout(request: number, error: BerthError): void {
+  #markUnavailable(request: number, error: BerthError): void {
     if (!this.#unavailable)
       this.#log.info({ reason: error.message }, "Optional resource is unavailable, continuing without it");
     this.#unavailable = true;
-    this.#inbox.put({ type: "list-failed", request, failure: { kind: "refused", retryAfterMs: UNAVAILABLE_RETRY_MS } });
+    this.#inbox.enqueue({
+      type: "list-failed",
+      request,
+      failure: { kind: "refused", retryAfterMs: UNAVAILABLE_RETRY_MS },
+    });
     if (this.#synced) return;
     this.#synced = true;
-    this.#tell(() => this.#options.onSynced());
+    this.#callHandler(() => this.#options.onSynced());
   }
 
   #openWatch(watch: number, query: Readonly<Record<string, string>>): void {
@@ -161,9 +168,13 @@ class ReflectorInformer<T> implements Informer<T> {
       this.#options.path,
       { ...this.#options.query, ...query },
       {
-        onEvent: (type, object) => this.#inbox.put(this.#eventInput(watch, type, object)),
+        onEvent: (type, object) => this.#inbox.enqueue(this.#eventInput(watch, type, object)),
         onEnd: (error) => {
-          this.#inbox.put({ type: "watch-ended", watch, failure: error === undefined ? undefined : failureOf(error) });
+          this.#inbox.enqueue({
+            type: "watch-ended",
+            watch,
+            failure: error === undefined ? undefined : classifyFailure(error),
+          });
         },
       },
     );
@@ -172,37 +183,37 @@ class ReflectorInformer<T> implements Informer<T> {
 
   #eventInput(watch: number, type: string, object: Json): ReflectorInput {
     const isKnown = type === "ADDED" || type === "MODIFIED" || type === "DELETED" || type === "BOOKMARK";
-    events.inc({ resource: this.#resource, type: isKnown || type === "ERROR" ? type : "other" });
+    eventCounter.inc({ resource: this.#resource, type: isKnown || type === "ERROR" ? type : "other" });
     const resourceVersion = asText(fields(fields(object)["metadata"])["resourceVersion"]);
     if (isKnown && resourceVersion !== undefined) return { type: "event", watch, event: type, object, resourceVersion };
     // An ERROR event carries a Status; anything else that cannot be read is as much a reason not to trust this watch.
     const error = errorFromStatus(500, type === "ERROR" ? object : undefined);
     this.#log.warn({ type, error }, "Watch returned an error");
-    return { type: "event-error", watch, failure: failureOf(error) };
+    return { type: "event-error", watch, failure: classifyFailure(error) };
   }
 
   #deliver(delivery: Delivery): void {
     const change = this.#cache.apply(delivery);
-    if (this.#cache.size !== this.#toldSize) {
-      this.#toldSize = this.#cache.size;
-      objects.set({ resource: this.#resource }, this.#toldSize);
+    if (this.#cache.size !== this.#reportedSize) {
+      this.#reportedSize = this.#cache.size;
+      objectsGauge.set({ resource: this.#resource }, this.#reportedSize);
     }
     for (const key of change.unreadable) {
-      unreadable.inc({ resource: this.#resource });
+      unreadableCounter.inc({ resource: this.#resource });
       this.#log.warn({ key }, "Failed to decode object, keeping its last valid version");
     }
-    const isWhole = delivery.type === "page" && delivery.last;
-    if (isWhole && delivery.rolledBack) {
+    const isListComplete = delivery.type === "page" && delivery.last;
+    if (isListComplete && delivery.rolledBack) {
       this.#log.warn({}, "API server state was rolled back, relisted all objects");
     }
-    const isFirst = isWhole && !this.#synced;
+    const isFirst = isListComplete && !this.#synced;
     if (isFirst) this.#synced = true;
-    for (const key of change.changed) this.#tell(() => this.#options.onChange(key));
-    if (isFirst) this.#tell(() => this.#options.onSynced());
+    for (const key of change.changed) this.#callHandler(() => this.#options.onChange(key));
+    if (isFirst) this.#callHandler(() => this.#options.onSynced());
   }
 
   /** Handlers promise not to throw. One that does anyway must not cost the others their events. */
-  #tell(handler: () => void): void {
+  #callHandler(handler: () => void): void {
     try {
       handler();
     } catch (thrown) {

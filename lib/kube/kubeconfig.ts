@@ -17,7 +17,7 @@ export interface KubeConfigOptions {
    * The program runs where a person works: ways to log in that run another program are open to it, and as with kubectl a pod's account counts only
    * where there is no kubeconfig.
    */
-  readonly isPersons?: boolean;
+  readonly isInteractive?: boolean;
 }
 
 /**
@@ -27,19 +27,22 @@ export interface KubeConfigOptions {
 export function loadKubeConfig(kubeconfig: string | undefined, options: KubeConfigOptions = {}): KubeConfig {
   // client-node would then go to port 8080 of this machine.
   if (!kubeconfig && !isInCluster() && defaultFiles().length === 0) {
-    const way = "Use --kubeconfig FILE or set KUBECONFIG";
-    throw new BerthError("bad-config", `no cluster configured: not running in a pod, and no kubeconfig found. ${way}`);
+    const remedy = "Use --kubeconfig FILE or set KUBECONFIG";
+    throw new BerthError(
+      "bad-config",
+      `no cluster configured: not running in a pod, and no kubeconfig found. ${remedy}`,
+    );
   }
-  const config = load(kubeconfig, options.isPersons === true);
+  const config = load(kubeconfig, options.isInteractive === true);
   if (options.context !== undefined) useContext(config, options.context);
   const cluster = config.getCurrentCluster();
   if (cluster === null) {
-    const names = config.getContexts().map((one) => one.name);
-    const wayOut = names.length === 0 ? "It defines no contexts" : `Available: ${names.join(", ")}`;
-    throw new BerthError("bad-config", `the kubeconfig has no current context with a cluster. ${wayOut}`);
+    const names = config.getContexts().map((context) => context.name);
+    const remedy = names.length === 0 ? "It defines no contexts" : `Available: ${names.join(", ")}`;
+    throw new BerthError("bad-config", `the kubeconfig has no current context with a cluster. ${remedy}`);
   }
   if (cluster.proxyUrl) throw new BerthError("bad-config", "proxy-url in the kubeconfig is not supported");
-  refuseHelpers(config, options.isPersons === true);
+  rejectUnsupportedAuth(config, options.isInteractive === true);
   checkTokenFile(config);
   return config;
 }
@@ -51,15 +54,15 @@ export function contextNames(kubeconfig: string | undefined): readonly string[] 
     .map(({ name }) => name);
 }
 
-function load(kubeconfig: string | undefined, isPersons: boolean): KubeConfig {
+function load(kubeconfig: string | undefined, isInteractive: boolean): KubeConfig {
   const files = kubeconfig ? [kubeconfig] : defaultFiles();
   try {
-    if (!kubeconfig && isInCluster() && !(isPersons && files.length > 0)) {
+    if (!kubeconfig && isInCluster() && !(isInteractive && files.length > 0)) {
       const config = new KubeConfig();
       config.loadFromCluster();
       return config;
     }
-    return merged(files.map(readFile));
+    return mergeConfigs(files.map(readFile));
   } catch (thrown) {
     // The parser shows the lines around a mistake, after the first of its message: a token may be among them. So it is no cause, either.
     const [message] = BerthError.from(thrown).message.split("\n");
@@ -75,21 +78,21 @@ function readFile(file: string): KubeConfig {
 }
 
 /** As kubectl does it: what an earlier file says counts. client-node takes the last current context, and so another cluster. */
-function merged(all: readonly KubeConfig[]): KubeConfig {
-  const first = <T extends { readonly name: string }>(named: readonly T[]): T[] =>
-    named.filter((one, at) => named.findIndex(({ name }) => name === one.name) === at);
+function mergeConfigs(configs: readonly KubeConfig[]): KubeConfig {
+  const firstByName = <T extends { readonly name: string }>(entries: readonly T[]): T[] =>
+    entries.filter((entry, index) => entries.findIndex(({ name }) => name === entry.name) === index);
   const config = new KubeConfig();
   config.loadFromOptions({
-    clusters: first(all.flatMap((one) => one.clusters)),
-    users: first(all.flatMap((one) => one.users)),
-    contexts: first(all.flatMap((one) => one.contexts)),
-    currentContext: all.map((one) => one.currentContext).find(Boolean) ?? "",
+    clusters: firstByName(configs.flatMap((source) => source.clusters)),
+    users: firstByName(configs.flatMap((source) => source.users)),
+    contexts: firstByName(configs.flatMap((source) => source.contexts)),
+    currentContext: configs.map((source) => source.currentContext).find(Boolean) ?? "",
   });
   return config;
 }
 
 function useContext(config: KubeConfig, name: string): void {
-  const names = config.getContexts().map((one) => one.name);
+  const names = config.getContexts().map((context) => context.name);
   if (!names.includes(name)) {
     throw new BerthError("bad-config", `context "${name}" not found. Available: ${names.join(", ") || "none"}`);
   }
@@ -97,18 +100,21 @@ function useContext(config: KubeConfig, name: string): void {
 }
 
 /** Ways to log in that run another program, which the image does not have, or ask a person. */
-function refuseHelpers(config: KubeConfig, mayRun: boolean): void {
+function rejectUnsupportedAuth(config: KubeConfig, allowExec: boolean): void {
   const user = config.getCurrentUser();
   const provider = user?.authProvider;
-  if (user?.exec && mayRun) return;
-  const asked = user?.exec
+  if (user?.exec && allowExec) return;
+  const method = user?.exec
     ? "exec"
     : provider && !provider.config?.tokenFile
       ? `auth-provider ${provider.name}`
       : undefined;
-  if (asked === undefined) return;
-  const way = "Use a token, a token file or a client certificate";
-  throw new BerthError("bad-config", `the kubeconfig user authenticates with ${asked}, which is not supported. ${way}`);
+  if (method === undefined) return;
+  const remedy = "Use a token, a token file or a client certificate";
+  throw new BerthError(
+    "bad-config",
+    `the kubeconfig user authenticates with ${method}, which is not supported. ${remedy}`,
+  );
 }
 
 function checkTokenFile(config: KubeConfig): void {
@@ -130,11 +136,11 @@ function isInCluster(): boolean {
 /** Of the files in KUBECONFIG those that are there, as for kubectl; but where none is, all of them, so that they are named. */
 function defaultFiles(): readonly string[] {
   const { KUBECONFIG = "", HOME } = process.env;
-  const named = KUBECONFIG.split(delimiter).filter((file) => file !== "");
-  const found = (named.length > 0 ? named : [join(HOME || homedir(), ".kube", "config")]).filter((file) =>
-    existsSync(file),
+  const fromEnvironment = KUBECONFIG.split(delimiter).filter((file) => file !== "");
+  const found = (fromEnvironment.length > 0 ? fromEnvironment : [join(HOME || homedir(), ".kube", "config")]).filter(
+    (file) => existsSync(file),
   );
-  return found.length > 0 ? found : named;
+  return found.length > 0 ? found : fromEnvironment;
 }
 
 /**
@@ -149,6 +155,6 @@ function addTokenFiles(config: KubeConfig, kubeconfig: string): void {
     if (path === "") continue;
     const tokenFile = resolve(dirname(kubeconfig), path);
     const authProvider = { name: "tokenFile", config: { tokenFile } };
-    config.users = config.users.map((one) => (one.name === name ? { ...one, token: "", authProvider } : one));
+    config.users = config.users.map((entry) => (entry.name === name ? { ...entry, token: "", authProvider } : entry));
   }
 }

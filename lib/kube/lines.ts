@@ -2,7 +2,7 @@
 import { fail, ok, type Result } from "../runtime/result.ts";
 
 /** An object has at most 1.5 MiB in etcd; its JSON may be a few times that. */
-export const LINE_MAX_BYTES = 16 * 1024 * 1024;
+export const MAX_LINE_BYTES = 16 * 1024 * 1024;
 const NEWLINE = 10;
 
 export class LineSplitter {
@@ -18,15 +18,15 @@ export class LineSplitter {
     const lines: string[] = [];
     let from = 0;
     for (let end = chunk.indexOf(NEWLINE); end >= 0; end = chunk.indexOf(NEWLINE, from)) {
-      const text = this.#completed(chunk.subarray(from, end));
+      const text = this.#completeLine(chunk.subarray(from, end));
       if (text.trim() !== "") lines.push(text);
       from = end + 1;
     }
-    if (from < chunk.length) this.#keep(chunk.subarray(from));
-    return this.#bytes > LINE_MAX_BYTES ? fail("line-too-long") : ok(lines);
+    if (from < chunk.length) this.#bufferPartialLine(chunk.subarray(from));
+    return this.#bytes > MAX_LINE_BYTES ? fail("line-too-long") : ok(lines);
   }
 
-  #completed(last: Buffer): string {
+  #completeLine(last: Buffer): string {
     // A whole line in one chunk, as nearly all are, is not copied; nor is a character cut in two, since bytes are joined first.
     if (this.#parts.length === 0) return last.toString("utf8");
     const text = Buffer.concat([...this.#parts, last]).toString("utf8");
@@ -35,7 +35,7 @@ export class LineSplitter {
     return text;
   }
 
-  #keep(rest: Buffer): void {
+  #bufferPartialLine(rest: Buffer): void {
     this.#parts.push(rest);
     this.#bytes += rest.length;
   }

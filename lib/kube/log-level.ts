@@ -3,23 +3,26 @@ import { LOG_LEVEL_ANNOTATION } from "../model/node.ts";
 import { LOG_LEVELS, type ProgramLogger } from "../runtime/log.ts";
 
 /** Of a value that is no level. */
-const SHOWN_MAX = 40;
+const MAX_LOGGED_VALUE_LENGTH = 40;
 
 /**
  * Call it for each Node that comes, changes or goes, with the annotation's value there; only that of `node` counts. A restart would do
  * the same and lose what is to be seen.
  */
-export function levelByNode(log: ProgramLogger, node: string): (name: string, value: string | undefined) => void {
-  const flag = log.level;
-  let seen: string | undefined;
+export function createLogLevelHandler(
+  log: ProgramLogger,
+  node: string,
+): (name: string, value: string | undefined) => void {
+  const flagLevel = log.level;
+  let lastValue: string | undefined;
   return (name, value) => {
-    if (name !== node || value === seen) return;
-    seen = value;
-    const level = value === undefined ? flag : LOG_LEVELS.find((one) => one === value);
+    if (name !== node || value === lastValue) return;
+    lastValue = value;
+    const level = value === undefined ? flagLevel : LOG_LEVELS.find((candidate) => candidate === value);
     if (level === undefined) {
-      const shown = JSON.stringify(value?.slice(0, SHOWN_MAX));
-      const note = `Ignoring Node annotation ${LOG_LEVEL_ANNOTATION}: unsupported value ${shown}. Supported values: ${LOG_LEVELS.join(", ")}`;
-      log.error({ node }, note);
+      const excerpt = JSON.stringify(value?.slice(0, MAX_LOGGED_VALUE_LENGTH));
+      const message = `Ignoring Node annotation ${LOG_LEVEL_ANNOTATION}: unsupported value ${excerpt}. Supported values: ${LOG_LEVELS.join(", ")}`;
+      log.error({ node }, message);
       return;
     }
     const from = log.level;

@@ -43,10 +43,12 @@ export interface Loop {
   readonly size: number;
 }
 
-const outcomes = counter("berth_reconcile_total", "Reconciles, by queue and outcome.", ["queue", "outcome"]);
-const seconds = histogram("berth_reconcile_seconds", "Duration of one reconcile.", ["queue"]);
-const waits = histogram("berth_queue_wait_seconds", "Time a key waited in the queue after it became due.", ["queue"]);
-const depth = gauge("berth_queue_depth", "Keys waiting for a worker.", ["queue"]);
+const outcomeCounter = counter("berth_reconcile_total", "Reconciles, by queue and outcome.", ["queue", "outcome"]);
+const reconcileDuration = histogram("berth_reconcile_seconds", "Duration of one reconcile.", ["queue"]);
+const queueWaitDuration = histogram("berth_queue_wait_seconds", "Time a key waited in the queue after it became due.", [
+  "queue",
+]);
+const depthGauge = gauge("berth_queue_depth", "Keys waiting for a worker.", ["queue"]);
 
 export function createLoop(options: LoopOptions): Loop {
   return new ReconcileLoop(options);
@@ -60,14 +62,14 @@ class ReconcileLoop implements Loop {
   #state: "new" | "running" | "stopped" = "new";
   #active = 0;
   /** What the gauge shows: it is set on changes only, since every key comes by here several times. */
-  #toldDepth = -1;
-  #drained: (() => void) | undefined;
+  #reportedDepth = -1;
+  #onDrained: (() => void) | undefined;
 
   constructor(options: LoopOptions) {
     this.#options = options;
     this.#queue = new WorkQueue(options.backoff);
     this.#log = options.log.child({ queue: options.name });
-    this.#alarm = new Alarm(options.scheduler ?? systemScheduler, () => this.#fill());
+    this.#alarm = new Alarm(options.scheduler ?? systemScheduler, () => this.#dispatch());
   }
 
   get size(): number {
@@ -76,18 +78,18 @@ class ReconcileLoop implements Loop {
 
   add(key: string): void {
     this.#queue.add(key, this.#now());
-    this.#fill();
+    this.#dispatch();
   }
 
   addAfter(key: string, delayMs: number): void {
     this.#queue.addAfter(key, delayMs, this.#now());
-    this.#fill();
+    this.#dispatch();
   }
 
   start(): void {
     if (this.#state !== "new") return;
     this.#state = "running";
-    this.#fill();
+    this.#dispatch();
   }
 
   stop(): Promise<void> {
@@ -95,9 +97,9 @@ class ReconcileLoop implements Loop {
     this.#alarm.clear();
     if (this.#active === 0) return Promise.resolve();
     const { promise, resolve } = Promise.withResolvers<void>();
-    const before = this.#drained;
-    this.#drained = () => {
-      before?.();
+    const previous = this.#onDrained;
+    this.#onDrained = () => {
+      previous?.();
       resolve();
     };
     return promise;
@@ -108,18 +110,18 @@ class ReconcileLoop implements Loop {
   }
 
   /** Gives work to free workers, and sets the alarm for what becomes due later. */
-  #fill(): void {
+  #dispatch(): void {
     if (this.#state !== "running") return;
     while (this.#active < this.#options.concurrency) {
-      const taken = this.#queue.take(this.#now());
-      if (taken === undefined) break;
+      const dequeued = this.#queue.dequeue(this.#now());
+      if (dequeued === undefined) break;
       this.#active++;
-      waits.observe({ queue: this.#options.name }, taken.waitedMs / 1000);
-      void this.#run(taken.key);
+      queueWaitDuration.observe({ queue: this.#options.name }, dequeued.waitedMs / 1000);
+      void this.#run(dequeued.key);
     }
-    if (this.#queue.depth !== this.#toldDepth) {
-      this.#toldDepth = this.#queue.depth;
-      depth.set({ queue: this.#options.name }, this.#toldDepth);
+    if (this.#queue.depth !== this.#reportedDepth) {
+      this.#reportedDepth = this.#queue.depth;
+      depthGauge.set({ queue: this.#options.name }, this.#reportedDepth);
     }
     const isFull = this.#active >= this.#options.concurrency;
     this.#alarm.set(isFull ? undefined : this.#queue.wakeAt(), this.#now());
@@ -133,16 +135,16 @@ class ReconcileLoop implements Loop {
     } catch (thrown) {
       outcome = { type: "retry", error: BerthError.from(thrown) };
     }
-    seconds.observe({ queue: this.#options.name }, (this.#now() - started) / 1000);
-    outcomes.inc({ queue: this.#options.name, outcome: outcome.type });
-    this.#settle(key, outcome);
+    reconcileDuration.observe({ queue: this.#options.name }, (this.#now() - started) / 1000);
+    outcomeCounter.inc({ queue: this.#options.name, outcome: outcome.type });
+    this.#handleOutcome(key, outcome);
     this.#queue.finish(key);
     this.#active--;
-    if (this.#active === 0) this.#drained?.();
-    this.#fill();
+    if (this.#active === 0) this.#onDrained?.();
+    this.#dispatch();
   }
 
-  #settle(key: string, outcome: Outcome): void {
+  #handleOutcome(key: string, outcome: Outcome): void {
     switch (outcome.type) {
       case "done":
         this.#queue.forget(key);
@@ -153,8 +155,8 @@ class ReconcileLoop implements Loop {
         return;
       case "retry": {
         const { error } = outcome;
-        const atLeastMs = error instanceof KubeError ? (error.retryAfterMs ?? 0) : 0;
-        const delayMs = this.#queue.retry(key, this.#now(), this.#options.random(), atLeastMs);
+        const minDelayMs = error instanceof KubeError ? (error.retryAfterMs ?? 0) : 0;
+        const delayMs = this.#queue.retry(key, this.#now(), this.#options.random(), minDelayMs);
         // A conflict is how two writers meet, not a failure of anything.
         const level = error.code === "conflict" ? "debug" : "warn";
         this.#log[level]({ key, error, delayMs: Math.round(delayMs) }, "Reconcile failed, retrying");

@@ -46,15 +46,15 @@ export class ObjectCache<T> {
   }
 
   apply(delivery: Delivery): CacheChange {
-    const change = this.#change(delivery);
+    const change = this.#applyDelivery(delivery);
     if (change.changed.length > 0) this.#sorted = undefined;
     return change;
   }
 
-  #change(delivery: Delivery): CacheChange {
+  #applyDelivery(delivery: Delivery): CacheChange {
     switch (delivery.type) {
       case "page":
-        return this.#page(delivery);
+        return this.#applyPage(delivery);
       case "upsert":
         return this.#upsert(delivery.object);
       case "delete":
@@ -69,22 +69,22 @@ export class ObjectCache<T> {
    * that is known may be given a second time, to something else. Where the list does not tell of the rollback, as when its own version is not lower,
    * such an object stays as it was until it changes.
    */
-  #page({ items, first, last, rolledBack }: Extract<Delivery, { type: "page" }>): CacheChange {
+  #applyPage({ items, first, last, rolledBack }: Extract<Delivery, { type: "page" }>): CacheChange {
     if (first) this.#listed = new Map();
     const unreadable: string[] = [];
     for (const raw of items) {
       const { key, version } = identify(raw);
       const known = this.#entries.get(key);
       const isSame = !rolledBack && known?.version === version;
-      const value = isSame ? known.value : this.#read(key, raw);
+      const value = isSame ? known.value : this.#parseObject(key, raw);
       if (value === undefined) unreadable.push(key);
       const entry = isSame || value === undefined ? known : { value, version };
       if (entry !== undefined) this.#listed.set(key, entry);
     }
-    return { changed: last ? this.#replace() : [], unreadable };
+    return { changed: last ? this.#commitList() : [], unreadable };
   }
 
-  #replace(): readonly string[] {
+  #commitList(): readonly string[] {
     const [before, after] = [this.#entries, this.#listed];
     this.#entries = after;
     this.#listed = new Map();
@@ -96,7 +96,7 @@ export class ObjectCache<T> {
   #upsert(raw: Json): CacheChange {
     const { key, version } = identify(raw);
     if (this.#entries.get(key)?.version === version) return { changed: [], unreadable: [] };
-    const value = this.#read(key, raw);
+    const value = this.#parseObject(key, raw);
     if (value === undefined) return { changed: [], unreadable: [key] };
     this.#entries.set(key, { value, version });
     return { changed: [key], unreadable: [] };
@@ -107,7 +107,7 @@ export class ObjectCache<T> {
     return { changed: this.#entries.delete(key) ? [key] : [], unreadable: [] };
   }
 
-  #read(key: string, raw: Json): T | undefined {
+  #parseObject(key: string, raw: Json): T | undefined {
     return key === "" ? undefined : this.#parse(raw);
   }
 }

@@ -3,7 +3,7 @@ import { asText, fields, type Json } from "../model/decode.ts";
 import { BerthError } from "../runtime/errors.ts";
 import type { WatchHandle, WatchHandlers } from "./api.ts";
 import { errorFromThrown, KubeError } from "./errors.ts";
-import { LINE_MAX_BYTES, LineSplitter } from "./lines.ts";
+import { LineSplitter, MAX_LINE_BYTES } from "./lines.ts";
 
 /** One end, and nothing after it. */
 export class OpenWatch implements WatchHandle {
@@ -23,7 +23,7 @@ export class OpenWatch implements WatchHandle {
   }
 
   /** `disconnect` ends the connection that chunks come from. */
-  connected(disconnect: () => void): void {
+  attachConnection(disconnect: () => void): void {
     this.#disconnect = disconnect;
     if (this.#ended) disconnect();
   }
@@ -40,19 +40,19 @@ export class OpenWatch implements WatchHandle {
     this.#handlers.onEnd(error);
   }
 
-  chunk(chunk: Buffer): void {
+  handleChunk(chunk: Buffer): void {
     const lines = this.#lines.push(chunk);
     for (const line of lines.ok ? lines.value : []) {
       if (this.#ended) return;
-      this.#line(line);
+      this.#handleLine(line);
     }
-    if (!lines.ok) this.end(new KubeError("api-unreachable", `watch: line exceeds ${LINE_MAX_BYTES} bytes`));
+    if (!lines.ok) this.end(new KubeError("api-unreachable", `watch: line exceeds ${MAX_LINE_BYTES} bytes`));
   }
 
   /** A line that cannot be read, or a handler that throws, ends the watch: an event that is lost must not go unnoticed. */
-  #line(line: string): void {
+  #handleLine(line: string): void {
     try {
-      const { type, object } = readLine(line);
+      const { type, object } = parseEvent(line);
       this.#handlers.onEvent(type, object);
     } catch (thrown) {
       this.end(BerthError.from(thrown));
@@ -61,7 +61,7 @@ export class OpenWatch implements WatchHandle {
 }
 
 /** Throws a KubeError for what is no JSON. */
-function readLine(line: string): { readonly type: string; readonly object: Json } {
+function parseEvent(line: string): { readonly type: string; readonly object: Json } {
   try {
     const { type, object } = fields(JSON.parse(line) as Json);
     return { type: asText(type) ?? "", object: object ?? null };

@@ -8,26 +8,26 @@ import { errorFromStatus, errorFromThrown, KubeError } from "./errors.ts";
  * Joins `stream` with the port until one of the two ends. Rejects with a KubeError: "api-refused" with the status where the API server does not
  * allow it, "api-unreachable" with the kubelet's words where nothing listens on the port.
  */
-export type Forward = (
+export type PortForwarder = (
   pod: { readonly namespace: string; readonly name: string },
   port: number,
   stream: Duplex,
 ) => Promise<void>;
 
-export function createForward(config: KubeConfig): Forward {
+export function createPortForwarder(config: KubeConfig): PortForwarder {
   return async ({ namespace, name }, port, stream) => {
-    const what = `port ${port} of pod ${name}`;
-    let complaint = "";
-    const complaints = new Writable({
+    const target = `port ${port} of pod ${name}`;
+    let errorOutput = "";
+    const errorStream = new Writable({
       write(chunk, _, done) {
-        complaint += String(chunk);
+        errorOutput += String(chunk);
         done();
       },
     });
     const socket = await new PortForward(config)
-      .portForward(namespace, name, [port], stream, complaints, stream)
+      .portForward(namespace, name, [port], stream, errorStream, stream)
       .catch((thrown: unknown) => {
-        throw refusal(thrown, what);
+        throw toKubeError(thrown, target);
       });
     // Only one that was told to connect again and again is a function.
     if (typeof socket === "function") return;
@@ -37,14 +37,14 @@ export function createForward(config: KubeConfig): Forward {
       socket.onclose = () => resolve();
     });
     stream.end();
-    if (complaint !== "") throw new KubeError("api-unreachable", `${what}: ${complaint.trim()}`);
+    if (errorOutput !== "") throw new KubeError("api-unreachable", `${target}: ${errorOutput.trim()}`);
   };
 }
 
 /** The library for WebSockets tells of an answer that is none by its status, in words. */
-function refusal(thrown: unknown, what: string): KubeError {
+function toKubeError(thrown: unknown, target: string): KubeError {
   const { message = "" } = thrown as { readonly message?: string };
   const status = /^Unexpected server response: (\d+)$/.exec(message)?.[1];
-  if (status === undefined) return errorFromThrown(new Error(message || String(thrown)), what);
-  return errorFromStatus(Number(status), { message: `${what}: the API server returned HTTP ${status}` });
+  if (status === undefined) return errorFromThrown(new Error(message || String(thrown)), target);
+  return errorFromStatus(Number(status), { message: `${target}: the API server returned HTTP ${status}` });
 }

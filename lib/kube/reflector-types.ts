@@ -1,7 +1,7 @@
 /** States, inputs and effects of the reflector; lib/kube/reflector.ts holds the rules. */
 import type { Json } from "../model/decode.ts";
 import type { BerthError } from "../runtime/errors.ts";
-import { isUnanswered, KubeError } from "./errors.ts";
+import { isNoResponse, KubeError } from "./errors.ts";
 
 export type ReflectorPhase =
   | { readonly type: "stopped" }
@@ -14,7 +14,7 @@ export type ReflectorPhase =
       readonly versionOnly: boolean;
       readonly continueToken: string;
       /** When its first page was asked for, and how long each may take. */
-      readonly sinceMs: number;
+      readonly startedMs: number;
       readonly timeoutMs: number;
     }
   | {
@@ -22,16 +22,16 @@ export type ReflectorPhase =
       readonly watch: number;
       readonly openedMs: number;
       /** When something last arrived, bookmarks included. */
-      readonly heardMs: number;
+      readonly lastEventMs: number;
       /** Something arrived at all. */
-      readonly heard: boolean;
+      readonly hasReceivedEvent: boolean;
     }
   | {
       readonly type: "waiting";
       readonly untilMs: number;
       readonly next: "list" | "watch";
       /** The server itself asked to wait: nothing cuts this short. */
-      readonly asked: boolean;
+      readonly isServerRequested: boolean;
     };
 
 export interface ReflectorState {
@@ -43,9 +43,9 @@ export interface ReflectorState {
   /** Failures in a row, without an event between them. */
   readonly failures: number;
   /** How many objects are asked for at once. */
-  readonly pageItems: number;
+  readonly pageSize: number;
   /** The last list was answered, and soon. */
-  readonly listedSoon: boolean;
+  readonly lastListWasFast: boolean;
   /** A 410 was answered by a list and no event has come since. */
   readonly expired: boolean;
   /** State of the generator for jitter (lib/runtime/random.ts). */
@@ -93,7 +93,7 @@ export type ReflectorInput =
   /** The API server was rolled back, or a connection died unseen: nothing known counts. */
   | { readonly type: "relist" }
   /** The watch is late or dead: listed anew, too, but a list that is under way is the answer to that already. */
-  | { readonly type: "doubt" }
+  | { readonly type: "relist-if-stale" }
   /** The API server was heard elsewhere: do not sit out a back-off. */
   | { readonly type: "retry-now" }
   | { readonly type: "tick" };
@@ -143,13 +143,13 @@ export interface ReflectorStep {
 }
 
 /** Narrows an error of the client to what the reflector distinguishes. */
-export function failureOf(error: BerthError): ReflectorFailure {
+export function classifyFailure(error: BerthError): ReflectorFailure {
   const retryAfterMs = error instanceof KubeError ? error.retryAfterMs : undefined;
   const status = error instanceof KubeError ? error.status : undefined;
   const reason = error instanceof KubeError ? error.reason : "";
   if (error.code === "gone" || reason === "Expired") return { kind: "expired", retryAfterMs };
   if (error.code === "api-too-long") return { kind: "too-long", retryAfterMs };
-  if (isUnanswered(error)) return { kind: "unanswered", retryAfterMs };
+  if (isNoResponse(error)) return { kind: "unanswered", retryAfterMs };
   if (status === 429 || retryAfterMs !== undefined) return { kind: "throttled", retryAfterMs };
   return { kind: "refused", retryAfterMs };
 }

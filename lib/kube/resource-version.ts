@@ -19,9 +19,9 @@ export function compareResourceVersions(left: string, right: string): ResourceVe
  * Whether a version shows that the API server's store was put back: it is lower than one that was seen before, or it is that one given a second
  * time, to what has been written since (`isOther`).
  */
-export function isPutBack(version: string, seen: string, isOther = false): boolean {
+export function indicatesEtcdRestore(version: string, seen: string, hasDifferentContent = false): boolean {
   const order = compareResourceVersions(version, seen);
-  return order === "lower" || (order === "equal" && isOther);
+  return order === "lower" || (order === "equal" && hasDifferentContent);
 }
 
 /** The higher of two; the left one where they cannot be compared. */

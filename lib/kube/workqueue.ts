@@ -15,7 +15,7 @@ export interface Backoff {
 /** The first retry soon, since most failures are conflicts; the last ones rarely, since a person must act. */
 export const DEFAULT_BACKOFF: Backoff = { minMs: 20, maxMs: 30_000 };
 
-export interface Taken {
+export interface DequeuedKey {
   readonly key: string;
   /** How long the key waited after it was due. */
   readonly waitedMs: number;
@@ -28,15 +28,15 @@ export interface QueueSnapshot {
   readonly failures: readonly (readonly [key: string, count: number])[];
 }
 
-interface Lane {
+interface NamespaceQueue {
   /** In the order of arrival. */
   readonly keys: Set<string>;
   /** Goes on over what is added: a new iterator would step over everything that was deleted. */
-  readonly next: Iterator<string>;
+  readonly iterator: Iterator<string>;
 }
 
 /** Of `service:namespace/name` what stands before the name; keys without a namespace have one lane together. */
-function laneOf(key: string): string {
+function namespacePrefix(key: string): string {
   return key.slice(0, Math.max(0, key.lastIndexOf("/")));
 }
 
@@ -46,7 +46,7 @@ export class WorkQueue {
   /** With the time of arrival. A key that is processed stays here without being in a lane. */
   readonly #dirty = new Map<string, number>();
   /** Whose turn it is comes first; within a lane keys stand in the order of their arrival. */
-  readonly #lanes = new Map<string, Lane>();
+  readonly #namespaceQueues = new Map<string, NamespaceQueue>();
   readonly #processing = new Set<string>();
   readonly #delayed = new Map<string, number>();
   #nextDelayedMs = Number.POSITIVE_INFINITY;
@@ -65,29 +65,29 @@ export class WorkQueue {
   add(key: string, now: number): void {
     if (this.#dirty.has(key)) return;
     this.#dirty.set(key, now);
-    if (!this.#processing.has(key)) this.#line(key);
+    if (!this.#processing.has(key)) this.#enqueue(key);
   }
 
   /** The key is to be worked on when so many milliseconds have passed; of two such times the earlier one counts. */
   addAfter(key: string, delayMs: number, now: number): void {
-    const at = now + Math.max(0, delayMs);
-    if (at <= now) {
+    const dueMs = now + Math.max(0, delayMs);
+    if (dueMs <= now) {
       this.add(key, now);
       return;
     }
-    this.#delayed.set(key, Math.min(at, this.#delayed.get(key) ?? at));
-    this.#nextDelayedMs = Math.min(this.#nextDelayedMs, at);
+    this.#delayed.set(key, Math.min(dueMs, this.#delayed.get(key) ?? dueMs));
+    this.#nextDelayedMs = Math.min(this.#nextDelayedMs, dueMs);
   }
 
   /** The next key, which is processed until `finish` is called for it; undefined when nothing waits. */
-  take(now: number): Taken | undefined {
-    this.#release(now);
-    const [name, lane] = this.#lanes.entries().next().value ?? [];
-    const key = lane?.next.next().value;
-    if (name === undefined || lane === undefined || key === undefined) return undefined;
-    lane.keys.delete(key);
-    this.#lanes.delete(name);
-    if (lane.keys.size > 0) this.#lanes.set(name, lane);
+  dequeue(now: number): DequeuedKey | undefined {
+    this.#enqueueDueKeys(now);
+    const [name, queue] = this.#namespaceQueues.entries().next().value ?? [];
+    const key = queue?.iterator.next().value;
+    if (name === undefined || queue === undefined || key === undefined) return undefined;
+    queue.keys.delete(key);
+    this.#namespaceQueues.delete(name);
+    if (queue.keys.size > 0) this.#namespaceQueues.set(name, queue);
     const since = this.#dirty.get(key) ?? now;
     this.#dirty.delete(key);
     this.#processing.add(key);
@@ -96,18 +96,18 @@ export class WorkQueue {
 
   /** The work on a key is over; if it was added meanwhile it waits again. */
   finish(key: string): void {
-    if (this.#processing.delete(key) && this.#dirty.has(key)) this.#line(key);
+    if (this.#processing.delete(key) && this.#dirty.has(key)) this.#enqueue(key);
   }
 
   /**
    * The work failed: adds the key after its back-off (doubling from minMs to maxMs, of which half to all is waited),
    * or after `atLeastMs` if that is longer. Returns the delay.
    */
-  retry(key: string, now: number, random: number, atLeastMs = 0): number {
+  retry(key: string, now: number, random: number, minDelayMs = 0): number {
     const failures = this.#failures.get(key) ?? 0;
     this.#failures.set(key, failures + 1);
-    const full = Math.min(this.#backoff.maxMs, this.#backoff.minMs * 2 ** Math.min(failures, 40));
-    const delayMs = Math.max(full * (0.5 + random / 2), atLeastMs);
+    const backoffMs = Math.min(this.#backoff.maxMs, this.#backoff.minMs * 2 ** Math.min(failures, 40));
+    const delayMs = Math.max(backoffMs * (0.5 + random / 2), minDelayMs);
     this.addAfter(key, delayMs, now);
     return delayMs;
   }
@@ -131,25 +131,27 @@ export class WorkQueue {
     };
   }
 
-  #line(key: string): void {
-    const name = laneOf(key);
-    const lane = this.#lanes.get(name);
-    if (lane !== undefined) {
-      lane.keys.add(key);
+  #enqueue(key: string): void {
+    const name = namespacePrefix(key);
+    const queue = this.#namespaceQueues.get(name);
+    if (queue !== undefined) {
+      queue.keys.add(key);
       return;
     }
     const keys = new Set([key]);
-    this.#lanes.set(name, { keys, next: keys.values() });
+    this.#namespaceQueues.set(name, { keys, iterator: keys.values() });
   }
 
   /** Moves what is due among the waiting, the earliest first. */
-  #release(now: number): void {
+  #enqueueDueKeys(now: number): void {
     if (now < this.#nextDelayedMs) return;
-    const due = [...this.#delayed].filter(([, at]) => at <= now).sort(([, left], [, right]) => left - right);
-    for (const [key, at] of due) {
+    const due = [...this.#delayed].filter(([, dueMs]) => dueMs <= now).sort(([, left], [, right]) => left - right);
+    for (const [key, dueMs] of due) {
       this.#delayed.delete(key);
-      this.add(key, at);
+      this.add(key, dueMs);
     }
-    this.#nextDelayedMs = this.#delayed.values().reduce((least, at) => Math.min(least, at), Number.POSITIVE_INFINITY);
+    this.#nextDelayedMs = this.#delayed
+      .values()
+      .reduce((earliest, dueMs) => Math.min(earliest, dueMs), Number.POSITIVE_INFINITY);
   }
 }

@@ -1,12 +1,12 @@
 /** Conditions (Kubernetes API conventions, "Typical status properties"): a list keyed by type. */
 import { asInteger, asText, fields, items, type Json } from "./decode.ts";
 import type { Condition } from "./meta.ts";
-import { bounded, MESSAGE_MAX_BYTES } from "./text.ts";
+import { MESSAGE_MAX_BYTES, truncateToBytes } from "./text.ts";
 
 export type ConditionStatus = Condition["status"];
 
 /** What a decision says; the time and generation come with the write. */
-export interface ConditionClaim {
+export interface DesiredCondition {
   readonly type: string;
   readonly status: ConditionStatus;
   readonly reason: string;
@@ -41,38 +41,38 @@ export function findCondition(conditions: readonly Condition[], type: string): C
  * Whether a condition of a VirtualIP says what keeps its clients from it, to be told in an event too. That a foreign host is why nobody
  * announces it stands in two conditions, and is told once.
  */
-export function isTrouble({ type, status, reason }: Pick<Condition, "type" | "status" | "reason">): boolean {
+export function isProblemCondition({ type, status, reason }: Pick<Condition, "type" | "status" | "reason">): boolean {
   if (type === "Announced") return status === "False" && reason !== "AddressInUse";
   return (type === "Conflict" || type === "Unreachable") && status === "True";
 }
 
 /** Whether the list already says what the claim says, as far as it fits, whatever the times. */
-export function saysAlready(conditions: readonly Condition[], claim: ConditionClaim): boolean {
-  const found = findCondition(conditions, claim.type);
-  if (found?.status !== claim.status || found.reason !== claim.reason) return false;
-  return found.message === bounded(claim.message, MESSAGE_MAX_BYTES);
+export function isConditionUpToDate(conditions: readonly Condition[], desired: DesiredCondition): boolean {
+  const found = findCondition(conditions, desired.type);
+  if (found?.status !== desired.status || found.reason !== desired.reason) return false;
+  return found.message === truncateToBytes(desired.message, MESSAGE_MAX_BYTES);
 }
 
 /** The condition to write: lastTransitionTime moves only with the status, the message is cut to what fits. `nowText` is RFC 3339. */
 export function stampCondition(
   conditions: readonly Condition[],
-  claim: ConditionClaim,
+  desired: DesiredCondition,
   at: { readonly nowText: string; readonly observedGeneration: number | undefined },
 ): Condition {
-  const found = findCondition(conditions, claim.type);
-  const kept = found?.status === claim.status && found.lastTransitionTime !== "";
+  const found = findCondition(conditions, desired.type);
+  const keepsTransitionTime = found?.status === desired.status && found.lastTransitionTime !== "";
   return {
-    ...claim,
-    message: bounded(claim.message, MESSAGE_MAX_BYTES),
-    lastTransitionTime: kept ? found.lastTransitionTime : at.nowText,
+    ...desired,
+    message: truncateToBytes(desired.message, MESSAGE_MAX_BYTES),
+    lastTransitionTime: keepsTransitionTime ? found.lastTransitionTime : at.nowText,
     observedGeneration: at.observedGeneration,
   };
 }
 
 /** The list with this condition in place of the one of its type, or at the end. */
 export function withCondition(conditions: readonly Condition[], condition: Condition): readonly Condition[] {
-  const at = conditions.findIndex((old) => old.type === condition.type);
-  return at < 0 ? [...conditions, condition] : conditions.with(at, condition);
+  const index = conditions.findIndex((old) => old.type === condition.type);
+  return index < 0 ? [...conditions, condition] : conditions.with(index, condition);
 }
 
 export function conditionJson(condition: Condition): Json {

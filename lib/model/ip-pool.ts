@@ -21,7 +21,7 @@ export interface IPPoolSpec {
   readonly avoidBuggyIPs: boolean;
   /** 1 or more, the lowest first; undefined comes last. */
   readonly priority: number | undefined;
-  readonly drawers: Drawers;
+  readonly access: PoolAccess;
   /** How many addresses one namespace may hold; undefined: any number. */
   readonly quota: number | undefined;
   readonly sharing: Sharing;
@@ -43,7 +43,7 @@ export interface IPPool extends IPPoolSpec {
 export type Sharing = "SameNamespace" | "AcrossNamespaces";
 
 /** Who may draw from a pool. The two rules on namespaces are ORed; with neither every namespace may. */
-export interface Drawers {
+export interface PoolAccess {
   readonly namespaces: readonly string[];
   readonly namespaceSelector: LabelSelector | undefined;
   /** ANDed with the rules on namespaces. */
@@ -83,16 +83,16 @@ export function parseIPPool(raw: Json): IPPool | undefined {
 
 function parseSpec(spec: JsonObject): IPPoolSpec | undefined {
   const l2 = parseL2Rules(spec["l2"]);
-  const drawers = parseDrawers(spec);
-  if (l2 === undefined || drawers === undefined) return undefined;
+  const access = parsePoolAccess(spec);
+  if (l2 === undefined || access === undefined) return undefined;
   return {
     addresses: texts(spec["addresses"]),
     excluded: texts(spec["excluded"]),
     autoAssign: asBoolean(spec["autoAssign"]) ?? true,
     avoidBuggyIPs: asBoolean(spec["avoidBuggyIPs"]) ?? false,
-    priority: atLeastOne(spec["priority"]),
-    drawers,
-    quota: atLeastOne(spec["quota"]),
+    priority: asPositiveInteger(spec["priority"]),
+    access,
+    quota: asPositiveInteger(spec["quota"]),
     sharing: spec["sharing"] === "AcrossNamespaces" ? "AcrossNamespaces" : "SameNamespace",
     l2,
     raw: spec,
@@ -109,19 +109,19 @@ function parseLastValid(raw: Json | undefined): IPPoolSpec | undefined {
   return parsed === undefined || parsed.addresses.length === 0 ? undefined : parsed;
 }
 
-function parseDrawers(spec: JsonObject): Drawers | undefined {
-  const namespaceSelector = optional(spec["namespaceSelector"], parseLabelSelector);
-  const serviceSelector = optional(spec["serviceSelector"], parseLabelSelector);
+function parsePoolAccess(spec: JsonObject): PoolAccess | undefined {
+  const namespaceSelector = parseOptional(spec["namespaceSelector"], parseLabelSelector);
+  const serviceSelector = parseOptional(spec["serviceSelector"], parseLabelSelector);
   if (namespaceSelector === "unreadable" || serviceSelector === "unreadable") return undefined;
   const namespaces = texts(spec["namespaces"]).map((name) => name.trim());
   return { namespaces, namespaceSelector, serviceSelector };
 }
 
-function optional<T>(raw: Json | undefined, parse: (raw: Json) => T | undefined): T | undefined | "unreadable" {
+function parseOptional<T>(raw: Json | undefined, parse: (raw: Json) => T | undefined): T | undefined | "unreadable" {
   return raw === undefined || raw === null ? undefined : (parse(raw) ?? "unreadable");
 }
 
-function atLeastOne(raw: Json | undefined): number | undefined {
+function asPositiveInteger(raw: Json | undefined): number | undefined {
   const value = asInteger(raw);
   return value !== undefined && value >= 1 ? value : undefined;
 }

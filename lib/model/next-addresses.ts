@@ -24,24 +24,24 @@ export interface NextAddresses {
 }
 
 /** As many of the pools, in their order, as `bytesMax` bytes of JSON take. */
-export function nextAddressesText(all: readonly NextAddresses[], bytesMax: number): string {
+export function serializeNextAddresses(pools: readonly NextAddresses[], bytesMax: number): string {
   const texts: string[] = [];
-  let left = bytesMax;
-  for (const { pool, l2, ranges } of all.slice(0, POOLS_MAX)) {
+  let bytesLeft = bytesMax;
+  for (const { pool, l2, ranges } of pools.slice(0, POOLS_MAX)) {
     const text = JSON.stringify({
       pool,
       l2: l2RulesJson({ ...l2, preferred: [] }),
       ranges: ranges.slice(0, RANGES_MAX).map(formatRange),
     });
-    if (text.length > left) continue;
-    left -= text.length + 1;
+    if (text.length > bytesLeft) continue;
+    bytesLeft -= text.length + 1;
     texts.push(text);
   }
   return `[${texts.join()}]`;
 }
 
 /** The annotation of the controllers' Lease; "" where it has none, as with an older controller. undefined: it is another Lease. */
-export function nextAddressesOf(raw: Json): string | undefined {
+export function readNextAddressesAnnotation(raw: Json): string | undefined {
   const meta = parseMeta(raw);
   if (meta?.labels[COMPONENT_LABEL] !== CONTROLLER_COMPONENT) return undefined;
   return meta.annotations[NEXT_ADDRESSES_ANNOTATION] ?? "";
@@ -58,8 +58,8 @@ export function parseNextAddresses(text: string): readonly NextAddresses[] {
       if (pool === undefined || l2 === undefined) return [];
       const ranges = texts(entry["ranges"])
         .slice(0, RANGES_MAX)
-        .flatMap((one) => {
-          const range = parseRange(one);
+        .flatMap((rangeText) => {
+          const range = parseRange(rangeText);
           return range.ok ? [range.value] : [];
         });
       return [{ pool, l2, ranges }];

@@ -30,7 +30,8 @@ export function parseNode(raw: Json): Node | undefined {
   if (meta === undefined) return undefined;
   const status = fields(fields(raw)["status"]);
   const conditions = parseConditions(status["conditions"]);
-  const isTrue = (type: string) => conditions.some((one) => one.type === type && one.status === "True");
+  const isTrue = (type: string) =>
+    conditions.some((condition) => condition.type === type && condition.status === "True");
   return {
     meta,
     taints: items(fields(fields(raw)["spec"])["taints"]).map((item) => ({

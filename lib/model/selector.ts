@@ -96,7 +96,7 @@ function parsePreferred(raw: Json): PreferredNodes | undefined {
 }
 
 /** The weights of all entries whose selectors take the labels, added up; 0 when none does. */
-export function preferenceOf(preferred: readonly PreferredNodes[], labels: Labels): number {
+export function preferenceScore(preferred: readonly PreferredNodes[], labels: Labels): number {
   return preferred.reduce((sum, { weight, selector }) => sum + (matchesSelector(selector, labels) ? weight : 0), 0);
 }
 

@@ -60,7 +60,7 @@ export function parseService(raw: Json): Service | undefined {
   if (meta === undefined) return undefined;
   const spec = fields(fields(raw)["spec"]);
   const status = fields(fields(raw)["status"]);
-  const ingressWriter = ingressWriterOf(raw);
+  const ingressWriter = findIngressWriter(raw);
   return {
     meta,
     type: asText(spec["type"]) ?? "ClusterIP",
@@ -80,7 +80,7 @@ export function parseService(raw: Json): Service | undefined {
 }
 
 /** `metadata.managedFields`: whoever changes a list that is written as one has it alone. */
-function ingressWriterOf(raw: Json): string | undefined {
+function findIngressWriter(raw: Json): string | undefined {
   const owner = items(fields(fields(raw)["metadata"])["managedFields"]).find((entry) => {
     const status = fields(fields(fields(entry)["fieldsV1"])["f:status"]);
     return "f:ingress" in fields(status["f:loadBalancer"]);
@@ -95,8 +95,8 @@ function parseIngress(raw: Json): Ingress {
     const { port, protocol, error } = fields(item);
     return { port: asInteger(port) ?? 0, protocol: asText(protocol) ?? "", error: asText(error) ?? "" };
   });
-  const named = { ip: text("ip"), ipMode: text("ipMode"), hostname: text("hostname") };
-  return ports.length === 0 ? named : { ...named, ports };
+  const ingress = { ip: text("ip"), ipMode: text("ipMode"), hostname: text("hostname") };
+  return ports.length === 0 ? ingress : { ...ingress, ports };
 }
 
 function parsePolicy(raw: Json | undefined): IpFamilyPolicy {

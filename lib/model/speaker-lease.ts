@@ -65,8 +65,8 @@ const KERNEL_ANSWERS_MAX = 1_000;
 export const FOREIGN_HOSTS_MAX = 256;
 
 /** Addresses in the subnets of an interface, and all others. */
-const PROXIED = ["subnets", "others"] as const;
-export type Proxied = (typeof PROXIED)[number];
+const PROXY_ARP_SCOPES = ["subnets", "others"] as const;
+export type ProxyArpScope = (typeof PROXY_ARP_SCOPES)[number];
 
 /** One interface that the node may announce on. */
 export interface SpeakerInterface {
@@ -81,7 +81,7 @@ export interface SpeakerInterface {
    */
   readonly bondMacs?: readonly string[] | undefined;
   /** What the kernel answers for there by proxy ARP. Absent for nothing, and from an older speaker. */
-  readonly proxyArp?: readonly Proxied[] | undefined;
+  readonly proxyArp?: readonly ProxyArpScope[] | undefined;
   /** Its default gateways, which the controller never allocates. Absent without any, and from an older speaker. */
   readonly gateways?: readonly string[] | undefined;
   /** Connected subnets in CIDR form, both families. */
@@ -96,7 +96,7 @@ export interface SpeakerInterface {
 }
 
 /** All MACs by which an interface may be heard. */
-export function macsOf({ mac, bondMacs = [] }: Pick<SpeakerInterface, "mac" | "bondMacs">): readonly string[] {
+export function interfaceMacs({ mac, bondMacs = [] }: Pick<SpeakerInterface, "mac" | "bondMacs">): readonly string[] {
   return [mac, ...bondMacs];
 }
 
@@ -114,7 +114,7 @@ export function poolFamilyKey(pool: string, family: Family): string {
 }
 
 /** What a speaker tells the others about its node; written on change only. */
-export interface SpeakerFacts {
+export interface SpeakerNodeInfo {
   /** Best first: lowest route metric, then lowest index. */
   readonly interfaces: readonly SpeakerInterface[];
   /** kube-proxy answers 200 on the node, or there is none: traffic for an address would be translated (E14). */
@@ -145,7 +145,7 @@ export interface SpeakerLease {
   readonly transitions: number;
   /** RFC 3339. What it says is for people; that it is another one than before is the sign of life (isRenewed). */
   readonly renewTime: string;
-  readonly facts: SpeakerFacts;
+  readonly nodeInfo: SpeakerNodeInfo;
   /** The node gives up all it holds: every successor starts at once. */
   readonly leaving: boolean;
   /** The process on the same node that waits to take over (rolling update); "" if none. */
@@ -189,13 +189,13 @@ export function parseSpeakerLease(raw: Json): SpeakerLease | undefined {
     instance: asText(spec["holderIdentity"]) ?? "",
     transitions: asInteger(spec["leaseTransitions"]) ?? 0,
     renewTime: asText(spec["renewTime"]) ?? "",
-    facts: {
+    nodeInfo: {
       interfaces: parseInterfaces(annotations[INTERFACES_ANNOTATION] ?? "[]"),
       proxyReady: annotations[PROXY_READY_ANNOTATION] !== "false",
-      kernelAnswers: parseTexts(annotations[KERNEL_ANSWERS_ANNOTATION] ?? "[]").slice(0, KERNEL_ANSWERS_MAX),
-      uplinkLost: parseTexts(annotations[UPLINK_LOST_ANNOTATION] ?? "[]").slice(0, INTERFACES_MAX),
+      kernelAnswers: parseStringList(annotations[KERNEL_ANSWERS_ANNOTATION] ?? "[]").slice(0, KERNEL_ANSWERS_MAX),
+      uplinkLost: parseStringList(annotations[UPLINK_LOST_ANNOTATION] ?? "[]").slice(0, INTERFACES_MAX),
       segments: textMap(parseJson(annotations[SEGMENTS_ANNOTATION] ?? "{}")),
-      hearing: parseHearing(annotations[HEARING_ANNOTATION] ?? "{}"),
+      hearing: parseConnectivity(annotations[HEARING_ANNOTATION] ?? "{}"),
       answersExcluded: annotations[ANSWERS_EXCLUDED_ANNOTATION] === "true",
     },
     leaving: annotations[LEAVING_ANNOTATION] === "true",
@@ -208,46 +208,46 @@ export function parseSpeakerLease(raw: Json): SpeakerLease | undefined {
  * The facts as the annotation `berth.dev/interfaces` holds them. Equal facts give equal text. The interfaces stay in the node's
  * own order, best first: another node that hands an address over must name the one this node would choose (W3).
  */
-export function serializeInterfaces(facts: Pick<SpeakerFacts, "interfaces">): string {
+export function serializeInterfaces(nodeInfo: Pick<SpeakerNodeInfo, "interfaces">): string {
   return JSON.stringify(
-    facts.interfaces.slice(0, INTERFACES_MAX).map((one) => ({
-      name: one.name,
-      ...(one.altNames === undefined || one.altNames.length === 0 ? {} : { altNames: one.altNames }),
-      mac: one.mac,
-      ...(macsOf(one).length === 1 ? {} : { bondMacs: one.bondMacs }),
-      proxyArp: one.proxyArp,
-      gateways: one.gateways,
-      subnets: [...one.subnets].sort(),
-      carrier: one.carrier,
-      linkLocal: one.linkLocal,
-      address4: one.address4,
-      addresses: one.addresses,
+    nodeInfo.interfaces.slice(0, INTERFACES_MAX).map((iface) => ({
+      name: iface.name,
+      ...(iface.altNames === undefined || iface.altNames.length === 0 ? {} : { altNames: iface.altNames }),
+      mac: iface.mac,
+      ...(interfaceMacs(iface).length === 1 ? {} : { bondMacs: iface.bondMacs }),
+      proxyArp: iface.proxyArp,
+      gateways: iface.gateways,
+      subnets: [...iface.subnets].sort(),
+      carrier: iface.carrier,
+      linkLocal: iface.linkLocal,
+      address4: iface.address4,
+      addresses: iface.addresses,
     })),
   );
 }
 
 /** The facts as annotations, always all of them, so that a change is never a removal. Equal facts give equal text. */
-export function factAnnotations(facts: SpeakerFacts): Readonly<Record<string, string>> {
+export function nodeInfoAnnotations(nodeInfo: SpeakerNodeInfo): Readonly<Record<string, string>> {
   return {
-    [INTERFACES_ANNOTATION]: serializeInterfaces(facts),
-    [PROXY_READY_ANNOTATION]: String(facts.proxyReady),
-    [KERNEL_ANSWERS_ANNOTATION]: JSON.stringify(facts.kernelAnswers.slice(0, KERNEL_ANSWERS_MAX)),
-    [UPLINK_LOST_ANNOTATION]: JSON.stringify(facts.uplinkLost),
-    [SEGMENTS_ANNOTATION]: JSON.stringify(Object.fromEntries(Object.entries(facts.segments).sort())),
-    [HEARING_ANNOTATION]: JSON.stringify(Object.fromEntries(Object.entries(facts.hearing).sort())),
-    [ANSWERS_EXCLUDED_ANNOTATION]: String(facts.answersExcluded),
-    [FOREIGN_HOSTS_ANNOTATION]: JSON.stringify(facts.foreignHosts ?? {}),
+    [INTERFACES_ANNOTATION]: serializeInterfaces(nodeInfo),
+    [PROXY_READY_ANNOTATION]: String(nodeInfo.proxyReady),
+    [KERNEL_ANSWERS_ANNOTATION]: JSON.stringify(nodeInfo.kernelAnswers.slice(0, KERNEL_ANSWERS_MAX)),
+    [UPLINK_LOST_ANNOTATION]: JSON.stringify(nodeInfo.uplinkLost),
+    [SEGMENTS_ANNOTATION]: JSON.stringify(Object.fromEntries(Object.entries(nodeInfo.segments).sort())),
+    [HEARING_ANNOTATION]: JSON.stringify(Object.fromEntries(Object.entries(nodeInfo.hearing).sort())),
+    [ANSWERS_EXCLUDED_ANNOTATION]: String(nodeInfo.answersExcluded),
+    [FOREIGN_HOSTS_ANNOTATION]: JSON.stringify(nodeInfo.foreignHosts ?? {}),
   };
 }
 
 /** The whole object, as the API server would return it. Empty marks are left out. */
 export function serializeSpeakerLease(lease: SpeakerLease): Json {
-  const marks = {
+  const lifecycleAnnotations = {
     [LEAVING_ANNOTATION]: lease.leaving ? "true" : "",
     [NEXT_INSTANCE_ANNOTATION]: lease.nextInstance,
     [PREVIOUS_INSTANCE_ANNOTATION]: lease.previousInstance,
   };
-  const marked = Object.entries(marks).filter(([, value]) => value !== "");
+  const nonEmpty = Object.entries(lifecycleAnnotations).filter(([, value]) => value !== "");
   return {
     apiVersion: "coordination.k8s.io/v1",
     kind: "Lease",
@@ -257,7 +257,7 @@ export function serializeSpeakerLease(lease: SpeakerLease): Json {
       ...(lease.meta.uid === "" ? {} : { uid: lease.meta.uid }),
       ...(lease.meta.resourceVersion === "" ? {} : { resourceVersion: lease.meta.resourceVersion }),
       labels: { ...lease.meta.labels, [COMPONENT_LABEL]: SPEAKER_COMPONENT },
-      annotations: { ...factAnnotations(lease.facts), ...Object.fromEntries(marked) },
+      annotations: { ...nodeInfoAnnotations(lease.nodeInfo), ...Object.fromEntries(nonEmpty) },
     },
     spec: {
       ...(lease.instance === "" ? {} : { holderIdentity: lease.instance }),
@@ -269,29 +269,33 @@ export function serializeSpeakerLease(lease: SpeakerLease): Json {
 }
 
 /** What a speaker's Lease says of its node's networks, as text: Leases change every few seconds, this does not. */
-export interface NetworksText {
+export interface RawNodeNetworks {
   readonly node: string;
-  readonly text: string;
+  readonly interfacesJson: string;
   /** What its process says of foreign hosts; "" where it knows of none. */
-  readonly hosts: string;
+  readonly foreignHostsJson: string;
 }
 
-export function parseNetworksText(raw: Json): NetworksText | undefined {
+export function parseRawNodeNetworks(raw: Json): RawNodeNetworks | undefined {
   const meta = fields(fields(raw)["metadata"]);
   const name = asText(meta["name"]) ?? "";
   if (!name.startsWith(NAME_PREFIX)) return undefined;
   const annotations = fields(meta["annotations"]);
-  const text = asText(annotations[INTERFACES_ANNOTATION]) ?? "[]";
+  const interfacesJson = asText(annotations[INTERFACES_ANNOTATION]) ?? "[]";
   const instance = asText(fields(fields(raw)["spec"])["holderIdentity"]) ?? "";
-  const hosts = asText(annotations[FOREIGN_HOSTS_ANNOTATION]) ?? "";
-  const isOwn = instance !== "" && fields(parseJson(hosts))["instance"] === instance;
-  return { node: name.slice(NAME_PREFIX.length), text, hosts: isOwn ? hosts : "" };
+  const foreignHostsJson = asText(annotations[FOREIGN_HOSTS_ANNOTATION]) ?? "";
+  const isFromCurrentInstance = instance !== "" && fields(parseJson(foreignHostsJson))["instance"] === instance;
+  return {
+    node: name.slice(NAME_PREFIX.length),
+    interfacesJson,
+    foreignHostsJson: isFromCurrentInstance ? foreignHostsJson : "",
+  };
 }
 
 /** By address; what cannot be read is left out. */
 export function parseForeignHosts(text: string): readonly { readonly ip: Ip; readonly mac: string }[] {
-  const told = Object.entries(textMap(fields(parseJson(text))["macs"])).slice(0, FOREIGN_HOSTS_MAX);
-  return told.flatMap(([address, macText]) => {
+  const entries = Object.entries(textMap(fields(parseJson(text))["macs"])).slice(0, FOREIGN_HOSTS_MAX);
+  return entries.flatMap(([address, macText]) => {
     const ip = parseIp(address);
     const mac = parseMac(macText);
     return ip.ok && mac.ok ? [{ ip: ip.value, mac: formatMac(mac.value) }] : [];
@@ -306,18 +310,18 @@ export function parseInterfaces(text: string): readonly SpeakerInterface[] {
   return items(parseJson(text))
     .slice(0, INTERFACES_MAX)
     .map(parseInterface)
-    .filter((one) => one !== undefined);
+    .filter((iface) => iface !== undefined);
 }
 
-function parseTexts(text: string): readonly string[] {
+function parseStringList(text: string): readonly string[] {
   return texts(parseJson(text));
 }
 
-function parseHearing(text: string): Readonly<Record<string, boolean>> {
-  const told = Object.entries(fields(parseJson(text))).filter(
-    ([name, hears]) => LINK_NAME.test(name) && typeof hears === "boolean",
+function parseConnectivity(text: string): Readonly<Record<string, boolean>> {
+  const entries = Object.entries(fields(parseJson(text))).filter(
+    ([name, hasConnectivity]) => LINK_NAME.test(name) && typeof hasConnectivity === "boolean",
   );
-  return Object.fromEntries(told.slice(0, INTERFACES_MAX)) as Record<string, boolean>;
+  return Object.fromEntries(entries.slice(0, INTERFACES_MAX)) as Record<string, boolean>;
 }
 
 /** An annotation that is no JSON says nothing. */
@@ -334,19 +338,19 @@ export function parseJson(text: string): Json {
  * these addresses on its wire: a text that is none must end here, whoever wrote it.
  */
 function parseInterface(raw: Json): SpeakerInterface | undefined {
-  const one = asObject(raw);
-  const name = asText(one?.["name"]) ?? "";
-  const mac = parseMac(asText(one?.["mac"]) ?? "");
-  if (one === undefined || !LINK_NAME.test(name) || !mac.ok) return undefined;
-  const bondMacs = texts(one["bondMacs"])
+  const entry = asObject(raw);
+  const name = asText(entry?.["name"]) ?? "";
+  const mac = parseMac(asText(entry?.["mac"]) ?? "");
+  if (entry === undefined || !LINK_NAME.test(name) || !mac.ok) return undefined;
+  const bondMacs = texts(entry["bondMacs"])
     .slice(0, BOND_MACS_MAX)
     .map(parseMac)
-    .flatMap((read) => (read.ok ? [formatMac(read.value)] : []));
-  const altNames = texts(one["altNames"])
+    .flatMap((parsed) => (parsed.ok ? [formatMac(parsed.value)] : []));
+  const altNames = texts(entry["altNames"])
     .slice(0, ALT_NAMES_MAX)
     .filter((text) => ALT_NAME.test(text));
-  const gateways = texts(one["gateways"]).slice(0, GATEWAYS_MAX);
-  const proxyArp = PROXIED.filter((kind) => texts(one["proxyArp"]).includes(kind));
+  const gateways = texts(entry["gateways"]).slice(0, GATEWAYS_MAX);
+  const proxyArp = PROXY_ARP_SCOPES.filter((kind) => texts(entry["proxyArp"]).includes(kind));
   return {
     name,
     ...(altNames.length === 0 ? {} : { altNames }),
@@ -354,21 +358,21 @@ function parseInterface(raw: Json): SpeakerInterface | undefined {
     ...(bondMacs.length === 0 ? {} : { bondMacs }),
     ...(proxyArp.length === 0 ? {} : { proxyArp }),
     ...(gateways.length === 0 ? {} : { gateways }),
-    subnets: texts(one["subnets"]).filter((subnet) => parseCidr(subnet).ok),
-    carrier: one["carrier"] === true,
-    linkLocal: addressOr(asText(one["linkLocal"]), isLinkLocal6),
-    address4: addressOr(asText(one["address4"]), (ip) => ip.family === 4),
-    addresses: texts(one["addresses"])
+    subnets: texts(entry["subnets"]).filter((subnet) => parseCidr(subnet).ok),
+    carrier: entry["carrier"] === true,
+    linkLocal: canonicalAddressOrEmpty(asText(entry["linkLocal"]), isLinkLocal6),
+    address4: canonicalAddressOrEmpty(asText(entry["address4"]), (ip) => ip.family === 4),
+    addresses: texts(entry["addresses"])
       .slice(0, OWN_ADDRESSES_MAX)
-      .map((text) => addressOr(text, () => true))
+      .map((text) => canonicalAddressOrEmpty(text, () => true))
       .filter((text) => text !== ""),
   };
 }
 
 /** The canonical text of an address that `isFit` takes; "" for every other text. */
-function addressOr(text: string | undefined, isFit: (ip: Ip) => boolean): string {
+function canonicalAddressOrEmpty(text: string | undefined, isAccepted: (ip: Ip) => boolean): string {
   const ip = parseIp(text ?? "");
-  return ip.ok && isFit(ip.value) ? formatIp(ip.value) : "";
+  return ip.ok && isAccepted(ip.value) ? formatIp(ip.value) : "";
 }
 
 /** fe80::/10 (RFC 4291 section 2.5.6). */

@@ -10,13 +10,13 @@ const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /** The text, or as much of its beginning as fits into so many bytes of UTF-8 with an ellipsis after it; no character is cut in two. */
-export function bounded(text: string, maxBytes: number): string {
+export function truncateToBytes(text: string, maxBytes: number): string {
   // A UTF-16 unit has three bytes at most.
   if (text.length * 3 <= maxBytes || byteLength(text) <= maxBytes) return text;
-  const room = new Uint8Array(Math.max(0, maxBytes - byteLength(ELLIPSIS)));
-  const { written } = encoder.encodeInto(text, room);
+  const buffer = new Uint8Array(Math.max(0, maxBytes - byteLength(ELLIPSIS)));
+  const { written } = encoder.encodeInto(text, buffer);
   // Not a slice, which would keep all of the text in memory.
-  return `${decoder.decode(room.subarray(0, written))}${ELLIPSIS}`;
+  return `${decoder.decode(buffer.subarray(0, written))}${ELLIPSIS}`;
 }
 
 /** Of the text in UTF-8. */
@@ -25,7 +25,7 @@ export function byteLength(text: string): number {
 }
 
 /** The first so many of the texts, and how many more there are. */
-export function listed(texts: readonly string[], max: number, separator: ", " | "; " = ", "): string {
+export function joinWithLimit(texts: readonly string[], max: number, separator: ", " | "; " = ", "): string {
   const rest = texts.length - max;
   const more = rest > 0 ? `${separator === "; " ? ";" : ""} and ${rest} more` : "";
   return `${texts.slice(0, max).join(separator)}${more}`;

@@ -7,7 +7,7 @@ import { type L2Rules, l2RulesJson, parseL2Rules } from "./selector.ts";
 export type ExternalTrafficPolicy = "Cluster" | "Local";
 
 /** `berth.dev/renumber` as long as the schema allows. */
-export const RENUMBER_MAX = 63;
+export const RENUMBER_MAX_LENGTH = 63;
 
 /**
  * Somebody wants another holder: `NODE/EPOCH`, the epoch being that of the record that he has seen. So the wish is fulfilled once, and says nothing
@@ -105,7 +105,7 @@ export function parseVirtualIP(raw: Json): VirtualIP | undefined {
 }
 
 /** The node that the present holder is asked to hand over to; "" for none. */
-export function moveToOf({ meta, holder }: VirtualIP): string {
+export function requestedMoveTarget({ meta, holder }: VirtualIP): string {
   const [node = "", epoch = ""] = (meta.annotations[MOVE_TO_ANNOTATION] ?? "").split("/");
   return holder !== undefined && epoch === String(holder.epoch) ? node : "";
 }

@@ -65,7 +65,9 @@ function missingFields(schema: Json, crd: RequiredCrd): readonly string[] {
 
 async function readServedResources(api: KubeApi): Promise<readonly (Json | undefined)[]> {
   try {
-    return items(fields(await api.get(`/apis/${API_VERSION}`))["resources"]).map((one) => fields(one)["name"]);
+    return items(fields(await api.get(`/apis/${API_VERSION}`))["resources"]).map(
+      (resource) => fields(resource)["name"],
+    );
   } catch (thrown) {
     if (thrown instanceof KubeError && thrown.code === "not-found") return [];
     throw thrown;

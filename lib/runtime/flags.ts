@@ -29,7 +29,7 @@ export function addCommonFlags(
       )
         .env("POD_NAMESPACE")
         .default("berth-system")
-        .argParser(nonEmpty),
+        .argParser(parseNonEmpty),
     )
     .addOption(
       new Option("--pod-name <name>", "Name of this pod, used in events (downward API: metadata.name)")
@@ -64,7 +64,7 @@ export function addCommonFlags(
       new Option("--health-port <port>", "Port to serve /healthz, /readyz and /metrics on")
         .env("BERTH_HEALTH_PORT")
         .default(program.healthPort)
-        .argParser((text) => wholeNumber(text, 1, 65_535)),
+        .argParser((text) => parseIntegerInRange(text, 1, 65_535)),
     )
     .addOption(
       new Option(
@@ -77,21 +77,21 @@ export function addCommonFlags(
     .allowExcessArguments(false);
 }
 
-export function nonEmpty(text: string): string {
+export function parseNonEmpty(text: string): string {
   if (text.trim() === "") throw new InvalidArgumentError("It must not be empty.");
   return text;
 }
 
-export function trueOrFalse(text: string): boolean {
+export function parseBoolean(text: string): boolean {
   if (text !== "true" && text !== "false") throw new InvalidArgumentError("It must be true or false.");
   return text === "true";
 }
 
 /** At most five digits. */
-export function wholeNumber(text: string, least: number, most: number): number {
+export function parseIntegerInRange(text: string, min: number, max: number): number {
   const number = Number(text);
-  if (!/^\d{1,5}$/.test(text) || number < least || number > most) {
-    throw new InvalidArgumentError(`It must be a whole number from ${least} to ${most}.`);
+  if (!/^\d{1,5}$/.test(text) || number < min || number > max) {
+    throw new InvalidArgumentError(`It must be a whole number from ${min} to ${max}.`);
   }
   return number;
 }

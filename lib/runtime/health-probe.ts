@@ -17,11 +17,11 @@ export function probeHealth(
       resolve(response.statusCode ?? "failed");
       response.destroy();
     });
-    request.on("error", (error: NodeJS.ErrnoException) => resolve(isAbsence(error.code) ? "refused" : "failed"));
+    request.on("error", (error: NodeJS.ErrnoException) => resolve(isNotListening(error.code) ? "refused" : "failed"));
   });
 }
 
 /** A host without IPv6 on its loopback has no ::1 to connect to: nobody listens there either. */
-function isAbsence(code: string | undefined): boolean {
+function isNotListening(code: string | undefined): boolean {
   return code === "ECONNREFUSED" || code === "EADDRNOTAVAIL" || code === "ENETUNREACH" || code === "EAFNOSUPPORT";
 }

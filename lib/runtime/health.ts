@@ -10,9 +10,9 @@ export interface HealthOptions {
   /** "" or "::" listens on every address of both families. */
   readonly host: string;
   /** Why the program cannot do its work now; undefined when it can. */
-  readonly ready: () => string | undefined;
+  readonly readinessProblem: () => string | undefined;
   /** Why the program must be restarted; undefined when it need not be. */
-  readonly alive: () => string | undefined;
+  readonly livenessProblem: () => string | undefined;
   readonly log: Logger;
 }
 
@@ -28,7 +28,7 @@ export interface HealthServer {
  */
 export async function startHealthServer(options: HealthOptions): Promise<HealthServer> {
   const server = createServer((request, response) => {
-    answer(options, request, response).catch((thrown) => {
+    handleRequest(options, request, response).catch((thrown) => {
       options.log.error({ error: BerthError.from(thrown) }, "Failed to handle health request");
       response.destroy();
     });
@@ -43,8 +43,8 @@ export async function startHealthServer(options: HealthOptions): Promise<HealthS
   } catch (thrown) {
     // A kernel without IPv6 (ipv6.disable=1) has no "::".
     if (host !== "::" || errorCode(thrown) !== "EAFNOSUPPORT") throw listenError(options, thrown);
-    await listen(server, options.port, "0.0.0.0").catch((again) => {
-      throw listenError(options, again);
+    await listen(server, options.port, "0.0.0.0").catch((fallbackError) => {
+      throw listenError(options, fallbackError);
     });
   }
   const bound = server.address();
@@ -70,15 +70,19 @@ function listen(server: Server, port: number, host: string): Promise<void> {
   });
 }
 
-async function answer(options: HealthOptions, request: IncomingMessage, response: ServerResponse): Promise<void> {
+async function handleRequest(
+  options: HealthOptions,
+  request: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
   if (request.method !== "GET" && request.method !== "HEAD")
     return send(response, 405, "method not allowed: use GET or HEAD\n");
   const path = (request.url ?? "/").split("?", 1)[0];
   switch (path) {
     case "/healthz":
-      return verdict(response, options.alive());
+      return sendProbeResult(response, options.livenessProblem());
     case "/readyz":
-      return verdict(response, options.ready());
+      return sendProbeResult(response, options.readinessProblem());
     case "/metrics":
       return send(response, 200, await renderMetrics(), METRICS_CONTENT_TYPE);
     default:
@@ -86,7 +90,7 @@ async function answer(options: HealthOptions, request: IncomingMessage, response
   }
 }
 
-function verdict(response: ServerResponse, problem: string | undefined): void {
+function sendProbeResult(response: ServerResponse, problem: string | undefined): void {
   if (problem === undefined) send(response, 200, "ok\n");
   else send(response, 503, `${problem}\n`);
 }
@@ -97,8 +101,8 @@ function send(response: ServerResponse, status: number, body: string, type = "te
 }
 
 function listenError(options: HealthOptions, thrown: unknown): BerthError {
-  const where = `${options.host === "" ? "[::]" : options.host}:${options.port}`;
-  const message = `cannot listen on ${where} for health and metrics: ${BerthError.from(thrown).message}; choose another port`;
+  const address = `${options.host === "" ? "[::]" : options.host}:${options.port}`;
+  const message = `cannot listen on ${address} for health and metrics: ${BerthError.from(thrown).message}; choose another port`;
   return new BerthError("os", message, { cause: thrown });
 }
 

@@ -29,17 +29,17 @@ export interface LogSink {
  * What a line says of an error: code, message and what led to it. The stack only of what nobody foresaw: a refused connection is told
  * by its message, and a DOMException (a time-out) has thirty fields that say nothing.
  */
-function describe(thrown: unknown, isForeseen = false): unknown {
+function serialiseError(thrown: unknown, isParentExpected = false): unknown {
   // By its shape: a DOMException is an Error, but not of every realm.
   const { message, code, reason, cause, stack } = (thrown ?? {}) as Readonly<Record<string, unknown>>;
   if (typeof message !== "string") return thrown;
-  const isKnown = isForeseen || (typeof code === "string" && code !== "internal");
+  const isExpected = isParentExpected || (typeof code === "string" && code !== "internal");
   return {
     ...(typeof code === "string" ? { code } : {}),
     message,
     ...(typeof reason === "string" && reason !== "" ? { reason } : {}),
-    ...(cause === undefined ? {} : { cause: describe(cause, isKnown) }),
-    ...(isKnown ? {} : { stack }),
+    ...(cause === undefined ? {} : { cause: serialiseError(cause, isExpected) }),
+    ...(isExpected ? {} : { stack }),
   };
 }
 
@@ -59,21 +59,21 @@ export function createLogger(options: {
       base: { name: options.name },
       timestamp: pino.stdTimeFunctions.isoTime,
       formatters: { level: (label) => ({ level: label }) },
-      serializers: { error: (thrown: unknown) => describe(thrown) },
+      serializers: { error: (thrown: unknown) => serialiseError(thrown) },
     },
     options.sink ?? pino.destination({ dest: 1, sync: true }),
   );
-  return new Tree(root, {});
+  return new SharedLevelLogger(root, {});
 }
 
 /** A child of pino's own would keep the level that its parent had when it was made. */
-class Tree implements ProgramLogger {
+class SharedLevelLogger implements ProgramLogger {
   readonly #root: PinoLogger;
-  readonly #own: Record<string, unknown>;
+  readonly #bindings: Record<string, unknown>;
 
-  constructor(root: PinoLogger, own: Record<string, unknown>) {
+  constructor(root: PinoLogger, bindings: Record<string, unknown>) {
     this.#root = root;
-    this.#own = own;
+    this.#bindings = bindings;
   }
 
   get level(): LogLevel {
@@ -83,19 +83,19 @@ class Tree implements ProgramLogger {
     this.#root.level = level;
   }
   debug(fields: Record<string, unknown>, message: string): void {
-    this.#root.debug({ ...this.#own, ...fields }, message);
+    this.#root.debug({ ...this.#bindings, ...fields }, message);
   }
   info(fields: Record<string, unknown>, message: string): void {
-    this.#root.info({ ...this.#own, ...fields }, message);
+    this.#root.info({ ...this.#bindings, ...fields }, message);
   }
   warn(fields: Record<string, unknown>, message: string): void {
-    this.#root.warn({ ...this.#own, ...fields }, message);
+    this.#root.warn({ ...this.#bindings, ...fields }, message);
   }
   error(fields: Record<string, unknown>, message: string): void {
-    this.#root.error({ ...this.#own, ...fields }, message);
+    this.#root.error({ ...this.#bindings, ...fields }, message);
   }
   child(fields: Record<string, unknown>): Logger {
-    return new Tree(this.#root, { ...this.#own, ...fields });
+    return new SharedLevelLogger(this.#root, { ...this.#bindings, ...fields });
   }
 }
 

@@ -30,12 +30,12 @@ export const DEFAULT_BUCKETS_SECONDS: readonly number[] = [
 const registry = new Registry();
 
 export function counter<L extends string = never>(name: string, help: string, labels: readonly L[] = []): Counter<L> {
-  const metric = once(name, PromCounter<L>, () => new PromCounter<L>({ ...common(name, help, labels) }));
+  const metric = getOrCreate(name, PromCounter<L>, () => new PromCounter<L>({ ...commonOptions(name, help, labels) }));
   return { inc: (values, by = 1) => metric.inc(values, by) };
 }
 
 export function gauge<L extends string = never>(name: string, help: string, labels: readonly L[] = []): Gauge<L> {
-  const metric = once(name, PromGauge<L>, () => new PromGauge<L>({ ...common(name, help, labels) }));
+  const metric = getOrCreate(name, PromGauge<L>, () => new PromGauge<L>({ ...commonOptions(name, help, labels) }));
   return { set: (values, value) => metric.set(values, value), remove: (values) => metric.remove(values) };
 }
 
@@ -45,8 +45,8 @@ export function histogram<L extends string = never>(
   labels: readonly L[] = [],
   bucketsSeconds: readonly number[] = DEFAULT_BUCKETS_SECONDS,
 ): Histogram<L> {
-  const make = () => new PromHistogram<L>({ ...common(name, help, labels), buckets: [...bucketsSeconds] });
-  const metric = once(name, PromHistogram<L>, make);
+  const create = () => new PromHistogram<L>({ ...commonOptions(name, help, labels), buckets: [...bucketsSeconds] });
+  const metric = getOrCreate(name, PromHistogram<L>, create);
   return { observe: (values, value) => metric.observe(values, value) };
 }
 
@@ -57,15 +57,15 @@ export function renderMetrics(): Promise<string> {
   return registry.metrics();
 }
 
-function common<L extends string>(name: string, help: string, labels: readonly L[]) {
+function commonOptions<L extends string>(name: string, help: string, labels: readonly L[]) {
   if (!name.startsWith("berth_")) throw new BerthError("internal", `metric ${name} must start with berth_`);
   return { name, help, labelNames: [...labels], registers: [registry] };
 }
 
-function once<M>(name: string, kind: abstract new (...args: never[]) => M, make: () => M): M {
-  const known: unknown = registry.getSingleMetric(name);
-  if (known === undefined) return make();
-  if (known instanceof kind) return known;
+function getOrCreate<M>(name: string, kind: abstract new (...args: never[]) => M, create: () => M): M {
+  const existing: unknown = registry.getSingleMetric(name);
+  if (existing === undefined) return create();
+  if (existing instanceof kind) return existing;
   throw new BerthError("internal", `metric ${name} is already registered with a different type`);
 }
 

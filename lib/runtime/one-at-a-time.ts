@@ -2,7 +2,7 @@
  * Inputs of a machine, handled one after the other: one that comes from a callback while the effects of another are executed
  * waits for its turn, so that no step begins from a state that a running step is about to replace.
  */
-export class OneAtATime<Input> {
+export class SerialQueue<Input> {
   readonly #handle: (input: Input) => void;
   /** BOUNDED: one per callback of the effects of the input that is handled. */
   readonly #waiting: Input[] = [];
@@ -13,7 +13,7 @@ export class OneAtATime<Input> {
   }
 
   /** Handles it now, or after what is being handled. What `handle` throws comes out here; the rest waits for the next call. */
-  put(input: Input): void {
+  enqueue(input: Input): void {
     this.#waiting.push(input);
     if (this.#running) return;
     this.#running = true;

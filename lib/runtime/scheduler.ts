@@ -7,18 +7,18 @@ export interface Scheduler {
 }
 
 /** Longer delays overflow Node's timers and would fire at once. */
-const DELAY_MAX_MS = 2 ** 31 - 1;
+const MAX_DELAY_MS = 2 ** 31 - 1;
 
 /** By the timers that run anyway, for the Leases at least: one of its own would keep an idle process awake. A stall between two goes unseen. */
-const lag = histogram("berth_process_event_loop_lag_seconds", "Delay of timers on the main thread.");
+const eventLoopLag = histogram("berth_process_event_loop_lag_seconds", "Delay of timers on the main thread.");
 
 export const systemScheduler: Scheduler = {
   after(delayMs, run) {
-    const waitMs = Math.min(Math.max(0, Math.ceil(delayMs)), DELAY_MAX_MS);
+    const waitMs = Math.min(Math.max(0, Math.ceil(delayMs)), MAX_DELAY_MS);
     const dueMs = performance.now() + waitMs;
     const timer = setTimeout(() => {
       const lateMs = performance.now() - dueMs;
-      lag.observe({}, lateMs > 0 ? lateMs / 1_000 : 0);
+      eventLoopLag.observe({}, lateMs > 0 ? lateMs / 1_000 : 0);
       run();
     }, waitMs);
     return () => clearTimeout(timer);
@@ -29,7 +29,7 @@ export const systemScheduler: Scheduler = {
 export class Alarm {
   readonly #scheduler: Scheduler;
   readonly #run: () => void;
-  #at: number | undefined;
+  #dueMs: number | undefined;
   #cancel: () => void = () => {};
 
   constructor(scheduler: Scheduler, run: () => void) {
@@ -42,12 +42,12 @@ export class Alarm {
    * too early does nothing and says again when it wants to be. That saves a timer for each event of a watch.
    */
   set(wakeAt: number | undefined, now: number): void {
-    if (wakeAt !== undefined && this.#at !== undefined && this.#at <= wakeAt) return;
+    if (wakeAt !== undefined && this.#dueMs !== undefined && this.#dueMs <= wakeAt) return;
     this.clear();
     if (wakeAt === undefined) return;
-    this.#at = wakeAt;
+    this.#dueMs = wakeAt;
     this.#cancel = this.#scheduler.after(wakeAt - now, () => {
-      this.#at = undefined;
+      this.#dueMs = undefined;
       this.#run();
     });
   }
@@ -55,6 +55,6 @@ export class Alarm {
   clear(): void {
     this.#cancel();
     this.#cancel = () => {};
-    this.#at = undefined;
+    this.#dueMs = undefined;
   }
 }

@@ -20,16 +20,16 @@ export function onShutdown(
   log: Logger,
   target: ProcessLike = process,
 ): void {
-  let leaving = false;
+  let isShuttingDown = false;
   const onSignal = (signal: ShutdownSignal): void => {
-    if (leaving) {
+    if (isShuttingDown) {
       log.warn({ signal }, "Received second signal, exiting immediately");
       target.exit(1);
       return;
     }
-    leaving = true;
+    isShuttingDown = true;
     log.info({ signal }, "Shutting down");
-    run(handler, signal).then(
+    runHandler(handler, signal).then(
       () => {
         log.info({ signal }, "Shutdown complete");
         target.exit(0);
@@ -45,6 +45,6 @@ export function onShutdown(
 }
 
 /** A handler that throws before its first await must count as a failed one, not as a crash. */
-async function run(handler: (signal: ShutdownSignal) => Promise<void>, signal: ShutdownSignal): Promise<void> {
+async function runHandler(handler: (signal: ShutdownSignal) => Promise<void>, signal: ShutdownSignal): Promise<void> {
   await handler(signal);
 }

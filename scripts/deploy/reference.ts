@@ -8,7 +8,7 @@ import { speakerCommand } from "../../speaker/flags.ts";
 const root = join(import.meta.dirname, "../..");
 export const referencePath = join(root, "docs/reference.md");
 
-const head = `# Reference
+const header = `# Reference
 
 This page is generated from the code by \`make manifest\`. For event and condition reasons, see [Troubleshooting](troubleshooting.md).
 `;
@@ -27,40 +27,42 @@ type Row = readonly string[];
 type Flag = ReturnType<typeof speakerCommand>["options"][number];
 
 /** The text of docs/reference.md. */
-export function reference(): string {
+export function buildReference(): string {
   const [controller, speaker] = [controllerCommand().options, speakerCommand().options];
-  const flags = split(flagsOf(controller), flagsOf(speaker));
-  const ofPod = new Set([...controller, ...speaker].filter(isOfPod).map((one) => codeOf(one.envVar)));
-  const flagHead = ["flag", "variable", "default", "description"];
-  const metricHead = ["metric", "type", "description"];
+  const flags = splitCommonRows(flagRows(controller), flagRows(speaker));
+  const downwardApiVariables = new Set(
+    [...controller, ...speaker].filter(isDownwardApiFlag).map((flag) => formatAsCode(flag.envVar)),
+  );
+  const flagColumns = ["flag", "variable", "default", "description"];
+  const metricColumns = ["metric", "type", "description"];
   return [
-    head,
+    header,
     "## IPPool\n\nFor details, run `kubectl explain ippool.spec` or `kubectl explain ippool.status`.\n",
-    table(["field of `spec`", "default", "description"], fieldsOf(poolSpec(), "")),
+    markdownTable(["field of `spec`", "default", "description"], fieldRows(readPoolSpecSchema(), "")),
     "## Flags\n\nEvery flag can also be set as an environment variable: `kubectl -n berth-system set env daemonset/berth-speaker NAME=VALUE`. For the controller, use `deployment/berth-controller`.\n",
-    `The manifest sets these variables through the downward API (see \`--help\`): ${[...ofPod].join(", ")}.\n`,
+    `The manifest sets these variables through the downward API (see \`--help\`): ${[...downwardApiVariables].join(", ")}.\n`,
     "### Both programs\n",
-    table(flagHead, flags.both),
+    markdownTable(flagColumns, flags.both),
     "### Controller\n",
-    table(flagHead, flags.left),
+    markdownTable(flagColumns, flags.left),
     "### Speaker\n",
-    table(flagHead, flags.right),
+    markdownTable(flagColumns, flags.right),
     "## Metrics\n\nPrometheus metrics are served at `/metrics`: on port 7472 by the controller, and on port 7473 of each node by the speaker.\n",
     "### Both programs\n",
-    table(metricHead, metricsOf("lib")),
+    markdownTable(metricColumns, metricRows("lib")),
     "### Controller\n",
-    table(metricHead, metricsOf("controller")),
+    markdownTable(metricColumns, metricRows("controller")),
     "### Speaker\n",
-    table(metricHead, metricsOf("speaker")),
+    markdownTable(metricColumns, metricRows("speaker")),
   ].join("\n");
 }
 
-function table(names: Row, rows: readonly Row[]): string {
+function markdownTable(names: Row, rows: readonly Row[]): string {
   const line = (cells: Row) => `| ${cells.map((cell) => cell.replaceAll("|", "\\|")).join(" | ")} |\n`;
   return [line(names), `|${"---|".repeat(names.length)}\n`, ...rows.map(line)].join("");
 }
 
-function poolSpec(): Schema {
+function readPoolSpecSchema(): Schema {
   const crd = load(readFileSync(join(root, "crds/ippool.yaml"), "utf8")) as {
     readonly spec: { readonly versions: readonly { readonly schema: { readonly openAPIV3Schema: Schema } }[] };
   };
@@ -69,50 +71,52 @@ function poolSpec(): Schema {
   return spec;
 }
 
-function fieldsOf({ properties = {}, required = [] }: Schema, path: string): readonly Row[] {
+function fieldRows({ properties = {}, required = [] }: Schema, path: string): readonly Row[] {
   return Object.entries(properties).flatMap(([name, field]) => {
-    const isNeeded = path === "" && required.includes(name);
-    const own = [`\`${path}${name}\``, isNeeded ? "required" : codeOf(field.default), field.description ?? ""];
+    const isRequired = path === "" && required.includes(name);
+    const row = [`\`${path}${name}\``, isRequired ? "required" : formatAsCode(field.default), field.description ?? ""];
     const isSelector = field["x-kubernetes-map-type"] === "atomic";
-    return [own, ...(isSelector ? [] : fieldsOf(field, `${path}${name}.`))];
+    return [row, ...(isSelector ? [] : fieldRows(field, `${path}${name}.`))];
   });
 }
 
-function codeOf(value: unknown): string {
+function formatAsCode(value: unknown): string {
   return value === undefined || value === "" ? "" : `\`${String(value)}\``;
 }
 
 /** Nobody chooses such a flag: its value comes from the pod. */
-function isOfPod({ description }: Flag): boolean {
+function isDownwardApiFlag({ description }: Flag): boolean {
   return description.includes("(downward API:");
 }
 
-function flagsOf(flags: readonly Flag[]): readonly Row[] {
-  const settings = flags.filter((one) => one.long !== "--version" && !isOfPod(one));
-  return settings.map((one) => [
-    `\`${one.flags}\``,
-    codeOf(one.envVar),
-    codeOf(one.defaultValue),
-    [one.description, ...(one.argChoices === undefined ? [] : [one.argChoices.join(", ")])].join(": "),
+function flagRows(flags: readonly Flag[]): readonly Row[] {
+  const settings = flags.filter((flag) => flag.long !== "--version" && !isDownwardApiFlag(flag));
+  return settings.map((flag) => [
+    `\`${flag.flags}\``,
+    formatAsCode(flag.envVar),
+    formatAsCode(flag.defaultValue),
+    [flag.description, ...(flag.argChoices === undefined ? [] : [flag.argChoices.join(", ")])].join(": "),
   ]);
 }
 
 /** What both lists have, word for word, and what is left of each. */
-function split(left: readonly Row[], right: readonly Row[]) {
-  const among = (rows: readonly Row[]) => (row: Row) => rows.some((one) => one.join("|") === row.join("|"));
-  const both = left.filter(among(right));
-  const others = (rows: readonly Row[]) => rows.filter((row) => !among(both)(row));
-  return { both, left: others(left), right: others(right) };
+function splitCommonRows(left: readonly Row[], right: readonly Row[]) {
+  const isIn = (rows: readonly Row[]) => (row: Row) => rows.some((other) => other.join("|") === row.join("|"));
+  const both = left.filter(isIn(right));
+  const withoutCommon = (rows: readonly Row[]) => rows.filter((row) => !isIn(both)(row));
+  return { both, left: withoutCommon(left), right: withoutCommon(right) };
 }
 
 /** Read as text: a metric that is made stands in a register that every program of a test run shares. */
-function metricsOf(directory: string): readonly Row[] {
+function metricRows(directory: string): readonly Row[] {
   const paths = globSync(`${directory}/**/*.ts`, { cwd: root }).sort();
   const text = paths.map((path) => readFileSync(join(root, path), "utf8")).join("\n");
-  const made = text.matchAll(/\b(counter|gauge|histogram)\(\s*"(berth_\w+)",\s*"([^"]+)"(?:,\s*\[([^\]]*)\])?/g);
-  const ofProcess = text.matchAll(/new Prom(\w+)\(\{\s*name: "(berth_\w+)",\s*help: "([^"]+)"/g);
-  return [...made, ...ofProcess].map(([, kind = "", name = "", help = "", labels = ""]) => {
-    const named = [...labels.matchAll(/"(\w+)"/g)].map(([, label = ""]) => label).join(", ");
-    return [`\`${name}${named === "" ? "" : `{${named}}`}\``, kind.toLowerCase(), help.replace(/\.$/, "")];
+  const factoryMetrics = text.matchAll(
+    /\b(counter|gauge|histogram)\(\s*"(berth_\w+)",\s*"([^"]+)"(?:,\s*\[([^\]]*)\])?/g,
+  );
+  const processMetrics = text.matchAll(/new Prom(\w+)\(\{\s*name: "(berth_\w+)",\s*help: "([^"]+)"/g);
+  return [...factoryMetrics, ...processMetrics].map(([, kind = "", name = "", help = "", labels = ""]) => {
+    const labelNames = [...labels.matchAll(/"(\w+)"/g)].map(([, label = ""]) => label).join(", ");
+    return [`\`${name}${labelNames === "" ? "" : `{${labelNames}}`}\``, kind.toLowerCase(), help.replace(/\.$/, "")];
   });
 }

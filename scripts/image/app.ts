@@ -3,10 +3,10 @@ import { existsSync, globSync } from "node:fs";
 import { basename, join } from "node:path";
 import { build } from "esbuild";
 import { bundleOptions } from "./bundle.ts";
-import { place, placeText } from "./files.ts";
+import { installFile, installText } from "./files.ts";
 import { appDirectory, root } from "./names.ts";
 import type { Platform } from "./platform.ts";
-import { run, starter } from "./tools.ts";
+import { emulatorPrefix, run } from "./tools.ts";
 
 /**
  * Bundle to source. The worker is a program of its own, since a thread has its own module graph; the speaker looks for it
@@ -20,14 +20,14 @@ const programs: Readonly<Record<string, string>> = {
 };
 
 /** Files of the packages that are not bundled, since they load native code by its path. */
-const nativePackages = ({ node }: Platform): Readonly<Record<string, readonly string[]>> => ({
+const nativePackages = ({ nodeArch }: Platform): Readonly<Record<string, readonly string[]>> => ({
   koffi: ["package.json", "index.js", "index.cjs", "src/koffi/**/*.{js,cjs}", "LICENSE.txt"],
-  [`@koromix/koffi-linux-${node}`]: ["package.json", "index.js", `linux_${node}/koffi.node`],
+  [`@koromix/koffi-linux-${nodeArch}`]: ["package.json", "index.js", `linux_${nodeArch}/koffi.node`],
   "raw-socket": ["package.json", "index.js", "build/Release/raw.node", "README.md"],
 });
 
 /** The native addons, as absolute paths. */
-export function addons(platform: Platform): string[] {
+export function nativeAddonPaths(platform: Platform): string[] {
   return nativeFiles(platform).flatMap(({ source }) => (source.endsWith(".node") ? [source] : []));
 }
 
@@ -35,47 +35,47 @@ export function addons(platform: Platform): string[] {
  * Bundles the programs and lays them, with licences, into the root tree of a platform. Resolves with the directories of the npm packages that
  * they hold.
  */
-export async function layApp(platform: Platform, version?: string): Promise<readonly string[]> {
-  const { tree } = platform;
-  const app = join(tree, appDirectory);
+export async function installApp(platform: Platform, version?: string): Promise<readonly string[]> {
+  const { rootFs } = platform;
+  const app = join(rootFs, appDirectory);
   const native = Object.keys(nativePackages(platform));
-  const result = await build(bundleOptions(present(), app, native, version));
-  const bundled = packagesIn(Object.keys(result.metafile.inputs));
+  const result = await build(bundleOptions(checkedEntryPoints(), app, native, version));
+  const bundled = packageNamesOfInputs(Object.keys(result.metafile.inputs));
   for (const name of bundled) {
     for (const licence of globSync(`node_modules/${name}/{LICEN[CS]E,licen[cs]e}*`, { cwd: root })) {
-      place(join(root, licence), join(tree, "licenses", name, basename(licence)), "data");
+      installFile(join(root, licence), join(rootFs, "licenses", name, basename(licence)), "data");
     }
   }
   for (const { source, path } of nativeFiles(platform)) {
-    place(source, join(app, "node_modules", path), path.endsWith(".node") ? "program" : "data");
+    installFile(source, join(app, "node_modules", path), path.endsWith(".node") ? "program" : "data");
   }
-  placeText('{ "type": "commonjs" }\n', join(app, "package.json"));
-  return [...bundled, ...native].map((name) => join(packagesOf(platform, name), name));
+  installText('{ "type": "commonjs" }\n', join(app, "package.json"));
+  return [...bundled, ...native].map((name) => join(findModulesDirectory(platform, name), name));
 }
 
 /** Loads both addons, and calls the C library by one of them. */
-const loadAddons = `require("raw-socket");
+const loadAddonsScript = `require("raw-socket");
 if (require("koffi").load(null).func("int abs(int)")(-26) !== 26) throw new Error("koffi failed to call a C function");`;
 
 /**
  * Starts what lies in the tree, far enough to load the addons and to print the programs' flags: an image that cannot start fails here.
  * For another processor QEMU does it, with the libraries of the tree.
  */
-export function tryPrograms(platform: Platform): void {
-  const { tree } = platform;
-  const node = join(tree, "usr/local/bin/node");
-  const cwd = join(tree, appDirectory);
+export function smokeTestPrograms(platform: Platform): void {
+  const { rootFs } = platform;
+  const node = join(rootFs, "usr/local/bin/node");
+  const cwd = join(rootFs, appDirectory);
   for (const args of [
-    ["--eval", loadAddons],
+    ["--eval", loadAddonsScript],
     ["controller.js", "--help"],
     ["speaker.js", "--help"],
   ]) {
-    run([...starter(platform, tree), node, ...args], { cwd });
+    run([...emulatorPrefix(platform, rootFs), node, ...args], { cwd });
   }
 }
 
 /** Names of the packages that some inputs of a bundle belong to. */
-export function packagesIn(inputs: readonly string[]): string[] {
+export function packageNamesOfInputs(inputs: readonly string[]): string[] {
   const names = inputs.flatMap((input) => {
     const tail = input.split("node_modules/").at(-1) ?? "";
     const [, name] = /^((?:@[^/]+\/)?[^/]+)\//.exec(tail) ?? [];
@@ -84,27 +84,27 @@ export function packagesIn(inputs: readonly string[]): string[] {
   return [...new Set(names)].sort();
 }
 
-function present(): Readonly<Record<string, string>> {
+function checkedEntryPoints(): Readonly<Record<string, string>> {
   const missing = Object.values(programs).filter((source) => !existsSync(join(root, source)));
   if (missing.length > 0) throw new Error(`cannot build the image: source file not found: ${missing.join(", ")}`);
   return programs;
 }
 
 /** The node_modules that a package is taken from. */
-function packagesOf({ packages }: Platform, name: string): string {
-  return packages.find((directory) => existsSync(join(directory, name))) ?? root;
+function findModulesDirectory({ moduleDirectories }: Platform, name: string): string {
+  return moduleDirectories.find((directory) => existsSync(join(directory, name))) ?? root;
 }
 
 /** Each file with its path in node_modules. */
 function nativeFiles(platform: Platform): { readonly source: string; readonly path: string }[] {
   return Object.entries(nativePackages(platform)).flatMap(([name, patterns]) => {
-    const packages = packagesOf(platform, name);
+    const modulesDirectory = findModulesDirectory(platform, name);
     return patterns.flatMap((pattern) => {
-      const found = globSync(`${name}/${pattern}`, { cwd: packages }).sort();
+      const found = globSync(`${name}/${pattern}`, { cwd: modulesDirectory }).sort();
       if (found.length === 0) {
         throw new Error(`node_modules/${name}/${pattern} not found. Run: make deps`);
       }
-      return found.map((path) => ({ source: join(packages, path), path }));
+      return found.map((path) => ({ source: join(modulesDirectory, path), path }));
     });
   });
 }

@@ -40,7 +40,7 @@ interface Image {
 }
 
 /** What an image says of itself, and where the archive goes. */
-export interface Label {
+export interface ArchiveOptions {
   /** With its tag. */
   readonly name: string;
   readonly version: string;
@@ -48,39 +48,40 @@ export interface Label {
   readonly path: string;
 }
 
-export interface Written {
+export interface ArchiveSummary {
   /** Of the manifest or, for several platforms, of their index. */
   readonly digest: string;
   readonly sizePacked: number;
   readonly images: readonly { readonly name: string; readonly sizePacked: number; readonly sizeUnpacked: number }[];
 }
 
-const layout = join(imageDirectory, "oci");
-const blobs = join(layout, "blobs/sha256");
+const layoutDirectory = join(imageDirectory, "oci");
+const blobDirectory = join(layoutDirectory, "blobs/sha256");
 /** Packed base layers of earlier runs, by digest: packing takes five seconds and the base rarely changes. */
-const cache = join(imageDirectory, "cache");
+const cacheDirectory = join(imageDirectory, "cache");
 
 const sha256 = (bytes: Uint8Array): string => createHash("sha256").update(bytes).digest("hex");
 
 /** Writes the archive from the root trees of the platforms. */
-export function writeArchive(platforms: readonly Platform[], label: Label): Written {
-  rmSync(layout, { recursive: true, force: true });
-  mkdirSync(blobs, { recursive: true });
-  mkdirSync(cache, { recursive: true });
-  const images = platforms.map((platform) => writeImage(platform, label));
+export function writeArchive(platforms: readonly Platform[], options: ArchiveOptions): ArchiveSummary {
+  rmSync(layoutDirectory, { recursive: true, force: true });
+  mkdirSync(blobDirectory, { recursive: true });
+  mkdirSync(cacheDirectory, { recursive: true });
+  const images = platforms.map((platform) => writeImage(platform, options));
   const manifests = images.map(({ manifest }) => manifest);
   const [only] = manifests;
   const image = manifests.length === 1 && only !== undefined ? only : writeIndex(manifests);
-  const annotations = { "io.containerd.image.name": label.name, "org.opencontainers.image.ref.name": label.name };
-  const file = (name: string, value: object): void => writeFileSync(join(layout, name), json(value));
-  file("oci-layout", { imageLayoutVersion: "1.0.0" });
-  file("index.json", index([{ ...image, annotations }]));
-  file("manifest.json", dockerManifest(images, label.name));
-  writeFileSync(label.path, tar(layout, readdirSync(layout).sort()));
+  const annotations = { "io.containerd.image.name": options.name, "org.opencontainers.image.ref.name": options.name };
+  const writeJson = (name: string, value: object): void =>
+    writeFileSync(join(layoutDirectory, name), toJsonBuffer(value));
+  writeJson("oci-layout", { imageLayoutVersion: "1.0.0" });
+  writeJson("index.json", imageIndex([{ ...image, annotations }]));
+  writeJson("manifest.json", dockerManifest(images, options.name));
+  writeFileSync(options.path, createTar(layoutDirectory, readdirSync(layoutDirectory).sort()));
   const sum = (sizes: readonly number[]): number => sizes.reduce((total, size) => total + size, 0);
   return {
     digest: image.digest,
-    sizePacked: statSync(label.path).size,
+    sizePacked: statSync(options.path).size,
     images: images.map(({ platform, layers }) => ({
       name: platform.name,
       sizePacked: sum(layers.map(({ size }) => size)),
@@ -90,11 +91,11 @@ export function writeArchive(platforms: readonly Platform[], label: Label): Writ
 }
 
 /** Two layers, what changes seldom first: a new build of Berth moves a few megabytes. */
-function writeImage(platform: Platform, label: Label): Image {
-  const base = readdirSync(platform.tree).filter((entry) => entry !== appDirectory);
-  const layers = [writeLayer(platform.tree, base.sort()), writeLayer(platform.tree, [appDirectory])];
-  const config = writeBlob(json(configuration(platform, layers, label)));
-  const manifest = writeBlob(json(imageManifest(config, layers)));
+function writeImage(platform: Platform, options: ArchiveOptions): Image {
+  const base = readdirSync(platform.rootFs).filter((entry) => entry !== appDirectory);
+  const layers = [writeLayer(platform.rootFs, base.sort()), writeLayer(platform.rootFs, [appDirectory])];
+  const config = writeBlob(toJsonBuffer(imageConfiguration(platform, layers, options)));
+  const manifest = writeBlob(toJsonBuffer(imageManifest(config, layers)));
   const { architecture } = platform;
   return {
     platform,
@@ -112,30 +113,30 @@ function dockerManifest(images: readonly Image[], name: string): object {
 }
 
 /** GNU tar with everything fixed that would differ between two runs: order, owners, times. */
-export function tar(directory: string, entries: readonly string[]): Buffer {
+export function createTar(directory: string, entries: readonly string[]): Buffer {
   const fixed = ["--format=ustar", "--sort=name", "--mtime=@0", "--owner=0", "--group=0", "--numeric-owner"];
   const args = ["--create", ...fixed, "--directory", directory, ...entries];
   return execFileSync("tar", args, { maxBuffer: 1024 ** 3 });
 }
 
 function writeLayer(tree: string, entries: readonly string[]): Layer {
-  const unpacked = tar(tree, entries);
+  const unpacked = createTar(tree, entries);
   const diffId = sha256(unpacked);
-  const kept = join(cache, `${diffId}.tar.gz`);
-  if (!existsSync(kept)) {
-    writeFileSync(kept, gzipSync(unpacked, { level: 6 }));
+  const cachedPath = join(cacheDirectory, `${diffId}.tar.gz`);
+  if (!existsSync(cachedPath)) {
+    writeFileSync(cachedPath, gzipSync(unpacked, { level: 6 }));
   }
-  return { ...writeBlob(readFileSync(kept)), diffId, sizeUnpacked: unpacked.length };
+  return { ...writeBlob(readFileSync(cachedPath)), diffId, sizeUnpacked: unpacked.length };
 }
 
 function writeBlob(bytes: Buffer): Blob {
   const digest = sha256(bytes);
-  writeFileSync(join(blobs, digest), bytes);
+  writeFileSync(join(blobDirectory, digest), bytes);
   return { digest, size: bytes.length };
 }
 
-function configuration({ architecture }: Platform, layers: readonly Layer[], label: Label): object {
-  const created = label.createdAt.toISOString();
+function imageConfiguration({ architecture }: Platform, layers: readonly Layer[], options: ArchiveOptions): object {
+  const created = options.createdAt.toISOString();
   return {
     architecture,
     os: "linux",
@@ -147,7 +148,7 @@ function configuration({ architecture }: Platform, layers: readonly Layer[], lab
       WorkingDir: "/",
       Labels: {
         "org.opencontainers.image.title": "berth",
-        "org.opencontainers.image.version": label.version,
+        "org.opencontainers.image.version": options.version,
         "org.opencontainers.image.licenses": "Apache-2.0",
       },
     },
@@ -166,10 +167,10 @@ function imageManifest(config: Blob, layers: readonly Layer[]): object {
 }
 
 function writeIndex(manifests: readonly Descriptor[]): Descriptor {
-  return descriptor("index.v1+json", writeBlob(json(index(manifests))));
+  return descriptor("index.v1+json", writeBlob(toJsonBuffer(imageIndex(manifests))));
 }
 
-function index(manifests: readonly Descriptor[]): object {
+function imageIndex(manifests: readonly Descriptor[]): object {
   return { schemaVersion: 2, mediaType: "application/vnd.oci.image.index.v1+json", manifests };
 }
 
@@ -177,6 +178,6 @@ function descriptor(type: string, { digest, size }: Blob): Descriptor {
   return { mediaType: `application/vnd.oci.image.${type}`, digest: `sha256:${digest}`, size };
 }
 
-function json(value: object): Buffer {
+function toJsonBuffer(value: object): Buffer {
   return Buffer.from(`${JSON.stringify(value, null, 2)}\n`);
 }

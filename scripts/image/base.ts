@@ -7,10 +7,10 @@
 import { existsSync, mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { place, placeText } from "./files.ts";
+import { installFile, installText } from "./files.ts";
 import { root, userId } from "./names.ts";
 import type { Platform } from "./platform.ts";
-import { run, starter } from "./tools.ts";
+import { emulatorPrefix, run } from "./tools.ts";
 
 /** Debian's packages of the libraries below; their licences go along where they are found. */
 const libraryPackages = ["libc6", "libgcc-s1", "libstdc++6", "libatomic1", "gcc-12-base", "gcc-14-base"];
@@ -19,47 +19,49 @@ const libraryPackages = ["libc6", "libgcc-s1", "libstdc++6", "libatomic1", "gcc-
  * Lays the base into the root tree of a platform.
  * @param addons native addons whose libraries must be there too
  */
-export function layBase(platform: Platform, addons: readonly string[]): void {
-  const { nodeHome, system, tree } = platform;
+export function installBase(platform: Platform, addons: readonly string[]): void {
+  const { nodeHome, sysroot, rootFs } = platform;
   const node = join(nodeHome, "bin/node");
-  placeNode(platform, node);
-  for (const library of libraries(platform, [node, ...addons])) {
-    place(join(system, library), join(tree, library), "program");
+  installNode(platform, node);
+  for (const library of findSharedLibraries(platform, [node, ...addons])) {
+    installFile(join(sysroot, library), join(rootFs, library), "program");
   }
   const accounts = `root:x:0:0:root:/:/sbin/nologin\nberth:x:${userId}:${userId}:berth:/:/sbin/nologin\n`;
-  placeText(accounts, join(tree, "etc/passwd"));
-  placeText(`root:x:0:\nberth:x:${userId}:\n`, join(tree, "etc/group"));
+  installText(accounts, join(rootFs, "etc/passwd"));
+  installText(`root:x:0:\nberth:x:${userId}:\n`, join(rootFs, "etc/group"));
   // The C library looks names up as the cluster says (/etc/hosts and /etc/resolv.conf come from the kubelet).
-  placeText("hosts: files dns\n", join(tree, "etc/nsswitch.conf"));
-  place(join(nodeHome, "LICENSE"), join(tree, "licenses/node"), "data");
-  place(join(root, "LICENSE"), join(tree, "licenses/berth"), "data");
+  installText("hosts: files dns\n", join(rootFs, "etc/nsswitch.conf"));
+  installFile(join(nodeHome, "LICENSE"), join(rootFs, "licenses/node"), "data");
+  installFile(join(root, "LICENSE"), join(rootFs, "licenses/berth"), "data");
   for (const name of libraryPackages) {
-    const copyright = join(system, "usr/share/doc", name, "copyright");
+    const copyright = join(sysroot, "usr/share/doc", name, "copyright");
     if (existsSync(copyright)) {
-      place(copyright, join(tree, "licenses", name), "data");
+      installFile(copyright, join(rootFs, "licenses", name), "data");
     }
   }
 }
 
 /** Without its symbol table Node is 33 MB smaller; what addons link to is in the dynamic one, which stays. */
-function placeNode({ native, tree, triplet }: Platform, node: string): void {
-  const work = mkdtempSync(join(tmpdir(), "berth-image-"));
-  const stripped = join(work, "node");
+function installNode({ native, rootFs, triplet }: Platform, node: string): void {
+  const tempDirectory = mkdtempSync(join(tmpdir(), "berth-image-"));
+  const stripped = join(tempDirectory, "node");
   try {
     run([native ? "strip" : `${triplet}-strip`, "-o", stripped, node]);
   } catch {
     console.log("Could not run strip (package binutils). The image will include Node's symbol table.");
   }
-  const useful = existsSync(stripped) && statSync(stripped).size < statSync(node).size;
-  place(useful ? stripped : node, join(tree, "usr/local/bin/node"), "program");
-  rmSync(work, { recursive: true });
+  const isSmaller = existsSync(stripped) && statSync(stripped).size < statSync(node).size;
+  installFile(isSmaller ? stripped : node, join(rootFs, "usr/local/bin/node"), "program");
+  rmSync(tempDirectory, { recursive: true });
 }
 
 /** The shared libraries of some programs, the loader included, as absolute paths in a fixed order. */
-function libraries(platform: Platform, programs: readonly string[]): string[] {
-  const { loader, system } = platform;
+function findSharedLibraries(platform: Platform, programs: readonly string[]): string[] {
+  const { loader, sysroot } = platform;
   // This is what ldd(1) does, which knows the loaders of this machine's processor only.
-  const lists = programs.map((program) => run([...starter(platform, system), join(system, loader), "--list", program]));
+  const lists = programs.map((program) =>
+    run([...emulatorPrefix(platform, sysroot), join(sysroot, loader), "--list", program]),
+  );
   return [...new Set([loader, ...lists.flatMap(parseLdd)])].sort();
 }
 

@@ -6,7 +6,7 @@ import { relative } from "node:path";
 import type { BuildOptions, Plugin } from "esbuild";
 import { packageVersion, root } from "./names.ts";
 
-interface Absent {
+interface StubbedImport {
   /** The file that imports it; everybody else still gets the real one. */
   readonly importer: RegExp;
   readonly path: RegExp;
@@ -15,31 +15,35 @@ interface Absent {
 }
 
 /** An authenticator of client-node that is never the one. */
-const nobodys = (name: string): string => `export class ${name} { isAuthProvider() { return false; } }`;
-const nothing = "module.exports = {};";
-const config = /\/@kubernetes\/client-node\/dist\/config\.js$/;
+const authenticatorStub = (name: string): string => `export class ${name} { isAuthProvider() { return false; } }`;
+const emptyModule = "module.exports = {};";
+const kubeConfigModule = /\/@kubernetes\/client-node\/dist\/config\.js$/;
 /** Runs the program that a kubeconfig names; only where a person works. */
-const byProgram: Absent = { importer: config, path: /^\.\/exec_auth\.js$/, stub: nobodys("ExecAuth") };
+const execAuthStub: StubbedImport = {
+  importer: kubeConfigModule,
+  path: /^\.\/exec_auth\.js$/,
+  stub: authenticatorStub("ExecAuth"),
+};
 
-const absent: readonly Absent[] = [
+const commonStubs: readonly StubbedImport[] = [
   // Ways to log in that need another program or a browser: lib/kube/client.ts refuses a kubeconfig that asks for one.
-  { importer: config, path: /^\.\/azure_auth\.js$/, stub: nobodys("AzureAuth") },
-  byProgram,
-  { importer: config, path: /^\.\/gcp_auth\.js$/, stub: nobodys("GoogleCloudPlatformAuth") },
-  { importer: config, path: /^\.\/oidc_auth\.js$/, stub: nobodys("OpenIDConnectAuth") },
+  { importer: kubeConfigModule, path: /^\.\/azure_auth\.js$/, stub: authenticatorStub("AzureAuth") },
+  execAuthStub,
+  { importer: kubeConfigModule, path: /^\.\/gcp_auth\.js$/, stub: authenticatorStub("GoogleCloudPlatformAuth") },
+  { importer: kubeConfigModule, path: /^\.\/oidc_auth\.js$/, stub: authenticatorStub("OpenIDConnectAuth") },
   // client-node's own connections and proxies: ours are made in lib/kube/transport.ts, and a proxy is refused.
-  { importer: config, path: /^(undici|socks|socks-proxy-agent|hpagent)$/, stub: nothing },
-  { importer: config, path: /^\.\/(gen\/index|middleware)\.js$/, stub: nothing },
+  { importer: kubeConfigModule, path: /^(undici|socks|socks-proxy-agent|hpagent)$/, stub: emptyModule },
+  { importer: kubeConfigModule, path: /^\.\/(gen\/index|middleware)\.js$/, stub: emptyModule },
   // Parts of prom-client that its index loads for everybody; lib/runtime/metrics.ts has metrics of its own.
   {
     importer: /\/prom-client\/index\.js$/,
     path: /^\.\/lib\/(cluster|defaultMetrics|pushgateway|summary)$/,
-    stub: nothing,
+    stub: emptyModule,
   },
 ];
 
 /** Parts of what forwards a port. */
-const forwarding: readonly Absent[] = [
+const portForwardStubs: readonly StubbedImport[] = [
   // Every model of Kubernetes, to find the pod of a Service: a pod is named here.
   {
     importer: /\/@kubernetes\/client-node\/dist\/portforward\.js$/,
@@ -55,24 +59,24 @@ const forwarding: readonly Absent[] = [
 ];
 
 /** Fails the build when one of the above matches nothing any more: the package has changed, and something new is in the bundle. */
-const leaveOut = (absent: readonly Absent[]): Plugin => ({
+const stubImportsPlugin = (stubs: readonly StubbedImport[]): Plugin => ({
   name: "leave-out",
   setup({ onResolve, onLoad, onEnd }) {
-    const found = new Set<Absent>();
+    const used = new Set<StubbedImport>();
     onResolve({ filter: /./ }, ({ path, importer }) => {
-      const index = absent.findIndex((one) => one.importer.test(importer) && one.path.test(path));
-      const one = absent[index];
-      if (one === undefined) return undefined;
-      found.add(one);
+      const index = stubs.findIndex((stub) => stub.importer.test(importer) && stub.path.test(path));
+      const match = stubs[index];
+      if (match === undefined) return undefined;
+      used.add(match);
       return { path: `${index}:${path}`, namespace: "absent" };
     });
     onLoad({ filter: /./, namespace: "absent" }, ({ path }) => ({
-      contents: absent[Number.parseInt(path, 10)]?.stub ?? "",
+      contents: stubs[Number.parseInt(path, 10)]?.stub ?? "",
     }));
     onEnd(() => ({
-      errors: absent
-        .filter((one) => !found.has(one))
-        .map((one) => ({ text: `bundle exclusion ${one.path} matches no import. Update scripts/image/bundle.ts` })),
+      errors: stubs
+        .filter((stub) => !used.has(stub))
+        .map((stub) => ({ text: `bundle exclusion ${stub.path} matches no import. Update scripts/image/bundle.ts` })),
     }));
   },
 });
@@ -81,13 +85,15 @@ const leaveOut = (absent: readonly Absent[]): Plugin => ({
  * The configuration of @kubernetes/client-node imports every generated model, though only the types of a few; the package
  * does not say that its files have no side effects. Saying it here leaves the models out: 7 MB less in each process.
  */
-const onlyWhatIsUsed: Plugin = {
+const treeShakeClientNodePlugin: Plugin = {
   name: "only-what-is-used",
   setup({ onResolve, resolve }) {
-    onResolve({ filter: /./ }, async ({ path, pluginData, ...where }) => {
-      if (pluginData === "resolved" || where.kind === "entry-point") return undefined;
-      const found = await resolve(path, { ...where, pluginData: "resolved" });
-      return found.path.includes("/node_modules/@kubernetes/client-node/") ? { ...found, sideEffects: false } : found;
+    onResolve({ filter: /./ }, async ({ path, pluginData, ...resolveOptions }) => {
+      if (pluginData === "resolved" || resolveOptions.kind === "entry-point") return undefined;
+      const resolved = await resolve(path, { ...resolveOptions, pluginData: "resolved" });
+      return resolved.path.includes("/node_modules/@kubernetes/client-node/")
+        ? { ...resolved, sideEffects: false }
+        : resolved;
     });
   },
 };
@@ -118,7 +124,7 @@ export function bundleOptions(
     platform: "node",
     target: "node26",
     external: [...external],
-    plugins: [leaveOut(absent), onlyWhatIsUsed],
+    plugins: [stubImportsPlugin(commonStubs), treeShakeClientNodePlugin],
     // V8 keeps the text, in two bytes a character if one of them is not ASCII. Names stay, and lines: they are what a stack trace says.
     minifyWhitespace: true,
     minifySyntax: true,
@@ -137,13 +143,16 @@ export function cliOptions(path: string, version?: string, interpreter = "/usr/b
     ...options,
     outfile: relative(root, path),
     target: "node22",
-    plugins: [leaveOut([...absent.filter((one) => one !== byProgram), ...forwarding]), onlyWhatIsUsed],
-    banner: { js: `#!${interpreter}\n${banner?.["js"]} ${olderNode}` },
+    plugins: [
+      stubImportsPlugin([...commonStubs.filter((stub) => stub !== execAuthStub), ...portForwardStubs]),
+      treeShakeClientNodePlugin,
+    ],
+    banner: { js: `#!${interpreter}\n${banner?.["js"]} ${nodeVersionCheck}` },
   };
 }
 
 /** Node 22 has no Error.isError; what is older lacks more, and would say so in words that help nobody. */
-const olderNode = `if (Number.parseInt(process.versions.node) < 22) {
+const nodeVersionCheck = `if (Number.parseInt(process.versions.node) < 22) {
   console.error("error: kubectl berth requires Node 22 or newer, but " + process.execPath + " is " + process.versions.node);
   process.exit(1);
 }

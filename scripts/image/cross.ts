@@ -17,29 +17,29 @@ interface Lock {
 }
 
 /** Has everything in place that `platform` names; nothing to do for this machine's own. */
-export function prepare(platform: Platform): void {
+export function prepareCrossBuild(platform: Platform): void {
   if (platform.native) return;
   const lock = readFileSync(join(root, "package-lock.json"), "utf8");
   const stamp = join(platform.directory, "complete");
-  const wanted = createHash("sha256").update(lock).digest("hex");
-  if (existsSync(stamp) && readFileSync(stamp, "utf8") === wanted) return;
+  const lockHash = createHash("sha256").update(lock).digest("hex");
+  if (existsSync(stamp) && readFileSync(stamp, "utf8") === lockHash) return;
   console.log(`Fetching dependencies for linux/${platform.architecture}`);
   rmSync(platform.directory, { recursive: true, force: true });
   const { packages } = JSON.parse(lock) as Lock;
-  fetchPackage(platform, `node-linux-${platform.node}`, packages["node_modules/node"]?.version);
-  const koffi = `@koromix/koffi-linux-${platform.node}`;
+  fetchPackage(platform, `node-linux-${platform.nodeArch}`, packages["node_modules/node"]?.version);
+  const koffi = `@koromix/koffi-linux-${platform.nodeArch}`;
   const { version, integrity } = packages[`node_modules/${koffi}`] ?? {};
   fetchPackage(platform, koffi, version, integrity);
   compileAddon(platform, "raw-socket");
   fetchLibraries(platform);
-  writeFileSync(stamp, wanted);
+  writeFileSync(stamp, lockHash);
 }
 
 /**
  * Debian's packages that the shared libraries of a platform come from, a line each: its name (with its architecture if this machine has it
  * installed), a tab, its version.
  */
-export function librariesOf({ directory, native }: Platform): string {
+export function listLibraryPackages({ directory, native }: Platform): string {
   return native
     ? run(["dpkg-query", "--show", ...libraryPackages])
     : readFileSync(join(directory, "libraries"), "utf8");
@@ -52,10 +52,10 @@ function fetchPackage({ directory }: Platform, name: string, version: string | u
   run(["npm", "pack", `${name}@${version}`], { cwd: target });
   for (const archive of globSync("*.tgz", { cwd: target })) {
     const path = join(target, archive);
-    const found = `sha512-${createHash("sha512").update(readFileSync(path)).digest("base64")}`;
-    if (integrity !== undefined && integrity !== found) {
+    const actualIntegrity = `sha512-${createHash("sha512").update(readFileSync(path)).digest("base64")}`;
+    if (integrity !== undefined && integrity !== actualIntegrity) {
       throw new Error(
-        `integrity check failed for ${name}@${version}: got ${found}, but package-lock.json expects ${integrity}`,
+        `integrity check failed for ${name}@${version}: got ${actualIntegrity}, but package-lock.json expects ${integrity}`,
       );
     }
     run(["tar", "--extract", "--strip-components=1", "--file", archive], { cwd: target });
@@ -64,12 +64,12 @@ function fetchPackage({ directory }: Platform, name: string, version: string | u
 }
 
 /** As scripts/compile-addon.mjs compiles it for this machine: with the node-gyp of npm, which tells its scripts where that is. */
-function compileAddon({ directory, node, nodeHome, triplet }: Platform, name: string): void {
+function compileAddon({ directory, nodeArch, nodeHome, triplet }: Platform, name: string): void {
   const copy = join(directory, "node_modules", name);
   cpSync(join(root, "node_modules", name), copy, { recursive: true });
   const [, gyp = ""] = /^npm_config_node_gyp=(.*)$/m.exec(run(["npm", "run", "env"], { cwd: root })) ?? [];
   const tools = { CC: `${triplet}-gcc`, CXX: `${triplet}-g++`, AR: `${triplet}-ar` };
-  run([process.execPath, gyp, "rebuild", `--arch=${node}`, "--loglevel=warn"], {
+  run([process.execPath, gyp, "rebuild", `--arch=${nodeArch}`, "--loglevel=warn"], {
     cwd: copy,
     env: { ...process.env, ...tools, npm_config_nodedir: nodeHome },
   });
@@ -79,7 +79,7 @@ function compileAddon({ directory, node, nodeHome, triplet }: Platform, name: st
  * Unpacks the packages of the libraries that Node needs, with what those depend on. apt-get gets a state of its own, so that this machine
  * goes on knowing its own architecture only, and no root is needed.
  */
-function fetchLibraries({ architecture, directory, system }: Platform): void {
+function fetchLibraries({ architecture, directory, sysroot }: Platform): void {
   const apt = join(directory, "apt");
   for (const part of ["state/lists/partial", "cache/archives/partial"]) mkdirSync(join(apt, part), { recursive: true });
   writeFileSync(join(apt, "status"), "");
@@ -106,19 +106,19 @@ function fetchLibraries({ architecture, directory, system }: Platform): void {
       },
     );
   }
-  layUsr(system);
+  createMergedUsr(sysroot);
   const archives = globSync(join(apt, "cache/archives/*.deb")).sort();
   writeFileSync(join(directory, "libraries"), archives.map((archive) => run(["dpkg-deb", "--show", archive])).join(""));
   for (const archive of archives) {
     const files = join(apt, "files.tar");
     run(["sh", "-c", 'dpkg-deb --fsys-tarfile "$1" > "$2"', "sh", archive, files]);
-    run(["tar", "--extract", "--keep-directory-symlink", "--directory", system, "--file", files]);
+    run(["tar", "--extract", "--keep-directory-symlink", "--directory", sysroot, "--file", files]);
   }
   rmSync(apt, { recursive: true });
 }
 
 /** As on every Debian since 12, /lib is /usr/lib, whichever of the two a package names. */
-function layUsr(system: string): void {
+function createMergedUsr(system: string): void {
   for (const name of ["lib", "lib64"]) {
     mkdirSync(join(system, "usr", name), { recursive: true });
     symlinkSync(join("usr", name), join(system, name));

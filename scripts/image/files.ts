@@ -6,25 +6,25 @@ type Mode = "program" | "data";
 const modes: Record<Mode, number> = { program: 0o755, data: 0o644 };
 
 /** Copies a file, and makes the directories above it; a symbolic link is followed. */
-export function place(source: string, target: string, mode: Mode): void {
+export function installFile(source: string, target: string, mode: Mode): void {
   mkdirSync(dirname(target), { recursive: true });
   copyFileSync(source, target);
   chmodSync(target, modes[mode]);
 }
 
 /** Writes a text, and makes the directories above it. */
-export function placeText(text: string, target: string): void {
+export function installText(text: string, target: string): void {
   mkdirSync(dirname(target), { recursive: true });
   writeFileSync(target, text);
   chmodSync(target, modes.data);
 }
 
 /** Gives every directory of a tree the same mode. */
-export function settleDirectories(directory: string): void {
+export function normaliseDirectoryModes(directory: string): void {
   chmodSync(directory, 0o755);
   for (const entry of readdirSync(directory, { withFileTypes: true })) {
     if (entry.isDirectory()) {
-      settleDirectories(join(directory, entry.name));
+      normaliseDirectoryModes(join(directory, entry.name));
     }
   }
 }

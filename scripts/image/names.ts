@@ -20,7 +20,7 @@ export const userId = 65532;
 
 export const imageDirectory = join(root, "build/image");
 /** The root file system of the image for this machine's processor, which the Dockerfile copies too. */
-export const rootTree = join(imageDirectory, "root");
+export const nativeRootFs = join(imageDirectory, "root");
 export const archivePath = join(imageDirectory, "berth.tar");
 /** Where the programs lie inside the image. */
 export const appDirectory = "app";

@@ -13,23 +13,23 @@ export function run(command: readonly string[], options: { cwd?: string; env?: N
 }
 
 /** The absolute path of the first of some programs that is on the PATH. */
-function find(...names: readonly string[]): string | undefined {
+function findOnPath(...names: readonly string[]): string | undefined {
   const directories = (process.env["PATH"] ?? "").split(delimiter);
   return names.flatMap((name) => directories.map((directory) => join(directory, name))).find(existsSync);
 }
 
 /** QEMU's program for a processor; the package has it under either name, by its version. */
-const emulator = ({ triplet }: Platform): string | undefined => {
+const findQemu = ({ triplet }: Platform): string | undefined => {
   const [processor] = triplet.split("-");
-  return find(`qemu-${processor}-static`, `qemu-${processor}`);
+  return findOnPath(`qemu-${processor}-static`, `qemu-${processor}`);
 };
 
 /**
  * What stands before a program of a platform to start it on this machine: nothing, or QEMU.
- * @param system where the program finds its loader and libraries, if it is not for this machine's processor
+ * @param sysroot where the program finds its loader and libraries, if it is not for this machine's processor
  */
-export function starter(platform: Platform, system: string): readonly string[] {
-  return platform.native ? [] : [emulator(platform) ?? "qemu", "-cpu", platform.oldest, "-L", system];
+export function emulatorPrefix(platform: Platform, sysroot: string): readonly string[] {
+  return platform.native ? [] : [findQemu(platform) ?? "qemu", "-cpu", platform.oldestCpu, "-L", sysroot];
 }
 
 /** Debian's packages of the tools that some platforms take and this machine lacks. */
@@ -37,13 +37,13 @@ export function missingTools(platforms: readonly Platform[]): string[] {
   return platforms
     .filter(({ native }) => !native)
     .flatMap((platform) => [
-      ...(find(`${platform.triplet}-g++`) === undefined ? [`g++-${platform.triplet.replace("_", "-")}`] : []),
-      ...(emulator(platform) === undefined ? ["qemu-user-static"] : []),
+      ...(findOnPath(`${platform.triplet}-g++`) === undefined ? [`g++-${platform.triplet.replace("_", "-")}`] : []),
+      ...(findQemu(platform) === undefined ? ["qemu-user-static"] : []),
     ]);
 }
 
 /** The platforms in a list, once their tools are there; else what is wrong, and the way out. */
-export function readyPlatforms(list: string): readonly Platform[] | string {
+export function preparePlatforms(list: string): readonly Platform[] | string {
   const platforms = parsePlatforms(list);
   if (platforms === undefined) {
     return `Unsupported platform "${list || process.arch}". Supported: ${platformNames.join(", ")}`;
@@ -56,7 +56,7 @@ export function ensureTools(platforms: readonly Platform[]): string | undefined 
   const missing = missingTools(platforms);
   if (missing.length === 0) return undefined;
   const names = missing.join(" ");
-  if (find("apt-get") === undefined) {
+  if (findOnPath("apt-get") === undefined) {
     return `Cross-building an image requires Debian or Ubuntu with ${names}. Alternatively, build on a machine with the target architecture.`;
   }
   if (process.getuid?.() !== 0) {

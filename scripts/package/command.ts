@@ -9,29 +9,29 @@ import { join } from "node:path";
 declare const PROGRAM: "controller" | "speaker";
 declare const NODE_BUILT_WITH: string;
 
-const here = `${process.platform}-${process.arch}`;
-const major = (version: string): number => Number.parseInt(version, 10);
+const currentPlatform = `${process.platform}-${process.arch}`;
+const majorVersion = (version: string): number => Number.parseInt(version, 10);
 
 /** Ends the process: what is wrong, then the way out. */
-function refuse(problem: string, wayOut: string): never {
-  console.error(`berth-${PROGRAM}: ${problem}\n${wayOut}`);
+function exitWithError(problem: string, remedy: string): never {
+  console.error(`berth-${PROGRAM}: ${problem}\n${remedy}`);
   process.exit(1);
 }
 
-if (major(process.versions.node) < major(NODE_BUILT_WITH)) {
-  refuse(
+if (majorVersion(process.versions.node) < majorVersion(NODE_BUILT_WITH)) {
+  exitWithError(
     `Node ${process.versions.node} (${process.execPath}) is too old.`,
-    `Put Node ${major(NODE_BUILT_WITH)} first in PATH, or run this file with it directly: /path/to/node ${__filename}`,
+    `Put Node ${majorVersion(NODE_BUILT_WITH)} first in PATH, or run this file with it directly: /path/to/node ${__filename}`,
   );
 }
 try {
-  require(join(__dirname, here, "app", `${PROGRAM}.js`));
+  require(join(__dirname, currentPlatform, "app", `${PROGRAM}.js`));
 } catch (thrown) {
   // Node adds lines on who asked for the file.
   const [reason] = (thrown instanceof Error ? thrown.message : String(thrown)).split("\n");
-  const built = readdirSync(__dirname).filter((name) => name.startsWith("linux-"));
-  refuse(
-    `failed to load the program for ${here}: ${reason}`,
-    `This package was built for ${built.join(" and ")}, with glibc and Node ${NODE_BUILT_WITH}. Install a released npm package, which includes all supported architectures, or install from the git repository to compile for this machine (requires python3, make and g++).`,
+  const builtPlatforms = readdirSync(__dirname).filter((name) => name.startsWith("linux-"));
+  exitWithError(
+    `failed to load the program for ${currentPlatform}: ${reason}`,
+    `This package was built for ${builtPlatforms.join(" and ")}, with glibc and Node ${NODE_BUILT_WITH}. Install a released npm package, which includes all supported architectures, or install from the git repository to compile for this machine (requires python3, make and g++).`,
   );
 }

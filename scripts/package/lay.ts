@@ -3,32 +3,32 @@ import { chmodSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { transformSync } from "esbuild";
-import { layApp } from "../image/app.ts";
-import { layCli } from "../image/cli.ts";
-import { placeText } from "../image/files.ts";
+import { installApp } from "../image/app.ts";
+import { buildCli } from "../image/cli.ts";
+import { installText } from "../image/files.ts";
 import type { Platform } from "../image/platform.ts";
 
-const commandPath = fileURLToPath(new URL("./command.ts", import.meta.url));
+const launcherPath = fileURLToPath(new URL("./command.ts", import.meta.url));
 
 /** The commands of the package, by what "bin" in package.json calls them. */
 const programs = ["controller", "speaker"] as const;
 
 /** Writes the directory anew. */
-export async function layPackage(directory: string, platforms: readonly Platform[], version?: string): Promise<void> {
+export async function buildPackage(directory: string, platforms: readonly Platform[], version?: string): Promise<void> {
   rmSync(directory, { recursive: true, force: true });
   for (const platform of platforms) {
-    await layApp({ ...platform, tree: join(directory, `linux-${platform.node}`) }, version);
+    await installApp({ ...platform, rootFs: join(directory, `linux-${platform.nodeArch}`) }, version);
   }
-  for (const program of programs) layCommand(directory, program);
-  await layCli(join(directory, "kubectl-berth.cjs"), version);
+  for (const program of programs) writeLauncher(directory, program);
+  await buildCli(join(directory, "kubectl-berth.cjs"), version);
 }
 
 /** Writes the file that npm links as `berth-controller` or `berth-speaker`. */
-export function layCommand(directory: string, program: (typeof programs)[number]): void {
+export function writeLauncher(directory: string, program: (typeof programs)[number]): void {
   const define = { PROGRAM: JSON.stringify(program), NODE_BUILT_WITH: JSON.stringify(process.versions.node) };
-  const source = readFileSync(commandPath, "utf8");
+  const source = readFileSync(launcherPath, "utf8");
   const { code } = transformSync(source, { loader: "ts", format: "cjs", target: "node12", define });
   const path = join(directory, `berth-${program}.cjs`);
-  placeText(`#!/usr/bin/env node\n${code}`, path);
+  installText(`#!/usr/bin/env node\n${code}`, path);
   chmodSync(path, 0o755);
 }

@@ -2,12 +2,12 @@
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { gzipSync } from "node:zlib";
-import { tar } from "../image/archive.ts";
+import { createTar } from "../image/archive.ts";
 import { imageName } from "../image/names.ts";
-import type { Wanted } from "./wanted.ts";
+import type { ReleaseOptions } from "./wanted.ts";
 
 /** Replaces what must be there. */
-function edit(path: string, changes: readonly (readonly [RegExp, string])[]): void {
+function replaceInFile(path: string, changes: readonly (readonly [RegExp, string])[]): void {
   const text = changes.reduce(
     (before, [pattern, line]) => {
       if (!pattern.test(before)) throw new Error(`cannot set ${line} in ${path}: no line matches ${pattern}`);
@@ -20,19 +20,24 @@ function edit(path: string, changes: readonly (readonly [RegExp, string])[]): vo
 
 /**
  * @param source the chart's folder
- * @param work a folder of ours, written anew
+ * @param workDirectory a folder of ours, written anew
  * @param path of the archive
  */
-export function packChart(source: string, work: string, path: string, { version, image }: Wanted): void {
-  const chart = join(work, "berth");
-  rmSync(work, { recursive: true, force: true });
+export function packChart(
+  source: string,
+  workDirectory: string,
+  path: string,
+  { version, image }: ReleaseOptions,
+): void {
+  const chart = join(workDirectory, "berth");
+  rmSync(workDirectory, { recursive: true, force: true });
   mkdirSync(dirname(chart), { recursive: true });
   cpSync(source, chart, { recursive: true });
-  edit(join(chart, "Chart.yaml"), [
+  replaceInFile(join(chart, "Chart.yaml"), [
     [/^version: .*$/m, `version: ${version}`],
     [/^appVersion: .*$/m, `appVersion: "${version}"`],
   ]);
   const [repository = ""] = imageName.split(":");
-  edit(join(chart, "values.yaml"), [[new RegExp(`(?<=^  repository: )${repository}$`, "m"), image]]);
-  writeFileSync(path, gzipSync(tar(work, ["berth"]), { level: 9 }));
+  replaceInFile(join(chart, "values.yaml"), [[new RegExp(`(?<=^  repository: )${repository}$`, "m"), image]]);
+  writeFileSync(path, gzipSync(createTar(workDirectory, ["berth"]), { level: 9 }));
 }

@@ -1,10 +1,10 @@
 /** What the image of a release holds, as CycloneDX 1.6 (ECMA-424) in JSON. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Wanted } from "./wanted.ts";
+import type { ReleaseOptions } from "./wanted.ts";
 
 /** One platform's share. */
-export interface Contents {
+export interface ImageContents {
   /** As image-spec says it. */
   readonly architecture: string;
   /** Directories of npm packages. */
@@ -24,16 +24,16 @@ interface Component {
 }
 
 /** @param osRelease text of /etc/os-release: whose packages the libraries are */
-export function sbom(
-  { version, image }: Wanted,
+export function buildSbom(
+  { version, image }: ReleaseOptions,
   { digest, createdAt }: { readonly digest: string; readonly createdAt: Date },
-  contents: readonly Contents[],
+  contents: readonly ImageContents[],
   osRelease: string,
 ): object {
   const all = [
     nodeComponent(process.versions.node),
-    ...contents.flatMap(({ packages }) => packages.map(ofNpm)),
-    ...contents.flatMap(({ libraries, architecture }) => ofDebian(libraries, architecture, osRelease)),
+    ...contents.flatMap(({ packages }) => packages.map(npmComponent)),
+    ...contents.flatMap(({ libraries, architecture }) => debianComponents(libraries, architecture, osRelease)),
   ];
   const byPurl = new Map(all.map((component) => [component.purl, component]));
   const components = [...byPurl.values()].sort((a, b) => (a.purl < b.purl ? -1 : 1));
@@ -70,7 +70,7 @@ function nodeComponent(version: string): Component {
   };
 }
 
-function ofNpm(directory: string): Component {
+function npmComponent(directory: string): Component {
   const { name, version, license } = JSON.parse(readFileSync(join(directory, "package.json"), "utf8")) as {
     readonly name: string;
     readonly version: string;
@@ -80,7 +80,7 @@ function ofNpm(directory: string): Component {
   return { type: "library", name, version, purl, ...(license && { licenses: [{ expression: license }] }) };
 }
 
-function ofDebian(libraries: string, architecture: string, osRelease: string): Component[] {
+function debianComponents(libraries: string, architecture: string, osRelease: string): Component[] {
   const [id, release] = ["ID", "VERSION_ID"].map((key) => new RegExp(`^${key}="?([^"\n]+)`, "m").exec(osRelease)?.[1]);
   return libraries
     .trim()

@@ -6,17 +6,19 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 
 /** The files dealt out one after the other, so that neighbours, which often take equally long, part. Pure. */
-export function dealt(files: readonly string[], groups: number): readonly (readonly string[])[] {
-  const all = Array.from({ length: groups }, (_, group) => files.filter((_file, index) => index % groups === group));
-  return all.filter((group) => group.length > 0);
+export function distributeRoundRobin(files: readonly string[], groupCount: number): readonly (readonly string[])[] {
+  const groups = Array.from({ length: groupCount }, (_, group) =>
+    files.filter((_file, index) => index % groupCount === group),
+  );
+  return groups.filter((group) => group.length > 0);
 }
 
 /** Writes a file for each group of the test files, into a directory of its own; their names. */
-export function writeGroups(root: string, files: readonly string[], groups: number): readonly string[] {
+export function writeGroups(root: string, files: readonly string[], groupCount: number): readonly string[] {
   const directory = "build/test/unit";
   rmSync(join(root, directory), { recursive: true, force: true });
   mkdirSync(join(root, directory), { recursive: true });
-  return dealt(files, groups).map((group, index) => {
+  return distributeRoundRobin(files, groupCount).map((group, index) => {
     const name = `${directory}/group-${index + 1}.test.ts`;
     const imports = group.map((file) => `import ${JSON.stringify(relative(directory, file))};\n`);
     writeFileSync(join(root, name), imports.join(""));

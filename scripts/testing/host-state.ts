@@ -77,7 +77,7 @@ export function readHostState(root = "/"): HostState {
 
 /** One line for each difference; empty if the machine is as it was. */
 export function hostChanges(before: HostState, after: HostState): string[] {
-  const onlyIn = (one: ReadonlySet<string>, other: ReadonlySet<string>) => [...one].filter((item) => !other.has(item));
+  const onlyIn = (set: ReadonlySet<string>, other: ReadonlySet<string>) => [...set].filter((item) => !other.has(item));
   const settings = [...before.settings].flatMap(([path, old]) => {
     const value = after.settings.get(path) ?? old;
     return value === old ? [] : [`${path} changed from ${old} to ${value}`];

@@ -8,7 +8,7 @@
  */
 
 /** With every `make test`: seven minutes altogether. What comes in must go somewhere else in its place. */
-export const USUAL: Readonly<Record<string, number>> = {
+export const DEFAULT_TESTS: Readonly<Record<string, number>> = {
   "first-light": 90,
   crds: 30,
   allocation: 115,
@@ -22,7 +22,7 @@ export const USUAL: Readonly<Record<string, number>> = {
  * With `make test-all`, and in CI some at a time (slices.ts). Measured are failover, nothing-moves, pools and uplink; the other numbers are
  * estimates from how long the stories wait.
  */
-export const OTHERS: Readonly<Record<string, number>> = {
+export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   admission: 60,
   announcing: 60,
   "broken-update": 420,
@@ -84,7 +84,7 @@ export const OTHERS: Readonly<Record<string, number>> = {
  * compile one takes two cores ten minutes. Traefik, for ingress, takes them seven; MetalLB, for migration, three;
  * flannel, two.
  */
-export const RELEASES = [
+export const RELEASE_TESTS = [
   "matrix/mass-500",
   "ingress",
   "migration",

@@ -11,9 +11,9 @@ export interface Tally {
   readonly failures: readonly string[];
 }
 
-export const nothing: Tally = { passed: 0, failed: 0, skipped: 0, failures: [] };
+export const emptyTally: Tally = { passed: 0, failed: 0, skipped: 0, failures: [] };
 
-export function add(a: Tally, b: Tally): Tally {
+export function addTallies(a: Tally, b: Tally): Tally {
   return {
     passed: a.passed + b.passed,
     failed: a.failed + b.failed,
@@ -22,13 +22,13 @@ export function add(a: Tally, b: Tally): Tally {
   };
 }
 
-export function failure(message: string): Tally {
-  return { ...nothing, failed: 1, failures: [message] };
+export function failureTally(message: string): Tally {
+  return { ...emptyTally, failed: 1, failures: [message] };
 }
 
 /** A stage that is one yes or no, such as the type check. */
-export function single(stage: string, exitCode: number | null): Tally {
-  return exitCode === 0 ? { ...nothing, passed: 1 } : failure(`${stage}: ${ending(exitCode)}`);
+export function tallyExitCode(stage: string, exitCode: number | null): Tally {
+  return exitCode === 0 ? { ...emptyTally, passed: 1 } : failureTally(`${stage}: ${describeExit(exitCode)}`);
 }
 
 /** The line that closes a run; CI reads it, so it stands alone and last. */
@@ -55,17 +55,17 @@ interface JestReport {
  * run without a single test are failures: none of them may look like success.
  * @param reportText the JSON report, undefined when jest wrote none
  */
-export function ofJest(stage: string, reportText: string | undefined, exitCode: number | null): Tally {
+export function tallyJestRun(stage: string, reportText: string | undefined, exitCode: number | null): Tally {
   const report = reportText === undefined ? undefined : readReport(reportText);
   if (report === undefined) {
-    return failure(`${stage}: jest wrote no report; ${ending(exitCode)}`);
+    return failureTally(`${stage}: jest wrote no report; ${describeExit(exitCode)}`);
   }
-  const tally = report.testResults.map(ofFile).reduce(add, nothing);
+  const tally = report.testResults.map(tallyTestFile).reduce(addTallies, emptyTally);
   if (tally.failed === 0 && exitCode !== 0) {
-    return add(tally, failure(`${stage}: no test failed, but ${ending(exitCode)}`));
+    return addTallies(tally, failureTally(`${stage}: no test failed, but ${describeExit(exitCode)}`));
   }
   if (tally.passed + tally.failed + tally.skipped === 0) {
-    return failure(`${stage}: no tests ran`);
+    return failureTally(`${stage}: no tests ran`);
   }
   return tally;
 }
@@ -80,25 +80,25 @@ function readReport(text: string): JestReport | undefined {
   }
 }
 
-function ofFile(file: JestReport["testResults"][number]): Tally {
+function tallyTestFile(file: JestReport["testResults"][number]): Tally {
   const tests = file.assertionResults.map((test): Tally => {
     switch (test.status) {
       case "passed":
-        return { ...nothing, passed: 1 };
+        return { ...emptyTally, passed: 1 };
       case "failed":
-        return failure(`${file.name}: ${test.fullName}\n${(test.failureMessages ?? []).join("\n")}`);
+        return failureTally(`${file.name}: ${test.fullName}\n${(test.failureMessages ?? []).join("\n")}`);
       default:
-        return { ...nothing, skipped: 1 };
+        return { ...emptyTally, skipped: 1 };
     }
   });
-  const tally = tests.reduce(add, nothing);
+  const tally = tests.reduce(addTallies, emptyTally);
   if (file.status === "failed" && tally.failed === 0) {
-    return add(tally, failure(`${file.name}: failed to run\n${file.message}`));
+    return addTallies(tally, failureTally(`${file.name}: failed to run\n${file.message}`));
   }
   return tally;
 }
 
-function ending(exitCode: number | null): string {
+function describeExit(exitCode: number | null): string {
   return exitCode === null
     ? "the process was killed by a signal or timed out"
     : `the process exited with code ${exitCode}`;

@@ -4,11 +4,11 @@
  */
 import { formatIp, type Ip, parseIp } from "../../lib/address/ip.ts";
 import { cidrRange, type IpRange, parseCidr, rangeContains } from "../../lib/address/range.ts";
-import { ALT_NAMES_MAX, BOND_MACS_MAX, OWN_ADDRESSES_MAX, type Proxied } from "../../lib/model/speaker-lease.ts";
+import { ALT_NAMES_MAX, BOND_MACS_MAX, OWN_ADDRESSES_MAX, type ProxyArpScope } from "../../lib/model/speaker-lease.ts";
 import type { Link, LinkAddress } from "./link.ts";
 
 /** One interface, best first in its list: lowest metric, then lowest index. */
-export interface InterfaceFacts {
+export interface InterfaceInfo {
   readonly name: string;
   /** See SpeakerInterface. */
   readonly altNames?: readonly string[] | undefined;
@@ -16,7 +16,7 @@ export interface InterfaceFacts {
   /** See SpeakerInterface. */
   readonly bondMacs?: readonly string[] | undefined;
   /** See SpeakerInterface. */
-  readonly proxyArp?: readonly Proxied[] | undefined;
+  readonly proxyArp?: readonly ProxyArpScope[] | undefined;
   /** See SpeakerInterface. */
   readonly gateways?: readonly string[] | undefined;
   /** Connected networks, `network/length`, without link-local ones; sorted. */
@@ -31,39 +31,45 @@ export interface InterfaceFacts {
 }
 
 /** The facts with their networks read once: 1,000 addresses × 100 nodes ask for them at each change. */
-export interface NodeInterface extends InterfaceFacts {
+export interface NodeInterface extends InterfaceInfo {
   readonly networks: readonly IpRange[];
 }
 
-const LINK_LOCAL_4: IpRange = range("169.254.0.0/16");
-const LINK_LOCAL_6: IpRange = range("fe80::/10");
+const LINK_LOCAL_4: IpRange = parseRangeOrThrow("169.254.0.0/16");
+const LINK_LOCAL_6: IpRange = parseRangeOrThrow("fe80::/10");
 
 /**
  * The usable links of this node: broadcast Ethernet that no other device owns (a bridge or bond is used itself, its ports
  * are not). Sorted by the lowest metric of its addresses, then by index.
  */
-export function interfaceFacts(links: readonly Link[]): readonly InterfaceFacts[] {
+export function usableInterfaces(links: readonly Link[]): readonly InterfaceInfo[] {
   return links
-    .filter((link) => link.broadcast && link.master === "" && link.mac !== "" && !isPodEnd(link))
-    .map((link) => ({ link, metric: metricOf(link) }))
+    .filter((link) => link.broadcast && link.master === "" && link.mac !== "" && !isPodInterface(link))
+    .map((link) => ({ link, metric: lowestRouteMetric(link) }))
     .sort((left, right) => left.metric - right.metric || left.link.index - right.link.index)
-    .map(({ link }) => factsOf(link));
+    .map(({ link }) => toInterfaceInfo(link));
 }
 
 /** Link-local addresses have no say: the kernel gives them no metric, so every interface with IPv6 would have the lowest. */
-function metricOf(link: Link): number {
-  return Math.min(...link.addresses.filter(isNetwork).map((own) => own.metric), Number.MAX_SAFE_INTEGER);
+function lowestRouteMetric(link: Link): number {
+  return Math.min(
+    ...link.addresses.filter(definesSubnet).map((linkAddress) => linkAddress.metric),
+    Number.MAX_SAFE_INTEGER,
+  );
 }
 
 /**
  * The node's end of a pod's cable (Calico, Cilium, ptp): a veth or netkit device without a network. A node has hundreds, and they come and go with
  * the pods: published, each pod would cost a write here and a look at every address on every node.
  */
-function isPodEnd(link: Link): boolean {
-  return (link.kind === "veth" || link.kind === "netkit") && link.addresses.every((own) => !isNetwork(own));
+function isPodInterface(link: Link): boolean {
+  return (
+    (link.kind === "veth" || link.kind === "netkit") &&
+    link.addresses.every((linkAddress) => !definesSubnet(linkAddress))
+  );
 }
 
-function isNetwork({ address, prefixLength }: LinkAddress): boolean {
+function definesSubnet({ address, prefixLength }: LinkAddress): boolean {
   const ip = parseIp(address);
   if (!ip.ok || rangeContains(LINK_LOCAL_6, ip.value) || rangeContains(LINK_LOCAL_4, ip.value)) return false;
   return prefixLength < (ip.value.family === 4 ? 32 : 128);
@@ -74,25 +80,25 @@ function isNetwork({ address, prefixLength }: LinkAddress): boolean {
  * with each carrier, and a deprecated address is answered for like any other (keepalived adds its IPv6 ones so). Only temporary ones
  * are left out: they change by themselves, and each change would be a write here and news for every node.
  */
-function factsOf(link: Link): InterfaceFacts {
+function toInterfaceInfo(link: Link): InterfaceInfo {
   const subnets = new Set<string>();
-  const lasting = new Set<string>();
+  const permanent = new Set<string>();
   let linkLocal = "";
   let address4 = "";
-  for (const own of link.addresses) {
-    const ip = parseIp(own.address);
+  for (const linkAddress of link.addresses) {
+    const ip = parseIp(linkAddress.address);
     if (!ip.ok) continue;
-    if (rangeContains(LINK_LOCAL_6, ip.value)) linkLocal ||= own.address;
+    if (rangeContains(LINK_LOCAL_6, ip.value)) linkLocal ||= linkAddress.address;
     else if (!rangeContains(LINK_LOCAL_4, ip.value)) {
-      subnets.add(networkText(own.address, own.prefixLength));
-      if (own.temporary !== true) lasting.add(own.address);
-      if (ip.value.family === 4) address4 ||= own.address;
+      subnets.add(formatSubnet(linkAddress.address, linkAddress.prefixLength));
+      if (linkAddress.temporary !== true) permanent.add(linkAddress.address);
+      if (ip.value.family === 4) address4 ||= linkAddress.address;
     }
   }
   const { name, mac, carrier, proxyArp, gateways } = link;
   const altNames = link.altNames?.slice(0, ALT_NAMES_MAX);
   const bondMacs = link.bondMacs?.slice(0, BOND_MACS_MAX);
-  const addresses = [...lasting].sort().slice(0, OWN_ADDRESSES_MAX);
+  const addresses = [...permanent].sort().slice(0, OWN_ADDRESSES_MAX);
   return {
     name,
     altNames,
@@ -109,32 +115,35 @@ function factsOf(link: Link): InterfaceFacts {
 }
 
 /** The interfaces that may carry the address, best first, whatever their carrier. */
-export function interfacesFor(
-  facts: readonly NodeInterface[],
+export function interfacesForAddress(
+  interfaces: readonly NodeInterface[],
   globs: readonly string[],
   address: Ip,
 ): readonly NodeInterface[] {
-  if (globs.length === 0) return facts.filter((one) => isConnected(one, address));
+  if (globs.length === 0) return interfaces.filter((iface) => isInConnectedSubnet(iface, address));
   // An explicit list may name a segment on which the node has no address of its own; where it has one, that goes first.
   const isNamed = (name: string): boolean => globs.some((glob) => matchesGlob(glob, name));
-  const named = facts.filter((one) => namesOf(one).some(isNamed));
-  return [...named.filter((one) => isConnected(one, address)), ...named.filter((one) => !isConnected(one, address))];
+  const named = interfaces.filter((iface) => allNames(iface).some(isNamed));
+  return [
+    ...named.filter((iface) => isInConnectedSubnet(iface, address)),
+    ...named.filter((iface) => !isInConnectedSubnet(iface, address)),
+  ];
 }
 
 /** A pool may name an interface by any of them. */
-function namesOf({ name, altNames = [] }: InterfaceFacts): readonly string[] {
+function allNames({ name, altNames = [] }: InterfaceInfo): readonly string[] {
   return [name, ...altNames];
 }
 
-export function isConnected(one: NodeInterface, address: Ip): boolean {
-  return one.networks.some((network) => rangeContains(network, address));
+export function isInConnectedSubnet(iface: NodeInterface, address: Ip): boolean {
+  return iface.networks.some((network) => rangeContains(network, address));
 }
 
 /** A subnet that cannot be read (another version's Lease) is left out. */
-export function withNetworks(facts: readonly InterfaceFacts[]): readonly NodeInterface[] {
-  return facts.map((one) => ({
-    ...one,
-    networks: one.subnets.flatMap((subnet) => {
+export function withParsedSubnets(interfaces: readonly InterfaceInfo[]): readonly NodeInterface[] {
+  return interfaces.map((iface) => ({
+    ...iface,
+    networks: iface.subnets.flatMap((subnet) => {
       const cidr = parseCidr(subnet);
       return cidr.ok ? [cidrRange(cidr.value)] : [];
     }),
@@ -150,22 +159,22 @@ export function matchesGlob(glob: string, name: string): boolean {
   return new RegExp(`^${pattern}$`).test(name);
 }
 
-function networkText(address: string, prefixLength: number): string {
+function formatSubnet(address: string, prefixLength: number): string {
   const cidr = parseCidr(`${address}/${prefixLength}`);
   if (!cidr.ok) return `${address}/${prefixLength}`;
   const { family, first } = cidrRange(cidr.value);
   return `${formatIp({ family, value: first })}/${prefixLength}`;
 }
 
-function range(text: string): IpRange {
+function parseRangeOrThrow(text: string): IpRange {
   const cidr = parseCidr(text);
   if (!cidr.ok) throw new RangeError(cidr.reason);
   return cidrRange(cidr.value);
 }
 
 /** Whether the cable of the interface of that name is in. */
-export function hasCarrier(interfaces: readonly InterfaceFacts[], name: string): boolean {
-  return interfaces.some((one) => one.carrier && one.name === name);
+export function hasCarrier(interfaces: readonly InterfaceInfo[], name: string): boolean {
+  return interfaces.some((iface) => iface.carrier && iface.name === name);
 }
 
 /**
@@ -174,12 +183,12 @@ export function hasCarrier(interfaces: readonly InterfaceFacts[], name: string):
  */
 export function sharesSegment(own: NodeInterface, peer: NodeInterface): boolean {
   if (own.subnets.some((subnet) => peer.subnets.includes(subnet))) return true;
-  if (hasNetwork(own) || hasNetwork(peer)) return false;
-  const names = namesOf(peer);
-  return namesOf(own).some((name) => names.includes(name));
+  if (hasSubnet(own) || hasSubnet(peer)) return false;
+  const names = allNames(peer);
+  return allNames(own).some((name) => names.includes(name));
 }
 
 /** An address of its own alone (/32, /128) is no network. */
-function hasNetwork(one: NodeInterface): boolean {
-  return one.networks.some((network) => network.first !== network.last);
+function hasSubnet(iface: NodeInterface): boolean {
+  return iface.networks.some((network) => network.first !== network.last);
 }

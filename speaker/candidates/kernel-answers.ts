@@ -5,13 +5,13 @@
 import { parseIp } from "../../lib/address/ip.ts";
 import { type IpRange, parseRange, rangeContains } from "../../lib/address/range.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
-import { interfacesFor, type NodeInterface } from "./interfaces.ts";
+import { interfacesForAddress, type NodeInterface } from "./interfaces.ts";
 import type { Link } from "./link.ts";
 
 /** Every node has it, and no pool. */
 const LOOPBACK = "127.0.0.0/8";
 
-export interface KernelFacts {
+export interface KernelNetworkState {
   readonly interfaces: readonly NodeInterface[];
   /** The links that have an address as their own, by address. */
   readonly local: ReadonlyMap<string, readonly string[]>;
@@ -35,20 +35,20 @@ export function localAddresses(links: readonly Link[]): ReadonlyMap<string, read
  * count for everybody: others have a local default route, for the packets that a transparent proxy (Cilium, Istio) has marked.
  * @param trie /proc/net/fib_trie: by table and network, a line for each route
  */
-export function localRoutesOf(trie: string, local: KernelFacts["local"]): readonly string[] {
+export function parseLocalRoutes(trie: string, local: KernelNetworkState["local"]): readonly string[] {
   const routes = new Set<string>();
-  let [isForAll, network] = [false, ""];
+  let [isDefaultTable, network] = [false, ""];
   for (const [, table, leaf, length] of trie.matchAll(/^(\w.*):$|\|-- (\S+)|\/(\d+) \S+ LOCAL/gm)) {
-    if (table !== undefined) isForAll = table === "Main" || table === "Local";
+    if (table !== undefined) isDefaultTable = table === "Main" || table === "Local";
     else if (leaf !== undefined) network = leaf;
-    else if (isForAll && !(length === "32" && local.has(network))) routes.add(`${network}/${length}`);
+    else if (isDefaultTable && !(length === "32" && local.has(network))) routes.add(`${network}/${length}`);
   }
   routes.delete(LOOPBACK);
   return [...routes].sort();
 }
 
 /** Texts that are no network are left out. */
-export function rangesOf(networks: readonly string[]): readonly IpRange[] {
+export function parseNetworkRanges(networks: readonly string[]): readonly IpRange[] {
   return networks.map(parseRange).flatMap((range) => (range.ok ? [range.value] : []));
 }
 
@@ -56,20 +56,23 @@ export function rangesOf(networks: readonly string[]): readonly IpRange[] {
  * Sorted. An address on the very interface that would announce it is answered whatever the settings; one on another device
  * (kube-ipvs0), or by a local route, is answered for ARP unless arp_ignore is 1 or more (Linux, ip-sysctl), and never for ND.
  */
-export function kernelAnswers(vips: readonly VirtualIP[], facts: KernelFacts): readonly string[] {
+export function findKernelAnsweredAddresses(vips: readonly VirtualIP[], kernel: KernelNetworkState): readonly string[] {
   return vips
-    .filter((vip) => isAnswered(vip, facts))
+    .filter((vip) => isAnsweredByKernel(vip, kernel))
     .map((vip) => vip.address)
     .sort();
 }
 
-function isAnswered(vip: VirtualIP, { interfaces, local, localRoutes, arpIgnore }: KernelFacts): boolean {
+function isAnsweredByKernel(
+  vip: VirtualIP,
+  { interfaces, local, localRoutes, arpIgnore }: KernelNetworkState,
+): boolean {
   const owners = local.get(vip.address) ?? [];
   // Nearly always; thousands of addresses are asked for with each piece of news.
   if (owners.length === 0 && localRoutes.length === 0) return false;
   const ip = parseIp(vip.address);
   if (!ip.ok || (owners.length === 0 && !localRoutes.some((route) => rangeContains(route, ip.value)))) return false;
-  const carrying = interfacesFor(interfaces, vip.l2.interfaces, ip.value);
-  if (carrying.some((one) => owners.includes(one.name))) return true;
-  return ip.value.family === 4 && carrying.some((one) => (arpIgnore.get(one.name) ?? 0) < 1);
+  const matching = interfacesForAddress(interfaces, vip.l2.interfaces, ip.value);
+  if (matching.some((iface) => owners.includes(iface.name))) return true;
+  return ip.value.family === 4 && matching.some((iface) => (arpIgnore.get(iface.name) ?? 0) < 1);
 }

@@ -1,4 +1,4 @@
-import type { Proxied } from "../../lib/model/speaker-lease.ts";
+import type { ProxyArpScope } from "../../lib/model/speaker-lease.ts";
 
 /** One usable link of this node, as rtnetlink tells it (netlink(7), RTM_NEWLINK and RTM_NEWADDR). */
 export interface Link {
@@ -10,7 +10,7 @@ export interface Link {
   /** See SpeakerInterface. */
   readonly bondMacs?: readonly string[] | undefined;
   /** See SpeakerInterface; not from rtnetlink, but from proxy-arp.ts. */
-  readonly proxyArp?: readonly Proxied[] | undefined;
+  readonly proxyArp?: readonly ProxyArpScope[] | undefined;
   /** See SpeakerInterface; read from the routing table. */
   readonly gateways?: readonly string[] | undefined;
   /** IFF_UP and IFF_LOWER_UP: the cable is in. */

@@ -4,12 +4,12 @@
  * of routes is read, and a wrong guess must not silence an address.
  */
 import type { Ip } from "../../lib/address/ip.ts";
-import type { Proxied } from "../../lib/model/speaker-lease.ts";
-import { interfacesFor, isConnected } from "./interfaces.ts";
+import type { ProxyArpScope } from "../../lib/model/speaker-lease.ts";
+import { interfacesForAddress, isInConnectedSubnet } from "./interfaces.ts";
 import type { Link } from "./link.ts";
-import type { NodeFacts } from "./order.ts";
-import { bestRoutes, DEFAULT, parseRoutes } from "./reverse-path.ts";
-import { networkOf } from "./route-metrics.ts";
+import type { ClusterNode } from "./order.ts";
+import { bestRoutes, DEFAULT_NETWORK, parseRoutes } from "./reverse-path.ts";
+import { procRouteNetwork } from "./route-metrics.ts";
 
 export interface ArpProxy {
   readonly node: string;
@@ -31,32 +31,32 @@ export function withProxyArp(
   const best = bestRoutes(routes);
   return links.map((link) => {
     if ((settings.get(link.name) ?? 0) === 0) return link;
-    const isElsewhere = (network: string): boolean => (best.get(network)?.interface ?? link.name) !== link.name;
-    const subnets = link.addresses.map(networkOf).filter((network) => best.has(network));
+    const isRoutedElsewhere = (network: string): boolean => (best.get(network)?.interface ?? link.name) !== link.name;
+    const subnets = link.addresses.map(procRouteNetwork).filter((network) => best.has(network));
     // A further route through the link may be that of the pool.
-    const isPlain = routes.every(
-      (one) => one.interface !== link.name || one.network === DEFAULT || subnets.includes(one.network),
+    const hasNoOtherRoutes = routes.every(
+      (route) => route.interface !== link.name || route.network === DEFAULT_NETWORK || subnets.includes(route.network),
     );
-    const proxyArp: Proxied[] = [];
-    if (subnets.length > 0 && subnets.every(isElsewhere)) proxyArp.push("subnets");
-    if (isPlain && isElsewhere(DEFAULT)) proxyArp.push("others");
+    const proxyArp: ProxyArpScope[] = [];
+    if (subnets.length > 0 && subnets.every(isRoutedElsewhere)) proxyArp.push("subnets");
+    if (hasNoOtherRoutes && isRoutedElsewhere(DEFAULT_NETWORK)) proxyArp.push("others");
     return proxyArp.length === 0 ? link : { ...link, proxyArp };
   });
 }
 
 /** The first of the other nodes that answers for the address so, candidate or not. The holder's own answers lead to the right node. */
-export function arpProxyOf(
+export function findArpProxy(
   ip: Ip,
   globs: readonly string[],
-  own: string,
-  nodes: readonly NodeFacts[],
+  ownNode: string,
+  nodes: readonly ClusterNode[],
 ): ArpProxy | undefined {
   if (ip.family !== 4) return undefined;
   for (const { name, speaker } of nodes) {
-    if (name === own || speaker === undefined || speaker.expired) continue;
-    if (speaker.interfaces.every((one) => one.proxyArp === undefined)) continue;
-    const proxy = interfacesFor(speaker.interfaces, globs, ip).find(
-      (one) => one.carrier && one.proxyArp?.includes(isConnected(one, ip) ? "subnets" : "others"),
+    if (name === ownNode || speaker === undefined || speaker.expired) continue;
+    if (speaker.interfaces.every((iface) => iface.proxyArp === undefined)) continue;
+    const proxy = interfacesForAddress(speaker.interfaces, globs, ip).find(
+      (iface) => iface.carrier && iface.proxyArp?.includes(isInConnectedSubnet(iface, ip) ? "subnets" : "others"),
     );
     if (proxy !== undefined) return { node: name, interface: proxy.name };
   }
@@ -64,7 +64,7 @@ export function arpProxyOf(
 }
 
 /** With the way out. The key has slashes, since the name of a VLAN has a dot. */
-export function arpProxyMessage(at: ArpProxy): string {
-  const command = `sysctl -w net/ipv4/conf/${at.interface}/proxy_arp=0 net/ipv4/conf/all/proxy_arp=0`;
-  return `the kernel on node ${at.node} also replies for this address on ${at.interface} (proxy ARP) and diverts client traffic. On that node, run ${command}, and persist it in /etc/sysctl.d`;
+export function arpProxyMessage(proxy: ArpProxy): string {
+  const command = `sysctl -w net/ipv4/conf/${proxy.interface}/proxy_arp=0 net/ipv4/conf/all/proxy_arp=0`;
+  return `the kernel on node ${proxy.node} also replies for this address on ${proxy.interface} (proxy ARP) and diverts client traffic. On that node, run ${command}, and persist it in /etc/sysctl.d`;
 }

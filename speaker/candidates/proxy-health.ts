@@ -18,7 +18,7 @@ const ABSENT_AFTER_MS = 60_000;
 const REMOVED_AFTER_MS = 600_000;
 
 /** The status, "refused" when nothing listens there, "failed" for no answer in time or one that cannot be read. */
-export type ProxyAnswer = number | "refused" | "failed";
+export type ProxyCheckResult = number | "refused" | "failed";
 
 export interface ProxyHealth {
   /** Somebody listens there. */
@@ -36,13 +36,13 @@ export function initialProxyHealth(now: number): ProxyHealth {
 }
 
 /** The speaker before this one has just said that the node was ready: a port that refuses now refused that one, too, or is being restarted. */
-export function afterReady(state: ProxyHealth): ProxyHealth {
+export function assumeProxyReady(state: ProxyHealth): ProxyHealth {
   return state.present ? state : { ...state, absentAfterMs: 0, ready: true };
 }
 
 /** One round: the answers of the addresses that were asked. It may listen on one of them only. */
-export function stepProxyHealth(state: ProxyHealth, answers: readonly ProxyAnswer[], now: number): ProxyHealth {
-  if (answers.every((answer) => answer === "refused"))
+export function stepProxyHealth(state: ProxyHealth, results: readonly ProxyCheckResult[], now: number): ProxyHealth {
+  if (results.every((result) => result === "refused"))
     return { ...state, present: false, ready: now - state.sinceMs >= state.absentAfterMs };
-  return { present: true, sinceMs: now, absentAfterMs: REMOVED_AFTER_MS, ready: answers.includes(200) };
+  return { present: true, sinceMs: now, absentAfterMs: REMOVED_AFTER_MS, ready: results.includes(200) };
 }

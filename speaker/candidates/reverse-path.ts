@@ -8,9 +8,9 @@
 import type { Link } from "./link.ts";
 
 /** Those of the interface's own network as well, or only those behind a router. */
-type Clients = "everybody" | "routed";
+type DroppedClients = "everybody" | "routed";
 /** An unnumbered interface needs a different remedy. */
-export type Unheard = Clients | `${Clients}-unnumbered`;
+export type ReversePathDrop = DroppedClients | `${DroppedClients}-unnumbered`;
 
 interface Route {
   readonly interface: string;
@@ -19,36 +19,36 @@ interface Route {
   readonly metric: number;
 }
 
-const OFF = 0;
-const STRICT = 1;
-export const DEFAULT = "00000000 00000000";
+const RP_FILTER_OFF = 0;
+const RP_FILTER_STRICT = 1;
+export const DEFAULT_NETWORK = "00000000 00000000";
 
 /**
  * @param routes4 /proc/net/route
  * @param filters what rp_filter amounts to, by interface
  */
-export function unheardOn(
+export function findReversePathDrops(
   routes4: string,
   filters: ReadonlyMap<string, number>,
   links: readonly Pick<Link, "name" | "addresses">[],
-): Readonly<Record<string, Unheard>> {
+): Readonly<Record<string, ReversePathDrop>> {
   const routes = parseRoutes(routes4);
-  const wayBack = bestRoutes(routes);
-  const way = wayBack.get(DEFAULT)?.interface;
-  const unheard: Record<string, Unheard> = {};
+  const returnRoutes = bestRoutes(routes);
+  const defaultInterface = returnRoutes.get(DEFAULT_NETWORK)?.interface;
+  const drops: Record<string, ReversePathDrop> = {};
   for (const [name, filter] of filters) {
     const addresses = links.find((link) => link.name === name)?.addresses ?? [];
     const isUnnumbered = addresses.every(({ address }) => address.includes(":"));
-    const isStrict = isUnnumbered ? filter !== OFF : filter === STRICT;
+    const isStrict = isUnnumbered ? filter !== RP_FILTER_OFF : filter === RP_FILTER_STRICT;
     if (!isStrict) continue;
-    const own = routes.filter((one) => one.interface === name && one.network !== DEFAULT);
+    const ownRoutes = routes.filter((route) => route.interface === name && route.network !== DEFAULT_NETWORK);
     const suffix = isUnnumbered ? "-unnumbered" : "";
-    const hasNoRoute = isUnnumbered && own.length === 0 && way !== name;
-    if (hasNoRoute || own.some((one) => wayBack.get(one.network)?.interface !== name))
-      unheard[name] = `everybody${suffix}`;
-    else if (way !== undefined && way !== name) unheard[name] = `routed${suffix}`;
+    const hasNoRoute = isUnnumbered && ownRoutes.length === 0 && defaultInterface !== name;
+    if (hasNoRoute || ownRoutes.some((route) => returnRoutes.get(route.network)?.interface !== name))
+      drops[name] = `everybody${suffix}`;
+    else if (defaultInterface !== undefined && defaultInterface !== name) drops[name] = `routed${suffix}`;
   }
-  return unheard;
+  return drops;
 }
 
 export function parseRoutes(routes4: string): readonly Route[] {
@@ -57,12 +57,12 @@ export function parseRoutes(routes4: string): readonly Route[] {
 
 /** By network. The lowest metric wins, and of equal ones the first that the kernel lists. A node has a route for each other one with some plugins. */
 export function bestRoutes(routes: readonly Route[]): ReadonlyMap<string, Route> {
-  const ways = new Map<string, Route>();
+  const byNetwork = new Map<string, Route>();
   for (const route of routes) {
-    const best = ways.get(route.network);
-    if (best === undefined || route.metric < best.metric) ways.set(route.network, route);
+    const best = byNetwork.get(route.network);
+    if (best === undefined || route.metric < best.metric) byNetwork.set(route.network, route);
   }
-  return ways;
+  return byNetwork;
 }
 
 function parseRoute(line: string): readonly Route[] {
@@ -72,22 +72,25 @@ function parseRoute(line: string): readonly Route[] {
 }
 
 /** What the user of the address is told, with the way out. */
-export function unheardMessage(who: Unheard, at: { readonly node: string; readonly interface: string }): string {
-  const whom = who.startsWith("everybody") ? "all clients" : "clients behind a router";
+export function reversePathDropMessage(
+  drop: ReversePathDrop,
+  location: { readonly node: string; readonly interface: string },
+): string {
+  const clients = drop.startsWith("everybody") ? "all clients" : "clients behind a router";
   // A dot in a name, as in eth0.7, is a slash to sysctl.
-  const setting = `net.ipv4.conf.${at.interface.replaceAll(".", "/")}.rp_filter`;
-  if (who.endsWith("-unnumbered")) {
+  const setting = `net.ipv4.conf.${location.interface.replaceAll(".", "/")}.rp_filter`;
+  if (drop.endsWith("-unnumbered")) {
     // The kernel uses the larger of the two values, so both have to be 0.
     return (
-      `the kernel on node ${at.node} drops packets from ${whom} on ${at.interface} because the interface has no IPv4 address ` +
+      `the kernel on node ${location.node} drops packets from ${clients} on ${location.interface} because the interface has no IPv4 address ` +
       "and no route back to them (reverse path filtering, even in loose mode). On that node, run " +
       `sysctl -w net.ipv4.conf.all.rp_filter=0 ${setting}=0, and persist it in /etc/sysctl.d; ` +
-      `or assign ${at.interface} an IPv4 address and set its rp_filter to 2`
+      `or assign ${location.interface} an IPv4 address and set its rp_filter to 2`
     );
   }
   const command = `sysctl -w ${setting}=2`;
   return (
-    `the kernel on node ${at.node} drops packets from ${whom} on ${at.interface} because the route back uses another interface ` +
+    `the kernel on node ${location.node} drops packets from ${clients} on ${location.interface} because the route back uses another interface ` +
     `(strict reverse path filtering). On that node, run ${command}, and persist it in /etc/sysctl.d`
   );
 }

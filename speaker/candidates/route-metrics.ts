@@ -7,8 +7,8 @@ import { cidrRange, parseCidr } from "../../lib/address/range.ts";
 import type { Link, LinkAddress } from "./link.ts";
 
 /** RTF_UP and RTF_GATEWAY (route(8)): a connected network has the first alone. */
-const UP = 0x1;
-const GATEWAY = 0x2;
+const RTF_UP = 0x1;
+const RTF_GATEWAY = 0x2;
 const ALL_ONES_4 = 0xffff_ffffn;
 
 /**
@@ -19,29 +19,32 @@ const ALL_ONES_4 = 0xffff_ffffn;
  */
 export function withRouteMetrics(links: readonly Link[], routes4: string, routes6: string): readonly Link[] {
   const metrics = new Map<string, number>();
-  const note = (network: string, metric: number, flags = "0"): void => {
-    if ((Number.parseInt(flags, 16) & (UP | GATEWAY)) !== UP) return;
+  const recordMetric = (network: string, metric: number, flags = "0"): void => {
+    if ((Number.parseInt(flags, 16) & (RTF_UP | RTF_GATEWAY)) !== RTF_UP) return;
     metrics.set(network, Math.min(metric, metrics.get(network) ?? Number.MAX_SAFE_INTEGER));
   };
   for (const line of routes4.split("\n").slice(1)) {
     const [name, destination, , flags, , , metric, mask] = line.split(/\s+/);
-    note(`${name} ${destination} ${mask}`, Number(metric), flags);
+    recordMetric(`${name} ${destination} ${mask}`, Number(metric), flags);
   }
   for (const line of routes6.split("\n")) {
     const [destination, length, , , , metric = "", , , flags, name] = line.split(/\s+/);
-    note(`${name} ${destination} ${length}`, Number.parseInt(metric, 16), flags);
+    recordMetric(`${name} ${destination} ${length}`, Number.parseInt(metric, 16), flags);
   }
-  const metricOf = (name: string, own: LinkAddress): number =>
-    own.metric || (metrics.get(`${name} ${networkOf(own)}`) ?? Number.MAX_SAFE_INTEGER);
+  const metricOf = (name: string, linkAddress: LinkAddress): number =>
+    linkAddress.metric || (metrics.get(`${name} ${procRouteNetwork(linkAddress)}`) ?? Number.MAX_SAFE_INTEGER);
   return links.map((link) => {
     // No other one is ever chosen; kube-ipvs0 has thousands of addresses.
     if (!link.broadcast) return link;
-    return { ...link, addresses: link.addresses.map((own) => ({ ...own, metric: metricOf(link.name, own) })) };
+    return {
+      ...link,
+      addresses: link.addresses.map((linkAddress) => ({ ...linkAddress, metric: metricOf(link.name, linkAddress) })),
+    };
   });
 }
 
 /** The network of an address as the kernel writes it: IPv4 with its mask, both in the byte order of the machine, IPv6 with its length. */
-export function networkOf({ address, prefixLength }: LinkAddress): string {
+export function procRouteNetwork({ address, prefixLength }: LinkAddress): string {
   const cidr = parseCidr(`${address}/${prefixLength}`);
   if (!cidr.ok) return "";
   const { family, first, last } = cidrRange(cidr.value);

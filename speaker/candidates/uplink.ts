@@ -13,7 +13,7 @@
 export const UPLINK_PERIOD_MS = 1_000;
 export const UPLINK_TIMEOUT_MS = 900;
 /** So many questions in a row change the judgement, in either direction: a router may answer echoes slowly, or drop some. */
-const IN_A_ROW = 4;
+const STATE_CHANGE_THRESHOLD = 4;
 /** BOUNDED: a node announces on a handful of interfaces. */
 const TARGETS_MAX = 16;
 
@@ -27,10 +27,10 @@ export interface Uplink {
   /** "" until it is asked: the process before this one found the uplink lost. */
   readonly gateway: string;
   /** It has answered this process at least once: many a router does not answer echoes at all, and is not judged by them. */
-  readonly isKnown: boolean;
+  readonly hasReplied: boolean;
   readonly isLost: boolean;
   /** Outcomes in a row that speak against the judgement. */
-  readonly against: number;
+  readonly contraryResults: number;
 }
 
 /** What is to be asked: the gateways of the interfaces that addresses may stand on. */
@@ -42,17 +42,17 @@ export function uplinkTargets(
     const found = gateways.get(name);
     return { interface: name, gateway: found === undefined ? "" : found.address4 || found.linkLocal };
   });
-  return targets.filter((one) => one.gateway !== "").slice(0, TARGETS_MAX);
+  return targets.filter((target) => target.gateway !== "").slice(0, TARGETS_MAX);
 }
 
 /** Not known yet, and not blamed. */
-export function freshUplink(gateway: string): Uplink {
-  return { gateway, isKnown: false, isLost: false, against: 0 };
+export function initialUplink(gateway: string): Uplink {
+  return { gateway, hasReplied: false, isLost: false, contraryResults: 0 };
 }
 
 /** What the Lease of this node says was lost, is lost until the gateway answers: a restart makes no uplink whole. */
-export function formerUplinks(lost: readonly string[]): ReadonlyMap<string, Uplink> {
-  return new Map(lost.map((name) => [name, { gateway: "", isKnown: true, isLost: true, against: 0 }]));
+export function inheritedLostUplinks(lost: readonly string[]): ReadonlyMap<string, Uplink> {
+  return new Map(lost.map((name) => [name, { gateway: "", hasReplied: true, isLost: true, contraryResults: 0 }]));
 }
 
 /** What cannot be asked, since its gateway left the routes, stays lost as long as the interface is there. */
@@ -61,19 +61,21 @@ export function lostWithoutTarget(
   targets: readonly UplinkTarget[],
   interfaces: readonly string[],
 ): ReadonlyMap<string, Uplink> {
-  const isAsked = (name: string): boolean => targets.some((one) => one.interface === name);
-  const kept = [...before].filter(([name, one]) => one.isLost && !isAsked(name) && interfaces.includes(name));
-  return new Map(kept.map(([name, one]) => [name, { ...one, against: 0 }]));
+  const hasTarget = (name: string): boolean => targets.some((target) => target.interface === name);
+  const kept = [...before].filter(([name, uplink]) => uplink.isLost && !hasTarget(name) && interfaces.includes(name));
+  return new Map(kept.map(([name, uplink]) => [name, { ...uplink, contraryResults: 0 }]));
 }
 
 /** After one question. Another gateway than before begins anew. */
-export function stepUplink(before: Uplink | undefined, gateway: string, isAnswered: boolean): Uplink {
-  const isSame = before !== undefined && (before.gateway === gateway || before.gateway === "");
-  const state = isSame ? { ...before, gateway } : freshUplink(gateway);
-  const isKnown = state.isKnown || isAnswered;
-  if (!isKnown || isAnswered !== state.isLost) return { ...state, isKnown, against: 0 };
-  const against = state.against + 1;
-  return against < IN_A_ROW ? { ...state, isKnown, against } : { gateway, isKnown, isLost: !state.isLost, against: 0 };
+export function stepUplink(before: Uplink | undefined, gateway: string, gotReply: boolean): Uplink {
+  const isSameGateway = before !== undefined && (before.gateway === gateway || before.gateway === "");
+  const state = isSameGateway ? { ...before, gateway } : initialUplink(gateway);
+  const hasReplied = state.hasReplied || gotReply;
+  if (!hasReplied || gotReply !== state.isLost) return { ...state, hasReplied, contraryResults: 0 };
+  const contraryResults = state.contraryResults + 1;
+  return contraryResults < STATE_CHANGE_THRESHOLD
+    ? { ...state, hasReplied, contraryResults }
+    : { gateway, hasReplied, isLost: !state.isLost, contraryResults: 0 };
 }
 
 /** A router of the segment; "" for an address that it does not have. */

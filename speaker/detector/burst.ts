@@ -1,78 +1,87 @@
 /** The burst of questions after a miss or an alarm, and who is asked beside (election.md section 4). */
 import {
-  ALARM_AT,
-  ask,
-  BROADCAST_LAST,
-  BURST_STEP_MS,
+  ALARM_PROBE_NUMBER,
+  BURST_INTERVAL_MS,
   type Burst,
-  LOSSES,
-  NODE_PROBES,
+  FINAL_BROADCAST_PROBES,
+  LOSSES_FOR_VERDICT,
+  type MutableTarget,
+  NODE_PROBES_PER_BURST,
+  nextVip,
   nodeAddress,
-  rotate,
-  type Station,
-  type StationDraft,
+  startProbe,
+  type Target,
 } from "./station.ts";
 import type { DetectorEffect } from "./types.ts";
-import { witnessesOf } from "./witnesses.ts";
+import { selectWitnesses } from "./witnesses.ts";
 
-export interface Watch {
-  readonly s: StationDraft;
+export interface TargetContext {
+  readonly target: MutableTarget;
   readonly now: number;
   /** This step came later than it was asked for: what it finds may have waited. */
   readonly isLate: boolean;
   readonly effects: DetectorEffect[];
   /** All stations, as they were before this step. */
-  readonly stations: ReadonlyMap<string, Station>;
+  readonly targets: ReadonlyMap<string, Target>;
   /** Witnesses that are to be asked for their own address. */
-  readonly toAsk: string[];
+  readonly nodesToProbe: string[];
 }
 
 /**
  * The witnesses are asked in so many parts, one with each question of the burst from the alarm on: each of them three times until the
  * last question, unless it has answered. Before the alarm most bursts have ended by an answer, and nobody needs a witness (E6).
  */
-const WITNESS_PARTS = 4;
+const WITNESS_GROUPS = 4;
 
-export function send(w: Watch, about: "target" | "node", address: string, toAll: boolean): void {
-  w.effects.push({ type: "ask", probe: ask(w.s, about, address, toAll, w.now) });
+export function sendProbe(context: TargetContext, kind: "vip" | "node", address: string, isBroadcast: boolean): void {
+  context.effects.push({
+    type: "send-probe",
+    probe: startProbe(context.target, kind, address, isBroadcast, context.now),
+  });
 }
 
-export function startBurst(w: Watch, suspect: string, byAlarm: boolean): void {
-  const { s, now } = w;
-  s.burst = {
+export function startBurst(context: TargetContext, suspect: string, startedByAlarm: boolean): void {
+  const { target, now } = context;
+  target.burst = {
     startedMs: now,
     suspect,
-    isAlone: false,
-    byAlarm,
-    lost: byAlarm ? 0 : 1,
-    sent: byAlarm ? 0 : 1,
+    isSuspectOnly: false,
+    startedByAlarm,
+    lost: startedByAlarm ? 0 : 1,
+    sent: startedByAlarm ? 0 : 1,
     nodeSent: 0,
     nodeLost: 0,
-    nodeHeard: false,
+    nodeReplied: false,
     witnesses: [],
     dueAt: now,
   };
-  s.burstMs = now;
+  target.lastBurstMs = now;
 }
 
 /** The next question of the burst, if it is time and not all are out. */
-export function advanceBurst(w: Watch, before: Burst): void {
-  const { s, now } = w;
+export function advanceBurst(context: TargetContext, before: Burst): void {
+  const { target, now } = context;
   let burst = before;
-  const open = s.pending.filter((one) => one.about === "target" && !one.isLost).length;
+  const inFlight = target.pending.filter((probe) => probe.kind === "vip" && !probe.isLost).length;
   if (now < burst.dueAt) return;
-  burst = { ...burst, dueAt: now + BURST_STEP_MS };
-  s.burst = burst;
-  if (burst.lost + open >= LOSSES) return;
-  const place = burst.lost + open;
-  const isAlarm = !burst.byAlarm && burst.sent + 1 === ALARM_AT;
-  const toAll = !burst.isAlone && mayAskAll(s) && (isAlarm || place >= LOSSES - BROADCAST_LAST);
-  const address = burst.isAlone
+  burst = { ...burst, dueAt: now + BURST_INTERVAL_MS };
+  target.burst = burst;
+  if (burst.lost + inFlight >= LOSSES_FOR_VERDICT) return;
+  const position = burst.lost + inFlight;
+  const isAlarm = !burst.startedByAlarm && burst.sent + 1 === ALARM_PROBE_NUMBER;
+  const isBroadcast =
+    !burst.isSuspectOnly &&
+    mayBroadcast(target) &&
+    (isAlarm || position >= LOSSES_FOR_VERDICT - FINAL_BROADCAST_PROBES);
+  const address = burst.isSuspectOnly
     ? burst.suspect
-    : rotate(s, (one) => isJudged(s, one) || (s.targets.length > 1 && isRepeat(s, one)));
-  send(w, "target", address ?? burst.suspect, toAll);
+    : nextVip(
+        target,
+        (vip) => isDeclaredFailed(target, vip) || (target.vips.length > 1 && repeatsLostProbe(target, vip)),
+      );
+  sendProbe(context, "vip", address ?? burst.suspect, isBroadcast);
   burst = { ...burst, sent: burst.sent + 1 };
-  s.burst = askBeside(w, burst, place);
+  target.burst = probeNodeAndWitnesses(context, burst, position);
 }
 
 /**
@@ -80,52 +89,54 @@ export function advanceBurst(w: Watch, before: Burst): void {
  * is no less sure: a station that lives answers the watchers, and by that every switch learns anew where it is. If all asked so, one death among 300
  * nodes would have each of them receive 1,200 broadcasts in a second.
  */
-function mayAskAll(s: Station): boolean {
-  return s.plan.watched;
+function mayBroadcast(target: Target): boolean {
+  return target.plan.watched;
 }
 
 /** The rotation goes through different addresses by itself; only right after the miss it must not begin with the same one. */
-function isRepeat(s: Station, address: string): boolean {
-  return s.burst?.sent === 1 && address === s.burst.suspect;
+function repeatsLostProbe(target: Target, address: string): boolean {
+  return target.burst?.sent === 1 && address === target.burst.suspect;
 }
 
 /** Its losses do not count, and its answers come with the questions of every 100 ms. */
-function isJudged(s: Station, address: string): boolean {
-  return s.judged?.addresses.includes(address) === true;
+function isDeclaredFailed(target: Target, address: string): boolean {
+  return target.verdict?.addresses.includes(address) === true;
 }
 
 /** Beside the addresses: the station's own address four times, the last time everybody, and the witnesses. */
-function askBeside(w: Watch, before: Burst, place: number): Burst {
-  const own = nodeAddress(w.s);
-  const burst = askWitnesses(w, before, place);
-  const isDue = place >= LOSSES - 1 || burst.sent % (LOSSES / NODE_PROBES) === 2;
-  if (own === "" || burst.isAlone || burst.nodeSent >= NODE_PROBES || !isDue) return burst;
-  send(w, "node", own, mayAskAll(w.s) && burst.nodeSent === NODE_PROBES - 1);
+function probeNodeAndWitnesses(context: TargetContext, before: Burst, position: number): Burst {
+  const nodeIp = nodeAddress(context.target);
+  const burst = probeWitnesses(context, before, position);
+  const isDue = position >= LOSSES_FOR_VERDICT - 1 || burst.sent % (LOSSES_FOR_VERDICT / NODE_PROBES_PER_BURST) === 2;
+  if (nodeIp === "" || burst.isSuspectOnly || burst.nodeSent >= NODE_PROBES_PER_BURST || !isDue) return burst;
+  sendProbe(context, "node", nodeIp, mayBroadcast(context.target) && burst.nodeSent === NODE_PROBES_PER_BURST - 1);
   return { ...burst, nodeSent: burst.nodeSent + 1 };
 }
 
-function askWitnesses(w: Watch, burst: Burst, place: number): Burst {
-  if (place < ALARM_AT - 1) return burst;
-  const witnesses = burst.witnesses.length > 0 ? burst.witnesses : witnessesOf(w.stations, w.s);
-  const missing = (key: string): boolean =>
-    (w.stations.get(key)?.heardMs ?? Number.NEGATIVE_INFINITY) < burst.startedMs;
-  w.toAsk.push(...witnesses.filter((key, at) => at % WITNESS_PARTS === place % WITNESS_PARTS && missing(key)));
+function probeWitnesses(context: TargetContext, burst: Burst, position: number): Burst {
+  if (position < ALARM_PROBE_NUMBER - 1) return burst;
+  const witnesses = burst.witnesses.length > 0 ? burst.witnesses : selectWitnesses(context.targets, context.target);
+  const hasNotReplied = (key: string): boolean =>
+    (context.targets.get(key)?.lastReplyMs ?? Number.NEGATIVE_INFINITY) < burst.startedMs;
+  context.nodesToProbe.push(
+    ...witnesses.filter((key, index) => index % WITNESS_GROUPS === position % WITNESS_GROUPS && hasNotReplied(key)),
+  );
   return { ...burst, witnesses };
 }
 
-export function answerBurst(s: StationDraft, about: "target" | "node", address: string): void {
-  const { burst } = s;
+export function applyReplyToBurst(target: MutableTarget, kind: "vip" | "node", address: string): void {
+  const { burst } = target;
   if (burst === undefined) return;
-  if (about === "node") s.burst = { ...burst, nodeHeard: true };
-  else if (address === burst.suspect) s.burst = undefined;
-  else if (!burst.isAlone) {
+  if (kind === "node") target.burst = { ...burst, nodeReplied: true };
+  else if (address === burst.suspect) target.burst = undefined;
+  else if (!burst.isSuspectOnly) {
     // Its speaker lives. Losses of other addresses do not count against the one that is followed from here on.
-    s.burst = { ...burst, isAlone: true, lost: 1, sent: Math.max(burst.sent, ALARM_AT) };
+    target.burst = { ...burst, isSuspectOnly: true, lost: 1, sent: Math.max(burst.sent, ALARM_PROBE_NUMBER) };
   }
 }
 
 /** All questions of the burst are out: only their answers or their losses matter. */
-export function burstWakeAt(s: Station, burst: Burst): number {
-  const open = s.pending.filter((one) => one.about === "target" && !one.isLost).length;
-  return burst.lost + open >= LOSSES ? Number.POSITIVE_INFINITY : burst.dueAt;
+export function burstWakeAt(target: Target, burst: Burst): number {
+  const inFlight = target.pending.filter((probe) => probe.kind === "vip" && !probe.isLost).length;
+  return burst.lost + inFlight >= LOSSES_FOR_VERDICT ? Number.POSITIVE_INFINITY : burst.dueAt;
 }

@@ -6,40 +6,48 @@
  */
 import { assertNever } from "../../lib/runtime/errors.ts";
 import { rendezvousWeight } from "../candidates/rendezvous.ts";
-import { startBurst, type Watch } from "./burst.ts";
-import { answeredOn, forgetMissed, type HearingMap, missedOn, news, notCounting, stillAsked } from "./hearing.ts";
-import { isFollowed } from "./judged.ts";
+import { startBurst, type TargetContext } from "./burst.ts";
 import {
-  ACQUAINT_MS,
-  ask,
-  canBeJudged,
-  isFrom,
-  type Judged,
+  type ConnectivityMap,
+  connectivityEffects,
+  discountStall,
+  recordLosses,
+  recordReply,
+  resetLosses,
+  retainInterfaces,
+} from "./hearing.ts";
+import { isProbedContinuously } from "./judged.ts";
+import {
+  type ActiveVerdict,
+  canBeDeclaredFailed,
+  discardPendingProbes,
+  isFromTarget,
+  KEEPALIVE_INTERVAL_MS,
+  type MutableTarget,
+  nextVip,
   nodeAddress,
-  REPEAT_MS,
-  rotate,
-  STEADY_MS,
-  type Station,
-  type StationDraft,
-  stationKey,
-  targetsOf,
-  voidPending,
+  probeableVips,
+  REPEAT_INTERVAL_MS,
+  STEADY_INTERVAL_MS,
+  startProbe,
+  type Target,
+  targetKey,
 } from "./station.ts";
 import type {
   Alarm,
   DetectorEffect,
   DetectorInput,
-  LivenessAnswer,
+  LivenessReply,
   SegmentPlan,
-  StationPlan,
+  TargetPlan,
   WatchPlan,
 } from "./types.ts";
-import { acquaintMs, onAnswer, tick, wakeAt } from "./watch.ts";
+import { keepaliveDelayMs, onReply, targetWakeAt, tickTarget } from "./watch.ts";
 
 export interface DetectorState {
   /** By interface, node and MAC. BOUNDED by the plan. */
-  readonly stations: ReadonlyMap<string, Station>;
-  readonly hearing: HearingMap;
+  readonly targets: ReadonlyMap<string, Target>;
+  readonly connectivity: ConnectivityMap;
   /** When the last step asked to be called again. */
   readonly dueMs: number;
 }
@@ -53,136 +61,143 @@ export interface DetectorStep {
 }
 
 /** Whom it does not know yet this node asks in no more than so many questions a second: a large segment is not flooded at each start. */
-const FIRST_GAP_MS = 30;
+const FIRST_PROBE_SPACING_MS = 30;
 /** A step that comes so late was kept from running: that time does not count against pending probes (E5). */
-export const LATE_MS = 20;
+export const STALL_THRESHOLD_MS = 20;
 
 /** One step: what all its parts work on. */
-interface Turn {
+interface StepContext {
   /** As they are now: the state's own map until the first of them changes, for most steps concern one of hundreds. */
-  stations: ReadonlyMap<string, Station>;
-  changed: Map<string, Station> | undefined;
-  hearing: HearingMap;
+  targets: ReadonlyMap<string, Target>;
+  modifiedCopy: Map<string, Target> | undefined;
+  connectivity: ConnectivityMap;
   readonly effects: DetectorEffect[];
   readonly now: number;
   readonly isLate: boolean;
 }
 
 export function createDetector(): DetectorState {
-  return { stations: new Map(), hearing: new Map(), dueMs: Number.POSITIVE_INFINITY };
+  return { targets: new Map(), connectivity: new Map(), dueMs: Number.POSITIVE_INFINITY };
 }
 
 /** `now` in monotonic milliseconds. Of one turn: `heard` with all that has arrived, and then `tick`. */
 export function stepDetector(state: DetectorState, input: DetectorInput, now: number): DetectorStep {
   const effects: DetectorEffect[] = [];
-  const isLate = now - state.dueMs > LATE_MS;
-  const { stations, hearing } = state;
-  const turn: Turn = { stations, hearing, changed: undefined, effects, now, isLate };
+  const isLate = now - state.dueMs > STALL_THRESHOLD_MS;
+  const { targets, connectivity } = state;
+  const step: StepContext = { targets, connectivity, modifiedCopy: undefined, effects, now, isLate };
   switch (input.type) {
     case "plan":
-      turn.stations = follow(state, input.plan, now);
-      turn.hearing = stillAsked(
-        hearing,
-        input.plan.segments.map((one) => one.interface),
+      step.targets = applyPlan(state, input.plan, now);
+      step.connectivity = retainInterfaces(
+        connectivity,
+        input.plan.segments.map((segment) => segment.interface),
       );
       break;
     case "heard":
-      for (const answer of input.answers) onLivenessAnswer(turn, answer);
-      for (const alarm of input.alarms) onAlarm(turn, alarm);
+      for (const reply of input.replies) onLivenessReply(step, reply);
+      for (const alarm of input.alarms) onAlarm(step, alarm);
       break;
     case "gap":
-      voidAll(turn);
-      turn.hearing = forgetMissed(hearing);
+      discardAllPendingProbes(step);
+      step.connectivity = resetLosses(connectivity);
       break;
     case "tick":
       if (isLate) {
-        extendDeadlines(turn, now - state.dueMs);
-        turn.hearing = notCounting(hearing, now - state.dueMs);
+        extendDeadlines(step, now - state.dueMs);
+        step.connectivity = discountStall(connectivity, now - state.dueMs);
       }
-      tickAll(turn);
+      tickAll(step);
       break;
     default:
       return assertNever(input);
   }
-  return done(turn);
+  return finishStep(step);
 }
 
-function put(turn: Turn, station: Station): void {
-  turn.changed ??= new Map(turn.stations);
-  turn.changed.set(station.key, station);
-  turn.stations = turn.changed;
+function storeTarget(step: StepContext, target: Target): void {
+  step.modifiedCopy ??= new Map(step.targets);
+  step.modifiedCopy.set(target.key, target);
+  step.targets = step.modifiedCopy;
 }
 
-function done({ stations, hearing, effects }: Turn): DetectorStep {
-  let at = Number.POSITIVE_INFINITY;
-  for (const station of stations.values()) at = Math.min(at, wakeAt(station));
-  return { state: { stations, hearing, dueMs: at }, effects, wakeAt: at === Number.POSITIVE_INFINITY ? undefined : at };
+function finishStep({ targets, connectivity, effects }: StepContext): DetectorStep {
+  let earliest = Number.POSITIVE_INFINITY;
+  for (const target of targets.values()) earliest = Math.min(earliest, targetWakeAt(target));
+  return {
+    state: { targets, connectivity, dueMs: earliest },
+    effects,
+    wakeAt: earliest === Number.POSITIVE_INFINITY ? undefined : earliest,
+  };
 }
 
 /** What was learned of a station stays; a verdict on one that holds nothing any more ends by itself. */
-function follow(state: DetectorState, plan: WatchPlan, now: number): ReadonlyMap<string, Station> {
-  const stations = new Map<string, Station>();
-  const all = plan.segments.reduce((sum, segment) => sum + segment.stations.length, 0);
+function applyPlan(state: DetectorState, plan: WatchPlan, now: number): ReadonlyMap<string, Target> {
+  const targets = new Map<string, Target>();
+  const targetCount = plan.segments.reduce((sum, segment) => sum + segment.targets.length, 0);
   for (const segment of plan.segments) {
-    for (const one of segment.stations) {
-      const key = stationKey(segment.interface, one);
-      const before = state.stations.get(key);
-      const station = before === undefined ? fresh(key, segment, one, all, now) : renew(before, segment, one, now);
-      stations.set(key, station);
+    for (const targetPlan of segment.targets) {
+      const key = targetKey(segment.interface, targetPlan);
+      const before = state.targets.get(key);
+      const target =
+        before === undefined
+          ? createTarget(key, segment, targetPlan, targetCount, now)
+          : updateTarget(before, segment, targetPlan, now);
+      targets.set(key, target);
     }
   }
-  return stations;
+  return targets;
 }
 
-function fresh(key: string, segment: SegmentPlan, plan: StationPlan, stations: number, now: number): Station {
+function createTarget(key: string, segment: SegmentPlan, plan: TargetPlan, targetCount: number, now: number): Target {
   // Three watchers of one station must not ask in step; the own address makes their phases differ.
   const phase = rendezvousWeight(key, `${segment.address4} ${segment.linkLocal}`) / 2 ** 32;
-  const station: StationDraft = {
+  const target: MutableTarget = {
     key,
     plan,
     segment: { interface: segment.interface, address4: segment.address4, linkLocal: segment.linkLocal },
-    targets: [],
+    vips: [],
     mac: plan.mac,
-    heardMs: undefined,
-    isSpeakerKnown: false,
+    lastReplyMs: undefined,
+    hasSpeakerReplied: false,
     hasKernelReplied: false,
-    unheard: { count: 0, sinceMs: now },
-    next: 0,
+    lossStreak: { count: 0, sinceMs: now },
+    nextVipIndex: 0,
     dueAt: Number.POSITIVE_INFINITY,
-    acquaintAt: now + phase * Math.max(STEADY_MS, stations * FIRST_GAP_MS),
+    keepaliveAt: now + phase * Math.max(STEADY_INTERVAL_MS, targetCount * FIRST_PROBE_SPACING_MS),
     pending: [],
     burst: undefined,
-    burstMs: Number.NEGATIVE_INFINITY,
-    backMs: Number.NEGATIVE_INFINITY,
-    judged: undefined,
-    told: undefined,
-    rtt: { sinceMs: now, worstMs: 0, formerMs: 0 },
+    lastBurstMs: Number.NEGATIVE_INFINITY,
+    lastRecoveryMs: Number.NEGATIVE_INFINITY,
+    verdict: undefined,
+    reported: undefined,
+    rtt: { sinceMs: now, worstMs: 0, previousWorstMs: 0 },
   };
-  station.targets = targetsOf(station);
-  return isFollowed(station) ? { ...station, dueAt: now + phase * STEADY_MS } : station;
+  target.vips = probeableVips(target);
+  return isProbedContinuously(target) ? { ...target, dueAt: now + phase * STEADY_INTERVAL_MS } : target;
 }
 
-function renew(before: Station, segment: SegmentPlan, plan: StationPlan, now: number): Station {
-  const planned: StationDraft = {
+function updateTarget(before: Target, segment: SegmentPlan, plan: TargetPlan, now: number): Target {
+  const planned: MutableTarget = {
     ...before,
     plan,
     segment: { interface: segment.interface, address4: segment.address4, linkLocal: segment.linkLocal },
   };
   planned.hasKernelReplied &&= nodeAddress(planned) === nodeAddress(before);
-  const targets = targetsOf(planned);
-  const station: Station = {
+  const vips = probeableVips(planned);
+  const target: Target = {
     ...planned,
-    targets,
-    next: targets.length === 0 ? 0 : before.next % targets.length,
-    burst: before.burst !== undefined && targets.includes(before.burst.suspect) ? before.burst : undefined,
-    judged: stillJudged(before.judged, targets, plan),
-    acquaintAt: plan.doubted && !before.plan.doubted ? now : before.acquaintAt,
+    vips,
+    nextVipIndex: vips.length === 0 ? 0 : before.nextVipIndex % vips.length,
+    burst: before.burst !== undefined && vips.includes(before.burst.suspect) ? before.burst : undefined,
+    verdict: remainingVerdict(before.verdict, vips, plan),
+    keepaliveAt: plan.reportedUsGone && !before.plan.reportedUsGone ? now : before.keepaliveAt,
   };
-  if (!isFollowed(station)) {
+  if (!isProbedContinuously(target)) {
     // A verdict that is told once is forgotten by time; nothing else is under way.
-    return station.judged === undefined ? { ...station, dueAt: Number.POSITIVE_INFINITY } : station;
+    return target.verdict === undefined ? { ...target, dueAt: Number.POSITIVE_INFINITY } : target;
   }
-  return station.dueAt > now + STEADY_MS ? { ...station, dueAt: now } : station;
+  return target.dueAt > now + STEADY_INTERVAL_MS ? { ...target, dueAt: now } : target;
 }
 
 /**
@@ -190,85 +205,85 @@ function renew(before: Station, segment: SegmentPlan, plan: StationPlan, now: nu
  * given to it again just now, which no plan has until it is announced. And a speaker that was silent may be back without a word: what it holds by
  * now has not been asked for.
  */
-function stillJudged(
-  judged: Judged | undefined,
-  targets: readonly string[],
-  { watched }: StationPlan,
-): Judged | undefined {
-  if (judged === undefined || judged.kind === "gone") return judged;
-  if (judged.kind === "silent") {
+function remainingVerdict(
+  verdict: ActiveVerdict | undefined,
+  vips: readonly string[],
+  { watched }: TargetPlan,
+): ActiveVerdict | undefined {
+  if (verdict === undefined || verdict.kind === "gone") return verdict;
+  if (verdict.kind === "silent") {
     // It is told no more, and forgotten with the next tick; an answer that is under way still ends it.
-    if (targets.length === 0) return judged;
+    if (vips.length === 0) return verdict;
     // Whoever only looked for itself would not miss anything by itself: it asks once more before its time.
-    if (watched && targets.some((address) => !judged.addresses.includes(address))) return undefined;
+    if (watched && vips.some((address) => !verdict.addresses.includes(address))) return undefined;
   }
-  const addresses = judged.addresses.filter((address) => targets.includes(address));
-  return addresses.length === 0 ? undefined : { ...judged, addresses };
+  const addresses = verdict.addresses.filter((address) => vips.includes(address));
+  return addresses.length === 0 ? undefined : { ...verdict, addresses };
 }
 
-function edit(turn: Turn, station: Station, change: (watch: Watch) => void): void {
-  const { stations, effects, now, isLate } = turn;
-  const s: StationDraft = { ...station };
-  const toAsk: string[] = [];
-  change({ s, now, isLate, effects, stations, toAsk });
-  put(turn, s);
-  noteHearing(turn, station, s);
-  for (const key of toAsk) askForNode(turn, key);
+function modifyTarget(step: StepContext, target: Target, change: (context: TargetContext) => void): void {
+  const { targets, effects, now, isLate } = step;
+  const updated: MutableTarget = { ...target };
+  const nodesToProbe: string[] = [];
+  change({ target: updated, now, isLate, effects, targets, nodesToProbe });
+  storeTarget(step, updated);
+  updateConnectivity(step, target, updated);
+  for (const key of nodesToProbe) probeNodeAddress(step, key);
 }
 
-function noteHearing(turn: Turn, before: Station, after: Station): void {
-  const former = turn.hearing;
-  const name = after.segment.interface;
-  const lost = after.unheard.count - before.unheard.count;
-  if (after.heardMs !== before.heardMs) turn.hearing = answeredOn(former, before);
-  else if (lost > 0) turn.hearing = missedOn(former, after, lost, turn.stations, turn.now);
-  turn.effects.push(...news(former, turn.hearing, name, turn.stations, turn.now));
+function updateConnectivity(step: StepContext, before: Target, after: Target): void {
+  const previous = step.connectivity;
+  const interfaceName = after.segment.interface;
+  const lost = after.lossStreak.count - before.lossStreak.count;
+  if (after.lastReplyMs !== before.lastReplyMs) step.connectivity = recordReply(previous, before);
+  else if (lost > 0) step.connectivity = recordLosses(previous, after, lost, step.targets, step.now);
+  step.effects.push(...connectivityEffects(previous, step.connectivity, interfaceName, step.targets, step.now));
 }
 
-function askForNode(turn: Turn, key: string): void {
-  const station = turn.stations.get(key);
-  if (station === undefined) return;
-  const own = nodeAddress(station);
-  if (own === "") return;
-  const s: StationDraft = { ...station };
-  turn.effects.push({ type: "ask", probe: ask(s, "node", own, s.mac === "", turn.now) });
-  put(turn, s);
+function probeNodeAddress(step: StepContext, key: string): void {
+  const target = step.targets.get(key);
+  if (target === undefined) return;
+  const nodeIp = nodeAddress(target);
+  if (nodeIp === "") return;
+  const updated: MutableTarget = { ...target };
+  step.effects.push({ type: "send-probe", probe: startProbe(updated, "node", nodeIp, updated.mac === "", step.now) });
+  storeTarget(step, updated);
 }
 
 /** An answer counts with the MAC of the station that was asked (E12); whoever answers for the gateway is the gateway. */
-function onLivenessAnswer(turn: Turn, answer: LivenessAnswer): void {
-  let [isPeer, isMissed] = [false, false];
-  for (const station of turn.stations.values()) {
-    if (station.segment.interface !== answer.interface) continue;
-    const isGateway = station.plan.node === "" && nodeAddress(station) === answer.address;
-    if (!isFrom(station, answer.mac) && !isGateway) {
-      const isInDoubt = station.burst !== undefined || station.judged !== undefined;
-      isMissed ||= isInDoubt && station.targets.includes(answer.address);
+function onLivenessReply(step: StepContext, reply: LivenessReply): void {
+  let [isFromPeer, isForSuspectTarget] = [false, false];
+  for (const target of step.targets.values()) {
+    if (target.segment.interface !== reply.interface) continue;
+    const isGateway = target.plan.node === "" && nodeAddress(target) === reply.address;
+    if (!isFromTarget(target, reply.mac) && !isGateway) {
+      const isSuspect = target.burst !== undefined || target.verdict !== undefined;
+      isForSuspectTarget ||= isSuspect && target.vips.includes(reply.address);
       continue;
     }
-    isPeer ||= station.plan.node !== "";
-    edit(turn, station, (watch) => {
-      if (isGateway) watch.s.mac = answer.mac;
-      onAnswer(watch, answer.address);
+    isFromPeer ||= target.plan.node !== "";
+    modifyTarget(step, target, (context) => {
+      if (isGateway) context.target.mac = reply.mac;
+      onReply(context, reply.address);
     });
   }
   // What goes to everybody another node has answered: it has taken the address from the one that is missed here.
-  if (isPeer && isMissed) turn.effects.push({ type: "heard", how: "instead", ...answer });
+  if (isFromPeer && isForSuspectTarget) step.effects.push({ type: "heard", how: "instead", ...reply });
 }
 
 /**
  * Somebody else misses the holder of this address: every candidate looks for itself, once a second at most (E6). On a segment of hundreds of nodes that
  * loses a fifth of all frames everywhere the alarms grow with the nodes.
  */
-function onAlarm(turn: Turn, alarm: Alarm): void {
-  const { stations, now } = turn;
-  const here = [...stations.values()].filter((one) => one.segment.interface === alarm.interface);
-  if (!here.some((one) => isFrom(one, alarm.mac) && one.plan.node !== "")) return;
-  for (const station of here) {
-    if (isFrom(station, alarm.mac) || !station.targets.includes(alarm.address)) continue;
-    const isBusy = station.burst !== undefined || station.judged !== undefined;
-    if (isBusy || !canBeJudged(station) || now < station.burstMs + REPEAT_MS) continue;
-    edit(turn, station, (watch) => startBurst(watch, alarm.address, true));
+function onAlarm(step: StepContext, alarm: Alarm): void {
+  const { targets, now } = step;
+  const onSegment = [...targets.values()].filter((target) => target.segment.interface === alarm.interface);
+  if (!onSegment.some((target) => isFromTarget(target, alarm.mac) && target.plan.node !== "")) return;
+  for (const target of onSegment) {
+    if (isFromTarget(target, alarm.mac) || !target.vips.includes(alarm.address)) continue;
+    const isBusy = target.burst !== undefined || target.verdict !== undefined;
+    if (isBusy || !canBeDeclaredFailed(target) || now < target.lastBurstMs + REPEAT_INTERVAL_MS) continue;
+    modifyTarget(step, target, (context) => startBurst(context, alarm.address, true));
   }
 }
 
@@ -276,50 +291,58 @@ function onAlarm(turn: Turn, alarm: Alarm): void {
  * The stall may have delayed the probed node too, so a burst's probes get that much longer. They are not discarded: a
  * busy node would never count enough losses. Outside a burst a loss only starts one, and needs no such care.
  */
-function extendDeadlines(turn: Turn, stallMs: number): void {
-  for (const station of turn.stations.values()) {
-    const s: StationDraft = { ...station };
-    if (s.burst !== undefined)
-      s.pending = s.pending.map((one) => (one.isLost ? one : { ...one, sentMs: one.sentMs + stallMs }));
-    if (s.judged !== undefined && stallMs > STEADY_MS) s.judged = { ...s.judged, isOld: true };
-    put(turn, s);
+function extendDeadlines(step: StepContext, stallMs: number): void {
+  for (const target of step.targets.values()) {
+    const updated: MutableTarget = { ...target };
+    if (updated.burst !== undefined)
+      updated.pending = updated.pending.map((probe) =>
+        probe.isLost ? probe : { ...probe, sentMs: probe.sentMs + stallMs },
+      );
+    if (updated.verdict !== undefined && stallMs > STEADY_INTERVAL_MS)
+      updated.verdict = { ...updated.verdict, isStale: true };
+    storeTarget(step, updated);
   }
 }
 
-function voidAll(turn: Turn): void {
-  const { now } = turn;
-  for (const station of turn.stations.values()) {
-    const s: StationDraft = { ...station };
-    voidPending(s);
-    if (s.burst !== undefined)
-      s.burst = { ...s.burst, nodeSent: s.burst.nodeLost, dueAt: Math.max(s.burst.dueAt, now) };
-    if (s.judged !== undefined) s.judged = { ...s.judged, isOld: true };
-    put(turn, s);
+function discardAllPendingProbes(step: StepContext): void {
+  const { now } = step;
+  for (const target of step.targets.values()) {
+    const updated: MutableTarget = { ...target };
+    discardPendingProbes(updated);
+    if (updated.burst !== undefined)
+      updated.burst = { ...updated.burst, nodeSent: updated.burst.nodeLost, dueAt: Math.max(updated.burst.dueAt, now) };
+    if (updated.verdict !== undefined) updated.verdict = { ...updated.verdict, isStale: true };
+    storeTarget(step, updated);
   }
 }
 
-function tickAll(turn: Turn): void {
-  const { stations, now } = turn;
-  for (const key of stations.keys()) {
+function tickAll(step: StepContext): void {
+  const { targets, now } = step;
+  for (const key of targets.keys()) {
     // It may have been asked as a witness of one before it.
-    const station = turn.stations.get(key);
-    if (station === undefined || wakeAt(station) > now) continue;
-    edit(turn, station, (watch) => {
-      if (now >= watch.s.acquaintAt) acquaint(watch, stations.size);
-      tick(watch);
+    const target = step.targets.get(key);
+    if (target === undefined || targetWakeAt(target) > now) continue;
+    modifyTarget(step, target, (context) => {
+      if (now >= context.target.keepaliveAt) sendKeepalive(context, targets.size);
+      tickTarget(context);
     });
   }
 }
 
 /** Asks for its own address now and then, so that it has been heard before it is to be judged, or to bear witness. */
-function acquaint(watch: Watch, stations: number): void {
-  const { s, now, toAsk } = watch;
-  const wantsSpeaker = s.heardMs !== undefined && !s.isSpeakerKnown && s.targets.length > 0;
-  const isKnown = s.heardMs !== undefined && s.unheard.count === 0 && !wantsSpeaker;
-  s.acquaintAt = now + acquaintMs(isKnown ? ACQUAINT_MS : REPEAT_MS, stations);
+function sendKeepalive(context: TargetContext, targetCount: number): void {
+  const { target, now, nodesToProbe } = context;
+  const needsSpeakerReply = target.lastReplyMs !== undefined && !target.hasSpeakerReplied && target.vips.length > 0;
+  const isKnown = target.lastReplyMs !== undefined && target.lossStreak.count === 0 && !needsSpeakerReply;
+  target.keepaliveAt = now + keepaliveDelayMs(isKnown ? KEEPALIVE_INTERVAL_MS : REPEAT_INTERVAL_MS, targetCount);
   // A gateway that moved to another MAC is looked for anew.
-  if (s.plan.node === "" && s.heardMs !== undefined && now - s.heardMs > 3 * ACQUAINT_MS) s.mac = "";
-  const address = wantsSpeaker ? rotate(s, () => false) : undefined;
-  if (address === undefined) toAsk.push(s.key);
-  else watch.effects.push({ type: "ask", probe: ask(s, "target", address, false, now) });
+  if (
+    target.plan.node === "" &&
+    target.lastReplyMs !== undefined &&
+    now - target.lastReplyMs > 3 * KEEPALIVE_INTERVAL_MS
+  )
+    target.mac = "";
+  const address = needsSpeakerReply ? nextVip(target, () => false) : undefined;
+  if (address === undefined) nodesToProbe.push(target.key);
+  else context.effects.push({ type: "send-probe", probe: startProbe(target, "vip", address, false, now) });
 }

@@ -16,10 +16,10 @@ export interface SegmentPlan {
   readonly address4: string;
   readonly linkLocal: string;
   /** Every other station of the segment that is known: speakers, then the gateway. BOUNDED by the nodes of the cluster. */
-  readonly stations: readonly StationPlan[];
+  readonly targets: readonly TargetPlan[];
 }
 
-export interface StationPlan {
+export interface TargetPlan {
   /** Name of the node; "" for the gateway. */
   readonly node: string;
   /** Lower case with colons; "" for the gateway, whose MAC is learned from its answer. */
@@ -32,17 +32,17 @@ export interface StationPlan {
   /** `address4` is on another interface of the node, so its kernel may never reply for it here. */
   readonly isBorrowed?: boolean;
   /** Addresses of Services that it answers for; sorted. */
-  readonly targets: readonly string[];
+  readonly vips: readonly string[];
   /** This node is one of the three that watch it all the time; the others wait for an alarm. */
   readonly watched: boolean;
   /** Its word counts when the sides of a split are weighed: a gateway, or a node whose Lease is fresh (E16). */
-  readonly counts: boolean;
+  readonly countsForQuorum: boolean;
   /** It has found this node gone: it is asked at once, and its answer is told (neighbours/broken-paths.ts). */
-  readonly doubted: boolean;
+  readonly reportedUsGone: boolean;
 }
 
 /** Whether a question is about an address of a Service or about what the station's kernel answers for. */
-export type ProbeAbout = "target" | "node";
+export type ProbeKind = "vip" | "node";
 
 /** One question to send. For IPv4 an ARP request, for IPv6 a neighbour solicitation (election.md section 4, W2). */
 export interface LivenessProbe {
@@ -58,7 +58,7 @@ export interface LivenessProbe {
 }
 
 /** Somebody answered one of this node's questions: a reply to one, a solicited advertisement. */
-export interface LivenessAnswer {
+export interface LivenessReply {
   readonly interface: string;
   readonly address: string;
   readonly mac: string;
@@ -74,7 +74,7 @@ export interface Alarm {
 export type DetectorInput =
   | { readonly type: "plan"; readonly plan: WatchPlan }
   /** All that were read from the sockets in one turn of the loop, before `tick`. */
-  | { readonly type: "heard"; readonly answers: readonly LivenessAnswer[]; readonly alarms: readonly Alarm[] }
+  | { readonly type: "heard"; readonly replies: readonly LivenessReply[]; readonly alarms: readonly Alarm[] }
   /** The worker was fenced, or frames were dropped: what is under way proves nothing, and nobody is judged by it. */
   | { readonly type: "gap" }
   /** The time has come, and every frame that had arrived was read. */
@@ -107,12 +107,12 @@ export interface Verdict {
 }
 
 export type DetectorEffect =
-  | { readonly type: "ask"; readonly probe: LivenessProbe }
+  | { readonly type: "send-probe"; readonly probe: LivenessProbe }
   | { readonly type: "verdict"; readonly verdict: Verdict }
   /** A station answers again, after a verdict or after it was not heard for a while: it may have missed announcements. "": the router. */
   | { readonly type: "back"; readonly node: string; readonly interface: string }
   /** Another node than the one that is missed has answered for its address: it has taken it already. */
-  | ({ readonly type: "heard"; readonly how: "instead" } & LivenessAnswer)
+  | ({ readonly type: "heard"; readonly how: "instead" } & LivenessReply)
   /** Whether anybody is heard on the interface: told with the first answer, and when it is another; `quietMs`: for so long nobody has answered (E1). */
   | { readonly type: "hearing"; readonly interface: string; readonly hears: boolean; readonly quietMs: number }
   /** Another node has answered for the first time, or one that is doubted: both are on one segment (E3), and its path carries both ways. */

@@ -12,52 +12,67 @@
  * deleted is given up.
  */
 import { assertNever } from "../../lib/runtime/errors.ts";
-import type { ExclusionReason, YieldReason } from "../reasons.ts";
+import type { ExclusionReason, WithdrawalReason } from "../reasons.ts";
 import { TIMES } from "../times.ts";
-import { continueReading, needRead, release } from "./calls.ts";
-import { type Draft, due, fallSilent, isMine, isUnrecorded, silenceConfirmed } from "./draft.ts";
-import { continueHandOver, isSilencing } from "./hand-over.ts";
-import { settleContest, settleDefence } from "./heard.ts";
-import { beHolder } from "./roles/holder.ts";
-import { standInLine } from "./roles/in-line.ts";
-import { beNamed } from "./roles/named.ts";
-import { askForStranger, noteIdle } from "./unheld.ts";
-import { recordTaken } from "./unrecorded.ts";
+import { advancePendingRead, releaseAddress, requestRead } from "./calls.ts";
+import {
+  type ElectionContext,
+  isDueElseWake,
+  isRecordedHolder,
+  isTakeOverUnrecorded,
+  isWithdrawalConfirmed,
+  stopAnnouncing,
+} from "./draft.ts";
+import { continueHandOver, requiresImmediateWithdrawal } from "./hand-over.ts";
+import { reannounceAfterTakeOverRace, sendDefenceIfDue } from "./heard.ts";
+import { runHolderRole } from "./roles/holder.ts";
+import { runStandbyRole } from "./roles/in-line.ts";
+import { runNamedRole } from "./roles/named.ts";
+import { probeForForeignHost, trackIdleTime } from "./unheld.ts";
+import { recordTakeOver } from "./unrecorded.ts";
 
-type Role = "not-acting" | "handing-over" | "awaiting-write" | "giving-up" | "holder" | "named" | "taker" | "in-line";
+type Role =
+  | "not-acting"
+  | "handing-over"
+  | "awaiting-write"
+  | "deleting"
+  | "holder"
+  | "named"
+  | "unrecorded-holder"
+  | "standby";
 
-export function decide(d: Draft): void {
-  if (d.view.acting) {
-    expire(d);
-    mustFallSilent(d);
-    noteIdle(d);
-    askForStranger(d);
-    if (d.s.handOver === undefined) continueReading(d);
+export function decide(context: ElectionContext): void {
+  if (context.view.acting) {
+    processTimers(context);
+    withdrawIfRequired(context);
+    trackIdleTime(context);
+    probeForForeignHost(context);
+    if (context.state.handOver === undefined) advancePendingRead(context);
   }
-  const role = roleOf(d);
+  const role = currentRole(context);
   switch (role) {
     case "not-acting":
-      standDown(d);
+      deactivate(context);
       return;
     case "handing-over":
-      continueHandOver(d);
+      continueHandOver(context);
       return;
     case "awaiting-write":
       return;
-    case "giving-up":
-      giveUp(d);
+    case "deleting":
+      releaseDeletedAddress(context);
       return;
     case "holder":
-      beHolder(d);
+      runHolderRole(context);
       return;
     case "named":
-      beNamed(d);
+      runNamedRole(context);
       return;
-    case "taker":
-      recordTaken(d);
+    case "unrecorded-holder":
+      recordTakeOver(context);
       return;
-    case "in-line":
-      standInLine(d);
+    case "standby":
+      runStandbyRole(context);
       return;
     default:
       assertNever(role);
@@ -65,57 +80,66 @@ export function decide(d: Draft): void {
 }
 
 /** The first that holds. */
-function roleOf(d: Draft): Role {
-  const { s, view } = d;
+function currentRole(context: ElectionContext): Role {
+  const { state, view } = context;
   if (!view.acting) return "not-acting";
-  if (s.handOver !== undefined) return "handing-over";
-  if (s.task.kind === "write") return "awaiting-write";
-  if (s.deleting) return "giving-up";
-  if (isMine(d)) return s.serving === undefined ? "named" : "holder";
-  return s.unrecorded !== undefined && s.serving !== undefined ? "taker" : "in-line";
+  if (state.handOver !== undefined) return "handing-over";
+  if (state.task.kind === "write") return "awaiting-write";
+  if (state.deleting) return "deleting";
+  if (isRecordedHolder(context)) return state.announcing === undefined ? "named" : "holder";
+  return state.unrecorded !== undefined && state.announcing !== undefined ? "unrecorded-holder" : "standby";
 }
 
 /** Another instance acts for this node, or none yet: nothing is answered, and nothing is believed afterwards without a read. */
-function standDown(d: Draft): void {
-  const { s } = d;
-  if (s.serving !== undefined) fallSilent(d, "lease-lost");
-  if (isMine(d) && s.record?.instance === d.view.instance) needRead(d, "was-silent");
-  if (s.task.kind !== "write") s.task = { kind: "none" };
+function deactivate(context: ElectionContext): void {
+  const { state } = context;
+  if (state.announcing !== undefined) stopAnnouncing(context, "lease-lost");
+  if (isRecordedHolder(context) && state.record?.instance === context.view.instance)
+    requestRead(context, "after-withdrawal");
+  if (state.task.kind !== "write") state.task = { kind: "none" };
 }
 
-function expire(d: Draft): void {
-  const { s } = d;
+function processTimers(context: ElectionContext): void {
+  const { state } = context;
   // Whoever was passed over counts again when its time is over, also where nothing else happens: it may be the preferred one.
-  if (s.skipped.length > 0) s.skipped = s.skipped.filter((one) => !due(d, one.untilMs));
-  if (s.task.kind === "probe" && due(d, s.task.sinceMs + TIMES.probeLimitMs)) s.task = { kind: "none" };
-  if (s.foreign !== undefined && s.serving !== undefined && due(d, s.foreign.sinceMs + TIMES.conflictHoldMs))
-    s.foreign = undefined;
-  settleDefence(d);
-  settleContest(d);
+  if (state.skippedNodes.length > 0)
+    state.skippedNodes = state.skippedNodes.filter((skipped) => !isDueElseWake(context, skipped.untilMs));
+  if (state.task.kind === "probe" && isDueElseWake(context, state.task.sinceMs + TIMES.probeTimeoutMs))
+    state.task = { kind: "none" };
+  if (
+    state.foreignHost !== undefined &&
+    state.announcing !== undefined &&
+    isDueElseWake(context, state.foreignHost.sinceMs + TIMES.conflictExpiryMs)
+  )
+    state.foreignHost = undefined;
+  sendDefenceIfDue(context);
+  reannounceAfterTakeOverRace(context);
 }
 
 /** What ends answering at once, whoever else could do it. */
-function mustFallSilent(d: Draft): void {
-  const { s, place } = d;
-  if (s.serving === undefined) return;
-  const { interface: name, mac } = s.serving;
-  if (!isMine(d) && s.handOver === undefined && !isUnrecorded(d))
-    fallSilent(d, s.record?.node === "" ? "released" : "record-names-other");
-  else if (s.deleting) fallSilent(d, "deleted");
-  else if (!place.standing.usable.some((one) => one.interface === name && one.mac === mac)) {
-    fallSilent(d, "interface-unusable");
-    needRead(d, "was-silent");
-  } else if (isSilencing(place.standing.rule)) fallSilent(d, silencedBy(place.standing.rule));
+function withdrawIfRequired(context: ElectionContext): void {
+  const { state, placement } = context;
+  if (state.announcing === undefined) return;
+  const { interface: name, mac } = state.announcing;
+  if (!isRecordedHolder(context) && state.handOver === undefined && !isTakeOverUnrecorded(context))
+    stopAnnouncing(context, state.record?.node === "" ? "released" : "record-names-other");
+  else if (state.deleting) stopAnnouncing(context, "deleted");
+  else if (!placement.eligibility.usable.some((usable) => usable.interface === name && usable.mac === mac)) {
+    stopAnnouncing(context, "interface-unusable");
+    requestRead(context, "after-withdrawal");
+  } else if (requiresImmediateWithdrawal(placement.eligibility.exclusion))
+    stopAnnouncing(context, withdrawalReasonFor(placement.eligibility.exclusion));
 }
 
-function silencedBy(rule: ExclusionReason | undefined): YieldReason {
-  return rule === "no-service" ? "not-candidate" : "no-endpoint";
+function withdrawalReasonFor(exclusion: ExclusionReason | undefined): WithdrawalReason {
+  return exclusion === "no-service" ? "not-candidate" : "no-endpoint";
 }
 
 /** The object is being deleted: silence first, then the record that says so; the controller then frees the address (A1). */
-function giveUp(d: Draft): void {
-  const { s } = d;
-  if (s.task.kind !== "none") s.task = { kind: "none" };
-  if (s.record?.node !== d.view.node || s.reading !== undefined || !silenceConfirmed(d)) return;
-  release(d, "holder-released");
+function releaseDeletedAddress(context: ElectionContext): void {
+  const { state } = context;
+  if (state.task.kind !== "none") state.task = { kind: "none" };
+  if (state.record?.node !== context.view.node || state.pendingRead !== undefined || !isWithdrawalConfirmed(context))
+    return;
+  releaseAddress(context, "holder-released");
 }

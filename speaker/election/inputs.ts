@@ -1,18 +1,18 @@
 /** What the election of one address is told, what it sees of the node around it, and what it wants done. */
-import type { ConditionClaim } from "../../lib/model/conditions.ts";
+import type { DesiredCondition } from "../../lib/model/conditions.ts";
 import type { Condition } from "../../lib/model/meta.ts";
 import type { Holder, VirtualIP } from "../../lib/model/virtual-ip.ts";
 import type { ProbeRequest } from "../frames/prober.ts";
-import type { Hearings } from "../neighbours/hearing.ts";
-import type { Neighbours } from "../neighbours/neighbours.ts";
+import type { Connectivity } from "../neighbours/hearing.ts";
+import type { Peers } from "../neighbours/neighbours.ts";
 import type { Verdicts } from "../neighbours/verdicts.ts";
-import type { MoveReason, YieldReason } from "../reasons.ts";
+import type { MoveReason, WithdrawalReason } from "../reasons.ts";
 
 export type Input =
-  | { readonly type: "seen"; readonly vip: VirtualIP }
+  | { readonly type: "watch-event"; readonly vip: VirtualIP }
   | { readonly type: "read"; readonly id: number; readonly result: ReadResult }
   | { readonly type: "written"; readonly epoch: number; readonly result: WriteResult }
-  | { readonly type: "probed"; readonly id: number; readonly answers: readonly string[]; readonly sent: boolean }
+  | { readonly type: "probed"; readonly id: number; readonly replies: readonly string[]; readonly sent: boolean }
   | { readonly type: "heard"; readonly mac: string; readonly how: "announcement" | "answer" | "probe" | "instead" }
   /** After a gap the worker dropped the address because this MAC announced it meanwhile. */
   | { readonly type: "lost"; readonly mac: string }
@@ -48,7 +48,7 @@ export type Effect =
       /** For the first record alone, where there is no epoch to test. */
       readonly resourceVersion: string;
       /** The object has no status to add to. */
-      readonly bareStatus: boolean;
+      readonly hasNoStatus: boolean;
       readonly holder: HolderIntent;
     }
   | { readonly type: "read"; readonly name: string; readonly id: number }
@@ -65,11 +65,11 @@ export type Effect =
       readonly type: "condition";
       readonly name: string;
       readonly uid: string;
-      readonly claim: ConditionClaim;
+      readonly claim: DesiredCondition;
       readonly conditions: readonly Condition[];
     }
   /** This node runs, and a peer that found it gone, behind this interface of it, has taken what it held. */
-  | { readonly type: "missed"; readonly by: string; readonly interface: string }
+  | { readonly type: "declared-unreachable"; readonly by: string; readonly interface: string }
   /** This node became the one that answers; once per epoch. */
   | {
       readonly type: "moved";
@@ -78,9 +78,9 @@ export type Effect =
       readonly epoch: number;
       readonly interface: string;
     }
-  | { readonly type: "yielded"; readonly name: string; readonly reason: YieldReason; readonly epoch: number };
+  | { readonly type: "yielded"; readonly name: string; readonly reason: WithdrawalReason; readonly epoch: number };
 
-export interface View {
+export interface SpeakerView {
   readonly node: string;
   readonly instance: string;
   /** The node's Lease names this instance: only then may it act for the node. */
@@ -93,22 +93,22 @@ export interface View {
   /** When this process last found that it had been stopped: what the watch shows right after is a backlog, not the present. */
   readonly stalledMs: number;
   /** This process was told to end, whichever way: it takes nothing, and whoever announces what it answers for takes it over. */
-  readonly ending: boolean;
+  readonly shutdownRequested: boolean;
   /** It is on its way out: it hands over and takes nothing. */
-  readonly stopping: boolean;
+  readonly handingOverAll: boolean;
   /** When the node's Lease was written to say that it leaves; -Infinity as long as it does not. */
-  readonly markedMs: number;
-  readonly neighbours: Neighbours;
+  readonly leavingPublishedMs: number;
+  readonly peers: Peers;
   /** The segments that the interfaces of this node stand on, as its Lease names them. */
   readonly segments: Readonly<Record<string, string>>;
-  readonly hearing: Hearings;
+  readonly connectivity: Connectivity;
   /** Which node a MAC belongs to, out of all Leases of the last hour. A MAC that is not here is foreign. */
   readonly macOwners: ReadonlyMap<string, string>;
   readonly verdicts: Verdicts;
   /** By successor: addresses that are on their way to it, as they stand at the turn of each address. BOUNDED by the nodes of the cluster. */
-  readonly onTheWay: ReadonlyMap<string, number>;
+  readonly handOversInFlight: ReadonlyMap<string, number>;
   /** Addresses that this node answers on the evidence of the wire, without a record. */
-  readonly unrecorded: number;
+  readonly unrecordedCount: number;
   /** The generation that the next table will have, and the last one the worker confirmed. */
   readonly nextGeneration: number;
   readonly appliedGeneration: number;

@@ -3,66 +3,74 @@ import type { Candidate } from "../candidates/order.ts";
 import { FRAMES_PER_SECOND } from "../frames/announcer.ts";
 import { pathKey } from "../neighbours/path.ts";
 import { TIMES } from "../times.ts";
-import { type Draft, wake } from "./draft.ts";
+import { type ElectionContext, scheduleWake } from "./draft.ts";
 import type { AddressState } from "./state.ts";
 
 /** Who comes next: the best candidate that is another node and was not skipped. */
-export function successor(d: Draft): Candidate | undefined {
-  return successors(d)[0];
+export function bestSuccessor(context: ElectionContext): Candidate | undefined {
+  return availableSuccessors(context)[0];
 }
 
 /** Every other candidate that is not passed over, best first. */
-export function successors(d: Draft): readonly Candidate[] {
-  const skipped = d.s.skipped.filter((one) => one.untilMs > d.now).map((one) => one.node);
-  return livingOthers(d, d.view.node).filter((one) => !skipped.includes(one.node));
+export function availableSuccessors(context: ElectionContext): readonly Candidate[] {
+  const skipped = context.state.skippedNodes
+    .filter((entry) => entry.untilMs > context.now)
+    .map((candidate) => candidate.node);
+  return responsiveCandidates(context, context.view.node).filter((candidate) => !skipped.includes(candidate.node));
 }
 
 /** The candidates without a node, and without those that the wire finds silent (E7). */
-export function livingOthers(d: Draft, without: string): readonly Candidate[] {
-  const { ordered, standing } = d.place;
+export function responsiveCandidates(context: ElectionContext, exceptNode: string): readonly Candidate[] {
+  const { ordered, eligibility } = context.placement;
   // A node that has to give the address up is no candidate any more, and still knows from where it answers, or would, who is dead there.
-  const on = ownCandidate(d)?.interface ?? d.s.serving?.interface ?? standing.usable[0]?.interface;
-  if (d.view.verdicts.size === 0 || on === undefined) return ordered.filter((one) => one.node !== without);
-  return ordered.filter((one) => {
-    const view = d.view.verdicts.get(pathKey(one.node, on));
-    const silent = view?.proven === true && view.kind !== "addresses";
-    return one.node !== without && !silent;
+  const interfaceName =
+    ownCandidate(context)?.interface ?? context.state.announcing?.interface ?? eligibility.usable[0]?.interface;
+  if (context.view.verdicts.size === 0 || interfaceName === undefined)
+    return ordered.filter((candidate) => candidate.node !== exceptNode);
+  return ordered.filter((candidate) => {
+    const verdict = context.view.verdicts.get(pathKey(candidate.node, interfaceName));
+    const isUnresponsive = verdict?.actionable === true && verdict.kind !== "addresses";
+    return candidate.node !== exceptNode && !isUnresponsive;
   });
 }
 
-export function ownCandidate(d: Draft): Candidate | undefined {
-  return d.place.ordered.find((one) => one.node === d.view.node);
+export function ownCandidate(context: ElectionContext): Candidate | undefined {
+  return context.placement.ordered.find((candidate) => candidate.node === context.view.node);
 }
 
 /**
  * This node hears nobody where it would answer, and another candidate does: whatever nobody has is for that one to take (E1). So hosts are answered within
  * 10 s, whenever the port broke, on a segment of up to some thirty stations and as long as the API server is there.
  */
-export function isIsolated(d: Draft): boolean {
-  return ownCandidate(d)?.isolated === true;
+export function isIsolated(context: ElectionContext): boolean {
+  return ownCandidate(context)?.isolated === true;
 }
 
 /** Place in the queue among the living candidates other than `without`; -1 for a node that is none. */
-export function rankOf(d: Draft, without: string): number {
-  return livingOthers(d, without).findIndex((one) => one.node === d.view.node);
+export function ownRankWithout(context: ElectionContext, exceptNode: string): number {
+  return responsiveCandidates(context, exceptNode).findIndex((candidate) => candidate.node === context.view.node);
 }
 
 /**
  * The same for an address that nobody has had yet: while anybody hears, whoever has heard nobody stands in no line (E1). All have just begun to
  * listen with the first address of all, and who hears somebody first must not come first: the others' Leases say so a moment later.
  */
-export function firstRankOf(d: Draft): number {
-  const all = livingOthers(d, "");
-  const sinceMs = d.view.hearing.get(ownCandidate(d)?.interface ?? "")?.sinceMs ?? Number.NEGATIVE_INFINITY;
-  const isOpen = d.now < sinceMs + TIMES.settleMs;
-  const hearing = all.filter((one) => one.hears === true || (isOpen && one.hears === undefined));
-  return (hearing.length > 0 ? hearing : all).findIndex((one) => one.node === d.view.node);
+export function ownRankForUnheldAddress(context: ElectionContext): number {
+  const all = responsiveCandidates(context, "");
+  const sinceMs =
+    context.view.connectivity.get(ownCandidate(context)?.interface ?? "")?.sinceMs ?? Number.NEGATIVE_INFINITY;
+  const isSettling = context.now < sinceMs + TIMES.startupSettleMs;
+  const connected = all.filter(
+    (candidate) => candidate.hasConnectivity === true || (isSettling && candidate.hasConnectivity === undefined),
+  );
+  return (connected.length > 0 ? connected : all).findIndex((candidate) => candidate.node === context.view.node);
 }
 
 /** Whether the node can announce one more in time; asks for a tick a little later if not. */
-export function fitsInLot(d: Draft, node: string): boolean {
-  if ((d.view.onTheWay.get(node) ?? 0) < (TIMES.lotMs * FRAMES_PER_SECOND) / 1_000) return true;
-  wake(d, d.now + TIMES.lotMs / 2);
+export function hasAnnounceBudget(context: ElectionContext, node: string): boolean {
+  if ((context.view.handOversInFlight.get(node) ?? 0) < (TIMES.announceBudgetMs * FRAMES_PER_SECOND) / 1_000)
+    return true;
+  scheduleWake(context, context.now + TIMES.announceBudgetMs / 2);
   return false;
 }
 
@@ -70,13 +78,13 @@ export function fitsInLot(d: Draft, node: string): boolean {
  * The node that the address is on its way to: the one that it is being handed to while this one still answers, or `own` while it announces
  * what another one hands over; undefined when it is not.
  */
-export function handedTo(
-  { serving, handOver, task, unrecorded, record }: AddressState,
-  own: string,
+export function handOverTarget(
+  { announcing, handOver, task, unrecorded, record }: AddressState,
+  ownNode: string,
   now: number,
 ): string | undefined {
-  if (serving === undefined) return undefined;
-  const from = unrecorded?.from ?? (record?.node === own ? record.from : "");
-  if (from !== "" && now < serving.sinceMs + TIMES.lotMs) return own;
-  return handOver?.to ?? (task.kind === "write" && task.act === "pass" ? task.to : undefined);
+  if (announcing === undefined) return undefined;
+  const from = unrecorded?.from ?? (record?.node === ownNode ? record.from : "");
+  if (from !== "" && now < announcing.sinceMs + TIMES.announceBudgetMs) return ownNode;
+  return handOver?.to ?? (task.kind === "write" && task.action === "hand-over" ? task.to : undefined);
 }

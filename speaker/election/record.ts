@@ -1,78 +1,82 @@
 /** What the record says, as this node has learned it: by events, by reads, by the outcome of its own writes (election.md section 1). */
-import { moveToOf, type VirtualIP } from "../../lib/model/virtual-ip.ts";
+import { requestedMoveTarget, type VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
 import { TIMES } from "../times.ts";
-import { noteMove } from "./by-choice.ts";
-import { backOff, needRead } from "./calls.ts";
-import { type Draft, fallSilent, isMine } from "./draft.ts";
+import { countVoluntaryMove } from "./by-choice.ts";
+import { backOffApiCalls, requestRead } from "./calls.ts";
+import { type ElectionContext, isRecordedHolder, stopAnnouncing } from "./draft.ts";
 import type { ReadResult, WriteResult } from "./inputs.ts";
 import type { AddressState } from "./state.ts";
-import { initialState } from "./state.ts";
+import { initialAddressState } from "./state.ts";
 
 /** An event of the watch. One that goes back behind a known epoch is not acted on: a read decides (F6). */
-export function onSeen(d: Draft, vip: VirtualIP, by: AddressState["recordBy"] = "watch"): void {
-  if (vip.meta.uid !== d.s.uid) {
-    replace(d, vip);
+export function onVirtualIPObserved(
+  context: ElectionContext,
+  vip: VirtualIP,
+  source: AddressState["recordSource"] = "watch",
+): void {
+  if (vip.meta.uid !== context.state.uid) {
+    resetForRecreatedObject(context, vip);
     return;
   }
-  if (epochOf(vip) < (d.s.record?.epoch ?? 0)) {
-    needRead(d, "lower-epoch");
+  if (epochOf(vip) < (context.state.record?.epoch ?? 0)) {
+    requestRead(context, "lower-epoch");
     return;
   }
-  accept(d, vip, by);
+  applyVirtualIP(context, vip, source);
 }
 
-export function onRead(d: Draft, id: number, result: ReadResult): void {
-  const { s } = d;
-  const reading = s.reading;
-  if (reading === undefined || reading.id !== id) return;
+export function onReadResult(context: ElectionContext, id: number, result: ReadResult): void {
+  const { state } = context;
+  const pendingRead = state.pendingRead;
+  if (pendingRead === undefined || pendingRead.id !== id) return;
   switch (result.kind) {
     case "failed":
-      backOff(d);
-      s.reading = { ...reading, id: 0, failed: true };
+      backOffApiCalls(context);
+      state.pendingRead = { ...pendingRead, id: 0, failed: true };
       // The API server was already unreachable when the peer probed, but this node did not know yet (onAsked).
-      if (reading.why === "peer-asks" && !reading.failed) reassert(d);
+      if (pendingRead.reason === "peer-probed" && !pendingRead.failed) announceAgain(context);
       return;
     case "gone":
-      s.reading = undefined;
-      forget(d);
+      state.pendingRead = undefined;
+      onObjectGone(context);
       return;
     case "found":
-      if (result.vip.meta.uid !== s.uid) {
-        replace(d, result.vip);
+      if (result.vip.meta.uid !== state.uid) {
+        resetForRecreatedObject(context, result.vip);
         return;
       }
-      if (epochOf(result.vip) < (s.record?.epoch ?? 0) && s.recordSeenMs >= reading.sinceMs) {
+      if (epochOf(result.vip) < (state.record?.epoch ?? 0) && state.recordSeenMs >= pendingRead.sinceMs) {
         // The higher epoch was learned after the question was asked, so the answer is merely older.
-        s.reading = { ...reading, id: 0, sinceMs: d.now };
+        state.pendingRead = { ...pendingRead, id: 0, sinceMs: context.now };
         return;
       }
-      s.reading = undefined;
-      accept(d, result.vip, "answer");
-      if (reading.why === "peer-heard") reassert(d);
+      state.pendingRead = undefined;
+      applyVirtualIP(context, result.vip, "answer");
+      if (pendingRead.reason === "peer-announced") announceAgain(context);
       return;
     default:
       assertNever(result);
   }
 }
 
-export function onWritten(d: Draft, epoch: number, result: WriteResult): void {
-  const { s } = d;
-  if (s.task.kind === "write" && s.task.epoch === epoch) s.task = { kind: "none" };
+export function onWriteResult(context: ElectionContext, epoch: number, result: WriteResult): void {
+  const { state } = context;
+  if (state.task.kind === "write" && state.task.epoch === epoch) state.task = { kind: "none" };
   switch (result.kind) {
     case "ok":
-      s.failures = 0;
-      s.retryAtMs = Math.min(s.retryAtMs, d.now);
+      state.failures = 0;
+      state.retryAtMs = Math.min(state.retryAtMs, context.now);
       // A late answer about the object that was there before this one: its record is nobody's any more (A1).
-      if (result.vip.meta.uid !== s.uid) return;
-      onSeen(d, result.vip, "answer");
-      if (s.handOver?.epoch === epoch) s.handOver = { ...s.handOver, named: true };
+      if (result.vip.meta.uid !== state.uid) return;
+      onVirtualIPObserved(context, result.vip, "answer");
+      if (state.handOver?.epoch === epoch) state.handOver = { ...state.handOver, writtenByThisNode: true };
       return;
     case "refused":
     case "unknown":
       // The intent is dropped; what to do now is decided from a fresh read (F4).
-      backOff(d);
-      needRead(d, "write-outcome");
+      backOffApiCalls(context);
+      requestRead(context, "write-outcome");
       return;
     default:
       assertNever(result);
@@ -80,65 +84,91 @@ export function onWritten(d: Draft, epoch: number, result: WriteResult): void {
 }
 
 /** Takes over what the object says, the record included, also a lower one that a read has confirmed. */
-function accept(d: Draft, vip: VirtualIP, by: AddressState["recordBy"]): void {
-  const { s } = d;
-  const before = s.record;
-  s.resourceVersion = vip.meta.resourceVersion;
-  s.deleting = vip.meta.deletionTimestamp !== undefined;
-  s.conditions = vip.conditions;
-  s.record = vip.holder;
-  s.moveTo = moveToOf(vip);
-  s.topEpoch = Math.max(s.topEpoch, epochOf(vip));
-  if (by === "answer") s.recordBy = by;
-  if (before?.epoch === vip.holder?.epoch) return;
-  s.recordBy = by;
-  s.recordSeenMs = d.now;
+function applyVirtualIP(context: ElectionContext, vip: VirtualIP, source: AddressState["recordSource"]): void {
+  const { state } = context;
+  const previous = state.record;
+  state.resourceVersion = vip.meta.resourceVersion;
+  state.deleting = vip.meta.deletionTimestamp !== undefined;
+  state.conditions = vip.conditions;
+  state.record = vip.holder;
+  state.moveTo = requestedMoveTarget(vip);
+  state.highestEpoch = Math.max(state.highestEpoch, epochOf(vip));
+  if (source === "answer") state.recordSource = source;
+  if (previous?.epoch === vip.holder?.epoch) return;
+  state.recordSource = source;
+  state.recordSeenMs = context.now;
   // Refusals of the past were about the past: an address that nobody answers must not wait for them (E13).
-  s.failures = 0;
-  s.handOver = undefined;
+  state.failures = 0;
+  state.handOver = undefined;
   // Recorded only after its announcements ended: another node may have drawn clients meanwhile, unheard by this one.
-  if (s.unrecorded !== undefined && d.now >= s.unrecorded.sinceMs + TIMES.announcedMs) reassert(d);
-  s.unrecorded = undefined;
-  s.better = [];
-  s.fault = undefined;
-  noteMove(d);
-  noteMissed(d, before);
+  if (state.unrecorded !== undefined && context.now >= state.unrecorded.sinceMs + TIMES.trustAnnouncementMs)
+    announceAgain(context);
+  state.unrecorded = undefined;
+  state.preferredCandidates = [];
+  state.fault = undefined;
+  countVoluntaryMove(context);
+  reportIfDeclaredUnreachable(context, previous);
   // The record has come to the epoch of the write under way, by us or by another: its answer would tell nothing new.
-  if (s.task.kind === "write" && epochOf(vip) >= s.task.epoch) s.task = { kind: "none" };
-  if (s.serving === undefined || isMine(d) || vip.holder?.from !== d.view.node || vip.holder.node === "") return;
-  s.handOver = { to: vip.holder.node, epoch: vip.holder.epoch, untilMs: d.now + TIMES.handOverMs, named: false };
-  if (s.heardEarly === vip.holder.node) fallSilent(d, "successor-heard");
+  if (state.task.kind === "write" && epochOf(vip) >= state.task.epoch) state.task = { kind: "none" };
+  if (
+    state.announcing === undefined ||
+    isRecordedHolder(context) ||
+    vip.holder?.from !== context.view.node ||
+    vip.holder.node === ""
+  )
+    return;
+  state.handOver = {
+    to: vip.holder.node,
+    epoch: vip.holder.epoch,
+    untilMs: context.now + TIMES.handOverTimeoutMs,
+    writtenByThisNode: false,
+  };
+  if (state.seenDuringWrite === vip.holder.node) stopAnnouncing(context, "successor-heard");
 }
 
 /** A peer has found this node gone, and it runs. Whoever was stopped was gone indeed. */
-function noteMissed(d: Draft, before: AddressState["record"]): void {
-  const { record } = d.s;
-  if (before === undefined || record === undefined || !d.view.acting || d.now < d.view.stalledMs + TIMES.backlogMs)
+function reportIfDeclaredUnreachable(context: ElectionContext, previous: AddressState["record"]): void {
+  const { record } = context.state;
+  if (
+    previous === undefined ||
+    record === undefined ||
+    !context.view.acting ||
+    context.now < context.view.stalledMs + TIMES.stallBacklogMs
+  )
     return;
-  const isOwn = before.node === d.view.node && (before.instance === d.view.instance || d.view.adopted);
-  if (!isOwn || record.node === d.view.node || record.reason !== "holder-unreachable") return;
-  d.effects.push({ type: "missed", by: record.node, interface: before.interface });
+  const isOwn =
+    previous.node === context.view.node && (previous.instance === context.view.instance || context.view.adopted);
+  if (!isOwn || record.node === context.view.node || record.reason !== "holder-unreachable") return;
+  context.effects.push({ type: "declared-unreachable", by: record.node, interface: previous.interface });
 }
 
 /** The same address for somebody else: nothing known of the former object holds, and nothing is answered (A1). */
-function replace(d: Draft, vip: VirtualIP): void {
-  fallSilent(d, "uid-changed");
-  const { silentGeneration } = d.s;
-  Object.assign(d.s, initialState(vip, d.now), { silentGeneration, serial: d.s.serial });
+function resetForRecreatedObject(context: ElectionContext, vip: VirtualIP): void {
+  stopAnnouncing(context, "uid-changed");
+  const { withdrawnGeneration } = context.state;
+  Object.assign(context.state, initialAddressState(vip, context.now), {
+    withdrawnGeneration,
+    lastRequestId: context.state.lastRequestId,
+  });
 }
 
 /** The object is gone; the watch will say so too and end this machine. */
-function forget(d: Draft): void {
-  fallSilent(d, "deleted");
-  d.s.record = undefined;
-  d.s.deleting = true;
+function onObjectGone(context: ElectionContext): void {
+  stopAnnouncing(context, "deleted");
+  context.state.record = undefined;
+  context.state.deleting = true;
 }
 
 /** The record confirmed this node against a peer that announced: say it once again (rule Y). */
-function reassert(d: Draft): void {
-  const { s } = d;
-  if (s.serving === undefined || !isMine(d) || s.record === undefined) return;
-  d.effects.push({ type: "announce", address: s.address, interface: s.serving.interface, reason: "taken-back" });
+function announceAgain(context: ElectionContext): void {
+  const { state } = context;
+  if (state.announcing === undefined || !isRecordedHolder(context) || state.record === undefined) return;
+  context.effects.push({
+    type: "announce",
+    address: state.address,
+    interface: state.announcing.interface,
+    reason: "taken-back",
+  });
 }
 
 function epochOf(vip: VirtualIP): number {

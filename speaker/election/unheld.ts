@@ -4,55 +4,79 @@
  */
 import { lacksEndpoint } from "../reasons.ts";
 import { TIMES } from "../times.ts";
-import { type Draft, due } from "./draft.ts";
+import { type ElectionContext, isDueElseWake } from "./draft.ts";
 import type { Input } from "./inputs.ts";
 
 /**
  * Whoever answers again after such a time asks first. A pod that is only restarted costs no question. The question takes some 300 ms, with hundreds of
  * addresses at once up to a second for each 160; the others judge that silence after 4 s at the earliest.
  */
-export function noteIdle({ s, place, now }: Draft): void {
-  if (place.ordered.length === 0 && lacksEndpoint(place.standing.rule)) {
-    s.idleSinceMs ??= now;
+export function trackIdleTime({ state, placement, now }: ElectionContext): void {
+  if (placement.ordered.length === 0 && lacksEndpoint(placement.eligibility.exclusion)) {
+    state.idleSinceMs ??= now;
     return;
   }
-  if (s.idleSinceMs !== undefined && now - s.idleSinceMs >= TIMES.idleMs) s.resumedMs = now;
-  s.idleSinceMs = undefined;
+  if (state.idleSinceMs !== undefined && now - state.idleSinceMs >= TIMES.probeAfterIdleMs) state.idleEndedMs = now;
+  state.idleSinceMs = undefined;
 }
 
-export function askForStranger(d: Draft): void {
-  const { s, place, view } = d;
-  const { rule, usable } = place.standing;
-  const on = usable[0];
-  const isAsker = place.reporter && s.serving === undefined && rule !== "no-service" && !s.deleting && !view.ending;
-  if (!isAsker || on === undefined) {
-    s.unheld = undefined;
+export function probeForForeignHost(context: ElectionContext): void {
+  const { state, placement, view } = context;
+  const { exclusion, usable } = placement.eligibility;
+  const iface = usable[0];
+  const shouldProbe =
+    placement.isReporter &&
+    state.announcing === undefined &&
+    exclusion !== "no-service" &&
+    !state.deleting &&
+    !view.shutdownRequested;
+  if (!shouldProbe || iface === undefined) {
+    state.foreignHostCheck = undefined;
     return;
   }
   // Endpoints often come a moment after the address; and what was answered until now nobody else can have taken yet.
-  const afterMs = s.record === undefined ? TIMES.rankMs : TIMES.conflictRetryMaxMs;
-  s.unheld ??= { id: 0, askedMs: undefined, dueMs: d.now + afterMs };
-  if (s.task.kind === "write" || !due(d, s.unheld.dueMs)) return;
-  s.serial += 1;
-  s.unheld = { id: s.serial, askedMs: s.unheld.askedMs, dueMs: d.now + TIMES.probeLimitMs };
-  d.effects.push({ type: "probe", id: s.serial, address: s.address, interface: on.interface });
+  const afterMs = state.record === undefined ? TIMES.leaseRankDelayMs : TIMES.conflictRetryMaxMs;
+  state.foreignHostCheck ??= { id: 0, lastProbedMs: undefined, dueMs: context.now + afterMs };
+  if (state.task.kind === "write" || !isDueElseWake(context, state.foreignHostCheck.dueMs)) return;
+  state.lastRequestId += 1;
+  state.foreignHostCheck = {
+    id: state.lastRequestId,
+    lastProbedMs: state.foreignHostCheck.lastProbedMs,
+    dueMs: context.now + TIMES.probeTimeoutMs,
+  };
+  context.effects.push({ type: "probe", id: state.lastRequestId, address: state.address, interface: iface.interface });
 }
 
 /** False when the answers are to another question. */
-export function onStrangerAsked(d: Draft, { id, sent, answers }: Extract<Input, { type: "probed" }>): boolean {
-  const { s, now } = d;
-  if (s.unheld === undefined || s.unheld.id !== id) return false;
-  const mac = answers.find((one) => !d.view.macOwners.has(one) && one !== s.record?.mac);
-  if (sent) s.foreign = mac === undefined ? undefined : { mac, sinceMs: now };
-  const pauseMs = !sent ? TIMES.peerRetryMs : mac === undefined ? TIMES.unheldMs : TIMES.conflictRetryMaxMs;
-  s.unheld = { id: 0, askedMs: sent ? now : s.unheld.askedMs, dueMs: now + pauseMs };
+export function handleForeignHostProbeResult(
+  context: ElectionContext,
+  { id, sent, replies }: Extract<Input, { type: "probed" }>,
+): boolean {
+  const { state, now } = context;
+  if (state.foreignHostCheck === undefined || state.foreignHostCheck.id !== id) return false;
+  const mac = replies.find((replyMac) => !context.view.macOwners.has(replyMac) && replyMac !== state.record?.mac);
+  if (sent) state.foreignHost = mac === undefined ? undefined : { mac, sinceMs: now };
+  const delayMs = !sent
+    ? TIMES.peerRetryMs
+    : mac === undefined
+      ? TIMES.unheldProbeIntervalMs
+      : TIMES.conflictRetryMaxMs;
+  state.foreignHostCheck = {
+    id: 0,
+    lastProbedMs: sent ? now : state.foreignHostCheck.lastProbedMs,
+    dueMs: now + delayMs,
+  };
   return true;
 }
 
 /** What a host says of itself may be a mistake, or be forged: what it answers counts. */
-export function hearStranger(d: Draft): void {
-  const { s } = d;
-  if (s.unheld === undefined || s.unheld.id !== 0 || s.foreign !== undefined) return;
-  const soonestMs = Math.max(d.now, (s.unheld.askedMs ?? Number.NEGATIVE_INFINITY) + TIMES.conflictRetryMs);
-  s.unheld = { ...s.unheld, dueMs: Math.min(s.unheld.dueMs, soonestMs) };
+export function onForeignHostSeen(context: ElectionContext): void {
+  const { state } = context;
+  if (state.foreignHostCheck === undefined || state.foreignHostCheck.id !== 0 || state.foreignHost !== undefined)
+    return;
+  const soonestMs = Math.max(
+    context.now,
+    (state.foreignHostCheck.lastProbedMs ?? Number.NEGATIVE_INFINITY) + TIMES.conflictRetryMs,
+  );
+  state.foreignHostCheck = { ...state.foreignHostCheck, dueMs: Math.min(state.foreignHostCheck.dueMs, soonestMs) };
 }

@@ -1,23 +1,23 @@
 /** The addresses that a frame is looked up in: what this node answers for, and what it only listens for. */
 import { ipToBytes, parseIp } from "../../lib/address/ip.ts";
 import { read32, sameBytes } from "../packet/bytes.ts";
-import { type MacSet, macSet } from "./mac-set.ts";
+import { createMacSet, type MacSet } from "./mac-set.ts";
 import type { TableEntry } from "./messages.ts";
 
-export interface Known {
+export interface IndexedAddress {
   readonly address: string;
   readonly bytes: Uint8Array;
   /** The interfaces on which this node answers for it; empty when it only listens. */
   readonly interfaces: readonly string[];
   /** The main thread wants to hear who else announces it (false: only a probe of our own is under way). */
-  readonly told: boolean;
+  readonly reportAnnouncements: boolean;
 }
 
 /** Keys are signed 32-bit integers, which V8 looks up without an allocation. BOUNDED by the addresses of the last messages. */
 export interface AddressIndex {
-  readonly v4: ReadonlyMap<number, Known>;
+  readonly v4: ReadonlyMap<number, IndexedAddress>;
   /** Addresses by a hash of their four words; the buckets have one or two members. */
-  readonly v6: ReadonlyMap<number, readonly Known[]>;
+  readonly v6: ReadonlyMap<number, readonly IndexedAddress[]>;
   /** The bytes of each text, so that the next index need not read the texts again. */
   readonly bytes: ReadonlyMap<string, Uint8Array>;
   /** The nodes of the cluster, whose kernels must not learn who holds an IPv6 address: they would tell clients of it when it is another one (redirects.ts). */
@@ -33,7 +33,7 @@ export interface IndexInput {
   readonly peers?: MacSet;
 }
 
-export const EMPTY_INDEX: AddressIndex = { v4: new Map(), v6: new Map(), bytes: new Map(), peers: macSet([]) };
+export const EMPTY_INDEX: AddressIndex = { v4: new Map(), v6: new Map(), bytes: new Map(), peers: createMacSet([]) };
 
 /** Builds the index; texts that are no address are named in `invalid` and left out. */
 export function buildIndex(
@@ -41,28 +41,33 @@ export function buildIndex(
   previous: AddressIndex = EMPTY_INDEX,
 ): { readonly index: AddressIndex; readonly invalid: readonly string[] } {
   const interfaces = interfacesByAddress(input);
-  const told = new Set([...input.listened, ...interfaces.keys()]);
-  const v4 = new Map<number, Known>();
-  const v6 = new Map<number, Known[]>();
-  const texts = new Map<string, Uint8Array>();
+  const reportAnnouncements = new Set([...input.listened, ...interfaces.keys()]);
+  const v4 = new Map<number, IndexedAddress>();
+  const v6 = new Map<number, IndexedAddress[]>();
+  const bytesByAddress = new Map<string, Uint8Array>();
   const invalid: string[] = [];
-  for (const address of new Set([...told, ...input.probed])) {
-    const bytes = previous.bytes.get(address) ?? bytesOf(address);
+  for (const address of new Set([...reportAnnouncements, ...input.probed])) {
+    const bytes = previous.bytes.get(address) ?? parseAddressBytes(address);
     if (bytes === undefined) {
       invalid.push(address);
       continue;
     }
-    texts.set(address, bytes);
-    const known = { address, bytes, interfaces: interfaces.get(address) ?? [], told: told.has(address) };
+    bytesByAddress.set(address, bytes);
+    const indexed = {
+      address,
+      bytes,
+      interfaces: interfaces.get(address) ?? [],
+      reportAnnouncements: reportAnnouncements.has(address),
+    };
     if (bytes.length === 4) {
-      v4.set(read32(bytes, 0), known);
+      v4.set(read32(bytes, 0), indexed);
       continue;
     }
-    const bucket = v6.get(hash6(bytes, 0));
-    if (bucket === undefined) v6.set(hash6(bytes, 0), [known]);
-    else bucket.push(known);
+    const bucket = v6.get(hashIpv6(bytes, 0));
+    if (bucket === undefined) v6.set(hashIpv6(bytes, 0), [indexed]);
+    else bucket.push(indexed);
   }
-  return { index: { v4, v6, bytes: texts, peers: input.peers ?? EMPTY_INDEX.peers }, invalid };
+  return { index: { v4, v6, bytes: bytesByAddress, peers: input.peers ?? EMPTY_INDEX.peers }, invalid };
 }
 
 function interfacesByAddress(input: IndexInput): ReadonlyMap<string, readonly string[]> {
@@ -76,30 +81,30 @@ function interfacesByAddress(input: IndexInput): ReadonlyMap<string, readonly st
 }
 
 /** undefined for a text that is no address. */
-export function bytesOf(address: string): Uint8Array | undefined {
+export function parseAddressBytes(address: string): Uint8Array | undefined {
   const ip = parseIp(address);
   return ip.ok ? ipToBytes(ip.value) : undefined;
 }
 
 /** The known address of the 4 bytes at `at`. Allocates nothing. */
-export function findV4(index: AddressIndex, bytes: Uint8Array, at: number): Known | undefined {
-  return index.v4.get(read32(bytes, at));
+export function findV4(index: AddressIndex, bytes: Uint8Array, offset: number): IndexedAddress | undefined {
+  return index.v4.get(read32(bytes, offset));
 }
 
 /** The known address of the 16 bytes at `at`. Allocates nothing. */
-export function findV6(index: AddressIndex, bytes: Uint8Array, at: number): Known | undefined {
-  const bucket = index.v6.get(hash6(bytes, at));
+export function findV6(index: AddressIndex, bytes: Uint8Array, offset: number): IndexedAddress | undefined {
+  const bucket = index.v6.get(hashIpv6(bytes, offset));
   if (bucket === undefined) return undefined;
-  for (let place = 0; place < bucket.length; place++) {
-    const known = bucket[place] as Known;
-    if (sameBytes(known.bytes, 0, bytes, at, 16)) return known;
+  for (let position = 0; position < bucket.length; position++) {
+    const indexed = bucket[position] as IndexedAddress;
+    if (sameBytes(indexed.bytes, 0, bytes, offset, 16)) return indexed;
   }
   return undefined;
 }
 
-function hash6(bytes: Uint8Array, at: number): number {
-  let hash = read32(bytes, at);
-  hash = Math.imul(hash ^ read32(bytes, at + 4), 0x9e37_79b1);
-  hash = Math.imul(hash ^ read32(bytes, at + 8), 0x85eb_ca77);
-  return Math.imul(hash ^ (hash >>> 15) ^ read32(bytes, at + 12), 0xc2b2_ae3d);
+function hashIpv6(bytes: Uint8Array, offset: number): number {
+  let hash = read32(bytes, offset);
+  hash = Math.imul(hash ^ read32(bytes, offset + 4), 0x9e37_79b1);
+  hash = Math.imul(hash ^ read32(bytes, offset + 8), 0x85eb_ca77);
+  return Math.imul(hash ^ (hash >>> 15) ^ read32(bytes, offset + 12), 0xc2b2_ae3d);
 }

@@ -4,16 +4,16 @@
  * is told once before any is told twice. IPv4 has two forms in each round (frames/unasked.ts), IPv6 one.
  */
 import { assertNever } from "../../lib/runtime/errors.ts";
-import { affordableAt, createPacer, type Pacer, refill, spend } from "./pacer.ts";
+import { createTokenBucket, refill, spendTokens, type TokenBucket, tokensAvailableAt } from "./pacer.ts";
 import type { AnnouncementForm } from "./unasked.ts";
 
 export const ROUNDS = 5;
 export const ROUND_MS = 1100;
 /** What the smallest configurable storm control lets pass with room to spare. */
 export const FRAMES_PER_SECOND = 1000;
-const BURST = 10;
+const BURST_FRAMES = 10;
 
-export interface Announced {
+export interface AnnounceRequest {
   readonly address: string;
   readonly family: 4 | 6;
   readonly interface: string;
@@ -25,12 +25,12 @@ export interface Announced {
 interface PlannedRound {
   readonly dueAt: number;
   readonly round: number;
-  readonly second: boolean;
-  readonly entries: readonly Announced[];
+  readonly isReplyForm: boolean;
+  readonly entries: readonly AnnounceRequest[];
 }
 
-interface Lane {
-  readonly pacer: Pacer;
+interface InterfaceQueue {
+  readonly bucket: TokenBucket;
   /** BOUNDED: an address is in at most two batches (its reply form and its next round). */
   readonly batches: readonly PlannedRound[];
 }
@@ -38,14 +38,14 @@ interface Lane {
 export interface AnnouncerState {
   readonly framesPerSecond: number;
   /** By interface name; a lane ends with its last batch. */
-  readonly lanes: ReadonlyMap<string, Lane>;
+  readonly queues: ReadonlyMap<string, InterfaceQueue>;
 }
 
 export type AnnouncerInput =
   /** Plans the rounds, from the first one even if some are under way. */
-  | { readonly type: "plan"; readonly entries: readonly Announced[] }
+  | { readonly type: "plan"; readonly entries: readonly AnnounceRequest[] }
   /** The table changed: rounds of addresses that are no longer held end at once. */
-  | { readonly type: "keep"; readonly held: (entry: Announced) => boolean }
+  | { readonly type: "keep"; readonly held: (entry: AnnounceRequest) => boolean }
   /** The worker was fenced: nothing that was planned before it may leave. */
   | { readonly type: "clear" }
   | { readonly type: "tick" };
@@ -64,122 +64,136 @@ export interface AnnouncerStep {
 }
 
 export function createAnnouncer(framesPerSecond = FRAMES_PER_SECOND): AnnouncerState {
-  return { framesPerSecond, lanes: new Map() };
+  return { framesPerSecond, queues: new Map() };
 }
 
 /** Plans, or with `tick` sends what is due. `now` in monotonic milliseconds. */
 export function stepAnnouncer(state: AnnouncerState, input: AnnouncerInput, now: number): AnnouncerStep {
   switch (input.type) {
     case "plan":
-      return { state: { ...state, lanes: withPlanned(state, input.entries, now) }, effects: [], wakeAt: now };
+      return { state: { ...state, queues: scheduleRounds(state, input.entries, now) }, effects: [], wakeAt: now };
     case "keep":
-      return { state: { ...state, lanes: mapBatches(state.lanes, input.held) }, effects: [], wakeAt: now };
+      return { state: { ...state, queues: filterEntries(state.queues, input.held) }, effects: [], wakeAt: now };
     case "clear":
-      return { state: { ...state, lanes: mapBatches(state.lanes, () => false) }, effects: [], wakeAt: now };
+      return { state: { ...state, queues: filterEntries(state.queues, () => false) }, effects: [], wakeAt: now };
     case "tick":
-      return ticked(state, now);
+      return sendDueFrames(state, now);
     default:
       return assertNever(input);
   }
 }
 
-function ticked(state: AnnouncerState, now: number): AnnouncerStep {
-  const lanes = new Map<string, Lane>();
+function sendDueFrames(state: AnnouncerState, now: number): AnnouncerStep {
+  const queues = new Map<string, InterfaceQueue>();
   const effects: AnnouncementFrame[] = [];
   let wakeAt: number | undefined;
-  for (const [name, before] of state.lanes) {
-    const { lane, sent } = drain(before, now);
+  for (const [name, before] of state.queues) {
+    const { queue, sent } = drainQueue(before, now);
     effects.push(...sent);
     // A lane that rests is kept until its bucket is full again: else a new one would start with a second burst.
-    if (lane.batches.length === 0 && lane.pacer.tokens >= lane.pacer.burst) continue;
-    lanes.set(name, lane);
-    const next = nextWake(lane, now);
+    if (queue.batches.length === 0 && queue.bucket.tokens >= queue.bucket.burst) continue;
+    queues.set(name, queue);
+    const next = nextWakeAt(queue, now);
     if (wakeAt === undefined || next < wakeAt) wakeAt = next;
   }
-  return { state: { ...state, lanes }, effects, wakeAt };
+  return { state: { ...state, queues }, effects, wakeAt };
 }
 
-function withPlanned(state: AnnouncerState, entries: readonly Announced[], now: number): ReadonlyMap<string, Lane> {
-  const isUnderWay = (entry: Announced): boolean =>
-    (state.lanes.get(entry.interface)?.batches ?? []).some((batch) =>
+function scheduleRounds(
+  state: AnnouncerState,
+  entries: readonly AnnounceRequest[],
+  now: number,
+): ReadonlyMap<string, InterfaceQueue> {
+  const isInProgress = (entry: AnnounceRequest): boolean =>
+    (state.queues.get(entry.interface)?.batches ?? []).some((batch) =>
       batch.entries.some(({ address }) => address === entry.address),
     );
-  const wanted = entries.filter((entry) => entry.once !== true || !isUnderWay(entry));
-  const fresh = new Map(wanted.map((entry) => [keyOf(entry), entry]));
-  const planned = new Map(mapBatches(state.lanes, (entry) => !fresh.has(keyOf(entry))));
-  const byInterface = Map.groupBy(fresh.values(), (entry) => entry.interface);
+  const wanted = entries.filter((entry) => entry.once !== true || !isInProgress(entry));
+  const requested = new Map(wanted.map((entry) => [entryKey(entry), entry]));
+  const planned = new Map(filterEntries(state.queues, (entry) => !requested.has(entryKey(entry))));
+  const byInterface = Map.groupBy(requested.values(), (entry) => entry.interface);
   for (const [name, group] of byInterface) {
-    const lane = planned.get(name) ?? { pacer: createPacer(state.framesPerSecond, BURST, now), batches: [] };
-    const batch: PlannedRound = { dueAt: now, round: 0, second: false, entries: group };
-    planned.set(name, { ...lane, batches: [...lane.batches, batch] });
+    const queue = planned.get(name) ?? {
+      bucket: createTokenBucket(state.framesPerSecond, BURST_FRAMES, now),
+      batches: [],
+    };
+    const batch: PlannedRound = { dueAt: now, round: 0, isReplyForm: false, entries: group };
+    planned.set(name, { ...queue, batches: [...queue.batches, batch] });
   }
   return planned;
 }
 
-function mapBatches(lanes: ReadonlyMap<string, Lane>, stays: (entry: Announced) => boolean): ReadonlyMap<string, Lane> {
-  const changed = new Map<string, Lane>();
-  for (const [name, lane] of lanes) {
-    const batches = lane.batches.map((batch) => ({ ...batch, entries: batch.entries.filter(stays) }));
-    changed.set(name, { ...lane, batches: batches.filter((batch) => batch.entries.length > 0) });
+function filterEntries(
+  queues: ReadonlyMap<string, InterfaceQueue>,
+  shouldKeep: (entry: AnnounceRequest) => boolean,
+): ReadonlyMap<string, InterfaceQueue> {
+  const changed = new Map<string, InterfaceQueue>();
+  for (const [name, queue] of queues) {
+    const batches = queue.batches.map((batch) => ({ ...batch, entries: batch.entries.filter(shouldKeep) }));
+    changed.set(name, { ...queue, batches: batches.filter((batch) => batch.entries.length > 0) });
   }
   return changed;
 }
 
-function keyOf(entry: Announced): string {
+function entryKey(entry: AnnounceRequest): string {
   return `${entry.interface} ${entry.address}`;
 }
 
 /** Sends what is due as far as the tokens reach. Bounded by the burst: each turn spends at least one token. */
-function drain(before: Lane, now: number): { readonly lane: Lane; readonly sent: readonly AnnouncementFrame[] } {
-  let pacer = refill(before.pacer, now);
+function drainQueue(
+  before: InterfaceQueue,
+  now: number,
+): { readonly queue: InterfaceQueue; readonly sent: readonly AnnouncementFrame[] } {
+  let bucket = refill(before.bucket, now);
   let batches = before.batches;
   const sent: AnnouncementFrame[] = [];
-  while (pacer.tokens >= 1) {
-    const batch = firstDue(batches, now);
+  while (bucket.tokens >= 1) {
+    const batch = mostUrgentDueBatch(batches, now);
     if (batch === undefined) break;
-    const going = batch.entries.slice(0, Math.floor(pacer.tokens));
-    const waiting = batch.entries.slice(going.length);
-    pacer = spend(pacer, going.length);
-    sent.push(...going.map((entry) => frameOf(entry, batch.second)));
+    const sending = batch.entries.slice(0, Math.floor(bucket.tokens));
+    const waiting = batch.entries.slice(sending.length);
+    bucket = spendTokens(bucket, sending.length);
+    sent.push(...sending.map((entry) => toFrame(entry, batch.isReplyForm)));
     const rest = waiting.length > 0 ? [{ ...batch, entries: waiting }] : [];
-    batches = [...rest, ...batches.filter((other) => other !== batch), ...followUps(batch, going, now)];
+    batches = [...rest, ...batches.filter((other) => other !== batch), ...followUpBatches(batch, sending, now)];
   }
-  return { lane: { pacer, batches }, sent };
+  return { queue: { bucket, batches }, sent };
 }
 
-function firstDue(batches: readonly PlannedRound[], now: number): PlannedRound | undefined {
+function mostUrgentDueBatch(batches: readonly PlannedRound[], now: number): PlannedRound | undefined {
   let first: PlannedRound | undefined;
   for (const batch of batches) {
-    if (batch.dueAt <= now && (first === undefined || urgency(batch) < urgency(first))) first = batch;
+    if (batch.dueAt <= now && (first === undefined || sendPriority(batch) < sendPriority(first))) first = batch;
   }
   return first;
 }
 
 /** Lower goes first; equal ones in the order in which they came. */
-function urgency(batch: PlannedRound): number {
-  return batch.round * 2 + (batch.second ? 1 : 0);
+function sendPriority(batch: PlannedRound): number {
+  return batch.round * 2 + (batch.isReplyForm ? 1 : 0);
 }
 
-function frameOf(entry: Announced, second: boolean): AnnouncementFrame {
-  const form = entry.family === 6 ? "advertisement" : second ? "reply" : "request";
+function toFrame(entry: AnnounceRequest, isReplyForm: boolean): AnnouncementFrame {
+  const form = entry.family === 6 ? "advertisement" : isReplyForm ? "reply" : "request";
   return { address: entry.address, interface: entry.interface, form };
 }
 
-function followUps(batch: PlannedRound, sent: readonly Announced[], now: number): readonly PlannedRound[] {
-  if (batch.second) return [];
+function followUpBatches(batch: PlannedRound, sent: readonly AnnounceRequest[], now: number): readonly PlannedRound[] {
+  if (batch.isReplyForm) return [];
   const replies = sent.filter((entry) => entry.family === 4);
-  const next: PlannedRound[] = replies.length > 0 ? [{ ...batch, dueAt: now, second: true, entries: replies }] : [];
-  const again = sent.filter((entry) => entry.once !== true);
-  if (batch.round + 1 < ROUNDS && again.length > 0)
-    next.push({ dueAt: now + ROUND_MS, round: batch.round + 1, second: false, entries: again });
+  const next: PlannedRound[] =
+    replies.length > 0 ? [{ ...batch, dueAt: now, isReplyForm: true, entries: replies }] : [];
+  const repeating = sent.filter((entry) => entry.once !== true);
+  if (batch.round + 1 < ROUNDS && repeating.length > 0)
+    next.push({ dueAt: now + ROUND_MS, round: batch.round + 1, isReplyForm: false, entries: repeating });
   return next;
 }
 
 /** When frames are due but tokens are not: when there is a burst of them, or as many as are needed. */
-function nextWake(lane: Lane, now: number): number {
-  if (lane.batches.length === 0) return affordableAt(lane.pacer, lane.pacer.burst);
-  const due = lane.batches.filter((batch) => batch.dueAt <= now);
+function nextWakeAt(queue: InterfaceQueue, now: number): number {
+  if (queue.batches.length === 0) return tokensAvailableAt(queue.bucket, queue.bucket.burst);
+  const due = queue.batches.filter((batch) => batch.dueAt <= now);
   const waiting = due.reduce((sum, batch) => sum + batch.entries.length, 0);
-  if (waiting > 0) return affordableAt(lane.pacer, waiting);
-  return lane.batches.reduce((first, batch) => Math.min(first, batch.dueAt), Number.POSITIVE_INFINITY);
+  if (waiting > 0) return tokensAvailableAt(queue.bucket, waiting);
+  return queue.batches.reduce((first, batch) => Math.min(first, batch.dueAt), Number.POSITIVE_INFINITY);
 }

@@ -1,9 +1,9 @@
 /** What happened to the frames, by name. The names are a closed list, so the labels of the metric are too. */
 import type { MldDrop } from "../packet/mld.ts";
-import type { Outcome } from "./responder.ts";
+import type { FrameOutcome } from "./responder.ts";
 
 export type CounterName =
-  | Outcome
+  | FrameOutcome
   | "announcements-sent"
   /** Clients told again after the kernel's redirect, and interfaces whose redirects could not be read. */
   | "corrections-sent"
@@ -38,27 +38,27 @@ export type CounterName =
   | MldDrop
   | "mld-reports-sent";
 
-const POST_EVERY_MS = 10_000;
+const REPORT_INTERVAL_MS = 10_000;
 
 /** Counts since the start of the worker. */
 export class Counters {
   /** One object for each name, so that counting is one look-up. BOUNDED by the names. */
   readonly #counts = new Map<CounterName, { value: number }>();
   #changed = false;
-  #postedAt = Number.NEGATIVE_INFINITY;
+  #reportedAt = Number.NEGATIVE_INFINITY;
 
   add(name: CounterName, count = 1): void {
-    const known = this.#counts.get(name);
-    if (known === undefined) this.#counts.set(name, { value: count });
-    else known.value += count;
+    const counter = this.#counts.get(name);
+    if (counter === undefined) this.#counts.set(name, { value: count });
+    else counter.value += count;
     this.#changed = true;
   }
 
   /** All counts, if there is something new and the last time is 10 s ago. */
-  take(now: number): Readonly<Record<string, number>> | undefined {
-    if (!this.#changed || now - this.#postedAt < POST_EVERY_MS) return undefined;
+  takeReport(now: number): Readonly<Record<string, number>> | undefined {
+    if (!this.#changed || now - this.#reportedAt < REPORT_INTERVAL_MS) return undefined;
     this.#changed = false;
-    this.#postedAt = now;
+    this.#reportedAt = now;
     const sorted = [...this.#counts].sort(([left], [right]) => (left < right ? -1 : 1));
     return Object.fromEntries(sorted.map(([name, { value }]) => [name, value]));
   }

@@ -50,15 +50,15 @@ export function isMalformed(outcome: string): boolean {
 const OVERFLOW = "receive-dropped";
 
 /** At most one line in this time, whatever is sent. */
-export const LINE_EVERY_MS = 60_000;
+export const LOG_INTERVAL_MS = 60_000;
 
 export interface DropLogState {
-  readonly toldMs: number;
+  readonly loggedMs: number;
   /** The worker's running totals when the last line was written. BOUNDED by the closed list of reasons. */
-  readonly told: Readonly<Record<string, number>>;
+  readonly loggedTotals: Readonly<Record<string, number>>;
 }
 
-export const initialDropLog: DropLogState = { toldMs: Number.NEGATIVE_INFINITY, told: {} };
+export const initialDropLog: DropLogState = { loggedMs: Number.NEGATIVE_INFINITY, loggedTotals: {} };
 
 /** What a line says: how many frames since the last line, by reason. */
 export type DropLine = Readonly<Record<string, number>>;
@@ -69,12 +69,12 @@ export function stepDropLog(
   totals: Readonly<Record<string, number>>,
   now: number,
 ): { readonly state: DropLogState; readonly line: DropLine | undefined } {
-  if (now - state.toldMs < LINE_EVERY_MS) return { state, line: undefined };
+  if (now - state.loggedMs < LOG_INTERVAL_MS) return { state, line: undefined };
   const reasons = Object.keys(totals).filter((reason) => isMalformed(reason) || reason === OVERFLOW);
-  const risen = reasons
-    .map((reason): [string, number] => [reason, (totals[reason] ?? 0) - (state.told[reason] ?? 0)])
-    .filter(([, more]) => more > 0);
-  if (risen.length === 0) return { state, line: undefined };
-  const told = Object.fromEntries(reasons.map((reason) => [reason, totals[reason] ?? 0]));
-  return { state: { toldMs: now, told }, line: Object.fromEntries(risen) };
+  const increases = reasons
+    .map((reason): [string, number] => [reason, (totals[reason] ?? 0) - (state.loggedTotals[reason] ?? 0)])
+    .filter(([, increase]) => increase > 0);
+  if (increases.length === 0) return { state, line: undefined };
+  const loggedTotals = Object.fromEntries(reasons.map((reason) => [reason, totals[reason] ?? 0]));
+  return { state: { loggedMs: now, loggedTotals }, line: Object.fromEntries(increases) };
 }

@@ -38,7 +38,7 @@ export type ToWorker =
   /** What the detector watches; a plan replaces the one before. */
   | { readonly type: "watch"; readonly plan: WatchPlan }
   /** The main thread is alive: without one of these for 3 s the worker stops answering. Also the answer to `heard`. */
-  | { readonly type: "sign" }
+  | { readonly type: "main-alive" }
   /** After `fenced`: the main thread has read the records again; answer the current table. */
   | { readonly type: "resume"; readonly fence: number }
   | { readonly type: "stop" };
@@ -47,7 +47,7 @@ export type FromWorker =
   /** The loop runs. `wakeFd` is an eventfd by which FramePort ends a poll early; it is for FramePort alone. */
   | { readonly type: "ready"; readonly wakeFd: number }
   /** The loop turns, once a second: for FramePort alone. */
-  | { readonly type: "turning" }
+  | { readonly type: "worker-alive" }
   /** All links, on each change (a rtnetlink event, never a poll). */
   | { readonly type: "links"; readonly links: readonly Link[] }
   /** From here on no frame leaves for an address that is not in this generation. */
@@ -66,7 +66,7 @@ export type FromWorker =
       readonly address: string;
       readonly interface: string;
       readonly mac: string;
-      readonly how: HeardHow;
+      readonly how: ClaimKind;
     }
   /** Addresses that others have announced and that this node does not answer for; a repeat by the same MAC once a second. */
   | { readonly type: "announced"; readonly entries: readonly Announcement[] }
@@ -105,7 +105,7 @@ export type FromWorker =
   /** `fatal`: the worker has ended and answers nothing any more. Else an interface has no sockets; the worker tries again. */
   | { readonly type: "failed"; readonly message: string; readonly fatal: boolean }
   /** Every interface has its sockets again. */
-  | { readonly type: "mended" };
+  | { readonly type: "recovered" };
 
 export interface Announcement {
   readonly address: string;
@@ -114,4 +114,4 @@ export interface Announcement {
 }
 
 /** "instead": it has answered what was asked of another node, which was silent. */
-export type HeardHow = "announcement" | "answer" | "probe" | "instead";
+export type ClaimKind = "announcement" | "answer" | "probe" | "instead";

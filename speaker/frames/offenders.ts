@@ -1,24 +1,24 @@
 /** Who sent what could not be read: the Ethernet source of the last such frame, by reason. */
 import { copyBytes, macText } from "../packet/bytes.ts";
-import { ETHERNET_HEADER_BYTES, ETHERNET_SOURCE_AT } from "../packet/ethernet.ts";
+import { ETHERNET_HEADER_BYTES, ETHERNET_SOURCE_OFFSET } from "../packet/ethernet.ts";
 
 const MAC_BYTES = 6;
 
-export class Offenders {
+export class MalformedSenders {
   /** BOUNDED by the closed list of reasons; made once for each, since a flood comes through here. */
-  readonly #last = new Map<string, Uint8Array>();
+  readonly #lastMacByReason = new Map<string, Uint8Array>();
 
-  note(reason: string, bytes: Uint8Array, at: number, end: number): void {
-    if (end - at < ETHERNET_HEADER_BYTES) return;
-    let mac = this.#last.get(reason);
+  record(reason: string, bytes: Uint8Array, offset: number, end: number): void {
+    if (end - offset < ETHERNET_HEADER_BYTES) return;
+    let mac = this.#lastMacByReason.get(reason);
     if (mac === undefined) {
       mac = new Uint8Array(MAC_BYTES);
-      this.#last.set(reason, mac);
+      this.#lastMacByReason.set(reason, mac);
     }
-    copyBytes(bytes, at + ETHERNET_SOURCE_AT, mac, 0, MAC_BYTES);
+    copyBytes(bytes, offset + ETHERNET_SOURCE_OFFSET, mac, 0, MAC_BYTES);
   }
 
   get macs(): Readonly<Record<string, string>> {
-    return Object.fromEntries([...this.#last].map(([reason, mac]) => [reason, macText(mac, 0)]));
+    return Object.fromEntries([...this.#lastMacByReason].map(([reason, mac]) => [reason, macText(mac, 0)]));
   }
 }

@@ -17,52 +17,52 @@ import { type AddressIndex, findV6 } from "./address-index.ts";
 import type { Counters } from "./counters.ts";
 import type { TableEntry } from "./messages.ts";
 import { writeAdvertisementTo } from "./unasked.ts";
-import type { OutFrame, Wire } from "./wire.ts";
+import type { InterfaceSockets, OutgoingFrame } from "./wire.ts";
 
 /** A client's last segments are sent again for about so long after its connection was lost; then the kernel has asked in vain, and knows no MAC. */
-const HOLD_MS = 120_000;
+const CAPTURE_MS = 120_000;
 const SLOT_BYTES = 256;
 const ETHER_TYPE_ALL = 3;
 
-interface Tap {
+interface Capture {
   readonly index: number;
   readonly socket: PacketSocket;
   untilMs: number;
 }
 
-export class Redirects {
-  readonly #wire: Wire;
+export class RedirectCorrector {
+  readonly #sockets: InterfaceSockets;
   readonly #counters: Counters;
   readonly #received = new FrameBatch(SLOT_BYTES);
   /** By interface. BOUNDED by the interfaces of the wire. */
-  readonly #taps = new Map<string, Tap>();
+  readonly #captures = new Map<string, Capture>();
 
-  constructor(wire: Wire, counters: Counters) {
-    this.#wire = wire;
+  constructor(sockets: InterfaceSockets, counters: Counters) {
+    this.#sockets = sockets;
     this.#counters = counters;
   }
 
   get fds(): readonly number[] {
-    return [...this.#taps.values()].map(({ socket }) => socket.fd);
+    return [...this.#captures.values()].map(({ socket }) => socket.fd);
   }
 
   /** These are announced from now on; true when there are other sockets than before. */
-  watch(entries: readonly TableEntry[], now: number): boolean {
+  startCapturing(entries: readonly TableEntry[], now: number): boolean {
     let changed = false;
-    const names = new Set(entries.flatMap((one) => (one.address.includes(":") ? [one.interface] : [])));
+    const names = new Set(entries.flatMap((entry) => (entry.address.includes(":") ? [entry.interface] : [])));
     for (const name of names) {
-      const index = this.#wire.station(name)?.index;
-      const old = this.#taps.get(name);
+      const index = this.#sockets.getInterface(name)?.index;
+      const old = this.#captures.get(name);
       if (index === undefined) continue;
       if (old?.index === index) {
-        old.untilMs = now + HOLD_MS;
+        old.untilMs = now + CAPTURE_MS;
         continue;
       }
       old?.socket.close();
-      this.#taps.delete(name);
+      this.#captures.delete(name);
       changed = true;
       const socket = this.#open(index);
-      if (socket !== undefined) this.#taps.set(name, { index, socket, untilMs: now + HOLD_MS });
+      if (socket !== undefined) this.#captures.set(name, { index, socket, untilMs: now + CAPTURE_MS });
     }
     return changed;
   }
@@ -81,47 +81,47 @@ export class Redirects {
    * Tells every client again whom the kernel has sent elsewhere. Without an index, while nothing may be said, what was sent is read all the
    * same: a socket that is left full ends each poll at once, and the loop would turn without a rest.
    */
-  correct(index: AddressIndex | undefined, poller: Poller): void {
-    if (this.#taps.size === 0) return;
-    const frames: OutFrame[] = [];
-    for (const [name, { socket }] of this.#taps) {
+  correctRedirects(index: AddressIndex | undefined, poller: Poller): void {
+    if (this.#captures.size === 0) return;
+    const frames: OutgoingFrame[] = [];
+    for (const [name, { socket }] of this.#captures) {
       if (!poller.isReady(socket.fd)) continue;
       const count = socket.receive(this.#received);
       for (let slot = 0; index !== undefined && slot < count; slot++) {
-        const frame = this.#correction(index, name, slot);
+        const frame = this.#buildCorrection(index, name, slot);
         if (frame !== undefined) frames.push(frame);
       }
     }
-    if (frames.length > 0) this.#wire.send(frames, "corrections-sent");
+    if (frames.length > 0) this.#sockets.send(frames, "corrections-sent");
   }
 
-  #correction(index: AddressIndex, name: string, slot: number): OutFrame | undefined {
+  #buildCorrection(index: AddressIndex, name: string, slot: number): OutgoingFrame | undefined {
     const { frames, slotBytes } = this.#received;
-    const at = slot * slotBytes;
-    const redirect = readRedirect(frames, at, at + Math.min(slotBytes, this.#received.received(slot)));
+    const offset = slot * slotBytes;
+    const redirect = readRedirect(frames, offset, offset + Math.min(slotBytes, this.#received.receivedLength(slot)));
     if (redirect === undefined) return undefined;
-    const { targetAt, mac, address } = redirect;
-    const known = findV6(index, frames, targetAt);
-    if (known?.interfaces.includes(name) !== true) return undefined;
-    const write: OutFrame["write"] = (own, out, to) =>
-      writeAdvertisementTo({ mac, address }, known.address, own, out, to);
+    const { targetOffset, mac, address } = redirect;
+    const indexed = findV6(index, frames, targetOffset);
+    if (indexed?.interfaces.includes(name) !== true) return undefined;
+    const write: OutgoingFrame["write"] = (ownMac, out, outOffset) =>
+      writeAdvertisementTo({ mac, address }, indexed.address, ownMac, out, outOffset);
     return { interface: name, family: 6, write };
   }
 
   /** Closes what is over; true when a socket was. */
-  tidy(now: number): boolean {
+  closeExpired(now: number): boolean {
     let changed = false;
-    for (const [name, { socket, untilMs, index }] of this.#taps) {
-      if (now < untilMs && this.#wire.station(name)?.index === index) continue;
+    for (const [name, { socket, untilMs, index }] of this.#captures) {
+      if (now < untilMs && this.#sockets.getInterface(name)?.index === index) continue;
       socket.close();
-      this.#taps.delete(name);
+      this.#captures.delete(name);
       changed = true;
     }
     return changed;
   }
 
   close(): void {
-    for (const { socket } of this.#taps.values()) socket.close();
-    this.#taps.clear();
+    for (const { socket } of this.#captures.values()) socket.close();
+    this.#captures.clear();
   }
 }

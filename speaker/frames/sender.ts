@@ -1,47 +1,47 @@
 /** What leaves unasked: runs the announcer and the prober and writes their frames to the wire. */
-import { type Announced, createAnnouncer, stepAnnouncer } from "./announcer.ts";
+import { type AnnounceRequest, createAnnouncer, stepAnnouncer } from "./announcer.ts";
 import {
   createProber,
-  type ProbeAnswer,
+  type ProbeReply,
   type ProbeRequest,
   type ProberEffect,
   type ProberInput,
   stepProber,
 } from "./prober.ts";
 import { writeAnnouncement, writeProbe } from "./unasked.ts";
-import type { OutFrame, Wire } from "./wire.ts";
+import type { InterfaceSockets, OutgoingFrame } from "./wire.ts";
 
-export type ProbeEnd = Extract<ProberEffect, { type: "probed" }>;
+export type ProbeResult = Extract<ProberEffect, { type: "probed" }>;
 
-export class Sender {
-  readonly #wire: Wire;
+export class FrameSender {
+  readonly #sockets: InterfaceSockets;
   /** Called for each probe that has ended. */
-  readonly #probed: (probed: ProbeEnd) => void;
+  readonly #onProbeResult: (result: ProbeResult) => void;
   #announcer = createAnnouncer();
   #prober = createProber();
   /** When the next step is due; until then a turn of the loop costs nothing here. */
   #wakeAt = Number.POSITIVE_INFINITY;
 
-  constructor(wire: Wire, probed: (probed: ProbeEnd) => void) {
-    this.#wire = wire;
-    this.#probed = probed;
+  constructor(sockets: InterfaceSockets, onProbeResult: (probed: ProbeResult) => void) {
+    this.#sockets = sockets;
+    this.#onProbeResult = onProbeResult;
   }
 
-  announce(entries: readonly Announced[], now: number): void {
-    this.#plan({ type: "plan", entries }, now);
+  announce(entries: readonly AnnounceRequest[], now: number): void {
+    this.#updateAnnouncer({ type: "plan", entries }, now);
   }
 
   /** Ends the rounds of everything that is no longer held. */
-  keep(held: (entry: Announced) => boolean, now: number): void {
-    this.#plan({ type: "keep", held }, now);
+  cancelUnheldAnnouncements(held: (entry: AnnounceRequest) => boolean, now: number): void {
+    this.#updateAnnouncer({ type: "keep", held }, now);
   }
 
   /** Ends all rounds. */
-  silence(now: number): void {
-    this.#plan({ type: "clear" }, now);
+  cancelAllAnnouncements(now: number): void {
+    this.#updateAnnouncer({ type: "clear" }, now);
   }
 
-  #plan(input: Parameters<typeof stepAnnouncer>[1], now: number): void {
+  #updateAnnouncer(input: Parameters<typeof stepAnnouncer>[1], now: number): void {
     this.#announcer = stepAnnouncer(this.#announcer, input, now).state;
     this.#wakeAt = now;
   }
@@ -50,7 +50,7 @@ export class Sender {
     this.#stepProber({ type: "probe", requests }, now);
   }
 
-  answers(answers: readonly ProbeAnswer[], now: number): void {
+  onReplies(answers: readonly ProbeReply[], now: number): void {
     this.#stepProber({ type: "answers", answers }, now);
   }
 
@@ -65,14 +65,15 @@ export class Sender {
     this.#wakeAt = Number.POSITIVE_INFINITY;
     const { state, effects, wakeAt } = stepAnnouncer(this.#announcer, { type: "tick" }, now);
     this.#announcer = state;
-    this.#wire.send(
-      effects.map(({ address, interface: name, form }): OutFrame => {
-        const write = (mac: string, out: Uint8Array, at: number) => writeAnnouncement(form, address, mac, out, at);
+    this.#sockets.send(
+      effects.map(({ address, interface: name, form }): OutgoingFrame => {
+        const write = (mac: string, out: Uint8Array, offset: number) =>
+          writeAnnouncement(form, address, mac, out, offset);
         return { interface: name, family: form === "advertisement" ? 6 : 4, write };
       }),
       "announcements-sent",
     );
-    this.#wake(wakeAt);
+    this.#scheduleWake(wakeAt);
     this.#stepProber({ type: "tick" }, now);
     return this.#wakeAt;
   }
@@ -83,12 +84,13 @@ export class Sender {
     for (let input = inputs.shift(); input !== undefined; input = inputs.shift()) {
       const { state, effects, wakeAt } = stepProber(this.#prober, input, now);
       this.#prober = state;
-      this.#wake(wakeAt);
-      for (const effect of effects) if (effect.type === "probed") this.#probed(effect);
-      const asks = effects.filter((effect) => effect.type === "ask");
-      const failed = this.#wire.send(
-        asks.map(({ address, interface: name, to, from }): OutFrame => {
-          const write = (mac: string, out: Uint8Array, at: number) => writeProbe(address, mac, out, at, to, from);
+      this.#scheduleWake(wakeAt);
+      for (const effect of effects) if (effect.type === "probed") this.#onProbeResult(effect);
+      const probesToSend = effects.filter((effect) => effect.type === "send-probe");
+      const failed = this.#sockets.send(
+        probesToSend.map(({ address, interface: name, to, from }): OutgoingFrame => {
+          const write = (mac: string, out: Uint8Array, offset: number) =>
+            writeProbe(address, mac, out, offset, to, from);
           return { interface: name, family: address.includes(":") ? 6 : 4, write };
         }),
         "probes-sent",
@@ -97,7 +99,7 @@ export class Sender {
     }
   }
 
-  #wake(at: number | undefined): void {
-    if (at !== undefined && at < this.#wakeAt) this.#wakeAt = at;
+  #scheduleWake(time: number | undefined): void {
+    if (time !== undefined && time < this.#wakeAt) this.#wakeAt = time;
   }
 }

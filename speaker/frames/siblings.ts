@@ -3,7 +3,7 @@
  * such frames through between interfaces that are both in use; they are evidence, and never answered.
  */
 import { macBytes, read16, read32 } from "../packet/bytes.ts";
-import { ETHERNET_SOURCE_AT } from "../packet/ethernet.ts";
+import { ETHERNET_SOURCE_OFFSET } from "../packet/ethernet.ts";
 
 /** Another interface that addresses may stand on, by its MAC as a frame has it. */
 export interface Sibling {
@@ -23,10 +23,10 @@ interface NamedMac {
  * An interface with the same MAC (a VLAN of this one) cannot be told from it, so it is no sibling; nor are two others with one MAC: a
  * frame says nothing about which of them is on this segment.
  */
-export function siblingsOf(own: NamedMac, used: readonly NamedMac[]): readonly Sibling[] {
-  const isAlone = (mac: string): boolean => used.filter((one) => one.mac === mac).length === 1;
+export function findSiblings(own: NamedMac, used: readonly NamedMac[]): readonly Sibling[] {
+  const isUnique = (mac: string): boolean => used.filter((other) => other.mac === mac).length === 1;
   return used
-    .filter((one) => one.name !== own.name && one.mac !== own.mac && isAlone(one.mac))
+    .filter((other) => other.name !== own.name && other.mac !== own.mac && isUnique(other.mac))
     .map(({ name, mac }) => {
       const bytes = macBytes(mac);
       return { name, mac, high: read16(bytes, 0), low: read32(bytes, 2) };
@@ -34,11 +34,15 @@ export function siblingsOf(own: NamedMac, used: readonly NamedMac[]): readonly S
 }
 
 /** The sibling that the frame at `at` came from. Allocates nothing: it runs for every frame of a node with siblings. */
-export function siblingAt(siblings: readonly Sibling[], bytes: Uint8Array, at: number): Sibling | undefined {
+export function findSendingSibling(
+  siblings: readonly Sibling[],
+  bytes: Uint8Array,
+  offset: number,
+): Sibling | undefined {
   for (let index = 0; index < siblings.length; index++) {
-    const one = siblings[index] as Sibling;
-    if (read32(bytes, at + ETHERNET_SOURCE_AT + 2) !== one.low) continue;
-    if (read16(bytes, at + ETHERNET_SOURCE_AT) === one.high) return one;
+    const sibling = siblings[index] as Sibling;
+    if (read32(bytes, offset + ETHERNET_SOURCE_OFFSET + 2) !== sibling.low) continue;
+    if (read16(bytes, offset + ETHERNET_SOURCE_OFFSET) === sibling.high) return sibling;
   }
   return undefined;
 }

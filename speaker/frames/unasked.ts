@@ -23,14 +23,14 @@ export function writeAnnouncement(
   address: string,
   mac: string,
   out: Uint8Array,
-  at: number,
+  offset: number,
 ): number {
   if (form === "advertisement")
-    return writeAdvertisementTo({ mac: ALL_NODES_MAC, address: ALL_NODES }, address, mac, out, at);
-  const arpAt = encodeEthernet({ destination: BROADCAST_MAC, source: mac, etherType: ETHER_TYPE_ARP }, out, at);
+    return writeAdvertisementTo({ mac: ALL_NODES_MAC, address: ALL_NODES }, address, mac, out, offset);
+  const arpOffset = encodeEthernet({ destination: BROADCAST_MAC, source: mac, etherType: ETHER_TYPE_ARP }, out, offset);
   const targetMac = form === "request" ? NO_MAC : mac;
   const packet = { operation: form, senderMac: mac, senderIp: address, targetMac, targetIp: address };
-  return encodeArp(packet, out, arpAt);
+  return encodeArp(packet, out, arpOffset);
 }
 
 /** Writes the unsolicited advertisement of `address` at `mac` to one station or group, and returns where it ends (RFC 4861 section 7.2.6). */
@@ -39,12 +39,12 @@ export function writeAdvertisementTo(
   address: string,
   mac: string,
   out: Uint8Array,
-  at: number,
+  offset: number,
 ): number {
-  const ipAt = encodeEthernet({ destination: to.mac, source: mac, etherType: ETHER_TYPE_IPV6 }, out, at);
+  const ipOffset = encodeEthernet({ destination: to.mac, source: mac, etherType: ETHER_TYPE_IPV6 }, out, offset);
   const flags = { router: false, solicited: false, override: true };
-  const peers = { source: address, destination: to.address, target: address };
-  return encodeNd({ type: "advertisement", ...peers, ...flags, linkLayer: mac }, out, ipAt);
+  const addresses = { source: address, destination: to.address, target: address };
+  return encodeNd({ type: "advertisement", ...addresses, ...flags, linkLayer: mac }, out, ipOffset);
 }
 
 /**
@@ -57,7 +57,7 @@ export function writeProbe(
   address: string,
   mac: string,
   out: Uint8Array,
-  at: number,
+  offset: number,
   to?: string,
   from?: string,
 ): number {
@@ -66,11 +66,19 @@ export function writeProbe(
   if (ip.value.family === 6) {
     const group = solicitedNodeGroup(ip.value);
     const destination = to ?? formatMac(multicastMac(group));
-    const ipAt = encodeEthernet({ destination, source: mac, etherType: ETHER_TYPE_IPV6 }, out, at);
-    const peers = { source: from ?? "::", destination: formatIp(group), target: address };
-    return encodeNd({ type: "solicitation", ...peers, ...(from === undefined ? {} : { linkLayer: mac }) }, out, ipAt);
+    const ipOffset = encodeEthernet({ destination, source: mac, etherType: ETHER_TYPE_IPV6 }, out, offset);
+    const addresses = { source: from ?? "::", destination: formatIp(group), target: address };
+    return encodeNd(
+      { type: "solicitation", ...addresses, ...(from === undefined ? {} : { linkLayer: mac }) },
+      out,
+      ipOffset,
+    );
   }
-  const arpAt = encodeEthernet({ destination: to ?? BROADCAST_MAC, source: mac, etherType: ETHER_TYPE_ARP }, out, at);
+  const arpOffset = encodeEthernet(
+    { destination: to ?? BROADCAST_MAC, source: mac, etherType: ETHER_TYPE_ARP },
+    out,
+    offset,
+  );
   const packet = {
     operation: "request",
     senderMac: mac,
@@ -78,7 +86,7 @@ export function writeProbe(
     targetMac: NO_MAC,
     targetIp: address,
   } as const;
-  return encodeArp(packet, out, arpAt);
+  return encodeArp(packet, out, arpOffset);
 }
 
 /**
@@ -86,16 +94,20 @@ export function writeProbe(
  * (RFC 826). ND: a solicitation with a source link-layer option (RFC 4861 section 4.3), to the station's link-local address or to
  * all nodes, never to the address that is asked for: the holder's kernel would forward it (hazard W2).
  */
-export function writeLivenessProbe(probe: LivenessProbe, mac: string, out: Uint8Array, at: number): number {
+export function writeLivenessProbe(probe: LivenessProbe, mac: string, out: Uint8Array, offset: number): number {
   const { address, source } = probe;
   if (address.includes(":")) {
     const destination = probe.mac === "" ? ALL_NODES_MAC : probe.mac;
-    const ipAt = encodeEthernet({ destination, source: mac, etherType: ETHER_TYPE_IPV6 }, out, at);
-    const peers = { source, destination: probe.destination === "" ? ALL_NODES : probe.destination, target: address };
-    return encodeNd({ type: "solicitation", ...peers, linkLayer: mac }, out, ipAt);
+    const ipOffset = encodeEthernet({ destination, source: mac, etherType: ETHER_TYPE_IPV6 }, out, offset);
+    const addresses = {
+      source,
+      destination: probe.destination === "" ? ALL_NODES : probe.destination,
+      target: address,
+    };
+    return encodeNd({ type: "solicitation", ...addresses, linkLayer: mac }, out, ipOffset);
   }
   const destination = probe.mac === "" ? BROADCAST_MAC : probe.mac;
-  const arpAt = encodeEthernet({ destination, source: mac, etherType: ETHER_TYPE_ARP }, out, at);
+  const arpOffset = encodeEthernet({ destination, source: mac, etherType: ETHER_TYPE_ARP }, out, offset);
   const packet = {
     operation: "request",
     senderMac: mac,
@@ -103,5 +115,5 @@ export function writeLivenessProbe(probe: LivenessProbe, mac: string, out: Uint8
     targetMac: NO_MAC,
     targetIp: address,
   } as const;
-  return encodeArp(packet, out, arpAt);
+  return encodeArp(packet, out, arpOffset);
 }

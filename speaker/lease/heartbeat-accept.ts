@@ -4,37 +4,43 @@ import { isRenewed, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
 import type { HeartbeatEffect, HeartbeatState } from "./heartbeat-types.ts";
 
-export interface Accepted {
+export interface Transition {
   readonly state: HeartbeatState;
   readonly effects: readonly HeartbeatEffect[];
 }
 
 /** What the success of a call means beside the Lease that it shows. */
-export function finishCall(state: HeartbeatState, call: string | undefined, lease: SpeakerLease): Accepted {
+export function applyCallSuccess(state: HeartbeatState, call: string | undefined, lease: SpeakerLease): Transition {
   if (call === "release" || call === "unqueue")
     return { state: { ...state, role: { type: "ended" } }, effects: [{ type: "ended" }] };
   if (call === "queue")
     return { state: { ...state, queuedOnce: true }, effects: [{ type: "queued", behind: lease.instance }] };
-  if (call === "renew" && lease.leaving && !state.leavingTold && lease.nextInstance === "") {
-    return { state: { ...state, leavingTold: true }, effects: [{ type: "leaving" }] };
+  if (call === "renew" && lease.leaving && !state.leavingEmitted && lease.nextInstance === "") {
+    return { state: { ...state, leavingEmitted: true }, effects: [{ type: "leaving" }] };
   }
   return { state, effects: [] };
 }
 
 /** Takes in a Lease that is newer than what was known, or the truth after a rollback, and what it means for the role. */
-export function accept(state: HeartbeatState, lease: SpeakerLease, rolledBack: boolean, now: number): Accepted {
+export function applyLease(state: HeartbeatState, lease: SpeakerLease, rolledBack: boolean, now: number): Transition {
   const version = lease.meta.resourceVersion;
   const isOlder = !rolledBack && compareResourceVersions(version, state.lease?.meta.resourceVersion ?? "") === "lower";
   // The watch has shown a later state while this answer was under way.
   if (isOlder) return { state, effects: [] };
-  const isAlive = state.lease === undefined || isRenewed(state.lease, lease);
-  const floor = rolledBack ? version : higherResourceVersion(state.floor, version);
-  const seen: HeartbeatState = { ...state, lease, known: true, floor, changedMs: isAlive ? now : state.changedMs };
-  const nextSinceMs = lease.nextInstance === state.lease?.nextInstance ? state.nextSinceMs : now;
-  return place({ ...seen, nextSinceMs }, lease, rolledBack, now);
+  const wasRenewed = state.lease === undefined || isRenewed(state.lease, lease);
+  const highestVersion = rolledBack ? version : higherResourceVersion(state.highestVersion, version);
+  const seen: HeartbeatState = {
+    ...state,
+    lease,
+    isLeaseKnown: true,
+    highestVersion,
+    lastRenewalSeenMs: wasRenewed ? now : state.lastRenewalSeenMs,
+  };
+  const nextInstanceSinceMs = lease.nextInstance === state.lease?.nextInstance ? state.nextInstanceSinceMs : now;
+  return updateRole({ ...seen, nextInstanceSinceMs }, lease, rolledBack, now);
 }
 
-function place(state: HeartbeatState, lease: SpeakerLease, rolledBack: boolean, now: number): Accepted {
+function updateRole(state: HeartbeatState, lease: SpeakerLease, rolledBack: boolean, now: number): Transition {
   const isOwn = lease.instance === state.instance;
   switch (state.role.type) {
     case "waiting":

@@ -1,34 +1,34 @@
 /** The shell of the heartbeat: sends its requests, and tells the program what they mean. */
 import type { KubeApi } from "../../lib/kube/api.ts";
-import { isUnanswered, KubeError } from "../../lib/kube/errors.ts";
+import { isNoResponse, KubeError } from "../../lib/kube/errors.ts";
 import type { Json } from "../../lib/model/decode.ts";
-import { parseSpeakerLease, type SpeakerFacts, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
+import { parseSpeakerLease, type SpeakerLease, type SpeakerNodeInfo } from "../../lib/model/speaker-lease.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import { counter, histogram } from "../../lib/runtime/metrics.ts";
-import { OneAtATime } from "../../lib/runtime/one-at-a-time.ts";
+import { SerialQueue } from "../../lib/runtime/one-at-a-time.ts";
 import { type Random, randomSeed } from "../../lib/runtime/random.ts";
 import { Alarm, type Scheduler, systemScheduler } from "../../lib/runtime/scheduler.ts";
 import { initialHeartbeat, stepHeartbeat } from "./heartbeat.ts";
 import type { HeartbeatEffect, HeartbeatInput, HeartbeatRole, HeartbeatState, LeaseCall } from "./heartbeat-types.ts";
-import { leaseRequest } from "./heartbeat-write.ts";
+import { buildLeaseRequest } from "./heartbeat-write.ts";
 
-const calls = counter("berth_lease_calls_total", "API requests for this node's Lease, by purpose and outcome.", [
+const leaseCalls = counter("berth_lease_calls_total", "API requests for this node's Lease, by purpose and outcome.", [
   "call",
   "outcome",
 ]);
-const seconds = histogram("berth_lease_renew_seconds", "Duration of this node's Lease renewals.");
+const renewSeconds = histogram("berth_lease_renew_seconds", "Duration of this node's Lease renewals.");
 
 /** What the program hears of; requests are sent here, and `pulse-lost` has closed the connections already. */
-export type HeartbeatNews = Exclude<HeartbeatEffect, { type: "request" }>;
+export type HeartbeatEvent = Exclude<HeartbeatEffect, { type: "request" }>;
 
 export interface HeartbeatOptions {
   readonly api: KubeApi;
   readonly namespace: string;
   readonly node: string;
   readonly instance: string;
-  readonly onNews: (news: HeartbeatNews) => void;
+  readonly onEvent: (event: HeartbeatEvent) => void;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -38,13 +38,13 @@ export interface HeartbeatOptions {
 export interface Heartbeat {
   start(): void;
   /** The own node's Lease as the informer of the Leases shows it; undefined: deleted. */
-  observed(lease: SpeakerLease | undefined): void;
-  facts(facts: SpeakerFacts): void;
+  observeLease(lease: SpeakerLease | undefined): void;
+  setNodeInfo(nodeInfo: SpeakerNodeInfo): void;
   shutdown(): void;
   release(): void;
   readonly role: HeartbeatRole["type"];
   /** Whether the last request was answered. */
-  readonly pulse: HeartbeatState["pulse"];
+  readonly apiStatus: HeartbeatState["apiStatus"];
   /** The Lease as last seen. */
   readonly lease: SpeakerLease | undefined;
 }
@@ -56,38 +56,38 @@ export function createHeartbeat(options: HeartbeatOptions): Heartbeat {
 class HeartbeatLoop implements Heartbeat {
   readonly #options: HeartbeatOptions;
   readonly #alarm: Alarm;
-  readonly #inbox = new OneAtATime<HeartbeatInput>((input) => this.#handle(input));
+  readonly #inbox = new SerialQueue<HeartbeatInput>((input) => this.#handle(input));
   #state: HeartbeatState;
 
   constructor(options: HeartbeatOptions) {
     this.#options = options;
     this.#state = initialHeartbeat(options.node, options.instance, randomSeed(options.random));
-    this.#alarm = new Alarm(options.scheduler ?? systemScheduler, () => this.#inbox.put({ type: "tick" }));
+    this.#alarm = new Alarm(options.scheduler ?? systemScheduler, () => this.#inbox.enqueue({ type: "tick" }));
   }
 
   get role(): HeartbeatRole["type"] {
     return this.#state.role.type;
   }
-  get pulse(): HeartbeatState["pulse"] {
-    return this.#state.pulse;
+  get apiStatus(): HeartbeatState["apiStatus"] {
+    return this.#state.apiStatus;
   }
   get lease(): SpeakerLease | undefined {
     return this.#state.lease;
   }
   start(): void {
-    this.#inbox.put({ type: "start" });
+    this.#inbox.enqueue({ type: "start" });
   }
-  observed(lease: SpeakerLease | undefined): void {
-    this.#inbox.put({ type: "observed", lease });
+  observeLease(lease: SpeakerLease | undefined): void {
+    this.#inbox.enqueue({ type: "observed", lease });
   }
-  facts(facts: SpeakerFacts): void {
-    this.#inbox.put({ type: "facts", facts });
+  setNodeInfo(nodeInfo: SpeakerNodeInfo): void {
+    this.#inbox.enqueue({ type: "facts", nodeInfo });
   }
   shutdown(): void {
-    this.#inbox.put({ type: "shutdown" });
+    this.#inbox.enqueue({ type: "shutdown" });
   }
   release(): void {
-    this.#inbox.put({ type: "release" });
+    this.#inbox.enqueue({ type: "release" });
   }
 
   #handle(input: HeartbeatInput): void {
@@ -96,49 +96,49 @@ class HeartbeatLoop implements Heartbeat {
     this.#state = step.state;
     this.#alarm.set(step.wakeAt, now);
     for (const effect of step.effects) {
-      if (effect.type === "request") void this.#send(effect.request, effect.call, effect.timeoutMs);
-      else this.#tell(effect);
+      if (effect.type === "request") void this.#runCall(effect.request, effect.call, effect.timeoutMs);
+      else this.#emit(effect);
     }
   }
 
-  #tell(news: HeartbeatNews): void {
+  #emit(event: HeartbeatEvent): void {
     const { log, api } = this.#options;
-    if (news.type === "pulse-lost") api.closeConnections();
-    if (news.type !== "pulse" && news.type !== "renewed") log.info({ ...news }, "heartbeat");
-    this.#options.onNews(news);
+    if (event.type === "pulse-lost") api.closeConnections();
+    if (event.type !== "api-responded" && event.type !== "renewed") log.info({ ...event }, "heartbeat");
+    this.#options.onEvent(event);
   }
 
-  async #send(request: number, call: LeaseCall, timeoutMs: number): Promise<void> {
+  async #runCall(request: number, call: LeaseCall, timeoutMs: number): Promise<void> {
     const started = this.#options.clock.monotonicMs();
-    const outcome = await this.#call(request, call, timeoutMs);
-    calls.inc({ call: call.type, outcome: outcome.type });
-    if (call.type === "renew") seconds.observe({}, (this.#options.clock.monotonicMs() - started) / 1000);
-    this.#inbox.put(outcome);
+    const outcome = await this.#callForOutcome(request, call, timeoutMs);
+    leaseCalls.inc({ call: call.type, outcome: outcome.type });
+    if (call.type === "renew") renewSeconds.observe({}, (this.#options.clock.monotonicMs() - started) / 1000);
+    this.#inbox.enqueue(outcome);
   }
 
-  async #call(request: number, call: LeaseCall, timeoutMs: number): Promise<HeartbeatInput> {
+  async #callForOutcome(request: number, call: LeaseCall, timeoutMs: number): Promise<HeartbeatInput> {
     try {
-      return { type: "answered", request, lease: readLease(await this.#request(call, timeoutMs)) };
+      return { type: "answered", request, lease: parseLeaseOrThrow(await this.#sendRequest(call, timeoutMs)) };
     } catch (thrown) {
       const error = BerthError.from(thrown);
       if (call.type === "read" && error.code === "not-found") return { type: "answered", request, lease: undefined };
       this.#options.log.warn({ call: call.type, error }, "Lease request failed");
-      if (isUnanswered(error)) return { type: "failed", request };
+      if (isNoResponse(error)) return { type: "failed", request };
       const retryAfterMs = error instanceof KubeError ? error.retryAfterMs : undefined;
       return { type: "refused", request, retryAfterMs };
     }
   }
 
-  #request(call: LeaseCall, timeoutMs: number): Promise<Json> {
+  #sendRequest(call: LeaseCall, timeoutMs: number): Promise<Json> {
     const { api, namespace, node, instance, clock } = this.#options;
-    const request = leaseRequest(call, { namespace, node, instance, wallMs: clock.wallMs() });
+    const request = buildLeaseRequest(call, { namespace, node, instance, wallMs: clock.wallMs() });
     if (request.verb === "get") return api.get(request.path, { timeoutMs });
     if (request.verb === "create") return api.create(request.path, request.body, { timeoutMs });
     return api.patch(request.path, "json", request.body, { timeoutMs });
   }
 }
 
-function readLease(raw: Json): SpeakerLease {
+function parseLeaseOrThrow(raw: Json): SpeakerLease {
   const lease = parseSpeakerLease(raw);
   if (lease === undefined) throw new BerthError("bad-object", "the API server response is not a valid Lease");
   return lease;

@@ -1,5 +1,10 @@
 /** What a heartbeat asks of the API server next, from its state alone. */
-import { factAnnotations, isSamePod, type SpeakerFacts, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
+import {
+  isSamePod,
+  nodeInfoAnnotations,
+  type SpeakerLease,
+  type SpeakerNodeInfo,
+} from "../../lib/model/speaker-lease.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
 import type { HeartbeatState, LeaseCall } from "./heartbeat-types.ts";
 
@@ -15,9 +20,9 @@ const NEXT_EXPIRY_MS = 30_000;
 export function nextCall(state: HeartbeatState, now: number): LeaseCall | "end" {
   switch (state.role.type) {
     case "waiting":
-      return state.shutdown === "no" ? waitingCall(state, now) : standDown(state);
+      return state.shutdown === "no" ? nextCallWhileWaiting(state, now) : nextCallToStopWaiting(state);
     case "acting":
-      return actingCall(state, now);
+      return nextCallWhileActing(state, now);
     case "handed":
       return { type: "read" };
     case "lost":
@@ -29,26 +34,28 @@ export function nextCall(state: HeartbeatState, now: number): LeaseCall | "end" 
 }
 
 /** The facts to write; undefined when the Lease has them, or when they are not known yet. */
-export function factsToWrite(state: HeartbeatState): SpeakerFacts | undefined {
-  if (state.facts === undefined) return undefined;
-  const { facts, lease } = state;
-  const written = Object.entries(factAnnotations(facts)).every(
+export function nodeInfoToWrite(state: HeartbeatState): SpeakerNodeInfo | undefined {
+  if (state.nodeInfo === undefined) return undefined;
+  const { nodeInfo, lease } = state;
+  const isPublished = Object.entries(nodeInfoAnnotations(nodeInfo)).every(
     ([key, value]) => lease?.meta.annotations[key] === value,
   );
-  return written ? undefined : facts;
+  return isPublished ? undefined : nodeInfo;
 }
 
 /**
  * Whether others must know it before the next renewal. Where a node hears somebody no more, or again, it protects itself until then, and a
  * port that flaps must cost no writes; but that it hears at all others wait for (election.md section 5).
  */
-export function isUrgent(state: HeartbeatState): boolean {
-  const { facts, lease } = state;
-  if (facts === undefined) return false;
-  const known = lease?.facts.hearing ?? {};
-  const isFirst = Object.entries(facts.hearing).some(([name, hears]) => hears && known[name] === undefined);
-  const hearing = isFirst ? facts.hearing : known;
-  return factsToWrite({ ...state, facts: { ...facts, hearing } }) !== undefined;
+export function hasUrgentNodeInfo(state: HeartbeatState): boolean {
+  const { nodeInfo, lease } = state;
+  if (nodeInfo === undefined) return false;
+  const published = lease?.nodeInfo.hearing ?? {};
+  const isFirstConnectivity = Object.entries(nodeInfo.hearing).some(
+    ([name, hasConnectivity]) => hasConnectivity && published[name] === undefined,
+  );
+  const hearing = isFirstConnectivity ? nodeInfo.hearing : published;
+  return nodeInfoToWrite({ ...state, nodeInfo: { ...nodeInfo, hearing } }) !== undefined;
 }
 
 /**
@@ -56,29 +63,29 @@ export function isUrgent(state: HeartbeatState): boolean {
  * process is the one that a rolling update wants and an older entry may be dead; after that only where nobody stands,
  * so that two waiting processes do not write against each other for ever.
  */
-export function wantsQueue(state: HeartbeatState, lease: SpeakerLease): boolean {
-  if (state.facts === undefined || state.shutdown !== "no" || lease.nextInstance === state.instance) return false;
+export function shouldQueue(state: HeartbeatState, lease: SpeakerLease): boolean {
+  if (state.nodeInfo === undefined || state.shutdown !== "no" || lease.nextInstance === state.instance) return false;
   return lease.nextInstance === "" || !state.queuedOnce;
 }
 
-function waitingCall(state: HeartbeatState, now: number): LeaseCall {
-  const { lease, facts } = state;
+function nextCallWhileWaiting(state: HeartbeatState, now: number): LeaseCall {
+  const { lease, nodeInfo } = state;
   // Without facts the others would see a node that can announce nothing.
-  if (!state.known || state.mustRead || facts === undefined) return { type: "read" };
-  if (lease === undefined) return { type: "create", facts };
+  if (!state.isLeaseKnown || state.mustRead || nodeInfo === undefined) return { type: "read" };
+  if (lease === undefined) return { type: "create", nodeInfo };
   const isFree = lease.instance === "" || isSamePod(lease.instance, state.instance);
-  if (isFree || now - state.changedMs >= TAKE_OVER_MS) return { type: "take", from: lease, facts };
-  return wantsQueue(state, lease) ? { type: "queue", from: lease } : { type: "read" };
+  if (isFree || now - state.lastRenewalSeenMs >= TAKE_OVER_MS) return { type: "take", from: lease, nodeInfo };
+  return shouldQueue(state, lease) ? { type: "queue", from: lease } : { type: "read" };
 }
 
-function standDown(state: HeartbeatState): LeaseCall | "end" {
+function nextCallToStopWaiting(state: HeartbeatState): LeaseCall | "end" {
   const { lease } = state;
   return lease !== undefined && lease.nextInstance === state.instance ? { type: "unqueue", from: lease } : "end";
 }
 
-function actingCall(state: HeartbeatState, now: number): LeaseCall | "end" {
+function nextCallWhileActing(state: HeartbeatState, now: number): LeaseCall | "end" {
   const { lease } = state;
-  const facts = state.facts ?? {
+  const nodeInfo = state.nodeInfo ?? {
     interfaces: [],
     proxyReady: true,
     kernelAnswers: [],
@@ -90,8 +97,8 @@ function actingCall(state: HeartbeatState, now: number): LeaseCall | "end" {
   if (state.mustRead) return { type: "read" };
   // A release whose answer was lost: it took effect, and taking the Lease again would undo it.
   if (state.shutdown === "release" && lease?.instance !== state.instance) return "end";
-  if (lease === undefined) return { type: "create", facts };
-  if (lease.instance !== state.instance) return { type: "take", from: lease, facts };
+  if (lease === undefined) return { type: "create", nodeInfo };
+  if (lease.instance !== state.instance) return { type: "take", from: lease, nodeInfo };
   const next = lease.nextInstance;
   if (state.shutdown !== "no" && next !== "" && next !== state.instance)
     return { type: "hand-over", from: lease, to: next };
@@ -99,8 +106,8 @@ function actingCall(state: HeartbeatState, now: number): LeaseCall | "end" {
   return {
     type: "renew",
     from: lease,
-    facts: factsToWrite(state),
-    leaving: state.shutdown === "asked",
-    dropsNext: next !== "" && now - state.nextSinceMs >= NEXT_EXPIRY_MS,
+    nodeInfo: nodeInfoToWrite(state),
+    leaving: state.shutdown === "requested",
+    removesNextInstance: next !== "" && now - state.nextInstanceSinceMs >= NEXT_EXPIRY_MS,
   };
 }

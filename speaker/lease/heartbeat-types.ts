@@ -1,5 +1,5 @@
 /** States, inputs and effects of the speaker's heartbeat; speaker/lease/heartbeat.ts holds the rules. */
-import type { SpeakerFacts, SpeakerLease } from "../../lib/model/speaker-lease.ts";
+import type { SpeakerLease, SpeakerNodeInfo } from "../../lib/model/speaker-lease.ts";
 
 export type HeartbeatRole =
   /** Holds nothing: just started, or another process acts for the node. */
@@ -15,18 +15,18 @@ export type HeartbeatRole =
 /** What is asked of the API server; speaker/lease/heartbeat-write.ts turns it into requests. */
 export type LeaseCall =
   | { readonly type: "read" }
-  | { readonly type: "create"; readonly facts: SpeakerFacts }
+  | { readonly type: "create"; readonly nodeInfo: SpeakerNodeInfo }
   /** Becomes the instance, whoever was; refused if the Lease changed since it was seen. */
-  | { readonly type: "take"; readonly from: SpeakerLease; readonly facts: SpeakerFacts }
+  | { readonly type: "take"; readonly from: SpeakerLease; readonly nodeInfo: SpeakerNodeInfo }
   /** The heartbeat; with it whatever is to be written. Refused when another instance is named. */
   | {
       readonly type: "renew";
       readonly from: SpeakerLease;
       /** undefined when they stand there already. */
-      readonly facts: SpeakerFacts | undefined;
+      readonly nodeInfo: SpeakerNodeInfo | undefined;
       readonly leaving: boolean;
       /** Removes `next-instance`, if it is still the one in `from`. */
-      readonly dropsNext: boolean;
+      readonly removesNextInstance: boolean;
     }
   /** Says that this process waits to take over. */
   | { readonly type: "queue"; readonly from: SpeakerLease }
@@ -42,32 +42,32 @@ export interface HeartbeatState {
   /** The Lease as last seen, undefined when there is none or nothing was read yet. */
   readonly lease: SpeakerLease | undefined;
   /** A read or a write has told what is there. */
-  readonly known: boolean;
+  readonly isLeaseKnown: boolean;
   /** When the Lease was last renewed before these eyes by whom it names, or a call last failed. */
-  readonly changedMs: number;
+  readonly lastRenewalSeenMs: number;
   /** The highest resourceVersion seen; an answer below it comes from a server that was put back. */
-  readonly floor: string;
-  readonly facts: SpeakerFacts | undefined;
+  readonly highestVersion: string;
+  readonly nodeInfo: SpeakerNodeInfo | undefined;
   readonly request: number;
   /** One request at a time. */
   readonly inFlight:
-    | { readonly request: number; readonly call: LeaseCall; readonly sentMs: number; readonly floor: string }
+    | { readonly request: number; readonly call: LeaseCall; readonly sentMs: number; readonly highestVersion: string }
     | undefined;
   readonly dueMs: number;
   /** When the last write was sent, to pace those for changed facts. */
-  readonly writtenMs: number;
+  readonly lastWriteMs: number;
   /** A refusal told that the Lease is not what was thought. */
   readonly mustRead: boolean;
   /** Refused writes in a row. */
   readonly refusals: number;
-  readonly pulse: "unknown" | "heard" | "lost";
-  readonly shutdown: "no" | "asked" | "release";
+  readonly apiStatus: "unknown" | "reachable" | "lost";
+  readonly shutdown: "no" | "requested" | "release";
   /** The effect `leaving` was given. */
-  readonly leavingTold: boolean;
+  readonly leavingEmitted: boolean;
   /** This process has named itself as the next instance once, over whoever stood there. */
   readonly queuedOnce: boolean;
   /** Since when the Lease has named its present next instance. */
-  readonly nextSinceMs: number;
+  readonly nextInstanceSinceMs: number;
   readonly random: number;
 }
 
@@ -81,7 +81,7 @@ export type HeartbeatInput =
   | { readonly type: "refused"; readonly request: number; readonly retryAfterMs: number | undefined }
   /** Nothing was answered. Whether it took effect is not known. */
   | { readonly type: "failed"; readonly request: number }
-  | { readonly type: "facts"; readonly facts: SpeakerFacts }
+  | { readonly type: "facts"; readonly nodeInfo: SpeakerNodeInfo }
   /** SIGTERM: hand the Lease to the next instance, or mark the node as leaving. */
   | { readonly type: "shutdown" }
   /** Everything held was handed over to other nodes: give the Lease up. */
@@ -97,7 +97,7 @@ export type HeartbeatEffect =
   /** This process waits for `behind`. */
   | { readonly type: "queued"; readonly behind: string }
   /** The API server answered. `restored`: it did not before; end the back-offs of the informers. */
-  | { readonly type: "pulse"; readonly restored: boolean }
+  | { readonly type: "api-responded"; readonly restored: boolean }
   /** The API server did not answer: close every connection and watch again. */
   | { readonly type: "pulse-lost" }
   /** The own Lease was written; for speaker/lease/peers.ts, which waits to see it in the watch. */

@@ -8,9 +8,9 @@ import type { Json } from "../../lib/model/decode.ts";
 import {
   COMPONENT_LABEL,
   FENCED_BY_ANNOTATION,
-  factAnnotations,
   LEAVING_ANNOTATION,
   NEXT_INSTANCE_ANNOTATION,
+  nodeInfoAnnotations,
   PREVIOUS_INSTANCE_ANNOTATION,
   SPEAKER_COMPONENT,
   type SpeakerLease,
@@ -34,46 +34,50 @@ export interface LeaseContext {
   readonly wallMs: number;
 }
 
-const API = "coordination.k8s.io/v1";
+const LEASE_API_VERSION = "coordination.k8s.io/v1";
 
 /** One operation of a JSON patch. A type, not an interface: only such a one counts as Json. */
-type Operation = { readonly op: "test" | "add" | "remove"; readonly path: string; readonly value?: Json };
+type PatchOperation = { readonly op: "test" | "add" | "remove"; readonly path: string; readonly value?: Json };
 
-export function leaseRequest(call: LeaseCall, context: LeaseContext): LeaseRequest {
+export function buildLeaseRequest(call: LeaseCall, context: LeaseContext): LeaseRequest {
   const { namespace, node } = context;
-  const path = apiPath(API, "leases", { namespace, name: speakerLeaseName(node) });
-  const patch = (operations: readonly Operation[]): LeaseRequest => ({ verb: "patch", path, body: operations });
+  const path = apiPath(LEASE_API_VERSION, "leases", { namespace, name: speakerLeaseName(node) });
+  const patch = (operations: readonly PatchOperation[]): LeaseRequest => ({ verb: "patch", path, body: operations });
   switch (call.type) {
     case "read":
       return { verb: "get", path };
     case "create":
-      return { verb: "create", path: apiPath(API, "leases", { namespace }), body: newLease(call.facts, context) };
+      return {
+        verb: "create",
+        path: apiPath(LEASE_API_VERSION, "leases", { namespace }),
+        body: newLease(call.nodeInfo, context),
+      };
     case "take":
-      return patch(takeOver(call, context));
+      return patch(takeOverPatch(call, context));
     case "renew":
-      return patch(renewal(call, context));
+      return patch(renewalPatch(call, context));
     case "queue":
       return patch([
         { op: "test", path: "/metadata/resourceVersion", value: call.from.meta.resourceVersion },
-        ...annotationsExist(call.from),
-        { op: "add", path: annotation(NEXT_INSTANCE_ANNOTATION), value: context.instance },
+        ...ensureAnnotationsMap(call.from),
+        { op: "add", path: annotationPath(NEXT_INSTANCE_ANNOTATION), value: context.instance },
       ]);
     case "unqueue":
       return patch([
-        { op: "test", path: annotation(NEXT_INSTANCE_ANNOTATION), value: context.instance },
-        { op: "remove", path: annotation(NEXT_INSTANCE_ANNOTATION) },
+        { op: "test", path: annotationPath(NEXT_INSTANCE_ANNOTATION), value: context.instance },
+        { op: "remove", path: annotationPath(NEXT_INSTANCE_ANNOTATION) },
       ]);
     case "hand-over":
-      return patch(handOver(call, context));
+      return patch(handOverPatch(call, context));
     case "release":
       // An empty holderIdentity is written as none, as client-go does.
-      return patch([...ownedBy(context), { op: "remove", path: "/spec/holderIdentity" }]);
+      return patch([...testHolderIdentity(context), { op: "remove", path: "/spec/holderIdentity" }]);
     default:
       return assertNever(call);
   }
 }
 
-function newLease(facts: SpeakerLease["facts"], context: LeaseContext): Json {
+function newLease(nodeInfo: SpeakerLease["nodeInfo"], context: LeaseContext): Json {
   return serializeSpeakerLease({
     meta: {
       name: speakerLeaseName(context.node),
@@ -91,7 +95,7 @@ function newLease(facts: SpeakerLease["facts"], context: LeaseContext): Json {
     instance: context.instance,
     transitions: 0,
     renewTime: microTime(context.wallMs),
-    facts,
+    nodeInfo,
     leaving: false,
     nextInstance: "",
     previousInstance: "",
@@ -99,16 +103,16 @@ function newLease(facts: SpeakerLease["facts"], context: LeaseContext): Json {
 }
 
 /** A new instance that adopts nothing: every mark of the old one goes, `fenced-by` too, for it holds nothing anyway. */
-function takeOver(call: Extract<LeaseCall, { type: "take" }>, context: LeaseContext): readonly Operation[] {
+function takeOverPatch(call: Extract<LeaseCall, { type: "take" }>, context: LeaseContext): readonly PatchOperation[] {
   const { meta, transitions } = call.from;
-  const marks = new Set([
+  const lifecycleKeys = new Set([
     LEAVING_ANNOTATION,
     NEXT_INSTANCE_ANNOTATION,
     PREVIOUS_INSTANCE_ANNOTATION,
     FENCED_BY_ANNOTATION,
   ]);
-  const kept = Object.entries(meta.annotations).filter(([key]) => !marks.has(key));
-  const annotations = { ...Object.fromEntries(kept), ...factAnnotations(call.facts) };
+  const kept = Object.entries(meta.annotations).filter(([key]) => !lifecycleKeys.has(key));
+  const annotations = { ...Object.fromEntries(kept), ...nodeInfoAnnotations(call.nodeInfo) };
   const time = microTime(context.wallMs);
   return [
     { op: "test", path: "/metadata/resourceVersion", value: meta.resourceVersion },
@@ -121,62 +125,65 @@ function takeOver(call: Extract<LeaseCall, { type: "take" }>, context: LeaseCont
   ];
 }
 
-function renewal(call: Extract<LeaseCall, { type: "renew" }>, context: LeaseContext): readonly Operation[] {
-  const { from, facts, leaving } = call;
-  const operations: Operation[] = [
-    ...ownedBy(context),
+function renewalPatch(call: Extract<LeaseCall, { type: "renew" }>, context: LeaseContext): readonly PatchOperation[] {
+  const { from, nodeInfo, leaving } = call;
+  const operations: PatchOperation[] = [
+    ...testHolderIdentity(context),
     { op: "add", path: "/spec/renewTime", value: microTime(context.wallMs) },
   ];
-  if (facts !== undefined || leaving) operations.push(...annotationsExist(from));
-  if (facts !== undefined) {
-    for (const [key, value] of Object.entries(factAnnotations(facts))) {
-      operations.push({ op: "add", path: annotation(key), value });
+  if (nodeInfo !== undefined || leaving) operations.push(...ensureAnnotationsMap(from));
+  if (nodeInfo !== undefined) {
+    for (const [key, value] of Object.entries(nodeInfoAnnotations(nodeInfo))) {
+      operations.push({ op: "add", path: annotationPath(key), value });
     }
   }
-  if (leaving) operations.push({ op: "add", path: annotation(LEAVING_ANNOTATION), value: "true" });
+  if (leaving) operations.push({ op: "add", path: annotationPath(LEAVING_ANNOTATION), value: "true" });
   else if (LEAVING_ANNOTATION in from.meta.annotations) {
-    operations.push({ op: "remove", path: annotation(LEAVING_ANNOTATION) });
+    operations.push({ op: "remove", path: annotationPath(LEAVING_ANNOTATION) });
   }
-  if (call.dropsNext) {
+  if (call.removesNextInstance) {
     operations.push(
-      { op: "test", path: annotation(NEXT_INSTANCE_ANNOTATION), value: from.nextInstance },
-      { op: "remove", path: annotation(NEXT_INSTANCE_ANNOTATION) },
+      { op: "test", path: annotationPath(NEXT_INSTANCE_ANNOTATION), value: from.nextInstance },
+      { op: "remove", path: annotationPath(NEXT_INSTANCE_ANNOTATION) },
     );
   }
   if (FENCED_BY_ANNOTATION in from.meta.annotations) {
-    operations.push({ op: "remove", path: annotation(FENCED_BY_ANNOTATION) });
+    operations.push({ op: "remove", path: annotationPath(FENCED_BY_ANNOTATION) });
   }
   return operations;
 }
 
 /** `previous-instance` lets the next one go on with the records of this one: same node, same MAC, no move. */
-function handOver(call: Extract<LeaseCall, { type: "hand-over" }>, context: LeaseContext): readonly Operation[] {
-  const operations: Operation[] = [
-    ...ownedBy(context),
-    { op: "test", path: annotation(NEXT_INSTANCE_ANNOTATION), value: call.to },
-    { op: "remove", path: annotation(NEXT_INSTANCE_ANNOTATION) },
-    { op: "add", path: annotation(PREVIOUS_INSTANCE_ANNOTATION), value: context.instance },
+function handOverPatch(
+  call: Extract<LeaseCall, { type: "hand-over" }>,
+  context: LeaseContext,
+): readonly PatchOperation[] {
+  const operations: PatchOperation[] = [
+    ...testHolderIdentity(context),
+    { op: "test", path: annotationPath(NEXT_INSTANCE_ANNOTATION), value: call.to },
+    { op: "remove", path: annotationPath(NEXT_INSTANCE_ANNOTATION) },
+    { op: "add", path: annotationPath(PREVIOUS_INSTANCE_ANNOTATION), value: context.instance },
     { op: "add", path: "/spec/holderIdentity", value: call.to },
     { op: "add", path: "/spec/renewTime", value: microTime(context.wallMs) },
     { op: "add", path: "/spec/leaseTransitions", value: call.from.transitions + 1 },
   ];
   if (LEAVING_ANNOTATION in call.from.meta.annotations) {
-    operations.push({ op: "remove", path: annotation(LEAVING_ANNOTATION) });
+    operations.push({ op: "remove", path: annotationPath(LEAVING_ANNOTATION) });
   }
   return operations;
 }
 
-function ownedBy(context: LeaseContext): readonly Operation[] {
+function testHolderIdentity(context: LeaseContext): readonly PatchOperation[] {
   return [{ op: "test", path: "/spec/holderIdentity", value: context.instance }];
 }
 
 /** `add` of one key fails where there is no map at all. */
-function annotationsExist(lease: SpeakerLease): readonly Operation[] {
+function ensureAnnotationsMap(lease: SpeakerLease): readonly PatchOperation[] {
   return Object.keys(lease.meta.annotations).length > 0
     ? []
     : [{ op: "add", path: "/metadata/annotations", value: {} }];
 }
 
-function annotation(key: string): string {
+function annotationPath(key: string): string {
   return `/metadata/annotations/${pointerSegment(key)}`;
 }

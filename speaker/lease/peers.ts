@@ -6,7 +6,7 @@
  * watch and renewed every 3 s. So after an outage, a freeze or a dead watch the count of every Lease starts again when
  * the own renewal is seen, and while it is not seen nothing is judged.
  */
-import { isRenewed, LEASE_EXPIRY_MS, macsOf, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
+import { interfaceMacs, isRenewed, LEASE_EXPIRY_MS, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
 
 /** Not renewed for this long: at least one renewal is missing (3 s + 20 %, and a second for the way). */
@@ -18,7 +18,7 @@ export const WATCH_LAG_MAX_MS = 3_000;
 /** A MAC found in a Lease is a known peer for this long after it was last there. */
 export const KNOWN_MAC_MS = 3_600_000;
 
-export interface Peer {
+export interface PeerLease {
   /** The last one seen; kept when the object is gone, as long as its MACs are known. */
   readonly lease: SpeakerLease;
   /** When it was last seen to be renewed, or the object to come or go. Monotonic milliseconds. */
@@ -36,7 +36,7 @@ export interface PeersState {
   /** This node: its Lease is the proof that the watch delivers. */
   readonly self: string;
   /** By node. BOUNDED by the Leases there are, and those that went in the last hour. */
-  readonly peers: ReadonlyMap<string, Peer>;
+  readonly peers: ReadonlyMap<string, PeerLease>;
   /** By MAC, own ones included. BOUNDED by 64 interfaces per Lease, and forgotten after an hour. */
   readonly macs: ReadonlyMap<string, KnownMac>;
   /** When the own Lease last came through the watch, changed. */
@@ -44,7 +44,7 @@ export interface PeersState {
   /** Ages are counted from here at the earliest. */
   readonly countFromMs: number;
   /** The last own renewal that the watch has not shown yet. */
-  readonly awaited: { readonly resourceVersion: string; readonly sinceMs: number } | undefined;
+  readonly pendingRenewal: { readonly resourceVersion: string; readonly sinceMs: number } | undefined;
 }
 
 export type PeersInput =
@@ -71,7 +71,7 @@ export interface PeersStep {
   readonly wakeAt: number | undefined;
 }
 
-export type LeaseVerdict =
+export type LeaseStatus =
   /** Renewed within the last 10 s of counted time. */
   | "fresh"
   /** Not renewed for 10 s of counted time, or gone for that long. */
@@ -90,20 +90,20 @@ export function initialPeers(self: string, now: number): PeersState {
     macs: new Map(),
     selfSeenMs: undefined,
     countFromMs: now,
-    awaited: undefined,
+    pendingRenewal: undefined,
   };
 }
 
 export function stepPeers(state: PeersState, input: PeersInput, now: number): PeersStep {
   switch (input.type) {
     case "lease":
-      return done(onLease(state, input.lease, now), now);
+      return finishStep(onLease(state, input.lease, now), now);
     case "gone":
-      return done(onGone(state, input.node, now), now);
+      return finishStep(onGone(state, input.node, now), now);
     case "renewed":
-      return done(onRenewed(state, input.resourceVersion, now), now);
+      return finishStep(onRenewed(state, input.resourceVersion, now), now);
     case "pulse-lost":
-      return done({ ...state, selfSeenMs: undefined, awaited: undefined }, now);
+      return finishStep({ ...state, selfSeenMs: undefined, pendingRenewal: undefined }, now);
     case "tick":
       return onTick(state, now);
     default:
@@ -115,17 +115,17 @@ export function stepPeers(state: PeersState, input: PeersInput, now: number): Pe
  * Milliseconds for which the Lease of a node is known not to have been renewed; undefined while this observer is in an
  * outage or for a node without a Lease. Age of what was seen, never a comparison of clocks.
  */
-export function unchangedMs(state: PeersState, node: string, now: number): number | undefined {
+export function msSinceRenewal(state: PeersState, node: string, now: number): number | undefined {
   const peer = state.peers.get(node);
-  if (peer === undefined || isOutage(state, now)) return undefined;
+  if (peer === undefined || isWatchOutage(state, now)) return undefined;
   return Math.max(0, now - Math.max(peer.changedMs, state.countFromMs));
 }
 
-export function leaseVerdict(state: PeersState, node: string, now: number): LeaseVerdict {
+export function getLeaseStatus(state: PeersState, node: string, now: number): LeaseStatus {
   const peer = state.peers.get(node);
-  if (peer === undefined) return isOutage(state, now) ? "unknown" : "absent";
+  if (peer === undefined) return isWatchOutage(state, now) ? "unknown" : "absent";
   if (peer.present && peer.lease.instance === "") return "released";
-  const age = unchangedMs(state, node, now);
+  const age = msSinceRenewal(state, node, now);
   if (age === undefined) return "unknown";
   if (age >= LEASE_EXPIRY_MS) return "expired";
   // Counting began anew after the last change: it may be alive or dead, and only time tells.
@@ -134,98 +134,100 @@ export function leaseVerdict(state: PeersState, node: string, now: number): Leas
 
 /** At least one renewal of that node is missing; false when this observer cannot tell. */
 export function hasMissedRenewal(state: PeersState, node: string, now: number): boolean {
-  return (unchangedMs(state, node, now) ?? 0) >= LEASE_MISSED_MS;
+  return (msSinceRenewal(state, node, now) ?? 0) >= LEASE_MISSED_MS;
 }
 
 /**
  * The node a MAC belongs to, if it was in a Lease within the last hour; a MAC unknown here is a foreign host. A Lease that nobody renews
  * for an hour says nothing any more: its machine may have left the cluster, and be used elsewhere.
  */
-export function knownPeer(state: PeersState, mac: string, now: number): string | undefined {
+export function findMacOwner(state: PeersState, mac: string, now: number): string | undefined {
   const known = state.macs.get(mac);
   if (known === undefined) return undefined;
-  const unseenMs = known.lastSeenMs === undefined ? (unchangedMs(state, known.node, now) ?? 0) : now - known.lastSeenMs;
+  const unseenMs =
+    known.lastSeenMs === undefined ? (msSinceRenewal(state, known.node, now) ?? 0) : now - known.lastSeenMs;
   return unseenMs < KNOWN_MAC_MS ? known.node : undefined;
 }
 
 /** True while the own renewal has not come through the watch for OUTAGE_MS, or never has. */
-export function isOutage(state: PeersState, now: number): boolean {
+export function isWatchOutage(state: PeersState, now: number): boolean {
   return state.selfSeenMs === undefined || now - state.selfSeenMs > OUTAGE_MS;
 }
 
 function onLease(state: PeersState, lease: SpeakerLease, now: number): PeersState {
   const before = state.peers.get(lease.node);
   const version = lease.meta.resourceVersion;
-  const same = before?.present === true && before.lease.meta.resourceVersion === version;
-  if (same) return state;
-  const isAlive = before?.present !== true || isRenewed(before.lease, lease);
-  const changedMs = isAlive ? now : before.changedMs;
+  const isSameVersion = before?.present === true && before.lease.meta.resourceVersion === version;
+  if (isSameVersion) return state;
+  const wasRenewed = before?.present !== true || isRenewed(before.lease, lease);
+  const changedMs = wasRenewed ? now : before.changedMs;
   const peers = new Map(state.peers).set(lease.node, { lease, changedMs, present: true });
-  const next = { ...state, peers, macs: noteMacs(state.macs, before, lease, now) };
-  return lease.node === state.self ? onSelfSeen(next, now) : next;
+  const next = { ...state, peers, macs: updateMacs(state.macs, before, lease, now) };
+  return lease.node === state.self ? onOwnLeaseSeen(next, now) : next;
 }
 
 /** The watch delivers. After an outage all ages start here: the changes made meanwhile may still be on their way. */
-function onSelfSeen(state: PeersState, now: number): PeersState {
-  const countFromMs = isOutage(state, now) ? now : state.countFromMs;
+function onOwnLeaseSeen(state: PeersState, now: number): PeersState {
+  const countFromMs = isWatchOutage(state, now) ? now : state.countFromMs;
   // Here too: while everybody renews in time there is nothing to wake for, and those who went would be kept for ever.
-  return { ...forget(state, now), selfSeenMs: now, countFromMs, awaited: undefined };
+  return { ...pruneStale(state, now), selfSeenMs: now, countFromMs, pendingRenewal: undefined };
 }
 
 function onGone(state: PeersState, node: string, now: number): PeersState {
   const peer = state.peers.get(node);
   if (peer?.present !== true) return state;
   const peers = new Map(state.peers).set(node, { ...peer, changedMs: now, present: false });
-  return { ...state, peers, macs: releaseMacs(state.macs, node, now) };
+  return { ...state, peers, macs: markMacsAbsent(state.macs, node, now) };
 }
 
 function onRenewed(state: PeersState, resourceVersion: string, now: number): PeersState {
-  const shown = state.peers.get(state.self)?.lease.meta.resourceVersion === resourceVersion;
+  const isDelivered = state.peers.get(state.self)?.lease.meta.resourceVersion === resourceVersion;
   // The oldest renewal that is missing counts: a newer one must not push the deadline away.
-  if (shown || state.awaited !== undefined) return state;
-  return { ...state, awaited: { resourceVersion, sinceMs: now } };
+  if (isDelivered || state.pendingRenewal !== undefined) return state;
+  return { ...state, pendingRenewal: { resourceVersion, sinceMs: now } };
 }
 
 function onTick(state: PeersState, now: number): PeersStep {
-  const dead = state.awaited !== undefined && now - state.awaited.sinceMs >= WATCH_LAG_MAX_MS;
-  const kept = forget(state, now);
-  const next = dead ? { ...kept, awaited: undefined, selfSeenMs: undefined } : kept;
-  return done(next, now, dead ? [{ type: "watch-dead" }] : []);
+  const isWatchDead = state.pendingRenewal !== undefined && now - state.pendingRenewal.sinceMs >= WATCH_LAG_MAX_MS;
+  const kept = pruneStale(state, now);
+  const next = isWatchDead ? { ...kept, pendingRenewal: undefined, selfSeenMs: undefined } : kept;
+  return finishStep(next, now, isWatchDead ? [{ type: "watch-dead" }] : []);
 }
 
 /** Marks the MACs of this Lease as present, and those of this node that are no longer in it as last seen now. */
-function noteMacs(
+function updateMacs(
   macs: PeersState["macs"],
-  before: Peer | undefined,
+  before: PeerLease | undefined,
   lease: SpeakerLease,
   now: number,
 ): PeersState["macs"] {
-  if (before?.present === true && isNoted(macs, before.lease, lease)) return macs;
-  const noted = new Map(releaseMacs(macs, lease.node, now));
-  for (const mac of lease.facts.interfaces.flatMap(macsOf)) noted.set(mac, { node: lease.node, lastSeenMs: undefined });
-  return noted;
+  if (before?.present === true && areMacsUpToDate(macs, before.lease, lease)) return macs;
+  const updated = new Map(markMacsAbsent(macs, lease.node, now));
+  for (const mac of lease.nodeInfo.interfaces.flatMap(interfaceMacs))
+    updated.set(mac, { node: lease.node, lastSeenMs: undefined });
+  return updated;
 }
 
 /** A renewal names the same MACs as before, nearly always. */
-function isNoted(macs: PeersState["macs"], before: SpeakerLease, lease: SpeakerLease): boolean {
-  const named = lease.facts.interfaces.flatMap(macsOf);
+function areMacsUpToDate(macs: PeersState["macs"], before: SpeakerLease, lease: SpeakerLease): boolean {
+  const leaseMacs = lease.nodeInfo.interfaces.flatMap(interfaceMacs);
   const isKnown = (mac: string): boolean => {
     const known = macs.get(mac);
     return known?.node === lease.node && known.lastSeenMs === undefined;
   };
-  return named.join() === before.facts.interfaces.flatMap(macsOf).join() && named.every(isKnown);
+  return leaseMacs.join() === before.nodeInfo.interfaces.flatMap(interfaceMacs).join() && leaseMacs.every(isKnown);
 }
 
-function releaseMacs(macs: PeersState["macs"], node: string, now: number): PeersState["macs"] {
+function markMacsAbsent(macs: PeersState["macs"], node: string, now: number): PeersState["macs"] {
   const entries = [...macs].map(([mac, known]): [string, KnownMac] =>
     known.node === node && known.lastSeenMs === undefined ? [mac, { node, lastSeenMs: now }] : [mac, known],
   );
   return new Map(entries);
 }
 
-function forget(state: PeersState, now: number): PeersState {
+function pruneStale(state: PeersState, now: number): PeersState {
   const staleMac = (known: KnownMac) => known.lastSeenMs !== undefined && now - known.lastSeenMs >= KNOWN_MAC_MS;
-  const stalePeer = (peer: Peer) => !peer.present && now - peer.changedMs >= KNOWN_MAC_MS;
+  const stalePeer = (peer: PeerLease) => !peer.present && now - peer.changedMs >= KNOWN_MAC_MS;
   const macs = new Map([...state.macs].filter(([, known]) => !staleMac(known)));
   const peers = new Map([...state.peers].filter(([, peer]) => !stalePeer(peer)));
   if (macs.size === state.macs.size && peers.size === state.peers.size) return state;
@@ -233,12 +235,12 @@ function forget(state: PeersState, now: number): PeersState {
 }
 
 /** Wakes for what changes by time alone: a verdict, the end of an own outage's grace, a watch that must be dead. */
-function done(state: PeersState, now: number, effects: readonly PeersEffect[] = []): PeersStep {
-  const watchAt = state.awaited === undefined ? 0 : state.awaited.sinceMs + WATCH_LAG_MAX_MS;
+function finishStep(state: PeersState, now: number, effects: readonly PeersEffect[] = []): PeersStep {
+  const watchAt = state.pendingRenewal === undefined ? 0 : state.pendingRenewal.sinceMs + WATCH_LAG_MAX_MS;
   let wakeAt = watchAt > now ? watchAt : Number.POSITIVE_INFINITY;
   for (const { changedMs } of state.peers.values()) {
-    const at = Math.max(changedMs, state.countFromMs) + LEASE_EXPIRY_MS;
-    if (at > now && at < wakeAt) wakeAt = at;
+    const expiresAt = Math.max(changedMs, state.countFromMs) + LEASE_EXPIRY_MS;
+    if (expiresAt > now && expiresAt < wakeAt) wakeAt = expiresAt;
   }
   return { state, effects, wakeAt: wakeAt === Number.POSITIVE_INFINITY ? undefined : wakeAt };
 }

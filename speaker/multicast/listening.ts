@@ -10,9 +10,15 @@ import { readFileSync } from "node:fs";
 import { randomSeed, systemRandom } from "../../lib/runtime/random.ts";
 import type { Link } from "../candidates/link.ts";
 import type { Counters } from "../frames/counters.ts";
-import type { OwnStation, Wire } from "../frames/wire.ts";
+import type { InterfaceSockets, OpenInterface } from "../frames/wire.ts";
 import { ETHERNET_HEADER_BYTES } from "../packet/ethernet.ts";
-import { decodeMldQuery, type GroupBits, MLD_FRAME_BYTES_MAX, writeMld1, writeMldReport } from "../packet/mld.ts";
+import {
+  decodeMldQuery,
+  type GroupBits,
+  MAX_MLD_FRAME_BYTES,
+  writeMld1Message,
+  writeMld2Report,
+} from "../packet/mld.ts";
 import { FrameBatch } from "../sockets/batch.ts";
 import { unusedGroups } from "./group-plan.ts";
 import {
@@ -23,24 +29,24 @@ import {
   stepListener,
 } from "./listener.ts";
 
-const DEVICE_GROUPS = "/proc/net/dev_mcast";
-const NONE: ReadonlySet<GroupBits> = new Set();
+const DEVICE_GROUPS_PATH = "/proc/net/dev_mcast";
+const NO_GROUPS: ReadonlySet<GroupBits> = new Set();
 
-interface One {
+interface ListenerEntry {
   state: ListenerState;
   wakeAt: number;
 }
 
-export class Listening {
-  readonly #wire: Wire;
+export class MldListeners {
+  readonly #sockets: InterfaceSockets;
   readonly #counters: Counters;
   /** By index of the interface. BOUNDED by the stations of the wire. */
-  readonly #listeners = new Map<number, One>();
-  readonly #frames = new FrameBatch(MLD_FRAME_BYTES_MAX);
+  readonly #listeners = new Map<number, ListenerEntry>();
+  readonly #frames = new FrameBatch(MAX_MLD_FRAME_BYTES);
   #dueAt = Number.POSITIVE_INFINITY;
 
-  constructor(wire: Wire, counters: Counters) {
-    this.#wire = wire;
+  constructor(sockets: InterfaceSockets, counters: Counters) {
+    this.#sockets = sockets;
     this.#counters = counters;
   }
 
@@ -52,118 +58,120 @@ export class Listening {
    * One listener for each station, with what is now known of its link; `rejoins` as rtnetlink counts them. Returns the indexes of those
    * that are new, and know of no group.
    */
-  follow(links: readonly Link[], rejoins: ReadonlyMap<number, number>, now: number): readonly number[] {
+  updateLinks(links: readonly Link[], rejoins: ReadonlyMap<number, number>, now: number): readonly number[] {
     const added: number[] = [];
     const byIndex = new Map(links.map((link) => [link.index, link]));
-    const stations = new Map(this.#wire.stations().map((station) => [station.index, station]));
-    for (const index of this.#listeners.keys()) if (!stations.has(index)) this.#listeners.delete(index);
-    for (const station of stations.values()) {
-      const link = byIndex.get(station.index);
+    const interfaces = new Map(this.#sockets.interfaces().map((iface) => [iface.index, iface]));
+    for (const index of this.#listeners.keys()) if (!interfaces.has(index)) this.#listeners.delete(index);
+    for (const iface of interfaces.values()) {
+      const link = byIndex.get(iface.index);
       if (link === undefined) continue;
       if (!this.#listeners.has(link.index)) {
         const state = createListener(randomSeed(systemRandom), now);
         this.#listeners.set(link.index, { state, wakeAt: Number.POSITIVE_INFINITY });
         added.push(link.index);
       }
-      const source = linkLocalOf(link);
+      const source = reportSourceAddress(link);
       const input = { type: "link", up: link.carrier, source, rejoins: rejoins.get(link.index) ?? 0 } as const;
-      this.#step(station, input, now);
+      this.#step(iface, input, now);
     }
-    this.#plan();
+    this.#updateDueAt();
     return added;
   }
 
   /** The device lets these groups through from now on, and those no more. */
-  change(index: number, join: readonly GroupBits[], leave: readonly GroupBits[], now: number): void {
-    const station = this.#stationOf(index);
-    if (station !== undefined) this.#step(station, { type: "change", join, leave }, now);
+  changeGroups(index: number, join: readonly GroupBits[], leave: readonly GroupBits[], now: number): void {
+    const iface = this.#findInterface(index);
+    if (iface !== undefined) this.#step(iface, { type: "change", join, leave }, now);
   }
 
   /** The frame at `at` is one that the filter takes for a query. */
-  queried(station: OwnStation, bytes: Uint8Array, at: number, end: number, now: number): void {
-    const query = decodeMldQuery(bytes, at + ETHERNET_HEADER_BYTES, end);
+  onMldQuery(iface: OpenInterface, bytes: Uint8Array, offset: number, end: number, now: number): void {
+    const query = decodeMldQuery(bytes, offset + ETHERNET_HEADER_BYTES, end);
     this.#counters.add(query.ok ? "mld-query" : query.reason);
-    if (query.ok) this.#step(station, { type: "query", query: query.value }, now);
-    else this.#wire.offenders.note(query.reason, bytes, at, end);
+    if (query.ok) this.#step(iface, { type: "query", query: query.value }, now);
+    else this.#sockets.malformedSenders.record(query.reason, bytes, offset, end);
   }
 
-  missed(now: number): void {
+  onFramesLost(now: number): void {
     for (const index of this.#listeners.keys()) {
-      const station = this.#stationOf(index);
-      if (station !== undefined) this.#step(station, { type: "missed" }, now);
+      const iface = this.#findInterface(index);
+      if (iface !== undefined) this.#step(iface, { type: "missed" }, now);
     }
   }
 
   tick(now: number): void {
     if (now < this.#dueAt) return;
     for (const [index, { wakeAt }] of this.#listeners) {
-      const station = this.#stationOf(index);
-      if (wakeAt <= now && station !== undefined) this.#step(station, { type: "tick" }, now);
+      const iface = this.#findInterface(index);
+      if (wakeAt <= now && iface !== undefined) this.#step(iface, { type: "tick" }, now);
     }
-    this.#plan();
+    this.#updateDueAt();
   }
 
-  #stationOf(index: number): OwnStation | undefined {
-    return this.#wire.stations().find((station) => station.index === index);
+  #findInterface(index: number): OpenInterface | undefined {
+    return this.#sockets.interfaces().find((iface) => iface.index === index);
   }
 
-  #step(station: OwnStation, input: ListenerInput, now: number): void {
-    const one = this.#listeners.get(station.index);
-    if (one === undefined) return;
-    const { state, effects, wakeAt } = stepListener(one.state, input, now);
-    one.state = state;
-    one.wakeAt = wakeAt;
-    this.#plan();
-    if (effects.length > 0) this.#send(station, effects);
+  #step(iface: OpenInterface, input: ListenerInput, now: number): void {
+    const listener = this.#listeners.get(iface.index);
+    if (listener === undefined) return;
+    const { state, effects, wakeAt } = stepListener(listener.state, input, now);
+    listener.state = state;
+    listener.wakeAt = wakeAt;
+    this.#updateDueAt();
+    if (effects.length > 0) this.#send(iface, effects);
   }
 
-  #plan(): void {
+  #updateDueAt(): void {
     this.#dueAt = Number.POSITIVE_INFINITY;
     for (const { wakeAt } of this.#listeners.values()) if (wakeAt < this.#dueAt) this.#dueAt = wakeAt;
   }
 
   /** One batch, since a step makes fewer frames than it holds. */
-  #send(station: OwnStation, effects: readonly ListenerEffect[]): void {
-    const left = leftGroups(station.index, effects);
+  #send(iface: OpenInterface, effects: readonly ListenerEffect[]): void {
+    const reportableLeaves = findReportableLeaves(iface.index, effects);
     const { frames, slotBytes } = this.#frames;
     let count = 0;
     for (const { version, source, records } of effects) {
-      const told = records.filter(({ kind, group }) => kind !== "left" || left.has(group));
-      const [first] = told;
+      const reported = records.filter(({ kind, group }) => kind !== "left" || reportableLeaves.has(group));
+      const [first] = reported;
       if (first === undefined) continue;
-      const at = count * slotBytes;
+      const offset = count * slotBytes;
       const end =
         version === 2
-          ? writeMldReport(told, source, station.macText, frames, at)
-          : writeMld1(first, source, station.macText, frames, at);
-      this.#frames.setLength(count++, end - at);
+          ? writeMld2Report(reported, source, iface.macText, frames, offset)
+          : writeMld1Message(first, source, iface.macText, frames, offset);
+      this.#frames.setLength(count++, end - offset);
     }
-    const sent = station.nd.send(this.#frames, count);
+    const sent = iface.nd.send(this.#frames, count);
     this.#counters.add("mld-reports-sent", sent);
     if (sent < count) this.#counters.add("send-failed", count - sent);
   }
 
   /** Tells that the groups are left, as many as may be told at once. */
   close(now: number): void {
-    for (const station of this.#wire.stations()) this.#step(station, { type: "end" }, now);
+    for (const iface of this.#sockets.interfaces()) this.#step(iface, { type: "end" }, now);
     this.#listeners.clear();
-    this.#plan();
+    this.#updateDueAt();
   }
 }
 
 /** The first that is usable, or `::`, which switches take (RFC 3810 section 5.2.13, RFC 3590 section 4). */
-function linkLocalOf(link: Link): string {
+function reportSourceAddress(link: Link): string {
   const usable = link.addresses.find(({ address, tentative }) => /^fe[89ab]/.test(address) && tentative !== true);
   return usable?.address ?? "::";
 }
 
 /** The groups whose leaving may be told. Where the kernel does not say what its devices let through, none: they time out at the switches. */
-function leftGroups(index: number, effects: readonly ListenerEffect[]): ReadonlySet<GroupBits> {
-  const leaves = effects.flatMap(({ records }) => records.filter((one) => one.kind === "left").map((one) => one.group));
-  if (leaves.length === 0) return NONE;
+function findReportableLeaves(index: number, effects: readonly ListenerEffect[]): ReadonlySet<GroupBits> {
+  const leaves = effects.flatMap(({ records }) =>
+    records.filter((record) => record.kind === "left").map((one) => one.group),
+  );
+  if (leaves.length === 0) return NO_GROUPS;
   try {
-    return unusedGroups(index, leaves, readFileSync(DEVICE_GROUPS, "utf8"));
+    return unusedGroups(index, leaves, readFileSync(DEVICE_GROUPS_PATH, "utf8"));
   } catch {
-    return NONE;
+    return NO_GROUPS;
   }
 }

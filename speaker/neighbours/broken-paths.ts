@@ -16,8 +16,8 @@ import { type NodeInterface, sharesSegment } from "../candidates/interfaces.ts";
 import { hasMissedRenewal, type PeersState } from "../lease/peers.ts";
 import { TIMES } from "../times.ts";
 import { kernelAddresses } from "./kernel-address.ts";
-import { instanceOf, type Neighbours } from "./neighbours.ts";
-import { pathOf } from "./path.ts";
+import { type Peers, peerInstance } from "./neighbours.ts";
+import { parsePathKey } from "./path.ts";
 
 /** A peer has found this node gone, and has not answered a question of this node since it is known. */
 export interface BrokenPath {
@@ -36,48 +36,49 @@ export interface BrokenPath {
 /** By pathKey. BOUNDED by the nodes that have a Lease and the interfaces of this one. */
 export type BrokenPaths = ReadonlyMap<string, BrokenPath>;
 
-interface PathFacts {
+interface PathState {
   readonly brokenPaths: BrokenPaths;
-  readonly neighbours: Neighbours;
+  readonly peers: Peers;
   readonly interfaces: readonly NodeInterface[];
   readonly arpIgnore: ReadonlyMap<string, number>;
   readonly listening: { readonly interfaces: readonly string[] };
 }
 
 /** Peers have taken what this node held: many addresses at once are one loss. Each is asked at once (watch-plan.ts). */
-export function onMissed(state: PathFacts, keys: ReadonlySet<string>, now: number): BrokenPaths {
-  const asked = [...keys].filter((key) => isAskable(state, key));
-  if (asked.length === 0) return state.brokenPaths;
+export function onDeclaredUnreachable(state: PathState, keys: ReadonlySet<string>, now: number): BrokenPaths {
+  const probeable = [...keys].filter((key) => canProbePath(state, key));
+  if (probeable.length === 0) return state.brokenPaths;
   const paths = new Map(state.brokenPaths);
-  for (const key of asked) paths.set(key, missedAgain(paths.get(key), processOf(state, key), now));
+  for (const key of probeable) paths.set(key, extendBrokenPath(paths.get(key), peerInstanceOnPath(state, key), now));
   return paths;
 }
 
-function missedAgain(known: BrokenPath | undefined, instance: string, now: number): BrokenPath {
+function extendBrokenPath(known: BrokenPath | undefined, instance: string, now: number): BrokenPath {
   if (known !== undefined && now < known.untilMs) return known;
   const count = known === undefined ? 0 : known.count + 1;
-  const pauseMs = Math.min(TIMES.apartMs * 2 ** count, TIMES.apartMaxMs);
-  return { instance, sinceMs: now, isReported: false, ...known, untilMs: now + pauseMs, count };
+  const delayMs = Math.min(TIMES.brokenPathBackoffMs * 2 ** count, TIMES.brokenPathBackoffMaxMs);
+  return { instance, sinceMs: now, isReported: false, ...known, untilMs: now + delayMs, count };
 }
 
 /** What time and the Leases make of it. */
-export function stillBroken(state: PathFacts & { readonly peers: PeersState }, now: number): BrokenPaths {
-  const { brokenPaths, peers } = state;
+export function refreshBrokenPaths(state: PathState & { readonly peerLeases: PeersState }, now: number): BrokenPaths {
+  const { brokenPaths, peerLeases } = state;
   if (brokenPaths.size === 0) return brokenPaths;
   const kept = new Map<string, BrokenPath>();
   let changed = false;
-  for (const [key, one] of brokenPaths) {
-    const isKept = processOf(state, key) === one.instance && isAskable(state, key);
-    const isLong = now >= one.sinceMs + TIMES.brokenMs && !hasMissedRenewal(peers, pathOf(key).node, now);
-    const grows = isKept && isLong && !one.isReported;
-    if (isKept) kept.set(key, grows ? { ...one, isReported: true } : one);
-    changed ||= !isKept || grows;
+  for (const [key, path] of brokenPaths) {
+    const isKept = peerInstanceOnPath(state, key) === path.instance && canProbePath(state, key);
+    const hasLasted =
+      now >= path.sinceMs + TIMES.brokenPathReportMs && !hasMissedRenewal(peerLeases, parsePathKey(key).node, now);
+    const shouldReport = isKept && hasLasted && !path.isReported;
+    if (isKept) kept.set(key, shouldReport ? { ...path, isReported: true } : path);
+    changed ||= !isKept || shouldReport;
   }
   return changed ? kept : brokenPaths;
 }
 
 /** The map without one path: that peer is heard, or nothing is said of it any more. */
-export function without<T>(paths: ReadonlyMap<string, T>, key: string): ReadonlyMap<string, T> {
+export function withoutPath<T>(paths: ReadonlyMap<string, T>, key: string): ReadonlyMap<string, T> {
   if (!paths.has(key)) return paths;
   const kept = new Map(paths);
   kept.delete(key);
@@ -85,26 +86,29 @@ export function without<T>(paths: ReadonlyMap<string, T>, key: string): Readonly
 }
 
 /** Whether an answer must come if the path carries both ways: cables are in, the Lease is fresh, and both have an address to ask for. */
-function isAskable(
-  { neighbours, interfaces, listening, arpIgnore }: Omit<PathFacts, "brokenPaths">,
+function canProbePath(
+  { peers, interfaces, listening, arpIgnore }: Omit<PathState, "brokenPaths">,
   key: string,
 ): boolean {
-  const { node, ownInterface } = pathOf(key);
-  const own = interfaces.find((one) => one.carrier && one.name === ownInterface);
-  const peer = neighbours.get(node);
+  const { node, ownInterface } = parsePathKey(key);
+  const own = interfaces.find((local) => local.carrier && local.name === ownInterface);
+  const peer = peers.get(node);
   if (own === undefined || !listening.interfaces.includes(own.name) || peer?.lease !== "fresh") return false;
-  const all = peer.speaker?.interfaces ?? [];
-  return all.some(
-    (one) => one.carrier && sharesSegment(own, one) && kernelAddresses(own, one, all, arpIgnore) !== undefined,
+  const peerInterfaces = peer.speaker?.interfaces ?? [];
+  return peerInterfaces.some(
+    (remote) =>
+      remote.carrier &&
+      sharesSegment(own, remote) &&
+      kernelAddresses(own, remote, peerInterfaces, arpIgnore) !== undefined,
   );
 }
 
-function processOf({ neighbours }: Pick<PathFacts, "neighbours">, key: string): string {
-  return instanceOf(neighbours, pathOf(key).node);
+function peerInstanceOnPath({ peers }: Pick<PathState, "peers">, key: string): string {
+  return peerInstance(peers, parsePathKey(key).node);
 }
 
 /** Peers that find this node gone while it runs, and that do not answer it, by pathKey; not where this node hears nobody. */
-export function reportedPaths(brokenPaths: BrokenPaths, isolatedOn: readonly string[]): readonly string[] {
-  const reported = [...brokenPaths].filter(([, one]) => one.isReported).map(([key]) => key);
-  return reported.filter((key) => !isolatedOn.includes(pathOf(key).ownInterface)).sort();
+export function reportedBrokenPaths(brokenPaths: BrokenPaths, isolatedNames: readonly string[]): readonly string[] {
+  const reported = [...brokenPaths].filter(([, path]) => path.isReported).map(([key]) => key);
+  return reported.filter((key) => !isolatedNames.includes(parsePathKey(key).ownInterface)).sort();
 }

@@ -1,5 +1,5 @@
 import type { NodeInterface } from "../candidates/interfaces.ts";
-import type { StationPlan } from "../detector/types.ts";
+import type { TargetPlan } from "../detector/types.ts";
 
 type Addresses = Pick<NodeInterface, "address4" | "linkLocal">;
 
@@ -15,9 +15,9 @@ export function kernelAddresses(
   { address4, linkLocal }: Addresses,
   peerInterfaces: readonly Addresses[],
   arpIgnore: ReadonlyMap<string, number>,
-): Pick<StationPlan, "address4" | "linkLocal" | "isBorrowed"> | undefined {
+): Pick<TargetPlan, "address4" | "linkLocal" | "isBorrowed"> | undefined {
   if (address4 !== "" || (linkLocal !== "" && own.linkLocal !== "")) return { address4, linkLocal };
   if ((arpIgnore.get(own.name) ?? 0) !== 0) return undefined;
-  const other = peerInterfaces.find((one) => one.address4 !== "");
+  const other = peerInterfaces.find((candidate) => candidate.address4 !== "");
   return other && { address4: other.address4, linkLocal, isBorrowed: true };
 }

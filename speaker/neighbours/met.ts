@@ -1,6 +1,6 @@
 /** Whom this node has ever heard where, and the names that segments have by it (E3). By pathKey. */
-import { hasCarrier, type InterfaceFacts } from "../candidates/interfaces.ts";
-import { pathOf } from "./path.ts";
+import { hasCarrier, type InterfaceInfo } from "../candidates/interfaces.ts";
+import { parsePathKey } from "./path.ts";
 
 /**
  * The name of the segment of each interface, as the Lease tells it: the first by name of the nodes that were heard there and
@@ -11,30 +11,33 @@ import { pathOf } from "./path.ts";
 export function segmentNames(
   node: string,
   interfaces: readonly string[],
-  met: ReadonlySet<string>,
-  isKnown: (node: string) => boolean,
+  reachedPaths: ReadonlySet<string>,
+  hasLease: (node: string) => boolean,
 ): Readonly<Record<string, string>> {
   const names: Record<string, string> = {};
   for (const name of [...interfaces].sort()) names[name] = node;
-  for (const key of met) {
-    const { node: other, ownInterface: name } = pathOf(key);
+  for (const key of reachedPaths) {
+    const { node: other, ownInterface: name } = parsePathKey(key);
     const first = names[name];
-    if (first !== undefined && other < first && isKnown(other)) names[name] = other;
+    if (first !== undefined && other < first && hasLease(other)) names[name] = other;
   }
   return names;
 }
 
 /** Who was heard there is forgotten with the carrier: the cable may be in another switch. */
-export function stillMet(met: ReadonlySet<string>, live: readonly InterfaceFacts[]): ReadonlySet<string> {
-  const kept = [...met].filter((key) => hasCarrier(live, pathOf(key).ownInterface));
-  return kept.length === met.size ? met : new Set(kept);
+export function reachedPathsWithCarrier(
+  reachedPaths: ReadonlySet<string>,
+  interfaces: readonly InterfaceInfo[],
+): ReadonlySet<string> {
+  const kept = [...reachedPaths].filter((key) => hasCarrier(interfaces, parsePathKey(key).ownInterface));
+  return kept.length === reachedPaths.size ? reachedPaths : new Set(kept);
 }
 
 /** Who has had no Lease for an hour is no speaker any more; should it come again, it is heard anew. */
-export function metSpeakers(
-  met: ReadonlySet<string>,
+export function reachedPathsWithSpeaker(
+  reachedPaths: ReadonlySet<string>,
   speakers: { readonly has: (node: string) => boolean },
 ): ReadonlySet<string> {
-  const kept = [...met].filter((key) => speakers.has(pathOf(key).node));
-  return kept.length === met.size ? met : new Set(kept);
+  const kept = [...reachedPaths].filter((key) => speakers.has(parsePathKey(key).node));
+  return kept.length === reachedPaths.size ? reachedPaths : new Set(kept);
 }

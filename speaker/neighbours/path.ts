@@ -7,7 +7,7 @@ export function pathKey(node: string, ownInterface: string): string {
 }
 
 /** What `pathKey` put together: neither name has a space. */
-export function pathOf(key: string): { readonly node: string; readonly ownInterface: string } {
+export function parsePathKey(key: string): { readonly node: string; readonly ownInterface: string } {
   const [node = "", ownInterface = ""] = key.split(" ");
   return { node, ownInterface };
 }

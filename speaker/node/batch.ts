@@ -11,15 +11,15 @@ export interface Batch {
   /** Inputs for single addresses, in the order in which they came. BOUNDED by the batch. */
   readonly inputs: Map<string, Input[]>;
   /** Addresses whose place is to be computed again. */
-  readonly misplaced: Set<string>;
+  readonly stalePlacements: Set<string>;
   /** Addresses that have to look again. */
   readonly due: Set<string>;
-  shutdown: boolean;
+  shutdownRequested: boolean;
   readonly events: LeaseEvent[];
   fence: number | undefined;
 }
 
-export function tell(batch: Batch, name: string, input: Input): void {
+export function queueInput(batch: Batch, name: string, input: Input): void {
   const inputs = batch.inputs.get(name);
   if (inputs === undefined) batch.inputs.set(name, [input]);
   else inputs.push(input);

@@ -1,141 +1,159 @@
 /** The turn of each address that something happened to, or whose time has come, and what becomes of the node's table by it. */
-import type { Place } from "../candidates/place.ts";
-import type { Effect, Input, View } from "../election/inputs.ts";
+import type { Placement } from "../candidates/place.ts";
+import type { Effect, Input, SpeakerView } from "../election/inputs.ts";
 import type { AddressState } from "../election/state.ts";
-import { handedTo, hearFirst, initialState, step } from "../election/step.ts";
-import { onMissed } from "../neighbours/broken-paths.ts";
+import { applyFramesFirst, handOverTarget, initialAddressState, stepElection } from "../election/step.ts";
+import { onDeclaredUnreachable } from "../neighbours/broken-paths.ts";
 import type { Batch } from "./batch.ts";
-import { type Outlet, route } from "./effects.ts";
+import { type EffectSink, routeEffect } from "./effects.ts";
 import type { SpeakerEffect, SpeakerState } from "./state.ts";
-import { reannouncements, tableOf } from "./table.ts";
+import { buildTable, reannouncements } from "./table.ts";
 import { hasHolderAnnounced } from "./watch-plan.ts";
 
-interface Elected {
+interface ElectionsResult {
   readonly state: SpeakerState;
   readonly effects: readonly SpeakerEffect[];
   /** What the detector watches may be another by it. */
-  readonly isWatchedAnew: boolean;
+  readonly watchPlanStale: boolean;
 }
 
-interface AddressTurn {
+interface AddressResult {
   readonly address: AddressState;
   readonly effects: readonly Effect[];
   readonly wakeAt: number;
   /** It began or ended to be answered, or even both. */
-  readonly isAnsweredAnew: boolean;
+  readonly announcingChanged: boolean;
 }
 
 /**
  * By name, so that equal inputs give equal effects. A new generation of the table whenever an address began or ended to be answered, even if
  * both: who waits for one must get it.
  * @param due the addresses that have to look
- * @param isAnsweredElsewhere the table is another although nobody decides anything
+ * @param interfacesChanged the table is another although nobody decides anything
  */
-export function elect(
+export function runElections(
   state: SpeakerState,
-  view: View,
+  view: SpeakerView,
   { inputs }: Pick<Batch, "inputs">,
   due: readonly string[],
-  isAnsweredElsewhere: boolean,
+  interfacesChanged: boolean,
   now: number,
-): Elected {
+): ElectionsResult {
   // A copy of everything only where something may change: most steps of a node with thousands of addresses are about none of them.
-  if (due.length === 0 && !isAnsweredElsewhere) return { state, effects: [], isWatchedAnew: false };
+  if (due.length === 0 && !interfacesChanged) return { state, effects: [], watchPlanStale: false };
   const addresses = new Map(state.addresses);
-  const wakes = new Map(state.wakes);
-  const names = new Map(state.names);
-  const probing = { serial: state.probeSerial, probes: new Map(state.probes) };
+  const wakeTimes = new Map(state.wakeTimes);
+  const vipNames = new Map(state.vipNames);
+  const probeRegistry = { lastId: state.lastProbeId, probes: new Map(state.probes) };
   const effects: SpeakerEffect[] = [];
-  const out: Outlet = { effects, probing, missed: new Set() };
-  const onTheWay = countOnTheWay(addresses.values(), state.node, now);
-  const shared: View = { ...view, onTheWay, unrecorded: countUnrecorded(addresses.values()) };
-  let isAnsweredAnew = isAnsweredElsewhere;
-  let isWatchedAnew = false;
+  const sink: EffectSink = { effects, probeRegistry, declaredUnreachableBy: new Set() };
+  const handOversInFlight = countHandOversInFlight(addresses.values(), state.node, now);
+  const sharedView: SpeakerView = { ...view, handOversInFlight, unrecordedCount: countUnrecorded(addresses.values()) };
+  let announcingChanged = interfacesChanged;
+  let watchPlanStale = false;
   for (const name of due) {
-    const place = state.places.get(name);
+    const placement = state.placements.get(name);
     const vip = state.vips.get(name);
     const known = addresses.get(name);
     if (vip === undefined) {
-      if (known?.serving !== undefined) {
-        isAnsweredAnew = true;
+      if (known?.announcing !== undefined) {
+        announcingChanged = true;
         effects.push({ type: "yielded", name, reason: "deleted", epoch: known.record?.epoch ?? 0 });
       }
       addresses.delete(name);
-      wakes.delete(name);
-      if (known !== undefined) names.delete(known.address);
+      wakeTimes.delete(name);
+      if (known !== undefined) vipNames.delete(known.address);
       continue;
     }
-    if (place === undefined) continue;
-    names.set(vip.address, name);
-    const turn = takeTurn(known ?? initialState(vip, now), told(inputs.get(name), known), shared, place, now);
-    for (const effect of turn.effects) route(effect, turn.address, place, out);
-    recount(onTheWay, known && handedTo(known, state.node, now), handedTo(turn.address, state.node, now));
-    isAnsweredAnew ||= turn.isAnsweredAnew;
-    isWatchedAnew ||= !isWatchedAlike(known, turn.address);
-    addresses.set(name, turn.address);
-    wakes.set(name, turn.wakeAt);
+    if (placement === undefined) continue;
+    vipNames.set(vip.address, name);
+    const result = runAddressElection(
+      known ?? initialAddressState(vip, now),
+      inputsForAddress(inputs.get(name), known),
+      sharedView,
+      placement,
+      now,
+    );
+    for (const effect of result.effects) routeEffect(effect, result.address, placement, sink);
+    moveCount(
+      handOversInFlight,
+      known && handOverTarget(known, state.node, now),
+      handOverTarget(result.address, state.node, now),
+    );
+    announcingChanged ||= result.announcingChanged;
+    watchPlanStale ||= !hasSameWatchInputs(known, result.address);
+    addresses.set(name, result.address);
+    wakeTimes.set(name, result.wakeAt);
   }
-  const brokenPaths = onMissed(state, out.missed, now);
-  const { serial: probeSerial, probes } = probing;
-  const elected = { ...state, addresses, wakes, names, brokenPaths, probeSerial, probes };
-  return { state: isAnsweredAnew ? tabled(elected, effects) : elected, effects, isWatchedAnew };
+  const brokenPaths = onDeclaredUnreachable(state, sink.declaredUnreachableBy, now);
+  const { lastId: lastProbeId, probes } = probeRegistry;
+  const updated = { ...state, addresses, wakeTimes, vipNames, brokenPaths, lastProbeId, probes };
+  return { state: announcingChanged ? rebuildTable(updated, effects) : updated, effects, watchPlanStale };
 }
 
 /** An address that is new here begins with its newest state; what was seen of it before, in the same batch, is past. */
-function told(inputs: readonly Input[] = [], known: AddressState | undefined): readonly Input[] {
-  const fresh = known === undefined ? inputs.filter((input) => input.type !== "seen") : inputs;
+function inputsForAddress(inputs: readonly Input[] = [], known: AddressState | undefined): readonly Input[] {
+  const fresh = known === undefined ? inputs.filter((input) => input.type !== "watch-event") : inputs;
   return fresh.length > 0 ? fresh : [{ type: "tick" }];
 }
 
-function takeTurn(before: AddressState, inputs: readonly Input[], view: View, place: Place, now: number): AddressTurn {
-  let address = hearFirst(before, inputs, view, place, now);
+function runAddressElection(
+  before: AddressState,
+  inputs: readonly Input[],
+  view: SpeakerView,
+  placement: Placement,
+  now: number,
+): AddressResult {
+  let address = applyFramesFirst(before, inputs, view, placement, now);
   let wakeAt = Number.POSITIVE_INFINITY;
-  let isAnsweredAnew = false;
+  let announcingChanged = false;
   const effects: Effect[] = [];
   for (const input of inputs) {
-    const done = step(address, input, view, place, now);
-    isAnsweredAnew ||= done.state.serving !== address.serving;
-    address = done.state;
-    wakeAt = done.wakeAt;
-    effects.push(...done.effects);
+    const stepResult = stepElection(address, input, view, placement, now);
+    announcingChanged ||= stepResult.state.announcing !== address.announcing;
+    address = stepResult.state;
+    wakeAt = stepResult.wakeAt;
+    effects.push(...stepResult.effects);
   }
-  return { address, effects, wakeAt, isAnsweredAnew };
+  return { address, effects, wakeAt, announcingChanged };
 }
 
-function tabled(state: SpeakerState, effects: SpeakerEffect[]): SpeakerState {
-  const table = tableOf(state.addresses, state.places);
-  const placeAt = (address: string): Place | undefined => state.places.get(state.names.get(address) ?? "");
-  for (const message of reannouncements(state.table, table, placeAt)) effects.push({ type: "worker", message });
+function rebuildTable(state: SpeakerState, effects: SpeakerEffect[]): SpeakerState {
+  const table = buildTable(state.addresses, state.placements);
+  const placementOfAddress = (address: string): Placement | undefined =>
+    state.placements.get(state.vipNames.get(address) ?? "");
+  for (const message of reannouncements(state.table, table, placementOfAddress))
+    effects.push({ type: "worker", message });
   return { ...state, table, generation: state.generation + 1 };
 }
 
 /** How many addresses are answered without a record, and announced all at once (election.md section 5). */
 function countUnrecorded(addresses: Iterable<AddressState>): number {
   let count = 0;
-  for (const one of addresses) if (one.unrecorded !== undefined) count += 1;
+  for (const address of addresses) if (address.unrecorded !== undefined) count += 1;
   return count;
 }
 
 /** How many addresses are on their way to each successor (election.md section 8). */
-function countOnTheWay(addresses: Iterable<AddressState>, node: string, now: number): Map<string, number> {
+function countHandOversInFlight(addresses: Iterable<AddressState>, node: string, now: number): Map<string, number> {
   const count = new Map<string, number>();
-  for (const one of addresses) recount(count, undefined, handedTo(one, node, now));
+  for (const address of addresses) moveCount(count, undefined, handOverTarget(address, node, now));
   return count;
 }
 
-function recount(count: Map<string, number>, former: string | undefined, to: string | undefined): void {
-  if (former === to) return;
-  if (former !== undefined) count.set(former, (count.get(former) ?? 1) - 1);
+function moveCount(count: Map<string, number>, from: string | undefined, to: string | undefined): void {
+  if (from === to) return;
+  if (from !== undefined) count.set(from, (count.get(from) ?? 1) - 1);
   if (to !== undefined) count.set(to, (count.get(to) ?? 0) + 1);
 }
 
 /** Whether the watch plan is the same after this turn of an address. */
-function isWatchedAlike(before: AddressState | undefined, after: AddressState): boolean {
+function hasSameWatchInputs(before: AddressState | undefined, after: AddressState): boolean {
   return (
     before !== undefined &&
     before.record?.epoch === after.record?.epoch &&
     before.recordSeenMs === after.recordSeenMs &&
-    (before.serving === undefined) === (after.serving === undefined) &&
+    (before.announcing === undefined) === (after.announcing === undefined) &&
     hasHolderAnnounced(before) === hasHolderAnnounced(after) &&
     before.deleting === after.deleting
   );

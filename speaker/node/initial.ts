@@ -1,59 +1,59 @@
 /** What the speaker of a node knows before anything was told to it. */
-import { NOT_JOINED } from "../candidates/segments.ts";
+import { NO_SAME_SEGMENT_PAIRS } from "../candidates/segments.ts";
 import { initialPeers } from "../lease/peers.ts";
-import { NO_SCAN } from "../scan/scan.ts";
+import { INITIAL_SCAN } from "../scan/scan.ts";
 import type { SpeakerState } from "./state.ts";
-import { blankView } from "./view.ts";
+import { initialView } from "./view.ts";
 
-export function initialSpeaker(node: string, instance: string, now: number, answersExcluded = true): SpeakerState {
+export function initialSpeakerState(node: string, instance: string, now: number, answersExcluded = true): SpeakerState {
   return {
     node,
     instance,
     answersExcluded,
-    own: { phase: "waiting" },
+    ownLease: { phase: "waiting" },
     apiUp: true,
     synced: false,
-    linked: false,
-    leaving: undefined,
+    linksLoaded: false,
+    shutdown: undefined,
     vips: new Map(),
     nodes: new Map(),
     endpoints: new Map(),
     interfaces: [],
-    joined: NOT_JOINED,
-    met: new Set(),
+    sameSegmentPairs: NO_SAME_SEGMENT_PAIRS,
+    reachedPaths: new Set(),
     // Until the shell has asked it knows nothing against the node.
     proxyReady: true,
     local: new Map(),
     localRoutes: [],
     arpIgnore: new Map(),
-    unheard: {},
+    reversePathDrops: {},
     kernelAnswers: new Set(),
     uplinkLost: new Set(),
-    peers: initialPeers(node, now),
-    peersWakeAt: Number.POSITIVE_INFINITY,
-    allDoubtedMs: Number.NEGATIVE_INFINITY,
-    judging: false,
-    neighbours: new Map(),
+    peerLeases: initialPeers(node, now),
+    peerLeasesWakeAt: Number.POSITIVE_INFINITY,
+    lastFullRelistMs: Number.NEGATIVE_INFINITY,
+    canEvaluateLeases: false,
+    peers: new Map(),
     macOwners: new Map(),
-    hearing: new Map(),
+    connectivity: new Map(),
     segments: {},
     verdicts: new Map(),
     brokenPaths: new Map(),
-    scan: NO_SCAN,
+    scan: INITIAL_SCAN,
     gateways: new Map(),
-    watching: { text: "", wakeAt: Number.POSITIVE_INFINITY },
-    view: blankView(node, instance),
+    sentWatchPlan: { text: "", wakeAt: Number.POSITIVE_INFINITY },
+    view: initialView(node, instance),
     addresses: new Map(),
-    places: new Map(),
-    wakes: new Map(),
-    names: new Map(),
-    dueMs: Number.POSITIVE_INFINITY,
+    placements: new Map(),
+    wakeTimes: new Map(),
+    vipNames: new Map(),
+    nextStepMs: Number.POSITIVE_INFINITY,
     stalledMs: Number.NEGATIVE_INFINITY,
     generation: 0,
-    applied: 0,
+    appliedGeneration: 0,
     table: [],
-    listening: { interfaces: [], isStale: false, toldMs: Number.NEGATIVE_INFINITY },
-    probeSerial: 0,
+    listening: { interfaces: [], isStale: false, sentMs: Number.NEGATIVE_INFINITY },
+    lastProbeId: 0,
     probes: new Map(),
   };
 }

@@ -1,63 +1,64 @@
 /** How each input changes what a speaker knows, and which addresses have to decide because of it. Nothing is decided here. */
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
-import { interfaceFacts, withNetworks } from "../candidates/interfaces.ts";
-import { kernelAnswers, localAddresses, rangesOf } from "../candidates/kernel-answers.ts";
-import { join, stillJoined } from "../candidates/segments.ts";
+import { usableInterfaces, withParsedSubnets } from "../candidates/interfaces.ts";
+import { findKernelAnsweredAddresses, localAddresses, parseNetworkRanges } from "../candidates/kernel-answers.ts";
+import { addSameSegmentPair, retainValidPairs } from "../candidates/segments.ts";
 import type { Input } from "../election/inputs.ts";
 import type { FromWorker } from "../frames/messages.ts";
 import { type PeersInput, stepPeers } from "../lease/peers.ts";
-import { without } from "../neighbours/broken-paths.ts";
-import { onHearing } from "../neighbours/hearing.ts";
-import { stillMet } from "../neighbours/met.ts";
+import { withoutPath } from "../neighbours/broken-paths.ts";
+import { onConnectivityChanged } from "../neighbours/hearing.ts";
+import { reachedPathsWithCarrier } from "../neighbours/met.ts";
 import { pathKey } from "../neighbours/path.ts";
-import { onVerdict, withCarrier } from "../neighbours/verdicts.ts";
-import { onAnswered } from "../scan/scan.ts";
-import { type Batch, tell } from "./batch.ts";
-import { interfaceFactsOf } from "./lease-facts.ts";
-import { DOUBT_ALL_MS, type SpeakerInput, type SpeakerState } from "./state.ts";
+import { keepPathsWithCarrier, onVerdict } from "../neighbours/verdicts.ts";
+import { onScanProbeResult } from "../scan/scan.ts";
+import { type Batch, queueInput } from "./batch.ts";
+import { publishedInterfaces } from "./lease-facts.ts";
+import { FULL_RELIST_INTERVAL_MS, type SpeakerInput, type SpeakerState } from "./state.ts";
 
-export function learn(before: SpeakerState, inputs: readonly SpeakerInput[], now: number): Batch {
+export function applyInputs(before: SpeakerState, inputs: readonly SpeakerInput[], now: number): Batch {
   const batch: Batch = {
     state: before,
     effects: [],
     inputs: new Map(),
-    misplaced: new Set(),
+    stalePlacements: new Set(),
     due: new Set(),
-    shutdown: false,
+    shutdownRequested: false,
     events: [],
     fence: undefined,
   };
-  const own = new Set<keyof Lists>();
+  const copiedLists = new Set<keyof ObjectLists>();
   const services = new Set<string>();
   for (const input of inputs) {
     if (input.type === "endpoints") services.add(input.service);
-    know(batch, input, own, now);
+    applyInput(batch, input, copiedLists, now);
   }
-  judgeKernel(batch, before);
+  updateKernelAddresses(batch, before);
   if (services.size > 0) {
-    for (const vip of batch.state.vips.values()) if (usesAny(vip, services)) batch.misplaced.add(vip.meta.name);
+    for (const vip of batch.state.vips.values())
+      if (usesAnyService(vip, services)) batch.stalePlacements.add(vip.meta.name);
   }
   // As it was: a Lease in this batch has set the next time, and what was due now is due all the same.
-  if (now >= Math.min(before.peersWakeAt, batch.state.peersWakeAt)) onLease(batch, { type: "tick" }, now);
+  if (now >= Math.min(before.peerLeasesWakeAt, batch.state.peerLeasesWakeAt)) onLease(batch, { type: "tick" }, now);
   return batch;
 }
 
 /** What the API server lists beside Leases. */
-type Lists = Pick<SpeakerState, "vips" | "endpoints" | "nodes">;
+type ObjectLists = Pick<SpeakerState, "vips" | "endpoints" | "nodes">;
 
 /** `own`: lists that this batch has copied already, since an object of them has changed. Most batches change none of thousands. */
-function know(batch: Batch, input: SpeakerInput, own: Set<keyof Lists>, now: number): void {
+function applyInput(batch: Batch, input: SpeakerInput, copiedLists: Set<keyof ObjectLists>, now: number): void {
   switch (input.type) {
     case "virtual-ip":
-      onVip(batch, own, input);
+      onVirtualIP(batch, copiedLists, input);
       break;
     case "node":
       if (JSON.stringify(batch.state.nodes.get(input.name)) === JSON.stringify(input.node)) break;
-      put(batch, own, "nodes", input.name, input.node);
+      updateList(batch, copiedLists, "nodes", input.name, input.node);
       break;
     case "endpoints":
-      put(batch, own, "endpoints", input.service, input.endpoints);
+      updateList(batch, copiedLists, "endpoints", input.service, input.endpoints);
       break;
     case "lease":
       onLease(batch, input.input, now);
@@ -88,25 +89,25 @@ function know(batch: Batch, input: SpeakerInput, own: Set<keyof Lists>, now: num
       batch.state = { ...batch.state, arpIgnore: input.byInterface };
       break;
     case "local-routes":
-      batch.state = { ...batch.state, localRoutes: rangesOf(input.networks) };
+      batch.state = { ...batch.state, localRoutes: parseNetworkRanges(input.networks) };
       break;
     case "unheard":
-      batch.state = { ...batch.state, unheard: input.byInterface };
+      batch.state = { ...batch.state, reversePathDrops: input.byInterface };
       break;
     case "worker":
-      onWorker(batch, input.message, now);
+      onWorkerMessage(batch, input.message, now);
       break;
     case "read":
-      tell(batch, input.name, { type: "read", id: input.id, result: input.result });
+      queueInput(batch, input.name, { type: "read", id: input.id, result: input.result });
       break;
     case "written":
-      tell(batch, input.name, { type: "written", epoch: input.epoch, result: input.result });
+      queueInput(batch, input.name, { type: "written", epoch: input.epoch, result: input.result });
       break;
     case "lease-event":
       batch.events.push(input.event);
       break;
     case "shutdown":
-      batch.shutdown = true;
+      batch.shutdownRequested = true;
       break;
     case "tick":
       break;
@@ -115,115 +116,115 @@ function know(batch: Batch, input: SpeakerInput, own: Set<keyof Lists>, now: num
   }
 }
 
-function onVip(
+function onVirtualIP(
   batch: Batch,
-  own: Set<keyof Lists>,
+  copiedLists: Set<keyof ObjectLists>,
   { name, vip }: Extract<SpeakerInput, { type: "virtual-ip" }>,
 ): void {
-  if (batch.state.vips.has(name) !== (vip !== undefined)) listenAnew(batch);
-  put(batch, own, "vips", name, vip);
-  batch.misplaced.add(name);
+  if (batch.state.vips.has(name) !== (vip !== undefined)) markListenSetStale(batch);
+  updateList(batch, copiedLists, "vips", name, vip);
+  batch.stalePlacements.add(name);
   batch.due.add(name);
-  if (vip !== undefined) tell(batch, name, { type: "seen", vip });
+  if (vip !== undefined) queueInput(batch, name, { type: "watch-event", vip });
 }
 
 /** Which addresses others may announce is another set now. */
-function listenAnew(batch: Batch): void {
+function markListenSetStale(batch: Batch): void {
   const { listening } = batch.state;
   if (!listening.isStale) batch.state = { ...batch.state, listening: { ...listening, isStale: true } };
 }
 
 function onLease(batch: Batch, input: PeersInput, now: number): void {
-  const { state, effects, wakeAt } = stepPeers(batch.state.peers, input, now);
-  batch.state = { ...batch.state, peers: state, peersWakeAt: wakeAt ?? Number.POSITIVE_INFINITY };
-  if (effects.length > 0) doubtWatches(batch, now);
+  const { state, effects, wakeAt } = stepPeers(batch.state.peerLeases, input, now);
+  batch.state = { ...batch.state, peerLeases: state, peerLeasesWakeAt: wakeAt ?? Number.POSITIVE_INFINITY };
+  if (effects.length > 0) requestRelist(batch, now);
 }
 
 /** One watch is dead; the others have no such sign, and may have been hit by the same. */
-function doubtWatches(batch: Batch, now: number): void {
-  const all = now - batch.state.allDoubtedMs >= DOUBT_ALL_MS;
-  if (all) batch.state = { ...batch.state, allDoubtedMs: now };
-  batch.effects.push({ type: "doubt-watches", all });
+function requestRelist(batch: Batch, now: number): void {
+  const all = now - batch.state.lastFullRelistMs >= FULL_RELIST_INTERVAL_MS;
+  if (all) batch.state = { ...batch.state, lastFullRelistMs: now };
+  batch.effects.push({ type: "relist", all });
 }
 
 function onOwnLease(batch: Batch, input: Extract<SpeakerInput, { type: "own-lease" }>, now: number): void {
   const { phase, adopted } = input;
-  const before = batch.state.own;
+  const before = batch.state.ownLease;
   if (phase === "acting") {
     // Once this process has acted, what it holds is its own; only the first word can be an inheritance.
     const sinceMs = before.phase === "acting" ? before.sinceMs : now;
     batch.state = {
       ...batch.state,
-      own: { phase, sinceMs, adopted: before.phase === "acting" ? before.adopted : adopted },
+      ownLease: { phase, sinceMs, adopted: before.phase === "acting" ? before.adopted : adopted },
     };
   } else {
-    batch.state = { ...batch.state, own: { phase } };
+    batch.state = { ...batch.state, ownLease: { phase } };
   }
 }
 
-function onWorker(batch: Batch, message: FromWorker, now: number): void {
+function onWorkerMessage(batch: Batch, message: FromWorker, now: number): void {
   const { state } = batch;
   switch (message.type) {
     case "links":
       onLinks(batch, message);
       return;
     case "applied":
-      onApplied(batch, message.generation);
+      onTableApplied(batch, message.generation);
       return;
     case "probed": {
       const probe = state.probes.get(message.id);
       if (probe === undefined) {
-        const foreign = message.answers.find((mac) => !state.macOwners.has(mac));
-        batch.state = { ...state, scan: onAnswered(state.scan, message.id, message.sent, foreign, now) };
+        const foreignMac = message.answers.find((mac) => !state.macOwners.has(mac));
+        batch.state = { ...state, scan: onScanProbeResult(state.scan, message.id, message.sent, foreignMac, now) };
         return;
       }
       const probes = new Map(state.probes);
       probes.delete(message.id);
       batch.state = { ...state, probes };
-      tell(batch, probe.name, { type: "probed", id: probe.id, answers: message.answers, sent: message.sent });
+      queueInput(batch, probe.name, { type: "probed", id: probe.id, replies: message.answers, sent: message.sent });
       return;
     }
     case "heard":
-      tellAddress(batch, message.address, { type: "heard", mac: message.mac, how: message.how });
+      queueInputByAddress(batch, message.address, { type: "heard", mac: message.mac, how: message.how });
       return;
     case "lost":
-      for (const one of message.addresses) tellAddress(batch, one.address, { type: "lost", mac: one.mac });
+      for (const entry of message.addresses)
+        queueInputByAddress(batch, entry.address, { type: "lost", mac: entry.mac });
       return;
     case "fenced":
       batch.fence = message.fence;
-      for (const name of state.addresses.keys()) tell(batch, name, { type: "fenced" });
+      for (const name of state.addresses.keys()) queueInput(batch, name, { type: "fenced" });
       // What was not seen for so long is not counted against anybody.
       if (message.gapMs > 1_000) onLease(batch, { type: "pulse-lost" }, now);
       return;
     case "announced":
-      for (const one of message.entries) {
-        tellAddress(batch, one.address, { type: "heard", mac: one.mac, how: "announcement" });
+      for (const entry of message.entries) {
+        queueInputByAddress(batch, entry.address, { type: "heard", mac: entry.mac, how: "announcement" });
       }
       return;
     case "met":
-      onMet(batch, pathKey(message.node, message.interface));
+      onPeerReached(batch, pathKey(message.node, message.interface));
       return;
-    case "hearing":
-      batch.state = {
-        ...state,
-        hearing: onHearing(state.hearing, message.interface, message.hears, now - message.quietMs),
-      };
-      return;
-    case "one-segment": {
-      batch.state = { ...state, joined: join(state.joined, message.interfaces) };
+    case "hearing": {
+      const sinceMs = now - message.quietMs;
+      const connectivity = onConnectivityChanged(state.connectivity, message.interface, message.hears, sinceMs);
+      batch.state = { ...state, connectivity };
       return;
     }
+    case "one-segment":
+      batch.state = { ...state, sameSegmentPairs: addSameSegmentPair(state.sameSegmentPairs, message.interfaces) };
+      return;
     case "verdict":
       batch.state = { ...state, verdicts: onVerdict(state, message, now) };
       return;
     case "back":
-      onBack(batch, message.node, message.interface);
+      onPeerReturned(batch, message.node, message.interface);
       return;
     case "ready":
-    case "turning":
+    case "worker-alive":
     case "counters":
     case "failed":
-    case "mended":
+    case "recovered":
       return;
     default:
       assertNever(message);
@@ -232,76 +233,85 @@ function onWorker(batch: Batch, message: FromWorker, now: number): void {
 
 function onLinks(batch: Batch, message: Extract<FromWorker, { type: "links" }>): void {
   const { state } = batch;
-  const facts = interfaceFacts(message.links);
-  const same = state.linked && JSON.stringify(facts) === JSON.stringify(interfaceFactsOf(state));
-  const interfaces = same ? state.interfaces : withNetworks(facts);
-  const joined = stillJoined(state.joined, state.interfaces, interfaces);
-  const met = stillMet(state.met, interfaces);
-  const verdicts = withCarrier(state.verdicts, interfaces);
-  const brokenPaths = withCarrier(state.brokenPaths, interfaces);
+  const linkInfo = usableInterfaces(message.links);
+  const same = state.linksLoaded && JSON.stringify(linkInfo) === JSON.stringify(publishedInterfaces(state));
+  const interfaces = same ? state.interfaces : withParsedSubnets(linkInfo);
+  const sameSegmentPairs = retainValidPairs(state.sameSegmentPairs, state.interfaces, interfaces);
+  const reachedPaths = reachedPathsWithCarrier(state.reachedPaths, interfaces);
+  const verdicts = keepPathsWithCarrier(state.verdicts, interfaces);
+  const brokenPaths = keepPathsWithCarrier(state.brokenPaths, interfaces);
   const local = localAddresses(message.links);
-  batch.state = { ...state, linked: true, interfaces, joined, met, verdicts, brokenPaths, local };
+  batch.state = {
+    ...state,
+    linksLoaded: true,
+    interfaces,
+    sameSegmentPairs,
+    reachedPaths,
+    verdicts,
+    brokenPaths,
+    local,
+  };
 }
 
 /** A node is heard there for the first time by this worker. */
-function onMet(batch: Batch, key: string): void {
+function onPeerReached(batch: Batch, key: string): void {
   const { state } = batch;
-  const met = state.met.has(key) ? state.met : new Set(state.met).add(key);
-  batch.state = { ...state, met, brokenPaths: without(state.brokenPaths, key) };
+  const reachedPaths = state.reachedPaths.has(key) ? state.reachedPaths : new Set(state.reachedPaths).add(key);
+  batch.state = { ...state, reachedPaths, brokenPaths: withoutPath(state.brokenPaths, key) };
 }
 
 /** A node answers again that was missed: what was found of it is over, and it is told what this one holds. */
-function onBack(batch: Batch, node: string, ownInterface: string): void {
+function onPeerReturned(batch: Batch, node: string, ownInterface: string): void {
   const { state } = batch;
   const key = pathKey(node, ownInterface);
-  const brokenPaths = without(state.brokenPaths, key);
-  batch.state = { ...state, verdicts: without(state.verdicts, key), brokenPaths };
-  for (const one of state.addresses.values()) {
-    if (one.serving?.interface === ownInterface) tell(batch, one.name, { type: "back" });
+  const brokenPaths = withoutPath(state.brokenPaths, key);
+  batch.state = { ...state, verdicts: withoutPath(state.verdicts, key), brokenPaths };
+  for (const address of state.addresses.values()) {
+    if (address.announcing?.interface === ownInterface) queueInput(batch, address.name, { type: "back" });
   }
 }
 
 /** Which addresses the kernel answers for may change with the links, with local routes, with arp_ignore and with the VirtualIPs. */
-function judgeKernel(batch: Batch, before: SpeakerState): void {
+function updateKernelAddresses(batch: Batch, before: SpeakerState): void {
   const { state } = batch;
-  const isSame = (["local", "localRoutes", "arpIgnore"] as const).every((fact) => state[fact] === before[fact]);
-  if (batch.misplaced.size === 0 && isSame) return;
-  const answers = kernelAnswers([...state.vips.values()], state);
-  if (answers.join(" ") === [...before.kernelAnswers].join(" ")) return;
-  batch.state = { ...state, kernelAnswers: new Set(answers) };
+  const isSame = (["local", "localRoutes", "arpIgnore"] as const).every((field) => state[field] === before[field]);
+  if (batch.stalePlacements.size === 0 && isSame) return;
+  const addresses = findKernelAnsweredAddresses([...state.vips.values()], state);
+  if (addresses.join(" ") === [...before.kernelAnswers].join(" ")) return;
+  batch.state = { ...state, kernelAnswers: new Set(addresses) };
 }
 
 /** Whoever waits for this generation may go on: an announcement to report, a silence to record. */
-function onApplied(batch: Batch, generation: number): void {
-  const before = batch.state.applied;
+function onTableApplied(batch: Batch, generation: number): void {
+  const before = batch.state.appliedGeneration;
   if (generation <= before) return;
-  batch.state = { ...batch.state, applied: generation };
-  for (const one of batch.state.addresses.values()) {
-    const awaited = one.serving?.generation ?? one.silentGeneration;
-    if (awaited > before && awaited <= generation) batch.due.add(one.name);
+  batch.state = { ...batch.state, appliedGeneration: generation };
+  for (const address of batch.state.addresses.values()) {
+    const awaited = address.announcing?.generation ?? address.withdrawnGeneration;
+    if (awaited > before && awaited <= generation) batch.due.add(address.name);
   }
 }
 
-function tellAddress(batch: Batch, address: string, input: Input): void {
-  const name = batch.state.names.get(address);
-  if (name !== undefined) tell(batch, name, input);
+function queueInputByAddress(batch: Batch, address: string, input: Input): void {
+  const name = batch.state.vipNames.get(address);
+  if (name !== undefined) queueInput(batch, name, input);
 }
 
-function usesAny(vip: VirtualIP, services: ReadonlySet<string>): boolean {
-  return services.size > 0 && vip.services.some((one) => services.has(`${one.namespace}/${one.name}`));
+function usesAnyService(vip: VirtualIP, services: ReadonlySet<string>): boolean {
+  return services.size > 0 && vip.services.some((service) => services.has(`${service.namespace}/${service.name}`));
 }
 
-type Item<K extends keyof Lists> = Lists[K] extends ReadonlyMap<string, infer T> ? T : never;
+type Item<K extends keyof ObjectLists> = ObjectLists[K] extends ReadonlyMap<string, infer T> ? T : never;
 
-function put<K extends keyof Lists>(
+function updateList<K extends keyof ObjectLists>(
   batch: Batch,
-  own: Set<keyof Lists>,
+  copiedLists: Set<keyof ObjectLists>,
   list: K,
   key: string,
   value: Item<K> | undefined,
 ): void {
-  if (!own.has(list)) batch.state = { ...batch.state, [list]: new Map<string, unknown>(batch.state[list]) };
-  own.add(list);
+  if (!copiedLists.has(list)) batch.state = { ...batch.state, [list]: new Map<string, unknown>(batch.state[list]) };
+  copiedLists.add(list);
   // Its own copy, by the line above.
   const map = batch.state[list] as Map<string, unknown>;
   if (value === undefined) map.delete(key);

@@ -3,86 +3,94 @@
  * to wait within some 100 ms of the mark takes back, a second later, what another node has just begun to answer: only this process heard that node.
  */
 import { assertNever } from "../../lib/runtime/errors.ts";
-import { maySettle } from "../election/hand-over.ts";
+import { isReadyForShutdown } from "../election/hand-over.ts";
 import {
-  ASK_LIMIT_MS,
   type ExitReason,
-  GIVEN_LINGER_MS,
-  LEAVE_LIMIT_MS,
+  LEASE_RELEASE_TIMEOUT_MS,
+  LEASE_TRANSFER_OVERLAP_MS,
   type LeaseEvent,
-  RELEASE_LIMIT_MS,
+  SHUTDOWN_MODE_TIMEOUT_MS,
+  SHUTDOWN_TIMEOUT_MS,
   type SpeakerEffect,
   type SpeakerState,
 } from "./state.ts";
 
-export interface LeaveInputs {
-  readonly shutdown: boolean;
+export interface ShutdownInputs {
+  readonly shutdownRequested: boolean;
   readonly events: readonly LeaseEvent[];
 }
 
-export function leave(state: SpeakerState, told: LeaveInputs, now: number, effects: SpeakerEffect[]): SpeakerState {
-  const { leaving } = state;
-  if (state.own.phase === "lost" && leaving?.kind !== "done") return exit(state, "lease-lost", effects);
-  if (leaving === undefined) return told.shutdown ? ask(state, now, effects) : state;
-  switch (leaving.kind) {
-    case "asked":
-      if (told.events.includes("handed-over")) return give(state, leaving.sinceMs, told, now);
-      if (told.events.includes("ended")) return exit(state, "handed-over", effects);
-      if (!told.events.includes("leaving") && now - leaving.sinceMs < ASK_LIMIT_MS) return state;
+export function advanceShutdown(
+  state: SpeakerState,
+  inputs: ShutdownInputs,
+  now: number,
+  effects: SpeakerEffect[],
+): SpeakerState {
+  const { shutdown } = state;
+  if (state.ownLease.phase === "lost" && shutdown?.kind !== "done") return exit(state, "lease-lost", effects);
+  if (shutdown === undefined) return inputs.shutdownRequested ? beginShutdown(state, now, effects) : state;
+  switch (shutdown.kind) {
+    case "requested":
+      if (inputs.events.includes("handed-over")) return startLeaseTransfer(state, shutdown.sinceMs, inputs, now);
+      if (inputs.events.includes("ended")) return exit(state, "handed-over", effects);
+      if (!inputs.events.includes("leaving") && now - shutdown.sinceMs < SHUTDOWN_MODE_TIMEOUT_MS) return state;
       // A process that never acted holds nothing; its heartbeat may not even have begun.
-      if (state.own.phase === "waiting") return exit(state, "handed-over", effects);
-      return { ...state, leaving: { ...leaving, kind: "handing-over", markedMs: markedAt(told, now) } };
-    case "giving": {
-      const successorMs = told.events.includes("successor-acting") ? now : leaving.successorMs;
-      if (now >= successorMs + GIVEN_LINGER_MS) return exit(state, "lease-given", effects);
-      return bounded({ ...state, leaving: { ...leaving, successorMs } }, leaving.sinceMs, now, effects);
+      if (state.ownLease.phase === "waiting") return exit(state, "handed-over", effects);
+      return {
+        ...state,
+        shutdown: { ...shutdown, kind: "handing-over", leavingPublishedMs: leavingPublishedAt(inputs, now) },
+      };
+    case "transferring-lease": {
+      const successorActingMs = inputs.events.includes("successor-acting") ? now : shutdown.successorActingMs;
+      if (now >= successorActingMs + LEASE_TRANSFER_OVERLAP_MS) return exit(state, "lease-given", effects);
+      return exitIfOverdue({ ...state, shutdown: { ...shutdown, successorActingMs } }, shutdown.sinceMs, now, effects);
     }
     case "handing-over":
       // The next instance has come to wait after the mark: those who read of it take nothing, and this one must pass nothing on, either.
-      if (told.events.includes("handed-over")) return give(state, leaving.sinceMs, told, now);
-      if (told.events.includes("leaving")) return { ...state, leaving: { ...leaving, markedMs: now } };
-      if (!allHandedOver(state)) return bounded(state, leaving.sinceMs, now, effects);
+      if (inputs.events.includes("handed-over")) return startLeaseTransfer(state, shutdown.sinceMs, inputs, now);
+      if (inputs.events.includes("leaving")) return { ...state, shutdown: { ...shutdown, leavingPublishedMs: now } };
+      if (!allHandedOver(state)) return exitIfOverdue(state, shutdown.sinceMs, now, effects);
       effects.push({ type: "heartbeat", input: "release" });
-      return { ...state, leaving: { kind: "releasing", sinceMs: now } };
+      return { ...state, shutdown: { kind: "releasing", sinceMs: now } };
     case "releasing":
-      if (told.events.includes("ended")) return exit(state, "handed-over", effects);
-      return now - leaving.sinceMs < RELEASE_LIMIT_MS ? state : exit(state, "deadline", effects);
+      if (inputs.events.includes("ended")) return exit(state, "handed-over", effects);
+      return now - shutdown.sinceMs < LEASE_RELEASE_TIMEOUT_MS ? state : exit(state, "deadline", effects);
     case "done":
       return state;
     default:
-      return assertNever(leaving);
+      return assertNever(shutdown);
   }
 }
 
 /** The next instance has the Lease: this one answers on until it acts. */
-function give(state: SpeakerState, sinceMs: number, told: LeaveInputs, now: number): SpeakerState {
-  const successorMs = told.events.includes("successor-acting") ? now : Number.POSITIVE_INFINITY;
-  return { ...state, leaving: { kind: "giving", sinceMs, successorMs } };
+function startLeaseTransfer(state: SpeakerState, sinceMs: number, inputs: ShutdownInputs, now: number): SpeakerState {
+  const successorActingMs = inputs.events.includes("successor-acting") ? now : Number.POSITIVE_INFINITY;
+  return { ...state, shutdown: { kind: "transferring-lease", sinceMs, successorActingMs } };
 }
 
-function markedAt(told: LeaveInputs, now: number): number {
-  return told.events.includes("leaving") ? now : Number.NEGATIVE_INFINITY;
+function leavingPublishedAt(inputs: ShutdownInputs, now: number): number {
+  return inputs.events.includes("leaving") ? now : Number.NEGATIVE_INFINITY;
 }
 
 /** A process that acts for nobody has nothing to hand over, but its name may stand in the Lease. */
-function ask(state: SpeakerState, now: number, effects: SpeakerEffect[]): SpeakerState {
+function beginShutdown(state: SpeakerState, now: number, effects: SpeakerEffect[]): SpeakerState {
   effects.push({ type: "heartbeat", input: "shutdown" });
-  return { ...state, leaving: { kind: "asked", sinceMs: now } };
+  return { ...state, shutdown: { kind: "requested", sinceMs: now } };
 }
 
-function bounded(state: SpeakerState, sinceMs: number, now: number, effects: SpeakerEffect[]): SpeakerState {
-  return now - sinceMs < LEAVE_LIMIT_MS ? state : exit(state, "deadline", effects);
+function exitIfOverdue(state: SpeakerState, sinceMs: number, now: number, effects: SpeakerEffect[]): SpeakerState {
+  return now - sinceMs < SHUTDOWN_TIMEOUT_MS ? state : exit(state, "deadline", effects);
 }
 
 /** An address without a successor is answered until the process ends. */
 function allHandedOver(state: SpeakerState): boolean {
   return [...state.addresses.values()].every((address) => {
-    const place = state.places.get(address.name);
-    return place === undefined || maySettle(address, place, state.view);
+    const placement = state.placements.get(address.name);
+    return placement === undefined || isReadyForShutdown(address, placement, state.view);
   });
 }
 
 function exit(state: SpeakerState, reason: ExitReason, effects: SpeakerEffect[]): SpeakerState {
   effects.push({ type: "exit", reason });
-  return { ...state, leaving: { kind: "done" } };
+  return { ...state, shutdown: { kind: "done" } };
 }

@@ -1,79 +1,82 @@
 /** Where each address could stand: computed again for all when anything about a node is another, else for those that the batch concerns. */
-import { nodeFacts, type Place, placeOf } from "../candidates/place.ts";
-import { hearingOn, ownHearing, sameTold } from "../neighbours/hearing.ts";
-import { aimAnew, type Scan } from "../scan/scan.ts";
-import { interfacesOf } from "../scan/targets.ts";
+import { computePlacement, listClusterNodes, type Placement } from "../candidates/place.ts";
+import { connectivityForElection, sameConnectivity, trackInterfaces } from "../neighbours/hearing.ts";
+import { invalidateScanTargets, type ScanState } from "../scan/scan.ts";
+import { findPoolInterfaces } from "../scan/targets.ts";
 import type { SpeakerState } from "./state.ts";
 
-export interface Placed {
+export interface PlacementUpdate {
   readonly state: SpeakerState;
   /** The addresses whose place was computed again. */
   readonly names: readonly string[];
   /** An address that this node holds is to be answered on other interfaces than before. */
-  readonly isAnsweredElsewhere: boolean;
+  readonly interfacesChanged: boolean;
 }
 
-/** @param misplaced addresses whose own object or endpoints changed */
-export function refreshPlaces(
+/** @param stalePlacements addresses whose own object or endpoints changed */
+export function refreshPlacements(
   before: SpeakerState,
   state: SpeakerState,
-  misplaced: Iterable<string>,
+  stalePlacements: Iterable<string>,
   now: number,
-): Placed {
-  const isAll = isClusterAnother(before, state);
-  const isNewPool = state.scan.next !== before.scan.next;
-  const isAimedAnew = isNewPool || (isAll && state.scan.next.length > 0);
-  const names = isAll ? [...state.vips.keys()] : [...misplaced];
-  if (!state.synced || !state.linked || (names.length === 0 && !isAimedAnew))
-    return { state, names: [], isAnsweredElsewhere: false };
-  const cluster = { ...state, hearing: ownHearing(state) };
-  const nodes = nodeFacts(cluster, state.neighbours.values());
-  const scan = isAimedAnew ? aimed(state, isNewPool, now) : state.scan;
-  const places = new Map<string, Place>(isAll ? [] : state.places);
-  let isAnsweredElsewhere = false;
+): PlacementUpdate {
+  const recomputeAll = clusterChanged(before, state);
+  const nextAddressesChanged = state.scan.next !== before.scan.next;
+  const scanNeedsUpdate = nextAddressesChanged || (recomputeAll && state.scan.next.length > 0);
+  const names = recomputeAll ? [...state.vips.keys()] : [...stalePlacements];
+  if (!state.synced || !state.linksLoaded || (names.length === 0 && !scanNeedsUpdate))
+    return { state, names: [], interfacesChanged: false };
+  const cluster = { ...state, connectivity: connectivityForElection(state) };
+  const nodes = listClusterNodes(cluster, state.peers.values());
+  const scan = scanNeedsUpdate ? retargetScan(state, nextAddressesChanged, now) : state.scan;
+  const placements = new Map<string, Placement>(recomputeAll ? [] : state.placements);
+  let interfacesChanged = false;
   for (const name of names) {
     const vip = state.vips.get(name);
-    const place = vip && placeOf(vip, cluster, nodes);
-    const isHeld = state.addresses.get(name)?.serving !== undefined;
-    if (isHeld && !isAnsweredAlike(state.places.get(name), place)) isAnsweredElsewhere = true;
-    if (place === undefined) places.delete(name);
-    else places.set(name, place);
+    const placement = vip && computePlacement(vip, cluster, nodes);
+    const isHeld = state.addresses.get(name)?.announcing !== undefined;
+    if (isHeld && !hasSameInterfaces(state.placements.get(name), placement)) interfacesChanged = true;
+    if (placement === undefined) placements.delete(name);
+    else placements.set(name, placement);
   }
-  return { state: listenOn({ ...state, places, scan }, now), names, isAnsweredElsewhere };
+  return { state: updateListenInterfaces({ ...state, placements, scan }, now), names, interfacesChanged };
 }
 
-function aimed({ scan, interfaces }: SpeakerState, isNewPool: boolean, now: number): Scan {
-  return aimAnew(scan, interfacesOf(scan.next, interfaces), isNewPool, now);
+function retargetScan({ scan, interfaces }: SpeakerState, nextAddressesChanged: boolean, now: number): ScanState {
+  return invalidateScanTargets(scan, findPoolInterfaces(scan.next, interfaces), nextAddressesChanged, now);
 }
 
 /** Everything that the order of candidates, and this node's place in it, is made of. */
-function isClusterAnother(before: SpeakerState, state: SpeakerState): boolean {
+function clusterChanged(before: SpeakerState, state: SpeakerState): boolean {
   return (
     state.synced !== before.synced ||
-    state.linked !== before.linked ||
-    state.neighbours !== before.neighbours ||
+    state.linksLoaded !== before.linksLoaded ||
+    state.peers !== before.peers ||
     state.nodes !== before.nodes ||
     state.interfaces !== before.interfaces ||
-    state.joined !== before.joined ||
+    state.sameSegmentPairs !== before.sameSegmentPairs ||
     state.proxyReady !== before.proxyReady ||
     state.kernelAnswers !== before.kernelAnswers ||
     state.uplinkLost !== before.uplinkLost ||
-    state.unheard !== before.unheard ||
-    state.hearing !== before.hearing ||
-    (state.peers !== before.peers && !sameTold(ownHearing(state), ownHearing(before)))
+    state.reversePathDrops !== before.reversePathDrops ||
+    state.connectivity !== before.connectivity ||
+    (state.peerLeases !== before.peerLeases &&
+      !sameConnectivity(connectivityForElection(state), connectivityForElection(before)))
   );
 }
 
 /** Whether a held address is answered on the same interfaces. */
-function isAnsweredAlike(before: Place | undefined, after: Place | undefined): boolean {
-  return JSON.stringify(before?.standing.segments) === JSON.stringify(after?.standing.segments);
+function hasSameInterfaces(before: Placement | undefined, after: Placement | undefined): boolean {
+  return JSON.stringify(before?.eligibility.segments) === JSON.stringify(after?.eligibility.segments);
 }
 
 /** The worker listens wherever an address may stand, or is asked for, and is told at once, before anything is announced there. */
-function listenOn(state: SpeakerState, now: number): SpeakerState {
-  const used = [...state.places.values()].flatMap((place) => place.standing.usable.map((one) => one.interface));
+function updateListenInterfaces(state: SpeakerState, now: number): SpeakerState {
+  const used = [...state.placements.values()].flatMap((placement) =>
+    placement.eligibility.usable.map((usable) => usable.interface),
+  );
   const interfaces = [...new Set([...used, ...state.scan.interfaces])].sort();
   if (interfaces.join(" ") === state.listening.interfaces.join(" ")) return state;
-  const hearing = hearingOn(state.hearing, interfaces, now);
-  return { ...state, hearing, listening: { interfaces, isStale: false, toldMs: now } };
+  const connectivity = trackInterfaces(state.connectivity, interfaces, now);
+  return { ...state, connectivity, listening: { interfaces, isStale: false, sentMs: now } };
 }

@@ -9,16 +9,16 @@
 import type { NodeInterface } from "../candidates/interfaces.ts";
 import { sharesSegment } from "../candidates/interfaces.ts";
 import { rendezvousOrder } from "../candidates/rendezvous.ts";
-import type { SegmentPlan, StationPlan, WatchPlan } from "../detector/types.ts";
+import type { SegmentPlan, TargetPlan, WatchPlan } from "../detector/types.ts";
 import type { AddressState } from "../election/state.ts";
 import { kernelAddresses } from "../neighbours/kernel-address.ts";
 import { pathKey } from "../neighbours/path.ts";
 import { TIMES } from "../times.ts";
 import type { SpeakerState } from "./state.ts";
 
-export const WATCHERS = 3;
+export const WATCHERS_PER_NODE = 3;
 /** Of those whose Lease is not fresh a node watches no more than so many, should the API server be lost to all others (E6, E17). */
-export const BESIDE_MAX = 3;
+export const MAX_WATCHED_NON_VOTERS = 3;
 
 interface TimedPlan {
   readonly plan: WatchPlan;
@@ -27,7 +27,7 @@ interface TimedPlan {
 }
 
 /** What a station answers for, by node and MAC. Both families are asked for by turns: one that fails alone is found as a verdict on its addresses. */
-interface Held {
+interface HolderAddresses {
   readonly node: string;
   readonly mac: string;
   readonly interface: string;
@@ -35,44 +35,53 @@ interface Held {
 }
 
 /** The plan out of records, Leases and interfaces as they stand; `now` in monotonic milliseconds. */
-export function watchPlan(state: SpeakerState, now: number): TimedPlan {
+export function buildWatchPlan(state: SpeakerState, now: number): TimedPlan {
   let wakeAt = Number.POSITIVE_INFINITY;
-  const held = new Map<string, Held>();
+  const held = new Map<string, HolderAddresses>();
   for (const name of [...state.addresses.keys()].sort()) {
-    const one = state.addresses.get(name);
-    const on = state.places.get(name)?.standing.usable[0]?.interface;
-    if (one === undefined || on === undefined) continue;
-    const target = targetOf(state, one);
+    const address = state.addresses.get(name);
+    const interfaceName = state.placements.get(name)?.eligibility.usable[0]?.interface;
+    if (address === undefined || interfaceName === undefined) continue;
+    const target = expectedHolder(state, address);
     if (target === undefined) continue;
-    const judgedMs = one.recordSeenMs + TIMES.youngMs;
-    if (judgedMs > now && !hasHolderAnnounced(one)) {
-      wakeAt = Math.min(wakeAt, judgedMs);
+    const graceEndsMs = address.recordSeenMs + TIMES.newRecordGraceMs;
+    if (graceEndsMs > now && !hasHolderAnnounced(address)) {
+      wakeAt = Math.min(wakeAt, graceEndsMs);
       continue;
     }
-    const key = `${on} ${target.mac} ${target.node}`;
-    const entry = held.get(key) ?? { ...target, interface: on, addresses: [] };
-    entry.addresses.push(one.address);
+    const key = `${interfaceName} ${target.mac} ${target.node}`;
+    const entry = held.get(key) ?? { ...target, interface: interfaceName, addresses: [] };
+    entry.addresses.push(address.address);
     held.set(key, entry);
   }
-  return { plan: { segments: segmentsOf(state, [...held.values()]) }, wakeAt };
+  return { plan: { segments: planSegments(state, [...held.values()]) }, wakeAt };
 }
 
 /** A new holder may be probed once it has announced. That can be before this node's watch shows the record. */
-export function hasHolderAnnounced({ announcer, record, recordSeenMs }: AddressState): boolean {
-  return announcer !== undefined && announcer.node === record?.node && announcer.atMs > recordSeenMs - TIMES.youngMs;
+export function hasHolderAnnounced({ lastAnnouncer, record, recordSeenMs }: AddressState): boolean {
+  return (
+    lastAnnouncer !== undefined &&
+    lastAnnouncer.node === record?.node &&
+    lastAnnouncer.atMs > recordSeenMs - TIMES.newRecordGraceMs
+  );
 }
 
 /** Whose MAC must answer for the address, as far as this node can know; undefined when nobody's. */
-function targetOf(state: SpeakerState, one: AddressState): { readonly node: string; readonly mac: string } | undefined {
-  const { record, serving } = one;
-  if (serving !== undefined) return undefined;
+function expectedHolder(
+  state: SpeakerState,
+  address: AddressState,
+): { readonly node: string; readonly mac: string } | undefined {
+  const { record, announcing } = address;
+  if (announcing !== undefined) return undefined;
   if (record === undefined || record.node === "" || record.node === state.node || record.mac === "") return undefined;
-  return one.deleting || isSilentByRule(state, one, record.node) ? undefined : { node: record.node, mac: record.mac };
+  return address.deleting || isExemptFromProbing(state, address, record.node)
+    ? undefined
+    : { node: record.node, mac: record.mac };
 }
 
 /** A holder that has nothing to carry traffic to is silent on purpose, and one whose kernel answers cannot be judged (F12, E12). */
-function isSilentByRule(state: SpeakerState, one: AddressState, node: string): boolean {
-  const reason = state.places.get(one.name)?.excluded.find((excluded) => excluded.node === node)?.reason;
+function isExemptFromProbing(state: SpeakerState, address: AddressState, node: string): boolean {
+  const reason = state.placements.get(address.name)?.excluded.find((excluded) => excluded.node === node)?.reason;
   return (
     reason === "no-service" ||
     reason === "no-endpoint" ||
@@ -81,80 +90,80 @@ function isSilentByRule(state: SpeakerState, one: AddressState, node: string): b
   );
 }
 
-function segmentsOf(state: SpeakerState, held: readonly Held[]): readonly SegmentPlan[] {
-  const names = [...new Set([...state.listening.interfaces, ...held.map((one) => one.interface)])].sort();
+function planSegments(state: SpeakerState, held: readonly HolderAddresses[]): readonly SegmentPlan[] {
+  const names = [...new Set([...state.listening.interfaces, ...held.map((holder) => holder.interface)])].sort();
   return names.flatMap((name) => {
-    const own = state.interfaces.find((one) => one.name === name);
-    return own === undefined ? [] : [segmentOf(state, own, held)];
+    const own = state.interfaces.find((link) => link.name === name);
+    return own === undefined ? [] : [planSegment(state, own, held)];
   });
 }
 
-function segmentOf(state: SpeakerState, own: NodeInterface, held: readonly Held[]): SegmentPlan {
-  const here = held.filter((one) => one.interface === own.name);
-  const stations = new Map<string, Omit<StationPlan, "watched">>();
-  for (const [node, neighbour] of state.neighbours) {
-    const interfaces = neighbour.speaker?.interfaces ?? [];
-    for (const peer of interfaces) {
-      const mine = here.find((one) => one.node === node && one.mac === peer.mac);
-      if (mine === undefined && (!sharesSegment(own, peer) || hasStation(stations, node))) continue;
-      const { mac, bondMacs, address4, linkLocal } = peer;
-      const kernel = kernelAddresses(own, peer, interfaces, state.arpIgnore) ?? { address4, linkLocal };
-      const targets = mine?.addresses ?? [];
+function planSegment(state: SpeakerState, own: NodeInterface, held: readonly HolderAddresses[]): SegmentPlan {
+  const holdersHere = held.filter((holder) => holder.interface === own.name);
+  const hosts = new Map<string, Omit<TargetPlan, "watched">>();
+  for (const [node, peer] of state.peers) {
+    const interfaces = peer.speaker?.interfaces ?? [];
+    for (const peerInterface of interfaces) {
+      const holderEntry = holdersHere.find((holder) => holder.node === node && holder.mac === peerInterface.mac);
+      if (holderEntry === undefined && (!sharesSegment(own, peerInterface) || hasHostForNode(hosts, node))) continue;
+      const { mac, bondMacs, address4, linkLocal } = peerInterface;
+      const kernel = kernelAddresses(own, peerInterface, interfaces, state.arpIgnore) ?? { address4, linkLocal };
+      const targets = holderEntry?.addresses ?? [];
       // Whose cable is out here neither hears nor is heard here, though its Lease is renewed by another way.
-      const counts = neighbour.counts && peer.carrier;
-      const doubted = state.brokenPaths.has(pathKey(node, own.name));
-      stations.set(`${node} ${mac}`, { node, mac, bondMacs, ...kernel, targets, counts, doubted });
+      const countsForQuorum = peer.countsForQuorum && peerInterface.carrier;
+      const reportedUsGone = state.brokenPaths.has(pathKey(node, own.name));
+      hosts.set(`${node} ${mac}`, { node, mac, bondMacs, ...kernel, vips: targets, countsForQuorum, reportedUsGone });
     }
   }
-  for (const { node, mac, addresses } of here) {
+  for (const { node, mac, addresses } of holdersHere) {
     // Its Lease is gone or names another MAC by now: what it answered with is still to be heard.
-    if (stations.has(`${node} ${mac}`)) continue;
-    const unknown = { address4: "", linkLocal: "", counts: false, doubted: false };
-    stations.set(`${node} ${mac}`, { node, mac, ...unknown, targets: addresses });
+    if (hosts.has(`${node} ${mac}`)) continue;
+    const unknown = { address4: "", linkLocal: "", countsForQuorum: false, reportedUsGone: false };
+    hosts.set(`${node} ${mac}`, { node, mac, ...unknown, vips: addresses });
   }
-  const all = [...stations.values()];
-  const watching = new Set(all.filter((one) => one.counts).map((one) => one.node));
-  const holding = all.filter((one) => one.targets.length > 0 && !watching.has(one.node));
-  const beside = new Set(holding.map((one) => one.node));
-  const watched = watchedBy(state.node, [...watching], [...beside]);
-  const plans = all.map((one) => ({ ...one, watched: watched.has(one.node) }));
+  const all = [...hosts.values()];
+  const voters = new Set(all.filter((host) => host.countsForQuorum).map((host) => host.node));
+  const nonVotingHolders = all.filter((host) => host.vips.length > 0 && !voters.has(host.node));
+  const nonVoters = new Set(nonVotingHolders.map((host) => host.node));
+  const watched = nodesWatchedBy(state.node, [...voters], [...nonVoters]);
+  const plans = all.map((host) => ({ ...host, watched: watched.has(host.node) }));
   const gateway = state.gateways.get(own.name);
   return {
     interface: own.name,
     address4: own.address4,
     linkLocal: own.linkLocal,
-    stations: gateway === undefined ? plans : [...plans, gatewayPlan(gateway)],
+    targets: gateway === undefined ? plans : [...plans, gatewayPlan(gateway)],
   };
 }
 
-function hasStation(stations: ReadonlyMap<string, { readonly node: string }>, node: string): boolean {
-  return [...stations.values()].some((one) => one.node === node);
+function hasHostForNode(hosts: ReadonlyMap<string, { readonly node: string }>, node: string): boolean {
+  return [...hosts.values()].some((host) => host.node === node);
 }
 
-function gatewayPlan(gateway: { readonly address4: string; readonly linkLocal: string }): StationPlan {
-  return { node: "", mac: "", ...gateway, targets: [], watched: false, counts: true, doubted: false };
+function gatewayPlan(gateway: { readonly address4: string; readonly linkLocal: string }): TargetPlan {
+  return { node: "", mac: "", ...gateway, vips: [], watched: false, countsForQuorum: true, reportedUsGone: false };
 }
 
 /**
  * The nodes that `node` watches: those that it follows in the ring within three steps. `others` are the nodes that watch as well; `beside`
  * do not, and are no step: each is watched by the three watching nodes that follow it.
  */
-export function watchedBy(
+export function nodesWatchedBy(
   node: string,
-  others: readonly string[],
-  beside: readonly string[] = [],
+  voters: readonly string[],
+  nonVoters: readonly string[] = [],
 ): ReadonlySet<string> {
-  const ring = rendezvousOrder("ring", [...others, ...beside, node]);
-  const idle = new Set(beside);
+  const ring = rendezvousOrder("ring", [...voters, ...nonVoters, node]);
+  const nonVoterSet = new Set(nonVoters);
   const watched = new Set<string>();
-  let [steps, passed] = [0, 0];
-  const own = ring.indexOf(node);
-  for (let back = 1; back < ring.length && steps < WATCHERS; back++) {
-    const one = ring.at(own - back) as string;
-    if (!idle.has(one)) steps += 1;
-    else if (passed < BESIDE_MAX) passed += 1;
+  let [steps, nonVotersWatched] = [0, 0];
+  const ownIndex = ring.indexOf(node);
+  for (let back = 1; back < ring.length && steps < WATCHERS_PER_NODE; back++) {
+    const member = ring.at(ownIndex - back) as string;
+    if (!nonVoterSet.has(member)) steps += 1;
+    else if (nonVotersWatched < MAX_WATCHED_NON_VOTERS) nonVotersWatched += 1;
     else continue;
-    watched.add(one);
+    watched.add(member);
   }
   return watched;
 }

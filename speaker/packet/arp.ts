@@ -21,17 +21,23 @@
  */
 import { fail, ok, type Result } from "../../lib/runtime/result.ts";
 import { addressBytes, addressText, copyBytes, macBytes, macText, read16, read32, write16 } from "./bytes.ts";
-import { ETHER_TYPE_ARP, ETHER_TYPE_AT, ETHERNET_HEADER_BYTES, ETHERNET_SOURCE_AT, isStationMac } from "./ethernet.ts";
+import {
+  ETHER_TYPE_ARP,
+  ETHER_TYPE_OFFSET,
+  ETHERNET_HEADER_BYTES,
+  ETHERNET_SOURCE_OFFSET,
+  isUnicastMac,
+} from "./ethernet.ts";
 
 export const ARP_BYTES = 28;
 export const ARP_FRAME_BYTES = ETHERNET_HEADER_BYTES + ARP_BYTES;
 export const ARP_REQUEST = 1;
 export const ARP_REPLY = 2;
-export const ARP_OPERATION_AT = 6;
-export const ARP_SENDER_MAC_AT = 8;
-export const ARP_SENDER_IP_AT = 14;
-export const ARP_TARGET_MAC_AT = 18;
-export const ARP_TARGET_IP_AT = 24;
+export const ARP_OPERATION_OFFSET = 6;
+export const ARP_SENDER_MAC_OFFSET = 8;
+export const ARP_SENDER_IP_OFFSET = 14;
+export const ARP_TARGET_MAC_OFFSET = 18;
+export const ARP_TARGET_IP_OFFSET = 24;
 
 /** Hardware type 1 and protocol type 0x0800, in one word; lengths 6 and 4. */
 const HARDWARE_TYPE = 1;
@@ -55,38 +61,38 @@ export type ArpDrop =
   | "arp-sender-mac";
 
 /** What is wrong with the packet at `at`, or undefined. Trailing bytes are Ethernet padding. Allocates nothing. */
-export function arpProblem(bytes: Uint8Array, at: number, end: number): ArpDrop | undefined {
-  if (end - at < ARP_BYTES) return "arp-short";
-  if (read16(bytes, at) !== HARDWARE_TYPE) return "arp-hardware-type";
-  if (read16(bytes, at + 2) !== PROTOCOL_TYPE) return "arp-protocol-type";
-  if (read16(bytes, at + 4) !== LENGTHS) return "arp-lengths";
-  const operation = read16(bytes, at + ARP_OPERATION_AT);
+export function validateArp(bytes: Uint8Array, offset: number, end: number): ArpDrop | undefined {
+  if (end - offset < ARP_BYTES) return "arp-short";
+  if (read16(bytes, offset) !== HARDWARE_TYPE) return "arp-hardware-type";
+  if (read16(bytes, offset + 2) !== PROTOCOL_TYPE) return "arp-protocol-type";
+  if (read16(bytes, offset + 4) !== LENGTHS) return "arp-lengths";
+  const operation = read16(bytes, offset + ARP_OPERATION_OFFSET);
   if (operation !== ARP_REQUEST && operation !== ARP_REPLY) return "arp-operation";
-  if (!isStationMac(bytes, at + ARP_SENDER_MAC_AT)) return "arp-sender-mac";
+  if (!isUnicastMac(bytes, offset + ARP_SENDER_MAC_OFFSET)) return "arp-sender-mac";
   return undefined;
 }
 
 /** Reads the packet at `at`; the frame ends before `end`. */
-export function decodeArp(bytes: Uint8Array, at: number, end: number): Result<ArpPacket, ArpDrop> {
-  const problem = arpProblem(bytes, at, end);
+export function decodeArp(bytes: Uint8Array, offset: number, end: number): Result<ArpPacket, ArpDrop> {
+  const problem = validateArp(bytes, offset, end);
   if (problem !== undefined) return fail(problem);
   return ok({
-    operation: read16(bytes, at + ARP_OPERATION_AT) === ARP_REQUEST ? "request" : "reply",
-    senderMac: macText(bytes, at + ARP_SENDER_MAC_AT),
-    senderIp: addressText(bytes, at + ARP_SENDER_IP_AT, 4),
-    targetMac: macText(bytes, at + ARP_TARGET_MAC_AT),
-    targetIp: addressText(bytes, at + ARP_TARGET_IP_AT, 4),
+    operation: read16(bytes, offset + ARP_OPERATION_OFFSET) === ARP_REQUEST ? "request" : "reply",
+    senderMac: macText(bytes, offset + ARP_SENDER_MAC_OFFSET),
+    senderIp: addressText(bytes, offset + ARP_SENDER_IP_OFFSET, 4),
+    targetMac: macText(bytes, offset + ARP_TARGET_MAC_OFFSET),
+    targetIp: addressText(bytes, offset + ARP_TARGET_IP_OFFSET, 4),
   });
 }
 
 /** Writes the packet at `at` and returns where it ends. Malformed addresses throw. */
-export function encodeArp(packet: ArpPacket, out: Uint8Array, at: number): number {
-  writeArpHead(out, at, packet.operation === "request" ? ARP_REQUEST : ARP_REPLY);
-  copyBytes(macBytes(packet.senderMac), 0, out, at + ARP_SENDER_MAC_AT, 6);
-  copyBytes(addressBytes(packet.senderIp, 4), 0, out, at + ARP_SENDER_IP_AT, 4);
-  copyBytes(macBytes(packet.targetMac), 0, out, at + ARP_TARGET_MAC_AT, 6);
-  copyBytes(addressBytes(packet.targetIp, 4), 0, out, at + ARP_TARGET_IP_AT, 4);
-  return at + ARP_BYTES;
+export function encodeArp(packet: ArpPacket, out: Uint8Array, offset: number): number {
+  writeArpHeader(out, offset, packet.operation === "request" ? ARP_REQUEST : ARP_REPLY);
+  copyBytes(macBytes(packet.senderMac), 0, out, offset + ARP_SENDER_MAC_OFFSET, 6);
+  copyBytes(addressBytes(packet.senderIp, 4), 0, out, offset + ARP_SENDER_IP_OFFSET, 4);
+  copyBytes(macBytes(packet.targetMac), 0, out, offset + ARP_TARGET_MAC_OFFSET, 6);
+  copyBytes(addressBytes(packet.targetIp, 4), 0, out, offset + ARP_TARGET_IP_OFFSET, 4);
+  return offset + ARP_BYTES;
 }
 
 /**
@@ -95,30 +101,30 @@ export function encodeArp(packet: ArpPacket, out: Uint8Array, at: number): numbe
  */
 export function writeArpReply(
   request: Uint8Array,
-  requestAt: number,
+  requestOffset: number,
   mac: Uint8Array,
   out: Uint8Array,
-  at: number,
+  offset: number,
 ): number {
-  const arpAt = at + ETHERNET_HEADER_BYTES;
-  copyBytes(request, requestAt + ARP_SENDER_MAC_AT, out, at, 6);
-  copyBytes(mac, 0, out, at + ETHERNET_SOURCE_AT, 6);
-  write16(out, at + ETHER_TYPE_AT, ETHER_TYPE_ARP);
-  writeArpHead(out, arpAt, ARP_REPLY);
-  copyBytes(mac, 0, out, arpAt + ARP_SENDER_MAC_AT, 6);
-  copyBytes(request, requestAt + ARP_TARGET_IP_AT, out, arpAt + ARP_SENDER_IP_AT, 4);
-  copyBytes(request, requestAt + ARP_SENDER_MAC_AT, out, arpAt + ARP_TARGET_MAC_AT, 10);
-  return at + ARP_FRAME_BYTES;
+  const arpOffset = offset + ETHERNET_HEADER_BYTES;
+  copyBytes(request, requestOffset + ARP_SENDER_MAC_OFFSET, out, offset, 6);
+  copyBytes(mac, 0, out, offset + ETHERNET_SOURCE_OFFSET, 6);
+  write16(out, offset + ETHER_TYPE_OFFSET, ETHER_TYPE_ARP);
+  writeArpHeader(out, arpOffset, ARP_REPLY);
+  copyBytes(mac, 0, out, arpOffset + ARP_SENDER_MAC_OFFSET, 6);
+  copyBytes(request, requestOffset + ARP_TARGET_IP_OFFSET, out, arpOffset + ARP_SENDER_IP_OFFSET, 4);
+  copyBytes(request, requestOffset + ARP_SENDER_MAC_OFFSET, out, arpOffset + ARP_TARGET_MAC_OFFSET, 10);
+  return offset + ARP_FRAME_BYTES;
 }
 
 /** Whether the checked packet is a probe: it asks without telling a sender address (RFC 5227 section 1.1). */
-export function isArpProbe(bytes: Uint8Array, at: number): boolean {
-  return read32(bytes, at + ARP_SENDER_IP_AT) === 0;
+export function isArpProbe(bytes: Uint8Array, offset: number): boolean {
+  return read32(bytes, offset + ARP_SENDER_IP_OFFSET) === 0;
 }
 
-function writeArpHead(out: Uint8Array, at: number, operation: number): void {
-  write16(out, at, HARDWARE_TYPE);
-  write16(out, at + 2, PROTOCOL_TYPE);
-  write16(out, at + 4, LENGTHS);
-  write16(out, at + ARP_OPERATION_AT, operation);
+function writeArpHeader(out: Uint8Array, offset: number, operation: number): void {
+  write16(out, offset, HARDWARE_TYPE);
+  write16(out, offset + 2, PROTOCOL_TYPE);
+  write16(out, offset + 4, LENGTHS);
+  write16(out, offset + ARP_OPERATION_OFFSET, operation);
 }

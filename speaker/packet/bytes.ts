@@ -3,54 +3,54 @@ import { formatIp, ipFromBytes, ipToBytes, parseIp } from "../../lib/address/ip.
 import { formatMac, parseMac } from "../../lib/address/mac.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
 
-export function read16(bytes: Uint8Array, at: number): number {
-  return ((bytes[at] as number) << 8) | (bytes[at + 1] as number);
+export function read16(bytes: Uint8Array, offset: number): number {
+  return ((bytes[offset] as number) << 8) | (bytes[offset + 1] as number);
 }
 
 /** As a signed 32-bit integer: V8 keeps those without an allocation, so they serve as keys on the hot path. */
-export function read32(bytes: Uint8Array, at: number): number {
-  return (read16(bytes, at) << 16) | read16(bytes, at + 2);
+export function read32(bytes: Uint8Array, offset: number): number {
+  return (read16(bytes, offset) << 16) | read16(bytes, offset + 2);
 }
 
-export function write16(out: Uint8Array, at: number, value: number): void {
-  out[at] = (value >>> 8) & 0xff;
-  out[at + 1] = value & 0xff;
+export function write16(out: Uint8Array, offset: number, value: number): void {
+  out[offset] = (value >>> 8) & 0xff;
+  out[offset + 1] = value & 0xff;
 }
 
 /** A loop, because `set` on a subarray costs an object and these are at most 16 bytes. */
-export function copyBytes(from: Uint8Array, fromAt: number, out: Uint8Array, at: number, length: number): void {
-  for (let index = 0; index < length; index++) out[at + index] = from[fromAt + index] as number;
+export function copyBytes(from: Uint8Array, fromOffset: number, out: Uint8Array, offset: number, length: number): void {
+  for (let index = 0; index < length; index++) out[offset + index] = from[fromOffset + index] as number;
 }
 
-export function fillBytes(out: Uint8Array, at: number, length: number, value: number): void {
-  for (let index = 0; index < length; index++) out[at + index] = value;
+export function fillBytes(out: Uint8Array, offset: number, length: number, value: number): void {
+  for (let index = 0; index < length; index++) out[offset + index] = value;
 }
 
 export function sameBytes(
   left: Uint8Array,
-  leftAt: number,
+  leftOffset: number,
   right: Uint8Array,
-  rightAt: number,
+  rightOffset: number,
   length: number,
 ): boolean {
   for (let index = 0; index < length; index++) {
-    if (left[leftAt + index] !== right[rightAt + index]) return false;
+    if (left[leftOffset + index] !== right[rightOffset + index]) return false;
   }
   return true;
 }
 
-export function isZero(bytes: Uint8Array, at: number, length: number): boolean {
-  for (let index = 0; index < length; index++) if (bytes[at + index] !== 0) return false;
+export function isZero(bytes: Uint8Array, offset: number, length: number): boolean {
+  for (let index = 0; index < length; index++) if (bytes[offset + index] !== 0) return false;
   return true;
 }
 
 /** The canonical text of the 4 or 16 bytes at `at`. */
-export function addressText(bytes: Uint8Array, at: number, length: 4 | 16): string {
-  return formatIp(ipFromBytes(bytes.subarray(at, at + length)));
+export function addressText(bytes: Uint8Array, offset: number, length: 4 | 16): string {
+  return formatIp(ipFromBytes(bytes.subarray(offset, offset + length)));
 }
 
-export function macText(bytes: Uint8Array, at: number): string {
-  return formatMac(bytes, at);
+export function macText(bytes: Uint8Array, offset: number): string {
+  return formatMac(bytes, offset);
 }
 
 /** The bytes of an address that the program itself wrote down. A wrong text is a programming error and throws. */

@@ -35,11 +35,11 @@ export function encodeEchoRequest(echo: Echo): Uint8Array {
 
 /** Whether what a raw socket received is the answer to this request. */
 export function isEchoReply(bytes: Uint8Array, echo: Echo): boolean {
-  const at = echo.family === 6 ? 0 : ipv4HeaderBytes(bytes);
-  if (bytes.length - at < ECHO_BYTES) return false;
-  if (bytes[at] !== TYPES[echo.family].reply || bytes[at + 1] !== 0) return false;
-  if (echo.family === 4 && internetChecksum(bytes, at, bytes.length) !== 0) return false;
-  return read16(bytes, at + 4) === echo.identifier && read16(bytes, at + 6) === echo.sequence;
+  const offset = echo.family === 6 ? 0 : ipv4HeaderBytes(bytes);
+  if (bytes.length - offset < ECHO_BYTES) return false;
+  if (bytes[offset] !== TYPES[echo.family].reply || bytes[offset + 1] !== 0) return false;
+  if (echo.family === 4 && internetChecksum(bytes, offset, bytes.length) !== 0) return false;
+  return read16(bytes, offset + 4) === echo.identifier && read16(bytes, offset + 6) === echo.sequence;
 }
 
 /** RFC 791 section 3.1: the low four bits of the first byte count words. */
@@ -48,9 +48,9 @@ function ipv4HeaderBytes(bytes: Uint8Array): number {
 }
 
 /** RFC 1071: the complemented ones' complement sum of the words from `at` to `end`. */
-function internetChecksum(bytes: Uint8Array, at: number, end: number): number {
+function internetChecksum(bytes: Uint8Array, offset: number, end: number): number {
   let sum = 0;
-  for (let index = at; index < end; index += 2)
+  for (let index = offset; index < end; index += 2)
     sum += ((bytes[index] as number) << 8) | (index + 1 < end ? (bytes[index + 1] as number) : 0);
   while (sum > 0xffff) sum = (sum & 0xffff) + (sum >>> 16);
   return ~sum & 0xffff;

@@ -18,37 +18,37 @@
 import { read16, write16 } from "./bytes.ts";
 
 export const IPV6_HEADER_BYTES = 40;
-export const IPV6_PAYLOAD_LENGTH_AT = 4;
-export const IPV6_NEXT_HEADER_AT = 6;
-export const IPV6_HOP_LIMIT_AT = 7;
-export const IPV6_SOURCE_AT = 8;
-export const IPV6_DESTINATION_AT = 24;
+export const IPV6_PAYLOAD_LENGTH_OFFSET = 4;
+export const IPV6_NEXT_HEADER_OFFSET = 6;
+export const IPV6_HOP_LIMIT_OFFSET = 7;
+export const IPV6_SOURCE_OFFSET = 8;
+export const IPV6_DESTINATION_OFFSET = 24;
 export const NEXT_HEADER_HOP_BY_HOP = 0;
 export const NEXT_HEADER_ICMPV6 = 58;
 
 export type Ipv6Drop = "ip6-short" | "ip6-version" | "ip6-length" | "ip6-next-header" | "ip6-source";
 
 /** What is wrong with the ICMPv6 packet at `at`, or undefined. Bytes after the payload are padding. Allocates nothing. */
-export function ipv6Problem(bytes: Uint8Array, at: number, end: number): Ipv6Drop | undefined {
-  if (end - at < IPV6_HEADER_BYTES) return "ip6-short";
-  if ((bytes[at] as number) >> 4 !== 6) return "ip6-version";
-  if (read16(bytes, at + IPV6_PAYLOAD_LENGTH_AT) > end - at - IPV6_HEADER_BYTES) return "ip6-length";
-  if (bytes[at + IPV6_NEXT_HEADER_AT] !== NEXT_HEADER_ICMPV6) return "ip6-next-header";
+export function validateIpv6(bytes: Uint8Array, offset: number, end: number): Ipv6Drop | undefined {
+  if (end - offset < IPV6_HEADER_BYTES) return "ip6-short";
+  if ((bytes[offset] as number) >> 4 !== 6) return "ip6-version";
+  if (read16(bytes, offset + IPV6_PAYLOAD_LENGTH_OFFSET) > end - offset - IPV6_HEADER_BYTES) return "ip6-length";
+  if (bytes[offset + IPV6_NEXT_HEADER_OFFSET] !== NEXT_HEADER_ICMPV6) return "ip6-next-header";
   // A multicast source is never valid (RFC 4291 section 2.7).
-  if (bytes[at + IPV6_SOURCE_AT] === 0xff) return "ip6-source";
+  if (bytes[offset + IPV6_SOURCE_OFFSET] === 0xff) return "ip6-source";
   return undefined;
 }
 
 /** Where the payload of the checked packet at `at` ends. */
-export function ipv6End(bytes: Uint8Array, at: number): number {
-  return at + IPV6_HEADER_BYTES + read16(bytes, at + IPV6_PAYLOAD_LENGTH_AT);
+export function ipv6End(bytes: Uint8Array, offset: number): number {
+  return offset + IPV6_HEADER_BYTES + read16(bytes, offset + IPV6_PAYLOAD_LENGTH_OFFSET);
 }
 
 /** Writes everything but the two addresses: an ICMPv6 packet with hop limit 255, no traffic class, no flow label. */
-export function writeIpv6Head(out: Uint8Array, at: number, payloadBytes: number): void {
-  write16(out, at, 0x6000);
-  write16(out, at + 2, 0);
-  write16(out, at + IPV6_PAYLOAD_LENGTH_AT, payloadBytes);
-  out[at + IPV6_NEXT_HEADER_AT] = NEXT_HEADER_ICMPV6;
-  out[at + IPV6_HOP_LIMIT_AT] = 255;
+export function writeIpv6Header(out: Uint8Array, offset: number, payloadBytes: number): void {
+  write16(out, offset, 0x6000);
+  write16(out, offset + 2, 0);
+  write16(out, offset + IPV6_PAYLOAD_LENGTH_OFFSET, payloadBytes);
+  out[offset + IPV6_NEXT_HEADER_OFFSET] = NEXT_HEADER_ICMPV6;
+  out[offset + IPV6_HOP_LIMIT_OFFSET] = 255;
 }

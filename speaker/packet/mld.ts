@@ -29,19 +29,19 @@
  */
 import { fail, ok, type Result } from "../../lib/runtime/result.ts";
 import { addressBytes, copyBytes, fillBytes, isZero, macBytes, read16, write16 } from "./bytes.ts";
-import { ETHER_TYPE_AT, ETHER_TYPE_IPV6, ETHERNET_HEADER_BYTES, ETHERNET_SOURCE_AT } from "./ethernet.ts";
-import { ICMPV6_CHECKSUM_AT, icmpv6Checksum } from "./icmpv6.ts";
+import { ETHER_TYPE_IPV6, ETHER_TYPE_OFFSET, ETHERNET_HEADER_BYTES, ETHERNET_SOURCE_OFFSET } from "./ethernet.ts";
+import { ICMPV6_CHECKSUM_OFFSET, icmpv6Checksum } from "./icmpv6.ts";
 import {
-  IPV6_DESTINATION_AT,
+  IPV6_DESTINATION_OFFSET,
   IPV6_HEADER_BYTES,
-  IPV6_HOP_LIMIT_AT,
-  IPV6_NEXT_HEADER_AT,
-  IPV6_PAYLOAD_LENGTH_AT,
-  IPV6_SOURCE_AT,
+  IPV6_HOP_LIMIT_OFFSET,
+  IPV6_NEXT_HEADER_OFFSET,
+  IPV6_PAYLOAD_LENGTH_OFFSET,
+  IPV6_SOURCE_OFFSET,
   ipv6End,
   NEXT_HEADER_HOP_BY_HOP,
   NEXT_HEADER_ICMPV6,
-  writeIpv6Head,
+  writeIpv6Header,
 } from "./ipv6.ts";
 import { isSolicitedNodeGroup } from "./ndp.ts";
 
@@ -51,21 +51,22 @@ const MLD1_DONE = 132;
 const MLD2_REPORT = 143;
 export const HOP_BY_HOP_BYTES = 8;
 /** The header of an IPv6 packet with MLD in it. */
-export const MLD_AT = IPV6_HEADER_BYTES + HOP_BY_HOP_BYTES;
+export const MLD_OFFSET = IPV6_HEADER_BYTES + HOP_BY_HOP_BYTES;
 const MLD1_BYTES = 24;
 const MLD2_QUERY_BYTES = 28;
-const MAX_RESPONSE_AT = 4;
-const GROUP_AT = 8;
-const RECORDS_AT = 8;
+const MAX_RESPONSE_OFFSET = 4;
+const GROUP_OFFSET = 8;
+const RECORDS_OFFSET = 8;
 const RECORD_BYTES = 20;
 const PAD1 = 0;
 const ROUTER_ALERT = 5;
 /** Every IPv6 link carries packets of 1,280 bytes (RFC 8200 section 5), so nobody's MTU has to be known. */
-export const RECORDS_PER_REPORT = Math.floor((1280 - MLD_AT - RECORDS_AT) / RECORD_BYTES);
-export const MLD_FRAME_BYTES_MAX = ETHERNET_HEADER_BYTES + MLD_AT + RECORDS_AT + RECORDS_PER_REPORT * RECORD_BYTES;
+export const RECORDS_PER_REPORT = Math.floor((1280 - MLD_OFFSET - RECORDS_OFFSET) / RECORD_BYTES);
+export const MAX_MLD_FRAME_BYTES =
+  ETHERNET_HEADER_BYTES + MLD_OFFSET + RECORDS_OFFSET + RECORDS_PER_REPORT * RECORD_BYTES;
 
 /** ff02::16, all routers that know version 2, and ff02::2, all routers, without their first two bytes. */
-const ALL_ROUTERS_2 = Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0x16);
+const ALL_MLD2_ROUTERS = Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0x16);
 const ALL_ROUTERS = Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 2);
 
 export type MldDrop =
@@ -104,53 +105,54 @@ export interface MldRecord {
 }
 
 /** Reads the IPv6 packet at `at`, which the filter takes for a query; the frame ends before `end` (RFC 3810 sections 5.1.14, 6.2, 8.1). */
-export function decodeMldQuery(bytes: Uint8Array, at: number, end: number): Result<MldQuery, MldDrop> {
-  const problem = queryProblem(bytes, at, end);
+export function decodeMldQuery(bytes: Uint8Array, offset: number, end: number): Result<MldQuery, MldDrop> {
+  const problem = validateQuery(bytes, offset, end);
   if (problem !== undefined) return fail(problem);
-  const mldAt = at + MLD_AT;
-  const isNew = ipv6End(bytes, at) - mldAt >= MLD2_QUERY_BYTES;
-  const code = read16(bytes, mldAt + MAX_RESPONSE_AT);
-  const isAboutAll = isZero(bytes, mldAt + GROUP_AT, 16);
-  const group = isAboutAll
+  const mldOffset = offset + MLD_OFFSET;
+  const isVersion2 = ipv6End(bytes, offset) - mldOffset >= MLD2_QUERY_BYTES;
+  const code = read16(bytes, mldOffset + MAX_RESPONSE_OFFSET);
+  const isGeneralQuery = isZero(bytes, mldOffset + GROUP_OFFSET, 16);
+  const group = isGeneralQuery
     ? "all"
-    : isSolicitedNodeGroup(bytes, mldAt + GROUP_AT)
-      ? ((bytes[mldAt + GROUP_AT + 13] as number) << 16) | read16(bytes, mldAt + GROUP_AT + 14)
+    : isSolicitedNodeGroup(bytes, mldOffset + GROUP_OFFSET)
+      ? ((bytes[mldOffset + GROUP_OFFSET + 13] as number) << 16) | read16(bytes, mldOffset + GROUP_OFFSET + 14)
       : "other";
-  if (!isNew) return ok({ version: 1, maxResponseMs: code, group, robustness: undefined, queryIntervalMs: undefined });
+  if (!isVersion2)
+    return ok({ version: 1, maxResponseMs: code, group, robustness: undefined, queryIntervalMs: undefined });
   // Large values are floating-point (RFC 3810 sections 5.1.3 and 5.1.9).
   const maxResponseMs = code < 0x8000 ? code : ((code & 0xfff) | 0x1000) << (((code >> 12) & 7) + 3);
-  const qqic = bytes[mldAt + 25] as number;
+  const qqic = bytes[mldOffset + 25] as number;
   const seconds = qqic < 0x80 ? qqic : ((qqic & 0xf) | 0x10) << (((qqic >> 4) & 7) + 3);
-  const robustness = (bytes[mldAt + 24] as number) & 7 || undefined;
+  const robustness = (bytes[mldOffset + 24] as number) & 7 || undefined;
   return ok({ version: 2, maxResponseMs, group, robustness, queryIntervalMs: seconds * 1000 || undefined });
 }
 
-function queryProblem(bytes: Uint8Array, at: number, end: number): MldDrop | undefined {
-  if (end - at < MLD_AT + MLD1_BYTES) return "mld-short";
-  if ((bytes[at] as number) >> 4 !== 6) return "mld-version";
-  const payloadBytes = read16(bytes, at + IPV6_PAYLOAD_LENGTH_AT);
-  if (payloadBytes > end - at - IPV6_HEADER_BYTES) return "mld-short";
+function validateQuery(bytes: Uint8Array, offset: number, end: number): MldDrop | undefined {
+  if (end - offset < MLD_OFFSET + MLD1_BYTES) return "mld-short";
+  if ((bytes[offset] as number) >> 4 !== 6) return "mld-version";
+  const payloadBytes = read16(bytes, offset + IPV6_PAYLOAD_LENGTH_OFFSET);
+  if (payloadBytes > end - offset - IPV6_HEADER_BYTES) return "mld-short";
   const mldBytes = payloadBytes - HOP_BY_HOP_BYTES;
   // 24 bytes are version 1, 28 and more version 2, all others are ignored (RFC 3810 section 8.1).
   if (mldBytes < MLD1_BYTES || (mldBytes > MLD1_BYTES && mldBytes < MLD2_QUERY_BYTES)) return "mld-short";
-  const options = hopByHopProblem(bytes, at);
-  if (options !== undefined) return options;
-  if (bytes[at + IPV6_HOP_LIMIT_AT] !== 1) return "mld-hop-limit";
-  if ((read16(bytes, at + IPV6_SOURCE_AT) & 0xffc0) !== 0xfe80) return "mld-source";
-  const mldAt = at + MLD_AT;
-  if (bytes[mldAt] !== MLD_QUERY) return "mld-type";
-  if (icmpv6Checksum(bytes, at, HOP_BY_HOP_BYTES) !== 0) return "mld-checksum";
-  const isAboutAll = isZero(bytes, mldAt + GROUP_AT, 16);
-  if (!isAboutAll && bytes[mldAt + GROUP_AT] !== 0xff) return "mld-group";
-  if (!isForListeners(bytes, at, isAboutAll)) return "mld-destination";
+  const optionsProblem = validateHopByHop(bytes, offset);
+  if (optionsProblem !== undefined) return optionsProblem;
+  if (bytes[offset + IPV6_HOP_LIMIT_OFFSET] !== 1) return "mld-hop-limit";
+  if ((read16(bytes, offset + IPV6_SOURCE_OFFSET) & 0xffc0) !== 0xfe80) return "mld-source";
+  const mldOffset = offset + MLD_OFFSET;
+  if (bytes[mldOffset] !== MLD_QUERY) return "mld-type";
+  if (icmpv6Checksum(bytes, offset, HOP_BY_HOP_BYTES) !== 0) return "mld-checksum";
+  const isGeneralQuery = isZero(bytes, mldOffset + GROUP_OFFSET, 16);
+  if (!isGeneralQuery && bytes[mldOffset + GROUP_OFFSET] !== 0xff) return "mld-group";
+  if (!hasValidDestination(bytes, offset, isGeneralQuery)) return "mld-destination";
   if (mldBytes === MLD1_BYTES) return undefined;
-  return MLD2_QUERY_BYTES + 16 * read16(bytes, mldAt + 26) > mldBytes ? "mld-sources" : undefined;
+  return MLD2_QUERY_BYTES + 16 * read16(bytes, mldOffset + 26) > mldBytes ? "mld-sources" : undefined;
 }
 
 /** The router alert is among the options (RFC 3810 section 6.2); the filter has seen to the header's length. */
-function hopByHopProblem(bytes: Uint8Array, at: number): MldDrop | undefined {
-  const header = at + IPV6_HEADER_BYTES;
-  if (bytes[at + IPV6_NEXT_HEADER_AT] !== NEXT_HEADER_HOP_BY_HOP) return "mld-hop-by-hop";
+function validateHopByHop(bytes: Uint8Array, offset: number): MldDrop | undefined {
+  const header = offset + IPV6_HEADER_BYTES;
+  if (bytes[offset + IPV6_NEXT_HEADER_OFFSET] !== NEXT_HEADER_HOP_BY_HOP) return "mld-hop-by-hop";
   if (bytes[header] !== NEXT_HEADER_ICMPV6 || bytes[header + 1] !== 0) return "mld-hop-by-hop";
   for (let option = header + 2; option < header + HOP_BY_HOP_BYTES; ) {
     const type = bytes[option] as number;
@@ -167,14 +169,14 @@ function hopByHopProblem(bytes: Uint8Array, at: number): MldDrop | undefined {
 }
 
 /** To all nodes, to the group in question, or to an address of this station (RFC 3810 section 5.1.15). */
-function isForListeners(bytes: Uint8Array, at: number, isAboutAll: boolean): boolean {
-  const destination = at + IPV6_DESTINATION_AT;
+function hasValidDestination(bytes: Uint8Array, offset: number, isGeneralQuery: boolean): boolean {
+  const destination = offset + IPV6_DESTINATION_OFFSET;
   if (bytes[destination] !== 0xff) return true;
   if (read16(bytes, destination) === 0xff02 && isZero(bytes, destination + 2, 13) && bytes[destination + 15] === 1)
     return true;
-  if (isAboutAll) return false;
+  if (isGeneralQuery) return false;
   for (let index = 0; index < 16; index++)
-    if (bytes[destination + index] !== bytes[at + MLD_AT + GROUP_AT + index]) return false;
+    if (bytes[destination + index] !== bytes[offset + MLD_OFFSET + GROUP_OFFSET + index]) return false;
   return true;
 }
 
@@ -182,63 +184,69 @@ function isForListeners(bytes: Uint8Array, at: number, isAboutAll: boolean): boo
  * Writes the frame that tells of the groups, at most RECORDS_PER_REPORT, and returns where it ends (RFC 3810 section 5.2): to all
  * routers that know version 2, ff02::16. `source` is the interface's link-local address, or `::` while it has none.
  */
-export function writeMldReport(
+export function writeMld2Report(
   records: readonly MldRecord[],
   source: string,
   mac: string,
   out: Uint8Array,
-  at: number,
+  offset: number,
 ): number {
-  const ipAt = writeMldHead(RECORDS_AT + records.length * RECORD_BYTES, source, mac, out, at);
-  writeGroup(out, at, ipAt, ALL_ROUTERS_2);
-  const mldAt = ipAt + MLD_AT;
-  out[mldAt] = MLD2_REPORT;
-  write16(out, mldAt + 6, records.length);
+  const ipOffset = writeMldHeaders(RECORDS_OFFSET + records.length * RECORD_BYTES, source, mac, out, offset);
+  writeDestination(out, offset, ipOffset, ALL_MLD2_ROUTERS);
+  const mldOffset = ipOffset + MLD_OFFSET;
+  out[mldOffset] = MLD2_REPORT;
+  write16(out, mldOffset + 6, records.length);
   records.forEach(({ kind, group }, index) => {
-    const recordAt = mldAt + RECORDS_AT + index * RECORD_BYTES;
-    out[recordAt] = RECORD_TYPES[kind];
-    write16(out, recordAt + 4, 0xff02);
-    copyBytes(solicitedNodeTail(group), 0, out, recordAt + 6, 14);
+    const recordOffset = mldOffset + RECORDS_OFFSET + index * RECORD_BYTES;
+    out[recordOffset] = RECORD_TYPES[kind];
+    write16(out, recordOffset + 4, 0xff02);
+    copyBytes(solicitedNodeTail(group), 0, out, recordOffset + 6, 14);
   });
-  return finish(out, ipAt);
+  return finishMldPacket(out, ipOffset);
 }
 
 /** The same of one group in the older form (RFC 2710 section 3): a report goes to the group, done to all routers, ff02::2. */
-export function writeMld1(record: MldRecord, source: string, mac: string, out: Uint8Array, at: number): number {
+export function writeMld1Message(
+  record: MldRecord,
+  source: string,
+  mac: string,
+  out: Uint8Array,
+  offset: number,
+): number {
   const isDone = record.kind === "left";
-  const ipAt = writeMldHead(MLD1_BYTES, source, mac, out, at);
+  const ipOffset = writeMldHeaders(MLD1_BYTES, source, mac, out, offset);
   const tail = solicitedNodeTail(record.group);
-  writeGroup(out, at, ipAt, isDone ? ALL_ROUTERS : tail);
-  const mldAt = ipAt + MLD_AT;
-  out[mldAt] = isDone ? MLD1_DONE : MLD1_REPORT;
-  write16(out, mldAt + GROUP_AT, 0xff02);
-  copyBytes(tail, 0, out, mldAt + GROUP_AT + 2, 14);
-  return finish(out, ipAt);
+  writeDestination(out, offset, ipOffset, isDone ? ALL_ROUTERS : tail);
+  const mldOffset = ipOffset + MLD_OFFSET;
+  out[mldOffset] = isDone ? MLD1_DONE : MLD1_REPORT;
+  write16(out, mldOffset + GROUP_OFFSET, 0xff02);
+  copyBytes(tail, 0, out, mldOffset + GROUP_OFFSET + 2, 14);
+  return finishMldPacket(out, ipOffset);
 }
 
 /** Everything but the destination and the message, whose bytes are zero from here on. Returns where the IPv6 packet begins. */
-function writeMldHead(mldBytes: number, source: string, mac: string, out: Uint8Array, at: number): number {
-  const ipAt = at + ETHERNET_HEADER_BYTES;
-  copyBytes(macBytes(mac), 0, out, at + ETHERNET_SOURCE_AT, 6);
-  write16(out, at + ETHER_TYPE_AT, ETHER_TYPE_IPV6);
-  writeIpv6Head(out, ipAt, HOP_BY_HOP_BYTES + mldBytes);
-  out[ipAt + IPV6_NEXT_HEADER_AT] = NEXT_HEADER_HOP_BY_HOP;
-  out[ipAt + IPV6_HOP_LIMIT_AT] = 1;
-  copyBytes(addressBytes(source, 16), 0, out, ipAt + IPV6_SOURCE_AT, 16);
+function writeMldHeaders(mldBytes: number, source: string, mac: string, out: Uint8Array, offset: number): number {
+  const ipOffset = offset + ETHERNET_HEADER_BYTES;
+  copyBytes(macBytes(mac), 0, out, offset + ETHERNET_SOURCE_OFFSET, 6);
+  write16(out, offset + ETHER_TYPE_OFFSET, ETHER_TYPE_IPV6);
+  writeIpv6Header(out, ipOffset, HOP_BY_HOP_BYTES + mldBytes);
+  out[ipOffset + IPV6_NEXT_HEADER_OFFSET] = NEXT_HEADER_HOP_BY_HOP;
+  out[ipOffset + IPV6_HOP_LIMIT_OFFSET] = 1;
+  copyBytes(addressBytes(source, 16), 0, out, ipOffset + IPV6_SOURCE_OFFSET, 16);
   const options = [NEXT_HEADER_ICMPV6, 0, ROUTER_ALERT, 2, 0, 0, 1, 0];
   options.forEach((byte, index) => {
-    out[ipAt + IPV6_HEADER_BYTES + index] = byte;
+    out[ipOffset + IPV6_HEADER_BYTES + index] = byte;
   });
-  fillBytes(out, ipAt + MLD_AT, mldBytes, 0);
-  return ipAt;
+  fillBytes(out, ipOffset + MLD_OFFSET, mldBytes, 0);
+  return ipOffset;
 }
 
 /** The destination ff02:…, whose last 14 bytes are given, and the MAC that goes with it (RFC 2464 section 7). */
-function writeGroup(out: Uint8Array, at: number, ipAt: number, tail: Uint8Array): void {
-  write16(out, ipAt + IPV6_DESTINATION_AT, 0xff02);
-  copyBytes(tail, 0, out, ipAt + IPV6_DESTINATION_AT + 2, 14);
-  write16(out, at, 0x3333);
-  copyBytes(out, ipAt + IPV6_DESTINATION_AT + 12, out, at + 2, 4);
+function writeDestination(out: Uint8Array, offset: number, ipOffset: number, tail: Uint8Array): void {
+  write16(out, ipOffset + IPV6_DESTINATION_OFFSET, 0xff02);
+  copyBytes(tail, 0, out, ipOffset + IPV6_DESTINATION_OFFSET + 2, 14);
+  write16(out, offset, 0x3333);
+  copyBytes(out, ipOffset + IPV6_DESTINATION_OFFSET + 12, out, offset + 2, 4);
 }
 
 /** ff02::1:ffXX:XXXX without its first two bytes. */
@@ -247,7 +255,7 @@ function solicitedNodeTail(group: GroupBits): Uint8Array {
   return Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0xff, ...low);
 }
 
-function finish(out: Uint8Array, ipAt: number): number {
-  write16(out, ipAt + MLD_AT + ICMPV6_CHECKSUM_AT, icmpv6Checksum(out, ipAt, HOP_BY_HOP_BYTES));
-  return ipv6End(out, ipAt);
+function finishMldPacket(out: Uint8Array, ipOffset: number): number {
+  write16(out, ipOffset + MLD_OFFSET + ICMPV6_CHECKSUM_OFFSET, icmpv6Checksum(out, ipOffset, HOP_BY_HOP_BYTES));
+  return ipv6End(out, ipOffset);
 }

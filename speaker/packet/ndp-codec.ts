@@ -1,25 +1,31 @@
 /** Neighbour messages as plain values, and the advertisement that answers a solicitation. The layouts are in ndp.ts and ipv6.ts. */
 import { fail, ok, type Result } from "../../lib/runtime/result.ts";
 import { addressBytes, addressText, copyBytes, fillBytes, macBytes, macText, write16 } from "./bytes.ts";
-import { ETHER_TYPE_AT, ETHER_TYPE_IPV6, ETHERNET_HEADER_BYTES, ETHERNET_SOURCE_AT, isStationMac } from "./ethernet.ts";
-import { IPV6_DESTINATION_AT, IPV6_HEADER_BYTES, IPV6_SOURCE_AT, writeIpv6Head } from "./ipv6.ts";
+import {
+  ETHER_TYPE_IPV6,
+  ETHER_TYPE_OFFSET,
+  ETHERNET_HEADER_BYTES,
+  ETHERNET_SOURCE_OFFSET,
+  isUnicastMac,
+} from "./ethernet.ts";
+import { IPV6_DESTINATION_OFFSET, IPV6_HEADER_BYTES, IPV6_SOURCE_OFFSET, writeIpv6Header } from "./ipv6.ts";
 import {
   FLAG_OVERRIDE,
   FLAG_ROUTER,
   FLAG_SOLICITED,
-  finishChecksum,
+  findLinkLayerOption,
   isUnspecified,
   LINK_LAYER_OPTION_BYTES,
-  linkLayerOptionAt,
-  ND_FLAGS_AT,
+  ND_FLAGS_OFFSET,
   ND_MESSAGE_BYTES,
-  ND_TARGET_AT,
+  ND_TARGET_OFFSET,
   type NdDrop,
   NEIGHBOR_ADVERTISEMENT,
   NEIGHBOR_SOLICITATION,
-  ndProblem,
   SOURCE_LINK_LAYER,
   TARGET_LINK_LAYER,
+  validateNd,
+  writeChecksum,
 } from "./ndp.ts";
 
 export const ALL_NODES = "ff02::1";
@@ -51,20 +57,20 @@ export interface NeighborAdvertisement {
 export type NdMessage = NeighborSolicitation | NeighborAdvertisement;
 
 /** Reads the IPv6 packet at `at`; the frame ends before `end`. Unknown options are skipped (RFC 4861 section 4.6). */
-export function decodeNd(bytes: Uint8Array, at: number, end: number): Result<NdMessage, NdDrop> {
-  const problem = ndProblem(bytes, at, end);
+export function decodeNd(bytes: Uint8Array, offset: number, end: number): Result<NdMessage, NdDrop> {
+  const problem = validateNd(bytes, offset, end);
   if (problem !== undefined) return fail(problem);
-  const icmpAt = at + IPV6_HEADER_BYTES;
-  const asks = bytes[icmpAt] === NEIGHBOR_SOLICITATION;
-  const optionAt = linkLayerOptionAt(bytes, at, asks ? SOURCE_LINK_LAYER : TARGET_LINK_LAYER);
+  const icmpOffset = offset + IPV6_HEADER_BYTES;
+  const isSolicitation = bytes[icmpOffset] === NEIGHBOR_SOLICITATION;
+  const optionOffset = findLinkLayerOption(bytes, offset, isSolicitation ? SOURCE_LINK_LAYER : TARGET_LINK_LAYER);
   const common = {
-    source: addressText(bytes, at + IPV6_SOURCE_AT, 16),
-    destination: addressText(bytes, at + IPV6_DESTINATION_AT, 16),
-    target: addressText(bytes, icmpAt + ND_TARGET_AT, 16),
-    ...(optionAt < 0 ? {} : { linkLayer: macText(bytes, optionAt) }),
+    source: addressText(bytes, offset + IPV6_SOURCE_OFFSET, 16),
+    destination: addressText(bytes, offset + IPV6_DESTINATION_OFFSET, 16),
+    target: addressText(bytes, icmpOffset + ND_TARGET_OFFSET, 16),
+    ...(optionOffset < 0 ? {} : { linkLayer: macText(bytes, optionOffset) }),
   };
-  if (asks) return ok({ type: "solicitation", ...common });
-  const flags = bytes[icmpAt + ND_FLAGS_AT] as number;
+  if (isSolicitation) return ok({ type: "solicitation", ...common });
+  const flags = bytes[icmpOffset + ND_FLAGS_OFFSET] as number;
   return ok({
     type: "advertisement",
     ...common,
@@ -75,21 +81,26 @@ export function decodeNd(bytes: Uint8Array, at: number, end: number): Result<NdM
 }
 
 /** Writes the IPv6 packet at `at` and returns where it ends. Malformed addresses throw. */
-export function encodeNd(message: NdMessage, out: Uint8Array, at: number): number {
-  const asks = message.type === "solicitation";
-  const icmpAt = at + IPV6_HEADER_BYTES;
+export function encodeNd(message: NdMessage, out: Uint8Array, offset: number): number {
+  const isSolicitation = message.type === "solicitation";
+  const icmpOffset = offset + IPV6_HEADER_BYTES;
   const length = ND_MESSAGE_BYTES + (message.linkLayer === undefined ? 0 : LINK_LAYER_OPTION_BYTES);
-  writeIpv6Head(out, at, length);
-  copyBytes(addressBytes(message.source, 16), 0, out, at + IPV6_SOURCE_AT, 16);
-  copyBytes(addressBytes(message.destination, 16), 0, out, at + IPV6_DESTINATION_AT, 16);
-  writeNdHead(out, icmpAt, asks ? NEIGHBOR_SOLICITATION : NEIGHBOR_ADVERTISEMENT, asks ? 0 : flagsOf(message));
-  copyBytes(addressBytes(message.target, 16), 0, out, icmpAt + ND_TARGET_AT, 16);
+  writeIpv6Header(out, offset, length);
+  copyBytes(addressBytes(message.source, 16), 0, out, offset + IPV6_SOURCE_OFFSET, 16);
+  copyBytes(addressBytes(message.destination, 16), 0, out, offset + IPV6_DESTINATION_OFFSET, 16);
+  writeNdHeader(
+    out,
+    icmpOffset,
+    isSolicitation ? NEIGHBOR_SOLICITATION : NEIGHBOR_ADVERTISEMENT,
+    isSolicitation ? 0 : encodeFlags(message),
+  );
+  copyBytes(addressBytes(message.target, 16), 0, out, icmpOffset + ND_TARGET_OFFSET, 16);
   if (message.linkLayer !== undefined) {
-    const type = asks ? SOURCE_LINK_LAYER : TARGET_LINK_LAYER;
-    writeLinkLayer(out, icmpAt + ND_MESSAGE_BYTES, type, macBytes(message.linkLayer));
+    const type = isSolicitation ? SOURCE_LINK_LAYER : TARGET_LINK_LAYER;
+    writeLinkLayerOption(out, icmpOffset + ND_MESSAGE_BYTES, type, macBytes(message.linkLayer));
   }
-  finishChecksum(out, at);
-  return icmpAt + length;
+  writeChecksum(out, offset);
+  return icmpOffset + length;
 }
 
 /**
@@ -100,51 +111,56 @@ export function encodeNd(message: NdMessage, out: Uint8Array, at: number): numbe
  */
 export function writeSolicitedAdvertisement(
   request: Uint8Array,
-  requestAt: number,
+  requestOffset: number,
   mac: Uint8Array,
   out: Uint8Array,
-  at: number,
-  isBare = false,
+  offset: number,
+  omitLinkLayer = false,
 ): number {
-  const ipAt = at + ETHERNET_HEADER_BYTES;
-  const icmpAt = ipAt + IPV6_HEADER_BYTES;
-  const targetAt = requestAt + IPV6_HEADER_BYTES + ND_TARGET_AT;
-  const duplicateDetection = isUnspecified(request, requestAt + IPV6_SOURCE_AT);
-  copyBytes(mac, 0, out, at + ETHERNET_SOURCE_AT, 6);
-  write16(out, at + ETHER_TYPE_AT, ETHER_TYPE_IPV6);
-  writeIpv6Head(out, ipAt, isBare ? ND_MESSAGE_BYTES : ND_MESSAGE_BYTES + LINK_LAYER_OPTION_BYTES);
-  copyBytes(request, targetAt, out, ipAt + IPV6_SOURCE_AT, 16);
+  const ipOffset = offset + ETHERNET_HEADER_BYTES;
+  const icmpOffset = ipOffset + IPV6_HEADER_BYTES;
+  const targetOffset = requestOffset + IPV6_HEADER_BYTES + ND_TARGET_OFFSET;
+  const duplicateDetection = isUnspecified(request, requestOffset + IPV6_SOURCE_OFFSET);
+  copyBytes(mac, 0, out, offset + ETHERNET_SOURCE_OFFSET, 6);
+  write16(out, offset + ETHER_TYPE_OFFSET, ETHER_TYPE_IPV6);
+  writeIpv6Header(out, ipOffset, omitLinkLayer ? ND_MESSAGE_BYTES : ND_MESSAGE_BYTES + LINK_LAYER_OPTION_BYTES);
+  copyBytes(request, targetOffset, out, ipOffset + IPV6_SOURCE_OFFSET, 16);
   if (duplicateDetection) {
-    writeAllNodes(out, at, ipAt);
+    writeAllNodesDestination(out, offset, ipOffset);
   } else {
-    copyBytes(request, askerMacAt(request, requestAt), out, at, 6);
-    copyBytes(request, requestAt + IPV6_SOURCE_AT, out, ipAt + IPV6_DESTINATION_AT, 16);
+    copyBytes(request, requesterMacOffset(request, requestOffset), out, offset, 6);
+    copyBytes(request, requestOffset + IPV6_SOURCE_OFFSET, out, ipOffset + IPV6_DESTINATION_OFFSET, 16);
   }
-  writeNdHead(out, icmpAt, NEIGHBOR_ADVERTISEMENT, duplicateDetection ? FLAG_OVERRIDE : FLAG_OVERRIDE | FLAG_SOLICITED);
-  copyBytes(request, targetAt, out, icmpAt + ND_TARGET_AT, 16);
-  if (!isBare) writeLinkLayer(out, icmpAt + ND_MESSAGE_BYTES, TARGET_LINK_LAYER, mac);
-  finishChecksum(out, ipAt);
-  return at + (isBare ? NA_BARE_FRAME_BYTES : NA_FRAME_BYTES);
+  writeNdHeader(
+    out,
+    icmpOffset,
+    NEIGHBOR_ADVERTISEMENT,
+    duplicateDetection ? FLAG_OVERRIDE : FLAG_OVERRIDE | FLAG_SOLICITED,
+  );
+  copyBytes(request, targetOffset, out, icmpOffset + ND_TARGET_OFFSET, 16);
+  if (!omitLinkLayer) writeLinkLayerOption(out, icmpOffset + ND_MESSAGE_BYTES, TARGET_LINK_LAYER, mac);
+  writeChecksum(out, ipOffset);
+  return offset + (omitLinkLayer ? NA_BARE_FRAME_BYTES : NA_FRAME_BYTES);
 }
 
-function askerMacAt(request: Uint8Array, requestAt: number): number {
-  const optionAt = linkLayerOptionAt(request, requestAt, SOURCE_LINK_LAYER);
-  if (optionAt >= 0 && isStationMac(request, optionAt)) return optionAt;
-  return requestAt - ETHERNET_HEADER_BYTES + ETHERNET_SOURCE_AT;
+function requesterMacOffset(request: Uint8Array, requestOffset: number): number {
+  const optionOffset = findLinkLayerOption(request, requestOffset, SOURCE_LINK_LAYER);
+  if (optionOffset >= 0 && isUnicastMac(request, optionOffset)) return optionOffset;
+  return requestOffset - ETHERNET_HEADER_BYTES + ETHERNET_SOURCE_OFFSET;
 }
 
 /** ff02::1 and 33:33:00:00:00:01. */
-function writeAllNodes(out: Uint8Array, at: number, ipAt: number): void {
-  write16(out, at, 0x3333);
-  fillBytes(out, at + 2, 3, 0);
-  out[at + 5] = 1;
-  const destination = ipAt + IPV6_DESTINATION_AT;
+function writeAllNodesDestination(out: Uint8Array, offset: number, ipOffset: number): void {
+  write16(out, offset, 0x3333);
+  fillBytes(out, offset + 2, 3, 0);
+  out[offset + 5] = 1;
+  const destination = ipOffset + IPV6_DESTINATION_OFFSET;
   write16(out, destination, 0xff02);
   fillBytes(out, destination + 2, 13, 0);
   out[destination + 15] = 1;
 }
 
-function flagsOf(message: NeighborAdvertisement): number {
+function encodeFlags(message: NeighborAdvertisement): number {
   return (
     (message.router ? FLAG_ROUTER : 0) |
     (message.solicited ? FLAG_SOLICITED : 0) |
@@ -152,14 +168,14 @@ function flagsOf(message: NeighborAdvertisement): number {
   );
 }
 
-function writeNdHead(out: Uint8Array, at: number, type: number, flags: number): void {
-  out[at] = type;
-  fillBytes(out, at + 1, ND_TARGET_AT - 1, 0);
-  out[at + ND_FLAGS_AT] = flags;
+function writeNdHeader(out: Uint8Array, offset: number, type: number, flags: number): void {
+  out[offset] = type;
+  fillBytes(out, offset + 1, ND_TARGET_OFFSET - 1, 0);
+  out[offset + ND_FLAGS_OFFSET] = flags;
 }
 
-function writeLinkLayer(out: Uint8Array, at: number, type: number, mac: Uint8Array): void {
-  out[at] = type;
-  out[at + 1] = 1;
-  copyBytes(mac, 0, out, at + 2, 6);
+function writeLinkLayerOption(out: Uint8Array, offset: number, type: number, mac: Uint8Array): void {
+  out[offset] = type;
+  out[offset + 1] = 1;
+  copyBytes(mac, 0, out, offset + 2, 6);
 }

@@ -15,32 +15,34 @@
  *  40 |   options: the target's link-layer address, the packet itself |
  */
 import { addressText, macText, read16, sameBytes } from "./bytes.ts";
-import { ETHER_TYPE_AT, ETHER_TYPE_IPV6, ETHERNET_DESTINATION_AT, ETHERNET_HEADER_BYTES } from "./ethernet.ts";
-import { IPV6_DESTINATION_AT, IPV6_HEADER_BYTES, IPV6_NEXT_HEADER_AT, NEXT_HEADER_ICMPV6 } from "./ipv6.ts";
+import { ETHER_TYPE_IPV6, ETHER_TYPE_OFFSET, ETHERNET_DESTINATION_OFFSET, ETHERNET_HEADER_BYTES } from "./ethernet.ts";
+import { IPV6_DESTINATION_OFFSET, IPV6_HEADER_BYTES, IPV6_NEXT_HEADER_OFFSET, NEXT_HEADER_ICMPV6 } from "./ipv6.ts";
 
 export const ICMPV6_REDIRECT = 137;
-const TARGET_AT = 8;
-const DESTINATION_AT = 24;
+const TARGET_OFFSET = 8;
+const DESTINATION_OFFSET = 24;
 const REDIRECT_BYTES = 40;
 
 export interface Redirect {
   /** Where the address begins that is on the link by what the redirect says: it is its own next hop. */
-  readonly targetAt: number;
+  readonly targetOffset: number;
   /** Whom it was sent to. */
   readonly mac: string;
   readonly address: string;
 }
 
 /** What the frame from `at` to `end` says, if it is a redirect that calls its destination on-link; else undefined. */
-export function readRedirect(bytes: Uint8Array, at: number, end: number): Redirect | undefined {
-  const ipAt = at + ETHERNET_HEADER_BYTES;
-  const icmpAt = ipAt + IPV6_HEADER_BYTES;
-  if (end < icmpAt + REDIRECT_BYTES || read16(bytes, at + ETHER_TYPE_AT) !== ETHER_TYPE_IPV6) return undefined;
-  if (bytes[ipAt + IPV6_NEXT_HEADER_AT] !== NEXT_HEADER_ICMPV6 || bytes[icmpAt] !== ICMPV6_REDIRECT) return undefined;
-  if (!sameBytes(bytes, icmpAt + TARGET_AT, bytes, icmpAt + DESTINATION_AT, 16)) return undefined;
+export function readRedirect(bytes: Uint8Array, offset: number, end: number): Redirect | undefined {
+  const ipOffset = offset + ETHERNET_HEADER_BYTES;
+  const icmpOffset = ipOffset + IPV6_HEADER_BYTES;
+  if (end < icmpOffset + REDIRECT_BYTES || read16(bytes, offset + ETHER_TYPE_OFFSET) !== ETHER_TYPE_IPV6)
+    return undefined;
+  if (bytes[ipOffset + IPV6_NEXT_HEADER_OFFSET] !== NEXT_HEADER_ICMPV6 || bytes[icmpOffset] !== ICMPV6_REDIRECT)
+    return undefined;
+  if (!sameBytes(bytes, icmpOffset + TARGET_OFFSET, bytes, icmpOffset + DESTINATION_OFFSET, 16)) return undefined;
   return {
-    targetAt: icmpAt + TARGET_AT,
-    mac: macText(bytes, at + ETHERNET_DESTINATION_AT),
-    address: addressText(bytes, ipAt + IPV6_DESTINATION_AT, 16),
+    targetOffset: icmpOffset + TARGET_OFFSET,
+    mac: macText(bytes, offset + ETHERNET_DESTINATION_OFFSET),
+    address: addressText(bytes, ipOffset + IPV6_DESTINATION_OFFSET, 16),
   };
 }

@@ -8,42 +8,42 @@
  */
 import type { NextAddresses } from "../../lib/model/next-addresses.ts";
 import { FOREIGN_HOSTS_MAX } from "../../lib/model/speaker-lease.ts";
-import type { Target } from "./targets.ts";
+import type { ScanTarget } from "./targets.ts";
 
 /** So many are asked for at once, a second after the last ones: new ones quickly, before the first Service comes, the others at leisure. */
-const NEW_BATCH = 50;
-const AGAIN_BATCH = 10;
-const BATCH_MS = 1_000;
+const FIRST_SCAN_BATCH_SIZE = 50;
+const RESCAN_BATCH_SIZE = 10;
+const BATCH_INTERVAL_MS = 1_000;
 /** With the time that a round takes, an answer is ten minutes old at most. */
-const AGAIN_MS = 480_000;
+const RESCAN_FREE_MS = 480_000;
 /** Whoever gives an address up for a Service that waits for it is not to wait for long. */
-const USED_AGAIN_MS = 60_000;
+const RESCAN_USED_MS = 60_000;
 /** Questions could not be sent. */
 const RETRY_MS = 10_000;
 /** The worker answers every probe; this is for an answer that was lost. */
-const LIMIT_MS = 60_000;
+const BATCH_TIMEOUT_MS = 60_000;
 /** Where every probe is answered, three addresses of one host are enough for the controller to assume proxy ARP. */
-const PER_HOST_MAX = 3;
+const MAX_ADDRESSES_PER_HOST = 3;
 
-interface Asked {
+interface ScanResult {
   readonly dueMs: number;
   /** Of the foreign host that answered; "" where nobody did; undefined until a probe could be sent. */
   readonly mac: string | undefined;
 }
 
-export interface Scan {
+export interface ScanState {
   /** What the controller gives next, as it said last. */
   readonly next: readonly NextAddresses[];
   /** What this node asks for. BOUNDED by TARGETS_MAX, as are the maps. */
-  readonly targets: readonly Target[];
+  readonly targets: readonly ScanTarget[];
   /** False: the pools or the cluster have changed since `targets` were worked out, which costs milliseconds and waits for the next questions. */
-  readonly isAimed: boolean;
+  readonly areTargetsCurrent: boolean;
   /** Where the pools' addresses may stand. */
   readonly interfaces: readonly string[];
   /** By address. */
-  readonly asked: ReadonlyMap<string, Asked>;
+  readonly results: ReadonlyMap<string, ScanResult>;
   /** The questions under way, by the worker's number, and what is known of each: undefined while it is not answered. */
-  readonly asking: ReadonlyMap<number, { readonly address: string; readonly end: Asked | undefined }>;
+  readonly inFlight: ReadonlyMap<number, { readonly address: string; readonly result: ScanResult | undefined }>;
   /** Addresses that foreign hosts answer for, with their MACs. The same object while it says the same. */
   readonly hosts: Readonly<Record<string, string>>;
   /** The pools and families in which a probe went unanswered. The same array while it says the same. */
@@ -51,83 +51,99 @@ export interface Scan {
   readonly wakeAt: number;
 }
 
-export const NO_SCAN: Scan = {
+export const INITIAL_SCAN: ScanState = {
   next: [],
   targets: [],
-  isAimed: true,
+  areTargetsCurrent: true,
   interfaces: [],
-  asked: new Map(),
-  asking: new Map(),
+  results: new Map(),
+  inFlight: new Map(),
   hosts: {},
   unanswered: [],
   wakeAt: Number.POSITIVE_INFINITY,
 };
 
 /** New pools are asked for at once; after a change of the cluster a second later, when who has died is replaced. What is under way is waited for. */
-export function aimAnew(scan: Scan, interfaces: readonly string[], isNewPool: boolean, now: number): Scan {
-  const dueMs = Math.min(scan.wakeAt, isNewPool ? now : now + BATCH_MS);
-  return { ...scan, interfaces, isAimed: false, wakeAt: scan.asking.size > 0 ? scan.wakeAt : dueMs };
+export function invalidateScanTargets(
+  scan: ScanState,
+  interfaces: readonly string[],
+  isNewPool: boolean,
+  now: number,
+): ScanState {
+  const dueMs = Math.min(scan.wakeAt, isNewPool ? now : now + BATCH_INTERVAL_MS);
+  return { ...scan, interfaces, areTargetsCurrent: false, wakeAt: scan.inFlight.size > 0 ? scan.wakeAt : dueMs };
 }
 
 /** What is not to be asked for any more is forgotten. */
-export function aimAt(scan: Scan, targets: readonly Target[]): Scan {
-  const addresses = new Set(targets.map((one) => one.address));
-  const asked = new Map([...scan.asked].filter(([address]) => addresses.has(address)));
-  return withHosts({ ...scan, targets, isAimed: true, asked });
+export function setScanTargets(scan: ScanState, targets: readonly ScanTarget[]): ScanState {
+  const addresses = new Set(targets.map((target) => target.address));
+  const results = new Map([...scan.results].filter(([address]) => addresses.has(address)));
+  return updateForeignHosts({ ...scan, targets, areTargetsCurrent: true, results });
 }
 
 /** The next ones to ask for, if it is time. `firstId`: they are numbered from there on. `isGiven`: whether a Service has the address by now. */
-export function nextQuestions(
-  scan: Scan,
+export function startScanBatch(
+  scan: ScanState,
   firstId: number,
-  isGiven: (name: string) => boolean,
+  isAllocated: (name: string) => boolean,
   now: number,
-): { readonly scan: Scan; readonly questions: readonly Target[] } {
-  if (now < scan.wakeAt) return { scan, questions: [] };
-  const fresh: Target[] = [];
-  const again: Target[] = [];
-  let restMs = Number.POSITIVE_INFINITY;
+): { readonly scan: ScanState; readonly probes: readonly ScanTarget[] } {
+  if (now < scan.wakeAt) return { scan, probes: [] };
+  const unscanned: ScanTarget[] = [];
+  const dueForRescan: ScanTarget[] = [];
+  let nextDueMs = Number.POSITIVE_INFINITY;
   for (const target of scan.targets) {
-    if (isGiven(target.name)) continue;
-    const dueMs = scan.asked.get(target.address)?.dueMs;
-    if (dueMs === undefined) fresh.push(target);
-    else if (dueMs <= now) again.push(target);
-    else restMs = Math.min(restMs, dueMs);
-    if (fresh.length === NEW_BATCH) break;
+    if (isAllocated(target.name)) continue;
+    const dueMs = scan.results.get(target.address)?.dueMs;
+    if (dueMs === undefined) unscanned.push(target);
+    else if (dueMs <= now) dueForRescan.push(target);
+    else nextDueMs = Math.min(nextDueMs, dueMs);
+    if (unscanned.length === FIRST_SCAN_BATCH_SIZE) break;
   }
-  const questions = fresh.length > 0 ? fresh : again.slice(0, AGAIN_BATCH);
-  if (questions.length === 0) return { scan: { ...scan, asking: new Map(), wakeAt: restMs }, questions };
-  const asking = new Map(questions.map(({ address }, at) => [firstId + at, { address, end: undefined }]));
-  return { scan: { ...scan, asking, wakeAt: now + LIMIT_MS }, questions };
+  const probes = unscanned.length > 0 ? unscanned : dueForRescan.slice(0, RESCAN_BATCH_SIZE);
+  if (probes.length === 0) return { scan: { ...scan, inFlight: new Map(), wakeAt: nextDueMs }, probes };
+  const inFlight = new Map(probes.map(({ address }, index) => [firstId + index, { address, result: undefined }]));
+  return { scan: { ...scan, inFlight, wakeAt: now + BATCH_TIMEOUT_MS }, probes };
 }
 
 /** The end of a question. `foreign`: the MAC of a host outside the cluster that has answered. The next ones follow when all have ended. */
-export function onAnswered(scan: Scan, id: number, sent: boolean, foreign: string | undefined, now: number): Scan {
-  const question = scan.asking.get(id);
-  if (question === undefined) return scan;
-  const { address } = question;
-  const mac = sent ? (foreign ?? "") : scan.asked.get(address)?.mac;
-  const pauseMs = !sent ? RETRY_MS : mac === "" ? AGAIN_MS : USED_AGAIN_MS;
-  const asking = new Map(scan.asking).set(id, { address, end: { dueMs: now + pauseMs, mac } });
-  const ended = [...asking.values()].flatMap(({ end, ...one }) =>
-    end === undefined ? [] : [[one.address, end] as const],
+export function onScanProbeResult(
+  scan: ScanState,
+  id: number,
+  sent: boolean,
+  foreignMac: string | undefined,
+  now: number,
+): ScanState {
+  const pending = scan.inFlight.get(id);
+  if (pending === undefined) return scan;
+  const { address } = pending;
+  const mac = sent ? (foreignMac ?? "") : scan.results.get(address)?.mac;
+  const pauseMs = !sent ? RETRY_MS : mac === "" ? RESCAN_FREE_MS : RESCAN_USED_MS;
+  const inFlight = new Map(scan.inFlight).set(id, { address, result: { dueMs: now + pauseMs, mac } });
+  const finished = [...inFlight.values()].flatMap(({ result, ...probe }) =>
+    result === undefined ? [] : [[probe.address, result] as const],
   );
-  if (ended.length < asking.size) return { ...scan, asking };
-  return withHosts({ ...scan, asking: new Map(), asked: new Map([...scan.asked, ...ended]), wakeAt: now + BATCH_MS });
+  if (finished.length < inFlight.size) return { ...scan, inFlight };
+  return updateForeignHosts({
+    ...scan,
+    inFlight: new Map(),
+    results: new Map([...scan.results, ...finished]),
+    wakeAt: now + BATCH_INTERVAL_MS,
+  });
 }
 
-function withHosts(scan: Scan): Scan {
+function updateForeignHosts(scan: ScanState): ScanState {
   const hosts: Record<string, string> = {};
-  const found = new Map<string, number>();
+  const countByMac = new Map<string, number>();
   let room = FOREIGN_HOSTS_MAX;
   const unanswered = unansweredPools(scan);
   for (const { address, poolFamily } of scan.targets) {
-    const mac = scan.asked.get(address)?.mac ?? "";
-    const before = found.get(mac) ?? 0;
+    const mac = scan.results.get(address)?.mac ?? "";
+    const count = countByMac.get(mac) ?? 0;
     if (mac === "" || room === 0) continue;
-    if (before >= PER_HOST_MAX && !unanswered.includes(poolFamily)) continue;
+    if (count >= MAX_ADDRESSES_PER_HOST && !unanswered.includes(poolFamily)) continue;
     hosts[address] = mac;
-    found.set(mac, before + 1);
+    countByMac.set(mac, count + 1);
     room -= 1;
   }
   const isSame = JSON.stringify([hosts, unanswered]) === JSON.stringify([scan.hosts, scan.unanswered]);
@@ -138,10 +154,10 @@ function withHosts(scan: Scan): Scan {
  * A pool stays listed when Services take its last unanswered address, or the hosts' addresses would be allocated next.
  * It is dropped when a host starts to answer for that address instead, as after proxy ARP was turned on.
  */
-function unansweredPools({ targets, asked, hosts, unanswered }: Scan): readonly string[] {
+function unansweredPools({ targets, results, hosts, unanswered }: ScanState): readonly string[] {
   return [...Map.groupBy(targets, ({ poolFamily }) => poolFamily)].flatMap(([key, group]) => {
-    const hasUnanswered = group.some(({ address }) => asked.get(address)?.mac === "");
-    const hasNewAnswer = group.some(({ address }) => asked.get(address)?.mac !== hosts[address]);
+    const hasUnanswered = group.some(({ address }) => results.get(address)?.mac === "");
+    const hasNewAnswer = group.some(({ address }) => results.get(address)?.mac !== hosts[address]);
     return hasUnanswered || (unanswered.includes(key) && !hasNewAnswer) ? [key] : [];
   });
 }

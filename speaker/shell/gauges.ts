@@ -1,39 +1,47 @@
 /** What the speaker's state is, as metrics; and what in it must not go unnoticed, in the log. */
 import type { Logger } from "../../lib/runtime/log.ts";
-import { reportedPaths } from "../neighbours/broken-paths.ts";
-import { pathKey, pathOf } from "../neighbours/path.ts";
-import { isolatedOn, type Verdicts } from "../neighbours/verdicts.ts";
+import { reportedBrokenPaths } from "../neighbours/broken-paths.ts";
+import { parsePathKey, pathKey } from "../neighbours/path.ts";
+import { isolatedInterfaces, type Verdicts } from "../neighbours/verdicts.ts";
 import type { SpeakerState } from "../node/state.ts";
 import type { MoveReason } from "../reasons.ts";
-import { acting, broken, contested, held, highestEpoch, isolated, verdicts } from "./metrics.ts";
+import {
+  actingGauge,
+  addressesContested,
+  addressesHeld,
+  brokenPathsGauge,
+  highestEpoch,
+  isolated,
+  unresponsivePeers,
+} from "./metrics.ts";
 
-export class Gauges {
+export class StateReporter {
   readonly #log: Logger;
   #isolatedOn = "";
-  #broken: readonly string[] = [];
+  #brokenPaths: readonly string[] = [];
   #verdicts: Verdicts = new Map();
 
   constructor(log: Logger) {
     this.#log = log;
   }
 
-  show(state: SpeakerState): void {
-    acting.set({}, state.view.acting ? 1 : 0);
-    const served = [...state.addresses.values()].filter((one) => one.serving !== undefined);
-    held.set({}, served.length);
-    contested.set({}, served.filter((one) => one.foreign !== undefined).length);
+  update(state: SpeakerState): void {
+    actingGauge.set({}, state.view.acting ? 1 : 0);
+    const announced = [...state.addresses.values()].filter((address) => address.announcing !== undefined);
+    addressesHeld.set({}, announced.length);
+    addressesContested.set({}, announced.filter((address) => address.foreignHost !== undefined).length);
     highestEpoch.set(
       {},
-      served.reduce((highest, one) => Math.max(highest, one.record?.epoch ?? 0), 0),
+      announced.reduce((highest, address) => Math.max(highest, address.record?.epoch ?? 0), 0),
     );
-    verdicts.set({}, state.verdicts.size);
-    this.#showVerdicts(state.verdicts);
-    const isolated = isolatedOn(state);
-    this.#showIsolation(isolated);
-    this.#showBroken(reportedPaths(state.brokenPaths, isolated));
+    unresponsivePeers.set({}, state.verdicts.size);
+    this.#reportVerdicts(state.verdicts);
+    const isolatedNames = isolatedInterfaces(state);
+    this.#reportIsolation(isolatedNames);
+    this.#reportBrokenPaths(reportedBrokenPaths(state.brokenPaths, isolatedNames));
   }
 
-  #showIsolation(interfaces: readonly string[]): void {
+  #reportIsolation(interfaces: readonly string[]): void {
     isolated.set({}, interfaces.length);
     const text = interfaces.join();
     if (text !== this.#isolatedOn && text !== "")
@@ -42,42 +50,42 @@ export class Gauges {
   }
 
   /** One on the gateway names no node. */
-  #showVerdicts(found: Verdicts): void {
-    if (found === this.#verdicts) return;
-    for (const [key, { node, interface: on, kind }] of found)
+  #reportVerdicts(current: Verdicts): void {
+    if (current === this.#verdicts) return;
+    for (const [key, { node, interface: interfaceName, kind }] of current)
       if (this.#verdicts.get(key)?.kind !== kind)
-        this.#log.info({ node, interface: on, reason: kind }, "Probed host is unresponsive");
-    for (const [key, { node, interface: on, kind }] of this.#verdicts)
-      if (!found.has(key))
-        this.#log.info({ node, interface: on, reason: kind }, "Probed host is no longer unresponsive");
-    this.#verdicts = found;
+        this.#log.info({ node, interface: interfaceName, reason: kind }, "Probed host is unresponsive");
+    for (const [key, { node, interface: interfaceName, kind }] of this.#verdicts)
+      if (!current.has(key))
+        this.#log.info({ node, interface: interfaceName, reason: kind }, "Probed host is no longer unresponsive");
+    this.#verdicts = current;
   }
 
-  #showBroken(paths: readonly string[]): void {
-    broken.set({}, paths.length);
-    for (const path of paths.filter((one) => !this.#broken.includes(one)))
+  #reportBrokenPaths(paths: readonly string[]): void {
+    brokenPathsGauge.set({}, paths.length);
+    for (const path of paths.filter((key) => !this.#brokenPaths.includes(key)))
       this.#log.warn(
-        peerOf(path),
+        pathLogFields(path),
         "Path to peer is broken: it reports this node as down, and this node receives nothing from it",
       );
-    for (const path of this.#broken.filter((one) => !paths.includes(one)))
-      this.#log.info(peerOf(path), "Path to peer is no longer broken: the peer is reachable or gone");
-    this.#broken = paths;
+    for (const path of this.#brokenPaths.filter((key) => !paths.includes(key)))
+      this.#log.info(pathLogFields(path), "Path to peer is no longer broken: the peer is reachable or gone");
+    this.#brokenPaths = paths;
   }
 }
 
 /** How long the dead node was silent that an address has just been taken from; undefined for other moves. The record still names that node. */
-export function silentMs(
+export function failoverDurationMs(
   { vips, verdicts }: Pick<SpeakerState, "vips" | "verdicts">,
   moved: { readonly name: string; readonly interface: string; readonly reason: MoveReason },
   now: number,
 ): number | undefined {
   if (moved.reason !== "holder-unreachable") return undefined;
   const verdict = verdicts.get(pathKey(vips.get(moved.name)?.holder?.node ?? "", moved.interface));
-  return verdict && now - verdict.heardMs;
+  return verdict && now - verdict.lastReplyMs;
 }
 
-function peerOf(path: string): { readonly peer: string; readonly interface: string } {
-  const { node, ownInterface } = pathOf(path);
+function pathLogFields(path: string): { readonly peer: string; readonly interface: string } {
+  const { node, ownInterface } = parsePathKey(path);
   return { peer: node, interface: ownInterface };
 }

@@ -12,7 +12,7 @@ import { BerthError } from "../../lib/runtime/errors.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 
 /** At most one attempt in this time. */
-export const OWNER_GAP_MS = 600_000;
+export const OWNER_ATTEMPT_INTERVAL_MS = 600_000;
 
 export interface LeaseOwnerOptions {
   readonly api: KubeApi;
@@ -26,21 +26,26 @@ export interface LeaseOwnerOptions {
 export class LeaseOwner {
   readonly #options: LeaseOwnerOptions;
   /** The uid of the Lease that has its owner. A Lease that was deleted and made again has another one. */
-  #owned = "";
-  #nextMs = Number.NEGATIVE_INFINITY;
+  #ownedLeaseUid = "";
+  #nextAttemptMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: LeaseOwnerOptions) {
     this.#options = options;
   }
 
   /** This node's Lease as the watch shows it; undefined: deleted. */
-  observed(lease: SpeakerLease | undefined): void {
+  observeLease(lease: SpeakerLease | undefined): void {
     const { instance, clock, log } = this.#options;
     const now = clock.monotonicMs();
-    if (lease === undefined || lease.instance !== instance || lease.meta.uid === this.#owned || now < this.#nextMs)
+    if (
+      lease === undefined ||
+      lease.instance !== instance ||
+      lease.meta.uid === this.#ownedLeaseUid ||
+      now < this.#nextAttemptMs
+    )
       return;
-    this.#nextMs = now + OWNER_GAP_MS;
-    this.#write(lease.meta.uid).catch((thrown) => {
+    this.#nextAttemptMs = now + OWNER_ATTEMPT_INTERVAL_MS;
+    this.#setOwnerReference(lease.meta.uid).catch((thrown) => {
       log.info(
         { error: BerthError.from(thrown) },
         "Lease has no owner reference yet and will not be deleted with the Node",
@@ -48,16 +53,16 @@ export class LeaseOwner {
     });
   }
 
-  async #write(lease: string): Promise<void> {
+  async #setOwnerReference(leaseUid: string): Promise<void> {
     const { api, namespace, node } = this.#options;
     // The uid of now: the garbage collector deletes what names one that is not there.
     const uid = parseMeta(await api.get(apiPath("v1", "nodes", { name: node })))?.uid ?? "";
     if (uid === "") throw new BerthError("bad-object", `Node "${node}" has no UID`);
     const owner = { apiVersion: "v1", kind: "Node", name: node, uid };
     await api.patch(apiPath("coordination.k8s.io/v1", "leases", { namespace, name: speakerLeaseName(node) }), "json", [
-      { op: "test", path: "/metadata/uid", value: lease },
+      { op: "test", path: "/metadata/uid", value: leaseUid },
       { op: "add", path: "/metadata/ownerReferences", value: [owner] },
     ]);
-    this.#owned = lease;
+    this.#ownedLeaseUid = leaseUid;
   }
 }

@@ -1,8 +1,8 @@
 /** Records that a speaker reads and writes at a time (election.md section 5): when a node dies its hundreds must not crowd out the Leases. */
-export const RECORDS_MAX = 32;
+export const CONCURRENT_RECORD_CALLS_MAX = 32;
 
 /** At most so many calls at a time; the rest wait in order. */
-export class Limiter {
+export class ConcurrencyLimiter {
   readonly #max: number;
   #running = 0;
   /** In the order in which they came. BOUNDED by the keys, which name what a call is about. */
@@ -18,10 +18,10 @@ export class Limiter {
    */
   run(key: string, call: () => Promise<void>): void {
     this.#waiting.set(key, call);
-    this.#next();
+    this.#startNext();
   }
 
-  #next(): void {
+  #startNext(): void {
     if (this.#running >= this.#max) return;
     const [first] = this.#waiting;
     if (first === undefined) return;
@@ -30,7 +30,7 @@ export class Limiter {
     this.#running += 1;
     call().finally(() => {
       this.#running -= 1;
-      this.#next();
+      this.#startNext();
     });
   }
 }

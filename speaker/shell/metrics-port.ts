@@ -8,13 +8,13 @@ import type { Clock } from "../../lib/runtime/clock.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { type HealthOptions, type HealthServer, startHealthServer } from "../../lib/runtime/health.ts";
 import { type Scheduler, systemScheduler } from "../../lib/runtime/scheduler.ts";
-import { eventOf } from "./move-events.ts";
+import { buildEvent } from "./move-events.ts";
 
 const RETRY_MS = 60_000;
 /** Events live for an hour. */
-const TELL_EVERY_MS = 50 * 60_000;
+const WARN_INTERVAL_MS = 50 * 60_000;
 
-export interface MetricsPortOptions extends HealthOptions {
+export interface MetricsServerOptions extends HealthOptions {
   readonly api: Pick<KubeApi, "create">;
   readonly clock: Clock;
   /** Without a name it is no pod, and the log alone says it. */
@@ -24,28 +24,28 @@ export interface MetricsPortOptions extends HealthOptions {
 }
 
 /** Tries now and every minute until it has the port. */
-export function serveMetrics(options: MetricsPortOptions, toldMs = Number.NEGATIVE_INFINITY): void {
+export function serveMetrics(options: MetricsServerOptions, lastWarnedMs = Number.NEGATIVE_INFINITY): void {
   const { clock, log, scheduler = systemScheduler, onServed } = options;
   startHealthServer(options).then(onServed, (thrown) => {
     const now = clock.monotonicMs();
-    const isDue = now - toldMs >= TELL_EVERY_MS;
+    const isDue = now - lastWarnedMs >= WARN_INTERVAL_MS;
     if (isDue) {
       const note = `This speaker serves no metrics, but still announces its addresses: ${BerthError.from(thrown).message} (BERTH_HEALTH_PORT, or the Helm value speaker.metricsPort), or stop the process that uses this port`;
       log.warn({ port: options.port }, note);
-      tell(options, note);
+      emitPortTakenEvent(options, note);
     }
-    scheduler.after(RETRY_MS, () => serveMetrics(options, isDue ? now : toldMs));
+    scheduler.after(RETRY_MS, () => serveMetrics(options, isDue ? now : lastWarnedMs));
   });
 }
 
-function tell({ api, clock, log, pod }: MetricsPortOptions, note: string): void {
+function emitPortTakenEvent({ api, clock, log, pod }: MetricsServerOptions, note: string): void {
   const { namespace, name, uid } = pod;
   if (name === "") return;
   const wallMs = clock.wallMs();
   const regarding = { kind: "Pod", apiVersion: "v1", namespace, name, uid };
-  const said = { type: "Warning", reason: "MetricsPortTaken", action: "Listen", note } as const;
-  const at = { nowText: new Date(wallMs).toISOString(), instance: name, serial: wallMs.toString(16) };
-  const event = eventOf(`${name}.${at.serial}`, { namespace, regarding }, said, at);
+  const content = { type: "Warning", reason: "MetricsPortTaken", action: "Listen", note } as const;
+  const stamp = { nowText: new Date(wallMs).toISOString(), instance: name, serial: wallMs.toString(16) };
+  const event = buildEvent(`${name}.${stamp.serial}`, { namespace, regarding }, content, stamp);
   api.create(apiPath("events.k8s.io/v1", "events", { namespace }), event.body).catch((thrown) => {
     log.debug({ error: BerthError.from(thrown).message }, "Failed to write event");
   });

@@ -2,8 +2,8 @@ import { counter, gauge, histogram } from "../../lib/runtime/metrics.ts";
 import { MOVE_REASONS } from "../reasons.ts";
 import { FENCE_REASONS } from "../worker/fence.ts";
 
-export const held = gauge("berth_speaker_addresses_held", "Addresses announced by this node");
-export const contested = gauge(
+export const addressesHeld = gauge("berth_speaker_addresses_held", "Addresses announced by this node");
+export const addressesContested = gauge(
   "berth_speaker_addresses_contested",
   "Addresses announced by this node that a host outside the cluster also replies for",
 );
@@ -18,9 +18,11 @@ export const failoverSeconds = histogram(
   [],
   [0.1, 0.2, 0.3, 0.4, 0.5, 0.75, 1, 2.5, 5, 10, 30],
 );
-export const yields = counter("berth_speaker_yields_total", "Addresses that this node stopped announcing, by reason", [
-  "reason",
-]);
+export const withdrawals = counter(
+  "berth_speaker_yields_total",
+  "Addresses that this node stopped announcing, by reason",
+  ["reason"],
+);
 export const recordCalls = counter(
   "berth_speaker_record_calls_total",
   "API requests for VirtualIPs, by call and result",
@@ -31,7 +33,7 @@ export const fences = counter(
   "Times the frame worker fenced itself and stopped replying, by reason",
   ["reason"],
 );
-export const acting = gauge(
+export const actingGauge = gauge(
   "berth_speaker_acting",
   "1 if this process is the active speaker of its node, 0 if it is waiting or has lost its Lease",
 );
@@ -39,16 +41,19 @@ export const isolated = gauge(
   "berth_speaker_isolated_interfaces",
   "Interfaces that receive no traffic although they did before or a peer is unresponsive. This node takes over no addresses on them and ranks last as a candidate",
 );
-export const broken = gauge(
+export const brokenPathsGauge = gauge(
   "berth_speaker_broken_paths",
   "Peers that report this running node as down and do not reply to it, which indicates a broken path between the two",
 );
-export const wireless = gauge(
+export const wirelessInterfaces = gauge(
   "berth_speaker_wireless_interfaces",
   "Wireless interfaces on which this node announces or would announce addresses. Announcements on them may not reach all clients",
 );
-export const verdicts = gauge("berth_speaker_silent_peers", "Peers that this node's probes find down or unresponsive");
-export const uplinkLost = gauge(
+export const unresponsivePeers = gauge(
+  "berth_speaker_silent_peers",
+  "Peers that this node's probes find down or unresponsive",
+);
+export const uplinkLostInterfaces = gauge(
   "berth_speaker_uplink_lost_interfaces",
   "Interfaces whose default gateway has stopped replying (--uplink-check). Their addresses move to other nodes",
 );
@@ -71,9 +76,9 @@ export class FrameCounters {
 
   update(counters: Readonly<Record<string, number>>): void {
     for (const [what, total] of Object.entries(counters)) {
-      const more = total - (this.#last.get(what) ?? 0);
+      const increase = total - (this.#last.get(what) ?? 0);
       this.#last.set(what, total);
-      if (more > 0) frames.inc({ what }, more);
+      if (increase > 0) frames.inc({ what }, increase);
     }
   }
 }

@@ -3,13 +3,13 @@ import type { HeartbeatEffect } from "../lease/heartbeat-types.ts";
 import type { SpeakerInput } from "../node/state.ts";
 
 /** What the heartbeat's news mean for the loop. The informers' part of it is the caller's. */
-export function newsInputs(news: Exclude<HeartbeatEffect, { type: "request" }>): readonly SpeakerInput[] {
-  switch (news.type) {
+export function heartbeatEventToInputs(event: Exclude<HeartbeatEffect, { type: "request" }>): readonly SpeakerInput[] {
+  switch (event.type) {
     case "acting":
-      return [{ type: "own-lease", phase: "acting", adopted: news.adopt !== "" }];
+      return [{ type: "own-lease", phase: "acting", adopted: event.adopt !== "" }];
     case "lost":
       return [{ type: "own-lease", phase: "lost", adopted: false }];
-    case "pulse":
+    case "api-responded":
       return [{ type: "api", up: true }];
     case "pulse-lost":
       return [
@@ -17,16 +17,16 @@ export function newsInputs(news: Exclude<HeartbeatEffect, { type: "request" }>):
         { type: "lease", input: { type: "pulse-lost" } },
       ];
     case "renewed":
-      return [{ type: "lease", input: { type: "renewed", resourceVersion: news.resourceVersion } }];
+      return [{ type: "lease", input: { type: "renewed", resourceVersion: event.resourceVersion } }];
     case "leaving":
     case "handed-over":
     case "successor-acting":
     case "ended":
-      return [{ type: "lease-event", event: news.type }];
+      return [{ type: "lease-event", event: event.type }];
     case "queued":
     case "rollback":
       return [];
     default:
-      return assertNever(news);
+      return assertNever(event);
   }
 }

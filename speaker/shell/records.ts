@@ -15,13 +15,13 @@ type ConditionEffect = Extract<Effect, { type: "condition" }>;
 const READ_TIMEOUT_MS = 2_000;
 const WRITE_TIMEOUT_MS = 3_000;
 
-export interface RecordReply<T> {
+export interface RecordResponse<T> {
   readonly result: T;
   readonly error: BerthError | undefined;
 }
 
 /** Reads without a resourceVersion, so that the answer is the newest there is (API concepts, "Resource versions"). */
-export async function readRecord(api: KubeApi, name: string): Promise<RecordReply<ReadResult>> {
+export async function readRecord(api: KubeApi, name: string): Promise<RecordResponse<ReadResult>> {
   try {
     const raw = await api.get(apiPath(API_VERSION, "virtualips", { name }), { timeoutMs: READ_TIMEOUT_MS });
     const vip = parseVirtualIP(raw);
@@ -41,23 +41,23 @@ export async function readRecord(api: KubeApi, name: string): Promise<RecordRepl
  */
 export function compareAndSetPatch(effect: CompareAndSet, nowText: string): Json {
   const holder = holderJson({ ...effect.holder, since: nowText });
-  const uid = { op: "test", path: "/metadata/uid", value: effect.uid };
+  const testUid = { op: "test", path: "/metadata/uid", value: effect.uid };
   if (effect.fromEpoch !== undefined) {
-    const epoch = { op: "test", path: "/status/holder/epoch", value: effect.fromEpoch };
-    return [uid, epoch, { op: "replace", path: "/status/holder", value: holder }];
+    const testEpoch = { op: "test", path: "/status/holder/epoch", value: effect.fromEpoch };
+    return [testUid, testEpoch, { op: "replace", path: "/status/holder", value: holder }];
   }
-  const version = { op: "test", path: "/metadata/resourceVersion", value: effect.resourceVersion };
-  const add = effect.bareStatus
+  const testVersion = { op: "test", path: "/metadata/resourceVersion", value: effect.resourceVersion };
+  const add = effect.hasNoStatus
     ? { op: "add", path: "/status", value: { holder } }
     : { op: "add", path: "/status/holder", value: holder };
-  return [uid, version, add];
+  return [testUid, testVersion, add];
 }
 
 export async function writeRecord(
   api: KubeApi,
   effect: CompareAndSet,
   nowText: string,
-): Promise<RecordReply<WriteResult>> {
+): Promise<RecordResponse<WriteResult>> {
   const path = apiPath(API_VERSION, "virtualips", { name: effect.name, subresource: "status" });
   const options = { query: { fieldManager: "berth-speaker" }, timeoutMs: WRITE_TIMEOUT_MS };
   try {

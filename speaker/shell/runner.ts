@@ -5,7 +5,7 @@
 import type { Clock } from "../../lib/runtime/clock.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
 import { Alarm, type Scheduler, systemScheduler } from "../../lib/runtime/scheduler.ts";
-import { initialSpeaker } from "../node/initial.ts";
+import { initialSpeakerState } from "../node/initial.ts";
 import type { SpeakerEffect, SpeakerInput, SpeakerState } from "../node/state.ts";
 import { stepSpeaker } from "../node/step.ts";
 
@@ -36,7 +36,7 @@ export class Runner {
   constructor(options: RunnerOptions) {
     this.#options = options;
     const { node, instance, clock, answersExcluded } = options;
-    this.#state = initialSpeaker(node, instance, clock.monotonicMs(), answersExcluded);
+    this.#state = initialSpeakerState(node, instance, clock.monotonicMs(), answersExcluded);
     this.#alarm = new Alarm(options.scheduler ?? systemScheduler, () => this.post({ type: "tick" }));
   }
 
@@ -91,8 +91,8 @@ export class Runner {
       case "heartbeat":
         executors.heartbeat(effect, state);
         break;
-      case "doubt-watches":
-        executors["doubt-watches"](effect, state);
+      case "relist":
+        executors["relist"](effect, state);
         break;
       case "exit":
         executors.exit(effect, state);

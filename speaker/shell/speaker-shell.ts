@@ -1,22 +1,22 @@
 /** Puts the loop, the watches, the heartbeat and the frame worker together. What each effect means in the world is said here. */
 import type { KubeApi } from "../../lib/kube/api.ts";
-import type { SpeakerFacts } from "../../lib/model/speaker-lease.ts";
+import type { SpeakerNodeInfo } from "../../lib/model/speaker-lease.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { Scheduler } from "../../lib/runtime/scheduler.ts";
 import type { Effect } from "../election/inputs.ts";
 import type { FromWorker, ToWorker } from "../frames/messages.ts";
-import { type SpeakerEffect, type SpeakerInput, type SpeakerState, servedNames } from "../node/state.ts";
-import { oneMoreRound } from "../node/table.ts";
+import { announcedVipNames, type SpeakerEffect, type SpeakerInput, type SpeakerState } from "../node/state.ts";
+import { announceHeldAddressesOnce } from "../node/table.ts";
 import { CandidateLog } from "./candidate-log.ts";
 import { DropLog } from "./drop-log.ts";
 import { EventWriter } from "./event-writer.ts";
-import { Gauges, silentMs } from "./gauges.ts";
+import { failoverDurationMs, StateReporter } from "./gauges.ts";
 import { KernelReader } from "./host/kernel-reader.ts";
 import { WirelessWarning } from "./host/wireless.ts";
-import { Limiter, RECORDS_MAX } from "./limiter.ts";
-import { FrameCounters, failoverSeconds, fences, moves, recordCalls, yields } from "./metrics.ts";
+import { CONCURRENT_RECORD_CALLS_MAX, ConcurrencyLimiter } from "./limiter.ts";
+import { FrameCounters, failoverSeconds, fences, moves, recordCalls, withdrawals } from "./metrics.ts";
 import { readRecord, writeCondition, writeRecord } from "./records.ts";
 import { Runner } from "./runner.ts";
 
@@ -28,8 +28,8 @@ export interface FramePortLike {
 
 /** What the loop asks of the node's Lease. */
 export interface HeartbeatPort {
-  setFacts(facts: SpeakerFacts): void;
-  tell(input: "shutdown" | "release"): void;
+  setNodeInfo(nodeInfo: SpeakerNodeInfo): void;
+  send(input: "shutdown" | "release"): void;
 }
 
 export interface SpeakerShellOptions {
@@ -46,26 +46,26 @@ export interface SpeakerShellOptions {
   readonly frames: FramePortLike;
   readonly heartbeat: HeartbeatPort;
   /** The watch of Leases does not deliver, and perhaps none does (`all`). */
-  readonly doubt: (all: boolean) => void;
+  readonly relistIfStale: (all: boolean) => void;
   /** The lists are there and the interfaces are known: from here on the Lease may be asked for. */
   readonly onReady: () => void;
 }
 
 /** Conditions and events go beside the records, fewer. */
-const OTHERS_MAX = 4;
+const CONCURRENT_OTHER_CALLS_MAX = 4;
 
 export class SpeakerShell {
   readonly #options: SpeakerShellOptions;
   readonly #runner: Runner;
-  readonly #records = new Limiter(RECORDS_MAX);
-  readonly #others = new Limiter(OTHERS_MAX);
+  readonly #recordLimiter = new ConcurrencyLimiter(CONCURRENT_RECORD_CALLS_MAX);
+  readonly #otherLimiter = new ConcurrencyLimiter(CONCURRENT_OTHER_CALLS_MAX);
   readonly #counters = new FrameCounters();
   readonly #events: EventWriter;
   readonly #kernel = new KernelReader((input) => this.post(input));
-  readonly #gauges: Gauges;
+  readonly #stateReporter: StateReporter;
   readonly #wireless: WirelessWarning;
-  readonly #drops: DropLog;
-  readonly #candidates: CandidateLog;
+  readonly #dropLog: DropLog;
+  readonly #candidateLog: CandidateLog;
   #ready = false;
   #workerFailure: string | undefined;
   /** An interface that has no sockets for now; the worker goes on without it. */
@@ -73,16 +73,16 @@ export class SpeakerShell {
   #onExit: ((reason: string) => void) | undefined;
   #onLost: () => Promise<void> = async () => {};
   #leaving = false;
-  #exited: string | undefined;
+  #exitReason: string | undefined;
 
   constructor(options: SpeakerShellOptions) {
     this.#options = options;
-    this.#gauges = new Gauges(options.log);
+    this.#stateReporter = new StateReporter(options.log);
     this.#wireless = new WirelessWarning(options.log);
-    this.#drops = new DropLog(options.log);
-    this.#candidates = new CandidateLog(options.log);
+    this.#dropLog = new DropLog(options.log);
+    this.#candidateLog = new CandidateLog(options.log);
     const { api, clock, log, podName, node } = options;
-    this.#events = new EventWriter({ api, clock, log, instance: podName || node, limiter: this.#others });
+    this.#events = new EventWriter({ api, clock, log, instance: podName || node, limiter: this.#otherLimiter });
     this.#runner = new Runner({
       node: options.node,
       instance: options.instance,
@@ -92,24 +92,24 @@ export class SpeakerShell {
       onStep: (state) => this.#afterStep(state),
       executors: {
         "compare-and-set": (effect) => this.#compareAndSet(effect),
-        read: (effect) => this.#read(effect.name, effect.id),
-        condition: (effect) => this.#condition(effect),
-        moved: (effect, state) => this.#moved(effect, state),
+        read: (effect) => this.#readRecord(effect.name, effect.id),
+        condition: (effect) => this.#writeCondition(effect),
+        moved: (effect, state) => this.#reportMove(effect, state),
         yielded: (effect) => {
-          yields.inc({ reason: effect.reason });
+          withdrawals.inc({ reason: effect.reason });
           options.log.info(
             { vip: effect.name, reason: effect.reason, epoch: effect.epoch },
             "Stopped announcing address",
           );
         },
         worker: (effect) => options.frames.send(effect.message),
-        facts: (effect) => options.heartbeat.setFacts(effect.facts),
-        heartbeat: (effect) => options.heartbeat.tell(effect.input),
-        "doubt-watches": (effect) => options.doubt(effect.all),
+        facts: (effect) => options.heartbeat.setNodeInfo(effect.facts),
+        heartbeat: (effect) => options.heartbeat.send(effect.input),
+        relist: (effect) => options.relistIfStale(effect.all),
         exit: (effect) => this.#exit(effect),
       },
     });
-    options.frames.onMessage((message) => this.#onWorker(message));
+    options.frames.onMessage((message) => this.#onWorkerMessage(message));
   }
 
   get state(): SpeakerState {
@@ -123,16 +123,17 @@ export class SpeakerShell {
   /** For equipment that forgets where an address is, though it is used. */
   announceAgain(): void {
     const { state } = this.#runner;
-    for (const message of oneMoreRound(state, state.addresses.values())) this.#options.frames.send(message);
+    for (const message of announceHeldAddressesOnce(state, state.addresses.values()))
+      this.#options.frames.send(message);
   }
 
   /** Why the speaker cannot do its work; undefined when it can. A process that waits for its predecessor's Lease is ready. */
   notReady(): string | undefined {
-    const { synced, linked } = this.#runner.state;
+    const { synced, linksLoaded } = this.#runner.state;
     const failure = this.#workerFailure ?? this.#interfaceFailure;
     if (failure !== undefined) return failure;
     if (!synced) return "waiting for caches to sync";
-    return linked ? undefined : "waiting for the node's network interfaces to be listed";
+    return linksLoaded ? undefined : "waiting for the node's network interfaces to be listed";
   }
 
   /** Why the process must be restarted: without its worker nothing is answered. */
@@ -149,25 +150,25 @@ export class SpeakerShell {
   leave(): Promise<void> {
     this.#leaving = true;
     this.post({ type: "shutdown" });
-    if (this.#exited !== undefined) return Promise.resolve();
+    if (this.#exitReason !== undefined) return Promise.resolve();
     return new Promise((resolve) => {
       this.#onExit = () => resolve();
     });
   }
 
-  #onWorker(message: FromWorker): void {
+  #onWorkerMessage(message: FromWorker): void {
     const { log } = this.#options;
     switch (message.type) {
       case "counters":
         this.#counters.update(message.counters);
-        this.#drops.update(message, this.#options.clock.monotonicMs());
+        this.#dropLog.update(message, this.#options.clock.monotonicMs());
         return;
       case "failed":
         log.error({ error: message.message, fatal: message.fatal }, "Frame worker failed");
-        if (message.fatal) this.#onWorkerEnd(message.message);
+        if (message.fatal) this.#onWorkerFailure(message.message);
         else this.#interfaceFailure = message.message;
         return;
-      case "mended":
+      case "recovered":
         this.#interfaceFailure = undefined;
         return;
       case "fenced":
@@ -184,7 +185,7 @@ export class SpeakerShell {
         );
         break;
       case "links":
-        this.#kernel.follow(message.links);
+        this.#kernel.setLinks(message.links);
         return;
       default:
         log.debug({ ...message }, "Received frame worker message");
@@ -198,14 +199,14 @@ export class SpeakerShell {
   }
 
   /** The Lease beats on while nobody answers: the process must end now, so that the next one, or another node, takes over. */
-  #onWorkerEnd(message: string): void {
+  #onWorkerFailure(message: string): void {
     this.#workerFailure = `the frame worker failed: ${message}`;
     if (!this.#leaving) void this.#onLost();
   }
 
   #compareAndSet(effect: Extract<Effect, { type: "compare-and-set" }>): void {
     const { api, clock, log } = this.#options;
-    this.#records.run(`write ${effect.name}`, async () => {
+    this.#recordLimiter.run(`write ${effect.name}`, async () => {
       const { result, error } = await writeRecord(api, effect, new Date(clock.wallMs()).toISOString());
       recordCalls.inc({ call: "write", result: result.kind });
       const { name, holder } = effect;
@@ -216,8 +217,8 @@ export class SpeakerShell {
     });
   }
 
-  #read(name: string, id: number): void {
-    this.#records.run(`read ${name}`, async () => {
+  #readRecord(name: string, id: number): void {
+    this.#recordLimiter.run(`read ${name}`, async () => {
       const { result, error } = await readRecord(this.#options.api, name);
       recordCalls.inc({ call: "read", result: result.kind });
       if (result.kind === "failed")
@@ -226,16 +227,16 @@ export class SpeakerShell {
     });
   }
 
-  #condition(effect: Extract<Effect, { type: "condition" }>): void {
+  #writeCondition(effect: Extract<Effect, { type: "condition" }>): void {
     const { api, clock, log } = this.#options;
-    this.#others.run(`condition ${effect.name} ${effect.claim.type}`, async () => {
+    this.#otherLimiter.run(`condition ${effect.name} ${effect.claim.type}`, async () => {
       try {
         await writeCondition(api, effect, new Date(clock.wallMs()).toISOString());
         recordCalls.inc({ call: "condition", result: "ok" });
         const { type, status, reason, message } = effect.claim;
         log.info({ vip: effect.name, condition: `${type}=${status}`, reason }, message);
         const vip = this.state.vips.get(effect.name);
-        if (vip !== undefined) this.#events.said(vip, effect.claim);
+        if (vip !== undefined) this.#events.emitWarnings(vip, effect.claim);
       } catch (thrown) {
         // It is posted again when it does not show on the object.
         recordCalls.inc({ call: "condition", result: "failed" });
@@ -247,32 +248,32 @@ export class SpeakerShell {
     });
   }
 
-  #moved(effect: Extract<Effect, { type: "moved" }>, state: SpeakerState): void {
+  #reportMove(effect: Extract<Effect, { type: "moved" }>, state: SpeakerState): void {
     const { log, node } = this.#options;
     const { name, reason, epoch } = effect;
     moves.inc({ reason });
-    const lostMs = silentMs(state, effect, this.#options.clock.monotonicMs());
-    if (lostMs !== undefined) failoverSeconds.observe({}, lostMs / 1_000);
+    const outageMs = failoverDurationMs(state, effect, this.#options.clock.monotonicMs());
+    if (outageMs !== undefined) failoverSeconds.observe({}, outageMs / 1_000);
     log.info({ vip: name, reason, epoch, interface: effect.interface }, "answering");
     const vip = state.vips.get(name);
-    if (vip !== undefined) this.#events.moved({ vip, node, interface: effect.interface, reason, epoch });
+    if (vip !== undefined) this.#events.emitMove({ vip, node, interface: effect.interface, reason, epoch });
   }
 
   #exit(effect: Extract<SpeakerEffect, { type: "exit" }>): void {
     this.#options.log.info(
-      { reason: effect.reason, stillHeld: servedNames(this.state).length },
+      { reason: effect.reason, stillHeld: announcedVipNames(this.state).length },
       "Speaker finished, exiting",
     );
-    this.#exited = effect.reason;
+    this.#exitReason = effect.reason;
     if (!this.#leaving) void this.#onLost();
     this.#onExit?.(effect.reason);
   }
 
   #afterStep(state: SpeakerState): void {
-    this.#gauges.show(state);
-    this.#candidates.show(state);
-    this.#wireless.look(state.listening.interfaces);
-    if (this.#ready || !state.synced || !state.linked) return;
+    this.#stateReporter.update(state);
+    this.#candidateLog.update(state);
+    this.#wireless.update(state.listening.interfaces);
+    if (this.#ready || !state.synced || !state.linksLoaded) return;
     this.#ready = true;
     this.#options.onReady();
   }

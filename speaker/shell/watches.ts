@@ -4,13 +4,13 @@ import { createInformer, type InformerDeps } from "../../lib/kube/informer.ts";
 import { apiPath } from "../../lib/kube/path.ts";
 import { parseEndpointSlice, SERVICE_NAME_LABEL } from "../../lib/model/endpoint-slice.ts";
 import { API_VERSION } from "../../lib/model/meta.ts";
-import { nextAddressesOf, parseNextAddresses } from "../../lib/model/next-addresses.ts";
+import { parseNextAddresses, readNextAddressesAnnotation } from "../../lib/model/next-addresses.ts";
 import { LOG_LEVEL_ANNOTATION, parseNode } from "../../lib/model/node.ts";
 import { LEASE_SELECTOR, parseSpeakerLease, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
 import { parseVirtualIP } from "../../lib/model/virtual-ip.ts";
-import type { SliceFacts } from "../candidates/endpoints.ts";
-import { serviceEndpoints, sliceFacts } from "../candidates/endpoints.ts";
-import { nodeObjectFacts } from "../candidates/place.ts";
+import type { SliceSummary } from "../candidates/endpoints.ts";
+import { mergeServiceSlices, summariseSlice } from "../candidates/endpoints.ts";
+import { toNodeObjectInfo } from "../candidates/place.ts";
 import type { SpeakerInput } from "../node/state.ts";
 
 export interface WatchOptions {
@@ -31,17 +31,17 @@ export interface Watches {
   /** Lists everything again: the API server was rolled back. */
   relist(): void;
   /** Lists the Leases again, or `all`, but for what is being listed: a watch does not deliver. */
-  doubt(all: boolean): void;
+  relistIfStale(all: boolean): void;
   /** The API answers again: pauses after failures end now. */
   retryNow(): void;
 }
 
 export function createWatches(options: WatchOptions): Watches {
   const { api, deps, post } = options;
-  let open = 4;
+  let unsyncedCount = 4;
   const onSynced = (): void => {
-    open -= 1;
-    if (open === 0) post({ type: "synced" });
+    unsyncedCount -= 1;
+    if (unsyncedCount === 0) post({ type: "synced" });
   };
   const vips = createInformer(
     api,
@@ -59,56 +59,57 @@ export function createWatches(options: WatchOptions): Watches {
       path: apiPath("v1", "nodes"),
       parse: (raw) => {
         const node = parseNode(raw);
-        return node && { facts: nodeObjectFacts(node), logLevel: node.meta.annotations[LOG_LEVEL_ANNOTATION] };
+        return node && { info: toNodeObjectInfo(node), logLevel: node.meta.annotations[LOG_LEVEL_ANNOTATION] };
       },
       onChange: (name) => {
         const node = nodes.get(name);
-        post({ type: "node", name, node: node?.facts });
+        post({ type: "node", name, node: node?.info });
         options.onLogLevel(name, node?.logLevel);
       },
       onSynced,
     },
     deps,
   );
-  const leases = leaseInformer(options, onSynced);
-  const slices = sliceInformer(options, onSynced);
-  const all: readonly Pick<Informer<unknown>, "start" | "stop" | "relist" | "doubt" | "retryNow">[] = [
+  const leases = createLeaseInformer(options, onSynced);
+  const slices = createSliceInformer(options, onSynced);
+  const informers: readonly Pick<Informer<unknown>, "start" | "stop" | "relist" | "relistIfStale" | "retryNow">[] = [
     vips,
     nodes,
     leases,
     slices,
   ];
   return {
-    start: () => all.forEach((one) => void one.start()),
-    stop: () => all.forEach((one) => void one.stop()),
-    relist: () => all.forEach((one) => void one.relist()),
-    doubt: (everything) => (everything ? all : [leases]).forEach((one) => void one.doubt()),
-    retryNow: () => all.forEach((one) => void one.retryNow()),
+    start: () => informers.forEach((informer) => void informer.start()),
+    stop: () => informers.forEach((informer) => void informer.stop()),
+    relist: () => informers.forEach((informer) => void informer.relist()),
+    relistIfStale: (everything) =>
+      (everything ? informers : [leases]).forEach((informer) => void informer.relistIfStale()),
+    retryNow: () => informers.forEach((informer) => void informer.retryNow()),
   };
 }
 
-function leaseInformer(options: WatchOptions, onSynced: () => void): Informer<SpeakerLease | string> {
+function createLeaseInformer(options: WatchOptions, onSynced: () => void): Informer<SpeakerLease | string> {
   /** The node of each Lease, for the moment when the object is gone. BOUNDED by the Leases. */
-  const nodeOf = new Map<string, string>();
+  const nodeByLease = new Map<string, string>();
   /** What the controller gives next; most renewals of its Lease say nothing new. */
-  let told = "";
+  let lastNextAddresses = "";
   const leases: Informer<SpeakerLease | string> = createInformer<SpeakerLease | string>(
     options.api,
     {
       path: apiPath("coordination.k8s.io/v1", "leases", { namespace: options.namespace }),
       query: { labelSelector: LEASE_SELECTOR },
-      parse: (raw) => parseSpeakerLease(raw) ?? nextAddressesOf(raw),
+      parse: (raw) => parseSpeakerLease(raw) ?? readNextAddressesAnnotation(raw),
       onChange: (key) => {
         const lease = leases.get(key);
         if (typeof lease === "string") {
-          if (lease !== told) options.post({ type: "next-addresses", next: parseNextAddresses(lease) });
-          told = lease;
+          if (lease !== lastNextAddresses) options.post({ type: "next-addresses", next: parseNextAddresses(lease) });
+          lastNextAddresses = lease;
           return;
         }
-        const node = lease?.node ?? nodeOf.get(key);
+        const node = lease?.node ?? nodeByLease.get(key);
         if (node === undefined) return;
-        if (lease === undefined) nodeOf.delete(key);
-        else nodeOf.set(key, node);
+        if (lease === undefined) nodeByLease.delete(key);
+        else nodeByLease.set(key, node);
         options.onLease(node, lease);
       },
       onSynced,
@@ -118,17 +119,17 @@ function leaseInformer(options: WatchOptions, onSynced: () => void): Informer<Sp
   return leases;
 }
 
-function sliceInformer(options: WatchOptions, onSynced: () => void): Informer<SliceFacts> {
+function createSliceInformer(options: WatchOptions, onSynced: () => void): Informer<SliceSummary> {
   const { post } = options;
   /** Which Service each slice was last seen with, and the slices of each Service. BOUNDED by the slices. */
-  const serviceOf = new Map<string, string>();
-  const slicesOf = new Map<string, Set<string>>();
-  const told = (service: string): void => {
-    const keys = [...(slicesOf.get(service) ?? [])].sort();
-    const facts = keys.map((key) => slices.get(key)).filter((one) => one !== undefined);
-    post({ type: "endpoints", service, endpoints: facts.length === 0 ? undefined : serviceEndpoints(facts) });
+  const serviceBySlice = new Map<string, string>();
+  const slicesByService = new Map<string, Set<string>>();
+  const postEndpoints = (service: string): void => {
+    const keys = [...(slicesByService.get(service) ?? [])].sort();
+    const summaries = keys.map((key) => slices.get(key)).filter((summary) => summary !== undefined);
+    post({ type: "endpoints", service, endpoints: summaries.length === 0 ? undefined : mergeServiceSlices(summaries) });
   };
-  const slices: Informer<SliceFacts> = createInformer(
+  const slices: Informer<SliceSummary> = createInformer(
     options.api,
     {
       path: apiPath("discovery.k8s.io/v1", "endpointslices"),
@@ -136,21 +137,21 @@ function sliceInformer(options: WatchOptions, onSynced: () => void): Informer<Sl
       query: { labelSelector: SERVICE_NAME_LABEL },
       parse: (raw) => {
         const slice = parseEndpointSlice(raw);
-        return slice && sliceFacts(slice);
+        return slice && summariseSlice(slice);
       },
       onChange: (key) => {
-        const before = serviceOf.get(key);
+        const before = serviceBySlice.get(key);
         const after = slices.get(key)?.service;
         if (before !== undefined && before !== after) {
-          slicesOf.get(before)?.delete(key);
-          if (slicesOf.get(before)?.size === 0) slicesOf.delete(before);
-          serviceOf.delete(key);
-          told(before);
+          slicesByService.get(before)?.delete(key);
+          if (slicesByService.get(before)?.size === 0) slicesByService.delete(before);
+          serviceBySlice.delete(key);
+          postEndpoints(before);
         }
         if (after === undefined) return;
-        serviceOf.set(key, after);
-        slicesOf.set(after, (slicesOf.get(after) ?? new Set()).add(key));
-        told(after);
+        serviceBySlice.set(key, after);
+        slicesByService.set(after, (slicesByService.get(after) ?? new Set()).add(key));
+        postEndpoints(after);
       },
       onSynced,
     },

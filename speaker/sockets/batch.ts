@@ -7,7 +7,7 @@
  *     32  msg_control  40  msg_controllen
  *     48  msg_flags    56  msg_len
  */
-import { addressOf, MSG_TRUNC } from "./libc.ts";
+import { MSG_TRUNC, pointerTo } from "./libc.ts";
 
 export const BATCH_FRAMES = 64;
 const MMSGHDR_BYTES = 64;
@@ -34,8 +34,8 @@ export class FrameBatch {
     this.#vectors = new Uint8Array(new ArrayBuffer(IOVEC_BYTES * BATCH_FRAMES));
     this.#headerView = new DataView(this.headers.buffer);
     this.#vectorView = new DataView(this.#vectors.buffer);
-    const frames = addressOf(this.frames);
-    const vectors = addressOf(this.#vectors);
+    const frames = pointerTo(this.frames);
+    const vectors = pointerTo(this.#vectors);
     for (let slot = 0; slot < BATCH_FRAMES; slot++) {
       this.#vectorView.setBigUint64(slot * IOVEC_BYTES, frames + BigInt(slot * slotBytes), true);
       this.setLength(slot, slotBytes);
@@ -51,7 +51,7 @@ export class FrameBatch {
   }
 
   /** How many bytes the kernel received into the slot. */
-  received(slot: number): number {
+  receivedLength(slot: number): number {
     return this.#headerView.getUint32(slot * MMSGHDR_BYTES + MSG_LEN_AT, true);
   }
 

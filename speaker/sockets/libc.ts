@@ -40,7 +40,7 @@ const CLOCK_BOOTTIME = 7;
 
 type Memory = Uint8Array | null;
 /** The functions take numbers and memory and return a number, -1 for an error. */
-interface Calls {
+interface LibcFunctions {
   socket(domain: number, type: number, protocol: number): number;
   bind(fd: number, address: Memory, length: number): number;
   getsockname(fd: number, address: Memory, length: Memory): number;
@@ -59,7 +59,7 @@ interface Calls {
 }
 
 /** Loads the functions. Throws BerthError `os` on a machine whose structures have another layout. */
-function loadCalls(): Calls {
+function loadLibc(): LibcFunctions {
   if (process.platform !== "linux" || !["x64", "arm64"].includes(process.arch)) {
     throw new BerthError(
       "os",
@@ -86,19 +86,19 @@ function loadCalls(): Calls {
   };
 }
 
-export const libc: Calls = loadCalls();
+export const libc: LibcFunctions = loadLibc();
 
 export function errno(): number {
   return koffi.errno();
 }
 
 /** The address of the first byte, for a structure that points to it. See the note at the head of this file. */
-export function addressOf(memory: Uint8Array): bigint {
+export function pointerTo(memory: Uint8Array): bigint {
   return koffi.address(memory);
 }
 
 /** Throws BerthError `os`, naming the call and errno, when the call failed; else returns its result. */
-export function check(call: string, result: number): number {
+export function checkSyscall(call: string, result: number): number {
   if (result >= 0) return result;
   const number = errno();
   const name = Object.entries(koffi.os.errno).find(([, value]) => value === number)?.[0] ?? `errno ${number}`;
@@ -119,6 +119,6 @@ export function bootMs(): number {
  * Ends the process at once, _exit(2): no handler runs, no thread is waited for. `process.exit` waits for the worker, for ever if that
  * hangs in a system call; and a process that is the first of its container cannot kill itself by a signal (pid_namespaces(7)).
  */
-export function endProcess(code: number): void {
+export function exitImmediately(code: number): void {
   libc._exit(code);
 }

@@ -73,21 +73,21 @@ export function stepLinks(state: LinksState, input: LinksInput): LinksStep {
     case "link-gone":
       return { state: withoutLink(state, input.index), effects: [] };
     case "address": {
-      const entry = { value: { index: input.index, ...addressOf(input) }, dump: state.dump };
-      return { state: { ...state, addresses: new Map(state.addresses).set(keyOf(input), entry) }, effects: [] };
+      const entry = { value: { index: input.index, ...toLinkAddress(input) }, dump: state.dump };
+      return { state: { ...state, addresses: new Map(state.addresses).set(addressKey(input), entry) }, effects: [] };
     }
     case "address-gone": {
       const addresses = new Map(state.addresses);
-      addresses.delete(keyOf(input));
+      addresses.delete(addressKey(input));
       return { state: { ...state, addresses }, effects: [] };
     }
     case "interrupted":
       return { state: { ...state, interrupted: input.sequence }, effects: [] };
     case "done":
-      return dumped(state, input.sequence, input.interrupted);
+      return onDumpDone(state, input.sequence, input.interrupted);
     case "error":
       // A refused dump request is asked for again; other errors are answers to nothing we sent.
-      return input.sequence === sequenceOf(state) && input.errno !== 0 ? resync(state) : { state, effects: [] };
+      return input.sequence === currentSequence(state) && input.errno !== 0 ? resync(state) : { state, effects: [] };
     case "other":
       return { state, effects: [] };
     default:
@@ -96,21 +96,22 @@ export function stepLinks(state: LinksState, input: LinksInput): LinksStep {
 }
 
 /** A flap that is over before anybody looks is one all the same. */
-function rejoinsAfter(state: LinksState, { index, flags, isMoved }: LinkMessage): ReadonlyMap<number, number> {
+function rejoinsAfter(state: LinksState, { index, flags, hasPathChanged }: LinkMessage): ReadonlyMap<number, number> {
   const before = state.links.get(index)?.value.flags;
-  const isBack = before !== undefined && !hasCarrier(before) && hasCarrier(flags);
-  if (!isBack && !isMoved) return state.rejoins;
+  const regainedCarrier = before !== undefined && !hasCarrier(before) && hasCarrier(flags);
+  if (!regainedCarrier && !hasPathChanged) return state.rejoins;
   return new Map(state.rejoins).set(index, (state.rejoins.get(index) ?? 0) + 1);
 }
 
 /** @param after the new state of the link with this index; undefined if it was removed */
 function failoversAfter(state: LinksState, index: number, after?: LinkMessage): ReadonlyMap<number, number> {
-  const affected = [...(after?.isMoved === true ? [index] : []), ...linksAffectedByMember(state, index, after)];
+  const affected = [...(after?.hasPathChanged === true ? [index] : []), ...linksAffectedByMember(state, index, after)];
   if (affected.length === 0) return state.failovers;
   const failovers = new Map(state.failovers);
-  for (const one of affected) {
+  for (const linkIndex of affected) {
     // After a loss of carrier another node may hold the addresses, so the election decides what to announce.
-    if (hasCarrier(state.links.get(one)?.value.flags ?? 0)) failovers.set(one, (failovers.get(one) ?? 0) + 1);
+    if (hasCarrier(state.links.get(linkIndex)?.value.flags ?? 0))
+      failovers.set(linkIndex, (failovers.get(linkIndex) ?? 0) + 1);
   }
   return failovers;
 }
@@ -137,24 +138,29 @@ function hasCarrier(flags: number): boolean {
 
 function resync(state: LinksState): LinksStep {
   const next: LinksState = { ...state, dump: state.dump + 1, phase: "links" };
-  return { state: next, effects: [{ type: "dump-links", sequence: sequenceOf(next) }] };
+  return { state: next, effects: [{ type: "dump-links", sequence: currentSequence(next) }] };
 }
 
 /** Each dump asks twice; the number of an answer tells which question it belongs to. */
-function sequenceOf(state: LinksState): number {
+function currentSequence(state: LinksState): number {
   return state.dump * 2 + (state.phase === "links" ? 0 : 1);
 }
 
-function dumped(state: LinksState, sequence: number, interrupted: boolean): LinksStep {
-  if (state.phase === "settled" || sequence !== sequenceOf(state)) return { state, effects: [] };
+function onDumpDone(state: LinksState, sequence: number, interrupted: boolean): LinksStep {
+  if (state.phase === "settled" || sequence !== currentSequence(state)) return { state, effects: [] };
   if (interrupted || state.interrupted === sequence) return resync(state);
   if (state.phase === "links") {
     const next: LinksState = { ...state, phase: "addresses" };
-    return { state: next, effects: [{ type: "dump-addresses", sequence: sequenceOf(next) }] };
+    return { state: next, effects: [{ type: "dump-addresses", sequence: currentSequence(next) }] };
   }
-  const named = <K, V extends { dump: number }>(map: ReadonlyMap<K, V>) =>
+  const keepDumped = <K, V extends { dump: number }>(map: ReadonlyMap<K, V>) =>
     new Map([...map].filter(([, entry]) => entry.dump === state.dump));
-  const next = { ...state, phase: "settled", links: named(state.links), addresses: named(state.addresses) } as const;
+  const next = {
+    ...state,
+    phase: "settled",
+    links: keepDumped(state.links),
+    addresses: keepDumped(state.addresses),
+  } as const;
   return { state: next, effects: [] };
 }
 
@@ -167,20 +173,24 @@ function withoutLink(state: LinksState, index: number): LinksState {
   return { ...state, removals: state.removals + 1, rejoins, failovers, links, addresses };
 }
 
-function keyOf(message: { readonly index: number; readonly address: string; readonly prefixLength: number }): string {
+function addressKey(message: {
+  readonly index: number;
+  readonly address: string;
+  readonly prefixLength: number;
+}): string {
   return `${message.index} ${message.address}/${message.prefixLength}`;
 }
 
 /** All links, by index, with their addresses in the order of their text; undefined while a dump is under way. */
-export function linksOf(state: LinksState): readonly Link[] | undefined {
+export function listLinks(state: LinksState): readonly Link[] | undefined {
   if (state.phase !== "settled" || state.dump === 0) return undefined;
   const byIndex = Map.groupBy(state.addresses.values(), (entry) => entry.value.index);
-  const bonds = macsOfBonds(state);
+  const bonds = memberMacsByBond(state);
   return [...state.links.values()]
     .map((entry) => entry.value)
     .sort((left, right) => left.index - right.index)
     .map((link) =>
-      linkOf(
+      toLink(
         state,
         link,
         bonds,
@@ -190,16 +200,16 @@ export function linksOf(state: LinksState): readonly Link[] | undefined {
 }
 
 /** Of each bond the MACs of its members, those that the members came with too: the kernel gives and swaps them as members come, fail and go. */
-function macsOfBonds({ links }: LinksState): readonly (readonly string[])[] {
+function memberMacsByBond({ links }: LinksState): readonly (readonly string[])[] {
   const members = [...links.values()].map((entry) => entry.value);
   const byBond = Map.groupBy(members, ({ master }) => (links.get(master)?.value.kind === "bond" ? master : 0));
   byBond.delete(0);
-  return [...byBond.values()].map((own) =>
-    [...new Set(own.flatMap((one) => [one.mac, one.permanentMac]))].filter((mac) => mac !== "").sort(),
+  return [...byBond.values()].map((bondMembers) =>
+    [...new Set(bondMembers.flatMap((member) => [member.mac, member.permanentMac]))].filter((mac) => mac !== "").sort(),
   );
 }
 
-function linkOf(
+function toLink(
   state: LinksState,
   link: LinkMessage,
   bonds: readonly (readonly string[])[],
@@ -208,7 +218,7 @@ function linkOf(
   const { index, name, altNames, mac, kind, flags } = link;
   const has = (flag: number) => (flags & flag) !== 0;
   // By MAC, as the kernel decides which ARP replies it rewrites (bond_alb.c, rlb_arp_xmit): so VLANs and bridges on top of a bond count as well.
-  const bondMacs = bonds.find((macs) => macs.includes(mac))?.filter((one) => one !== mac);
+  const bondMacs = bonds.find((macs) => macs.includes(mac))?.filter((memberMac) => memberMac !== mac);
   return {
     index,
     name,
@@ -216,7 +226,7 @@ function linkOf(
     mac,
     bondMacs,
     carrier: hasCarrier(flags),
-    master: masterOf(state, link.master),
+    master: masterName(state, link.master),
     kind,
     // A dummy device (kube-ipvs0 with every ClusterIP) resolves nobody, and nobody is behind it.
     broadcast:
@@ -226,19 +236,19 @@ function linkOf(
       !has(IFF_POINTOPOINT) &&
       !has(IFF_NOARP),
     addresses: addresses
-      .map(addressOf)
+      .map(toLinkAddress)
       .sort((left, right) => compareText(left.address, right.address) || left.prefixLength - right.prefixLength),
   };
 }
 
 /** A master in another namespace has no name here; it still owns the link. A VRF owns none: it is a table of routes, and its members have their own traffic. */
-function masterOf({ links }: LinksState, index: number): string {
+function masterName({ links }: LinksState, index: number): string {
   const master = links.get(index)?.value;
   if (index === 0 || master?.kind === "vrf") return "";
   return master?.name ?? `#${index}`;
 }
 
-function addressOf({ address, prefixLength, metric, tentative, temporary }: LinkAddress): LinkAddress {
+function toLinkAddress({ address, prefixLength, metric, tentative, temporary }: LinkAddress): LinkAddress {
   return {
     ...{ address, prefixLength, metric },
     ...(tentative === true ? { tentative } : {}),

@@ -71,7 +71,7 @@ export interface LinkMessage {
   /** IFF_*. */
   readonly flags: number;
   /** The kernel says that switches have to be told anew, as after the failover of a bond (IFLA_EVENT). */
-  readonly isMoved: boolean;
+  readonly hasPathChanged: boolean;
 }
 
 export interface AddressMessage {
@@ -95,10 +95,13 @@ export type NetlinkMessage =
   | { readonly type: "error"; readonly sequence: number; readonly errno: number }
   | { readonly type: "other" };
 
-export type NetlinkDrop = "netlink-short" | "netlink-length" | "netlink-attribute";
+export type NetlinkParseError = "netlink-short" | "netlink-length" | "netlink-attribute";
 
 /** A dump request for all links or all addresses of both families. */
-export function dumpRequest(type: typeof RTM_GETLINK | typeof RTM_GETADDR, sequence: number): Uint8Array<ArrayBuffer> {
+export function encodeDumpRequest(
+  type: typeof RTM_GETLINK | typeof RTM_GETADDR,
+  sequence: number,
+): Uint8Array<ArrayBuffer> {
   const links = type === RTM_GETLINK;
   const bytes = new Uint8Array(HEADER_BYTES + (links ? IFINFO_BYTES + 8 : IFADDR_BYTES));
   const view = new DataView(bytes.buffer);
@@ -116,24 +119,24 @@ export function dumpRequest(type: typeof RTM_GETLINK | typeof RTM_GETADDR, seque
 }
 
 /** Reads one datagram of the kernel: one or more messages. */
-export function parseNetlink(bytes: Uint8Array): Result<readonly NetlinkMessage[], NetlinkDrop> {
+export function parseNetlink(bytes: Uint8Array): Result<readonly NetlinkMessage[], NetlinkParseError> {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const messages: NetlinkMessage[] = [];
-  for (let at = 0; at < bytes.length; ) {
-    if (bytes.length - at < HEADER_BYTES) return fail("netlink-short");
-    const length = view.getUint32(at, true);
-    if (length < HEADER_BYTES || length > bytes.length - at) return fail("netlink-length");
-    const message = parseMessage(bytes.subarray(at, at + length));
+  for (let offset = 0; offset < bytes.length; ) {
+    if (bytes.length - offset < HEADER_BYTES) return fail("netlink-short");
+    const length = view.getUint32(offset, true);
+    if (length < HEADER_BYTES || length > bytes.length - offset) return fail("netlink-length");
+    const message = parseMessage(bytes.subarray(offset, offset + length));
     if (!message.ok) return message;
     messages.push(message.value);
-    if (message.value.type !== "done" && (view.getUint16(at + 6, true) & NLM_F_DUMP_INTR) !== 0)
-      messages.push({ type: "interrupted", sequence: view.getUint32(at + 8, true) });
-    at += aligned(length);
+    if (message.value.type !== "done" && (view.getUint16(offset + 6, true) & NLM_F_DUMP_INTR) !== 0)
+      messages.push({ type: "interrupted", sequence: view.getUint32(offset + 8, true) });
+    offset += alignTo4(length);
   }
   return ok(messages);
 }
 
-function parseMessage(bytes: Uint8Array): Result<NetlinkMessage, NetlinkDrop> {
+function parseMessage(bytes: Uint8Array): Result<NetlinkMessage, NetlinkParseError> {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const type = view.getUint16(4, true);
   const sequence = view.getUint32(8, true);
@@ -154,7 +157,7 @@ function parseMessage(bytes: Uint8Array): Result<NetlinkMessage, NetlinkDrop> {
   }
 }
 
-function parseLink(bytes: Uint8Array, view: DataView, gone: boolean): Result<NetlinkMessage, NetlinkDrop> {
+function parseLink(bytes: Uint8Array, view: DataView, gone: boolean): Result<NetlinkMessage, NetlinkParseError> {
   if (bytes.length < HEADER_BYTES + IFINFO_BYTES) return fail("netlink-length");
   const index = view.getInt32(20, true);
   // AF_BRIDGE messages repeat a port's link; only AF_UNSPEC ones tell that a link appears or goes.
@@ -172,34 +175,35 @@ function parseLink(bytes: Uint8Array, view: DataView, gone: boolean): Result<Net
   return ok({
     type: "link",
     index,
-    name: text(attributes.value.get(IFLA.IFNAME)),
-    altNames: properties.value.flatMap(([type, name]) => (type === IFLA.ALT_IFNAME ? [text(name)] : [])),
-    mac: macText(attributes.value.get(IFLA.ADDRESS)),
-    permanentMac: macText(attributes.value.get(IFLA.PERM_ADDRESS)),
-    master: number32(attributes.value.get(IFLA.MASTER)),
-    kind: text(inner?.value.get(IFLA_INFO_KIND)),
+    name: readString(attributes.value.get(IFLA.IFNAME)),
+    altNames: properties.value.flatMap(([type, name]) => (type === IFLA.ALT_IFNAME ? [readString(name)] : [])),
+    mac: readMac(attributes.value.get(IFLA.ADDRESS)),
+    permanentMac: readMac(attributes.value.get(IFLA.PERM_ADDRESS)),
+    master: readUint32(attributes.value.get(IFLA.MASTER)),
+    kind: readString(inner?.value.get(IFLA_INFO_KIND)),
     deviceType: view.getUint16(18, true),
     flags: view.getUint32(24, true),
-    isMoved: REJOIN_EVENTS.includes(number32(attributes.value.get(IFLA.EVENT))),
+    hasPathChanged: REJOIN_EVENTS.includes(readUint32(attributes.value.get(IFLA.EVENT))),
   });
 }
 
-function parseAddress(bytes: Uint8Array, view: DataView, gone: boolean): Result<NetlinkMessage, NetlinkDrop> {
+function parseAddress(bytes: Uint8Array, view: DataView, gone: boolean): Result<NetlinkMessage, NetlinkParseError> {
   if (bytes.length < HEADER_BYTES + IFADDR_BYTES) return fail("netlink-length");
   const attributes = parseAttributes(bytes, HEADER_BYTES + IFADDR_BYTES);
   if (!attributes.ok) return attributes;
   // IFA_LOCAL is one's own address; IFA_ADDRESS is the same, or the peer's of a point-to-point link, or IPv6's only one.
-  const own = attributes.value.get(IFA.LOCAL) ?? attributes.value.get(IFA.ADDRESS);
-  if (own === undefined || (own.length !== 4 && own.length !== 16)) return ok({ type: "other" });
-  const flags = number32(attributes.value.get(IFA.FLAGS)) || view.getUint8(18);
+  const localAddress = attributes.value.get(IFA.LOCAL) ?? attributes.value.get(IFA.ADDRESS);
+  if (localAddress === undefined || (localAddress.length !== 4 && localAddress.length !== 16))
+    return ok({ type: "other" });
+  const flags = readUint32(attributes.value.get(IFA.FLAGS)) || view.getUint8(18);
   return ok({
     type: gone ? "address-gone" : "address",
     index: view.getUint32(20, true),
-    address: formatIp(ipFromBytes(own)),
+    address: formatIp(ipFromBytes(localAddress)),
     prefixLength: view.getUint8(17),
-    metric: number32(attributes.value.get(IFA.RT_PRIORITY)),
+    metric: readUint32(attributes.value.get(IFA.RT_PRIORITY)),
     ...((flags & (IFA_F_TENTATIVE | IFA_F_DADFAILED)) === 0 ? {} : { tentative: true }),
-    ...(own.length === 16 && (flags & IFA_F_TEMPORARY) !== 0 ? { temporary: true } : {}),
+    ...(localAddress.length === 16 && (flags & IFA_F_TEMPORARY) !== 0 ? { temporary: true } : {}),
   });
 }
 
@@ -218,31 +222,31 @@ function listAttributes(
 ): Result<readonly (readonly [number, Uint8Array])[], "netlink-attribute"> {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const attributes: [number, Uint8Array][] = [];
-  for (let at = from; at + 4 <= bytes.length; ) {
-    const length = view.getUint16(at, true);
-    if (length < 4 || at + length > bytes.length) return fail("netlink-attribute");
-    attributes.push([view.getUint16(at + 2, true) & NLA_TYPE_MASK, bytes.subarray(at + 4, at + length)]);
-    at += aligned(length);
+  for (let offset = from; offset + 4 <= bytes.length; ) {
+    const length = view.getUint16(offset, true);
+    if (length < 4 || offset + length > bytes.length) return fail("netlink-attribute");
+    attributes.push([view.getUint16(offset + 2, true) & NLA_TYPE_MASK, bytes.subarray(offset + 4, offset + length)]);
+    offset += alignTo4(length);
   }
   return ok(attributes);
 }
 
-function aligned(length: number): number {
+function alignTo4(length: number): number {
   return (length + 3) & ~3;
 }
 
 /** A string that ends with a zero byte. */
-function text(bytes: Uint8Array | undefined): string {
+function readString(bytes: Uint8Array | undefined): string {
   if (bytes === undefined) return "";
   const end = bytes.indexOf(0);
   return new TextDecoder().decode(end < 0 ? bytes : bytes.subarray(0, end));
 }
 
-function macText(bytes: Uint8Array | undefined): string {
+function readMac(bytes: Uint8Array | undefined): string {
   return bytes?.length === 6 ? formatMac(bytes) : "";
 }
 
-function number32(bytes: Uint8Array | undefined): number {
+function readUint32(bytes: Uint8Array | undefined): number {
   if (bytes === undefined || bytes.length < 4) return 0;
   return new DataView(bytes.buffer, bytes.byteOffset, 4).getUint32(0, true);
 }

@@ -5,13 +5,13 @@ import type { FrameBatch } from "./batch.ts";
 import { BATCH_FRAMES } from "./batch.ts";
 import {
   AF_PACKET,
-  addressOf,
-  check,
+  checkSyscall,
   libc,
   MSG_DONTWAIT,
   PACKET_ADD_MEMBERSHIP,
   PACKET_MR_PROMISC,
   PACKET_STATISTICS,
+  pointerTo,
   SO_ATTACH_FILTER,
   SO_RCVBUF,
   SOCK_CLOEXEC,
@@ -29,7 +29,7 @@ const SOCKADDR_LL_BYTES = 20;
 const RECEIVE_BUFFER_BYTES = 256 * 1024;
 
 function openUnbound(): number {
-  return check("socket(AF_PACKET)", libc.socket(AF_PACKET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  return checkSyscall("socket(AF_PACKET)", libc.socket(AF_PACKET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
 }
 
 /** Throws BerthError `os` when this process may not open packet sockets. */
@@ -47,16 +47,16 @@ export class PacketSocket {
   constructor(etherType: number, interfaceIndex: number, filter: Uint8Array) {
     this.fd = openUnbound();
     try {
-      const room = new Uint8Array(4);
-      new DataView(room.buffer).setInt32(0, RECEIVE_BUFFER_BYTES, true);
-      check("SO_RCVBUF", libc.setsockopt(this.fd, SOL_SOCKET, SO_RCVBUF, room, room.length));
+      const bufferSize = new Uint8Array(4);
+      new DataView(bufferSize.buffer).setInt32(0, RECEIVE_BUFFER_BYTES, true);
+      checkSyscall("SO_RCVBUF", libc.setsockopt(this.fd, SOL_SOCKET, SO_RCVBUF, bufferSize, bufferSize.length));
       this.setFilter(filter);
       const address = new Uint8Array(SOCKADDR_LL_BYTES);
       const view = new DataView(address.buffer);
       view.setUint16(0, AF_PACKET, true);
       write16(address, 2, etherType);
       view.setInt32(4, interfaceIndex, true);
-      check("bind(AF_PACKET)", libc.bind(this.fd, address, address.length));
+      checkSyscall("bind(AF_PACKET)", libc.bind(this.fd, address, address.length));
     } catch (thrown) {
       this.close();
       throw thrown;
@@ -68,13 +68,13 @@ export class PacketSocket {
    * answer ARP and neighbour discovery in their firmware, as a Raspberry Pi's does, leave it to the kernel only then (brcmfmac,
    * _brcmf_set_multicast_list): else an address is answered until its clients have forgotten the announcement.
    */
-  hearAll(interfaceIndex: number): void {
+  enablePromiscuous(interfaceIndex: number): void {
     // struct packet_mreq { int ifindex; u16 type; u16 alen; u8 address[8]; };
     const request = new Uint8Array(16);
     const view = new DataView(request.buffer);
     view.setInt32(0, interfaceIndex, true);
     view.setUint16(4, PACKET_MR_PROMISC, true);
-    check(
+    checkSyscall(
       "PACKET_ADD_MEMBERSHIP",
       libc.setsockopt(this.fd, SOL_PACKET, PACKET_ADD_MEMBERSHIP, request, request.length),
     );
@@ -94,8 +94,8 @@ export class PacketSocket {
     const fprog = new Uint8Array(16);
     const view = new DataView(fprog.buffer);
     view.setUint16(0, program.length / INSTRUCTION_BYTES, true);
-    view.setBigUint64(8, addressOf(program), true);
-    check("SO_ATTACH_FILTER", libc.setsockopt(this.fd, SOL_SOCKET, SO_ATTACH_FILTER, fprog, fprog.length));
+    view.setBigUint64(8, pointerTo(program), true);
+    checkSyscall("SO_ATTACH_FILTER", libc.setsockopt(this.fd, SOL_SOCKET, SO_ATTACH_FILTER, fprog, fprog.length));
   }
 
   /** How many frames were received into the batch: 0 when none wait, or when the interface reported an error (it is down). */

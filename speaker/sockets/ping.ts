@@ -11,18 +11,18 @@ export interface Pong {
 }
 
 /** Counts requests of this process; with the process id it tells our answers from those to other programs. */
-let requests = 0;
+let requestCount = 0;
 
 /**
  * Resolves with the round trip, or with why there is none; never rejects. Other ICMP messages are ignored. With the name of an
  * interface the echo leaves by it and is heard on it alone, which a link-local target needs, and which no route can bend.
  */
-export function ping(target: Ip, timeoutMs: number, name = ""): Promise<Result<Pong, PingFailure>> {
-  requests++;
-  const echo: Echo = { family: target.family, identifier: process.pid & 0xffff, sequence: requests & 0xffff };
+export function ping(target: Ip, timeoutMs: number, interfaceName = ""): Promise<Result<Pong, PingFailure>> {
+  requestCount++;
+  const echo: Echo = { family: target.family, identifier: process.pid & 0xffff, sequence: requestCount & 0xffff };
   const socket = openSocket(target.family);
   if (socket === undefined) return Promise.resolve(fail("not-permitted"));
-  if (name !== "" && !bindTo(socket, name)) {
+  if (interfaceName !== "" && !bindToInterface(socket, interfaceName)) {
     socket.close();
     return Promise.resolve(fail("send-failed"));
   }
@@ -60,8 +60,8 @@ function openSocket(family: 4 | 6): RawSocket | undefined {
 }
 
 /** False for an interface that is not there. */
-function bindTo(socket: RawSocket, name: string): boolean {
-  const text = Buffer.from(`${name}\0`);
+function bindToInterface(socket: RawSocket, interfaceName: string): boolean {
+  const text = Buffer.from(`${interfaceName}\0`);
   try {
     socket.setOption(SocketLevel.SOL_SOCKET, SocketOption.SO_BINDTODEVICE, text, text.length);
     return true;

@@ -1,7 +1,7 @@
 import type { Link } from "../candidates/link.ts";
 import {
   AF_NETLINK,
-  check,
+  checkSyscall,
   EAGAIN,
   EINTR,
   ENOBUFS,
@@ -15,8 +15,8 @@ import {
   SOCK_RAW,
   SOL_SOCKET,
 } from "./libc.ts";
-import { createLinks, type LinksInput, type LinksState, linksOf, stepLinks } from "./links.ts";
-import { dumpRequest, parseNetlink, RTM_GETADDR, RTM_GETLINK } from "./netlink.ts";
+import { createLinks, type LinksInput, type LinksState, listLinks, stepLinks } from "./links.ts";
+import { encodeDumpRequest, parseNetlink, RTM_GETADDR, RTM_GETLINK } from "./netlink.ts";
 
 const NETLINK_ROUTE = 0;
 /** RTMGRP_LINK | RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR. */
@@ -31,20 +31,20 @@ export class Rtnetlink {
   readonly fd: number;
   readonly #buffer = new Uint8Array(new ArrayBuffer(BUFFER_BYTES));
   #state: LinksState = createLinks();
-  #told = "";
+  #lastReported = "";
   #takenFailovers = this.#state.failovers;
 
   /** Needs no capability. Throws BerthError `os`. */
   constructor() {
     const type = SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC;
-    this.fd = check("socket(AF_NETLINK)", libc.socket(AF_NETLINK, type, NETLINK_ROUTE));
+    this.fd = checkSyscall("socket(AF_NETLINK)", libc.socket(AF_NETLINK, type, NETLINK_ROUTE));
     const size = new Uint8Array(new Int32Array([RECEIVE_BUFFER_BYTES]).buffer);
     libc.setsockopt(this.fd, SOL_SOCKET, SO_RCVBUF, size, size.length);
     const address = new Uint8Array(12);
     const view = new DataView(address.buffer);
     view.setUint16(0, AF_NETLINK, true);
     view.setUint32(8, GROUPS, true);
-    check("bind(AF_NETLINK)", libc.bind(this.fd, address, address.length));
+    checkSyscall("bind(AF_NETLINK)", libc.bind(this.fd, address, address.length));
     this.#step({ type: "resync" });
   }
 
@@ -57,18 +57,18 @@ export class Rtnetlink {
         if (number === EAGAIN) break;
         // Events were lost: only a new dump tells what the links are now.
         if (number === ENOBUFS) this.#step({ type: "resync" });
-        else if (number !== EINTR) check("recv(AF_NETLINK)", length);
+        else if (number !== EINTR) checkSyscall("recv(AF_NETLINK)", length);
         continue;
       }
-      this.#datagram(length);
+      this.#handleDatagram(length);
     }
-    const links = linksOf(this.#state);
+    const links = listLinks(this.#state);
     if (links === undefined) return undefined;
     // After a removal, and after lost events, the same links may be others: whoever has sockets on them must look.
     const { dump, removals, rejoins, failovers } = this.#state;
-    const text = JSON.stringify([dump, removals, [...rejoins], [...failovers], links]);
-    if (text === this.#told) return undefined;
-    this.#told = text;
+    const fingerprint = JSON.stringify([dump, removals, [...rejoins], [...failovers], links]);
+    if (fingerprint === this.#lastReported) return undefined;
+    this.#lastReported = fingerprint;
     return links;
   }
 
@@ -84,7 +84,7 @@ export class Rtnetlink {
     return [...this.#takenFailovers].flatMap(([index, count]) => (count === before.get(index) ? [] : [index]));
   }
 
-  #datagram(length: number): void {
+  #handleDatagram(length: number): void {
     const parsed = length > BUFFER_BYTES ? undefined : parseNetlink(this.#buffer.subarray(0, length));
     // What cannot be read may have been a change: ask for the whole again.
     if (parsed === undefined || !parsed.ok) this.#step({ type: "resync" });
@@ -95,8 +95,8 @@ export class Rtnetlink {
     const { state, effects } = stepLinks(this.#state, input);
     this.#state = state;
     for (const effect of effects) {
-      const request = dumpRequest(effect.type === "dump-links" ? RTM_GETLINK : RTM_GETADDR, effect.sequence);
-      check("send(AF_NETLINK)", libc.send(this.fd, request, request.length, MSG_DONTWAIT));
+      const request = encodeDumpRequest(effect.type === "dump-links" ? RTM_GETLINK : RTM_GETADDR, effect.sequence);
+      checkSyscall("send(AF_NETLINK)", libc.send(this.fd, request, request.length, MSG_DONTWAIT));
     }
   }
 

@@ -1,22 +1,22 @@
 /** Which interfaces have no sockets, told when that changes. */
 import type { FromWorker } from "../frames/messages.ts";
 
-export class Failures {
+export class SocketFailures {
   /** Message by interface. BOUNDED by the links of the node. */
-  #now: ReadonlyMap<string, string> = new Map();
+  #current: ReadonlyMap<string, string> = new Map();
 
-  get any(): boolean {
-    return this.#now.size > 0;
+  get hasFailures(): boolean {
+    return this.#current.size > 0;
   }
 
   /** What to tell the main thread now that these have failed. */
-  change(failures: readonly { readonly name: string; readonly message: string }[]): readonly FromWorker[] {
-    const before = this.#now;
-    this.#now = new Map(failures.map(({ name, message }) => [name, message]));
-    const told: FromWorker[] = failures
+  update(failures: readonly { readonly name: string; readonly message: string }[]): readonly FromWorker[] {
+    const before = this.#current;
+    this.#current = new Map(failures.map(({ name, message }) => [name, message]));
+    const messages: FromWorker[] = failures
       .filter(({ name, message }) => before.get(name) !== message)
       .map(({ name, message }) => ({ type: "failed", message: `${name}: ${message}`, fatal: false }));
-    if (before.size > 0 && this.#now.size === 0) told.push({ type: "mended" });
-    return told;
+    if (before.size > 0 && this.#current.size === 0) messages.push({ type: "recovered" });
+    return messages;
   }
 }

@@ -13,7 +13,7 @@ import { assertNever } from "../../lib/runtime/errors.ts";
 export const LOOP_GAP_MS = 150;
 /** After a gap as long as this the receive queue is no longer evidence: an announcement has ended long ago. */
 export const LONG_GAP_MS = 5000;
-export const MAIN_SILENT_MS = 3000;
+export const MAIN_THREAD_TIMEOUT_MS = 3000;
 
 export const FENCE_REASONS = ["loop-gap", "main-silent", "drops"] as const;
 export type FenceReason = (typeof FENCE_REASONS)[number];
@@ -22,14 +22,14 @@ export interface FenceState {
   /** When the loop last turned. */
   readonly loopAt: number;
   /** When the main thread last said anything. */
-  readonly signAt: number;
+  readonly mainAliveAt: number;
   /** Number of the last fence; `resume` must name it. */
   readonly fence: number;
   readonly fenced: boolean;
   /** Length of the gap whose queued frames are being read, or undefined. */
   readonly drainingGapMs: number | undefined;
   /** The silence of the main thread has been reported; its next message ends it. */
-  readonly mainSilent: boolean;
+  readonly isMainUnresponsive: boolean;
 }
 
 export interface LostAddress {
@@ -43,7 +43,7 @@ export type FenceInput =
   /** Everything that was queued during the gap has been read. */
   | { readonly type: "drained"; readonly dropped: number; readonly announced: readonly LostAddress[] }
   /** Any message of the main thread. */
-  | { readonly type: "signed" }
+  | { readonly type: "main-alive" }
   | { readonly type: "resume"; readonly fence: number };
 
 export type FenceEffect =
@@ -58,11 +58,18 @@ export interface FenceStep {
 }
 
 export function createFence(now: number): FenceState {
-  return { loopAt: now, signAt: now, fence: 0, fenced: false, drainingGapMs: undefined, mainSilent: false };
+  return {
+    loopAt: now,
+    mainAliveAt: now,
+    fence: 0,
+    fenced: false,
+    drainingGapMs: undefined,
+    isMainUnresponsive: false,
+  };
 }
 
 /** Whether a frame may be answered or announced. */
-export function isAnswering(state: FenceState): boolean {
+export function mayReply(state: FenceState): boolean {
   return !state.fenced && state.drainingGapMs === undefined;
 }
 
@@ -75,19 +82,19 @@ export function isInTime(loopAt: number, now: number): boolean {
  * Whether a turn at `now` changes nothing but the time of the loop, which is the last one at `loopAt`: no gap, and nothing new
  * about the main thread. Such a turn is what runs for every frame, and a caller that asks first saves it the new state.
  */
-export function isPlainTurn(state: FenceState, loopAt: number, now: number): boolean {
+export function isUneventfulIteration(state: FenceState, loopAt: number, now: number): boolean {
   if (now - loopAt > LOOP_GAP_MS) return false;
-  return state.mainSilent || now - state.signAt <= MAIN_SILENT_MS;
+  return state.isMainUnresponsive || now - state.mainAliveAt <= MAIN_THREAD_TIMEOUT_MS;
 }
 
 export function stepFence(state: FenceState, input: FenceInput, now: number): FenceStep {
   switch (input.type) {
     case "turn":
-      return turned(state, now);
+      return onIteration(state, now);
     case "drained":
-      return drained(state, input.dropped, input.announced, now);
-    case "signed":
-      return { state: { ...state, signAt: now, mainSilent: false }, effects: [] };
+      return onDrained(state, input.dropped, input.announced, now);
+    case "main-alive":
+      return { state: { ...state, mainAliveAt: now, isMainUnresponsive: false }, effects: [] };
     case "resume":
       return { state: { ...state, fenced: state.fenced && input.fence !== state.fence }, effects: [] };
     default:
@@ -95,29 +102,29 @@ export function stepFence(state: FenceState, input: FenceInput, now: number): Fe
   }
 }
 
-function turned(state: FenceState, now: number): FenceStep {
+function onIteration(state: FenceState, now: number): FenceStep {
   const gapMs = now - state.loopAt;
   if (gapMs > LOOP_GAP_MS) {
     // The main thread was frozen with the worker: its silence counts only while the worker could hear it.
-    const signAt = state.signAt + gapMs;
-    return { state: { ...state, loopAt: now, signAt, drainingGapMs: gapMs }, effects: [{ type: "drain" }] };
+    const mainAliveAt = state.mainAliveAt + gapMs;
+    return { state: { ...state, loopAt: now, mainAliveAt, drainingGapMs: gapMs }, effects: [{ type: "drain" }] };
   }
   const next = { ...state, loopAt: now };
-  if (next.mainSilent || now - next.signAt <= MAIN_SILENT_MS) return { state: next, effects: [] };
-  return fenced({ ...next, mainSilent: true }, "main-silent", now - next.signAt);
+  if (next.isMainUnresponsive || now - next.mainAliveAt <= MAIN_THREAD_TIMEOUT_MS) return { state: next, effects: [] };
+  return enterFence({ ...next, isMainUnresponsive: true }, "main-silent", now - next.mainAliveAt);
 }
 
-function drained(state: FenceState, dropped: number, announced: readonly LostAddress[], now: number): FenceStep {
+function onDrained(state: FenceState, dropped: number, announced: readonly LostAddress[], now: number): FenceStep {
   const gapMs = state.drainingGapMs ?? 0;
   const next: FenceState = { ...state, loopAt: now, drainingGapMs: undefined };
   const lost: FenceEffect[] = announced.length > 0 ? [{ type: "lost", addresses: announced }] : [];
   if (gapMs <= LONG_GAP_MS && dropped === 0) return { state: next, effects: lost };
-  const step = fenced(next, gapMs > LONG_GAP_MS ? "loop-gap" : "drops", gapMs);
+  const step = enterFence(next, gapMs > LONG_GAP_MS ? "loop-gap" : "drops", gapMs);
   return { state: step.state, effects: [...lost, ...step.effects] };
 }
 
 /** A new number each time, so that a `resume` that was decided before this moment does not count. */
-function fenced(state: FenceState, reason: FenceReason, gapMs: number): FenceStep {
+function enterFence(state: FenceState, reason: FenceReason, gapMs: number): FenceStep {
   const fence = state.fence + 1;
   return { state: { ...state, fence, fenced: true }, effects: [{ type: "fenced", fence, reason, gapMs }] };
 }

@@ -9,76 +9,76 @@
 import { type MessagePort, receiveMessageOnPort } from "node:worker_threads";
 import { assertNever } from "../../lib/runtime/errors.ts";
 import type { Link } from "../candidates/link.ts";
-import type { Announced } from "../frames/announcer.ts";
+import type { AnnounceRequest } from "../frames/announcer.ts";
 import { Counters } from "../frames/counters.ts";
 import type { FromWorker, ToWorker } from "../frames/messages.ts";
-import type { ProbeAnswer } from "../frames/prober.ts";
-import { Redirects } from "../frames/redirects.ts";
-import type { HeardFrame } from "../frames/responder.ts";
-import { SiblingNews } from "../frames/same-segment.ts";
-import { type ProbeEnd, Sender } from "../frames/sender.ts";
-import { type FrameReader, type OwnStation, Wire } from "../frames/wire.ts";
+import type { ProbeReply } from "../frames/prober.ts";
+import { RedirectCorrector } from "../frames/redirects.ts";
+import type { AddressClaim } from "../frames/responder.ts";
+import { SameSegmentDetector } from "../frames/same-segment.ts";
+import { FrameSender, type ProbeResult } from "../frames/sender.ts";
+import { type FrameHandler, InterfaceSockets, type OpenInterface } from "../frames/wire.ts";
 import { GroupMembership } from "../multicast/groups.ts";
 import { bootMs } from "../sockets/libc.ts";
 import { Poller } from "../sockets/poller.ts";
 import { Rtnetlink } from "../sockets/rtnetlink.ts";
-import { Announcements } from "./announcements.ts";
-import { Failures } from "./failures.ts";
+import { ObservedAnnouncements } from "./announcements.ts";
+import { SocketFailures } from "./failures.ts";
 import {
   createFence,
   type FenceEffect,
   type FenceInput,
-  isAnswering,
   isInTime,
-  isPlainTurn,
+  isUneventfulIteration,
+  mayReply,
   stepFence,
 } from "./fence.ts";
-import { HeldNews } from "./held-news.ts";
+import { ConflictMonitor } from "./held-news.ts";
 import { Inbox } from "./inbox.ts";
-import { HeldTable } from "./table.ts";
-import { DetectorHost } from "./watching.ts";
+import { AddressTable } from "./table.ts";
+import { DetectorRunner } from "./watching.ts";
 
-const POLL_MS_MAX = 50;
+const MAX_POLL_MS = 50;
 /** Messages taken in one turn; more of them wait for the next. */
-const MESSAGES_PER_TURN = 4096;
+const MESSAGES_PER_ITERATION = 4096;
 const HOUSEKEEPING_MS = 1000;
-const TURN: FenceInput = { type: "turn" };
+const ITERATION_INPUT: FenceInput = { type: "turn" };
 
 export class FrameLoop {
   readonly #port: MessagePort;
   readonly #counters = new Counters();
-  readonly #wire = new Wire(this.#counters);
-  readonly #sender = new Sender(this.#wire, (probed) => this.#probed(probed));
-  readonly #watching = new DetectorHost(this.#wire, this.#counters, (message) => this.#post(message));
-  readonly #siblings = new SiblingNews(this.#wire, (message) => this.#post(message));
-  readonly #redirects = new Redirects(this.#wire, this.#counters);
-  readonly #announcements = new Announcements(this.#counters);
-  readonly #groups = new GroupMembership(this.#wire, this.#counters);
+  readonly #sockets = new InterfaceSockets(this.#counters);
+  readonly #sender = new FrameSender(this.#sockets, (result) => this.#onProbeResult(result));
+  readonly #detector = new DetectorRunner(this.#sockets, this.#counters, (message) => this.#post(message));
+  readonly #sameSegment = new SameSegmentDetector(this.#sockets, (message) => this.#post(message));
+  readonly #redirects = new RedirectCorrector(this.#sockets, this.#counters);
+  readonly #announcements = new ObservedAnnouncements(this.#counters);
+  readonly #groups = new GroupMembership(this.#sockets, this.#counters);
   readonly #links = new Rtnetlink();
   readonly #poller = new Poller();
-  readonly #table = new HeldTable();
+  readonly #table = new AddressTable();
   #knownLinks: readonly Link[] = [];
   #fence = createFence(bootMs());
   /** The `loopAt` of the fence, kept here so that a turn in which nothing happens makes no new state. */
-  #turnedAt = this.#fence.loopAt;
-  readonly #heldNews = new HeldNews(this.#table, (message) => this.#post(message));
+  #iterationAt = this.#fence.loopAt;
+  readonly #conflicts = new ConflictMonitor(this.#table, (message) => this.#post(message));
   /** Gathered while frames are read, given to the prober in one step. BOUNDED by the frames of one turn. */
-  #answers: ProbeAnswer[] = [];
-  readonly #failures = new Failures();
+  #probeReplies: ProbeReply[] = [];
+  readonly #failures = new SocketFailures();
   #now = bootMs();
   #wakeAt = 0;
-  #tidyAt = 0;
+  #housekeepingAt = 0;
   #stopping = false;
-  readonly #isHeld = (entry: Announced): boolean => this.#table.isHeld(entry.address, entry.interface);
+  readonly #isHeld = (entry: AnnounceRequest): boolean => this.#table.isHeld(entry.address, entry.interface);
   readonly #nextMessage = () => (receiveMessageOnPort(this.#port) as { message: ToWorker } | undefined)?.message;
-  readonly #reading: FrameReader = {
+  readonly #frameHandler: FrameHandler = {
     index: () => this.#table.index,
-    isAnswering: () => isAnswering(this.#fence),
-    isInTime: () => isInTime(this.#turnedAt, bootMs()),
-    heard: (station, heard) => this.#heard(station, heard),
-    sibling: (station, from) => this.#siblings.heard(station.name, from, this.#now),
-    queried: (station, bytes, at, end) => this.#groups.queried(station, bytes, at, end, this.#now),
-    alarmed: (station, asked) => this.#watching.alarmed({ ...asked, interface: station.name }),
+    mayReply: () => mayReply(this.#fence),
+    isInTime: () => isInTime(this.#iterationAt, bootMs()),
+    onClaim: (iface, heard) => this.#onClaim(iface, heard),
+    onSiblingFrame: (iface, from) => this.#sameSegment.onSiblingFrame(iface.name, from, this.#now),
+    onMldQuery: (iface, bytes, offset, end) => this.#groups.onMldQuery(iface, bytes, offset, end, this.#now),
+    onAlarm: (iface, request) => this.#detector.onAlarm({ ...request, interface: iface.name }),
   };
   readonly #post = (message: FromWorker): void => this.#port.postMessage(message);
 
@@ -91,48 +91,48 @@ export class FrameLoop {
     this.#watchSockets();
     this.#post({ type: "ready", wakeFd: this.#poller.wakeFd });
     try {
-      while (!this.#stopping) this.#turn();
+      while (!this.#stopping) this.#runIteration();
     } finally {
       this.#redirects.close();
       this.#groups.close(this.#now);
-      this.#wire.close();
+      this.#sockets.close();
       this.#links.close();
       this.#port.close();
     }
   }
 
-  #turn(): void {
-    this.#poller.wait(Math.ceil(Math.min(POLL_MS_MAX, Math.max(0, this.#wakeAt - bootMs()))));
+  #runIteration(): void {
+    this.#poller.wait(Math.ceil(Math.min(MAX_POLL_MS, Math.max(0, this.#wakeAt - bootMs()))));
     this.#now = bootMs();
-    if (isPlainTurn(this.#fence, this.#turnedAt, this.#now)) this.#turnedAt = this.#now;
-    else this.#stepFence(TURN);
+    if (isUneventfulIteration(this.#fence, this.#iterationAt, this.#now)) this.#iterationAt = this.#now;
+    else this.#stepFence(ITERATION_INPUT);
     if (this.#poller.isReady(this.#links.fd)) this.#readLinks();
-    if (this.#poller.wasWoken()) this.#readMessages();
+    if (this.#poller.shouldCheckMessages()) this.#readMessages();
     if (this.#stopping) return;
-    const more = this.#readFrames();
-    this.#timers(!more);
-    if (more) this.#wakeAt = this.#now;
+    const hasMoreFrames = this.#readFrames();
+    this.#runTimers(!hasMoreFrames);
+    if (hasMoreFrames) this.#wakeAt = this.#now;
   }
 
   #stepFence(input: FenceInput): void {
-    const { state, effects } = stepFence({ ...this.#fence, loopAt: this.#turnedAt }, input, this.#now);
+    const { state, effects } = stepFence({ ...this.#fence, loopAt: this.#iterationAt }, input, this.#now);
     this.#fence = state;
-    this.#turnedAt = state.loopAt;
-    for (const effect of effects) this.#onFence(effect);
+    this.#iterationAt = state.loopAt;
+    for (const effect of effects) this.#onFenceEffect(effect);
   }
 
-  #onFence(effect: FenceEffect): void {
+  #onFenceEffect(effect: FenceEffect): void {
     switch (effect.type) {
       case "drain":
-        this.#readGap();
+        this.#readBacklog();
         return;
       case "lost":
-        this.#post({ type: "lost", loss: this.#table.lose(effect.addresses), addresses: effect.addresses });
-        this.#sender.keep(this.#isHeld, this.#now);
+        this.#post({ type: "lost", loss: this.#table.markLost(effect.addresses), addresses: effect.addresses });
+        this.#sender.cancelUnheldAnnouncements(this.#isHeld, this.#now);
         return;
       case "fenced":
-        this.#sender.silence(this.#now);
-        this.#watching.gap(this.#now);
+        this.#sender.cancelAllAnnouncements(this.#now);
+        this.#detector.discardPending(this.#now);
         // Frames are missing, perhaps the answers to our questions too.
         if (effect.reason !== "main-silent") this.#sender.failProbes(this.#now);
         this.#post(effect);
@@ -143,66 +143,66 @@ export class FrameLoop {
   }
 
   /** What was queued while the process did not run says who took our addresses meanwhile. Nothing of it is answered. */
-  #readGap(): void {
+  #readBacklog(): void {
     this.#counters.add("gaps");
-    this.#heldNews.beginGap();
-    this.#wire.readEvidence(this.#reading);
-    const announced = this.#heldNews.endGap();
-    const dropped = this.#wire.takeDrops();
+    this.#conflicts.beginBacklog();
+    this.#sockets.readBacklog(this.#frameHandler);
+    const announced = this.#conflicts.endBacklog();
+    const dropped = this.#sockets.takeDrops();
     this.#now = bootMs();
-    this.#groups.missed(this.#now);
+    this.#groups.onFramesLost(this.#now);
     this.#stepFence({ type: "drained", dropped, announced });
   }
 
   #checkDrops(): void {
-    if (this.#wire.takeDrops() === 0) return;
-    this.#watching.gap(this.#now);
-    this.#groups.missed(this.#now);
+    if (this.#sockets.takeDrops() === 0) return;
+    this.#detector.discardPending(this.#now);
+    this.#groups.onFramesLost(this.#now);
   }
 
   #readLinks(): void {
     const links = this.#links.drain();
     if (links === undefined) return;
     this.#knownLinks = links;
-    this.#siblings.forget();
+    this.#sameSegment.reset();
     this.#reconcile();
     // After a bond failover the kernel announces only addresses that are configured on the interface.
     const failovers = this.#links.takeFailovers();
-    for (const { index, name } of this.#wire.stations())
+    for (const { index, name } of this.#sockets.interfaces())
       if (failovers.includes(index)) this.#announce(this.#table.heldOn(name));
     this.#post({ type: "links", links });
   }
 
   #readMessages(): void {
-    const inbox = Inbox.gather(this.#nextMessage, MESSAGES_PER_TURN);
+    const inbox = Inbox.gather(this.#nextMessage, MESSAGES_PER_ITERATION);
     if (inbox === undefined) return;
-    this.#stepFence({ type: "signed" });
-    this.#heldNews.answered();
-    for (const fence of inbox.resumed) this.#stepFence({ type: "resume", fence });
+    this.#stepFence({ type: "main-alive" });
+    this.#conflicts.onMainThreadAlive();
+    for (const fence of inbox.resumedFences) this.#stepFence({ type: "resume", fence });
     this.#stopping = inbox.stop;
     if (inbox.listen !== undefined) this.#table.listen(inbox.listen.interfaces, inbox.listen.addresses);
     if (inbox.table !== undefined) {
       this.#table.replace(inbox.table);
-      this.#heldNews.follow(inbox.table.entries, this.#now);
+      this.#conflicts.onTableChanged(inbox.table.entries, this.#now);
     }
     if (inbox.watch !== undefined) {
-      this.#watching.follow(inbox.watch.plan, this.#now);
-      this.#table.recognise(this.#watching.addresses, this.#watching.peers);
+      this.#detector.setPlan(inbox.watch.plan, this.#now);
+      this.#table.setDetectorAddresses(this.#detector.addresses, this.#detector.peers);
     }
     if (inbox.listen !== undefined || inbox.table !== undefined) this.#reconcile();
     for (const generation of inbox.generations) this.#post({ type: "applied", generation });
-    this.#announce(inbox.announced);
+    this.#announce(inbox.announceRequests);
     if (inbox.probes.length > 0) {
-      this.#table.probe(inbox.probes);
-      this.#groups.want(this.#table.groupKeys(this.#wire), this.#now);
+      this.#table.addProbes(inbox.probes);
+      this.#groups.setWantedGroups(this.#table.groupKeys(this.#sockets), this.#now);
       this.#groups.step(this.#now, inbox.probes.length);
       this.#sender.probe(inbox.probes, this.#now);
     }
   }
 
-  #announce(announced: readonly Announced[]): void {
+  #announce(announced: readonly AnnounceRequest[]): void {
     if (announced.length === 0) return;
-    if (!isAnswering(this.#fence)) {
+    if (!mayReply(this.#fence)) {
       this.#counters.add("announce-fenced", announced.length);
       return;
     }
@@ -210,96 +210,101 @@ export class FrameLoop {
     const refused = announced.length - entries.length;
     if (refused > 0) this.#counters.add("announce-not-held", refused);
     this.#sender.announce(entries, this.#now);
-    if (this.#redirects.watch(entries, this.#now)) this.#watchSockets();
+    if (this.#redirects.startCapturing(entries, this.#now)) this.#watchSockets();
   }
 
   /** After a change of links or table: sockets, groups, pending rounds. */
   #reconcile(): void {
-    const { failures, renewed } = this.#wire.reconcile(this.#knownLinks, this.#table.interfaces());
-    for (const message of this.#failures.change(failures)) this.#post(message);
+    const { failures, recreated } = this.#sockets.reconcile(this.#knownLinks, this.#table.interfaces());
+    for (const message of this.#failures.update(failures)) this.#post(message);
     for (const text of this.#table.takeInvalid())
       this.#post({ type: "failed", message: `invalid IP address: ${text}`, fatal: false });
-    this.#groups.follow(this.#knownLinks, this.#links.rejoins, this.#now);
-    this.#groups.want(this.#table.groupKeys(this.#wire), this.#now);
-    for (const station of renewed) this.#greet(station);
-    this.#sender.keep(this.#isHeld, this.#now);
+    this.#groups.updateLinks(this.#knownLinks, this.#links.rejoins, this.#now);
+    this.#groups.setWantedGroups(this.#table.groupKeys(this.#sockets), this.#now);
+    for (const iface of recreated) this.#onInterfaceRecreated(iface);
+    this.#sender.cancelUnheldAnnouncements(this.#isHeld, this.#now);
     this.#watchSockets();
   }
 
   /** The interface was made anew, so quickly that nothing else tells of it: switches and clients may have forgotten. */
-  #greet({ name, index }: OwnStation): void {
-    this.#groups.renew(index, this.#now);
+  #onInterfaceRecreated({ name, index }: OpenInterface): void {
+    this.#groups.rejoinGroups(index, this.#now);
     this.#announce(this.#table.heldOn(name));
   }
 
   #watchSockets(): void {
-    const own = this.#wire.stations().flatMap(({ arp, nd }) => [arp.fd, nd.fd]);
-    this.#poller.watch([this.#links.fd, ...this.#redirects.fds, ...own]);
+    const interfaceFds = this.#sockets.interfaces().flatMap(({ arp, nd }) => [arp.fd, nd.fd]);
+    this.#poller.watch([this.#links.fd, ...this.#redirects.fds, ...interfaceFds]);
   }
 
   /** True when a socket may have more than was read in this turn. */
   #readFrames(): boolean {
     if (!this.#poller.anyReady()) return false;
-    this.#redirects.correct(isAnswering(this.#fence) ? this.#table.index : undefined, this.#poller);
-    let more = false;
-    for (const station of this.#wire.stations()) {
-      if (this.#poller.isReady(station.arp.fd)) more = this.#wire.answer(station, station.arp, this.#reading) || more;
-      if (this.#poller.isReady(station.nd.fd)) more = this.#wire.answer(station, station.nd, this.#reading) || more;
+    this.#redirects.correctRedirects(mayReply(this.#fence) ? this.#table.index : undefined, this.#poller);
+    let hasMoreFrames = false;
+    for (const iface of this.#sockets.interfaces()) {
+      if (this.#poller.isReady(iface.arp.fd))
+        hasMoreFrames = this.#sockets.readAndReply(iface, iface.arp, this.#frameHandler) || hasMoreFrames;
+      if (this.#poller.isReady(iface.nd.fd))
+        hasMoreFrames = this.#sockets.readAndReply(iface, iface.nd, this.#frameHandler) || hasMoreFrames;
     }
-    return more;
+    return hasMoreFrames;
   }
 
-  #heard(station: OwnStation, heard: HeardFrame): void {
-    const { known, mac, how, toQuestion } = heard;
-    if (this.#wire.isOwn(mac)) {
+  #onClaim(iface: OpenInterface, claim: AddressClaim): void {
+    const { indexed, mac, how, isLivenessReply } = claim;
+    if (this.#sockets.isOwnMac(mac)) {
       this.#counters.add("own-frame");
       return;
     }
-    const { address } = known;
-    const said = { address, interface: station.name, mac };
-    if (how !== "probe") this.#answers.push({ ...said, toQuestion });
-    if (how === "answer") this.#watching.answered(said);
-    const isHeld = known.interfaces.length > 0;
-    const isPeer = this.#watching.isPeer(mac);
-    if (how === "announcement" && known.told && !isHeld) this.#announcements.add(said, isPeer, this.#now);
+    const { address } = indexed;
+    const observed = { address, interface: iface.name, mac };
+    if (how !== "probe") this.#probeReplies.push({ ...observed, isLivenessReply });
+    if (how === "answer") this.#detector.onReply(observed);
+    const isHeld = indexed.interfaces.length > 0;
+    const isPeer = this.#detector.isPeer(mac);
+    if (how === "announcement" && indexed.reportAnnouncements && !isHeld)
+      this.#announcements.add(observed, isPeer, this.#now);
     if (!isHeld) return;
     this.#counters.add("heard");
-    if (!this.#heldNews.heard(said, how, isPeer, this.#now)) this.#counters.add("heard-not-told");
+    if (!this.#conflicts.onClaim(observed, how, isPeer, this.#now)) this.#counters.add("heard-not-told");
   }
 
   /** What was announced is told before what the detector concludes. */
-  #timers(isDrained: boolean): void {
+  #runTimers(isDrained: boolean): void {
     const announced = this.#announcements.take();
     if (announced.length > 0) this.#post({ type: "announced", entries: announced });
-    if (this.#answers.length > 0) {
-      this.#sender.answers(this.#answers, this.#now);
-      this.#answers = [];
+    if (this.#probeReplies.length > 0) {
+      this.#sender.onReplies(this.#probeReplies, this.#now);
+      this.#probeReplies = [];
     }
-    if (this.#heldNews.tick(this.#now)) this.#sender.keep(this.#isHeld, this.#now);
-    const mayJudge = isDrained && isAnswering(this.#fence);
+    if (this.#conflicts.tick(this.#now)) this.#sender.cancelUnheldAnnouncements(this.#isHeld, this.#now);
+    const mayCountLosses = isDrained && mayReply(this.#fence);
     // A receive queue may have overflowed during the delay, and a dropped reply must not count as a loss.
-    if (mayJudge && this.#watching.isLate(this.#now)) this.#checkDrops();
-    const watchingAt = this.#watching.tick(this.#now, mayJudge);
+    if (mayCountLosses && this.#detector.isLate(this.#now)) this.#checkDrops();
+    const detectorAt = this.#detector.tick(this.#now, mayCountLosses);
     const senderAt = this.#sender.tick(this.#now);
     if (this.#now >= this.#groups.dueAt) this.#groups.step(this.#now);
-    this.#wakeAt = Math.min(this.#now + POLL_MS_MAX, senderAt, this.#groups.dueAt, watchingAt, this.#heldNews.wakeAt);
-    if (this.#now >= this.#tidyAt) this.#tidy();
+    this.#wakeAt = Math.min(this.#now + MAX_POLL_MS, senderAt, this.#groups.dueAt, detectorAt, this.#conflicts.wakeAt);
+    if (this.#now >= this.#housekeepingAt) this.#runHousekeeping();
   }
 
   /** Once a second: what may be late. */
-  #tidy(): void {
-    this.#tidyAt = this.#now + HOUSEKEEPING_MS;
-    this.#post({ type: "turning" });
+  #runHousekeeping(): void {
+    this.#housekeepingAt = this.#now + HOUSEKEEPING_MS;
+    this.#post({ type: "worker-alive" });
     this.#checkDrops();
-    if (this.#redirects.tidy(this.#now)) this.#watchSockets();
-    if (this.#failures.any) this.#reconcile();
-    if (this.#table.tidy(this.#now)) this.#groups.want(this.#table.groupKeys(this.#wire), this.#now);
-    const counters = this.#counters.take(this.#now);
-    if (counters !== undefined) this.#post({ type: "counters", counters, senders: this.#wire.offenders.macs });
+    if (this.#redirects.closeExpired(this.#now)) this.#watchSockets();
+    if (this.#failures.hasFailures) this.#reconcile();
+    if (this.#table.expireFinishedProbes(this.#now))
+      this.#groups.setWantedGroups(this.#table.groupKeys(this.#sockets), this.#now);
+    const counters = this.#counters.takeReport(this.#now);
+    if (counters !== undefined)
+      this.#post({ type: "counters", counters, senders: this.#sockets.malformedSenders.macs });
   }
 
-  #probed(probed: ProbeEnd): void {
-    this.#table.forgetProbe(probed.id, this.#now);
-    this.#post(probed);
+  #onProbeResult(result: ProbeResult): void {
+    this.#table.finishProbe(result.id, this.#now);
+    this.#post(result);
   }
 }

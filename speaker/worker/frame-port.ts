@@ -3,10 +3,10 @@ import { closeSync, writeSync } from "node:fs";
 import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import type { FromWorker, ToWorker } from "../frames/messages.ts";
-import { SILENT_TURNS_MAX, WorkerWatch } from "./worker-watch.ts";
+import { MAX_MISSED_TICKS, WorkerWatchdog } from "./worker-watch.ts";
 
-const SIGN_EVERY_MS = 1000;
-const WAKE = Uint8Array.from([1, 0, 0, 0, 0, 0, 0, 0]);
+const ALIVE_INTERVAL_MS = 1000;
+const EVENTFD_INCREMENT = Uint8Array.from([1, 0, 0, 0, 0, 0, 0, 0]);
 
 /** Beside this file: as source when this is source, else as the second output file of the bundler. */
 export function defaultWorkerUrl(): URL {
@@ -16,9 +16,9 @@ export function defaultWorkerUrl(): URL {
 export class FramePort {
   readonly #port: MessagePort;
   readonly #worker: Worker;
-  readonly #signing: NodeJS.Timeout;
-  readonly #ended: Promise<void>;
-  readonly #watch = new WorkerWatch();
+  readonly #aliveTimer: NodeJS.Timeout;
+  readonly #exited: Promise<void>;
+  readonly #watchdog = new WorkerWatchdog();
   #isHung = false;
   #callback: (message: FromWorker) => void = () => {};
   #wakeFd: number | undefined;
@@ -36,13 +36,13 @@ export class FramePort {
       const message = `the frame worker exited: ${BerthError.from(error).message}`;
       this.#callback({ type: "failed", message, fatal: true });
     });
-    this.#ended = new Promise((resolve) => {
+    this.#exited = new Promise((resolve) => {
       this.#worker.on("exit", () => {
-        this.#end();
+        this.#onWorkerExit();
         resolve();
       });
     });
-    this.#signing = setInterval(() => this.#sign(), SIGN_EVERY_MS);
+    this.#aliveTimer = setInterval(() => this.#onAliveTimer(), ALIVE_INTERVAL_MS);
   }
 
   /** One callback; messages come in the order in which the worker sent them. Set it before the first `await`. */
@@ -53,7 +53,7 @@ export class FramePort {
   /** Hands the message over and wakes the worker. After the worker has ended nothing happens. */
   send(message: ToWorker): void {
     this.#port.postMessage(message.type === "table" ? { ...message, lossSeen: this.#lossSeen } : message);
-    if (this.#wakeFd !== undefined) writeSync(this.#wakeFd, WAKE);
+    if (this.#wakeFd !== undefined) writeSync(this.#wakeFd, EVENTFD_INCREMENT);
   }
 
   /**
@@ -64,30 +64,30 @@ export class FramePort {
     if (this.#isHung) return;
     if (!this.#closing) this.send({ type: "stop" });
     this.#closing = true;
-    await this.#ended;
+    await this.#exited;
   }
 
-  #sign(): void {
-    this.send({ type: "sign" });
-    if (this.#closing || !this.#watch.turn()) return;
+  #onAliveTimer(): void {
+    this.send({ type: "main-alive" });
+    if (this.#closing || !this.#watchdog.tick()) return;
     this.#isHung = true;
-    const message = `the frame worker is stuck: its loop has not run for ${(SILENT_TURNS_MAX * SIGN_EVERY_MS) / 1_000} s`;
+    const message = `the frame worker is stuck: its loop has not run for ${(MAX_MISSED_TICKS * ALIVE_INTERVAL_MS) / 1_000} s`;
     this.#callback({ type: "failed", message, fatal: true });
   }
 
   #receive(message: FromWorker): void {
-    this.#watch.heard();
-    if (message.type === "turning") return;
+    this.#watchdog.onWorkerMessage();
+    if (message.type === "worker-alive") return;
     if (message.type === "ready") this.#wakeFd = message.wakeFd;
     if (message.type === "lost") this.#lossSeen = message.loss;
     // The worker acts alone where this thread does not run (held-news.ts).
-    if (message.type === "heard" && message.how === "announcement") this.send({ type: "sign" });
+    if (message.type === "heard" && message.how === "announcement") this.send({ type: "main-alive" });
     this.#callback(message);
   }
 
   /** The worker leaves the eventfd open, so that its number cannot belong to another file before this. */
-  #end(): void {
-    clearInterval(this.#signing);
+  #onWorkerExit(): void {
+    clearInterval(this.#aliveTimer);
     this.#port.close();
     if (this.#wakeFd !== undefined) closeSync(this.#wakeFd);
     this.#wakeFd = undefined;

@@ -3,57 +3,57 @@
  * a known peer announces one of them and the main thread gives no sign of life within a moment, the worker falls silent for that one
  * by itself: clients hear the other one, and a thread that stands still would let both answer until the fence ends it, 3 s later.
  */
-import type { FromWorker, HeardHow, TableEntry } from "../frames/messages.ts";
+import type { ClaimKind, FromWorker, TableEntry } from "../frames/messages.ts";
 import type { LostAddress } from "./fence.ts";
-import { HELD_LIMITS, HearingLimit } from "./hearing-limit.ts";
-import type { HeldTable } from "./table.ts";
+import { HELD_LIMITS, ReportLimiter } from "./hearing-limit.ts";
+import type { AddressTable } from "./table.ts";
 
 /**
  * FramePort answers at once; a main thread that is only busy has as much time as three turns of this loop. If it takes longer just then, the
  * address is silent for the time of a read.
  */
-export const MAIN_ANSWER_MS = 50;
+export const MAIN_ACK_TIMEOUT_MS = 50;
 /** An address that is so new here may still be announced by its predecessor, whose rounds were under way (election.md section 8). */
-export const NEW_MS = 1_500;
+export const NEW_ADDRESS_GRACE_MS = 1_500;
 
-interface Said {
+interface ObservedClaim {
   readonly address: string;
   readonly interface: string;
   readonly mac: string;
 }
 
-export class HeldNews {
-  readonly #table: HeldTable;
-  readonly #tell: (message: FromWorker) => void;
-  readonly #limit = new HearingLimit(HELD_LIMITS);
+export class ConflictMonitor {
+  readonly #table: AddressTable;
+  readonly #post: (message: FromWorker) => void;
+  readonly #limiter = new ReportLimiter(HELD_LIMITS);
   /** What the main thread was told and has not answered, and until when. BOUNDED by HELD_LIMITS: each ends after MAIN_ANSWER_MS. */
-  readonly #open = new Map<string, { readonly mac: string; readonly dueAt: number }>();
+  readonly #unacknowledged = new Map<string, { readonly mac: string; readonly dueAt: number }>();
   /** What peers have announced in the gap that is being read; undefined when none is. BOUNDED by the table. */
-  #inGap: Map<string, LostAddress> | undefined;
+  #lostDuringStall: Map<string, LostAddress> | undefined;
   /** Since when each address of the table is in it. BOUNDED by the table. */
-  #since: ReadonlyMap<string, number> = new Map();
+  #heldSince: ReadonlyMap<string, number> = new Map();
 
-  constructor(table: HeldTable, tell: (message: FromWorker) => void) {
+  constructor(table: AddressTable, post: (message: FromWorker) => void) {
     this.#table = table;
-    this.#tell = tell;
+    this.#post = post;
   }
 
   /** When `tick` has something to do; Infinity: nothing is open. */
   get wakeAt(): number {
     // In the order in which they were told.
-    for (const { dueAt } of this.#open.values()) return dueAt;
+    for (const { dueAt } of this.#unacknowledged.values()) return dueAt;
     return Number.POSITIVE_INFINITY;
   }
 
   /** A new table. */
-  follow(entries: readonly TableEntry[], now: number): void {
-    const before = this.#since;
-    this.#since = new Map(entries.map(({ address }) => [address, before.get(address) ?? now]));
+  onTableChanged(entries: readonly TableEntry[], now: number): void {
+    const before = this.#heldSince;
+    this.#heldSince = new Map(entries.map(({ address }) => [address, before.get(address) ?? now]));
   }
 
   /** From here on what is heard had queued up while the loop did not run. */
-  beginGap(): void {
-    this.#inGap = new Map();
+  beginBacklog(): void {
+    this.#lostDuringStall = new Map();
   }
 
   /**
@@ -65,36 +65,41 @@ export class HeldNews {
    * this node. Without the API this node defends, as against any stranger; the newcomer knows this MAC from the Leases, so it
    * asks for the record, and yields unless it is named there: then both answer until this node reaches the API again, as without a gap.
    */
-  endGap(): readonly LostAddress[] {
-    const announced = [...(this.#inGap?.values() ?? [])];
-    this.#inGap = undefined;
+  endBacklog(): readonly LostAddress[] {
+    const announced = [...(this.#lostDuringStall?.values() ?? [])];
+    this.#lostDuringStall = undefined;
     return announced;
   }
 
   /** Tells the main thread; false when that would be more often than it may be told. */
-  heard({ address, interface: on, mac }: Said, how: HeardHow, isPeer: boolean, now: number): boolean {
+  onClaim(
+    { address, interface: interfaceName, mac }: ObservedClaim,
+    how: ClaimKind,
+    isPeer: boolean,
+    now: number,
+  ): boolean {
     const isTakeOver = how === "announcement" && isPeer;
-    if (isTakeOver) this.#inGap?.set(address, { address, mac });
-    if (!this.#limit.admits(address, how, isPeer, now)) return false;
-    this.#tell({ type: "heard", address, interface: on, mac, how });
-    const isNew = now < (this.#since.get(address) ?? now) + NEW_MS;
-    if (isTakeOver && this.#inGap === undefined && !isNew && !this.#open.has(address))
-      this.#open.set(address, { mac, dueAt: now + MAIN_ANSWER_MS });
+    if (isTakeOver) this.#lostDuringStall?.set(address, { address, mac });
+    if (!this.#limiter.tryAcquire(address, how, isPeer, now)) return false;
+    this.#post({ type: "heard", address, interface: interfaceName, mac, how });
+    const isNew = now < (this.#heldSince.get(address) ?? now) + NEW_ADDRESS_GRACE_MS;
+    if (isTakeOver && this.#lostDuringStall === undefined && !isNew && !this.#unacknowledged.has(address))
+      this.#unacknowledged.set(address, { mac, dueAt: now + MAIN_ACK_TIMEOUT_MS });
     return true;
   }
 
   /** The main thread has said something: it runs, and will decide. */
-  answered(): void {
-    this.#open.clear();
+  onMainThreadAlive(): void {
+    this.#unacknowledged.clear();
   }
 
   /** Gives up what the main thread left open; true if that was something. */
   tick(now: number): boolean {
     if (now < this.wakeAt) return false;
-    const late = [...this.#open].filter(([, { dueAt }]) => dueAt <= now);
-    const addresses = late.map(([address, { mac }]) => ({ address, mac }));
-    for (const { address } of addresses) this.#open.delete(address);
-    this.#tell({ type: "lost", loss: this.#table.lose(addresses), addresses });
+    const overdue = [...this.#unacknowledged].filter(([, { dueAt }]) => dueAt <= now);
+    const addresses = overdue.map(([address, { mac }]) => ({ address, mac }));
+    for (const { address } of addresses) this.#unacknowledged.delete(address);
+    this.#post({ type: "lost", loss: this.#table.markLost(addresses), addresses });
     return true;
   }
 }

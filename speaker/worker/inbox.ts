@@ -1,6 +1,6 @@
 /** The messages of one turn, sorted so that each kind is handled once: of tables and listen sets the last one counts. */
 import { assertNever } from "../../lib/runtime/errors.ts";
-import type { Announced } from "../frames/announcer.ts";
+import type { AnnounceRequest } from "../frames/announcer.ts";
 import type { ToWorker } from "../frames/messages.ts";
 import type { ProbeRequest } from "../frames/prober.ts";
 
@@ -12,9 +12,9 @@ export class Inbox {
   watch: Message<"watch"> | undefined;
   stop = false;
   readonly generations: number[] = [];
-  readonly announced: Announced[] = [];
+  readonly announceRequests: AnnounceRequest[] = [];
   readonly probes: ProbeRequest[] = [];
-  readonly resumed: number[] = [];
+  readonly resumedFences: number[] = [];
 
   /** All that wait, at most `limit` of them; undefined when there is none, which costs nothing. */
   static gather(next: () => ToWorker | undefined, limit: number): Inbox | undefined {
@@ -42,17 +42,17 @@ export class Inbox {
         return;
       case "announce": {
         const family = message.address.includes(":") ? 6 : 4;
-        const { address, interface: on, once } = message;
-        this.announced.push({ address, family, interface: on, ...(once === true ? { once } : {}) });
+        const { address, interface: interfaceName, once } = message;
+        this.announceRequests.push({ address, family, interface: interfaceName, ...(once === true ? { once } : {}) });
         return;
       }
       case "probe":
         this.probes.push(message);
         return;
       case "resume":
-        this.resumed.push(message.fence);
+        this.resumedFences.push(message.fence);
         return;
-      case "sign":
+      case "main-alive":
         return;
       case "stop":
         this.stop = true;

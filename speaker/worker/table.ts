@@ -1,30 +1,30 @@
 /** What this node answers for and listens to, and the index that frames are looked up in. */
-import { type AddressIndex, buildIndex, bytesOf, EMPTY_INDEX } from "../frames/address-index.ts";
-import type { Announced } from "../frames/announcer.ts";
-import { macSet } from "../frames/mac-set.ts";
+import { type AddressIndex, buildIndex, EMPTY_INDEX, parseAddressBytes } from "../frames/address-index.ts";
+import type { AnnounceRequest } from "../frames/announcer.ts";
+import { createMacSet } from "../frames/mac-set.ts";
 import type { TableEntry, ToWorker } from "../frames/messages.ts";
 import type { ProbeRequest } from "../frames/prober.ts";
 import { groupKey } from "../multicast/group-plan.ts";
 import type { LostAddress } from "./fence.ts";
 
 /** A probe that ends well is followed by the table with its address: so long its group is kept, not to be left and joined again. */
-const PROBED_GROUP_MS = 3_000;
+const KEEP_PROBED_GROUP_MS = 3_000;
 
-export class HeldTable {
+export class AddressTable {
   #entries: readonly TableEntry[] = [];
   #listenedInterfaces: readonly string[] = [];
   #listened: readonly string[] = [];
-  #recognised: readonly string[] = [];
+  #detectorAddresses: readonly string[] = [];
   #peers = EMPTY_INDEX.peers;
   /** Addresses under probe, by the id of the probe. BOUNDED by the prober. */
-  readonly #probed = new Map<number, TableEntry>();
+  readonly #dadProbes = new Map<number, TableEntry>();
   /** The same where this node does not want the address for itself, and needs not be in its group. BOUNDED by the prober. */
-  readonly #asked = new Map<number, TableEntry>();
+  readonly #plainProbes = new Map<number, TableEntry>();
   /** Probes that have ended, and until when their groups are kept. BOUNDED by the probes of PROBED_GROUP_MS. */
   readonly #lingering = new Map<number, { readonly entry: TableEntry; readonly untilMs: number }>();
   /** Number of the loss of each address that is lost. BOUNDED: the next table that knows of the loss ends it. */
   readonly #lost = new Map<string, number>();
-  #losses = 0;
+  #lossCount = 0;
   /** "INTERFACE ADDRESS" of what is answered. */
   #held: ReadonlySet<string> = new Set();
   #index: AddressIndex = EMPTY_INDEX;
@@ -50,32 +50,32 @@ export class HeldTable {
     this.#stale = true;
   }
 
-  probe(requests: readonly ProbeRequest[]): void {
+  addProbes(requests: readonly ProbeRequest[]): void {
     for (const { id, address, interface: name, from } of requests) {
       const entry = { address, interface: name };
-      if (from === undefined) this.#probed.set(id, entry);
-      else this.#asked.set(id, entry);
+      if (from === undefined) this.#dadProbes.set(id, entry);
+      else this.#plainProbes.set(id, entry);
     }
     this.#stale = true;
   }
 
   /** What the detector asks for, and of whom: addresses that are only to be recognised, and the MACs of the other nodes. */
-  recognise(addresses: readonly string[], peers: Iterable<string>): void {
-    this.#recognised = addresses;
-    this.#peers = macSet(peers);
+  setDetectorAddresses(addresses: readonly string[], peers: Iterable<string>): void {
+    this.#detectorAddresses = addresses;
+    this.#peers = createMacSet(peers);
     this.#stale = true;
   }
 
-  forgetProbe(id: number, now: number): void {
-    const entry = this.#probed.get(id);
-    if (entry !== undefined) this.#lingering.set(id, { entry, untilMs: now + PROBED_GROUP_MS });
-    this.#probed.delete(id);
-    this.#asked.delete(id);
+  finishProbe(id: number, now: number): void {
+    const entry = this.#dadProbes.get(id);
+    if (entry !== undefined) this.#lingering.set(id, { entry, untilMs: now + KEEP_PROBED_GROUP_MS });
+    this.#dadProbes.delete(id);
+    this.#plainProbes.delete(id);
     this.#stale = true;
   }
 
   /** True when the group of a probe is not needed any more. */
-  tidy(now: number): boolean {
+  expireFinishedProbes(now: number): boolean {
     const before = this.#lingering.size;
     for (const [id, { untilMs }] of this.#lingering) if (untilMs <= now) this.#lingering.delete(id);
     return this.#lingering.size < before;
@@ -85,24 +85,24 @@ export class HeldTable {
    * The keys of the solicited-node groups to be in: of what is probed, which come first (RFC 4862 section 5.4.2: joined before the first
    * question), and of what is held, lost addresses too, for most come back.
    */
-  groupKeys(wire: { station(name: string): { readonly index: number } | undefined }): ReadonlySet<number> {
+  groupKeys(sockets: { getInterface(name: string): { readonly index: number } | undefined }): ReadonlySet<number> {
     const keys = new Set<number>();
-    const ended = [...this.#lingering.values()].map((one) => one.entry);
-    for (const { address, interface: name } of [...this.#probed.values(), ...this.#entries, ...ended]) {
+    const ended = [...this.#lingering.values()].map((probe) => probe.entry);
+    for (const { address, interface: name } of [...this.#dadProbes.values(), ...this.#entries, ...ended]) {
       if (!address.includes(":")) continue;
-      const bytes = this.index.bytes.get(address) ?? bytesOf(address);
-      const index = wire.station(name)?.index;
+      const bytes = this.index.bytes.get(address) ?? parseAddressBytes(address);
+      const index = sockets.getInterface(name)?.index;
       if (bytes?.length === 16 && index !== undefined) keys.add(groupKey(index, bytes));
     }
     return keys;
   }
 
   /** Stops to answer for these and returns the number of this loss. */
-  lose(addresses: readonly LostAddress[]): number {
-    this.#losses++;
-    for (const { address } of addresses) this.#lost.set(address, this.#losses);
+  markLost(addresses: readonly LostAddress[]): number {
+    this.#lossCount++;
+    for (const { address } of addresses) this.#lost.set(address, this.#lossCount);
     this.#stale = true;
-    return this.#losses;
+    return this.#lossCount;
   }
 
   isHeld(address: string, name: string): boolean {
@@ -111,7 +111,7 @@ export class HeldTable {
   }
 
   /** What is answered on this interface. */
-  heldOn(name: string): readonly Announced[] {
+  heldOn(name: string): readonly AnnounceRequest[] {
     const entries = this.#entries.filter((entry) => entry.interface === name && this.isHeld(entry.address, name));
     return entries.map((entry) => ({ ...entry, family: entry.address.includes(":") ? 6 : 4 }));
   }
@@ -131,14 +131,14 @@ export class HeldTable {
 
   #build(): void {
     const lost = new Set(this.#lost.keys());
-    const asked = [...this.#probed.values(), ...this.#asked.values()].map((entry) => entry.address);
-    const probed = [...asked, ...this.#recognised];
+    const probeAddresses = [...this.#dadProbes.values(), ...this.#plainProbes.values()].map((entry) => entry.address);
+    const probed = [...probeAddresses, ...this.#detectorAddresses];
     const input = { entries: this.#entries, listened: this.#listened, probed, lost, peers: this.#peers };
     const { index, invalid } = buildIndex(input, this.#index);
     this.#index = index;
     this.#invalid = invalid;
-    const bad = new Set(invalid);
-    const held = this.#entries.filter((entry) => !lost.has(entry.address) && !bad.has(entry.address));
+    const invalidSet = new Set(invalid);
+    const held = this.#entries.filter((entry) => !lost.has(entry.address) && !invalidSet.has(entry.address));
     this.#held = new Set(held.map((entry) => `${entry.interface} ${entry.address}`));
     this.#stale = false;
   }

@@ -1,39 +1,39 @@
 /** The detector's place in the worker: feeds it what was heard, sends its questions, posts what it concludes. */
-import { macsOf } from "../../lib/model/speaker-lease.ts";
-import { createDetector, LATE_MS, stepDetector } from "../detector/detector.ts";
+import { interfaceMacs } from "../../lib/model/speaker-lease.ts";
+import { createDetector, STALL_THRESHOLD_MS, stepDetector } from "../detector/detector.ts";
 import type {
   Alarm,
   DetectorEffect,
   DetectorInput,
-  LivenessAnswer,
   LivenessProbe,
+  LivenessReply,
   WatchPlan,
 } from "../detector/types.ts";
 import type { Counters } from "../frames/counters.ts";
 import type { FromWorker } from "../frames/messages.ts";
 import { writeLivenessProbe } from "../frames/unasked.ts";
-import type { OutFrame, Wire } from "../frames/wire.ts";
-import { ANNOUNCED_LIMITS, HearingLimit } from "./hearing-limit.ts";
+import type { InterfaceSockets, OutgoingFrame } from "../frames/wire.ts";
+import { ANNOUNCED_LIMITS, ReportLimiter } from "./hearing-limit.ts";
 
 /** Of one turn; more alarms than these say nothing more. */
-const ALARMS_MAX = 256;
+const MAX_ALARMS_PER_ITERATION = 256;
 
-export class DetectorHost {
-  readonly #wire: Wire;
+export class DetectorRunner {
+  readonly #sockets: InterfaceSockets;
   readonly #counters: Counters;
   readonly #post: (message: FromWorker) => void;
-  readonly #limit = new HearingLimit(ANNOUNCED_LIMITS);
+  readonly #limiter = new ReportLimiter(ANNOUNCED_LIMITS);
   #detector = createDetector();
   #wakeAt = Number.POSITIVE_INFINITY;
   /** What the stations of the plan answer for by themselves: what this node must recognise beside the addresses of Services. */
   #addresses: readonly string[] = [];
   #peers: ReadonlySet<string> = new Set();
   /** BOUNDED by the frames of one turn, and ALARMS_MAX. */
-  #answers: LivenessAnswer[] = [];
+  #replies: LivenessReply[] = [];
   #alarms: Alarm[] = [];
 
-  constructor(wire: Wire, counters: Counters, post: (message: FromWorker) => void) {
-    this.#wire = wire;
+  constructor(sockets: InterfaceSockets, counters: Counters, post: (message: FromWorker) => void) {
+    this.#sockets = sockets;
     this.#counters = counters;
     this.#post = post;
   }
@@ -53,31 +53,31 @@ export class DetectorHost {
     return this.#peers.has(mac);
   }
 
-  follow(plan: WatchPlan, now: number): void {
-    const stations = plan.segments.flatMap((segment) => segment.stations);
-    const all = stations.flatMap((one) => [one.address4, one.linkLocal, ...one.targets]);
-    this.#addresses = [...new Set(all)].filter((address) => address !== "");
-    this.#peers = new Set(stations.flatMap((one) => (one.node === "" ? [] : macsOf(one))));
+  setPlan(plan: WatchPlan, now: number): void {
+    const targets = plan.segments.flatMap((segment) => segment.targets);
+    const addresses = targets.flatMap((target) => [target.address4, target.linkLocal, ...target.vips]);
+    this.#addresses = [...new Set(addresses)].filter((address) => address !== "");
+    this.#peers = new Set(targets.flatMap((target) => (target.node === "" ? [] : interfaceMacs(target))));
     this.#step({ type: "plan", plan }, now);
   }
 
-  answered(answer: LivenessAnswer): void {
-    this.#answers.push(answer);
+  onReply(reply: LivenessReply): void {
+    this.#replies.push(reply);
   }
 
-  alarmed(alarm: Alarm): void {
+  onAlarm(alarm: Alarm): void {
     this.#counters.add("alarms-heard");
-    if (this.#alarms.length < ALARMS_MAX) this.#alarms.push(alarm);
+    if (this.#alarms.length < MAX_ALARMS_PER_ITERATION) this.#alarms.push(alarm);
   }
 
   /** Whether the detector's next tick is overdue. */
   isLate(now: number): boolean {
-    return now - this.#wakeAt > LATE_MS;
+    return now - this.#wakeAt > STALL_THRESHOLD_MS;
   }
 
   /** The worker was fenced, or frames are missing: what is under way proves nothing. */
-  gap(now: number): void {
-    this.#answers = [];
+  discardPending(now: number): void {
+    this.#replies = [];
     this.#alarms = [];
     this.#step({ type: "gap" }, now);
   }
@@ -88,12 +88,12 @@ export class DetectorHost {
    * the next turn if it was not.
    */
   tick(now: number, isDrained: boolean): number {
-    if (this.#answers.length > 0 || this.#alarms.length > 0) {
-      const [answers, alarms] = [this.#answers, this.#alarms];
-      this.#answers = [];
+    if (this.#replies.length > 0 || this.#alarms.length > 0) {
+      const [replies, alarms] = [this.#replies, this.#alarms];
+      this.#replies = [];
       this.#alarms = [];
-      this.#counters.add("liveness-answered", answers.length);
-      this.#step({ type: "heard", answers, alarms }, now);
+      this.#counters.add("liveness-answered", replies.length);
+      this.#step({ type: "heard", replies, alarms }, now);
     }
     if (!isDrained) return Number.POSITIVE_INFINITY;
     if (now >= this.#wakeAt) this.#step({ type: "tick" }, now);
@@ -104,15 +104,17 @@ export class DetectorHost {
     const { state, effects, wakeAt } = stepDetector(this.#detector, input, now);
     this.#detector = state;
     this.#wakeAt = wakeAt ?? Number.POSITIVE_INFINITY;
-    for (const effect of effects) this.#tell(effect, now);
-    const asks = effects.flatMap((effect) => (effect.type === "ask" ? [frameOf(effect.probe)] : []));
-    if (asks.length > 0) this.#wire.send(asks, "liveness-sent");
+    for (const effect of effects) this.#report(effect, now);
+    const probeFrames = effects.flatMap((effect) =>
+      effect.type === "send-probe" ? [toOutgoingFrame(effect.probe)] : [],
+    );
+    if (probeFrames.length > 0) this.#sockets.send(probeFrames, "liveness-sent");
   }
 
-  #tell(effect: DetectorEffect, now: number): void {
-    if (effect.type === "ask") return;
+  #report(effect: DetectorEffect, now: number): void {
+    if (effect.type === "send-probe") return;
     // Answers may be forged, as many as there are frames.
-    if (effect.type === "heard" && !this.#limit.admits(effect.address, effect.how, true, now)) {
+    if (effect.type === "heard" && !this.#limiter.tryAcquire(effect.address, effect.how, true, now)) {
       this.#counters.add("heard-not-told");
       return;
     }
@@ -122,7 +124,7 @@ export class DetectorHost {
   }
 }
 
-function frameOf(probe: LivenessProbe): OutFrame {
-  const write = (mac: string, out: Uint8Array, at: number) => writeLivenessProbe(probe, mac, out, at);
+function toOutgoingFrame(probe: LivenessProbe): OutgoingFrame {
+  const write = (mac: string, out: Uint8Array, offset: number) => writeLivenessProbe(probe, mac, out, offset);
   return { interface: probe.interface, family: probe.address.includes(":") ? 6 : 4, write };
 }

@@ -7,23 +7,23 @@
  */
 
 /** Of a second each. The worker speaks every second; its fence calls a tenth of this time a long gap, and mends that by itself. */
-export const SILENT_TURNS_MAX = 10;
+export const MAX_MISSED_TICKS = 10;
 
-export class WorkerWatch {
+export class WorkerWatchdog {
   /**
    * Turns since its last word; undefined before the first: until then the speaker is not ready, and its Lease not asked for. One that hangs before
    * that is not started anew.
    */
-  #silentTurns: number | undefined;
+  #missedTicks: number | undefined;
 
-  heard(): void {
-    this.#silentTurns = 0;
+  onWorkerMessage(): void {
+    this.#missedTicks = 0;
   }
 
   /** A turn of the timer is over; true once, when the worker has been silent for too many of them. */
-  turn(): boolean {
-    if (this.#silentTurns === undefined) return false;
-    this.#silentTurns += 1;
-    return this.#silentTurns === SILENT_TURNS_MAX;
+  tick(): boolean {
+    if (this.#missedTicks === undefined) return false;
+    this.#missedTicks += 1;
+    return this.#missedTicks === MAX_MISSED_TICKS;
   }
 }

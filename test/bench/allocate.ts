@@ -4,7 +4,14 @@
  * and are for Services with another label. The time is that of the whole plan for a new dual-stack Service, its texts included,
  * and of taking its two addresses, divided by two; no API server is asked.
  */
-import { createLedger, type Ledger, reserve, setPools, setVip, unreserve } from "../../controller/books/ledger.ts";
+import {
+  type Allocations,
+  beginCreation,
+  createAllocations,
+  endCreation,
+  setPools,
+  setVip,
+} from "../../controller/books/ledger.ts";
 import { planService } from "../../controller/plan/plan.ts";
 import { activePools, type Pools, setPool } from "../../controller/pools/pools.ts";
 import { type Ip, parseIp, virtualIpName } from "../../lib/address/ip.ts";
@@ -22,7 +29,7 @@ const FREE = 64;
 const WARM_UP = 2_000;
 
 interface Stage {
-  readonly ledger: Ledger;
+  readonly ledger: Allocations;
   readonly pools: Pools;
   /** Of the large pool, in use. */
   readonly used: Ip[];
@@ -48,10 +55,16 @@ export function measureAllocation(samples: number, others: Others): Measured {
 }
 
 function allocate({ ledger, pools }: Stage, service: Service): readonly Ip[] {
-  const world = { ledger, pools, namespaceLabels: () => undefined };
-  const { effects } = planService({ key: serviceKey(service.meta), service, world, classLess: true, wallMs: 0 });
+  const world = { allocations: ledger, pools, namespaceLabels: () => undefined };
+  const { effects } = planService({
+    key: serviceKey(service.meta),
+    service,
+    context: world,
+    classLess: true,
+    wallMs: 0,
+  });
   const given = effects.flatMap((effect) => (effect.type === "create-vip" ? [ipOf(effect.spec.address)] : []));
-  for (const ip of given) reserve(ledger, ip, serviceKey(service.meta));
+  for (const ip of given) beginCreation(ledger, ip, serviceKey(service.meta));
   return given;
 }
 
@@ -59,7 +72,7 @@ function allocate({ ledger, pools }: Stage, service: Service): readonly Ip[] {
 function settle({ ledger, used, random }: Stage, given: readonly Ip[]): void {
   for (const ip of given) {
     setVip(ledger, virtualIpName(ip), vipOf(ip));
-    unreserve(ledger, ip);
+    endCreation(ledger, ip);
     if (ip.family === 6) continue;
     const at = Math.floor(random() * used.length);
     const gone = used[at];
@@ -69,7 +82,7 @@ function settle({ ledger, used, random }: Stage, given: readonly Ip[]): void {
 }
 
 function build(others: Others): Stage {
-  const ledger = createLedger();
+  const ledger = createAllocations();
   const random = seededRandom(1);
   let pools: Pools = new Map();
   const add = (name: string, addresses: readonly string[], rule: JsonObject = {}): void => {

@@ -1,6 +1,6 @@
 /** What the commands that change something write, and what they tell of it. */
 import { describe, expect, test } from "@jest/globals";
-import { drainNode, moveAddresses, pin, renumber, undrainNode } from "../../cli/shell/changes.ts";
+import { drainNode, moveAddresses, pinAddresses, renumberPool, undrainNode } from "../../cli/shell/changes.ts";
 import type { Session } from "../../cli/shell/session.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { asObject, fields, type Json } from "../../lib/model/decode.ts";
@@ -118,11 +118,11 @@ test("drain and undrain: the node is marked until the mark is taken off", async 
 
 test("pin: each Service asks for what it has", async () => {
   const { session, written, told, tell } = scene({ services: [...(WELL["services"] ?? []), service("bare")] });
-  await pin(session, false, tell);
+  await pinAddresses(session, false, tell);
   expect(written).toEqual(['services/web {"berth.dev/ips":"10.0.0.10"}']);
   expect(told).toEqual(["default/web pinned to 10.0.0.10"]);
   const elsewhere = scene({});
-  await pin({ ...elsewhere.session, namespace: "shop" }, false, elsewhere.tell);
+  await pinAddresses({ ...elsewhere.session, namespace: "shop" }, false, elsewhere.tell);
   expect(elsewhere.written).toEqual([]);
 });
 
@@ -142,18 +142,18 @@ test("renumber: who is outside the pool gets another address, but for who asks f
   const { session, written, told, tell } = scene(changes, (lists) => {
     lists["virtualips"] = [vip("192.168.5.10", "web"), vip("10.0.0.11", "named", { holder: "n1" })];
   });
-  await renumber(session, "lan", tell);
+  await renumberPool(session, "lan", tell);
   expect(written).toEqual([expect.stringMatching(/^services\/web \{"berth.dev\/renumber":"2/)]);
   expect(told).toEqual([
     "default/web: 10.0.0.10 → 192.168.5.10",
     "default/named not renumbered: it requests its address explicitly. Change the annotation or field that requests it",
   ]);
-  await expect(renumber(session, "wan", tell)).rejects.toThrow('IPPool "wan" not found. Available: lan');
+  await expect(renumberPool(session, "wan", tell)).rejects.toThrow('IPPool "wan" not found. Available: lan');
 });
 
 test("renumber: it fails where a Service still has its old address in the end", async () => {
   const { session, told, tell } = scene({ ippools: [pool("lan", ["192.168.5.10-192.168.5.20"])] });
-  await expect(renumber(session, "lan", tell)).rejects.toThrow(
+  await expect(renumberPool(session, "lan", tell)).rejects.toThrow(
     "timed out after 60 s waiting for a new address for default/web",
   );
   expect(told).toEqual([]);
@@ -183,7 +183,7 @@ test.each<readonly [string, ServiceParts]>([
   ["another pool", { annotations: { "berth.dev/pool": "wan" }, told: ["RequestNotMet", ""] }],
 ])("pin: a Service that asks for %s is left alone, and named", async (_, parts) => {
   const { session, written, told, tell } = scene({ services: [service("web", { ip: "10.0.0.10", ...parts })] });
-  await pin(session, false, tell);
+  await pinAddresses(session, false, tell);
   expect(written).toEqual([]);
   expect(told).toEqual([expect.stringContaining("default/web not pinned")]);
 });
@@ -201,7 +201,7 @@ test.each<[string, string, Readonly<Record<string, string>>, RegExp]>([
   const { session, written, told, tell } = scene(changes, (lists) => {
     lists["virtualips"] = [vip(v4, "web"), vip("fd0b::1", "web")];
   });
-  await renumber(session, "lan", tell);
+  await renumberPool(session, "lan", tell);
   expect(written).toEqual([expect.stringMatching(value)]);
   expect(told).toEqual([`default/web: 10.0.0.10, fd0a::1 → ${v4}, fd0b::1`]);
 });
@@ -211,6 +211,6 @@ test("renumber accepts a deleted pool whose addresses are still in use", async (
     const moved = fields(vip("10.0.0.20", "web"));
     lists["virtualips"] = [{ ...moved, spec: { ...fields(moved["spec"]), pool: "new" } }];
   });
-  await renumber(session, "lan", tell);
+  await renumberPool(session, "lan", tell);
   expect(told).toEqual(["default/web: 10.0.0.10 → 10.0.0.20"]);
 });

@@ -1,7 +1,7 @@
 /** A small cluster as the API server shows it, read by the command's own reader. */
 import { readCluster, readSlices } from "../../cli/shell/cluster.ts";
 import type { Snapshot } from "../../cli/snapshot.ts";
-import { concerned, parseSubject } from "../../cli/subject.ts";
+import { parseSubject, relatedServices } from "../../cli/subject.ts";
 import { parseIp, virtualIpName } from "../../lib/address/ip.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { KubeError } from "../../lib/kube/errors.ts";
@@ -28,7 +28,7 @@ export async function asked(lists: Lists, subject: string) {
   const cluster = await readCluster(api);
   const found = parseSubject(subject, "default", cluster.services);
   if (!found.ok) throw new Error(found.reason);
-  const snapshot: Snapshot = { ...cluster, slices: await readSlices(api, concerned(cluster, found.value)) };
+  const snapshot: Snapshot = { ...cluster, slices: await readSlices(api, relatedServices(cluster, found.value)) };
   return { snapshot, subject: found.value };
 }
 

@@ -1,8 +1,8 @@
 /** What `doctor` finds in a cluster, with the way out. */
 import { expect, test } from "@jest/globals";
-import { examine, type Surroundings, unreachedWayOut } from "../../cli/doctor/checks.ts";
+import { type ClusterEnvironment, runChecks, unreachableRemedy } from "../../cli/doctor/checks.ts";
 import { readCluster } from "../../cli/shell/cluster.ts";
-import { readSurroundings } from "../../cli/shell/surroundings.ts";
+import { readClusterEnvironment } from "../../cli/shell/surroundings.ts";
 import { KubeError } from "../../lib/kube/errors.ts";
 import type { Json } from "../../lib/model/decode.ts";
 import { apiOf, controller, type Lists, node, pool, service, speaker, WELL } from "./cluster.ts";
@@ -11,15 +11,15 @@ const running = (name: string, image = "", env: readonly string[] = []) => ({
   daemonSets: [{ name, images: [image], env }],
 });
 
-const AROUND: Surroundings = {
+const AROUND: ClusterEnvironment = {
   version: "v1.36.0",
   proxy: { mode: "nftables", strictARP: false },
   ...running("kube-system/kube-proxy"),
   isInstalled: true,
 };
 
-async function faults(changes: Lists, around: Partial<Surroundings> = {}): Promise<readonly string[]> {
-  const found = examine(await readCluster(apiOf({ ...WELL, ...changes }), true), { ...AROUND, ...around });
+async function faults(changes: Lists, around: Partial<ClusterEnvironment> = {}): Promise<readonly string[]> {
+  const found = runChecks(await readCluster(apiOf({ ...WELL, ...changes }), true), { ...AROUND, ...around });
   return found.filter((one) => !one.isGood).map((one) => one.message);
 }
 
@@ -31,14 +31,14 @@ test.each([
   ["calico-system/calico-node", /Calico.*bpfDataIfacePattern/],
   ["kube-system/kube-proxy", /network\. For other causes, run: kubectl berth explain/],
 ])("an address that is not reached beside %s: what to look at", (name, wayOut) => {
-  expect(unreachedWayOut({ ...AROUND, ...running(name) })).toMatch(wayOut);
+  expect(unreachableRemedy({ ...AROUND, ...running(name) })).toMatch(wayOut);
 });
 
 test("a healthy cluster has no fault", async () => {
   expect(await faults({ services: [written("berth-controller")] })).toEqual([]);
 });
 
-test.each<readonly [string, Lists, Partial<Surroundings>, readonly string[]]>([
+test.each<readonly [string, Lists, Partial<ClusterEnvironment>, readonly string[]]>([
   ["an old Kubernetes", {}, { version: "v1.28.4+k3s1" }, ["Berth requires 1.31"]],
   ["ipvs without strictARP", {}, { proxy: { mode: "ipvs", strictARP: false } }, ["Set ipvs.strictARP to true"]],
   ["ipvs with it", {}, { proxy: { mode: "ipvs", strictARP: true } }, []],
@@ -100,7 +100,7 @@ test("what else is in the cluster is read as it stands there", async () => {
   };
   const bare = apiOf({});
   const api = { ...bare, get: async (path: string) => answers[path] ?? (await bare.get(path)) };
-  expect(await readSurroundings(api)).toEqual({
+  expect(await readClusterEnvironment(api)).toEqual({
     version: "v1.36.0",
     proxy: { mode: "ipvs", strictARP: true },
     ...running("kube-system/vip", "kube-vip:1", ["svc_enable=true"]),
@@ -118,9 +118,9 @@ test("the controller's account, which may read less, sees what it may", async ()
     return path === "/version" ? { gitVersion: "v1.36.0" } : own.get(path);
   };
   const api = { ...own, get };
-  const [cluster, around] = await Promise.all([readCluster(api), readSurroundings(api)]);
+  const [cluster, around] = await Promise.all([readCluster(api), readClusterEnvironment(api)]);
   expect(asked).toContain("/apis/coordination.k8s.io/v1/namespaces/berth-system/leases");
-  expect(examine(cluster, around)).toEqual(
+  expect(runChecks(cluster, around)).toEqual(
     [
       "Kubernetes v1.36.0",
       "kube-proxy settings were not checked",

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "@jest/globals";
 import { explainAddress } from "../../cli/explain/address.ts";
 import type { Chain } from "../../cli/explain/chain.ts";
-import { refusal } from "../../cli/explain/holder.ts";
+import { ineligibilityMessage } from "../../cli/explain/holder.ts";
 import { explainService } from "../../cli/explain/service.ts";
 import { readCluster } from "../../cli/shell/cluster.ts";
 import {
@@ -193,9 +193,11 @@ test("who may not have an address is told why, before anything is asked of the s
   const { snapshot } = await asked({ ...WELL, nodes }, "web");
   const [first] = snapshot.vips;
   if (first === undefined) throw new Error("no VirtualIP");
-  expect(refusal(snapshot, first, "n2")).toBeUndefined();
-  expect(refusal(snapshot, first, "n3")).toBe('cannot move 10.0.0.10 to node "n3": no speaker is running on the node');
-  expect(refusal(snapshot, first, "n4")).toBe('node "n4" not found. Available: n1, n2, n3');
+  expect(ineligibilityMessage(snapshot, first, "n2")).toBeUndefined();
+  expect(ineligibilityMessage(snapshot, first, "n3")).toBe(
+    'cannot move 10.0.0.10 to node "n3": no speaker is running on the node',
+  );
+  expect(ineligibilityMessage(snapshot, first, "n4")).toBe('node "n4" not found. Available: n1, n2, n3');
 });
 
 describe("an address", () => {

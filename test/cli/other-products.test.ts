@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "@jest/globals";
 import { importFrom } from "../../cli/import/import.ts";
-import { readFiles, readProduct } from "../../cli/shell/other-products.ts";
+import { readFiles, readProductConfig } from "../../cli/shell/other-products.ts";
 import type { Json } from "../../lib/model/decode.ts";
 import { apiOf, service } from "./cluster.ts";
 
@@ -26,7 +26,10 @@ test("from the cluster: lists as the API server writes them; what it does not ha
     "/api/v1/services": { apiVersion: "v1", kind: "ServiceList", items: [service("web", { ip: "10.0.0.12" })] },
   };
   const none = apiOf({});
-  const files = await readProduct({ ...none, get: async (path) => lists[path] ?? (await none.get(path)) }, "metallb");
+  const files = await readProductConfig(
+    { ...none, get: async (path) => lists[path] ?? (await none.get(path)) },
+    "metallb",
+  );
   const { objects, problems } = importFrom("metallb", files);
   expect(problems).toEqual([]);
   expect(objects).toEqual([

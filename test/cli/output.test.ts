@@ -1,11 +1,11 @@
 /** What the command prints. */
 import { describe, expect, test } from "@jest/globals";
-import { chainText, statusText } from "../../cli/output/render.ts";
-import { bar, table } from "../../cli/output/text.ts";
+import { renderChain, renderStatus } from "../../cli/output/render.ts";
+import { formatTable, formatUsageBar } from "../../cli/output/text.ts";
 import { watchMoves } from "../../cli/shell/moves.ts";
 import { parseSubject } from "../../cli/subject.ts";
-import { moveOf, moveText } from "../../controller/view/moves.ts";
-import { statusOf } from "../../controller/view/status.ts";
+import { detectMove, formatMove } from "../../controller/view/moves.ts";
+import { buildStatus } from "../../controller/view/status.ts";
 import { parseVirtualIP } from "../../lib/model/virtual-ip.ts";
 import { must } from "../controller/objects.ts";
 import { apiOf, asked, controller, node, pool, service, speaker, type VipParts, vip, WELL } from "./cluster.ts";
@@ -14,7 +14,7 @@ const unpainted = (_: string, text: string): string => text;
 
 test("status: all is well", async () => {
   const { snapshot } = await asked(WELL, "web");
-  expect(statusText(statusOf(snapshot), false, unpainted).split("\n")).toEqual([
+  expect(renderStatus(buildStatus(snapshot), false, unpainted).split("\n")).toEqual([
     "✓ No problems found",
     "",
     "POOL              IN USE       ADDRESSES",
@@ -38,7 +38,7 @@ test("status: what is wrong comes first, each with its way out", async () => {
     leases: [speaker("n1"), speaker("n2", 300_000), controller(300_000)],
   };
   const { snapshot } = await asked(lists, "web");
-  const text = statusText(statusOf(snapshot), true, unpainted);
+  const text = renderStatus(buildStatus(snapshot), true, unpainted);
   expect(text.split("\n").slice(0, 5)).toEqual([
     "✗ No controller is running. Check: kubectl -n berth-system get pods -l app.kubernetes.io/component=controller",
     "✗ No speaker is running on n2, n3. Check: kubectl -n berth-system get pods -o wide",
@@ -53,18 +53,18 @@ test("status: what is wrong comes first, each with its way out", async () => {
 test("status: a node that somebody drains of addresses says so, in every form", async () => {
   const drained = node("n2", {}, { "berth.dev/drained": "2026-01-01T00:00:00Z" });
   const { snapshot } = await asked({ ...WELL, nodes: [node("n1"), drained] }, "web");
-  const status = statusOf(snapshot);
+  const status = buildStatus(snapshot);
   const note = "drained: announces only if no other node can (undo with kubectl berth undrain)";
   expect(status.nodes.map(({ notes }) => notes)).toEqual([[], [note]]);
   for (const isWide of [false, true])
-    expect(statusText(status, isWide, unpainted)).toContain(`n2    runs     0          ${note}`);
+    expect(renderStatus(status, isWide, unpainted)).toContain(`n2    runs     0          ${note}`);
 });
 
 test("a text of a user does not steer the terminal", () => {
   const links = [{ what: "Service", state: "broken", lines: ["\u001b[2Jgone"] }] as const;
-  const text = chainText({ subject: "web\u0007", links, conclusion: "a\nb" }, unpainted);
+  const text = renderChain({ subject: "web\u0007", links, conclusion: "a\nb" }, unpainted);
   expect(text).toBe("web\\x07\n  ✗ Service  \\x1b[2Jgone\n\n→ a\\x0ab");
-  expect(table(["A"], [["\u009b1m"]])).toEqual(["A", "\\x9b1m"]);
+  expect(formatTable(["A"], [["\u009b1m"]])).toEqual(["A", "\\x9b1m"]);
 });
 
 test.each([
@@ -74,7 +74,7 @@ test.each([
   [0.999, 9],
   [1, 10],
 ])("a pool that is full to %d", (share, blocks) => {
-  expect(bar(share)).toBe("█".repeat(blocks).padEnd(10, "░"));
+  expect(formatUsageBar(share)).toBe("█".repeat(blocks).padEnd(10, "░"));
 });
 
 describe("moves", () => {
@@ -89,8 +89,8 @@ describe("moves", () => {
     ["a condition", held, { ...held, conditions: [] }, undefined],
     ["gone", held, undefined, "was released"],
   ])("%s", (_, before, after, text) => {
-    const move = moveOf(before, after);
-    expect(move && moveText(move)).toBe(text && `10.0.0.10 (default/web)  ${text}`);
+    const move = detectMove(before, after);
+    expect(move && formatMove(move)).toBe(text && `10.0.0.10 (default/web)  ${text}`);
   });
 });
 

@@ -1,6 +1,6 @@
 /** What `explain` and `doctor` report about addresses that stay assigned although something is wrong with them. */
 import { expect, test } from "@jest/globals";
-import { examine } from "../../cli/doctor/checks.ts";
+import { runChecks } from "../../cli/doctor/checks.ts";
 import { explainAddress } from "../../cli/explain/address.ts";
 import { explainService } from "../../cli/explain/service.ts";
 import { readCluster } from "../../cli/shell/cluster.ts";
@@ -15,7 +15,7 @@ async function conclusion(changes: Lists, text = "svc/web"): Promise<string> {
 
 async function doctor(changes: Lists) {
   const around = { version: "v1.36.0", proxy: undefined, daemonSets: [], isInstalled: true };
-  return examine(await readCluster(apiOf({ ...WELL, ...changes })), around);
+  return runChecks(await readCluster(apiOf({ ...WELL, ...changes })), around);
 }
 
 const NO_INTERFACE = { type: "Announced", status: "False", reason: "NoInterface", message: "set l2.interfaces" };

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fields } from "../../lib/model/decode.ts";
-import { layCli } from "../../scripts/image/cli.ts";
+import { buildCli } from "../../scripts/image/cli.ts";
 import { type FakeServer, json, startFakeServer } from "../lib/kube/fake-server.ts";
 import type { Lists } from "./cluster.ts";
 
@@ -34,7 +34,7 @@ export class Program {
 
   static async lay(): Promise<Program> {
     const program = new Program();
-    await layCli(program.path);
+    await buildCli(program.path);
     return program;
   }
 

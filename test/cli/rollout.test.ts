@@ -1,6 +1,6 @@
 /** How `doctor` names the cause of a stalled update. */
 import { expect, test } from "@jest/globals";
-import { examineWorkloads } from "../../cli/shell/workloads.ts";
+import { checkWorkloads } from "../../cli/shell/workloads.ts";
 import { errorFromStatus } from "../../lib/kube/errors.ts";
 import type { Json, JsonObject } from "../../lib/model/decode.ts";
 import { apiOf, type Lists } from "./cluster.ts";
@@ -23,7 +23,7 @@ const warning = (uid: string, message: string, second = 1): Json => ({
 
 async function faults(lists: Lists): Promise<readonly string[]> {
   const api = apiOf({ daemonsets: [daemonSet(0)], deployments: [], pods: [], events: [], ...lists });
-  return (await examineWorkloads(api)).filter(({ isGood }) => !isGood).map(({ message }) => message);
+  return (await checkWorkloads(api)).filter(({ isGood }) => !isGood).map(({ message }) => message);
 }
 
 const crashLoop = (terminated: JsonObject): JsonObject => ({
@@ -77,5 +77,5 @@ test.each<readonly [string, Lists]>([
 
 test("says so when the account may not list pods", async () => {
   const api = { ...apiOf({}), get: () => Promise.reject(errorFromStatus(403, undefined)) };
-  expect(await examineWorkloads(api)).toEqual([{ isGood: true, message: expect.stringContaining("not checked") }]);
+  expect(await checkWorkloads(api)).toEqual([{ isGood: true, message: expect.stringContaining("not checked") }]);
 });

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import type { Duplex } from "node:stream";
 import { text } from "node:stream/consumers";
 import { afterAll, afterEach, beforeAll, expect, test } from "@jest/globals";
-import { layCli } from "../../scripts/image/cli.ts";
+import { buildCli } from "../../scripts/image/cli.ts";
 import { type Shown, show } from "../controller/view/shown.ts";
 import { json } from "../lib/kube/fake-server.ts";
 import { WELL } from "./cluster.ts";
@@ -42,7 +42,7 @@ const started: ChildProcess[] = [];
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), "berth-ui-"));
-  await layCli(join(directory, "kubectl-berth"));
+  await buildCli(join(directory, "kubectl-berth"));
   shown = await show(WELL);
   server = createServer((_, response) => {
     const items = Object.keys(pods).map((name, at) => ({

@@ -17,11 +17,11 @@ const RECORD = /^(\S+) from IPPool (\S+)(?: \(renumber (\S+)\))?(?: \(shared\))?
 export function inOrder(all: readonly IPPool[]): readonly IPPool[] {
   const open = all.filter(({ autoAssign, meta }) => autoAssign && meta.deletionTimestamp === undefined);
   const nested = all.filter((pool) => !pool.autoAssign && open.some((outer) => liesInside(pool, outer)));
-  const rank = ({ meta, priority, drawers }: IPPool): readonly (number | string)[] => [
+  const rank = ({ meta, priority, access }: IPPool): readonly (number | string)[] => [
     meta.deletionTimestamp === undefined ? 0 : 1,
     priority ?? Number.POSITIVE_INFINITY,
     nested.some((pool) => pool.meta === meta) ? 0 : 1,
-    drawers.namespaces.length === 0 && drawers.namespaceSelector === undefined && drawers.serviceSelector === undefined
+    access.namespaces.length === 0 && access.namespaceSelector === undefined && access.serviceSelector === undefined
       ? 1
       : 0,
     meta.name,

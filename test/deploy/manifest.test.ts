@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "@jest/globals";
 import { loadAll } from "js-yaml";
-import { chartManifestPath, manifest, manifestPath } from "../../scripts/deploy/manifest.ts";
+import { buildManifest, chartManifestPath, manifestPath } from "../../scripts/deploy/manifest.ts";
 import { imageName, userId } from "../../scripts/image/names.ts";
 
 interface KubeObject {
@@ -49,7 +49,7 @@ function podOf(kind: string, name: string): PodSpec {
 }
 
 test.each([manifestPath, chartManifestPath])("%s is what make manifest writes", (path) => {
-  expect(readFileSync(path, "utf8")).toBe(manifest());
+  expect(readFileSync(path, "utf8")).toBe(buildManifest());
 });
 
 test("it holds these objects, the namespace and the CRDs before what lives in them", () => {

@@ -138,7 +138,7 @@ describe("when the holder goes", () => {
 
   /** By the Lease of its speaker. */
   async function hears(node: string): Promise<boolean | undefined> {
-    return (await berth.speakerLease(node))?.facts.hearing["eth0"];
+    return (await berth.speakerLease(node))?.nodeInfo.hearing["eth0"];
   }
 
   /** Its connections go on: what is under way confirms the neighbours of both ends. */

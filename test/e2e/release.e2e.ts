@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
 import { root } from "../../scripts/image/names.ts";
 import { platformNames } from "../../scripts/image/platform.ts";
-import { readyPlatforms } from "../../scripts/image/tools.ts";
+import { preparePlatforms } from "../../scripts/image/tools.ts";
 import { buildRelease } from "../../scripts/release/build.ts";
 import { useCrossTools } from "../lab/cross-tools.ts";
 import type { Lab } from "../lab/lab.ts";
@@ -61,7 +61,7 @@ describe("a release", () => {
     berth = new Berth(lab);
     image = `${registryHost(lab, "c2")}/berth`;
     await useCrossTools();
-    const platforms = readyPlatforms(platformNames.join(","));
+    const platforms = preparePlatforms(platformNames.join(","));
     if (typeof platforms === "string") throw new Error(platforms);
     await buildRelease({ version: VERSION, image }, platforms, new Date(0), dist);
     digest = /sha256:\w{64}/.exec(readFileSync(join(dist, "berth-registry.yaml"), "utf8"))?.[0] ?? "";

@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { BerthError } from "../../lib/runtime/errors.ts";
-import { appDirectory, root, rootTree } from "../../scripts/image/names.ts";
+import { appDirectory, nativeRootFs, root } from "../../scripts/image/names.ts";
 import { PROXY_PORT } from "../../speaker/candidates/proxy-health.ts";
 import { target, type VipObject } from "../e2e/berth.ts";
 import { manifest } from "../e2e/manifests.ts";
@@ -58,7 +58,7 @@ export class GuestCluster {
   /** Returns when all speakers are ready. Call `stop` even if this fails. */
   async start(): Promise<void> {
     if (process.getuid?.() !== 0) throw new BerthError("os", "the guest tests need root, for network namespaces");
-    if (!existsSync(rootTree)) throw new BerthError("not-found", `${rootTree} is missing: run make image`);
+    if (!existsSync(nativeRootFs)) throw new BerthError("not-found", `${nativeRootFs} is missing: run make image`);
     const say = (line: string) => process.stderr.write(`guest: ${line}\n`);
     await ensurePackages(say);
     const packages = await guestPackages();
@@ -126,8 +126,8 @@ export class GuestCluster {
   }
 
   #berthCommand(program: "controller" | "speaker"): string[] {
-    const script = join(rootTree, appDirectory, `${program}.js`);
-    return [join(rootTree, "usr/local/bin/node"), script, `--kubeconfig=${this.#kubeconfig}`];
+    const script = join(nativeRootFs, appDirectory, `${program}.js`);
+    return [join(nativeRootFs, "usr/local/bin/node"), script, `--kubeconfig=${this.#kubeconfig}`];
   }
 
   async #startControlPlane(): Promise<void> {

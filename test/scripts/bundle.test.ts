@@ -1,6 +1,6 @@
 import { expect, test } from "@jest/globals";
 import { build } from "esbuild";
-import { packagesIn } from "../../scripts/image/app.ts";
+import { packageNamesOfInputs } from "../../scripts/image/app.ts";
 import { bundleOptions } from "../../scripts/image/bundle.ts";
 
 const bundled = (entryPoints: Readonly<Record<string, string>>) =>
@@ -8,11 +8,11 @@ const bundled = (entryPoints: Readonly<Record<string, string>>) =>
 
 test("no program carries a second HTTP client, or a way to log in that it refuses", async () => {
   const { metafile, outputFiles } = await bundled({ controller: "controller/main.ts", speaker: "speaker/main.ts" });
-  expect(packagesIn(Object.keys(metafile?.inputs ?? {}))).toEqual(
+  expect(packageNamesOfInputs(Object.keys(metafile?.inputs ?? {}))).toEqual(
     expect.arrayContaining(["@kubernetes/client-node", "commander", "ip-address", "js-yaml", "pino", "prom-client"]),
   );
   for (const absent of ["undici", "openid-client", "jsonpath-plus", "socks", "hpagent", "@opentelemetry/api"]) {
-    expect(packagesIn(Object.keys(metafile?.inputs ?? {}))).not.toContain(absent);
+    expect(packageNamesOfInputs(Object.keys(metafile?.inputs ?? {}))).not.toContain(absent);
   }
   expect(outputFiles).toHaveLength(2);
   for (const { text } of outputFiles ?? []) {

@@ -1,5 +1,5 @@
 import { expect, test } from "@jest/globals";
-import { dealt } from "../../scripts/testing/groups.ts";
+import { distributeRoundRobin } from "../../scripts/testing/groups.ts";
 
 test.each([
   [
@@ -13,5 +13,5 @@ test.each([
   ],
   ["no group is empty", ["a"], 3, [["a"]]],
 ])("%s", (_name, files, groups, expected) => {
-  expect(dealt(files, groups)).toEqual(expected);
+  expect(distributeRoundRobin(files, groups)).toEqual(expected);
 });

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, jest, test } from "@jest/globals";
-import { packagesIn } from "../../scripts/image/app.ts";
+import { packageNamesOfInputs } from "../../scripts/image/app.ts";
 import { parseLdd } from "../../scripts/image/base.ts";
 import { imageEnvironment, root } from "../../scripts/image/names.ts";
 import { parsePlatforms } from "../../scripts/image/platform.ts";
@@ -45,7 +45,7 @@ test("packagesIn names each package once, the innermost of nested ones", () => {
     "node_modules/@kubernetes/client-node/dist/index.js",
     "node_modules/a/node_modules/b/index.js",
   ];
-  expect(packagesIn(inputs)).toEqual(["@kubernetes/client-node", "b", "pino"]);
+  expect(packageNamesOfInputs(inputs)).toEqual(["@kubernetes/client-node", "b", "pino"]);
 });
 
 test("the Dockerfile gives the environment that the archive gives", () => {
@@ -85,8 +85,8 @@ describe("parsePlatforms", () => {
 
   test("only another processor's parts lie apart from this machine's", () => {
     const [amd64, arm64] = parsePlatforms("amd64,arm64", "arm64") ?? [];
-    expect([amd64?.native, amd64?.system]).toEqual([false, join(root, "build/image/amd64/system")]);
-    expect([arm64?.native, arm64?.system]).toEqual([true, "/"]);
+    expect([amd64?.native, amd64?.sysroot]).toEqual([false, join(root, "build/image/amd64/system")]);
+    expect([arm64?.native, arm64?.sysroot]).toEqual([true, "/"]);
   });
 });
 

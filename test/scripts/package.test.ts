@@ -3,12 +3,12 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "@jest/globals";
-import { layCommand } from "../../scripts/package/lay.ts";
+import { writeLauncher } from "../../scripts/package/lay.ts";
 
 let directory = "";
 beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), "berth-command-"));
-  layCommand(directory, "speaker");
+  writeLauncher(directory, "speaker");
 });
 afterEach(() => rmSync(directory, { recursive: true }));
 

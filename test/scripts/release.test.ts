@@ -2,12 +2,12 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "@jest/globals";
-import { manifest, releasedManifest } from "../../scripts/deploy/manifest.ts";
+import { buildManifest, buildReleaseManifest } from "../../scripts/deploy/manifest.ts";
 import { imageName } from "../../scripts/image/names.ts";
 import { run } from "../../scripts/image/tools.ts";
 import { packChart } from "../../scripts/release/chart.ts";
-import { sbom } from "../../scripts/release/sbom.ts";
-import { parseWanted } from "../../scripts/release/wanted.ts";
+import { buildSbom } from "../../scripts/release/sbom.ts";
+import { parseReleaseOptions } from "../../scripts/release/wanted.ts";
 
 const wanted = { version: "1.2.3", image: "registry.example.com/berth" };
 
@@ -24,13 +24,13 @@ describe("parseWanted", () => {
     ["10.0.0-alpha-2", "localhost/berth"],
     ["1.0.0", "nas:5000/berth"],
   ])("%s of %s", (version, image) => {
-    expect(parseWanted(version, image)).toEqual({ version, image });
+    expect(parseReleaseOptions(version, image)).toEqual({ version, image });
   });
 
   test.each(["", "v1.2.3", "1.2", "01.2.3", "1.2.3+build", "1.2.3-01", "1.2.3\n", "latest"])(
     "VERSION=%j is refused",
     (version) => {
-      expect(parseWanted(version, wanted.image)).toMatch(/^VERSION=.* make release VERSION=1\.2\.3 IMAGE=/s);
+      expect(parseReleaseOptions(version, wanted.image)).toMatch(/^VERSION=.* make release VERSION=1\.2\.3 IMAGE=/s);
     },
   );
 
@@ -45,17 +45,17 @@ describe("parseWanted", () => {
     "a.b/",
     "a.b//c",
   ])("IMAGE=%j is refused", (image) => {
-    expect(parseWanted("1.2.3", image)).toMatch(/^IMAGE=.* make release VERSION=1\.2\.3 IMAGE=/s);
+    expect(parseReleaseOptions("1.2.3", image)).toMatch(/^IMAGE=.* make release VERSION=1\.2\.3 IMAGE=/s);
   });
 });
 
 test("the manifest of a release differs from ours in the image and the head only", () => {
   const image = `${wanted.image}:1.2.3`;
-  const released = releasedManifest("1.2.3", image).split("\n---\n");
+  const released = buildReleaseManifest("1.2.3", image).split("\n---\n");
   const [head, ...objects] = released;
   expect(head).toMatch(/^# Berth 1\.2\.3: .*$/);
   expect(objects.join("\n---\n").replaceAll(image, imageName)).toBe(
-    manifest().split("\n---\n").slice(1).join("\n---\n"),
+    buildManifest().split("\n---\n").slice(1).join("\n---\n"),
   );
   expect(objects.filter((object) => object.includes(`image: ${image}\n`))).toHaveLength(2);
 });
@@ -75,7 +75,7 @@ test("the SBOM names each part once, by its package URL", () => {
     { architecture: "amd64", packages, libraries: "libc6:amd64\t2.36-9+deb12u9\n" },
     { architecture: "arm64", packages, libraries: "libc6\t2.36-9+deb12u9\n" },
   ];
-  const bill = sbom(wanted, made, contents, 'NAME="Debian"\nVERSION_ID="12"\nID=debian\n');
+  const bill = buildSbom(wanted, made, contents, 'NAME="Debian"\nVERSION_ID="12"\nID=debian\n');
   const node = process.versions.node;
   expect(bill).toMatchObject({
     metadata: { timestamp: "1970-01-01T00:00:00.000Z", component: { name: wanted.image, version: "1.2.3" } },

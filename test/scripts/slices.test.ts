@@ -1,9 +1,9 @@
 import { globSync } from "node:fs";
 import { basename } from "node:path";
 import { describe, expect, test } from "@jest/globals";
-import { OTHERS, RELEASES, USUAL } from "../../scripts/testing/lab-stories.ts";
-import { SLICE_SECONDS_MAX, sliceOf, slicesOf } from "../../scripts/testing/slices.ts";
-import { leftOut, root } from "../../scripts/testing/stages.ts";
+import { DEFAULT_TESTS, EXTENDED_TESTS, RELEASE_TESTS } from "../../scripts/testing/lab-stories.ts";
+import { MAX_SLICE_SECONDS, selectSlice, splitIntoSlices } from "../../scripts/testing/slices.ts";
+import { root, unselectedFolders } from "../../scripts/testing/stages.ts";
 import { MASS, rows } from "../bench/matrix/rows.ts";
 import { kubernetesVersions } from "../lab/plan.ts";
 
@@ -26,15 +26,15 @@ describe("slices", () => {
     ["one more than the sum would need", { a: 4, b: 4, c: 4 }, 6, [["a"], ["b"], ["c"]]],
     ["a story that is too long by itself", { a: 20, b: 3 }, 10, [["a"], ["b"]]],
   ])("%s", (_name, stories, secondsMax, slices) => {
-    expect(slicesOf(stories, secondsMax)).toEqual(slices);
+    expect(splitIntoSlices(stories, secondsMax)).toEqual(slices);
   });
 });
 
 test("numbers that follow each other go through all slices", () => {
-  const stories = { a: SLICE_SECONDS_MAX, b: SLICE_SECONDS_MAX, c: SLICE_SECONDS_MAX };
-  const names = [1_000, 1_001, 1_002].flatMap((number) => sliceOf(stories, number).names);
+  const stories = { a: MAX_SLICE_SECONDS, b: MAX_SLICE_SECONDS, c: MAX_SLICE_SECONDS };
+  const names = [1_000, 1_001, 1_002].flatMap((number) => selectSlice(stories, number).names);
   expect(names.sort()).toEqual(["a", "b", "c"]);
-  expect(sliceOf(stories, 1_001).told).toBe("slice 2 of 0 to 2 (c)");
+  expect(selectSlice(stories, 1_001).description).toBe("slice 2 of 0 to 2 (c)");
 });
 
 describe("the stories of the lab", () => {
@@ -48,27 +48,29 @@ describe("the stories of the lab", () => {
       "flannel/matrix/cable",
       ...kubernetesVersions.slice(1).flatMap((version) => [`${version}/crds`, `${version}/first-light`]),
     ];
-    const named = [...Object.keys(USUAL), ...Object.keys(OTHERS), ...RELEASES];
+    const named = [...Object.keys(DEFAULT_TESTS), ...Object.keys(EXTENDED_TESTS), ...RELEASE_TESTS];
     expect(named.filter((name) => !name.startsWith("tests/")).sort()).toEqual(all.sort());
   });
 
   test("the folders among them are there, and left out unless they are chosen", () => {
-    const folders = Object.keys(OTHERS).filter((name) => name.startsWith("tests/"));
+    const folders = Object.keys(EXTENDED_TESTS).filter((name) => name.startsWith("tests/"));
     const empty = folders.filter(
       (name) => globSync(`test/${name.slice(6)}/*.{test,e2e}.ts`, { cwd: root }).length === 0,
     );
     expect([folders.length > 0, empty]).toEqual([true, []]);
-    expect(leftOut(folders)).toEqual([]);
-    expect(leftOut(["first-light"]).map((folder) => `tests/${folder}`)).toEqual(folders);
+    expect(unselectedFolders(folders)).toEqual([]);
+    expect(unselectedFolders(["first-light"]).map((folder) => `tests/${folder}`)).toEqual(folders);
   });
 
   test("those of `make test` take seven minutes", () => {
-    expect(secondsOf(USUAL)).toBeLessThanOrEqual(420);
+    expect(secondsOf(DEFAULT_TESTS)).toBeLessThanOrEqual(420);
   });
 
   test("every other one is in one slice, and no slice takes longer than it may", () => {
-    const slices = slicesOf(OTHERS, SLICE_SECONDS_MAX);
-    expect(slices.flat().sort()).toEqual(Object.keys(OTHERS).sort());
-    expect(Math.max(...slices.map((names) => secondsOf(OTHERS, [...names])))).toBeLessThanOrEqual(SLICE_SECONDS_MAX);
+    const slices = splitIntoSlices(EXTENDED_TESTS, MAX_SLICE_SECONDS);
+    expect(slices.flat().sort()).toEqual(Object.keys(EXTENDED_TESTS).sort());
+    expect(Math.max(...slices.map((names) => secondsOf(EXTENDED_TESTS, [...names])))).toBeLessThanOrEqual(
+      MAX_SLICE_SECONDS,
+    );
   });
 });

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "@jest/globals";
-import { add, nothing, ofJest, single, summaryLine } from "../../scripts/testing/tally.ts";
+import { addTallies, emptyTally, summaryLine, tallyExitCode, tallyJestRun } from "../../scripts/testing/tally.ts";
 
 const file = (status: string, ...tests: string[]) => ({
   name: "a.test.ts",
@@ -31,17 +31,17 @@ describe("the numbers of a jest run", () => {
     ["a report cut off", '{"testResults": [', 1, "0 passed, 1 failed, 0 skipped"],
     ["something else", "null", 0, "0 passed, 1 failed, 0 skipped"],
   ])("%s", (_name, text, exitCode, line) => {
-    expect(summaryLine(ofJest("unit", text, exitCode))).toBe(line);
+    expect(summaryLine(tallyJestRun("unit", text, exitCode))).toBe(line);
   });
 
   test("a failure carries the file, the test and the message", () => {
-    const [text] = ofJest("unit", report(file("failed", "failed")), 1).failures;
+    const [text] = tallyJestRun("unit", report(file("failed", "failed")), 1).failures;
     expect(text).toBe("a.test.ts: failed\nboom");
   });
 });
 
 test("a stage that is one command counts as one test, and tallies add up", () => {
-  const total = [single("types", 0), single("lint", 2), nothing].reduce(add, nothing);
+  const total = [tallyExitCode("types", 0), tallyExitCode("lint", 2), emptyTally].reduce(addTallies, emptyTally);
   expect(summaryLine(total)).toBe("1 passed, 1 failed, 0 skipped");
   expect(total.failures).toEqual(["lint: the process exited with code 2"]);
 });

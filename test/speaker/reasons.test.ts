@@ -1,5 +1,5 @@
 import { describe, expect, test } from "@jest/globals";
-import { announceFailure, type ExclusionReason } from "../../speaker/reasons.ts";
+import { type ExclusionReason, summariseExclusions } from "../../speaker/reasons.ts";
 
 describe("one word for why nobody announces", () => {
   test.each<[readonly ExclusionReason[], string]>([
@@ -17,6 +17,6 @@ describe("one word for why nobody announces", () => {
     [["answered-by-kernel", "node-selector"], "AnsweredByKernel"],
     [["node-unknown"], "NoCandidate"],
   ])("%j: %s", (reasons, word) => {
-    expect(announceFailure(reasons.map((reason) => ({ reason })))).toBe(word);
+    expect(summariseExclusions(reasons.map((reason) => ({ reason })))).toBe(word);
   });
 });

@@ -7,28 +7,28 @@ import { fail, ok, type Result } from "../../../lib/runtime/result.ts";
 const SCHEMA = FAILSAFE_SCHEMA.withTags(nullCoreTag, boolCoreTag, intJsonTag, mergeTag);
 /** How wide a tab may be meant. */
 const TAB_WIDTHS = [2, 4, 8];
-const SECRET = /passw|secret|token|key/i;
+const SECRET_PATTERN = /passw|secret|token|key/i;
 
 export interface Documents {
   readonly values: readonly Json[];
   /** It is no YAML as it stands, but there is one way to read it. */
-  readonly isMended: boolean;
+  readonly isRepaired: boolean;
 }
 
 /** Every document of the text, empty ones as null; what is wrong names the line. */
 export function parseDocuments(text: string): Result<Documents> {
   const json = parseJson(text);
-  if (json !== undefined) return ok({ values: [json], isMended: false });
-  const plain = parseYaml(text);
-  if (plain.ok) return ok({ values: plain.value, isMended: false });
-  const mended = new Map<string, readonly Json[]>();
+  if (json !== undefined) return ok({ values: [json], isRepaired: false });
+  const unmodified = parseYaml(text);
+  if (unmodified.ok) return ok({ values: unmodified.value, isRepaired: false });
+  const repaired = new Map<string, readonly Json[]>();
   for (const width of TAB_WIDTHS) {
-    const read = parseYaml(apart(withBlanks(text, width)));
-    if (read.ok) mended.set(sortedJson(read.value), read.value);
+    const parsed = parseYaml(insertDocumentSeparators(normaliseWhitespace(text, width)));
+    if (parsed.ok) repaired.set(sortedJson(parsed.value), parsed.value);
   }
-  const [only, ...others] = mended.values();
-  if (only === undefined) return plain;
-  if (others.length === 0) return ok({ values: only, isMended: true });
+  const [only, ...others] = repaired.values();
+  if (only === undefined) return unmodified;
+  if (others.length === 0) return ok({ values: only, isRepaired: true });
   return fail("ambiguous indentation: tabs and spaces are mixed. Indent with spaces only");
 }
 
@@ -47,37 +47,38 @@ function parseYaml(text: string): Result<readonly Json[]> {
     return ok(loadAll(text, { schema: SCHEMA }) as Json[]);
   } catch (thrown) {
     if (!(thrown instanceof YAMLException)) throw thrown;
-    return fail(describe(text, thrown));
+    return fail(describeSyntaxError(text, thrown));
   }
 }
 
-function describe(text: string, { reason, mark }: YAMLException): string {
+function describeSyntaxError(text: string, { reason, mark }: YAMLException): string {
   const lines = text.split(/\r\n|\r|\n/);
   const line = lines[mark?.line ?? 0] ?? "";
   if (/\{\{|\{%|^#@/m.test(text)) {
     return "templates are not supported. Import the rendered output (for example from `helm template`), or import from the cluster";
   }
-  const shown = line.trim() === "" || SECRET.test(line) ? "" : ` (${JSON.stringify(line.trim().slice(0, 60))})`;
-  return `invalid YAML or JSON at line ${(mark?.line ?? 0) + 1}${shown}: ${reason}. Fix the line, or import from the cluster`;
+  const excerpt =
+    line.trim() === "" || SECRET_PATTERN.test(line) ? "" : ` (${JSON.stringify(line.trim().slice(0, 60))})`;
+  return `invalid YAML or JSON at line ${(mark?.line ?? 0) + 1}${excerpt}: ${reason}. Fix the line, or import from the cluster`;
 }
 
 /** Blanks where an editor or a web page has put tabs or other characters, and no fence of Markdown around it. */
-function withBlanks(text: string, width: number): string {
+function normaliseWhitespace(text: string, tabWidth: number): string {
   const plain = text.replace(/^```.*$/gm, "").replace(/[\u00A0\u2000-\u200B\u3000]/g, " ");
-  return plain.replace(/^[ \t]+/gm, (blanks) => {
+  return plain.replace(/^[ \t]+/gm, (indentation) => {
     let column = 0;
-    for (const blank of blanks) column += blank === "\t" ? width - (column % width) : 1;
+    for (const character of indentation) column += character === "\t" ? tabWidth - (column % tabWidth) : 1;
     return " ".repeat(column);
   });
 }
 
 /** Objects that follow each other without `---`, as several runs of kubectl leave them in one file. */
-function apart(text: string): string {
+function insertDocumentSeparators(text: string): string {
   let hasObject = false;
   const lines = text.split(/\r\n|\r|\n/).map((line) => {
-    const isNext = hasObject && /^(apiVersion:|\{)/.test(line);
+    const startsNextObject = hasObject && /^(apiVersion:|\{)/.test(line);
     if (/^(---|apiVersion:|\{)/.test(line)) hasObject = !line.startsWith("---");
-    return isNext ? `---\n${line}` : line;
+    return startsNextObject ? `---\n${line}` : line;
   });
   return lines.join("\n");
 }

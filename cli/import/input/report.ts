@@ -1,7 +1,7 @@
 /** What an import tells besides the objects: notes on what is different in Berth, and problems that keep something from being written. */
 
 /** Where something stands in the input. */
-export interface Place {
+export interface InputLocation {
   readonly file: string;
   /** 1 for the first document of the file, empty ones counted. */
   readonly document: number;
@@ -32,28 +32,29 @@ export interface Report {
   readonly problems: Problem[];
 }
 
-const VALUE_MAX = 60;
+const MAX_VALUE_LENGTH = 60;
 
 /** Without `about` it is a whole sentence, else it goes on after that. */
-export function tell(report: Report, about: string, text: string): void {
+export function addNote(report: Report, about: string, text: string): void {
   report.notes.push({ about, text });
 }
 
 /** The reason goes on after the place and the value, and ends in the way out. */
-export function refuse(report: Report, at: Place, value: string, reason: string): void {
-  const shown = value.length > VALUE_MAX ? `${value.slice(0, VALUE_MAX)}…` : value;
-  const place = [at.file, `document ${at.document}`, at.object, at.path].filter((part) => part !== "").join(", ");
-  const text = `${place}${shown === "" ? "" : ` ${JSON.stringify(shown)}`}: ${reason}`;
-  report.problems.push({ file: at.file, document: at.document, field: at.path, value: shown, text });
+export function addProblem(report: Report, at: InputLocation, value: string, reason: string): void {
+  const truncated = value.length > MAX_VALUE_LENGTH ? `${value.slice(0, MAX_VALUE_LENGTH)}…` : value;
+  const location = [at.file, `document ${at.document}`, at.object, at.path].filter((part) => part !== "").join(", ");
+  const text = `${location}${truncated === "" ? "" : ` ${JSON.stringify(truncated)}`}: ${reason}`;
+  report.problems.push({ file: at.file, document: at.document, field: at.path, value: truncated, text });
 }
 
 /** Each once, where it was said first. */
-export function unique<T extends Note | Problem>(all: readonly T[]): readonly T[] {
-  return [...new Map(all.map((one) => [JSON.stringify(one), one])).values()];
+export function deduplicate<T extends Note | Problem>(entries: readonly T[]): readonly T[] {
+  return [...new Map(entries.map((entry) => [JSON.stringify(entry), entry])).values()];
 }
 
 /** The place of a field or item inside another. */
-export function inside(at: Place, step: string | number): Place {
-  const path = typeof step === "number" ? `${at.path}[${step}]` : at.path === "" ? step : `${at.path}.${step}`;
+export function childLocation(at: InputLocation, segment: string | number): InputLocation {
+  const path =
+    typeof segment === "number" ? `${at.path}[${segment}]` : at.path === "" ? segment : `${at.path}.${segment}`;
   return { ...at, path };
 }

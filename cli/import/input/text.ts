@@ -1,9 +1,9 @@
 /** From the bytes of a file to its text, whatever program saved it. */
 
-export interface Decoded {
+export interface DecodedText {
   readonly text: string;
   /** Bytes that are no Unicode say nothing of their code page: this one was taken. */
-  readonly guessed?: "windows-1252";
+  readonly guessedEncoding?: "windows-1252";
 }
 
 const BYTE_ORDER_MARK = /^\uFEFF+/gm;
@@ -11,24 +11,24 @@ const BYTE_ORDER_MARK = /^\uFEFF+/gm;
 const END_OF_FILE = "\u001A";
 
 /** UTF-8, UTF-16 in both byte orders with or without its mark, else Windows-1252, which has all of Latin-1's letters. */
-export function decodeText(content: Uint8Array | string): Decoded {
-  if (typeof content === "string") return { text: clean(content) };
-  const wide = wideEncoding(content);
-  if (wide !== undefined) return { text: clean(new TextDecoder(wide).decode(content)) };
+export function decodeText(content: Uint8Array | string): DecodedText {
+  if (typeof content === "string") return { text: stripMarkers(content) };
+  const utf16 = detectUtf16(content);
+  if (utf16 !== undefined) return { text: stripMarkers(new TextDecoder(utf16).decode(content)) };
   try {
-    return { text: clean(new TextDecoder("utf-8", { fatal: true }).decode(content)) };
+    return { text: stripMarkers(new TextDecoder("utf-8", { fatal: true }).decode(content)) };
   } catch {
-    return { text: clean(new TextDecoder("windows-1252").decode(content)), guessed: "windows-1252" };
+    return { text: stripMarkers(new TextDecoder("windows-1252").decode(content)), guessedEncoding: "windows-1252" };
   }
 }
 
 /** Configuration begins with an ASCII character, so a zero byte beside the first one tells the order. */
-function wideEncoding([first, second]: Uint8Array): "utf-16le" | "utf-16be" | undefined {
+function detectUtf16([first, second]: Uint8Array): "utf-16le" | "utf-16be" | undefined {
   if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return "utf-16le";
   return (first === 0xfe && second === 0xff) || (first === 0 && second !== 0) ? "utf-16be" : undefined;
 }
 
 /** Marks stand also in the middle, where files were joined. */
-function clean(text: string): string {
+function stripMarkers(text: string): string {
   return text.replace(BYTE_ORDER_MARK, "").replaceAll(END_OF_FILE, "");
 }

@@ -1,11 +1,11 @@
 /** Ranges of other load balancers, in the form that an IPPool takes. */
 import { formatIp } from "../../../lib/address/ip.ts";
 import { cidrRange, formatRange, isUsableRange, parseCidr } from "../../../lib/address/range.ts";
-import { parseRanges, type TypedRange } from "../../../lib/address/typed.ts";
+import { type ParsedRange, parseRanges } from "../../../lib/address/typed.ts";
 import type { Json } from "../../../lib/model/decode.ts";
-import { listOf, textOf } from "../input/fields.ts";
-import { inside, type Place, type Report, refuse, tell } from "../input/report.ts";
-import { rangeOfOne } from "./pools.ts";
+import { readList, readString } from "../input/fields.ts";
+import { addNote, addProblem, childLocation, type InputLocation, type Report } from "../input/report.ts";
+import { formatHostCidr } from "./pools.ts";
 
 /** What `10.0.0.200/24` means: all of 10.0.0.0/24, or from 10.0.0.200 to its end. */
 export type HostBits = "whole-network" | "from-here";
@@ -14,13 +14,13 @@ const CIDR = /[0-9a-fA-F:.]+\/\d+/g;
 /** Quotes and invisible characters that come with a text from a web page or a word processor. */
 const TYPOGRAPHY = /[\u00A0\u00AD\u200B-\u200F\u2018-\u201F\u2060\uFEFF]/g;
 
-const FILLED_IN: readonly { readonly mark: RegExp; readonly reason: string }[] = [
+const PLACEHOLDERS: readonly { readonly pattern: RegExp; readonly reason: string }[] = [
   {
-    mark: /^ENC\[/,
+    pattern: /^ENC\[/,
     reason: "the value is encrypted with SOPS. Import the output of `sops -d`, or import from the cluster",
   },
   {
-    mark: /\$\{|\$\(|\{\{|\}\}|<[^>]*>|^\$\w|%\w+%/,
+    pattern: /\$\{|\$\(|\{\{|\}\}|<[^>]*>|^\$\w|%\w+%/,
     reason:
       "the value is an unresolved placeholder. Import the rendered file (`flux build kustomization`, `helm template`, `envsubst`), or import from the cluster",
   },
@@ -30,42 +30,53 @@ const FILLED_IN: readonly { readonly mark: RegExp; readonly reason: string }[] =
 export function readRanges(
   report: Report,
   about: string,
-  at: Place,
+  at: InputLocation,
   raw: Json | undefined,
   hostBits: HostBits = "whole-network",
-): readonly TypedRange[] {
+): readonly ParsedRange[] {
   const isList = Array.isArray(raw);
-  const found = listOf(raw).flatMap((item, index) =>
-    readRange(report, about, isList ? inside(at, index) : at, item, hostBits),
+  const found = readList(raw).flatMap((item, index) =>
+    readRange(report, about, isList ? childLocation(at, index) : at, item, hostBits),
   );
-  if (found.length === 0 && listOf(raw).length === 0) {
-    refuse(report, at, "", "required value. Add addresses, or remove the pool");
+  if (found.length === 0 && readList(raw).length === 0) {
+    addProblem(report, at, "", "required value. Add addresses, or remove the pool");
   }
   return found;
 }
 
-function readRange(report: Report, about: string, at: Place, item: Json, hostBits: HostBits): readonly TypedRange[] {
-  const text = textOf(item)?.replace(TYPOGRAPHY, " ");
+function readRange(
+  report: Report,
+  about: string,
+  at: InputLocation,
+  item: Json,
+  hostBits: HostBits,
+): readonly ParsedRange[] {
+  const text = readString(item)?.replace(TYPOGRAPHY, " ");
   if (text === undefined) {
-    refuse(report, at, "", "must be an address range, such as 10.0.0.200-10.0.0.220");
+    addProblem(report, at, "", "must be an address range, such as 10.0.0.200-10.0.0.220");
     return [];
   }
-  const filledIn = FILLED_IN.find(({ mark }) => mark.test(text));
-  if (filledIn !== undefined) {
-    refuse(report, at, text, filledIn.reason);
+  const placeholder = PLACEHOLDERS.find(({ pattern }) => pattern.test(text));
+  if (placeholder !== undefined) {
+    addProblem(report, at, text, placeholder.reason);
     return [];
   }
-  const read = parseRanges(text.replace(CIDR, (cidr) => withoutHostBits(report, about, cidr, hostBits)));
-  if (!read.ok) {
-    refuse(report, at, text, read.reason);
+  const parsed = parseRanges(text.replace(CIDR, (cidr) => withoutHostBits(report, about, cidr, hostBits)));
+  if (!parsed.ok) {
+    addProblem(report, at, text, parsed.reason);
     return [];
   }
-  for (const { range } of read.value) {
+  for (const { range } of parsed.value) {
     const usable = isUsableRange(range);
     if (!usable.ok)
-      refuse(report, at, text, `${usable.reason}, which cannot be assigned to Services. Remove them from the range`);
+      addProblem(
+        report,
+        at,
+        text,
+        `${usable.reason}, which cannot be assigned to Services. Remove them from the range`,
+      );
   }
-  return read.value;
+  return parsed.value;
 }
 
 /** An IPPool refuses such a CIDR, since it is read in more than one way. */
@@ -76,8 +87,8 @@ function withoutHostBits(report: Report, about: string, text: string, hostBits: 
   const network = cidrRange(cidr.value);
   if (network.first === address.value) return text;
   if (hostBits === "from-here") return formatRange({ ...network, first: address.value });
-  const written = `${formatIp({ family: network.family, value: network.first })}/${prefixLength}`;
-  const hint = `${text} was converted to ${written}, which is how the previous load balancer interpreted it. If ${formatIp(address)} belongs to a router or host, add excluded: [${rangeOfOne(address)}]`;
-  tell(report, about, hint);
-  return written;
+  const normalised = `${formatIp({ family: network.family, value: network.first })}/${prefixLength}`;
+  const hint = `${text} was converted to ${normalised}, which is how the previous load balancer interpreted it. If ${formatIp(address)} belongs to a router or host, add excluded: [${formatHostCidr(address)}]`;
+  addNote(report, about, hint);
+  return normalised;
 }

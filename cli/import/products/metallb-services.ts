@@ -1,61 +1,65 @@
 /** Services of MetalLB: Berth reads their annotations, so only what the two take differently is written. */
 import { formatIp, sameIp } from "../../../lib/address/ip.ts";
 import { parseAddresses } from "../../../lib/address/typed.ts";
-import { type Report, tell } from "../input/report.ts";
-import type { NewPool } from "../pools/pools.ts";
-import type { Annotations, Habits, Mover } from "../services/movers.ts";
-import { askedPool } from "../services/wishes.ts";
+import { addNote, type Report } from "../input/report.ts";
+import type { NamedPool } from "../pools/pools.ts";
+import type { AnnotationPatch, ServiceMigration, ServiceRules } from "../services/movers.ts";
+import { findRequestedPool } from "../services/wishes.ts";
 
-const WORDS = ["address-pool", "loadBalancerIPs", "allow-shared-ip"];
-const NEW = "metallb.io/";
-const OLD = "metallb.universe.tf/";
+const ANNOTATION_NAMES = ["address-pool", "loadBalancerIPs", "allow-shared-ip"];
+const CURRENT_PREFIX = "metallb.io/";
+const LEGACY_PREFIX = "metallb.universe.tf/";
 
-export const metallbHabits: Habits = {
+export const metallbServiceRules: ServiceRules = {
   product: "MetalLB",
-  isTheirs: ({ meta }) => Object.keys(meta.annotations).some((name) => name.startsWith(NEW) || name.startsWith(OLD)),
-  wishesOf: () => ({}),
-  isRead: true,
-  repair,
+  isManaged: ({ meta }) =>
+    Object.keys(meta.annotations).some((name) => name.startsWith(CURRENT_PREFIX) || name.startsWith(LEGACY_PREFIX)),
+  readRequests: () => ({}),
+  hasCompatibleAnnotations: true,
+  fixAnnotations,
   // Berth tells of misspelt ones by itself.
-  annotations: { all: /^$/, quiet: /^$/ },
+  annotations: { all: /^$/, known: /^$/ },
 };
 
-function repair(report: Report, mover: Mover, pools: readonly NewPool[]): Annotations {
-  const { annotations } = mover.service.meta;
+function fixAnnotations(report: Report, migration: ServiceMigration, pools: readonly NamedPool[]): AnnotationPatch {
+  const { annotations } = migration.service.meta;
   const changes: Record<string, string | null> = {};
-  for (const word of WORDS) {
-    const [fresh, old] = [annotations[NEW + word]?.trim() ?? "", annotations[OLD + word]?.trim() ?? ""];
-    if (fresh === "" || old === "" || fresh === old) continue;
-    changes[OLD + word] = null;
-    const text = `The patch removes ${OLD}${word}: ${old}. MetalLB uses ${NEW}${word}: ${fresh}, and Berth rejects conflicting values`;
-    tell(report, mover.about, text);
+  for (const name of ANNOTATION_NAMES) {
+    const [current, legacy] = [
+      annotations[CURRENT_PREFIX + name]?.trim() ?? "",
+      annotations[LEGACY_PREFIX + name]?.trim() ?? "",
+    ];
+    if (current === "" || legacy === "" || current === legacy) continue;
+    changes[LEGACY_PREFIX + name] = null;
+    const text = `The patch removes ${LEGACY_PREFIX}${name}: ${legacy}. MetalLB uses ${CURRENT_PREFIX}${name}: ${current}, and Berth rejects conflicting values`;
+    addNote(report, migration.about, text);
   }
-  for (const prefix of [NEW, OLD]) {
+  for (const prefix of [CURRENT_PREFIX, LEGACY_PREFIX]) {
     const [pool, ips] = [`${prefix}address-pool`, `${prefix}loadBalancerIPs`];
-    if (!(pool in changes)) Object.assign(changes, renamedPool(report, mover, pool, pools));
-    if (!(ips in changes)) Object.assign(changes, withoutLost(mover, ips));
+    if (!(pool in changes)) Object.assign(changes, updatePoolName(report, migration, pool, pools));
+    if (!(ips in changes)) Object.assign(changes, removeLostAddresses(migration, ips));
   }
   return changes;
 }
 
-function renamedPool(
+function updatePoolName(
   report: Report,
-  { service, about }: Mover,
+  { service, about }: ServiceMigration,
   annotation: string,
-  pools: readonly NewPool[],
-): Annotations {
-  const wish = service.meta.annotations[annotation]?.trim() ?? "";
-  const pool = wish === "" ? undefined : askedPool(report, about, wish, pools);
-  if (pool === undefined || pool.newName === wish) return {};
-  const text = `Requests pool "${wish}", which was renamed to "${pool.newName}". Update the Service's manifest too`;
-  tell(report, about, text);
+  pools: readonly NamedPool[],
+): AnnotationPatch {
+  const requestedPool = service.meta.annotations[annotation]?.trim() ?? "";
+  const pool = requestedPool === "" ? undefined : findRequestedPool(report, about, requestedPool, pools);
+  if (pool === undefined || pool.newName === requestedPool) return {};
+  const text = `Requests pool "${requestedPool}", which was renamed to "${pool.newName}". Update the Service's manifest too`;
+  addNote(report, about, text);
   return { [annotation]: pool.newName };
 }
 
 /** Who asks for an address that Berth never gives out would have none at all. */
-function withoutLost({ service, loses }: Mover, annotation: string): Annotations {
-  const read = parseAddresses(service.meta.annotations[annotation] ?? "");
-  if (!read.ok || !read.value.some((ip) => loses.some((lost) => sameIp(lost, ip)))) return {};
-  const left = read.value.filter((ip) => !loses.some((lost) => sameIp(lost, ip)));
-  return { [annotation]: left.length === 0 ? null : left.map(formatIp).join(",") };
+function removeLostAddresses({ service, lostAddresses }: ServiceMigration, annotation: string): AnnotationPatch {
+  const parsed = parseAddresses(service.meta.annotations[annotation] ?? "");
+  if (!parsed.ok || !parsed.value.some((ip) => lostAddresses.some((lost) => sameIp(lost, ip)))) return {};
+  const remaining = parsed.value.filter((ip) => !lostAddresses.some((lost) => sameIp(lost, ip)));
+  return { [annotation]: remaining.length === 0 ? null : remaining.map(formatIp).join(",") };
 }

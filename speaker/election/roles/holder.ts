@@ -2,34 +2,38 @@
 import { mustStayDrained } from "../../candidates/order.ts";
 import type { ExclusionReason } from "../../reasons.ts";
 import { TIMES } from "../../times.ts";
-import { moveByChoice } from "../by-choice.ts";
-import { claim, pass } from "../calls.ts";
-import { type Draft, due, fallSilent } from "../draft.ts";
+import { considerVoluntaryMove } from "../by-choice.ts";
+import { claimAddress, handOverTo } from "../calls.ts";
+import { type ElectionContext, isDueElseWake, stopAnnouncing } from "../draft.ts";
 import { handOverReason } from "../hand-over.ts";
-import { ownCandidate, successor, successors } from "../line.ts";
+import { availableSuccessors, bestSuccessor, ownCandidate } from "../line.ts";
 
-export function beHolder(d: Draft): void {
-  const { s, place } = d;
-  if (s.reading !== undefined || s.record === undefined) return;
-  const { rule } = place.standing;
-  const next = successor(d);
-  if (rule !== undefined) {
-    if (next !== undefined) pass(d, next, handOverReason(rule));
-    else if (mayBeReleased(rule)) fallSilent(d, "not-candidate");
-  } else if (d.view.stopping) {
+export function runHolderRole(context: ElectionContext): void {
+  const { state, placement } = context;
+  if (state.pendingRead !== undefined || state.record === undefined) return;
+  const { exclusion } = placement.eligibility;
+  const next = bestSuccessor(context);
+  if (exclusion !== undefined) {
+    if (next !== undefined) handOverTo(context, next, handOverReason(exclusion));
+    else if (shouldWithdrawWithoutSuccessor(exclusion)) stopAnnouncing(context, "not-candidate");
+  } else if (context.view.handingOverAll) {
     // Without a successor the address is answered until the process ends. All who have seen the mark in the Lease start by themselves.
-    if (next !== undefined && due(d, d.view.markedMs + TIMES.markMs)) pass(d, next, "hand-over-shutdown");
-  } else if (s.topEpoch > s.record.epoch && s.serving !== undefined) {
-    claim(d, s.serving, "taken-back");
-  } else if (!obeyLabel(d) && !obeyWish(d)) moveByChoice(d);
+    if (next !== undefined && isDueElseWake(context, context.view.leavingPublishedMs + TIMES.leavingGraceMs))
+      handOverTo(context, next, "hand-over-shutdown");
+  } else if (state.highestEpoch > state.record.epoch && state.announcing !== undefined) {
+    claimAddress(context, state.announcing, "taken-back");
+  } else if (!handOverIfExcludedOrDrained(context) && !handOverIfRequested(context)) considerVoluntaryMove(context);
 }
 
 /** At once, as long as that node may have it. */
-function obeyWish(d: Draft): boolean {
-  const to = successors(d).find(
-    (one) => one.node === d.s.moveTo && !one.isolated && !mustStayDrained(one, d.place.ordered),
+function handOverIfRequested(context: ElectionContext): boolean {
+  const to = availableSuccessors(context).find(
+    (candidate) =>
+      candidate.node === context.state.moveTo &&
+      !candidate.isolated &&
+      !mustStayDrained(candidate, context.placement.ordered),
   );
-  if (to !== undefined) pass(d, to, "hand-over-asked");
+  if (to !== undefined) handOverTo(context, to, "hand-over-asked");
   return to !== undefined;
 }
 
@@ -37,16 +41,20 @@ function obeyWish(d: Draft): boolean {
  * The exclude label, or the mark of a drain, came while this node answered, often before maintenance: it hands over at once to whoever may answer without it. Where nobody
  * may it stays, and who comes later gets the address by choice.
  */
-function obeyLabel(d: Draft): boolean {
-  const { serving } = d.s;
-  const lastResort = ownCandidate(d)?.lastResort ?? 0;
-  if (serving === undefined || serving.lastResort === lastResort) return false;
-  const next = successor(d);
-  if (lastResort > serving.lastResort && next !== undefined && next.lastResort < lastResort && !next.isolated) {
-    pass(d, next, d.place.standing.isDrained ? "hand-over-drained" : "hand-over-not-candidate");
+function handOverIfExcludedOrDrained(context: ElectionContext): boolean {
+  const { announcing } = context.state;
+  const lastResort = ownCandidate(context)?.lastResort ?? 0;
+  if (announcing === undefined || announcing.lastResort === lastResort) return false;
+  const next = bestSuccessor(context);
+  if (lastResort > announcing.lastResort && next !== undefined && next.lastResort < lastResort && !next.isolated) {
+    handOverTo(
+      context,
+      next,
+      context.placement.eligibility.isDrained ? "hand-over-drained" : "hand-over-not-candidate",
+    );
     return true;
   }
-  d.s.serving = { ...serving, lastResort };
+  context.state.announcing = { ...announcing, lastResort };
   return false;
 }
 
@@ -54,8 +62,11 @@ function obeyLabel(d: Draft): boolean {
  * What somebody decided about the node is obeyed; what only happens to it silences nobody while traffic is carried. Where the
  * kernel answers, a silent speaker takes nothing from anybody, and the record can say that nobody announces the address.
  */
-function mayBeReleased(rule: ExclusionReason): boolean {
+function shouldWithdrawWithoutSuccessor(exclusion: ExclusionReason): boolean {
   return (
-    rule === "node-selector" || rule === "exclude-label" || rule === "out-of-service" || rule === "answered-by-kernel"
+    exclusion === "node-selector" ||
+    exclusion === "exclude-label" ||
+    exclusion === "out-of-service" ||
+    exclusion === "answered-by-kernel"
   );
 }

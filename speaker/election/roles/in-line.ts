@@ -2,114 +2,133 @@
 import { findCondition } from "../../../lib/model/conditions.ts";
 import type { MoveReason } from "../../reasons.ts";
 import { TIMES } from "../../times.ts";
-import { claim, pass, release } from "../calls.ts";
-import { type Draft, due, type On, silenceConfirmed } from "../draft.ts";
-import { takeLeft } from "../hand-over.ts";
-import { firstRankOf, isIsolated, ownCandidate, rankOf, successor } from "../line.ts";
-import { holderLost, isLeftToNeighbours, type LostOnWire, lostOnWire } from "../lost.ts";
+import { claimAddress, handOverTo, releaseAddress } from "../calls.ts";
+import { type ElectionContext, isDueElseWake, isWithdrawalConfirmed, type LocalInterface } from "../draft.ts";
+import { takeOverFromLeavingNode } from "../hand-over.ts";
+import { bestSuccessor, isIsolated, ownCandidate, ownRankForUnheldAddress, ownRankWithout } from "../line.ts";
+import {
+  type DetectedFailure,
+  detectedHolderFailure,
+  holderFailureByLease,
+  shouldDeferToHolderSegment,
+} from "../lost.ts";
 import { startProbe } from "../question.ts";
-import { takeNow } from "../unrecorded.ts";
+import { takeOverNow } from "../unrecorded.ts";
 
-interface Want {
-  readonly why: MoveReason;
+interface ClaimPlan {
+  readonly reason: MoveReason;
   /** Before this time the ones that come first have their chance. */
   readonly notBeforeMs: number;
   /** Somebody may still answer: ask the wire first. */
   readonly probeFirst: boolean;
 }
 
-export function standInLine(d: Draft): void {
-  const { s } = d;
-  const on = ownCandidate(d);
-  const lost = on === undefined ? undefined : lostOnWire(d, on);
-  if (on !== undefined && lost !== undefined) {
-    takeOnWire(d, on, lost);
+export function runStandbyRole(context: ElectionContext): void {
+  const { state } = context;
+  const iface = ownCandidate(context);
+  const failure = iface === undefined ? undefined : detectedHolderFailure(context, iface);
+  if (iface !== undefined && failure !== undefined) {
+    takeOverFromFailedHolder(context, iface, failure);
     return;
   }
-  if (on !== undefined) promptResumedHolder(d, on);
-  if (on !== undefined && takeLeft(d, on)) return;
-  if (s.record?.node === d.view.node && (on === undefined || d.view.stopping)) {
-    giveUpFormer(d);
+  if (iface !== undefined) promptResumedHolder(context, iface);
+  if (iface !== undefined && takeOverFromLeavingNode(context, iface)) return;
+  if (state.record?.node === context.view.node && (iface === undefined || context.view.handingOverAll)) {
+    giveUpPreviousInstanceRecord(context);
     return;
   }
-  const sinceMs = s.task.kind === "wait" ? s.task.sinceMs : d.now;
-  const want = s.reading === undefined && on !== undefined ? wanted(d, sinceMs) : undefined;
-  if (want === undefined) {
-    if (s.task.kind !== "write") s.task = { kind: "none" };
+  const sinceMs = state.task.kind === "wait" ? state.task.sinceMs : context.now;
+  const plan = state.pendingRead === undefined && iface !== undefined ? planClaim(context, sinceMs) : undefined;
+  if (plan === undefined) {
+    if (state.task.kind !== "write") state.task = { kind: "none" };
     return;
   }
-  if (s.task.kind === "probe") return;
-  if (s.task.kind !== "wait" || s.task.why !== want.why) s.task = { kind: "wait", why: want.why, sinceMs: d.now };
-  if (!due(d, want.notBeforeMs)) return;
-  if (want.probeFirst) startProbe(d, want.why);
-  else if (on !== undefined) claim(d, on, want.why);
+  if (state.task.kind === "probe") return;
+  if (state.task.kind !== "wait" || state.task.reason !== plan.reason)
+    state.task = { kind: "wait", reason: plan.reason, sinceMs: context.now };
+  if (!isDueElseWake(context, plan.notBeforeMs)) return;
+  if (plan.probeFirst) startProbe(context, plan.reason);
+  else if (iface !== undefined) claimAddress(context, iface, plan.reason);
 }
 
 /**
  * The recorded holder is alive, but another node announced the address last and has gone quiet. A holder that was paused
  * cannot learn that without the API server, and clients keep the other node's MAC. One probe makes it announce (onAsked).
  */
-function promptResumedHolder(d: Draft, on: On): void {
-  const { s } = d;
-  const { announcer, record } = s;
-  if (d.view.hasApi || announcer === undefined || announcer.holderPrompted === true) return;
-  if (announcer.node === record?.node || announcer.atMs < s.recordSeenMs) return;
-  if (!due(d, announcer.atMs + TIMES.announcedMs)) return;
-  s.announcer = { ...announcer, holderPrompted: true };
+function promptResumedHolder(context: ElectionContext, iface: LocalInterface): void {
+  const { state } = context;
+  const { lastAnnouncer, record } = state;
+  if (context.view.hasApi || lastAnnouncer === undefined || lastAnnouncer.holderPrompted === true) return;
+  if (lastAnnouncer.node === record?.node || lastAnnouncer.atMs < state.recordSeenMs) return;
+  if (!isDueElseWake(context, lastAnnouncer.atMs + TIMES.trustAnnouncementMs)) return;
+  state.lastAnnouncer = { ...lastAnnouncer, holderPrompted: true };
   // The replies do not matter, so no task waits for them.
-  s.serial += 1;
-  d.effects.push({ type: "probe", id: s.serial, address: s.address, interface: on.interface, to: undefined });
+  state.lastRequestId += 1;
+  context.effects.push({
+    type: "probe",
+    id: state.lastRequestId,
+    address: state.address,
+    interface: iface.interface,
+    to: undefined,
+  });
 }
 
 /** Why this node would be the holder, or undefined when the address is in good hands. */
-function wanted(d: Draft, sinceMs: number): Want | undefined {
-  const { record } = d.s;
-  if (!d.view.hasApi || d.view.stopping) return undefined;
+function planClaim(context: ElectionContext, sinceMs: number): ClaimPlan | undefined {
+  const { record } = context.state;
+  if (!context.view.hasApi || context.view.handingOverAll) return undefined;
   // Released means that no node answers: the silence was confirmed before it was written. A foreign host may, as before the first use.
-  if (record === undefined) return firstHolder(d, "first-holder", sinceMs);
-  if (record.node === "") return firstHolder(d, "holder-released", sinceMs);
+  if (record === undefined) return planUnheldClaim(context, "first-holder", sinceMs);
+  if (record.node === "") return planUnheldClaim(context, "holder-released", sinceMs);
   // A former instance of this node: its kernel still forwards and its flows live, so nobody else is as good (F8).
-  if (record.node === d.view.node) return { why: "same-node-restart", notBeforeMs: sinceMs, probeFirst: true };
-  if (isIsolated(d)) return undefined;
-  const why = holderLost(d, record.node);
-  if (why === "holder-lease-expired" && isLeftToNeighbours(d, record)) return undefined;
-  const rank = rankOf(d, record.node);
-  return why && { why, notBeforeMs: sinceMs + rank * TIMES.rankMs, probeFirst: true };
+  if (record.node === context.view.node) return { reason: "same-node-restart", notBeforeMs: sinceMs, probeFirst: true };
+  if (isIsolated(context)) return undefined;
+  const reason = holderFailureByLease(context, record.node);
+  if (reason === "holder-lease-expired" && shouldDeferToHolderSegment(context, record)) return undefined;
+  const rank = ownRankWithout(context, record.node);
+  return reason && { reason, notBeforeMs: sinceMs + rank * TIMES.leaseRankDelayMs, probeFirst: true };
 }
 
-function firstHolder(d: Draft, why: MoveReason, sinceMs: number): Want | undefined {
-  const rank = firstRankOf(d);
+function planUnheldClaim(context: ElectionContext, reason: MoveReason, sinceMs: number): ClaimPlan | undefined {
+  const rank = ownRankForUnheldAddress(context);
   if (rank < 0) return undefined;
   // One candidate asks the foreign host again and again, not every candidate.
-  if (rank > 0 && findCondition(d.s.conditions, "Conflict")?.status === "True") return undefined;
+  if (rank > 0 && findCondition(context.state.conditions, "Conflict")?.status === "True") return undefined;
   // The turns begin when all have settled; within that time the first to start would come before the first in line.
-  const notBeforeMs = Math.max(sinceMs, d.view.actingSinceMs + TIMES.settleMs, isHeardMs(d)) + rank * TIMES.rankMs;
-  return { why, notBeforeMs, probeFirst: true };
+  const notBeforeMs =
+    Math.max(sinceMs, context.view.actingSinceMs + TIMES.startupSettleMs, connectivityKnownAtMs(context)) +
+    rank * TIMES.leaseRankDelayMs;
+  return { reason, notBeforeMs, probeFirst: true };
 }
 
 /** Before the first address ever nobody has listened; where nobody hears anybody then, all take as ever (E3). */
-function isHeardMs(d: Draft): number {
-  const own = ownCandidate(d);
-  if (own === undefined || own.hears !== undefined || d.place.ordered.length < 2) return 0;
-  return (d.view.hearing.get(own.interface)?.sinceMs ?? 0) + TIMES.settleMs;
+function connectivityKnownAtMs(context: ElectionContext): number {
+  const own = ownCandidate(context);
+  if (own === undefined || own.hasConnectivity !== undefined || context.placement.ordered.length < 2) return 0;
+  return (context.view.connectivity.get(own.interface)?.sinceMs ?? 0) + TIMES.startupSettleMs;
 }
 
 /** The record names a former instance of this node, which is no candidate any more: hand on, or say that nobody holds. */
-function giveUpFormer(d: Draft): void {
-  const { s } = d;
-  if (s.task.kind !== "none") s.task = { kind: "none" };
-  if (s.reading !== undefined || !silenceConfirmed(d)) return;
-  const next = successor(d);
-  if (next !== undefined) pass(d, next, d.view.stopping ? "hand-over-shutdown" : "hand-over-not-candidate");
-  else if (!d.view.stopping) release(d, "holder-not-candidate");
+function giveUpPreviousInstanceRecord(context: ElectionContext): void {
+  const { state } = context;
+  if (state.task.kind !== "none") state.task = { kind: "none" };
+  if (state.pendingRead !== undefined || !isWithdrawalConfirmed(context)) return;
+  const next = bestSuccessor(context);
+  if (next !== undefined)
+    handOverTo(context, next, context.view.handingOverAll ? "hand-over-shutdown" : "hand-over-not-candidate");
+  else if (!context.view.handingOverAll) releaseAddress(context, "holder-not-candidate");
 }
 
-export function takeOnWire(d: Draft, on: On, lost: LostOnWire): void {
-  const { s } = d;
-  if (s.task.kind === "write") return;
-  if (s.task.kind === "probe" && lost.probeFirst) return;
-  if (s.task.kind !== "none") s.task = { kind: "none" };
-  if (!due(d, lost.notBeforeMs)) return;
-  if (lost.probeFirst) startProbe(d, lost.why);
-  else takeNow(d, on, lost.why);
+export function takeOverFromFailedHolder(
+  context: ElectionContext,
+  iface: LocalInterface,
+  failure: DetectedFailure,
+): void {
+  const { state } = context;
+  if (state.task.kind === "write") return;
+  if (state.task.kind === "probe" && failure.probeFirst) return;
+  if (state.task.kind !== "none") state.task = { kind: "none" };
+  if (!isDueElseWake(context, failure.notBeforeMs)) return;
+  if (failure.probeFirst) startProbe(context, failure.reason);
+  else takeOverNow(context, iface, failure.reason);
 }

@@ -2,76 +2,80 @@
 import type { Holder } from "../../../lib/model/virtual-ip.ts";
 import type { Candidate } from "../../candidates/order.ts";
 import { TIMES } from "../../times.ts";
-import { claim, continueReading, needRead } from "../calls.ts";
-import { type Draft, due, serve } from "../draft.ts";
-import { decline, isLeftToTaker } from "../hand-over.ts";
-import { ownCandidate, successor } from "../line.ts";
+import { advancePendingRead, claimAddress, requestRead } from "../calls.ts";
+import { announceAsHolder, type ElectionContext, isDueElseWake } from "../draft.ts";
+import { declineAddress, shouldLetNewHolderWrite } from "../hand-over.ts";
+import { bestSuccessor, ownCandidate } from "../line.ts";
 import { startProbe } from "../question.ts";
 
-export function beNamed(d: Draft): void {
-  const { s, place } = d;
-  const { record } = s;
-  if (record === undefined || isLeftToTaker(d)) return;
-  const on = ownCandidate(d);
-  if (on === undefined) {
-    decline(d);
+export function runNamedRole(context: ElectionContext): void {
+  const { state, placement } = context;
+  const { record } = state;
+  if (record === undefined || shouldLetNewHolderWrite(context)) return;
+  const iface = ownCandidate(context);
+  if (iface === undefined) {
+    declineAddress(context);
     return;
   }
-  if (d.view.stopping && successor(d) !== undefined) {
-    decline(d);
+  if (context.view.handingOverAll && bestSuccessor(context) !== undefined) {
+    declineAddress(context);
     return;
   }
-  if (s.reading !== undefined) {
-    if (s.reading.why === "was-silent") comeBack(d);
+  if (state.pendingRead !== undefined) {
+    if (state.pendingRead.reason === "after-withdrawal") resumeWithoutApi(context);
     return;
   }
-  if (s.topEpoch > record.epoch) {
-    startProbe(d, "taken-back");
+  if (state.highestEpoch > record.epoch) {
+    startProbe(context, "taken-back");
     return;
   }
-  const named = place.standing.usable.find((one) => one.interface === record.interface && one.mac === record.mac);
-  if (named === undefined) {
-    claim(d, on, "interface-changed");
+  const recordedInterface = placement.eligibility.usable.find(
+    (usable) => usable.interface === record.interface && usable.mac === record.mac,
+  );
+  if (recordedInterface === undefined) {
+    claimAddress(context, iface, "interface-changed");
     return;
   }
-  if (isBacklog(d)) {
-    needRead(d, "was-silent");
-    continueReading(d);
+  if (mayRecordBeStale(context)) {
+    requestRead(context, "after-withdrawal");
+    advancePendingRead(context);
     return;
   }
-  if (isLeftToNext(d, on, record)) {
-    decline(d);
+  if (shouldDeclineAsIsolated(context, iface, record)) {
+    declineAddress(context);
     return;
   }
-  if (s.resumedMs !== undefined && record.from === "") {
-    startProbe(d, "was-idle");
+  if (state.idleEndedMs !== undefined && record.from === "") {
+    startProbe(context, "after-idle");
     return;
   }
   // Adopting the previous process's record is no move. It is announced anyway: that process may have been silent.
-  if (record.instance !== d.view.instance && s.recordBy === "start") s.toldEpoch = Math.max(s.toldEpoch, record.epoch);
-  serve(d, named);
+  if (record.instance !== context.view.instance && state.recordSource === "start")
+    state.reportedEpoch = Math.max(state.reportedEpoch, record.epoch);
+  announceAsHolder(context, recordedInterface);
 }
 
 /** Named by somebody who did not know yet that this node hears nobody, while the next in line does (E1). What it has answered for it goes on with. */
-function isLeftToNext(d: Draft, on: Candidate, record: Holder): boolean {
-  const isNew = record.instance === d.view.instance && record.epoch > d.s.toldEpoch;
-  return isNew && on.isolated && d.view.hasApi && successor(d)?.isolated === false;
+function shouldDeclineAsIsolated(context: ElectionContext, iface: Candidate, record: Holder): boolean {
+  const isNew = record.instance === context.view.instance && record.epoch > context.state.reportedEpoch;
+  return isNew && iface.isolated && context.view.hasApi && bestSuccessor(context)?.isolated === false;
 }
 
 /** Named by an event that waited while this process was stopped: who knows how long ago that was (S3). */
-function isBacklog(d: Draft): boolean {
-  const { recordBy, recordSeenMs } = d.s;
-  const { stalledMs } = d.view;
-  return recordBy !== "answer" && recordSeenMs >= stalledMs && recordSeenMs <= stalledMs + TIMES.backlogMs;
+function mayRecordBeStale(context: ElectionContext): boolean {
+  const { recordSource, recordSeenMs } = context.state;
+  const { stalledMs } = context.view;
+  return recordSource !== "answer" && recordSeenMs >= stalledMs && recordSeenMs <= stalledMs + TIMES.stallBacklogMs;
 }
 
 /** Silent, and the API cannot be asked, or does not answer in time: after a pause by rank this node probes, and goes on if nobody else answers (rule Y). */
-function comeBack(d: Draft): void {
-  const { s } = d;
-  const reading = s.reading;
-  if (reading === undefined || s.task.kind === "probe") return;
-  if (d.view.hasApi && !reading.failed) return;
-  const rank = d.place.ordered.findIndex((one) => one.node === d.view.node);
-  const jitterMs = (s.serial * 37 + rank * 13) % 50;
-  if (due(d, reading.sinceMs + (rank + 1) * TIMES.comeBackRankMs + jitterMs)) startProbe(d, "come-back");
+function resumeWithoutApi(context: ElectionContext): void {
+  const { state } = context;
+  const pendingRead = state.pendingRead;
+  if (pendingRead === undefined || state.task.kind === "probe") return;
+  if (context.view.hasApi && !pendingRead.failed) return;
+  const rank = context.placement.ordered.findIndex((candidate) => candidate.node === context.view.node);
+  const jitterMs = (state.lastRequestId * 37 + rank * 13) % 50;
+  if (isDueElseWake(context, pendingRead.sinceMs + (rank + 1) * TIMES.resumeRankDelayMs + jitterMs))
+    startProbe(context, "resume-without-api");
 }

@@ -9,7 +9,7 @@ import type { Gateway } from "../../candidates/uplink.ts";
 const UP_AND_GATEWAY = 0x3;
 
 /** By interface: the gateways of the default routes of both families; the first one of each counts, as the kernel lists them. */
-export function gatewaysOf(routes4: string, routes6: string): ReadonlyMap<string, Gateway> {
+export function parseGateways(routes4: string, routes6: string): ReadonlyMap<string, Gateway> {
   const gateways = new Map<string, Gateway>();
   for (const { name, gateway } of defaultRoutes4(routes4)) {
     if (!gateways.has(name)) gateways.set(name, { address4: formatIp(gateway), linkLocal: "" });
@@ -63,18 +63,18 @@ export function withGateways(links: readonly Link[], routes4: string, routes6: s
 
 /** Of the network namespace of this process. A kernel without one of the families has no such file. */
 export function readRoutes4(): string {
-  return textOf("/proc/net/route");
+  return readFileOrEmpty("/proc/net/route");
 }
 
-export function readTrie4(): string {
-  return textOf("/proc/net/fib_trie");
+export function readFibTrie(): string {
+  return readFileOrEmpty("/proc/net/fib_trie");
 }
 
 export function readRoutes6(): string {
-  return textOf("/proc/net/ipv6_route");
+  return readFileOrEmpty("/proc/net/ipv6_route");
 }
 
-function textOf(path: string): string {
+function readFileOrEmpty(path: string): string {
   try {
     return readFileSync(path, "utf8");
   } catch {

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 
-const CONF = "/proc/sys/net/ipv4/conf";
+const IPV4_CONF_DIR = "/proc/sys/net/ipv4/conf";
 
 /**
  * A setting of IPv4 by interface, the larger one of `all` and its own, as the kernel takes these three (Linux, ip-sysctl). What
@@ -11,15 +11,15 @@ export function readKernelSetting(
   interfaces: readonly string[],
   read: (path: string) => string = (path) => readFileSync(path, "utf8"),
 ): ReadonlyMap<string, number> {
-  const settingOf = (name: string): number => {
+  const readValue = (name: string): number => {
     try {
-      return Number(read(`${CONF}/${name}/${setting}`));
+      return Number(read(`${IPV4_CONF_DIR}/${name}/${setting}`));
     } catch {
       // The interface went away between the kernel's message and this.
       return Number.NaN;
     }
   };
-  const all = settingOf("all");
-  const values = interfaces.map((name): [string, number] => [name, Math.max(all, settingOf(name))]);
+  const all = readValue("all");
+  const values = interfaces.map((name): [string, number] => [name, Math.max(all, readValue(name))]);
   return new Map(values.filter(([, value]) => !Number.isNaN(value)));
 }

@@ -4,12 +4,12 @@ import { probeHealth } from "../../../lib/runtime/health-probe.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import { type Scheduler, systemScheduler } from "../../../lib/runtime/scheduler.ts";
 import {
-  afterReady,
+  assumeProxyReady,
   initialProxyHealth,
   PROXY_POLL_MS,
   PROXY_PORT,
   PROXY_TIMEOUT_MS,
-  type ProxyAnswer,
+  type ProxyCheckResult,
   type ProxyHealth,
   stepProxyHealth,
 } from "../../candidates/proxy-health.ts";
@@ -22,7 +22,7 @@ export interface ProxyMonitorOptions {
   /** Once at the start, and on each change. */
   readonly onReady: (ready: boolean) => void;
   readonly scheduler?: Scheduler;
-  readonly ask?: (host: string) => Promise<ProxyAnswer>;
+  readonly checkHealth?: (host: string) => Promise<ProxyCheckResult>;
 }
 
 const LOOPBACKS: readonly string[] = ["127.0.0.1", "::1"];
@@ -31,35 +31,35 @@ const ADDRESSES_MAX = 8;
 
 export interface ProxyMonitor {
   /** What the speaker before this one said of the node a moment ago. */
-  wasReady(): void;
+  assumeReady(): void;
   stop(): void;
 }
 
 /** Asks at once, and 5 s after each round again. */
 export function startProxyMonitor(options: ProxyMonitorOptions): ProxyMonitor {
   const { clock, log, onReady, scheduler = systemScheduler } = options;
-  const ask = options.ask ?? ((host) => probeHealth(host, PROXY_PORT, "/healthz", PROXY_TIMEOUT_MS));
+  const checkHealth = options.checkHealth ?? ((host) => probeHealth(host, PROXY_PORT, "/healthz", PROXY_TIMEOUT_MS));
   let health: ProxyHealth = initialProxyHealth(clock.monotonicMs());
   let stopped = false;
   let cancel = (): void => {};
-  const become = (next: ProxyHealth): void => {
-    const isNews = next.ready !== health.ready;
+  const setHealth = (next: ProxyHealth): void => {
+    const hasChanged = next.ready !== health.ready;
     health = next;
-    if (!isNews) return;
+    if (!hasChanged) return;
     log.info({ ready: health.ready, present: health.present }, "kube-proxy health changed");
     onReady(health.ready);
   };
-  const round = async (): Promise<void> => {
+  const poll = async (): Promise<void> => {
     const hosts = [...LOOPBACKS, ...options.addresses().slice(0, ADDRESSES_MAX)];
-    const answers = await Promise.all(hosts.map(ask));
+    const results = await Promise.all(hosts.map(checkHealth));
     if (stopped) return;
-    become(stepProxyHealth(health, answers, clock.monotonicMs()));
-    cancel = scheduler.after(PROXY_POLL_MS, () => void round());
+    setHealth(stepProxyHealth(health, results, clock.monotonicMs()));
+    cancel = scheduler.after(PROXY_POLL_MS, () => void poll());
   };
   onReady(health.ready);
-  void round();
+  void poll();
   return {
-    wasReady: () => become(afterReady(health)),
+    assumeReady: () => setHealth(assumeProxyReady(health)),
     stop: () => {
       stopped = true;
       cancel();

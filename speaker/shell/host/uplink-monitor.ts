@@ -4,8 +4,8 @@ import type { Logger } from "../../../lib/runtime/log.ts";
 import type { Result } from "../../../lib/runtime/result.ts";
 import { type Scheduler, systemScheduler } from "../../../lib/runtime/scheduler.ts";
 import {
-  formerUplinks,
-  freshUplink,
+  inheritedLostUplinks,
+  initialUplink,
   lostWithoutTarget,
   stepUplink,
   UPLINK_PERIOD_MS,
@@ -14,7 +14,7 @@ import {
   type UplinkTarget,
 } from "../../candidates/uplink.ts";
 import { type PingFailure, type Pong, ping } from "../../sockets/ping.ts";
-import { uplinkLost, uplinksKnown } from "../metrics.ts";
+import { uplinkLostInterfaces, uplinksKnown } from "../metrics.ts";
 
 export interface UplinkMonitorOptions {
   readonly log: Logger;
@@ -23,51 +23,51 @@ export interface UplinkMonitorOptions {
   /** Those that the node has, asked for or not. */
   readonly interfaces: () => readonly string[];
   /** What the Lease of this node says was lost when this process began. */
-  readonly former: readonly string[];
+  readonly initiallyLost: readonly string[];
   /** Names of interfaces, sorted; on each change, and at once if there are former ones. */
   readonly onLost: (interfaces: readonly string[]) => void;
   readonly scheduler?: Scheduler;
-  readonly ask?: (target: Ip, timeoutMs: number, name: string) => Promise<Result<Pong, PingFailure>>;
+  readonly sendPing?: (target: Ip, timeoutMs: number, name: string) => Promise<Result<Pong, PingFailure>>;
 }
 
 /** Asks at once, and a second after each round again; the returned function stops. */
 export function startUplinkMonitor(options: UplinkMonitorOptions): () => void {
-  const { log, scheduler = systemScheduler, ask = ping } = options;
-  let uplinks = formerUplinks(options.former);
-  let told = "";
+  const { log, scheduler = systemScheduler, sendPing = ping } = options;
+  let uplinks = inheritedLostUplinks(options.initiallyLost);
+  let lastReported = "";
   let stopped = false;
   let cancel = (): void => {};
-  const askOne = async (target: UplinkTarget): Promise<readonly [string, Uplink]> => {
+  const checkTarget = async (target: UplinkTarget): Promise<readonly [string, Uplink]> => {
     const { interface: name, gateway } = target;
     const ip = parseIp(gateway);
-    const pong = ip.ok ? await ask(ip.value, UPLINK_TIMEOUT_MS, name) : undefined;
+    const pong = ip.ok ? await sendPing(ip.value, UPLINK_TIMEOUT_MS, name) : undefined;
     const before = uplinks.get(name);
     // Without the right to ask nothing is known, and nobody is blamed for it.
-    if (pong === undefined || (!pong.ok && pong.reason === "not-permitted")) return [name, freshUplink(gateway)];
+    if (pong === undefined || (!pong.ok && pong.reason === "not-permitted")) return [name, initialUplink(gateway)];
     return [name, stepUplink(before, gateway, pong.ok)];
   };
-  const tell = (): void => {
-    uplinksKnown.set({}, [...uplinks.values()].filter((one) => one.isKnown).length);
-    const lost = [...uplinks].filter(([, one]) => one.isLost).map(([name]) => name);
+  const report = (): void => {
+    uplinksKnown.set({}, [...uplinks.values()].filter((uplink) => uplink.hasReplied).length);
+    const lost = [...uplinks].filter(([, uplink]) => uplink.isLost).map(([name]) => name);
     lost.sort();
-    if (lost.join() === told) return;
-    told = lost.join();
-    uplinkLost.set({}, lost.length);
+    if (lost.join() === lastReported) return;
+    lastReported = lost.join();
+    uplinkLostInterfaces.set({}, lost.length);
     const gateways = lost.map((name) => `${name}: ${uplinks.get(name)?.gateway || "lost before this speaker started"}`);
     if (lost.length > 0) log.warn({ gateways }, "Gateway stopped replying, preferring other nodes as holders");
     else log.info({}, "All gateways are replying again");
     options.onLost(lost);
   };
-  const round = async (): Promise<void> => {
+  const poll = async (): Promise<void> => {
     const targets = options.targets();
-    const asked = await Promise.all(targets.map(askOne));
+    const checked = await Promise.all(targets.map(checkTarget));
     if (stopped) return;
-    uplinks = new Map([...lostWithoutTarget(uplinks, targets, options.interfaces()), ...asked]);
-    tell();
-    cancel = scheduler.after(UPLINK_PERIOD_MS, () => void round());
+    uplinks = new Map([...lostWithoutTarget(uplinks, targets, options.interfaces()), ...checked]);
+    report();
+    cancel = scheduler.after(UPLINK_PERIOD_MS, () => void poll());
   };
-  tell();
-  void round();
+  report();
+  void poll();
   return () => {
     stopped = true;
     cancel();

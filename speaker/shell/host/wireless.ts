@@ -5,15 +5,15 @@
 import { existsSync } from "node:fs";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import { isWireless } from "../../sockets/wireless.ts";
-import { wireless } from "../metrics.ts";
+import { wirelessInterfaces } from "../metrics.ts";
 
 export class WirelessWarning {
   readonly #log: Logger;
   readonly #exists: (path: string) => boolean;
   /** Each is named once. BOUNDED: forgotten with its interface. */
-  #named: ReadonlySet<string> = new Set();
+  #warned: ReadonlySet<string> = new Set();
 
-  #seen: readonly string[] = [];
+  #lastInterfaces: readonly string[] = [];
 
   constructor(log: Logger, exists?: (path: string) => boolean) {
     this.#log = log;
@@ -21,18 +21,18 @@ export class WirelessWarning {
   }
 
   /** The interfaces on which this node answers for addresses, or would. */
-  look(interfaces: readonly string[]): void {
-    if (interfaces === this.#seen) return;
-    this.#seen = interfaces;
+  update(interfaces: readonly string[]): void {
+    if (interfaces === this.#lastInterfaces) return;
+    this.#lastInterfaces = interfaces;
     const found = interfaces.filter((name) => isWireless(name, this.#exists));
     for (const name of found) {
-      if (this.#named.has(name)) continue;
+      if (this.#warned.has(name)) continue;
       this.#log.warn(
         { interface: name },
         "Using wireless interfaces: access points may drop or reply to ARP and NDP for addresses that move between nodes. If possible, list other interfaces in the pool's spec.l2.interfaces",
       );
     }
-    this.#named = new Set(found);
-    wireless.set({}, found.length);
+    this.#warned = new Set(found);
+    wirelessInterfaces.set({}, found.length);
   }
 }

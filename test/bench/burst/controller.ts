@@ -1,7 +1,7 @@
 /** The controller as it is shipped: the built image's program and Node, the manifest's flags, user and rights. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { join } from "node:path";
-import { imageEnvironment, rootTree, userId } from "../../../scripts/image/names.ts";
+import { imageEnvironment, nativeRootFs, userId } from "../../../scripts/image/names.ts";
 import { waitFor } from "../../lab/run.ts";
 import { type ApiServer, mortal } from "./api-server.ts";
 import { sumOfMetric } from "./plan.ts";
@@ -10,7 +10,9 @@ const METRICS = "http://127.0.0.1:7472/metrics";
 
 /** The image's Node with the manifest's flags, and the rest of the command: the program. */
 export async function shippedNode(server: ApiServer): Promise<{ node: readonly string[]; program: string }> {
-  const parts = (await server.controllerCommand()).map((part) => (part.startsWith("/") ? join(rootTree, part) : part));
+  const parts = (await server.controllerCommand()).map((part) =>
+    part.startsWith("/") ? join(nativeRootFs, part) : part,
+  );
   return { node: parts.slice(0, -1), program: parts.at(-1) ?? "" };
 }
 

@@ -9,7 +9,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { appDirectory, imageEnvironment, rootTree } from "../../../scripts/image/names.ts";
+import { appDirectory, imageEnvironment, nativeRootFs } from "../../../scripts/image/names.ts";
 import { inNamespace, must, run, waitFor } from "../../lab/run.ts";
 import { type ClusterOptions, INTERFACE, NAMESPACE, NODE, type Place } from "./cluster.ts";
 
@@ -190,13 +190,13 @@ function speakerCommand(kubeconfig: string): string[] {
     ...onProcessor(SPEAKER_CPU),
     ...["setpriv", "--bounding-set=-all,+net_raw", "--inh-caps=-all,+net_raw", "--no-new-privs"],
     ...[
-      join(rootTree, "usr/local/bin/node"),
+      join(nativeRootFs, "usr/local/bin/node"),
       "--optimize-for-size",
       "--compact-on-every-full-gc",
       "--max-semi-space-size=1",
       "--max-old-space-size=192",
     ],
-    ...["--import", inside, join(rootTree, appDirectory, "speaker.js"), ...flags],
+    ...["--import", inside, join(nativeRootFs, appDirectory, "speaker.js"), ...flags],
   ];
 }
 

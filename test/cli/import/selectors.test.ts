@@ -1,6 +1,6 @@
 /** One selector for several of which one is enough: it takes exactly what they take, or there are several. */
 import { expect, test } from "@jest/globals";
-import { eitherOf } from "../../../cli/import/pools/selectors.ts";
+import { mergeSelectors } from "../../../cli/import/pools/selectors.ts";
 import type { Labels } from "../../../lib/model/meta.ts";
 import { type LabelSelector, matchesSelector } from "../../../lib/model/selector.ts";
 
@@ -37,7 +37,7 @@ test("what is merged takes the same labels as before, for every three of these s
   for (const first of all) {
     for (const second of all) {
       for (const third of all) {
-        const merged = eitherOf([first, second, third]);
+        const merged = mergeSelectors([first, second, third]);
         expect({ first, second, third, takes: takes(merged) }).toEqual({
           first,
           second,
@@ -63,5 +63,5 @@ test.each([
     merged: [by({ a: "x" }), by({ b: "x" })],
   },
 ])("$name", ({ given, merged }) => {
-  expect(eitherOf(given)).toEqual(merged);
+  expect(mergeSelectors(given)).toEqual(merged);
 });

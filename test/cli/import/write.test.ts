@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { expect, test } from "@jest/globals";
-import { patchCommand, writeYaml } from "../../../cli/import/write.ts";
+import { formatImportYaml, patchCommand } from "../../../cli/import/write.ts";
 import { imported } from "./imported.ts";
 
 test("a text of users cannot leave its comment", () => {
@@ -47,7 +47,7 @@ test("notes of a pool stand above it, the others at the top, and commands at the
     { about: "", text: "look" },
     { about: "Service x/s", text: "is there" },
   ];
-  expect(writeYaml("MetalLB", [pool], [patch], notes, [])).toBe(`# Berth IPPools imported from MetalLB.
+  expect(formatImportYaml("MetalLB", [pool], [patch], notes, [])).toBe(`# Berth IPPools imported from MetalLB.
 # - look
 # - Service x/s: is there
 ---

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "@jest/globals";
-import { ASSUMED_MS, createAssumeCache } from "../../../controller/books/assume-cache.ts";
+import { ASSUMPTION_TTL_MS, createAssumeCache } from "../../../controller/books/assume-cache.ts";
 
 describe("own writes", () => {
   interface Thing {
@@ -48,28 +48,28 @@ describe("own writes", () => {
     const cache = new Map([["a", thing("1")]]);
     const believed = createAssumeCache<Thing>((key) => cache.get(key));
     believed.assume("a", thing("5"), 0);
-    expect(believed.confirmed("a")).toBe(false);
+    expect(believed.isConfirmed("a")).toBe(false);
     cache.set("a", thing("6"));
-    expect(believed.confirmed("a")).toBe(false);
+    expect(believed.isConfirmed("a")).toBe(false);
     cache.set("a", thing("5"));
-    expect(believed.confirmed("a")).toBe(true);
+    expect(believed.isConfirmed("a")).toBe(true);
     believed.assume("gone", undefined, 0);
-    expect(believed.confirmed("gone")).toBe(false);
+    expect(believed.isConfirmed("gone")).toBe(false);
   });
 
   test("that the watch has shown before the answer came are not kept", () => {
     const cache = new Map([["a", thing("5")]]);
     const believed = createAssumeCache<Thing>((key) => cache.get(key));
     believed.assume("a", thing("5"), 0);
-    expect(believed.expire(ASSUMED_MS)).toEqual([]);
+    expect(believed.expire(ASSUMPTION_TTL_MS)).toEqual([]);
     expect(believed.get("a")).toEqual(thing("5"));
   });
 
   test("end by age when the watch never shows them", () => {
     const believed = createAssumeCache<Thing>(() => undefined);
     believed.assume("ghost", thing("5"), 0);
-    expect(believed.expire(ASSUMED_MS - 1)).toEqual([]);
-    expect(believed.expire(ASSUMED_MS)).toEqual(["ghost"]);
+    expect(believed.expire(ASSUMPTION_TTL_MS - 1)).toEqual([]);
+    expect(believed.expire(ASSUMPTION_TTL_MS)).toEqual(["ghost"]);
     expect(believed.get("ghost")).toBeUndefined();
   });
 });

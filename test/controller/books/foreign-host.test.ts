@@ -4,6 +4,6 @@ import { expect, test } from "@jest/globals";
 test("the speakers' message of a conflict begins with the MAC, as the controller reads it", () => {
   const source = readFileSync(new URL("../../../speaker/election/conditions.ts", import.meta.url), "utf8");
   expect(source).toMatch(
-    /const message = `\$\{s\.foreign\.mac\}, [^`]*`;\s*return \{ type: "Conflict", status: "True"/,
+    /const message = `\$\{state\.foreignHost\.mac\}, [^`]*`;\s*return \{ type: "Conflict", status: "True"/,
   );
 });

@@ -1,5 +1,10 @@
 import { describe, expect, test } from "@jest/globals";
-import { assignedMessage, claimedIps, publishedAddresses, publishedIps } from "../../../controller/books/published.ts";
+import {
+  claimedIps,
+  formatAssignedMessage,
+  publishedAddresses,
+  publishedIps,
+} from "../../../controller/books/published.ts";
 import { formatIp } from "../../../lib/address/ip.ts";
 import { ip } from "../../lib/address/text.ts";
 import { assigned, serviceOf } from "../objects.ts";
@@ -7,10 +12,10 @@ import { assigned, serviceOf } from "../objects.ts";
 describe("what was published", () => {
   test("the condition's message reads back, problems and all", () => {
     const given = [
-      { ip: ip("10.0.0.1"), pool: "first", renumber: "today, (at) noon; 100 %", isContested: true },
-      { ip: ip("fd99::1"), pool: "second", renumber: "", isContested: false },
+      { ip: ip("10.0.0.1"), pool: "first", renumber: "today, (at) noon; 100 %", hasSharingConflict: true },
+      { ip: ip("fd99::1"), pool: "second", renumber: "", hasSharingConflict: false },
     ];
-    const message = assignedMessage(given, [
+    const message = formatAssignedMessage(given, [
       "10.0.0.9 is in use by default/other",
       'IPPool "b" not found. Create it, or fix the berth.dev/pool annotation',
     ]);
@@ -22,11 +27,11 @@ describe("what was published", () => {
   test.each(["%zz", "a".repeat(64)])("a note that Berth has not written is none: %s", (note) => {
     const message = `10.0.0.1 from IPPool first (renumber ${note})`;
     const service = serviceOf("web", { conditions: [assigned(message)] });
-    expect(publishedAddresses(service)).toMatchObject([{ pool: "first", renumber: "", isContested: false }]);
+    expect(publishedAddresses(service)).toMatchObject([{ pool: "first", renumber: "", hasSharingConflict: false }]);
   });
 
   test("a Service without addresses has published none, whatever its message names", () => {
-    const message = assignedMessage([], ["10.0.0.9 from IPPool first is what somebody wanted"]);
+    const message = formatAssignedMessage([], ["10.0.0.9 from IPPool first is what somebody wanted"]);
     expect(publishedIps(serviceOf("web", { conditions: [assigned(message, "AddressInUse", "False")] }))).toEqual([]);
   });
 });

@@ -1,29 +1,29 @@
 /** What makes a choice among thousands of pools cheap says the same as what is simple. */
 import { describe, expect, test } from "@jest/globals";
-import { bitSet, common, flipped } from "../../../controller/books/bit-set.ts";
-import { entryAt, persistentList, withEntry } from "../../../controller/books/persistent-list.ts";
+import { createBitSet, intersection, withBitFlipped } from "../../../controller/books/bit-set.ts";
+import { createPersistentList, entryAt, withEntry } from "../../../controller/books/persistent-list.ts";
 import { seededRandom } from "../../../lib/runtime/random.ts";
 
 describe("a set of bits", () => {
   test("has in common with another one what both have, in ascending order", () => {
-    const one = bitSet([0, 31, 32, 63, 64, 95], 96);
-    const other = bitSet([0, 1, 31, 63, 64, 94], 96);
-    expect([...common(one, other)]).toEqual([0, 31, 63, 64]);
-    expect([...common(bitSet([], 0), bitSet([], 0))]).toEqual([]);
+    const one = createBitSet([0, 31, 32, 63, 64, 95], 96);
+    const other = createBitSet([0, 1, 31, 63, 64, 94], 96);
+    expect([...intersection(one, other)]).toEqual([0, 31, 63, 64]);
+    expect([...intersection(createBitSet([], 0), createBitSet([], 0))]).toEqual([]);
   });
 
   test("that is flipped is another one", () => {
-    const before = bitSet([31], 40);
-    const after = flipped(flipped(before, 31), 33);
-    expect([...common(before, before)]).toEqual([31]);
-    expect([...common(after, after)]).toEqual([33]);
+    const before = createBitSet([31], 40);
+    const after = withBitFlipped(withBitFlipped(before, 31), 33);
+    expect([...intersection(before, before)]).toEqual([31]);
+    expect([...intersection(after, after)]).toEqual([33]);
   });
 });
 
 describe("a list of which one entry changes", () => {
   test.each([0, 1, 31, 32, 33, 1_024, 1_025, 40_000])("%d entries", (length) => {
     const plain = Array.from({ length }, (_, at) => at);
-    const list = persistentList(plain);
+    const list = createPersistentList(plain);
     const random = seededRandom(length);
     let changed = list;
     for (let round = 0; round < Math.min(length, 100); round++) {

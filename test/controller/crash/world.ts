@@ -14,7 +14,7 @@ import { parseIPPool } from "../../../lib/model/ip-pool.ts";
 import { parseNamespace } from "../../../lib/model/namespace.ts";
 import { parseNodeAddresses } from "../../../lib/model/node.ts";
 import { parseServiceCidr } from "../../../lib/model/service-cidr.ts";
-import { parseNetworksText } from "../../../lib/model/speaker-lease.ts";
+import { parseRawNodeNetworks } from "../../../lib/model/speaker-lease.ts";
 import { parseVirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { BerthError } from "../../../lib/runtime/errors.ts";
 import { type Logger, silentLogger } from "../../../lib/runtime/log.ts";
@@ -39,7 +39,7 @@ const parsers: Readonly<Record<string, (raw: Json) => unknown>> = {
   ippools: parseIPPool,
   namespaces: parseNamespace,
   nodes: parseNodeAddresses,
-  leases: parseNetworksText,
+  leases: parseRawNodeNetworks,
   servicecidrs: parseServiceCidr,
 };
 
@@ -99,7 +99,7 @@ export class Process {
 
   /** What it would say in its own Lease. */
   leaseNotes(probeFreeAddresses = true): Readonly<Record<string, string>> {
-    return this.#controller.leaseNotes(probeFreeAddresses) ?? {};
+    return this.#controller.leaseAnnotations(probeFreeAddresses) ?? {};
   }
 
   /** What its cache has, which may be late. */
@@ -138,7 +138,7 @@ export class Process {
 
   /** A worker takes a key; it goes on by itself until its first call. */
   work(): void {
-    const taken = this.dead ? undefined : this.#queue.take(this.#now());
+    const taken = this.dead ? undefined : this.#queue.dequeue(this.#now());
     if (taken === undefined) return;
     const { key } = taken;
     this.#controller.reconcile(key).then(
@@ -182,7 +182,7 @@ export class Process {
 
   /** The API server went back to an older state, and the process has learned it. */
   rolledBack(): void {
-    if (!this.dead) this.#controller.rolledBack();
+    if (!this.dead) this.#controller.onEtcdRestored();
   }
 
   /** All watches broke: what they had yet to bring never comes, a list does. It may be an older one, so every object counts as new. */

@@ -1,6 +1,6 @@
 /** The shell of the leader election against a scripted API: what it sends, and what it tells. */
 import { beforeEach, describe, expect, test } from "@jest/globals";
-import { createLeader, type LeaderNews, type LeaderOptions } from "../../../controller/leader/leader-loop.ts";
+import { createLeader, type LeaderEvent, type LeaderOptions } from "../../../controller/leader/leader-loop.ts";
 import { KubeError } from "../../../lib/kube/errors.ts";
 import type { Json } from "../../../lib/model/decode.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
@@ -24,13 +24,13 @@ const lease = (name: string, resourceVersion: string, holderIdentity: string): J
 
 describe("the leader's shell", () => {
   function setUp(more: Pick<LeaderOptions, "annotations"> = {}) {
-    const news: LeaderNews["type"][] = [];
+    const news: LeaderEvent["type"][] = [];
     const leader = createLeader({
       api,
       namespace: "berth-system",
       name: "berth-controller",
       identity: "pod/1",
-      onNews: (one) => news.push(one.type),
+      onEvent: (one) => news.push(one.type),
       clock: time,
       random: seededRandom(1),
       log: silentLogger,
@@ -66,7 +66,11 @@ describe("the leader's shell", () => {
       body: { metadata: { name: "berth-controller" }, spec: { holderIdentity: "pod/1", leaseDurationSeconds: 8 } },
     });
     await api.last.answer(lease("berth-controller", "5", "pod/1"));
-    expect([leader.isLeading(), leader.holder, news]).toEqual([true, "pod/1", ["pulse", "pulse", "leading"]]);
+    expect([leader.isLeading(), leader.holder, news]).toEqual([
+      true,
+      "pod/1",
+      ["api-responded", "api-responded", "leading"],
+    ]);
     await time.advance(2_500);
     expect(api.last).toMatchObject({ verb: "patch", type: "json", path: `${LEASES}/berth-controller` });
     await api.last.answer(lease("berth-controller", "6", "pod/1"));
@@ -103,7 +107,7 @@ describe("the leader's shell", () => {
       namespace: "berth-system",
       name: "berth-controller",
       identity: "pod/2",
-      onNews: () => {},
+      onEvent: () => {},
       clock: time,
       random: seededRandom(1),
       log: silentLogger,

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "@jest/globals";
 import {
   DEFAULT_TIMING,
-  initialLeader,
+  initialLeaderState,
   isLeading,
   type LeaderEffect,
   type LeaderInput,
@@ -31,7 +31,7 @@ function line(effect: LeaderEffect): string {
 }
 
 function run(inputs: readonly At[]) {
-  let state: LeaderState = initialLeader("me/1", 7);
+  let state: LeaderState = initialLeaderState("me/1", 7);
   let effects: readonly LeaderEffect[] = [];
   let wakeAt: number | undefined;
   for (const [now, input] of inputs) ({ state, effects, wakeAt } = stepLeader(state, input, now));
@@ -44,14 +44,24 @@ const follower: readonly At[] = [start, [10, answered(1, lease("5", "you/1"))]];
 
 const rows: readonly [name: string, before: readonly At[], last: At, effects: readonly string[]][] = [
   ["it looks first", [], start, ["read"]],
-  ["no Lease at the first look: made at once", [start], [10, answered(1)], ["pulse", "create"]],
-  ["made: leads", [start, [10, answered(1)]], [20, answered(2, lease("5", "me/1"))], ["pulse", "leading"]],
-  ["another made it first: looks again", [start, [10, answered(1)]], [20, refused(2)], ["pulse"]],
+  ["no Lease at the first look: made at once", [start], [10, answered(1)], ["api-responded", "create"]],
+  ["made: leads", [start, [10, answered(1)]], [20, answered(2, lease("5", "me/1"))], ["api-responded", "leading"]],
+  ["another made it first: looks again", [start, [10, answered(1)]], [20, refused(2)], ["api-responded"]],
   ["and then follows", [start, [10, answered(1)], [20, refused(2)]], [2_500, tick], ["read"]],
-  ["held by another: waits", [start], [10, answered(1, lease("5", "you/1"))], ["pulse"]],
-  ["released: taken at once", [start], [10, answered(1, lease("5", ""))], ["pulse", "take"]],
-  ["of a dead process of this pod: taken at once", [start], [10, answered(1, lease("5", "me/0"))], ["pulse", "take"]],
-  ["my own (an answer was lost): renewed at once", [start], [10, answered(1, lease("5", "me/1"))], ["pulse", "renew"]],
+  ["held by another: waits", [start], [10, answered(1, lease("5", "you/1"))], ["api-responded"]],
+  ["released: taken at once", [start], [10, answered(1, lease("5", ""))], ["api-responded", "take"]],
+  [
+    "of a dead process of this pod: taken at once",
+    [start],
+    [10, answered(1, lease("5", "me/0"))],
+    ["api-responded", "take"],
+  ],
+  [
+    "my own (an answer was lost): renewed at once",
+    [start],
+    [10, answered(1, lease("5", "me/1"))],
+    ["api-responded", "renew"],
+  ],
   [
     "unchanged for less than 8 s: looks",
     [
@@ -83,7 +93,7 @@ const rows: readonly [name: string, before: readonly At[], last: At, effects: re
     ["read"],
   ],
   ["a renewal on its beat", leading, [2_500, tick], ["renew"]],
-  ["a renewal that succeeds", [...leading, [2_500, tick]], [2_510, answered(3, lease("6", "me/1"))], ["pulse"]],
+  ["a renewal that succeeds", [...leading, [2_500, tick]], [2_510, answered(3, lease("6", "me/1"))], ["api-responded"]],
   [
     "a renewal that is not answered is repeated soon",
     [...leading, [2_500, tick], [4_500, failed(3)]],
@@ -103,19 +113,19 @@ const rows: readonly [name: string, before: readonly At[], last: At, effects: re
     "and finds another: stops",
     [...leading, [2_500, tick], [2_510, refused(3)], [2_900, tick]],
     [2_910, answered(4, lease("9", "you/1"))],
-    ["pulse", "not-leading taken"],
+    ["api-responded", "not-leading taken"],
   ],
   [
     "and finds nothing: makes it anew and goes on",
     [...leading, [2_500, tick], [2_510, refused(3)], [2_900, tick]],
     [2_910, answered(4)],
-    ["pulse", "create"],
+    ["api-responded", "create"],
   ],
   [
     "a follower whose Lease was deleted waits 8 s, for the leader may not know yet",
     [...follower, [2_500, tick]],
     [2_510, answered(2)],
-    ["pulse"],
+    ["api-responded"],
   ],
   ["then it makes it", [...follower, [2_500, tick], [2_510, answered(2)]], [10_510, tick], ["create"]],
   [
@@ -126,32 +136,42 @@ const rows: readonly [name: string, before: readonly At[], last: At, effects: re
   ],
   ["an answer to an older request counts for nothing", leading, [100, answered(1, lease("9", "you/1"))], []],
   ["stop while leading releases", leading, [100, { type: "stop" }], ["not-leading stopped", "release"]],
-  ["released: the end", [...leading, [100, { type: "stop" }]], [110, answered(3, lease("6", ""))], ["pulse", "ended"]],
+  [
+    "released: the end",
+    [...leading, [100, { type: "stop" }]],
+    [110, answered(3, lease("6", ""))],
+    ["api-responded", "ended"],
+  ],
   [
     "a release that is not answered is the end too",
     [...leading, [100, { type: "stop" }]],
     [2_100, failed(3)],
     ["pulse-lost", "ended"],
   ],
-  ["a release that is refused as well", [...leading, [100, { type: "stop" }]], [110, refused(3)], ["pulse", "ended"]],
+  [
+    "a release that is refused as well",
+    [...leading, [100, { type: "stop" }]],
+    [110, refused(3)],
+    ["api-responded", "ended"],
+  ],
   ["stop as a follower ends at once", follower, [100, { type: "stop" }], ["ended"]],
   [
     "stop while a take is under way: released when it succeeds",
     [start, [10, answered(1, lease("5", ""))], [15, { type: "stop" }]],
     [20, answered(2, lease("6", "me/1"))],
-    ["pulse", "release"],
+    ["api-responded", "release"],
   ],
   [
     "a store that went back is told",
     [...leading, [2_500, tick]],
     [2_510, answered(3, lease("3", "me/1"))],
-    ["pulse", "rollback"],
+    ["api-responded", "rollback"],
   ],
   [
     "a follower does not believe its own name in a store that went back",
     [...follower, [2_500, tick]],
     [2_510, answered(2, lease("3", "me/1"))],
-    ["pulse", "rollback"],
+    ["api-responded", "rollback"],
   ],
   [
     "nor that nobody holds it",

@@ -1,6 +1,6 @@
 /** A store that is put back to just before the leader's last renewal gives the version of that a second time (hazard F7). */
 import { expect, test } from "@jest/globals";
-import { readLease } from "../../../controller/leader/leader-loop.ts";
+import { parseLeaderLease } from "../../../controller/leader/leader-loop.ts";
 import { IS_FULL } from "../../scale.ts";
 import { CUT, GOOD, LeaderWorld, PATH, type Replica } from "./world.ts";
 
@@ -12,7 +12,7 @@ interface Story {
   readonly renewed: string;
 }
 
-const versionIn = (world: LeaderWorld): string => readLease(world.server.read(PATH)).resourceVersion;
+const versionIn = (world: LeaderWorld): string => parseLeaderLease(world.server.read(PATH)).resourceVersion;
 
 function runUntil(world: LeaderWorld, isSo: () => boolean): void {
   for (let ran = 0; !isSo(); ran += 10) {

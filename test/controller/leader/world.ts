@@ -1,14 +1,14 @@
 /** Controllers around one Lease, each with a clock of its own, behind a network that delays, drops and answers late. */
 import {
   DEFAULT_TIMING,
-  initialLeader,
+  initialLeaderState,
   isLeading,
   type LeaderEffect,
   type LeaderInput,
   type LeaderState,
   stepLeader,
 } from "../../../controller/leader/leader.ts";
-import { leaderBody, readLease } from "../../../controller/leader/leader-loop.ts";
+import { buildLeaseWrite, parseLeaderLease } from "../../../controller/leader/leader-loop.ts";
 import { KubeError } from "../../../lib/kube/errors.ts";
 import { type Random, seededRandom } from "../../../lib/runtime/random.ts";
 import { LeaseServer, type Operation } from "../../lib/kube/lease-server.ts";
@@ -58,7 +58,7 @@ export class LeaderWorld {
 
   boot(identity: string, clock: { offsetMs?: number; rate?: number } = {}): Replica {
     const replica: Replica = {
-      state: initialLeader(identity, Math.floor(this.random() * 2 ** 32)),
+      state: initialLeaderState(identity, Math.floor(this.random() * 2 ** 32)),
       offsetMs: clock.offsetMs ?? Math.floor(this.random() * 1e6),
       rate: clock.rate ?? 1,
       network: GOOD,
@@ -153,7 +153,7 @@ export class LeaderWorld {
 
   #execute(replica: Replica, effect: LeaderEffect): void {
     if (effect.type !== "request") {
-      if (effect.type !== "pulse")
+      if (effect.type !== "api-responded")
         replica.news.push("reason" in effect ? `${effect.type} ${effect.reason}` : effect.type);
       return;
     }
@@ -194,13 +194,13 @@ export class LeaderWorld {
     const clock = { wallMs: () => this.now, monotonicMs: () => this.now };
     const options = { namespace: "berth-system", name: "berth-controller", identity: replica.state.identity, clock };
     try {
-      if (call.type === "read") return { type: "answered", request, lease: readLease(this.server.read(PATH)) };
-      const body = leaderBody(call, options);
+      if (call.type === "read") return { type: "answered", request, lease: parseLeaderLease(this.server.read(PATH)) };
+      const body = buildLeaseWrite(call, options);
       const raw =
         call.type === "create"
           ? this.server.create(COLLECTION, body)
           : this.server.patch(PATH, body as unknown as Operation[]);
-      return { type: "answered", request, lease: readLease(raw) };
+      return { type: "answered", request, lease: parseLeaderLease(raw) };
     } catch (thrown) {
       if (!(thrown instanceof KubeError)) throw thrown;
       if (call.type === "read" && thrown.code === "not-found") return { type: "answered", request, lease: undefined };

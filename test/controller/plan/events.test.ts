@@ -1,10 +1,10 @@
 import { describe, expect, test } from "@jest/globals";
 import {
   admitEvent,
-  type EventLimit,
+  type EventLimiter,
   eventJson,
   eventNamespace,
-  initialEventLimit,
+  initialEventLimiter,
   type Warning,
 } from "../../../controller/plan/events.ts";
 import { fields } from "../../../lib/model/decode.ts";
@@ -21,7 +21,7 @@ describe("warnings", () => {
   });
 
   function admitted(times: readonly (readonly [message: string, atMs: number])[]): readonly boolean[] {
-    let limit: EventLimit = initialEventLimit;
+    let limit: EventLimiter = initialEventLimiter;
     return times.map(([message, at]) => {
       const decided = admitEvent(limit, warning(message), at);
       limit = decided.limit;
@@ -47,7 +47,7 @@ describe("warnings", () => {
   });
 
   test("a storm in one namespace leaves others their own", () => {
-    let limit: EventLimit = initialEventLimit;
+    let limit: EventLimiter = initialEventLimiter;
     const send = (namespace: string, at: number): boolean => {
       const told = { ...warning(`m${at}`), meta: { ...serviceOf("web").meta, namespace } };
       const decided = admitEvent(limit, told, 0);
@@ -59,10 +59,10 @@ describe("warnings", () => {
   });
 
   test("what is remembered is bounded", () => {
-    let limit: EventLimit = initialEventLimit;
+    let limit: EventLimiter = initialEventLimiter;
     for (let at = 0; at < 3000; at++) limit = admitEvent(limit, warning(`m${at}`), at * 200).limit;
     expect(limit.sent.size).toBe(1000);
-    const [text = ""] = admitEvent(initialEventLimit, warning("m".repeat(100_000)), 0).limit.sent.keys();
+    const [text = ""] = admitEvent(initialEventLimiter, warning("m".repeat(100_000)), 0).limit.sent.keys();
     expect(text.length).toBeLessThan(1_200);
   });
 

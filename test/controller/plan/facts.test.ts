@@ -1,5 +1,5 @@
 import { expect, test } from "@jest/globals";
-import { factsOfVip } from "../../../controller/plan/facts.ts";
+import { vipReminders } from "../../../controller/plan/facts.ts";
 import type { Condition } from "../../../lib/model/meta.ts";
 import { vipOf } from "../objects.ts";
 
@@ -10,7 +10,7 @@ const SINCE = "2026-01-01T00:00:00Z";
 function dueInMinutes(type: string, status: Condition["status"], reason: string, ageMs: number): readonly number[] {
   const condition = { type, status, reason, message: "m", lastTransitionTime: SINCE, observedGeneration: undefined };
   const vip = { ...vipOf("10.0.0.1", undefined), conditions: [condition] };
-  return factsOfVip(vip, 1_000, Date.parse(SINCE) + ageMs).map(({ dueMs }) => (dueMs - 1_000) / 60_000);
+  return vipReminders(vip, 1_000, Date.parse(SINCE) + ageMs).map(({ dueMs }) => (dueMs - 1_000) / 60_000);
 }
 
 test.each([

@@ -1,13 +1,13 @@
 import { describe, expect, test } from "@jest/globals";
 import {
-  createLedger,
-  type Ledger,
+  type Allocations,
+  beginCreation,
+  createAllocations,
+  endCreation,
   ownerOf,
-  reserve,
   setPools,
   setService,
   setVip,
-  unreserve,
 } from "../../../controller/books/ledger.ts";
 import type { Effect, Plan } from "../../../controller/plan/effects.ts";
 import { planService } from "../../../controller/plan/plan.ts";
@@ -32,7 +32,7 @@ interface Scene {
 const FIRST = poolOf("first", ["10.0.0.1-10.0.0.3", "fd99::1-fd99::3"]);
 
 function plan({ service, key, pools = [FIRST], vips = [], others = [], classLess = true }: Scene): Plan {
-  const ledger: Ledger = createLedger();
+  const ledger: Allocations = createAllocations();
   const all = pools.reduce((map: Pools, pool) => setPool(map, pool.meta.name, pool), new Map());
   setPools(ledger, activePools(all));
   for (const vip of vips) setVip(ledger, vip.meta.name, vip);
@@ -42,7 +42,7 @@ function plan({ service, key, pools = [FIRST], vips = [], others = [], classLess
   return planService({
     key: at,
     service,
-    world: { ledger, pools: all, namespaceLabels: () => undefined },
+    context: { allocations: ledger, pools: all, namespaceLabels: () => undefined },
     classLess,
     wallMs: 0,
   });
@@ -71,7 +71,7 @@ function lines(effects: readonly Effect[]): readonly string[] {
         return `warn ${effect.reason}`;
       case "write-service": {
         const ingress = effect.ingress === undefined ? "" : ` [${effect.ingress.map((one) => one.ip).join(" ")}]`;
-        const finalizer = effect.unmarks ? " -finalizer" : "";
+        const finalizer = effect.removeFinalizer ? " -finalizer" : "";
         const condition =
           effect.condition === undefined
             ? ""
@@ -493,7 +493,7 @@ describe.each([
   test.each(scenes)("$name", ({ effects, waiting = false, ...scene }) => {
     const result = plan(scene);
     expect(lines(result.effects)).toEqual(effects);
-    expect(result.waiting).toBe(waiting);
+    expect(result.isPending).toBe(waiting);
   });
 });
 
@@ -544,25 +544,25 @@ describe("messages name what is wrong and the way out", () => {
 
 describe("ledger", () => {
   test("a reservation keeps an address from the next plan until it ends", () => {
-    const ledger = createLedger();
+    const ledger = createAllocations();
     const pools: Pools = setPool(new Map(), "first", full);
     setPools(ledger, activePools(pools));
     const planFor = (service: Service) =>
       planService({
         key: serviceKey(service.meta),
         service,
-        world: { ledger, pools, namespaceLabels: () => undefined },
+        context: { allocations: ledger, pools, namespaceLabels: () => undefined },
         classLess: true,
         wallMs: 0,
       });
-    reserve(ledger, ip("10.0.0.1"), "default/web");
+    beginCreation(ledger, ip("10.0.0.1"), "default/web");
     expect(planFor(other).outcome).toBe("not-assigned");
-    expect(unreserve(ledger, ip("10.0.0.1"))).toBe(true);
+    expect(endCreation(ledger, ip("10.0.0.1"))).toBe(true);
     expect(planFor(other).outcome).toBe("assigned");
   });
 
   test("an address is free only when neither VirtualIP nor status nor reservation names it", () => {
-    const ledger = createLedger();
+    const ledger = createAllocations();
     setPools(ledger, activePools(setPool(new Map(), "first", full)));
     expect(setVip(ledger, "10.0.0.1", vipOf("10.0.0.1", web))).toBe(false);
     expect(setService(ledger, "default/web", serviceOf("web", { ingress: ["10.0.0.1"] }))).toBe(false);
@@ -570,7 +570,11 @@ describe("ledger", () => {
     expect(ownerOf(ledger, ip("10.0.0.1"))).toMatchObject({ type: "claim", claim: { key: "default/web" } });
     expect(setService(ledger, "default/web", undefined)).toBe(true);
     expect(ownerOf(ledger, ip("10.0.0.1"))).toEqual({ type: "nobody" });
-    expect({ claims: ledger.claims.size, claimsOf: ledger.claimsOf.size, vipsOf: ledger.vipsOf.size }).toEqual({
+    expect({
+      claims: ledger.claims.size,
+      claimsOf: ledger.claimsByService.size,
+      vipsOf: ledger.vipsByService.size,
+    }).toEqual({
       claims: 0,
       claimsOf: 0,
       vipsOf: 0,

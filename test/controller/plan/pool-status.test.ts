@@ -1,5 +1,5 @@
 import { describe, expect, test } from "@jest/globals";
-import { createLedger, setPools, setVip } from "../../../controller/books/ledger.ts";
+import { createAllocations, setPools, setVip } from "../../../controller/books/ledger.ts";
 import { planPoolStatus } from "../../../controller/plan/pool-status.ts";
 import { activePools, type Pools, setPool } from "../../../controller/pools/pools.ts";
 import { fields } from "../../../lib/model/decode.ts";
@@ -12,7 +12,7 @@ describe("status of a pool", () => {
   const web = serviceOf("web");
 
   function statusOf(name: string, all: readonly IPPool[], before?: Pools) {
-    const ledger = createLedger();
+    const ledger = createAllocations();
     const pools = all.reduce((map: Pools, pool) => setPool(map, pool.meta.name, pool), before ?? new Map());
     setPools(ledger, activePools(pools));
     setVip(ledger, "10.0.0.1", vipOf("10.0.0.1", web, { pool: name }));

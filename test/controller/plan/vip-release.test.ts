@@ -1,11 +1,11 @@
 import { describe, expect, test } from "@jest/globals";
 import {
+  evaluateHolder,
+  evaluateRelease,
   holderOf,
   isExpired,
-  judgeHolder,
-  judgeRelease,
   type LeaseReads,
-  noteRead,
+  recordLeaseRead,
 } from "../../../controller/plan/vip-release.ts";
 import { serviceOf, vipOf } from "../objects.ts";
 
@@ -15,7 +15,11 @@ describe("releasing a VirtualIP", () => {
   const web = serviceOf("web");
   test.each([
     { name: "in use", vip: vipOf("10.0.0.1", web), verdict: { type: "stays" } },
-    { name: "in use, as an earlier version left it", vip: vipOf("10.0.0.1", web, OLD), verdict: { type: "unmark" } },
+    {
+      name: "in use, as an earlier version left it",
+      vip: vipOf("10.0.0.1", web, OLD),
+      verdict: { type: "remove-finalizer" },
+    },
     { name: "without Services", vip: vipOf("10.0.0.1", undefined), verdict: { type: "released" } },
     { name: "the same of an earlier version", vip: vipOf("10.0.0.1", undefined, OLD), verdict: { type: "released" } },
     {
@@ -29,7 +33,7 @@ describe("releasing a VirtualIP", () => {
       verdict: { type: "stays" },
     },
   ])("$name", ({ vip, verdict }) => {
-    expect(judgeRelease(vip)).toEqual(verdict);
+    expect(evaluateRelease(vip)).toEqual(verdict);
   });
 
   test.each([
@@ -41,7 +45,7 @@ describe("releasing a VirtualIP", () => {
   });
 
   const read = (...reads: readonly (readonly [version: string, atMs: number])[]) =>
-    reads.reduce<LeaseReads | undefined>((before, [version, at]) => noteRead(before, version, at), undefined);
+    reads.reduce<LeaseReads | undefined>((before, [version, at]) => recordLeaseRead(before, version, at), undefined);
 
   test.each([
     { name: "one read proves nothing", reads: read(["5", 0]), expired: false },
@@ -53,7 +57,7 @@ describe("releasing a VirtualIP", () => {
     { name: "nor by the first seconds after it", reads: read(["5", 0], ["5", 30_000], ["5", 34_000]), expired: false },
   ])("$name", ({ reads, expired }) => {
     expect(reads !== undefined && isExpired(reads)).toBe(expired);
-    expect(judgeHolder(true, reads)).toBe(expired ? "lease-expired" : "holding");
-    expect(judgeHolder(false, reads)).toBe("node-gone");
+    expect(evaluateHolder(true, reads)).toBe(expired ? "lease-expired" : "holding");
+    expect(evaluateHolder(false, reads)).toBe("node-gone");
   });
 });

@@ -1,17 +1,17 @@
 import { describe, expect, test } from "@jest/globals";
 import {
   buildAllocator,
-  choose,
-  type DrawOrder,
+  chooseAddresses,
+  findPoolSpace,
   poolOf as homeOf,
   isFree,
-  occupy,
-  spaceOf,
-  vacate,
+  markFree,
+  markUsed,
+  type PoolOrder,
 } from "../../../controller/books/allocator.ts";
-import { bitSet } from "../../../controller/books/bit-set.ts";
+import { createBitSet } from "../../../controller/books/bit-set.ts";
 import { size } from "../../../controller/pools/interval-set.ts";
-import { offLimits } from "../../../controller/pools/off-limits.ts";
+import { collectReservedAddresses } from "../../../controller/pools/off-limits.ts";
 import { compilePool } from "../../../controller/pools/pool-config.ts";
 import { activePools, isInvalid, type Pools, setPool } from "../../../controller/pools/pools.ts";
 import { type Family, formatIp, type Ip } from "../../../lib/address/ip.ts";
@@ -29,12 +29,12 @@ function allocatorOf(...all: readonly IPPool[]) {
 }
 
 /** The places of the pools that give without being asked, or of the one that is named. */
-function orderOf(allocator: ReturnType<typeof allocatorOf>, pool?: string): DrawOrder {
+function orderOf(allocator: ReturnType<typeof allocatorOf>, pool?: string): PoolOrder {
   const places = allocator.pools.flatMap((one, at) =>
     (pool === undefined ? one.autoAssign : one.name === pool) ? [at] : [],
   );
-  const among = pool === undefined ? bitSet(places, allocator.pools.length) : undefined;
-  return { places, among, isWished: pool !== undefined };
+  const among = pool === undefined ? createBitSet(places, allocator.pools.length) : undefined;
+  return { indexes: places, indexSet: among, isUserOrder: pool !== undefined };
 }
 
 const endless = () => Number.POSITIVE_INFINITY;
@@ -48,9 +48,9 @@ function drain(
 ): readonly string[] {
   const given: string[] = [];
   for (let at = 0; at < count; at++) {
-    const choice = choose(allocator, orderOf(allocator, pool), [family], endless).get(family);
+    const choice = chooseAddresses(allocator, orderOf(allocator, pool), [family], endless).get(family);
     given.push(choice === undefined ? "none" : formatIp(choice.ip));
-    if (choice !== undefined) allocator = occupy(allocator, choice.ip);
+    if (choice !== undefined) allocator = markUsed(allocator, choice.ip);
   }
   return given;
 }
@@ -91,7 +91,7 @@ describe("what a spec gives out", () => {
       "none",
     ]);
     expect(drain(allocator, 6, 2)).toEqual(["fd99::100", "fd99::101"]);
-    expect(size(spaceOf(allocator, "a")?.free[6])).toBe((1n << 64n) - 256n);
+    expect(size(findPoolSpace(allocator, "a")?.free[6])).toBe((1n << 64n) - 256n);
   });
 
   test.each([
@@ -149,7 +149,7 @@ describe("what a spec gives out", () => {
         message: expect.stringContaining("10.0.0.9-10.0.0.9 overlaps 10.0.0.0-10.0.0.255"),
       },
     ]);
-    expect(size(twice.config?.spaces[4])).toBe(256n);
+    expect(size(twice.config?.allocatable[4])).toBe(256n);
     expect(compilePool("a", poolOf("a", ["10.0.0.0/24"], { excluded: ["10.0.0.0/16"] })).problems[0]?.reason).toBe(
       "Empty",
     );
@@ -171,10 +171,10 @@ describe("several pools", () => {
 
   test("one pool with both families comes before two with one each", () => {
     const allocator = allocatorOf(poolOf("a", ["10.0.0.1/32"]), poolOf("b", ["10.0.1.1/32", "fd99::1/128"]));
-    const both = choose(allocator, orderOf(allocator), [4, 6], endless);
+    const both = chooseAddresses(allocator, orderOf(allocator), [4, 6], endless);
     expect([...both.values()].map((choice) => choice.pool.name)).toEqual(["b", "b"]);
-    const less = occupy(allocator, ip("10.0.1.1"));
-    const split = choose(less, orderOf(less), [4, 6], endless);
+    const less = markUsed(allocator, ip("10.0.1.1"));
+    const split = chooseAddresses(less, orderOf(less), [4, 6], endless);
     expect([...split].map(([family, choice]) => `${family} ${choice.pool.name}`)).toEqual(["4 a", "6 b"]);
   });
 
@@ -201,10 +201,10 @@ describe("several pools", () => {
   test("an edit that cannot be followed leaves the last valid one in force, a new object does not", () => {
     const good = poolOf("a", ["10.0.0.1/32"]);
     const edited = setPool(poolsOf(good), "a", poolOf("a", ["lan"], { generation: 2 }));
-    expect(edited.get("a")?.inForce?.text).toBe("10.0.0.1-10.0.0.1");
+    expect(edited.get("a")?.effectiveConfig?.text).toBe("10.0.0.1-10.0.0.1");
     expect([...edited.values()].map(isInvalid)).toEqual([true]);
     const another = setPool(edited, "a", poolOf("a", ["lan"], { generation: 1, uid: "other" }));
-    expect(another.get("a")?.inForce).toBeUndefined();
+    expect(another.get("a")?.effectiveConfig).toBeUndefined();
     expect(activePools(another)).toEqual([]);
   });
 
@@ -216,8 +216,8 @@ describe("several pools", () => {
     ]);
     expect(drain(used, 4, 3)).toEqual(["10.0.0.1", "10.0.0.3", "none"]);
     expect(isFree(used, ip("10.0.0.2"))).toBe(false);
-    expect(drain(vacate(used, ip("10.0.0.0")), 4, 1)).toEqual(["10.0.0.0"]);
-    expect(isFree(vacate(used, ip("192.0.2.1")), ip("192.0.2.1"))).toBe(false);
+    expect(drain(markFree(used, ip("10.0.0.0")), 4, 1)).toEqual(["10.0.0.0"]);
+    expect(isFree(markFree(used, ip("192.0.2.1")), ip("192.0.2.1"))).toBe(false);
   });
 });
 
@@ -237,17 +237,22 @@ describe("full pools are skipped without a look", () => {
     const taken: Ip[] = [];
     for (let round = 0; round < 800; round++) {
       const places = allocator.pools.flatMap((_, at) => (random() < 0.6 ? [at] : []));
-      const among = bitSet(places, allocator.pools.length);
+      const among = createBitSet(places, allocator.pools.length);
       const families = [[4], [6], [4, 6], [6, 4]][draw(4)] as readonly Family[];
-      const slow = choose(allocator, { places, among: undefined, isWished: false }, families, endless);
-      const fast = choose(allocator, { places: [], among, isWished: false }, families, endless);
+      const slow = chooseAddresses(
+        allocator,
+        { indexes: places, indexSet: undefined, isUserOrder: false },
+        families,
+        endless,
+      );
+      const fast = chooseAddresses(allocator, { indexes: [], indexSet: among, isUserOrder: false }, families, endless);
       expect([...fast]).toEqual([...slow]);
       for (const { ip: given } of fast.values()) {
-        allocator = occupy(allocator, given);
+        allocator = markUsed(allocator, given);
         taken.push(given);
       }
       const back = random() < 0.6 ? taken.splice(draw(taken.length), 1)[0] : undefined;
-      if (back !== undefined) allocator = vacate(allocator, back);
+      if (back !== undefined) allocator = markFree(allocator, back);
     }
     expect(taken.length).toBeGreaterThan(10);
   });
@@ -255,7 +260,7 @@ describe("full pools are skipped without a look", () => {
 
 describe("addresses that are off limits", () => {
   test("a Node's own, and the ends of subnets but for links of two", () => {
-    const found = offLimits(
+    const found = collectReservedAddresses(
       [{ name: "n1", addresses: ["10.0.0.1", "n1.example", "fd99::11"] }],
       [
         {
@@ -266,7 +271,7 @@ describe("addresses that are off limits", () => {
         { node: "n1", subnets: ["10.0.0.0/24", "rubbish"], addresses: ["10.0.0.1"] },
       ],
     );
-    expect(found.map(({ ip: address, what }) => `${formatIp(address)} ${what}`)).toEqual([
+    expect(found.map(({ ip: address, description }) => `${formatIp(address)} ${description}`)).toEqual([
       "10.0.0.0 the network address of subnet 10.0.0.0/24",
       "10.0.0.1 an address of node n1",
       "10.0.0.2 an address of node n2",
@@ -274,7 +279,7 @@ describe("addresses that are off limits", () => {
       "fd99:: the subnet-router anycast address of fd99::/64",
       "fd99::11 an address of node n1",
     ]);
-    const own = found.filter((one) => one.isNodesOwn === true);
+    const own = found.filter((one) => one.isNodeAddress === true);
     expect(own.map(({ ip: address }) => formatIp(address))).toEqual(["10.0.0.1", "fd99::11"]);
   });
 });

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "@jest/globals";
-import { common } from "../../../controller/books/bit-set.ts";
-import { createLedger, setPools } from "../../../controller/books/ledger.ts";
+import { intersection } from "../../../controller/books/bit-set.ts";
+import { createAllocations, setPools } from "../../../controller/books/ledger.ts";
 import { activePools, type Pools, setPool } from "../../../controller/pools/pools.ts";
-import { drawOrder } from "../../../controller/rules/pool-rules.ts";
+import { poolOrderFor } from "../../../controller/rules/pool-rules.ts";
 import { type IPPool, parseIPPool } from "../../../lib/model/ip-pool.ts";
 import { matchesSelector } from "../../../lib/model/selector.ts";
 import { seededRandom } from "../../../lib/runtime/random.ts";
@@ -25,26 +25,26 @@ describe("the pools that a Service may draw from by its labels", () => {
       const name = `p${at}`;
       return must(parseIPPool({ metadata: { name, uid: name, generation: 1, resourceVersion: "1" }, spec }));
     });
-    const ledger = createLedger();
+    const ledger = createAllocations();
     const known = pools.reduce((all: Pools, pool) => setPool(all, pool.meta.name, pool), new Map());
     setPools(ledger, activePools(known));
-    const world = { ledger, namespaceLabels: () => undefined };
+    const world = { allocations: ledger, namespaceLabels: () => undefined };
     for (let round = 0; round < 1_000; round++) {
       const labels: Record<string, string> = { "app.kubernetes.io/name": `web-${round}` };
       for (const name of NAMES) if (random() < 0.6) labels[name] = pick(["a", "b", `c${Math.floor(random() * 99)}`]);
-      const { among } = drawOrder(world, serviceOf("web", { labels }), undefined);
-      const found = [...common(must(among), must(among))].map((at) => ledger.allocator.pools[at]?.name);
-      const all = ledger.allocator.pools.filter(({ drawers }) => matchesSelector(drawers.serviceSelector, labels));
+      const { indexSet } = poolOrderFor(world, serviceOf("web", { labels }), undefined);
+      const found = [...intersection(must(indexSet), must(indexSet))].map((at) => ledger.allocator.pools[at]?.name);
+      const all = ledger.allocator.pools.filter(({ access }) => matchesSelector(access.serviceSelector, labels));
       expect(found).toEqual(all.map(({ name }) => name));
     }
   });
 
   test("labels that no rule asks for make no difference, and cost nothing to remember", () => {
-    const ledger = createLedger();
+    const ledger = createAllocations();
     const pool = must(parseIPPool({ metadata: { name: "p", uid: "p" }, spec: { addresses: ["10.0.0.0/31"] } }));
     setPools(ledger, activePools(setPool(new Map(), "p", pool)));
-    const world = { ledger, namespaceLabels: () => undefined };
-    const orderOf = (name: string) => drawOrder(world, serviceOf("web", { labels: { name } }), undefined);
+    const world = { allocations: ledger, namespaceLabels: () => undefined };
+    const orderOf = (name: string) => poolOrderFor(world, serviceOf("web", { labels: { name } }), undefined);
     expect(orderOf("a")).toBe(orderOf("b"));
   });
 });

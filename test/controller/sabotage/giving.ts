@@ -28,22 +28,22 @@ export const GIVING: readonly Broken[] = [
     ({ runs }) => ({ lowest: (set) => runs(set).at(-1)?.last }),
     { by: "scenarios/pools/pools" },
   ),
-  broken<Allocator>("what is in use is not given", "books/allocator", () => ({ occupy: (allocator) => allocator }), {
+  broken<Allocator>("what is in use is not given", "books/allocator", () => ({ markUsed: (allocator) => allocator }), {
     by: "scenarios/pools/drawing",
   }),
   broken<Allocator>(
     "one pool with both families comes first",
     "books/allocator",
-    ({ choose }) => ({
-      choose: (allocator, order, families, room) =>
-        new Map(families.flatMap((family) => [...choose(allocator, order, [family], room)])),
+    ({ chooseAddresses }) => ({
+      chooseAddresses: (allocator, order, families, room) =>
+        new Map(families.flatMap((family) => [...chooseAddresses(allocator, order, [family], room)])),
     }),
     { by: "scenarios/services/dual-stack" },
   ),
   broken<PoolRules>(
     "a list of pools is the order of each family",
     "rules/pool-rules",
-    ({ drawOrder }) => ({ drawOrder: (...given) => ({ ...drawOrder(...given), isWished: false }) }),
+    ({ poolOrderFor }) => ({ poolOrderFor: (...given) => ({ ...poolOrderFor(...given), isUserOrder: false }) }),
     { by: "scenarios/services/dual-stack" },
   ),
   broken<IPPoolModel>(
@@ -74,47 +74,63 @@ export const GIVING: readonly Broken[] = [
       by: "scenarios/pools/drawing",
     },
   ),
-  broken<PoolRules>("a quota", "rules/pool-rules", () => ({ roomIn: () => Number.POSITIVE_INFINITY }), {
+  broken<PoolRules>("a quota", "rules/pool-rules", () => ({ remainingQuota: () => Number.POSITIVE_INFINITY }), {
     by: "scenarios/pools/drawing",
   }),
   broken<PoolRules>(
     "a quota counts what the same pass takes",
     "rules/pool-rules",
-    ({ roomIn, quotaProblem }) => ({
-      roomIn: (world, ...rest) => roomIn({ ...world, decided: [] }, ...rest),
+    ({ remainingQuota, quotaProblem }) => ({
+      remainingQuota: (world, ...rest) => remainingQuota({ ...world, decided: [] }, ...rest),
       quotaProblem: (world, ...rest) => quotaProblem({ ...world, decided: [] }, ...rest),
     }),
     { by: "scenarios/services/reasons" },
   ),
-  broken<OffLimits>("addresses of Nodes and ends of subnets", "pools/off-limits", () => ({ offLimits: () => [] }), {
-    by: "scenarios/pools/off-limits",
-  }),
+  broken<OffLimits>(
+    "addresses of Nodes and ends of subnets",
+    "pools/off-limits",
+    () => ({ collectReservedAddresses: () => [] }),
+    {
+      by: "scenarios/pools/off-limits",
+    },
+  ),
   broken<OffLimits>(
     "an address that moves from Node to Node is held back",
     "pools/off-limits",
-    ({ noteGone }) => ({ noteGone: (...given) => ({ ...noteGone(...given), gone: [] }) }),
+    ({ updateReservedHistory }) => ({
+      updateReservedHistory: (...given) => ({ ...updateReservedHistory(...given), recentlyRemoved: [] }),
+    }),
     { by: "scenarios/pools/off-limits" },
   ),
   broken<OffLimits>(
     "an address of a Node is not taken over from a status",
     "pools/off-limits",
-    ({ offLimits }) => ({ offLimits: (...given) => offLimits(...given).map(({ ip, what }) => ({ ip, what })) }),
+    ({ collectReservedAddresses }) => ({
+      collectReservedAddresses: (...given) =>
+        collectReservedAddresses(...given).map(({ ip, description }) => ({ ip, description })),
+    }),
     { by: "scenarios/others/migration" },
   ),
-  broken<OffLimits>("what may be the end of a subnet", "pools/off-limits", () => ({ guessedLimits: () => [] }), {
+  broken<OffLimits>("what may be the end of a subnet", "pools/off-limits", () => ({ guessSubnetEnds: () => [] }), {
     by: "scenarios/pools/off-limits",
   }),
   broken<OffLimits>(
     "not before every speaker has told its subnets",
     "pools/off-limits",
-    ({ blindness }) => ({
-      blindness: (nodes, networks) => (networks.length === 0 ? blindness(nodes, networks) : undefined),
+    ({ findUnknownSubnets }) => ({
+      findUnknownSubnets: (nodes, networks) =>
+        networks.length === 0 ? findUnknownSubnets(nodes, networks) : undefined,
     }),
     { by: "scenarios/pools/off-limits" },
   ),
-  broken<PoolConfig>("the routers' address of a /64", "pools/pool-config", () => ({ withoutRouters: (set) => set }), {
-    by: "scenarios/services/reasons",
-  }),
+  broken<PoolConfig>(
+    "the routers' address of a /64",
+    "pools/pool-config",
+    () => ({ withoutAnycastAddresses: (set) => set }),
+    {
+      by: "scenarios/services/reasons",
+    },
+  ),
   broken<Intervals>("of pools that overlap the first gives", "pools/interval-set", () => ({ overlap: () => [] }), {
     by: "scenarios/pools/pools",
   }),
@@ -132,22 +148,24 @@ export const KEEPING: readonly Broken[] = [
   broken<Holding>(
     "a lost VirtualIP comes again with its address",
     "plan/holding",
-    ({ findHolding }) => ({
-      findHolding: (...given) => {
-        const held = findHolding(...given);
+    ({ findCurrentAddress }) => ({
+      findCurrentAddress: (...given) => {
+        const held = findCurrentAddress(...given);
         return held?.type === "keep" ? held : undefined;
       },
     }),
     { by: "scenarios/services/lifecycle" },
   ),
-  broken<Holding>("a request that changes is followed", "plan/holding", () => ({ isMet: () => true }), {
+  broken<Holding>("a request that changes is followed", "plan/holding", () => ({ satisfiesRequest: () => true }), {
     by: "scenarios/services/requests",
   }),
   broken<Families>(
     "a request that cannot be read takes nothing away",
     "plan/families",
     () => ({
-      keepOnly: (_, service, problem) => [{ type: "none", family: service.ipFamilies[0] === "IPv4" ? 4 : 6, problem }],
+      keepCurrentAddresses: (_, service, problem) => [
+        { type: "none", family: service.ipFamilies[0] === "IPv4" ? 4 : 6, problem },
+      ],
     }),
     { by: "scenarios/services/requests" },
   ),
@@ -174,13 +192,13 @@ export const KEEPING: readonly Broken[] = [
   broken<Published>("what a status lists is in use", "books/published", () => ({ claimedIps: () => [] }), {
     by: "scenarios/services/lifecycle",
   }),
-  broken<LedgerRules>("a pool says what it only keeps", "books/ledger", () => ({ straysOf: () => [] }), {
+  broken<LedgerRules>("a pool says what it only keeps", "books/ledger", () => ({ vipsOutsidePool: () => [] }), {
     by: "scenarios/pools/pools",
   }),
   broken<Former>(
     "who comes again has the address that it had",
     "plan/former",
-    () => ({ findFormer: () => undefined }),
+    () => ({ findPreviousAddress: () => undefined }),
     {
       by: "scenarios/services/returning",
     },
@@ -194,19 +212,24 @@ export const KEEPING: readonly Broken[] = [
   broken<VipSpec>(
     "a pool that has the address now takes it over",
     "plan/vip-spec",
-    ({ specFor }) => ({ specFor: (vip, ...rest) => ({ ...specFor(vip, ...rest), pool: vip.pool }) }),
+    ({ buildVipSpec }) => ({ buildVipSpec: (vip, ...rest) => ({ ...buildVipSpec(vip, ...rest), pool: vip.pool }) }),
     { by: "scenarios/pools/pools" },
   ),
-  broken<PoolRules>("a pool that is named keeps its addresses", "rules/pool-rules", () => ({ asksFor: () => false }), {
-    by: "scenarios/services/edits",
-  }),
+  broken<PoolRules>(
+    "a pool that is named keeps its addresses",
+    "rules/pool-rules",
+    () => ({ isPoolRequestedByAny: () => false }),
+    {
+      by: "scenarios/services/edits",
+    },
+  ),
   broken<LedgerRules>(
     "of two with one address the older keeps it",
     "books/ledger",
-    ({ claimantsOf, ownerOf }) => ({
+    ({ claimsOn, ownerOf }) => ({
       ownerOf: (ledger, ip) => {
         const owner = ownerOf(ledger, ip);
-        const claim = claimantsOf(ledger, ip).at(-1);
+        const claim = claimsOn(ledger, ip).at(-1);
         return owner.type === "claim" && claim !== undefined ? { type: "claim", claim } : owner;
       },
     }),
@@ -220,7 +243,7 @@ export const KEEPING: readonly Broken[] = [
       by: "scenarios/services/requests",
     },
   ),
-  broken<VipEffects>("a loss is told", "plan/vip-effects", () => ({ lostAddresses: () => [] }), {
+  broken<VipEffects>("a loss is told", "plan/vip-effects", () => ({ lostAddressWarnings: () => [] }), {
     by: "scenarios/services/lifecycle",
   }),
 ];

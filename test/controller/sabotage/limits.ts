@@ -29,7 +29,7 @@ export const LIMITS: readonly Broken[] = [
   broken<KeepTogether>(
     "who cannot have what he asks for by name keeps the other family too",
     "plan/keep-together",
-    () => ({ keepTogether: (_world, _service, _request, decisions) => decisions }),
+    () => ({ keepFamiliesTogether: (_world, _service, _request, decisions) => decisions }),
     { by: "scenarios/services/dual-stack" },
   ),
   broken<Planning>(
@@ -41,7 +41,7 @@ export const LIMITS: readonly Broken[] = [
   broken<Planning>(
     "a Service of another class keeps no VirtualIP that somebody emptied",
     "plan/plan",
-    () => ({ isOurs: () => true }),
+    () => ({ isManagedByBerth: () => true }),
     { by: "scenarios/services/classes" },
   ),
   broken<Events>(
@@ -54,7 +54,7 @@ export const LIMITS: readonly Broken[] = [
     "the status of a pool is written once a second",
     "plan/pool-status",
     // Its type is the number that it is.
-    () => ({ STATUS_PERIOD_MS: 0 as number as 1_000 }),
+    () => ({ MIN_STATUS_INTERVAL_MS: 0 as number as 1_000 }),
     { by: "scenarios/pools/pool-life" },
   ),
 ];

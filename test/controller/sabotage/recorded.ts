@@ -18,22 +18,22 @@ export const RECORDED: readonly Broken[] = [
   broken<Holding>(
     "what the Service's record says of a wish counts more than the VirtualIP",
     "plan/holding",
-    () => ({ fulfilledWish: (_service, _ip, entry) => entry?.renumber ?? "" }),
+    () => ({ fulfilledRenumber: (_service, _ip, entry) => entry?.renumber ?? "" }),
     { by: "scenarios/others/meddling" },
   ),
   broken<Holding>(
     "a change that a store cut off is finished",
     "plan/holding",
-    ({ findHolding }) => ({
-      findHolding: (world, service, family, request) =>
-        findHolding(world, service, family, request && { ...request, renumber: "" }),
+    ({ findCurrentAddress }) => ({
+      findCurrentAddress: (world, service, family, request) =>
+        findCurrentAddress(world, service, family, request && { ...request, renumber: "" }),
     }),
     { by: "scenarios/others/rollback" },
   ),
   broken<Holding>(
     "Services that were edited apart are noted as sharing",
     "plan/holding",
-    () => ({ hasRivals: () => false }),
+    () => ({ detectSharingConflict: () => false }),
     {
       by: "scenarios/others/meddling",
     },
@@ -41,19 +41,19 @@ export const RECORDED: readonly Broken[] = [
   broken<Holding>(
     "who shares an address whose VirtualIP is being made waits for it",
     "plan/holding",
-    () => ({ isUnderWay: () => false }),
+    () => ({ isVipBeingCreatedByOther: () => false }),
     { by: "scenarios/others/meddling" },
   ),
   broken<VipEffects>(
     "a VirtualIP that comes again says that its address was in use",
     "plan/vip-effects",
-    ({ giveVip }) => ({ giveVip: (...given) => giveVip(...given).map(forgetful) }),
+    ({ planVipWrite }) => ({ planVipWrite: (...given) => planVipWrite(...given).map(forgetful) }),
     { by: "scenarios/others/meddling" },
   ),
   broken<VipSpec>(
     "that an address was in use lasts through what else is written",
     "plan/vip-spec",
-    ({ specFor }) => ({ specFor: (...given) => ({ ...specFor(...given), inUseBefore: undefined }) }),
+    ({ buildVipSpec }) => ({ buildVipSpec: (...given) => ({ ...buildVipSpec(...given), inUseBefore: undefined }) }),
     { by: "scenarios/others/meddling" },
   ),
   broken<PriorStatus>(
@@ -65,7 +65,7 @@ export const RECORDED: readonly Broken[] = [
   broken<QuotaUse>(
     "a join counts in the quota while it is written",
     "rules/quota-use",
-    () => ({ notePending: () => {} }),
+    () => ({ beginPendingWrites: () => {} }),
     {
       by: "scenarios/sharing/joins",
     },
@@ -73,7 +73,7 @@ export const RECORDED: readonly Broken[] = [
   broken<PoolSource>(
     "who joins is judged by the pool that takes the address over",
     "rules/pool-source",
-    () => ({ sourceOf: ({ pool, l2 }) => ({ name: pool, l2 }) }),
+    () => ({ resolvePool: ({ pool, l2 }) => ({ name: pool, l2 }) }),
     { by: "scenarios/sharing/joins" },
   ),
   broken<Sharing>(
@@ -86,7 +86,7 @@ export const RECORDED: readonly Broken[] = [
     "the sharing key counts also while the rest of the request cannot be read",
     "rules/requests",
     ({ parseRequest }) => ({
-      askedKey: (service) => {
+      sharingKeyOf: (service) => {
         const request = parseRequest(service);
         return request.ok ? request.value.sharingKey : undefined;
       },

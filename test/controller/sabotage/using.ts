@@ -15,7 +15,7 @@ export const SHARING: readonly Broken[] = [
   broken<Sharing>(
     "who does not go together any more is told",
     "rules/sharing",
-    () => ({ shareConflict: () => undefined }),
+    () => ({ describeSharingConflict: () => undefined }),
     {
       by: "scenarios/sharing/sharing",
     },
@@ -29,31 +29,41 @@ export const SHARING: readonly Broken[] = [
   broken<Sharing>(
     "the key follows when all have another",
     "rules/sharing",
-    () => ({ commonKey: (_ledger, _uid, _key, vip) => vip.sharingKey ?? "" }),
+    () => ({ effectiveSharingKey: (_ledger, _uid, _key, vip) => vip.sharingKey ?? "" }),
     { by: "scenarios/services/edits" },
   ),
-  broken<Sharing>("what was shared before Berth stays shared", "rules/sharing", () => ({ goesWith: () => false }), {
+  broken<Sharing>("what was shared before Berth stays shared", "rules/sharing", () => ({ canShareWith: () => false }), {
     by: "scenarios/others/migration",
   }),
   broken<LedgerRules>(
     "who may join an address under way waits for it",
     "books/ledger",
-    () => ({ isBeingShared: () => false }),
+    () => ({ isSharedAddressBeingCreated: () => false }),
     { by: "scenarios/sharing/sharing" },
   ),
-  broken<VipEffects>("who gets an address alone is told why", "plan/vip-effects", () => ({ notShared: () => [] }), {
-    by: "scenarios/sharing/sharing",
-  }),
+  broken<VipEffects>(
+    "who gets an address alone is told why",
+    "plan/vip-effects",
+    () => ({ notSharedWarnings: () => [] }),
+    {
+      by: "scenarios/sharing/sharing",
+    },
+  ),
 ];
 
 export const CONFLICTS: readonly Broken[] = [
-  broken<Wakes>("who waits is told of room without a free address", "queue/wakes", () => ({ mayServe: () => false }), {
-    by: "scenarios/services/waiting",
-  }),
+  broken<Wakes>(
+    "who waits is told of room without a free address",
+    "queue/wakes",
+    () => ({ mayUnblockPending: () => false }),
+    {
+      by: "scenarios/services/waiting",
+    },
+  ),
   broken<Quarantine>(
     "the third address of one host is told to all",
     "rules/quarantine",
-    () => ({ judgedAnew: () => [] }),
+    () => ({ vipsToReevaluate: () => [] }),
     {
       by: "scenarios/services/waiting",
     },
@@ -61,35 +71,40 @@ export const CONFLICTS: readonly Broken[] = [
   broken<PoolSource>(
     "nothing is said of an address on the move",
     "rules/pool-source",
-    () => ({ isMoving: () => false }),
+    () => ({ isMovingToOtherPool: () => false }),
     {
       by: "scenarios/services/waiting",
     },
   ),
-  broken<Quarantine>("a foreign host is believed", "rules/quarantine", () => ({ judgeConflict: () => undefined }), {
+  broken<Quarantine>("a foreign host is believed", "rules/quarantine", () => ({ evaluateConflict: () => undefined }), {
     by: "scenarios/others/conflicts",
   }),
   broken<Quarantine>(
     "after the first announcement nothing is taken away, and so much is put aside and no more",
     "rules/quarantine",
-    ({ judgeConflict }) => ({ judgeConflict: (...given) => judgeConflict(...given) && "quarantine" }),
+    ({ evaluateConflict }) => ({ evaluateConflict: (...given) => evaluateConflict(...given) && "quarantine" }),
     { by: "scenarios/others/conflicts" },
   ),
   broken<Quarantine>(
     "twice as long each time",
     "rules/quarantine",
-    ({ quarantineOf }) => ({
-      quarantineOf: (ledger, ...rest) => quarantineOf({ ...ledger, strikes: new Map() }, ...rest),
+    ({ createQuarantine }) => ({
+      createQuarantine: (ledger, ...rest) => createQuarantine({ ...ledger, quarantineCounts: new Map() }, ...rest),
     }),
     { by: "scenarios/others/conflicts" },
   ),
-  broken<Quarantine>("what is put aside comes back", "rules/quarantine", () => ({ remainingMs: () => 1_000 }), {
-    by: "scenarios/others/conflicts",
-  }),
+  broken<Quarantine>(
+    "what is put aside comes back",
+    "rules/quarantine",
+    () => ({ remainingQuarantineMs: () => 1_000 }),
+    {
+      by: "scenarios/others/conflicts",
+    },
+  ),
   broken<VipEffects>(
     "a used address is kept from everybody",
     "plan/vip-effects",
-    ({ dropAll }) => ({ putAside: (vip, key) => dropAll([vip], key) }),
+    ({ removeServiceFromVips }) => ({ planQuarantine: (vip, key) => removeServiceFromVips([vip], key) }),
     { by: "scenarios/others/conflicts" },
   ),
 ];

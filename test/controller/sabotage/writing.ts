@@ -38,15 +38,17 @@ export const WRITES: readonly Broken[] = [
   broken<Executing>(
     "a pass ends when the store goes back under it",
     "shell/executor",
-    ({ execute }) => ({ execute: (deps, ...rest) => execute({ ...deps, isOutdated: () => false }, ...rest) }),
+    ({ executePlan }) => ({
+      executePlan: (deps, ...rest) => executePlan({ ...deps, isOutdated: () => false }, ...rest),
+    }),
     { by: "scenarios/others/rollback" },
   ),
   broken<Waits>(
     "who asks for an address is told who has it now",
     "queue/waiting-room",
-    ({ WaitingRoom }) => ({
-      WaitingRoom: class extends WaitingRoom {
-        override asking(): readonly string[] {
+    ({ PendingQueue }) => ({
+      PendingQueue: class extends PendingQueue {
+        override requestersOf(): readonly string[] {
           return [];
         }
       },
@@ -56,9 +58,9 @@ export const WRITES: readonly Broken[] = [
   broken<Turning>(
     "who would write to a VirtualIP waits for whoever does",
     "queue/turns",
-    ({ Turns }) => ({
-      Turns: class extends Turns {
-        override take(): boolean {
+    ({ VipLocks }) => ({
+      VipLocks: class extends VipLocks {
+        override tryAcquire(): boolean {
           return true;
         }
       },
@@ -101,7 +103,7 @@ export const WRITES: readonly Broken[] = [
   broken<LedgerRules>(
     "an address is reserved while its VirtualIP is made",
     "books/ledger",
-    () => ({ reserve: () => {} }),
+    () => ({ beginCreation: () => {} }),
     {
       by: "plan/plan",
     },
@@ -109,13 +111,15 @@ export const WRITES: readonly Broken[] = [
   broken<Planning>(
     "the finalizer of an earlier version is taken off",
     "plan/plan",
-    planned((effects) => effects.map((one) => (one.type === "write-service" ? { ...one, unmarks: false } : one))),
+    planned((effects) =>
+      effects.map((one) => (one.type === "write-service" ? { ...one, removeFinalizer: false } : one)),
+    ),
     { by: "scenarios/others/upgrade" },
   ),
   broken<Planning>(
     "a status that others overwrite is set right once a second",
     "plan/plan",
-    () => ({ isRepair: () => false }),
+    () => ({ isStatusRepair: () => false }),
     {
       by: "shell/shell",
     },
@@ -142,7 +146,7 @@ export const WRITES: readonly Broken[] = [
   broken<Release>(
     "a Lease runs out after ten seconds of looking at it",
     "plan/vip-release",
-    () => ({ judgeHolder: () => "lease-expired" }),
+    () => ({ evaluateHolder: () => "lease-expired" }),
     {
       by: "shell/shell",
     },
@@ -150,7 +154,7 @@ export const WRITES: readonly Broken[] = [
   broken<Release>(
     "a VirtualIP without Services goes, and so does an old finalizer",
     "plan/vip-release",
-    () => ({ judgeRelease: () => ({ type: "stays" }) }),
+    () => ({ evaluateRelease: () => ({ type: "stays" }) }),
     { by: "scenarios/others/upgrade" },
   ),
   broken<Writes>(

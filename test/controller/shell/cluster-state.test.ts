@@ -1,6 +1,6 @@
 /** Which changes make which keys be looked at. */
 import { describe, expect, test } from "@jest/globals";
-import { reserve } from "../../../controller/books/ledger.ts";
+import { beginCreation } from "../../../controller/books/ledger.ts";
 import { planPoolStatus } from "../../../controller/plan/pool-status.ts";
 import { ClusterState } from "../../../controller/shell/cluster-state.ts";
 import { type Ip, parseIp } from "../../../lib/address/ip.ts";
@@ -61,10 +61,10 @@ describe("the echo of an own write", () => {
   test("of a Service is no reason to look at it; what another one writes is", () => {
     const { services, cluster, queued } = stage();
     services.set("default/web", web);
-    cluster.open();
+    cluster.load();
     queued();
     const written = at(web, "20");
-    cluster.saw({ type: "service", key: "default/web", service: written }, 0);
+    cluster.observe({ type: "service", key: "default/web", service: written }, 0);
     services.set("default/web", written);
     cluster.onService("default/web");
     expect(queued()).toEqual([]);
@@ -75,9 +75,9 @@ describe("the echo of an own write", () => {
 
   test("of a VirtualIP is looked at by itself, not by the Service that wrote it", () => {
     const { vips, cluster, queued } = stage();
-    cluster.open();
+    cluster.load();
     const vip = vipOf("10.0.0.1", web);
-    cluster.saw({ type: "vip", name: "10.0.0.1", vip }, 0);
+    cluster.observe({ type: "vip", name: "10.0.0.1", vip }, 0);
     vips.set("10.0.0.1", vip);
     queued();
     cluster.onVip("10.0.0.1");
@@ -86,8 +86,8 @@ describe("the echo of an own write", () => {
 
   test("that comes before the answer finds the creation under way", () => {
     const { vips, cluster, queued } = stage();
-    cluster.open();
-    reserve(cluster.ledger, ip("10.0.0.1"), "default/web");
+    cluster.load();
+    beginCreation(cluster.allocations, ip("10.0.0.1"), "default/web");
     vips.set("10.0.0.1", vipOf("10.0.0.1", web));
     cluster.onVip("10.0.0.1");
     expect(queued()).not.toContain("service:default/web");
@@ -95,8 +95,8 @@ describe("the echo of an own write", () => {
 
   test("an address that another one has been given meanwhile is looked at by both", () => {
     const { vips, cluster, queued } = stage();
-    cluster.open();
-    reserve(cluster.ledger, ip("10.0.0.1"), "default/web");
+    cluster.load();
+    beginCreation(cluster.allocations, ip("10.0.0.1"), "default/web");
     vips.set("10.0.0.1", vipOf("10.0.0.1", other));
     cluster.onVip("10.0.0.1");
     expect(queued()).toContain("service:default/other");
@@ -106,10 +106,10 @@ describe("the echo of an own write", () => {
     const { vips, cluster, queued } = stage();
     const shared = vipOf("10.0.0.1", web);
     vips.set("10.0.0.1", { ...shared, services: [...shared.services, ...vipOf("10.0.0.1", other).services] });
-    cluster.open();
+    cluster.load();
     queued();
     const left = { ...vipOf("10.0.0.1", other), meta: { ...shared.meta, resourceVersion: "20" } };
-    cluster.saw({ type: "vip", name: "10.0.0.1", vip: left }, 0);
+    cluster.observe({ type: "vip", name: "10.0.0.1", vip: left }, 0);
     vips.set("10.0.0.1", left);
     cluster.onVip("10.0.0.1");
     expect(queued()).toContain("service:default/other");
@@ -120,8 +120,8 @@ describe("the echo of an own write", () => {
     const message = "02:aa:00:00:00:01, a host outside the cluster, replies for 10.0.0.1";
     const conditions = parseConditions([{ type: "Conflict", status: "True", reason: "ForeignHost", message }]);
     const vip = { ...vipOf("10.0.0.1", web), conditions };
-    cluster.open();
-    cluster.saw({ type: "vip", name: "10.0.0.1", vip }, 0);
+    cluster.load();
+    cluster.observe({ type: "vip", name: "10.0.0.1", vip }, 0);
     vips.set("10.0.0.1", vip);
     queued();
     cluster.onVip("10.0.0.1");
@@ -131,7 +131,7 @@ describe("the echo of an own write", () => {
   test("a VirtualIP that goes is looked at by its Service", () => {
     const { vips, cluster, queued } = stage();
     vips.set("10.0.0.1", vipOf("10.0.0.1", web));
-    cluster.open();
+    cluster.load();
     queued();
     vips.delete("10.0.0.1");
     cluster.onVip("10.0.0.1");
@@ -143,7 +143,7 @@ test("a VirtualIP without Services is looked at when the status that kept it doe
   const { services, vips, cluster, queued } = stage();
   services.set("default/web", serviceOf("web", { ingress: ["10.0.0.1"] }));
   vips.set("10.0.0.1", vipOf("10.0.0.1", undefined));
-  cluster.open();
+  cluster.load();
   queued();
   services.set("default/web", at(serviceOf("web"), "6"));
   cluster.onService("default/web");
@@ -154,7 +154,7 @@ test("who has an address is looked at when the status of another Service does no
   const { services, vips, cluster, queued } = stage();
   services.set("default/web", serviceOf("web", { ingress: ["10.0.0.1"] }));
   vips.set("10.0.0.1", vipOf("10.0.0.1", other));
-  cluster.open();
+  cluster.load();
   queued();
   services.set("default/web", at(web, "6"));
   cluster.onService("default/web");
@@ -170,7 +170,7 @@ describe("an edited pool", () => {
     vips.set("10.0.1.1", vipOf("10.0.1.1", serviceOf("apart"), { pool: "second" }));
     vips.set("10.0.2.1", vipOf("10.0.2.1", serviceOf("stray"), { pool: "second" }));
     vips.set("10.0.3.1", vipOf("10.0.3.1", serviceOf("homeless"), { pool: "gone" }));
-    cluster.open();
+    cluster.load();
     queued();
     pools.set("first", poolOf("first", ["10.0.0.0/23"], { generation: 2 }));
     cluster.onPool("first");
@@ -183,10 +183,10 @@ test("a worker that starts inside enqueue computes a pool's first status from th
   const totals: number[] = [];
   const { pools, cluster } = stage((key) => {
     if (key !== "pool:lan") return;
-    const world = cluster.world();
-    totals.push(planPoolStatus(must(world.pools.get("lan")), world.ledger, "").status.totalIPv4);
+    const world = cluster.planContext();
+    totals.push(planPoolStatus(must(world.pools.get("lan")), world.allocations, "").status.totalIPv4);
   });
-  cluster.open();
+  cluster.load();
   for (const generation of [1, 2]) {
     pools.set("lan", poolOf("lan", [`10.0.0.1-10.0.0.${generation}`], { generation }));
     cluster.onPool("lan");

@@ -1,7 +1,7 @@
 /** Writes are made to the version that the plan was made from, or not at all. */
 import { describe, expect, test } from "@jest/globals";
 import type { Effect } from "../../../controller/plan/effects.ts";
-import { type ExecutorDeps, execute, type Seen } from "../../../controller/shell/executor.ts";
+import { type ExecutorDeps, executePlan, type Observation } from "../../../controller/shell/executor.ts";
 import { deleteVip } from "../../../controller/shell/writes.ts";
 import { parseVirtualIP, virtualIPJson } from "../../../lib/model/virtual-ip.ts";
 import { must, serviceOf } from "../objects.ts";
@@ -22,16 +22,16 @@ function build() {
   const api = clientOf(async (verb, path, body, patch) =>
     store.call({ verb, path, body, ...(patch === undefined ? {} : { patch }) }),
   );
-  const seen: Seen[] = [];
+  const seen: Observation[] = [];
   const deps: ExecutorDeps = {
     api,
     nowText: () => "2026-01-01T00:00:00Z",
     isLeader: () => true,
     isOutdated: () => false,
-    saw: (one) => seen.push(one),
+    observe: (one) => seen.push(one),
     warn: () => {},
-    told: () => {},
-    released: () => {},
+    onStatusWritten: () => {},
+    onAddressReleased: () => {},
   };
   const current = () => must(parseVirtualIP(store.get("virtualips", NAME) ?? null));
   return { store, deps, seen, current };
@@ -49,7 +49,7 @@ describe("a VirtualIP that somebody else has changed since the plan", () => {
     const { name, uid, resourceVersion } = current().meta;
     join(store);
     const effect: Effect = { type: "update-vip", name, uid, resourceVersion, spec: { ...spec, services: [] } };
-    expect(await execute(deps, "default/a", serviceOf("a"), [effect])).toBe("again");
+    expect(await executePlan(deps, "default/a", serviceOf("a"), [effect])).toBe("replan");
     expect(current().services.map((one) => one.name)).toEqual(["a", "b"]);
     expect(seen.map((one) => one.type === "vip" && one.vip?.services.length)).toEqual([2]);
   });
@@ -61,9 +61,9 @@ describe("a VirtualIP that somebody else has changed since the plan", () => {
     const outdated = deletion();
     join(store);
     await expect(deleteVip(deps.api, meta)).rejects.toMatchObject({ code: "conflict" });
-    expect(await execute(deps, "default/a", undefined, [outdated])).toBe("again");
+    expect(await executePlan(deps, "default/a", undefined, [outdated])).toBe("replan");
     expect(current().services).toHaveLength(2);
-    expect(await execute(deps, "default/a", undefined, [deletion()])).toBe("done");
+    expect(await executePlan(deps, "default/a", undefined, [deletion()])).toBe("done");
     expect(store.get("virtualips", NAME)).toBeUndefined();
   });
 
@@ -72,7 +72,7 @@ describe("a VirtualIP that somebody else has changed since the plan", () => {
     const { name, uid, resourceVersion } = current().meta;
     store.call({ verb: "delete", path: `${PATH}/${NAME}` });
     const effect: Effect = { type: "update-vip", name, uid, resourceVersion, spec };
-    expect(await execute(deps, "default/a", serviceOf("a"), [effect])).toBe("again");
+    expect(await executePlan(deps, "default/a", serviceOf("a"), [effect])).toBe("replan");
     expect(seen).toEqual([{ type: "vip", name: NAME, vip: undefined }]);
   });
 
@@ -80,7 +80,7 @@ describe("a VirtualIP that somebody else has changed since the plan", () => {
     const { deps, current } = build();
     const { name, uid, resourceVersion } = current().meta;
     const update: Effect = { type: "update-vip", name, uid, resourceVersion, spec: { ...spec, pool: "second" } };
-    expect(await execute(deps, "default/a", serviceOf("a"), [update])).toBe("done");
+    expect(await executePlan(deps, "default/a", serviceOf("a"), [update])).toBe("done");
     expect(current().pool).toBe("second");
   });
 });

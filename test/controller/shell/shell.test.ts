@@ -3,8 +3,8 @@ import { setImmediate as settled } from "node:timers/promises";
 import { describe, expect, test } from "@jest/globals";
 import { controllerCommand, readControllerFlags } from "../../../controller/flags.ts";
 import { Controller } from "../../../controller/shell/controller.ts";
-import { createHolders } from "../../../controller/shell/holders.ts";
-import { createWarnings } from "../../../controller/shell/warnings.ts";
+import { createHolderChecker } from "../../../controller/shell/holders.ts";
+import { createWarningSender } from "../../../controller/shell/warnings.ts";
 import type { KubeApi } from "../../../lib/kube/api.ts";
 import { KubeError } from "../../../lib/kube/errors.ts";
 import { asText, fields, type Json } from "../../../lib/model/decode.ts";
@@ -47,11 +47,11 @@ describe("holders", () => {
     times: readonly number[],
   ): Promise<{ found: readonly string[]; calls: readonly string[] }> {
     const { api, calls } = scripted(answer);
-    const holders = createHolders(api, "berth-system", clock);
+    const holders = createHolderChecker(api, "berth-system", clock);
     const found: string[] = [];
     for (const at of times) {
       clock.ms = at;
-      found.push(await holders.look("n1", at));
+      found.push(await holders.check("n1", at));
       await settled();
     }
     return { found, calls };
@@ -94,10 +94,10 @@ describe("holders", () => {
     const { api, calls } = scripted(() => {
       throw new KubeError("api-timeout", "no answer");
     });
-    const holders = createHolders(api, "berth-system", clock);
-    await expect(holders.look("n1", 0)).rejects.toMatchObject({ code: "api-timeout" });
+    const holders = createHolderChecker(api, "berth-system", clock);
+    await expect(holders.check("n1", 0)).rejects.toMatchObject({ code: "api-timeout" });
     await settled();
-    await expect(holders.look("n1", 10)).rejects.toMatchObject({ code: "api-timeout" });
+    await expect(holders.check("n1", 10)).rejects.toMatchObject({ code: "api-timeout" });
     expect(calls).toHaveLength(2);
   });
 });
@@ -212,7 +212,7 @@ test("a warning that cannot be written disturbs nobody", async () => {
   const { api, calls } = scripted(() => {
     throw new KubeError("api-refused", "the namespace is being terminated", { status: 403 });
   });
-  const warn = createWarnings({
+  const warn = createWarningSender({
     api,
     clock: { monotonicMs: () => 0, wallMs: () => 0 },
     log: silentLogger,
@@ -245,7 +245,7 @@ test("what is told again, by whatever process, goes on in the event that is ther
   const warning = { kind: "Service", apiVersion: "v1", meta, reason: "NoPool", action: "AssignAddress" } as const;
   for (const hour of [0, 1, 2]) {
     const clock = { monotonicMs: () => 0, wallMs: () => hour * 3_600_000 };
-    createWarnings({ api, clock, log: silentLogger, instance: `pod-${hour}` })({ ...warning, message: "m" });
+    createWarningSender({ api, clock, log: silentLogger, instance: `pod-${hour}` })({ ...warning, message: "m" });
     await settled();
     await settled();
   }

@@ -12,10 +12,10 @@ import type { Process } from "../crash/world.ts";
 import { homeOf } from "../vip-truth.ts";
 import { CANDIDATES, KEYS, namedIn, POOLS, pools, QUOTAS, RECENT_STEPS, services, vips, type Wild } from "./store.ts";
 
-export function mayDraw({ drawers }: IPPool, service: Service, namespace: Namespace | undefined): boolean {
-  const isOpen = drawers.namespaces.length === 0 && drawers.namespaceSelector === undefined;
-  const isNear = isOpen || (namespace !== undefined && hasLabels(namespace.labels, drawers.namespaceSelector));
-  return isNear && hasLabels(service.meta.labels, drawers.serviceSelector);
+export function mayDraw({ access }: IPPool, service: Service, namespace: Namespace | undefined): boolean {
+  const isOpen = access.namespaces.length === 0 && access.namespaceSelector === undefined;
+  const isNear = isOpen || (namespace !== undefined && hasLabels(namespace.labels, access.namespaceSelector));
+  return isNear && hasLabels(service.meta.labels, access.serviceSelector);
 }
 
 /** It gives to those who do not name it, or this one does, or asks for addresses of whatever pool; and it is not being deleted. */

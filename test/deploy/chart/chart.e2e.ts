@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "@jest/globals";
 import { load, loadAll } from "js-yaml";
 import { controllerCommand } from "../../../controller/flags.ts";
-import { manifest } from "../../../scripts/deploy/manifest.ts";
+import { buildManifest } from "../../../scripts/deploy/manifest.ts";
 import { speakerCommand } from "../../../speaker/flags.ts";
 import { chartPath, type Helm, prepareHelm } from "../../lab/helm.ts";
 
@@ -132,7 +132,7 @@ function addressOf(ip: string, relabelings: readonly Relabeling[] = []): string 
 
 describe("the chart", () => {
   let helm: Helm;
-  const plain = objectsOf(manifest());
+  const plain = objectsOf(buildManifest());
 
   beforeAll(async () => {
     helm = await prepareHelm();

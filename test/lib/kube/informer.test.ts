@@ -71,7 +71,7 @@ describe("the informer", () => {
 
   test("a list after a doubt that hangs is given up after 10 s, and asked for again with the time of any list", async () => {
     await synced(widget("a", "1", "red"));
-    informer.doubt();
+    informer.relistIfStale();
     const doubted = api.last;
     expect(doubted.options).toMatchObject({ timeoutMs: 10_000 });
     await doubted.refuse(new KubeError("api-timeout", "no data received for 10000 ms"));

@@ -35,7 +35,7 @@ describe("loadKubeConfig", () => {
   });
 
   test("where a person works another program may log in, and nothing else", () => {
-    const at = { isPersons: true };
+    const at = { isInteractive: true };
     expect(loadKubeConfig(write({ exec: { command: "log-me-in" } }), at).getCurrentUser()).toMatchObject({ name: "u" });
     expect(() => loadKubeConfig(write({ "auth-provider": { name: "oidc" } }), at)).toThrow("with auth-provider oidc");
   });

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "@jest/globals";
-import { LINE_MAX_BYTES, LineSplitter } from "../../../lib/kube/lines.ts";
+import { LineSplitter, MAX_LINE_BYTES } from "../../../lib/kube/lines.ts";
 
 const split = (splitter: LineSplitter, text: string) => splitter.push(Buffer.from(text));
 
@@ -22,11 +22,11 @@ describe("LineSplitter", () => {
 
   test("keeps no more than its bound, and a line of just that length", () => {
     const most = new LineSplitter();
-    expect(split(most, "x".repeat(LINE_MAX_BYTES))).toEqual({ ok: true, value: [] });
+    expect(split(most, "x".repeat(MAX_LINE_BYTES))).toEqual({ ok: true, value: [] });
     const whole = split(most, "\n");
-    expect(whole.ok && whole.value[0]?.length).toBe(LINE_MAX_BYTES);
+    expect(whole.ok && whole.value[0]?.length).toBe(MAX_LINE_BYTES);
     const over = new LineSplitter();
-    split(over, "x".repeat(LINE_MAX_BYTES));
+    split(over, "x".repeat(MAX_LINE_BYTES));
     expect(split(over, "x")).toEqual({ ok: false, reason: "line-too-long" });
   });
 });

@@ -1,6 +1,6 @@
 /** The level of a program follows the annotation of its Node. */
 import { expect, test } from "@jest/globals";
-import { levelByNode } from "../../../lib/kube/log-level.ts";
+import { createLogLevelHandler } from "../../../lib/kube/log-level.ts";
 import { createLogger, type LogLevel } from "../../../lib/runtime/log.ts";
 
 function program(level: LogLevel = "info") {
@@ -8,7 +8,7 @@ function program(level: LogLevel = "info") {
   const log = createLogger({ name: "speaker", level, sink: { write: (line) => lines.push(JSON.parse(line)) } });
   const child = log.child({ resource: "leases" });
   const said = (): readonly string[] => lines.splice(0).map((one) => `${one.level} ${one.msg}`);
-  return { log, child, said, follow: levelByNode(log, "n1") };
+  return { log, child, said, follow: createLogLevelHandler(log, "n1") };
 }
 
 test("the annotation counts while it is there, for parts that were made before as well; then the flag does", () => {

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "@jest/globals";
 import { KubeError } from "../../../lib/kube/errors.ts";
-import { IDLE_MS, initialReflector, LIST_MS, stepReflector } from "../../../lib/kube/reflector.ts";
+import { initialReflector, LIST_TIMEOUT_MS, stepReflector, WATCH_IDLE_MS } from "../../../lib/kube/reflector.ts";
 import {
-  failureOf,
+  classifyFailure,
   type ReflectorEffect,
   type ReflectorFailure,
   type ReflectorInput,
@@ -35,7 +35,7 @@ const event = (watch: number, resourceVersion: string, type: "ADDED" | "MODIFIED
 function line(effect: ReflectorEffect): string {
   switch (effect.type) {
     case "list": {
-      const within = effect.timeoutMs === LIST_MS ? "" : ` within ${effect.timeoutMs / 1000} s`;
+      const within = effect.timeoutMs === LIST_TIMEOUT_MS ? "" : ` within ${effect.timeoutMs / 1000} s`;
       return `list ${effect.request} ${new URLSearchParams(effect.query)}`.trim() + within;
     }
     case "open-watch":
@@ -250,36 +250,40 @@ const rows: readonly [name: string, before: readonly At[], last: At, effects: re
   [
     "nothing for 90 s: half-open, quiet, or above a rolled-back server. Its version is asked for",
     watching,
-    [IDLE_MS, { type: "tick" }],
+    [WATCH_IDLE_MS, { type: "tick" }],
     ["close 2", "idle", "list 3 limit=1"],
     "listing",
   ],
   [
     "the watch goes on from where it was, and the one object that came is not taken for all there are",
-    [...watching, [IDLE_MS, { type: "tick" }]],
-    [IDLE_MS, listed(3, "170", [b], "t")],
+    [...watching, [WATCH_IDLE_MS, { type: "tick" }]],
+    [WATCH_IDLE_MS, listed(3, "170", [b], "t")],
     ["watch 4 from 100"],
     "watching",
   ],
   [
     "a lower version than before lists",
-    [...watching, [IDLE_MS, { type: "tick" }]],
-    [IDLE_MS, listed(3, "90", [b], "t")],
+    [...watching, [WATCH_IDLE_MS, { type: "tick" }]],
+    [WATCH_IDLE_MS, listed(3, "90", [b], "t")],
     ["list 4 limit=500"],
     "listing",
   ],
   [
     "and so does a question that is not answered, after its back-off",
-    [...watching, [IDLE_MS, { type: "tick" }], [IDLE_MS, { type: "list-failed", request: 3, failure: unanswered }]],
-    [IDLE_MS + 100, { type: "tick" }],
+    [
+      ...watching,
+      [WATCH_IDLE_MS, { type: "tick" }],
+      [WATCH_IDLE_MS, { type: "list-failed", request: 3, failure: unanswered }],
+    ],
+    [WATCH_IDLE_MS + 100, { type: "tick" }],
     ["list 4 limit=500"],
     "listing",
   ],
-  ["one millisecond before it does not", watching, [IDLE_MS - 1, { type: "tick" }], [], "watching"],
+  ["one millisecond before it does not", watching, [WATCH_IDLE_MS - 1, { type: "tick" }], [], "watching"],
   [
     "a bookmark starts the 90 s again",
     [...watching, [60_000, event(2, "150", "BOOKMARK")]],
-    [IDLE_MS, { type: "tick" }],
+    [WATCH_IDLE_MS, { type: "tick" }],
     [],
     "watching",
   ],
@@ -328,49 +332,49 @@ const rows: readonly [name: string, before: readonly At[], last: At, effects: re
   [
     "a doubt in a watch lists, and waits for that less long: its connection may be as dead as the watch's",
     watching,
-    [5, { type: "doubt" }],
+    [5, { type: "relist-if-stale" }],
     ["close 2", "commanded", "list 3 limit=500 within 10 s"],
     "listing",
   ],
   [
     "for the next page as well",
-    [...watching, [5, { type: "doubt" }]],
+    [...watching, [5, { type: "relist-if-stale" }]],
     [9, listed(3, "101", [a], "t")],
     ["first page 1", "list 4 limit=500&continue=t within 10 s"],
     "listing",
   ],
   [
     "but for the list after it as long as for any",
-    [...watching, [5, { type: "doubt" }], [10_005, { type: "list-failed", request: 3, failure: unanswered }]],
+    [...watching, [5, { type: "relist-if-stale" }], [10_005, { type: "list-failed", request: 3, failure: unanswered }]],
     [10_105, { type: "tick" }],
     ["list 4 limit=500"],
     "listing",
   ],
   [
     "after which a doubt waits as long, too",
-    [...watching, [5, { type: "doubt" }], [10_005, { type: "list-failed", request: 3, failure: unanswered }]],
-    [10_006, { type: "doubt" }],
+    [...watching, [5, { type: "relist-if-stale" }], [10_005, { type: "list-failed", request: 3, failure: unanswered }]],
+    [10_006, { type: "relist-if-stale" }],
     ["commanded", "list 4 limit=500"],
     "listing",
   ],
   [
     "and where the last list took long: a slow server must not be asked for each of them twice",
     [start, [3_000, listed(1, "100", [a], "t")], [5_000, listed(2, "100", [b])]],
-    [5_005, { type: "doubt" }],
+    [5_005, { type: "relist-if-stale" }],
     ["close 3", "commanded", "list 4 limit=500"],
     "listing",
   ],
-  ["a doubt in a list lets it go on", [start], [5, { type: "doubt" }], [], "listing"],
+  ["a doubt in a list lets it go on", [start], [5, { type: "relist-if-stale" }], [], "listing"],
   [
     "a doubt while only the version is asked for lists",
-    [...watching, [IDLE_MS, { type: "tick" }]],
-    [IDLE_MS, { type: "doubt" }],
+    [...watching, [WATCH_IDLE_MS, { type: "tick" }]],
+    [WATCH_IDLE_MS, { type: "relist-if-stale" }],
     ["commanded", "list 4 limit=500 within 10 s"],
     "listing",
   ],
   [
     "a doubt between two pages lets them come",
-    [start, [0, listed(1, "100", [a], "t")], [5, { type: "doubt" }]],
+    [start, [0, listed(1, "100", [a], "t")], [5, { type: "relist-if-stale" }]],
     [6, listed(2, "100", [b])],
     ["last page 1", "watch 3 from 100"],
     "watching",
@@ -378,7 +382,7 @@ const rows: readonly [name: string, before: readonly At[], last: At, effects: re
   [
     "a doubt in a back-off does not wait",
     [...watching, [5, { type: "watch-ended", watch: 2, failure: unanswered }]],
-    [6, { type: "doubt" }],
+    [6, { type: "relist-if-stale" }],
     ["commanded", "list 3 limit=500 within 10 s"],
     "listing",
   ],
@@ -440,12 +444,12 @@ describe("the reflector", () => {
   test("each kind of input occurs in the table", () => {
     const kinds = new Set(rows.flatMap(([, before, last]) => [...before, last].map(([, input]) => input.type)));
     const all = [
-      "doubt",
       "event",
       "event-error",
       "list-failed",
       "listed",
       "relist",
+      "relist-if-stale",
       "retry-now",
       "start",
       "stop",
@@ -539,6 +543,6 @@ describe("failureOf", () => {
     [new KubeError("not-found", "", { status: 404 }), refused],
   ];
   test.each(table)("%#", (error, failure) => {
-    expect(failureOf(error)).toEqual(failure);
+    expect(classifyFailure(error)).toEqual(failure);
   });
 });

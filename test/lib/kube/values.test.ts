@@ -1,6 +1,10 @@
 import { describe, expect, test } from "@jest/globals";
 import { apiPath, objectKey, pointerSegment } from "../../../lib/kube/path.ts";
-import { compareResourceVersions, higherResourceVersion, isPutBack } from "../../../lib/kube/resource-version.ts";
+import {
+  compareResourceVersions,
+  higherResourceVersion,
+  indicatesEtcdRestore,
+} from "../../../lib/kube/resource-version.ts";
 
 describe("paths", () => {
   test.each([
@@ -41,7 +45,7 @@ describe("resource versions", () => {
     ["7", "6", true, false],
     ["6", "", true, false],
   ])("%s after %s, to another object: %s; the store was put back: %s", (version, seen, isOther, expected) => {
-    expect(isPutBack(version, seen, isOther)).toBe(expected);
+    expect(indicatesEtcdRestore(version, seen, isOther)).toBe(expected);
   });
 
   test.each([

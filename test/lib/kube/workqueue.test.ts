@@ -6,7 +6,7 @@ describe("the work queue", () => {
   test("keys come out in the order they came in, each once", () => {
     const queue = new WorkQueue();
     for (const key of ["b", "a", "b", "c"]) queue.add(key, 0);
-    const keys = [queue.take(1)?.key, queue.take(1)?.key, queue.take(1)?.key, queue.take(1)?.key];
+    const keys = [queue.dequeue(1)?.key, queue.dequeue(1)?.key, queue.dequeue(1)?.key, queue.dequeue(1)?.key];
     expect(keys).toEqual(["b", "a", "c", undefined]);
   });
 
@@ -14,25 +14,25 @@ describe("the work queue", () => {
     const queue = new WorkQueue();
     const keys = ["s:loud/1", "s:loud/2", "s:loud/3", "vip:1", "s:quiet/1", "vip:2", "s:quiet/2"];
     for (const key of keys) queue.add(key, 0);
-    expect(keys.map(() => queue.take(1)?.key)).toEqual([
+    expect(keys.map(() => queue.dequeue(1)?.key)).toEqual([
       ...["s:loud/1", "vip:1", "s:quiet/1"],
       ...["s:loud/2", "vip:2", "s:quiet/2"],
       "s:loud/3",
     ]);
-    expect(queue.take(1)).toBeUndefined();
+    expect(queue.dequeue(1)).toBeUndefined();
   });
 
   test("a key that is worked on is not given out again, and once more when it was added meanwhile", () => {
     const queue = new WorkQueue();
     queue.add("a", 0);
-    expect(queue.take(5)).toEqual({ key: "a", waitedMs: 5 });
+    expect(queue.dequeue(5)).toEqual({ key: "a", waitedMs: 5 });
     queue.add("a", 6);
     queue.add("a", 7);
-    expect(queue.take(8)).toBeUndefined();
+    expect(queue.dequeue(8)).toBeUndefined();
     queue.finish("a");
-    expect(queue.take(9)).toEqual({ key: "a", waitedMs: 3 });
+    expect(queue.dequeue(9)).toEqual({ key: "a", waitedMs: 3 });
     queue.finish("a");
-    expect(queue.take(10)).toBeUndefined();
+    expect(queue.dequeue(10)).toBeUndefined();
   });
 
   test("add-after waits its time, the earlier of two counts, and the wait is measured from when it was due", () => {
@@ -40,8 +40,8 @@ describe("the work queue", () => {
     queue.addAfter("a", 100, 0);
     queue.addAfter("a", 50, 10);
     queue.addAfter("a", 500, 10);
-    expect([queue.wakeAt(), queue.take(59)]).toEqual([60, undefined]);
-    expect(queue.take(65)).toEqual({ key: "a", waitedMs: 5 });
+    expect([queue.wakeAt(), queue.dequeue(59)]).toEqual([60, undefined]);
+    expect(queue.dequeue(65)).toEqual({ key: "a", waitedMs: 5 });
     expect(queue.wakeAt()).toBeUndefined();
   });
 
@@ -51,7 +51,7 @@ describe("the work queue", () => {
     queue.addAfter("early", 10, 0);
     queue.addAfter("now", 0, 0);
     queue.addAfter("later", 90, 0);
-    expect([queue.take(30)?.key, queue.take(30)?.key, queue.take(30)?.key, queue.take(30)]).toEqual([
+    expect([queue.dequeue(30)?.key, queue.dequeue(30)?.key, queue.dequeue(30)?.key, queue.dequeue(30)]).toEqual([
       "now",
       "early",
       "late",
@@ -63,18 +63,18 @@ describe("the work queue", () => {
   test("a delay that ends while the key is worked on is not lost", () => {
     const queue = new WorkQueue();
     queue.add("a", 0);
-    queue.take(0);
+    queue.dequeue(0);
     queue.addAfter("a", 10, 0);
-    expect(queue.take(20)).toBeUndefined();
+    expect(queue.dequeue(20)).toBeUndefined();
     queue.finish("a");
-    expect(queue.take(20)?.key).toBe("a");
+    expect(queue.dequeue(20)?.key).toBe("a");
   });
 
   test("an add during a back-off is served at once", () => {
     const queue = new WorkQueue();
     queue.retry("a", 0, 1);
     queue.add("a", 1);
-    expect(queue.take(1)?.key).toBe("a");
+    expect(queue.dequeue(1)?.key).toBe("a");
   });
 
   test("back-off doubles per key up to its cap, and starts again after forget", () => {
@@ -93,14 +93,14 @@ describe("the work queue", () => {
     queue.add("a", 0);
     queue.finish("a");
     expect(queue.snapshot()).toEqual({ waiting: ["a"], processing: [], delayed: [], failures: [] });
-    expect([queue.take(0)?.key, queue.take(0)]).toEqual(["a", undefined]);
+    expect([queue.dequeue(0)?.key, queue.dequeue(0)]).toEqual(["a", undefined]);
   });
 
   test("thousands of keys keep their order", () => {
     const queue = new WorkQueue();
     const keys = Array.from({ length: 5_000 }, (_, index) => `key-${index}`);
     for (const key of keys) queue.add(key, 0);
-    const taken = keys.map(() => queue.take(0)?.key);
+    const taken = keys.map(() => queue.dequeue(0)?.key);
     expect(taken).toEqual(keys);
     expect(queue.depth).toBe(0);
   });
@@ -158,7 +158,7 @@ function act(queue: WorkQueue, model: Model, random: Random, now: number): void 
 function take(queue: WorkQueue, model: Model, now: number): void {
   model.pass(now);
   const hadWork = model.hasWork();
-  const taken = queue.take(now);
+  const taken = queue.dequeue(now);
   // Never lost: whatever is owed and free is given out; never invented: nothing else is.
   expect(taken !== undefined).toBe(hadWork);
   if (taken === undefined) return;

@@ -2,8 +2,8 @@
 import { describe, expect, test } from "@jest/globals";
 import {
   findCondition,
+  isConditionUpToDate,
   parseConditions,
-  saysAlready,
   stampCondition,
   withCondition,
 } from "../../../lib/model/conditions.ts";
@@ -17,7 +17,7 @@ import {
   matchesSelector,
   parseL2Rules,
   parseLabelSelector,
-  preferenceOf,
+  preferenceScore,
 } from "../../../lib/model/selector.ts";
 import { parseService } from "../../../lib/model/service.ts";
 import { parseVirtualIP } from "../../../lib/model/virtual-ip.ts";
@@ -236,7 +236,7 @@ describe("selectors", () => {
         { weight: 7, selector: { matchLabels: { rack: "b" } } },
       ],
     });
-    const of = (labels: Readonly<Record<string, string>>) => preferenceOf(rules?.preferred ?? [], labels);
+    const of = (labels: Readonly<Record<string, string>>) => preferenceScore(rules?.preferred ?? [], labels);
     expect([of({ rack: "a", edge: "" }), of({ rack: "b", edge: "" }), of({ edge: "" }), of({})]).toEqual([
       70, 27, 20, 0,
     ]);
@@ -272,10 +272,10 @@ describe("conditions", () => {
     ["new status: the time moves", { status: "False", reason: "R" }, "NOW"],
   ] as const)("%s", (_, { status, reason }, time) => {
     const claim = { type: "A", status, reason, message: "m" };
-    expect(saysAlready(old, claim)).toBe(false);
+    expect(isConditionUpToDate(old, claim)).toBe(false);
     const stamped = stampCondition(old, claim, { nowText: "NOW", observedGeneration: 2 });
     expect(stamped).toEqual({ ...claim, lastTransitionTime: time, observedGeneration: 2 });
-    expect(saysAlready(withCondition(old, stamped), claim)).toBe(true);
+    expect(isConditionUpToDate(withCondition(old, stamped), claim)).toBe(true);
   });
 
   test("a new type goes to the end, others stay", () => {

@@ -1,9 +1,9 @@
 import { describe, expect, test } from "@jest/globals";
 import type { Json } from "../../../lib/model/decode.ts";
 import {
-  factAnnotations,
   instanceId,
   isSamePod,
+  nodeInfoAnnotations,
   parseSpeakerLease,
   type SpeakerLease,
   serializeInterfaces,
@@ -15,7 +15,7 @@ const raw = (annotations: Record<string, string>, spec: Json = {}, name = "berth
   metadata: { name, namespace: "berth-system", uid: "u", resourceVersion: "7", annotations },
   spec,
 });
-const interfacesOf = (text: string) => parseSpeakerLease(raw({ "berth.dev/interfaces": text }))?.facts.interfaces;
+const interfacesOf = (text: string) => parseSpeakerLease(raw({ "berth.dev/interfaces": text }))?.nodeInfo.interfaces;
 const eth0 = {
   name: "eth0",
   altNames: ["enp1s0"],
@@ -52,7 +52,7 @@ describe("the Lease of a speaker", () => {
       node: "n1",
       instance: "pod/1",
       transitions: 3,
-      facts: {
+      nodeInfo: {
         interfaces: [eth0],
         proxyReady: false,
         kernelAnswers: ["10.0.0.9"],
@@ -76,7 +76,7 @@ describe("the Lease of a speaker", () => {
       instance: "",
       leaving: false,
       nextInstance: "",
-      facts: {
+      nodeInfo: {
         interfaces: [],
         proxyReady: true,
         kernelAnswers: [],
@@ -210,7 +210,7 @@ describe("the Lease of a speaker", () => {
 
   test("at most 1,000 addresses that the kernel answers for are written, and read; what is no list says nothing", () => {
     const many = Array.from({ length: 1_200 }, (_, index) => `10.0.${index >> 8}.${index & 255}`);
-    const written = factAnnotations({
+    const written = nodeInfoAnnotations({
       interfaces: [],
       proxyReady: true,
       kernelAnswers: many,
@@ -220,7 +220,7 @@ describe("the Lease of a speaker", () => {
       answersExcluded: true,
     });
     expect(JSON.parse(written["berth.dev/kernel-answers"] ?? "")).toEqual(many.slice(0, 1_000));
-    const read = (text: string) => parseSpeakerLease(raw({ "berth.dev/kernel-answers": text }))?.facts.kernelAnswers;
+    const read = (text: string) => parseSpeakerLease(raw({ "berth.dev/kernel-answers": text }))?.nodeInfo.kernelAnswers;
     expect([read(JSON.stringify(many))?.length, read("{"), read('["a",1]')]).toEqual([1_000, [], ["a"]]);
   });
 

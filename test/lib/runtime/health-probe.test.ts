@@ -7,8 +7,8 @@ test("the status of a health endpoint, and refused where nobody listens", async 
   const server = await startHealthServer({
     port: 0,
     host: "127.0.0.1",
-    ready: () => "not yet",
-    alive: () => undefined,
+    readinessProblem: () => "not yet",
+    livenessProblem: () => undefined,
     log: silentLogger,
   });
   const ask = (path: string) => probeHealth("127.0.0.1", server.port, path, 5_000);

@@ -11,8 +11,8 @@ async function start(problems: { ready?: string; alive?: string } = {}, port = 0
   const server = await startHealthServer({
     port,
     host: "127.0.0.1",
-    ready: () => problems.ready,
-    alive: () => problems.alive,
+    readinessProblem: () => problems.ready,
+    livenessProblem: () => problems.alive,
     log: silentLogger,
   });
   open.push(server);
@@ -56,8 +56,8 @@ describe("startHealthServer", () => {
     const wrong = startHealthServer({
       port: 8080,
       host: "192.0.2.1",
-      ready: () => undefined,
-      alive: () => undefined,
+      readinessProblem: () => undefined,
+      livenessProblem: () => undefined,
       log: silentLogger,
     });
     await expect(wrong).rejects.toMatchObject({ code: "os", message: expect.stringContaining("192.0.2.1:8080") });

@@ -16,7 +16,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
 import { archivePath, root } from "../../../scripts/image/names.ts";
 import { parsePlatforms } from "../../../scripts/image/platform.ts";
-import { run, starter } from "../../../scripts/image/tools.ts";
+import { emulatorPrefix, run } from "../../../scripts/image/tools.ts";
 import { useCrossTools } from "../../lab/cross-tools.ts";
 
 interface Descriptor {
@@ -99,7 +99,7 @@ test.each(["amd64", "arm64"])("all native code for %s is for that processor", (a
 describe.each(["cortex-a72", "cortex-a53"])("on a %s", (model) => {
   const [arm64] = parsePlatforms("linux/arm64") ?? [];
   const node = (...args: readonly string[]): string => {
-    const start = arm64 === undefined ? [] : starter({ ...arm64, oldest: model }, tree("arm64"));
+    const start = arm64 === undefined ? [] : emulatorPrefix({ ...arm64, oldestCpu: model }, tree("arm64"));
     const [program = "", ...rest] = [...start, join(tree("arm64"), "usr/local/bin/node"), ...args];
     return execFileSync(program, rest, { cwd: join(tree("arm64"), "app"), encoding: "utf8" });
   };

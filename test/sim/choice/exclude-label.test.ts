@@ -1,12 +1,12 @@
 /** Nodes with the label exclude-from-external-load-balancers are the last resort: installers set it on every control plane. */
 import { describe, expect, test } from "@jest/globals";
-import type { NodeObjectFacts } from "../../../speaker/candidates/order.ts";
+import type { NodeObjectInfo } from "../../../speaker/candidates/order.ts";
 import { begin } from "../random/faults.ts";
 import { Cluster } from "../world/cluster.ts";
 import { nodeObject } from "../world/objects.ts";
 import { ADDRESS, expectSound, reasons, settled } from "./settled.ts";
 
-function label(cluster: Cluster, nodes: readonly string[], changes: Partial<NodeObjectFacts> = {}): void {
+function label(cluster: Cluster, nodes: readonly string[], changes: Partial<NodeObjectInfo> = {}): void {
   for (const node of nodes) cluster.api.putNode(node, nodeObject({ excluded: true, ...changes }));
 }
 

@@ -5,7 +5,7 @@
 import { describe, expect, test } from "@jest/globals";
 import { createDetector, stepDetector } from "../../../speaker/detector/detector.ts";
 import type { DetectorInput, LivenessProbe } from "../../../speaker/detector/types.ts";
-import { watchedBy } from "../../../speaker/node/watch-plan.ts";
+import { nodesWatchedBy } from "../../../speaker/node/watch-plan.ts";
 import { IS_FULL } from "../../scale.ts";
 import { addressOf, linkLocalOf, macOf } from "../world/objects.ts";
 import { Timeline } from "../world/timeline.ts";
@@ -65,7 +65,7 @@ class Segment {
       detector = state;
       for (const effect of effects) {
         if (effect.type === "verdict") throw new Error(`${name} judges ${effect.verdict.node}`);
-        if (effect.type === "ask") this.#ask(name, effect.probe, (mac) => step(heard(effect.probe, mac)));
+        if (effect.type === "send-probe") this.#ask(name, effect.probe, (mac) => step(heard(effect.probe, mac)));
       }
       const own = ++serial;
       if (wakeAt === undefined) return;
@@ -94,7 +94,7 @@ class Segment {
 }
 
 function heard({ address }: LivenessProbe, mac: string): DetectorInput {
-  return { type: "heard", answers: [{ interface: ON, address, mac }], alarms: [] };
+  return { type: "heard", replies: [{ interface: ON, address, mac }], alarms: [] };
 }
 
 /**
@@ -104,7 +104,7 @@ function heard({ address }: LivenessProbe, mac: string): DetectorInput {
 function running(names: readonly string[], first: string): readonly string[] {
   const isWatcher = (name: string): boolean => {
     const others = names.filter((one) => one !== name);
-    return watchedBy(name, others).has(first);
+    return nodesWatchedBy(name, others).has(first);
   };
   return names.filter((name, index) => index < RUNNING_MAX || isWatcher(name));
 }

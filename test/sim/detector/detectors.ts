@@ -7,8 +7,8 @@ import { createDetector, type DetectorState, stepDetector } from "../../../speak
 import type {
   Alarm,
   DetectorEffect,
-  LivenessAnswer,
   LivenessProbe,
+  LivenessReply,
   SegmentPlan,
   Verdict,
 } from "../../../speaker/detector/types.ts";
@@ -41,7 +41,7 @@ class Station {
   readonly name: string;
   detector: DetectorState = createDetector();
   readonly times: Readonly<Record<Kind, number[]>> = { sent: [], asked: [], toAll: [] };
-  answers: LivenessAnswer[] = [];
+  answers: LivenessReply[] = [];
   alarms: Alarm[] = [];
   isDead = false;
   serial = 0;
@@ -108,10 +108,13 @@ export class Detectors {
     const plan = { segments: [this.#planOf(one.name)] };
     const { state } = stepDetector(one.detector, { type: "plan", plan }, 0);
     const everyMs = Math.max(3_000, this.names.length * 100);
-    const stations = [...state.stations].map(([key, station]) => {
-      return [key, { ...station, heardMs: 0, isSpeakerKnown: true, acquaintAt: this.#random() * everyMs }] as const;
+    const stations = [...state.targets].map(([key, station]) => {
+      return [
+        key,
+        { ...station, lastReplyMs: 0, hasSpeakerReplied: true, keepaliveAt: this.#random() * everyMs },
+      ] as const;
     });
-    one.detector = { ...state, stations: new Map(stations), dueMs: Number.POSITIVE_INFINITY };
+    one.detector = { ...state, targets: new Map(stations), dueMs: Number.POSITIVE_INFINITY };
     this.timeline.quietly(0, () => this.#step(one, { type: "tick" }));
   }
 
@@ -132,7 +135,7 @@ export class Detectors {
   }
 
   #execute(one: Station, effect: DetectorEffect): void {
-    if (effect.type === "ask") this.#ask(one, effect.probe);
+    if (effect.type === "send-probe") this.#ask(one, effect.probe);
     if (effect.type !== "verdict") return;
     this.told.push({ by: one.name, atMs: this.timeline.now, verdict: effect.verdict });
   }
@@ -162,7 +165,7 @@ export class Detectors {
       const { answers, alarms } = one;
       one.answers = [];
       one.alarms = [];
-      this.#step(one, { type: "heard", answers, alarms });
+      this.#step(one, { type: "heard", replies: answers, alarms });
       if (one.detector.dueMs <= this.timeline.now) this.#step(one, { type: "tick" });
     });
   }

@@ -36,7 +36,7 @@ function verdictsIn(
   lossEachWay: number,
   addresses: number,
 ): { readonly all: number; readonly gone: number } {
-  const watched = station("a", { targets: TARGETS.slice(0, addresses), watched: true });
+  const watched = station("a", { vips: TARGETS.slice(0, addresses), watched: true });
   const { segment } = world({ seed: 7, stations: [watched, station("b"), GATEWAY] });
   segment.run(10_000);
   segment.loss = lossEachWay;

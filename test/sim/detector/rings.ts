@@ -1,6 +1,6 @@
 /** A segment for detectors alone: who holds which address, and what each node is to ask by the real rings. */
 import type { SegmentPlan } from "../../../speaker/detector/types.ts";
-import { watchedBy } from "../../../speaker/node/watch-plan.ts";
+import { nodesWatchedBy } from "../../../speaker/node/watch-plan.ts";
 import { addressOf, linkLocalOf, macOf, serviceAddress } from "../world/objects.ts";
 
 export const ON = "eth0";
@@ -20,16 +20,16 @@ export function spread(holders: readonly string[], addresses: number): HeldBy {
 
 export function planOf(name: string, names: readonly string[], heldBy: HeldBy): SegmentPlan {
   const others = names.filter((one) => one !== name);
-  const watched = watchedBy(name, others);
+  const watched = nodesWatchedBy(name, others);
   const stations = others.map((node) => ({
     node,
     mac: macOf(node),
     address4: addressOf(node),
     linkLocal: linkLocalOf(node),
-    targets: heldBy.get(node) ?? [],
+    vips: heldBy.get(node) ?? [],
     watched: watched.has(node),
-    counts: true,
-    doubted: false,
+    countsForQuorum: true,
+    reportedUsGone: false,
   }));
-  return { interface: ON, address4: addressOf(name), linkLocal: linkLocalOf(name), stations };
+  return { interface: ON, address4: addressOf(name), linkLocal: linkLocalOf(name), targets: stations };
 }

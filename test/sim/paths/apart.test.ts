@@ -28,7 +28,7 @@ function holderOf(sides: Readonly<Record<string, number>>): { readonly cluster: 
 describe("E3", () => {
   test("the segments in the Leases: one name for those who hear each other", () => {
     const cluster = sites({ n1: 0, n2: 0, n3: 1, n4: 1 }, 5);
-    const names = [...cluster.api.leases.values()].map((lease) => `${lease.node} ${lease.facts.segments["eth0"]}`);
+    const names = [...cluster.api.leases.values()].map((lease) => `${lease.node} ${lease.nodeInfo.segments["eth0"]}`);
     expect(names.sort()).toEqual(["n1 n1", "n2 n1", "n3 n3", "n4 n3"]);
   });
 

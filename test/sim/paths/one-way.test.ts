@@ -4,8 +4,8 @@
  */
 import { describe, expect, test } from "@jest/globals";
 import { rendezvousOrder } from "../../../speaker/candidates/rendezvous.ts";
-import { reportedPaths } from "../../../speaker/neighbours/broken-paths.ts";
-import { isolatedOn } from "../../../speaker/neighbours/verdicts.ts";
+import { reportedBrokenPaths } from "../../../speaker/neighbours/broken-paths.ts";
+import { isolatedInterfaces } from "../../../speaker/neighbours/verdicts.ts";
 import { longTest } from "../../long-test.ts";
 import { IS_FULL } from "../../scale.ts";
 import { begin } from "../random/faults.ts";
@@ -121,7 +121,9 @@ describe("others hear both ends", () => {
 function toldBroken(cluster: Cluster): readonly string[] {
   const all = [...cluster.processes].flatMap(([node, running]) => running.map(({ state }) => ({ node, state })));
   return all
-    .flatMap(({ node, state }) => reportedPaths(state.brokenPaths, isolatedOn(state)).map((path) => `${node}: ${path}`))
+    .flatMap(({ node, state }) =>
+      reportedBrokenPaths(state.brokenPaths, isolatedInterfaces(state)).map((path) => `${node}: ${path}`),
+    )
     .sort();
 }
 

@@ -12,7 +12,7 @@
  * - the same of two that answer, for whatever reason, while the server takes longer than rule Y has for a read: both are silent then.
  */
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
-import { isSilencing } from "../../../speaker/election/hand-over.ts";
+import { requiresImmediateWithdrawal } from "../../../speaker/election/hand-over.ts";
 import { TIMES } from "../../../speaker/times.ts";
 import type { SimProcess } from "../world/process.ts";
 import type { SimWire } from "../world/wire.ts";
@@ -33,7 +33,7 @@ const PUT_BACK_MS = 60_000;
 const NEVER = Number.NEGATIVE_INFINITY;
 
 /** A second by a clock that runs fast, counted from the record, which is before its confirmation. */
-const HANDING_MS = 0.97 * TIMES.handOverMs;
+const HANDING_MS = 0.97 * TIMES.handOverTimeoutMs;
 
 export interface World {
   readonly processes: ReadonlyMap<string, readonly SimProcess[]>;
@@ -156,11 +156,13 @@ export class Continuity {
     if (!isAble(process) || now - (this.#unableMs.get(process) ?? NEVER) < ABLE_MS) return undefined;
     const wire = this.#world.wireOf(address);
     if (wire.unplugged.has(node) || wire.off.has(node) || wire.unanswered.has(`${node} ${address}`)) return undefined;
-    const { resumedMs } = process.state.addresses.get(meta.name) ?? {};
-    if (resumedMs !== undefined && process.ago(resumedMs) < ASKING_MS) return undefined;
-    const place = process.state.places.get(meta.name);
+    const { idleEndedMs } = process.state.addresses.get(meta.name) ?? {};
+    if (idleEndedMs !== undefined && process.ago(idleEndedMs) < ASKING_MS) return undefined;
+    const place = process.state.placements.get(meta.name);
     // Nobody could hold it, or not this node: without an endpoint there is nothing to answer for.
-    return place === undefined || place.ordered.length === 0 || isSilencing(place.standing.rule) ? undefined : process;
+    return place === undefined || place.ordered.length === 0 || requiresImmediateWithdrawal(place.eligibility.exclusion)
+      ? undefined
+      : process;
   }
 }
 
@@ -172,5 +174,5 @@ function isContested({ holder }: VirtualIP, nodes: readonly string[]): boolean {
 }
 
 function isAble({ dead, frozen, worker, state }: SimProcess): boolean {
-  return !dead && !frozen && worker.isRunning && state.own.phase === "acting";
+  return !dead && !frozen && worker.isRunning && state.ownLease.phase === "acting";
 }

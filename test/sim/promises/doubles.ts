@@ -162,7 +162,7 @@ export class Doubles {
 
   #isLeaving({ left, right }: Pair): boolean {
     const { world } = this.#options;
-    return [left, right].some((node) => world.processesOf(node).some(({ state }) => state.leaving !== undefined));
+    return [left, right].some((node) => world.processesOf(node).some(({ state }) => state.shutdown !== undefined));
   }
 }
 

@@ -110,7 +110,7 @@ export class Happened {
   #lookAtNode(node: string, all: readonly SimProcess[], now: number): void {
     const { api } = this.#world;
     if (!api.reaches(node) || api.slowMs > 0) this.#unansweredMs.set(node, now);
-    const isServed = all.some(({ frozen, state }) => !frozen && state.own.phase === "acting");
+    const isServed = all.some(({ frozen, state }) => !frozen && state.ownLease.phase === "acting");
     if (isServed) this.#served.add(node);
     else if (this.#served.has(node)) this.brokenMs = now;
     if (all.length === 0 || all.some(({ frozen }) => frozen)) this.#fault(now);

@@ -120,17 +120,17 @@ export class Liveness {
 
   #hasCandidate({ meta }: VirtualIP): boolean {
     return [...this.#options.world.processes.values()].some((all) =>
-      all.some(({ state }) => acts(state) && (state.places.get(meta.name)?.ordered.length ?? 0) > 0),
+      all.some(({ state }) => acts(state) && (state.placements.get(meta.name)?.ordered.length ?? 0) > 0),
     );
   }
 }
 
 /** It has acted for its node for so long. */
 function isSettled(process: SimProcess): boolean {
-  const { own } = process.state;
-  return own.phase === "acting" && process.ago(own.sinceMs) > SETTLED_MS;
+  const { ownLease } = process.state;
+  return ownLease.phase === "acting" && process.ago(ownLease.sinceMs) > SETTLED_MS;
 }
 
 function acts(state: SimProcess["state"]): boolean {
-  return state.own.phase === "acting";
+  return state.ownLease.phase === "acting";
 }

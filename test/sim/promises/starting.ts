@@ -68,7 +68,7 @@ export function wrongStarts(
   if (!effects.some((effect) => effect.type === "worker" && effect.message.type === "table")) return [];
   return [...after.addresses].flatMap(([name, one]) => {
     const former = before.addresses.get(name);
-    if (one.serving === undefined || former === undefined || former.serving !== undefined) return [];
+    if (one.announcing === undefined || former === undefined || former.announcing !== undefined) return [];
     const why = wrongStart(former, one, after.node, heard, now);
     return why === undefined ? [] : [`S2: ${after.node} starts to answer for ${one.address} ${why}`];
   });
@@ -85,7 +85,7 @@ function wrongStart(
   if (taken === undefined) {
     // Named by the record it need not ask; who comes back to it after a silence without the API must (rule Y).
     const { task } = former;
-    if (task.kind !== "probe" || task.why !== "come-back") return undefined;
+    if (task.kind !== "probe" || task.reason !== "resume-without-api") return undefined;
     const other = heard.otherSince(address, task.sinceMs, own);
     return other === undefined ? undefined : `as it comes back, though ${other} has answered its question`;
   }

@@ -22,16 +22,16 @@ export function expectSilence(
   for (const vip of told.map((input) => toldBy(input, before))) {
     if (vip?.holder === undefined || vip.holder.node === process.node) continue;
     const { node, epoch } = vip.holder;
-    const { serving, record } = before.addresses.get(vip.meta.name) ?? {};
-    if (serving === undefined || epoch <= (record?.epoch ?? 0)) continue;
+    const { announcing, record } = before.addresses.get(vip.meta.name) ?? {};
+    if (announcing === undefined || epoch <= (record?.epoch ?? 0)) continue;
     const isLoud = (): boolean => answersUnder(vip, process.state.addresses.get(vip.meta.name));
     const wrong = `S1: ${process.node} answers for ${vip.address}, though it was told of ${node} at epoch ${epoch}`;
     if (isLoud()) protest(wrong);
     // A predecessor goes on, and falls silent later.
-    else if (process.state.addresses.get(vip.meta.name)?.serving === undefined)
+    else if (process.state.addresses.get(vip.meta.name)?.announcing === undefined)
       time.quietly(WORKER_MS, () => {
         const after = process.state.addresses.get(vip.meta.name);
-        if (after?.serving === undefined && process.worker.answers(vip.address))
+        if (after?.announcing === undefined && process.worker.answers(vip.address))
           protest(`${wrong}: its worker goes on`);
       });
   }
@@ -41,12 +41,12 @@ export function expectSilence(
 function toldBy(input: SpeakerInput, { addresses }: SpeakerState): VirtualIP | undefined {
   if (input.type === "virtual-ip") return input.vip;
   if (input.type === "written" && input.result.kind === "ok") return input.result.vip;
-  const isAwaited = input.type === "read" && addresses.get(input.name)?.reading?.id === input.id;
+  const isAwaited = input.type === "read" && addresses.get(input.name)?.pendingRead?.id === input.id;
   return isAwaited && input.result.kind === "found" ? input.result.vip : undefined;
 }
 
 function answersUnder({ meta, holder }: VirtualIP, one: AddressState | undefined): boolean {
-  if (holder === undefined || one?.serving === undefined) return false;
+  if (holder === undefined || one?.announcing === undefined) return false;
   const { record, handOver: handing, unrecorded: taken } = one;
   // It knows of a later one by now, or of another tenant's.
   if (one.uid !== meta.uid || (record?.epoch ?? 0) > holder.epoch) return false;

@@ -22,7 +22,7 @@ longTest.each([1, 2, 3])(
 test("E7: a round of the lost holder between two of its taker's: a third that cannot read the record believes the taker, who spoke last", () => {
   const { cluster, holder } = settled();
   const { wire } = cluster;
-  const order = cluster.processes.get(holder)?.[0]?.state.places.get(ADDRESS)?.ordered ?? [];
+  const order = cluster.processes.get(holder)?.[0]?.state.placements.get(ADDRESS)?.ordered ?? [];
   const [taker = "", third = ""] = order.map(({ node }) => node).filter((node) => node !== holder);
   cluster.setReach(third, false);
   wire.deaf.add(holder);
@@ -34,7 +34,7 @@ test("E7: a round of the lost holder between two of its taker's: a third that ca
   wire.announce(holder, ADDRESS, "request");
   wire.announce(holder, ADDRESS, "reply");
   cluster.run(200);
-  expect(cluster.processes.get(third)?.[0]?.state.addresses.get(ADDRESS)?.announcer?.node).toBe(taker);
+  expect(cluster.processes.get(third)?.[0]?.state.addresses.get(ADDRESS)?.lastAnnouncer?.node).toBe(taker);
   // The verdict on the holder stands, and is told again within a second.
   cluster.run(4_000);
   expect(cluster.moves).toHaveLength(1);
@@ -49,7 +49,7 @@ test.each([1, 2, 3, 5, 6])(
   (seed) => {
     const { cluster, holder } = settled({ seed });
     const { wire } = cluster;
-    const order = cluster.processes.get(holder)?.[0]?.state.places.get(ADDRESS)?.ordered ?? [];
+    const order = cluster.processes.get(holder)?.[0]?.state.placements.get(ADDRESS)?.ordered ?? [];
     const [taker = "", named = ""] = order.map(({ node }) => node).filter((node) => node !== holder);
     cluster.setReach(taker, false);
     cluster.run(13_000);

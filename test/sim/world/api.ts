@@ -5,7 +5,7 @@ import { type SpeakerLease, serializeSpeakerLease } from "../../../lib/model/spe
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { Random } from "../../../lib/runtime/random.ts";
 import type { ServiceEndpoints } from "../../../speaker/candidates/endpoints.ts";
-import type { NodeObjectFacts } from "../../../speaker/candidates/order.ts";
+import type { NodeObjectInfo } from "../../../speaker/candidates/order.ts";
 import type { HolderIntent, ReadResult, WriteResult } from "../../../speaker/election/inputs.ts";
 import type { Sabotage } from "../sabotage/sabotage.ts";
 import { type Change, type Kind, SimStore } from "./store.ts";
@@ -95,7 +95,7 @@ export class SimApi {
   get leases(): ReadonlyMap<string, SpeakerLease> {
     return this.store.tables.leases;
   }
-  get nodes(): ReadonlyMap<string, NodeObjectFacts> {
+  get nodes(): ReadonlyMap<string, NodeObjectInfo> {
     return this.store.tables.nodes;
   }
   get revision(): number {
@@ -170,7 +170,7 @@ export class SimApi {
     this.#publish(this.store.commit("leases", node, undefined, this.#timeline.now));
   }
 
-  putNode(name: string, node: NodeObjectFacts): void {
+  putNode(name: string, node: NodeObjectInfo): void {
     this.#publish(this.store.commit("nodes", name, node, this.#timeline.now));
   }
 

@@ -280,7 +280,8 @@ export class Cluster {
     const left = (this.processes.get(gone.node) ?? []).filter((one) => one !== gone);
     this.processes.set(gone.node, left);
     // The kubelet starts the container again when nobody else is there.
-    if (left.length === 0 && gone.state.own.phase === "lost") this.timeline.after(500, () => this.start(gone.node));
+    if (left.length === 0 && gone.state.ownLease.phase === "lost")
+      this.timeline.after(500, () => this.start(gone.node));
   }
 
   #reconnect(): void {

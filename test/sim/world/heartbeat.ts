@@ -1,5 +1,5 @@
 /** Runs the real heartbeat machine against the simulated API server: what each call does to the Lease is said here. */
-import { factAnnotations, type SpeakerFacts, type SpeakerLease } from "../../../lib/model/speaker-lease.ts";
+import { nodeInfoAnnotations, type SpeakerLease, type SpeakerNodeInfo } from "../../../lib/model/speaker-lease.ts";
 import { initialHeartbeat, stepHeartbeat } from "../../../speaker/lease/heartbeat.ts";
 import type {
   HeartbeatEffect,
@@ -95,7 +95,7 @@ function perform(api: SimApi, node: string, instance: string, call: LeaseCall, r
   if (call.type === "read") return { kind: "ok", lease };
   if (call.type === "create") {
     if (lease !== undefined) return { kind: "refused" };
-    return put({ ...withFacts(speakerLease(node, instance, 0), call.facts), renewTime });
+    return put({ ...withFacts(speakerLease(node, instance, 0), call.nodeInfo), renewTime });
   }
   if (lease === undefined) return { kind: "refused" };
   const unchanged = lease.meta.resourceVersion === call.from.meta.resourceVersion;
@@ -103,7 +103,7 @@ function perform(api: SimApi, node: string, instance: string, call: LeaseCall, r
     case "take":
       if (!unchanged) return { kind: "refused" };
       return put({
-        ...withFacts(lease, call.facts),
+        ...withFacts(lease, call.nodeInfo),
         instance,
         leaving: false,
         nextInstance: "",
@@ -111,12 +111,12 @@ function perform(api: SimApi, node: string, instance: string, call: LeaseCall, r
         renewTime,
       });
     case "renew":
-      if (call.dropsNext && lease.nextInstance !== call.from.nextInstance) return { kind: "refused" };
+      if (call.removesNextInstance && lease.nextInstance !== call.from.nextInstance) return { kind: "refused" };
       if (lease.instance !== instance) return { kind: "refused" };
       return put({
-        ...(call.facts === undefined ? lease : withFacts(lease, call.facts)),
+        ...(call.nodeInfo === undefined ? lease : withFacts(lease, call.nodeInfo)),
         leaving: call.leaving,
-        nextInstance: call.dropsNext ? "" : lease.nextInstance,
+        nextInstance: call.removesNextInstance ? "" : lease.nextInstance,
         renewTime,
       });
     case "queue":
@@ -143,9 +143,9 @@ function perform(api: SimApi, node: string, instance: string, call: LeaseCall, r
   }
 }
 
-function withFacts(lease: SpeakerLease, facts: SpeakerFacts): SpeakerLease {
-  const annotations = { ...lease.meta.annotations, ...factAnnotations(facts) };
+function withFacts(lease: SpeakerLease, facts: SpeakerNodeInfo): SpeakerLease {
+  const annotations = { ...lease.meta.annotations, ...nodeInfoAnnotations(facts) };
   // As parseSpeakerLease does: the foreign hosts are for the controller.
   const { foreignHosts: _, ...told } = facts;
-  return { ...lease, facts: told, meta: { ...lease.meta, annotations } };
+  return { ...lease, nodeInfo: told, meta: { ...lease.meta, annotations } };
 }

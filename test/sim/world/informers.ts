@@ -57,7 +57,7 @@ export class SimInformers {
   }
 
   doubt(all: boolean): void {
-    for (const kind of KINDS) if (all || kind === "leases") this.#byKind[kind].input({ type: "doubt" });
+    for (const kind of KINDS) if (all || kind === "leases") this.#byKind[kind].input({ type: "relist-if-stale" });
   }
 
   closeConnections(): void {

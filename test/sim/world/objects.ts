@@ -4,7 +4,7 @@ import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import type { ExternalTrafficPolicy, VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { FamilyEndpoints, ServiceEndpoints } from "../../../speaker/candidates/endpoints.ts";
 import type { Link } from "../../../speaker/candidates/link.ts";
-import type { NodeObjectFacts } from "../../../speaker/candidates/order.ts";
+import type { NodeObjectInfo } from "../../../speaker/candidates/order.ts";
 import type { Gateway } from "../../../speaker/candidates/uplink.ts";
 
 export const SERVICE = "default/web";
@@ -37,7 +37,7 @@ export function virtualIP(address: string, revision: number, policy: ExternalTra
   };
 }
 
-export function nodeObject(changes: Partial<NodeObjectFacts> = {}): NodeObjectFacts {
+export function nodeObject(changes: Partial<NodeObjectInfo> = {}): NodeObjectInfo {
   return {
     labels: {},
     ready: true,
@@ -50,7 +50,7 @@ export function nodeObject(changes: Partial<NodeObjectFacts> = {}): NodeObjectFa
 }
 
 export function endpointsOn(ready: readonly string[], serving: readonly string[] = ready): ServiceEndpoints {
-  const family: FamilyEndpoints = { anywhere: serving.length > 0, ready: new Set(ready), serving: new Set(serving) };
+  const family: FamilyEndpoints = { hasAny: serving.length > 0, ready: new Set(ready), serving: new Set(serving) };
   return { 4: family, 6: family };
 }
 
@@ -128,7 +128,7 @@ export function speakerLease(node: string, instance: string, revision: number): 
     instance,
     transitions: 0,
     renewTime: String(revision),
-    facts: {
+    nodeInfo: {
       interfaces: [],
       proxyReady: true,
       kernelAnswers: [],

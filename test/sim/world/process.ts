@@ -3,10 +3,10 @@ import type { Random } from "../../../lib/runtime/random.ts";
 import type { Link } from "../../../speaker/candidates/link.ts";
 import type { FromWorker } from "../../../speaker/frames/messages.ts";
 import type { HeartbeatEffect } from "../../../speaker/lease/heartbeat-types.ts";
-import { initialSpeaker } from "../../../speaker/node/initial.ts";
+import { initialSpeakerState } from "../../../speaker/node/initial.ts";
 import type { SpeakerEffect, SpeakerInput, SpeakerState } from "../../../speaker/node/state.ts";
 import { stepSpeaker } from "../../../speaker/node/step.ts";
-import { newsInputs } from "../../../speaker/shell/news.ts";
+import { heartbeatEventToInputs } from "../../../speaker/shell/news.ts";
 import { wrongStarts } from "../promises/starting.ts";
 import { expectSilence } from "../promises/yielding.ts";
 import { bentInputs, type Sabotage } from "../sabotage/sabotage.ts";
@@ -69,7 +69,7 @@ export class SimProcess {
     this.#options = { ...options, timeline };
     this.node = node;
     this.instance = instance;
-    this.state = initialSpeaker(node, instance, timeline.now);
+    this.state = initialSpeakerState(node, instance, timeline.now);
     const { onProtest } = options;
     this.worker = new SimWorker({
       ...{ node, timeline, random, wires, sabotage, onProtest },
@@ -102,7 +102,7 @@ export class SimProcess {
   /** As speaker/worker/frame-port.ts does, once a second: the main thread is there. */
   #sign(): void {
     if (this.dead) return;
-    this.worker.receive({ type: "sign" });
+    this.worker.receive({ type: "main-alive" });
     // A timer that comes due during a stall fires after it.
     this.#time.after(1_000, () => this.later(() => this.#sign()));
   }
@@ -217,7 +217,7 @@ export class SimProcess {
     for (const what of wrongStarts(before, state, effects, this.worker.heard, now)) this.#options.onProtest(what);
     for (const effect of sabotage.effects?.(effects, state, now) ?? effects) this.#execute(effect);
     expectSilence(this, told, before, timeline, this.#options.onProtest);
-    if (!this.#heartbeatStarted && state.synced && state.linked) {
+    if (!this.#heartbeatStarted && state.synced && state.linksLoaded) {
       this.#heartbeatStarted = true;
       this.#heartbeat.input({ type: "start" });
     }
@@ -259,7 +259,7 @@ export class SimProcess {
         );
         break;
       case "facts":
-        this.#heartbeat.input({ type: "facts", facts: effect.facts });
+        this.#heartbeat.input({ type: "facts", nodeInfo: effect.facts });
         break;
       case "heartbeat":
         this.#heartbeat.input({ type: effect.input });
@@ -271,7 +271,7 @@ export class SimProcess {
         this.kill();
         this.#options.onExit(this);
         break;
-      case "doubt-watches":
+      case "relist":
         this.#informers.doubt(effect.all);
         break;
       case "yielded":
@@ -283,7 +283,7 @@ export class SimProcess {
 
   #onWorker(message: FromWorker): void {
     if (message.type === "lost") this.#lossSeen = message.loss;
-    if (message.type === "heard" && message.how === "announcement") this.worker.receive({ type: "sign" });
+    if (message.type === "heard" && message.how === "announcement") this.worker.receive({ type: "main-alive" });
     this.post({ type: "worker", message });
   }
 
@@ -291,8 +291,8 @@ export class SimProcess {
   #onNews(news: HeartbeatNews): void {
     const isIgnored = this.#options.sabotage.ignoresPulse === true;
     if (news.type === "pulse-lost" && !isIgnored) this.#informers.closeConnections();
-    for (const input of newsInputs(news)) this.post(input);
-    if (news.type === "pulse" && news.restored) this.#informers.input({ type: "retry-now" });
+    for (const input of heartbeatEventToInputs(news)) this.post(input);
+    if (news.type === "api-responded" && news.restored) this.#informers.input({ type: "retry-now" });
     if (news.type === "rollback" && !isIgnored) this.#informers.input({ type: "relist" });
   }
 }

@@ -1,6 +1,6 @@
 import type { HolderIntent } from "../../../speaker/election/inputs.ts";
 import type { SpeakerEffect } from "../../../speaker/node/state.ts";
-import { RECORDS_MAX } from "../../../speaker/shell/limiter.ts";
+import { CONCURRENT_RECORD_CALLS_MAX } from "../../../speaker/shell/limiter.ts";
 import type { SimApi } from "./api.ts";
 import type { SimProcess } from "./process.ts";
 
@@ -54,7 +54,7 @@ export class SimRecords {
   }
 
   #next(): void {
-    if (this.#inFlight >= RECORDS_MAX) return;
+    if (this.#inFlight >= CONCURRENT_RECORD_CALLS_MAX) return;
     const run = this.#waiting.shift();
     if (run === undefined) return;
     this.#inFlight += 1;

@@ -2,13 +2,13 @@
 import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { ServiceEndpoints } from "../../../speaker/candidates/endpoints.ts";
-import type { NodeObjectFacts } from "../../../speaker/candidates/order.ts";
+import type { NodeObjectInfo } from "../../../speaker/candidates/order.ts";
 
 /** The four lists that a speaker watches. */
 export interface Objects {
   readonly vips: VirtualIP;
   readonly leases: SpeakerLease;
-  readonly nodes: NodeObjectFacts;
+  readonly nodes: NodeObjectInfo;
   readonly endpoints: ServiceEndpoints;
 }
 

@@ -34,7 +34,7 @@ export class SimWatching {
     this.#detector = state;
     this.wakeAt = wakeAt ?? Number.POSITIVE_INFINITY;
     for (const effect of effects) {
-      if (effect.type === "ask") {
+      if (effect.type === "send-probe") {
         const { probe } = effect;
         wires.get(probe.interface)?.ask(node, probe, (mac) => onAnswer(probe.interface, probe.address, mac, true));
       } else if (effect.type !== "verdict") tell(effect);
@@ -46,11 +46,11 @@ export class SimWatching {
   judgeUnread(): void {
     this.#detector = { ...this.#detector, dueMs: Number.POSITIVE_INFINITY };
     this.step({ type: "tick" });
-    const stations = [...this.#detector.stations].map(([key, one]) => {
-      const isMissed = one.burst !== undefined || one.judged !== undefined;
+    const stations = [...this.#detector.targets].map(([key, one]) => {
+      const isMissed = one.burst !== undefined || one.verdict !== undefined;
       const pending = one.pending.filter(({ isLost }) => !isMissed || !isLost);
       return [key, { ...one, pending }] as const;
     });
-    this.#detector = { ...this.#detector, stations: new Map(stations) };
+    this.#detector = { ...this.#detector, targets: new Map(stations) };
   }
 }

@@ -4,10 +4,10 @@
  */
 import { Counters } from "../../../speaker/frames/counters.ts";
 import type { ToWorker } from "../../../speaker/frames/messages.ts";
-import { Announcements } from "../../../speaker/worker/announcements.ts";
-import { createFence, type FenceEffect, type FenceInput, isAnswering } from "../../../speaker/worker/fence.ts";
-import { HeldNews } from "../../../speaker/worker/held-news.ts";
-import { HeldTable } from "../../../speaker/worker/table.ts";
+import { ObservedAnnouncements } from "../../../speaker/worker/announcements.ts";
+import { createFence, type FenceEffect, type FenceInput, mayReply } from "../../../speaker/worker/fence.ts";
+import { ConflictMonitor } from "../../../speaker/worker/held-news.ts";
+import { AddressTable } from "../../../speaker/worker/table.ts";
 import { Heard } from "../promises/starting.ts";
 import { stepBent } from "../sabotage/sabotage.ts";
 import { type Asker, answerAll, type Frame, FrameQueue, NOBODY, type Said } from "./frame.ts";
@@ -30,10 +30,10 @@ export class SimWorker {
   readonly #watching: SimWatching;
   readonly #sender: SimSender;
   #peers: ReadonlySet<string> = new Set();
-  readonly #table = new HeldTable();
-  readonly #heldNews = new HeldNews(this.#table, (message) => this.#options.tell(message));
+  readonly #table = new AddressTable();
+  readonly #heldNews = new ConflictMonitor(this.#table, (message) => this.#options.tell(message));
   #held: ReadonlySet<string> = new Set();
-  readonly #announcements = new Announcements(new Counters());
+  readonly #announcements = new ObservedAnnouncements(new Counters());
   #sentTable = new Set<string>();
   /** What was ever in the table; sabotage answers for it on. */
   readonly #everHeld = new Set<string>();
@@ -62,7 +62,7 @@ export class SimWorker {
 
   /** It turns, and its fence lets it answer for what is in its table. */
   get isRunning(): boolean {
-    return !this.#dead && !this.#frozen && isAnswering(this.#fence);
+    return !this.#dead && !this.#frozen && mayReply(this.#fence);
   }
 
   answers(address: string): boolean {
@@ -177,7 +177,7 @@ export class SimWorker {
         this.#drain();
         break;
       case "lost":
-        tell({ type: "lost", loss: this.#table.lose(effect.addresses), addresses: effect.addresses });
+        tell({ type: "lost", loss: this.#table.markLost(effect.addresses), addresses: effect.addresses });
         this.#keep();
         break;
       case "fenced":
@@ -194,14 +194,14 @@ export class SimWorker {
   /** What was queued is evidence, and is not answered. */
   #drain(): void {
     const { frames, dropped } = this.#queue.take();
-    this.#heldNews.beginGap();
+    this.#heldNews.beginBacklog();
     for (const frame of frames) if (frame.type !== "request") this.#onHeard(frame);
-    this.#step({ type: "drained", dropped, announced: this.#heldNews.endGap() });
-    if (!isAnswering(this.#fence)) return;
+    this.#step({ type: "drained", dropped, announced: this.#heldNews.endBacklog() });
+    if (!mayReply(this.#fence)) return;
     const answers = frames.flatMap((one) =>
       one.type === "answer" ? [{ interface: one.on, address: one.address, mac: one.mac }] : [],
     );
-    this.#watching.step({ type: "heard", answers, alarms: [] });
+    this.#watching.step({ type: "heard", replies: answers, alarms: [] });
   }
 
   #receive(frame: Frame): void {
@@ -220,14 +220,14 @@ export class SimWorker {
         if (this.answers(address)) frame.reply();
         if (this.#held.has(address)) {
           const said = { address, interface: on, mac: frame.probeBy };
-          if (frame.probeBy !== "") this.#heldNews.heard(said, "probe", this.#peers.has(said.mac), now);
+          if (frame.probeBy !== "") this.#heldNews.onClaim(said, "probe", this.#peers.has(said.mac), now);
         } else if (frame.alarmBy !== "") {
-          this.#watching.step({ type: "heard", answers: [], alarms: [{ interface: on, address, mac: frame.alarmBy }] });
+          this.#watching.step({ type: "heard", replies: [], alarms: [{ interface: on, address, mac: frame.alarmBy }] });
         }
         break;
       case "answer":
         this.#onHeard(frame);
-        this.#watching.step({ type: "heard", answers: [{ interface: on, address, mac: frame.mac }], alarms: [] });
+        this.#watching.step({ type: "heard", replies: [{ interface: on, address, mac: frame.mac }], alarms: [] });
         break;
       case "announcement":
         this.#onHeard(frame);
@@ -238,10 +238,10 @@ export class SimWorker {
 
   #onHeard({ on, address, mac, type, toQuestion = false }: Said): void {
     const { timeline, tell } = this.#options;
-    this.#sender.probe({ type: "answers", answers: [{ address, interface: on, mac, toQuestion }] });
+    this.#sender.probe({ type: "answers", answers: [{ address, interface: on, mac, isLivenessReply: toQuestion }] });
     this.heard.note(type, address, this.#options.wires.get(on)?.nodeOf(mac) ?? "", timeline.now);
     const isPeer = this.#peers.has(mac);
-    if (this.#held.has(address)) this.#heldNews.heard({ address, interface: on, mac }, type, isPeer, timeline.now);
+    if (this.#held.has(address)) this.#heldNews.onClaim({ address, interface: on, mac }, type, isPeer, timeline.now);
     else if (type === "announcement") {
       this.#announcements.add({ address, interface: on, mac }, isPeer, timeline.now);
       const entries = this.#announcements.take();
@@ -250,24 +250,24 @@ export class SimWorker {
   }
 
   #act(message: ToWorker): void {
-    this.#step({ type: "signed" });
-    this.#heldNews.answered();
+    this.#step({ type: "main-alive" });
+    this.#heldNews.onMainThreadAlive();
     switch (message.type) {
       case "table":
         this.#table.replace(message);
-        this.#heldNews.follow(message.entries, this.#options.timeline.now);
+        this.#heldNews.onTableChanged(message.entries, this.#options.timeline.now);
         for (const { address } of message.entries) this.#everHeld.add(address);
         this.#keep();
         this.#options.tell({ type: "applied", generation: message.generation });
         break;
       case "announce":
-        if (isAnswering(this.#fence) && this.#held.has(message.address)) this.#sender.plan(message);
+        if (mayReply(this.#fence) && this.#held.has(message.address)) this.#sender.plan(message);
         break;
       case "probe":
         this.#sender.probe({ type: "probe", requests: [message] });
         break;
       case "watch":
-        this.#peers = new Set(message.plan.segments.flatMap(({ stations }) => stations.map((one) => one.mac)));
+        this.#peers = new Set(message.plan.segments.flatMap(({ targets }) => targets.map((one) => one.mac)));
         this.#watching.step({ type: "plan", plan: message.plan });
         break;
       case "resume":
@@ -281,9 +281,9 @@ export class SimWorker {
   #timers(): void {
     const { timeline, sabotage } = this.#options;
     const { now } = timeline;
-    const isRunning = isAnswering(this.#fence);
+    const isRunning = mayReply(this.#fence);
     if (isRunning && now >= this.#watching.wakeAt) this.#watching.step({ type: "tick" });
-    if (sabotage.waitsForMain === true) this.#heldNews.answered();
+    if (sabotage.waitsForMain === true) this.#heldNews.onMainThreadAlive();
     if (this.#heldNews.tick(now)) this.#keep();
     this.#sender.tick();
     const watchingAt = isRunning ? this.#watching.wakeAt : Number.POSITIVE_INFINITY;

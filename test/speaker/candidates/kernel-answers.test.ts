@@ -1,6 +1,11 @@
 import { describe, expect, test } from "@jest/globals";
-import { interfaceFacts, withNetworks } from "../../../speaker/candidates/interfaces.ts";
-import { kernelAnswers, localAddresses, localRoutesOf, rangesOf } from "../../../speaker/candidates/kernel-answers.ts";
+import { usableInterfaces, withParsedSubnets } from "../../../speaker/candidates/interfaces.ts";
+import {
+  findKernelAnsweredAddresses,
+  localAddresses,
+  parseLocalRoutes,
+  parseNetworkRanges,
+} from "../../../speaker/candidates/kernel-answers.ts";
 import type { Link, LinkAddress } from "../../../speaker/candidates/link.ts";
 import { readKernelSetting } from "../../../speaker/shell/host/kernel-settings.ts";
 import { virtualIP } from "../../sim/world/objects.ts";
@@ -37,24 +42,24 @@ describe("what the kernel answers for by itself", () => {
     ["no interface would carry it", V4, [link("lo", 3, [at(V4, 32)], false)], {}, false],
   ])("%s (%s)", (_name, address, links, ignore, answered) => {
     const facts = {
-      interfaces: withNetworks(interfaceFacts(links)),
+      interfaces: withParsedSubnets(usableInterfaces(links)),
       local: localAddresses(links),
       localRoutes: [],
       arpIgnore: new Map(Object.entries(ignore)),
     };
-    expect(kernelAnswers([virtualIP(address, 1)], facts)).toEqual(answered ? [address] : []);
+    expect(findKernelAnsweredAddresses([virtualIP(address, 1)], facts)).toEqual(answered ? [address] : []);
   });
 
   test("sorted, whatever the order of the objects", () => {
     const links = [link("eth0", 1, [...OWN, at("10.0.0.103", 32), at("10.0.0.102", 32)])];
     const facts = {
-      interfaces: withNetworks(interfaceFacts(links)),
+      interfaces: withParsedSubnets(usableInterfaces(links)),
       local: localAddresses(links),
       localRoutes: [],
       arpIgnore: new Map(),
     };
     const vips = ["10.0.0.103", "10.0.0.102"].map((address) => virtualIP(address, 1));
-    expect(kernelAnswers(vips, facts)).toEqual(["10.0.0.102", "10.0.0.103"]);
+    expect(findKernelAnsweredAddresses(vips, facts)).toEqual(["10.0.0.102", "10.0.0.103"]);
   });
 });
 
@@ -82,7 +87,7 @@ describe("local routes", () => {
     ],
     ["no such file", "", []],
   ])("%s", (_, text, expected) => {
-    expect(localRoutesOf(text, localAddresses([link("eth0", 1, OWN)]))).toEqual(expected);
+    expect(parseLocalRoutes(text, localAddresses([link("eth0", 1, OWN)]))).toEqual(expected);
   });
 
   test.each<[string, string, number, boolean]>([
@@ -93,12 +98,12 @@ describe("local routes", () => {
     [V6, "10.0.0.96/28", 0, false],
   ])("%s is answered by a local route to %s, with arp_ignore %i: %s", (address, route, ignore, answered) => {
     const facts = {
-      interfaces: withNetworks(interfaceFacts([link("eth0", 1, OWN)])),
+      interfaces: withParsedSubnets(usableInterfaces([link("eth0", 1, OWN)])),
       local: localAddresses([link("eth0", 1, OWN)]),
-      localRoutes: rangesOf([route]),
+      localRoutes: parseNetworkRanges([route]),
       arpIgnore: new Map([["eth0", ignore]]),
     };
-    expect(kernelAnswers([virtualIP(address, 1)], facts)).toEqual(answered ? [address] : []);
+    expect(findKernelAnsweredAddresses([virtualIP(address, 1)], facts)).toEqual(answered ? [address] : []);
   });
 });
 

@@ -1,19 +1,19 @@
 import { describe, expect, test } from "@jest/globals";
 import { parseIp } from "../../../lib/address/ip.ts";
-import { withNetworks } from "../../../speaker/candidates/interfaces.ts";
+import { withParsedSubnets } from "../../../speaker/candidates/interfaces.ts";
 import {
-  type AddressFacts,
-  candidatesOf,
-  type EndpointFacts,
-  type JudgedSpeaker,
-  type NodeFacts,
-  type NodeObjectFacts,
+  type AddressEndpoints,
+  type AddressInfo,
+  type ClusterNode,
+  type NodeObjectInfo,
+  rankCandidates,
+  type SpeakerStatus,
 } from "../../../speaker/candidates/order.ts";
 import { rendezvousOrder, rendezvousWeight } from "../../../speaker/candidates/rendezvous.ts";
 
-const CLUSTER: EndpointFacts = { hasServices: true, anywhere: true, readyNodes: undefined, servingNodes: undefined };
+const CLUSTER: AddressEndpoints = { hasServices: true, hasAny: true, readyNodes: undefined, servingNodes: undefined };
 
-function address(changes: Partial<AddressFacts> = {}, text = "10.0.0.100"): AddressFacts {
+function address(changes: Partial<AddressInfo> = {}, text = "10.0.0.100"): AddressInfo {
   const ip = parseIp(text);
   if (!ip.ok) throw new Error(ip.reason);
   return {
@@ -36,13 +36,13 @@ const eth0 = {
 };
 
 interface Changes {
-  readonly node?: Partial<NodeObjectFacts> | null;
-  readonly speaker?: Partial<JudgedSpeaker> | null;
+  readonly node?: Partial<NodeObjectInfo> | null;
+  readonly speaker?: Partial<SpeakerStatus> | null;
   readonly interfaces?: readonly (typeof eth0)[];
 }
 
-function node(name: string, changes: Changes = {}): NodeFacts {
-  const object: NodeObjectFacts = {
+function node(name: string, changes: Changes = {}): ClusterNode {
+  const object: NodeObjectInfo = {
     labels: {},
     ready: true,
     networkUnavailable: false,
@@ -50,8 +50,8 @@ function node(name: string, changes: Changes = {}): NodeFacts {
     drained: false,
     outOfService: false,
   };
-  const interfaces = withNetworks(changes.interfaces ?? [eth0]);
-  const speaker: JudgedSpeaker = {
+  const interfaces = withParsedSubnets(changes.interfaces ?? [eth0]);
+  const speaker: SpeakerStatus = {
     instance: `i-${name}`,
     expired: false,
     leaving: false,
@@ -59,7 +59,7 @@ function node(name: string, changes: Changes = {}): NodeFacts {
     proxyReady: true,
     kernelAnswers: new Set(),
     uplinkLost: new Set(),
-    hearing: {},
+    connectivity: {},
     answersExcluded: true,
   };
   return {
@@ -69,19 +69,19 @@ function node(name: string, changes: Changes = {}): NodeFacts {
   };
 }
 
-const local = (ready: readonly string[], serving: readonly string[] = ready): EndpointFacts => ({
+const local = (ready: readonly string[], serving: readonly string[] = ready): AddressEndpoints => ({
   hasServices: true,
-  anywhere: serving.length > 0,
+  hasAny: serving.length > 0,
   readyNodes: new Set(ready),
   servingNodes: new Set(serving),
 });
 const selector = { matchLabels: { zone: "a" }, matchExpressions: [] };
 
 describe("hard rules: each exclusion has its name", () => {
-  test.each<[string, Changes, Partial<AddressFacts>, string]>([
+  test.each<[string, Changes, Partial<AddressInfo>, string]>([
     ["a plain node", {}, {}, "candidate"],
     ["no Service", {}, { endpoints: { ...CLUSTER, hasServices: false } }, "no-service"],
-    ["no endpoint anywhere", {}, { endpoints: { ...CLUSTER, anywhere: false } }, "no-endpoint"],
+    ["no endpoint anywhere", {}, { endpoints: { ...CLUSTER, hasAny: false } }, "no-endpoint"],
     ["no Node object", { node: null }, {}, "node-unknown"],
     ["out of service", { node: { outOfService: true } }, {}, "out-of-service"],
     ["labelled, and strict", { node: { excluded: true }, speaker: { answersExcluded: false } }, {}, "exclude-label"],
@@ -122,7 +122,7 @@ describe("hard rules: each exclusion has its name", () => {
     ["the gateway of another interface does not", { speaker: { uplinkLost: new Set(["eth1"]) } }, {}, "candidate"],
     ["network unavailable", { node: { networkUnavailable: true } }, {}, "demoted"],
   ])("%s", (_name, changes, facts, verdict) => {
-    const { ordered, excluded } = candidatesOf(address(facts), [node("n1", changes)]);
+    const { ordered, excluded } = rankCandidates(address(facts), [node("n1", changes)]);
     const found = ordered[0] === undefined ? excluded[0]?.reason : ordered[0].demoted ? "demoted" : "candidate";
     expect(found).toBe(verdict);
     expect(ordered.length + excluded.length).toBe(1);
@@ -131,15 +131,15 @@ describe("hard rules: each exclusion has its name", () => {
 
 describe("who hears nobody (E1)", () => {
   const hearing = (name: string, eth: boolean | undefined, changes: Changes = {}) =>
-    node(name, { ...changes, speaker: { hearing: eth === undefined ? {} : { eth0: eth } } });
-  const order = (...nodes: readonly NodeFacts[]) => candidatesOf(address(), nodes).ordered.map((one) => one.node);
+    node(name, { ...changes, speaker: { connectivity: eth === undefined ? {} : { eth0: eth } } });
+  const order = (...nodes: readonly ClusterNode[]) => rankCandidates(address(), nodes).ordered.map((one) => one.node);
   const [first = "", second = "", third = ""] = rendezvousOrder("10.0.0.100", ["n1", "n2", "n3"]);
 
   test("comes last while another one hears, behind those that are demoted for something else", () => {
     const notReady = { node: { ready: false } };
     const nodes = [hearing(first, false), hearing(second, true, notReady), hearing(third, undefined)];
     expect(order(...nodes)).toEqual([third, second, first]);
-    const { ordered } = candidatesOf(address(), nodes);
+    const { ordered } = rankCandidates(address(), nodes);
     expect(ordered.map(({ isolated, demoted }) => [isolated, demoted])).toEqual([
       [false, false],
       [false, true],
@@ -154,7 +154,7 @@ describe("who hears nobody (E1)", () => {
   ])("the order is as ever: %s", (_, told) => {
     const nodes = [first, second, third].map((name, at) => hearing(name, told[at]));
     expect(order(...nodes)).toEqual([first, second, third]);
-    expect(candidatesOf(address(), nodes).ordered.filter(({ demoted }) => demoted)).toEqual([]);
+    expect(rankCandidates(address(), nodes).ordered.filter(({ demoted }) => demoted)).toEqual([]);
   });
 
   test("whoever may not hold it does not count as one that hears", () => {
@@ -166,7 +166,7 @@ describe("who hears nobody (E1)", () => {
   });
 
   test("another interface of its own says nothing", () => {
-    const other = node(first, { speaker: { hearing: { eth1: false } } });
+    const other = node(first, { speaker: { connectivity: { eth1: false } } });
     expect(order(other, hearing(second, true))).toEqual([first, second]);
   });
 });
@@ -177,7 +177,7 @@ describe("two rules at once", () => {
 
   test("35: selector and interface: both must fit, and that interface is the one", () => {
     const facts = address({ l2: { interfaces: ["eth1"], nodeSelector: selector, preferred: [] } });
-    const { ordered, excluded } = candidatesOf(facts, [
+    const { ordered, excluded } = rankCandidates(facts, [
       node("n1", { ...zone, interfaces: [eth0, eth1] }),
       node("n2", { interfaces: [eth0, eth1] }),
       node("n3", zone),
@@ -194,7 +194,7 @@ describe("two rules at once", () => {
       l2: { interfaces: [], nodeSelector: selector, preferred: [] },
       endpoints: local(["n2", "n3"]),
     });
-    const { ordered, excluded } = candidatesOf(facts, [node("n1", zone), node("n2", zone), node("n3")]);
+    const { ordered, excluded } = rankCandidates(facts, [node("n1", zone), node("n2", zone), node("n3")]);
     expect(ordered).toMatchObject([{ node: "n2" }]);
     expect(excluded.map((one) => one.node)).toEqual(["n1", "n3"]);
   });
@@ -205,9 +205,9 @@ describe("order", () => {
 
   test("soft rules demote behind everybody, and silence nobody", () => {
     const all = names.map((name) => node(name, { node: { ready: name === "n3" } }));
-    expect(candidatesOf(address(), all).ordered.map((one) => one.node)[0]).toBe("n3");
+    expect(rankCandidates(address(), all).ordered.map((one) => one.node)[0]).toBe("n3");
     const none = names.map((name) => node(name, { node: { ready: false } }));
-    const order = candidatesOf(address(), none).ordered.map((one) => one.node);
+    const order = rankCandidates(address(), none).ordered.map((one) => one.node);
     expect(order).toEqual(rendezvousOrder("10.0.0.100", names));
   });
 
@@ -215,12 +215,12 @@ describe("order", () => {
     const [first = "", second = "", third = "", fourth = ""] = rendezvousOrder("10.0.0.100", names);
     const excluded = { excluded: true };
     const all = [
-      node(first, { node: excluded, speaker: { hearing: { eth0: true } } }),
+      node(first, { node: excluded, speaker: { connectivity: { eth0: true } } }),
       node(second, { node: { ...excluded, ready: false } }),
-      node(third, { speaker: { hearing: { eth0: false } } }),
+      node(third, { speaker: { connectivity: { eth0: false } } }),
       node(fourth, { node: { ready: false, networkUnavailable: true }, speaker: { proxyReady: false } }),
     ];
-    expect(candidatesOf(address(), all).ordered.map((one) => one.node)).toEqual([fourth, first, second, third]);
+    expect(rankCandidates(address(), all).ordered.map((one) => one.node)).toEqual([fourth, first, second, third]);
   });
 
   test("among nodes that all have the exclude label the order is as ever", () => {
@@ -231,7 +231,7 @@ describe("order", () => {
     const all = names.map((name) =>
       node(name, { node: { excluded: true, labels: name === last ? { edge: "yes" } : {} } }),
     );
-    expect(candidatesOf(facts, all).ordered.map((one) => one.node)).toEqual([last, ...order.slice(0, -1)]);
+    expect(rankCandidates(facts, all).ordered.map((one) => one.node)).toEqual([last, ...order.slice(0, -1)]);
   });
 
   test("the pool's preference comes before the hash, behind the soft rules, and weights add up", () => {
@@ -248,7 +248,7 @@ describe("order", () => {
     const facts = address({ l2: { interfaces: [], nodeSelector: undefined, preferred } });
     const order = (down: string) => {
       const all = names.map((name) => node(name, { node: { labels: labels[name] ?? {}, ready: name !== down } }));
-      return candidatesOf(facts, all).ordered.map((one) => `${one.node} ${one.preference}`);
+      return rankCandidates(facts, all).ordered.map((one) => `${one.node} ${one.preference}`);
     };
     expect(order("")).toEqual(["n3 90", "n1 50", "n2 40", "n4 0"]);
     expect(order("n3")).toEqual(["n1 50", "n2 40", "n4 0", "n3 90"]);
@@ -258,15 +258,15 @@ describe("order", () => {
     const preferred = [{ weight: 9, selector: { matchLabels: { edge: "no" }, matchExpressions: [] } }];
     const facts = address({ l2: { interfaces: [], nodeSelector: undefined, preferred } });
     const all = names.map((name) => node(name));
-    expect(candidatesOf(facts, all).ordered.map((one) => one.node)).toEqual(rendezvousOrder("10.0.0.100", names));
+    expect(rankCandidates(facts, all).ordered.map((one) => one.node)).toEqual(rendezvousOrder("10.0.0.100", names));
   });
 
   test("the same on every node, whatever the order of the input", () => {
-    const forward = candidatesOf(
+    const forward = rankCandidates(
       address(),
       names.map((name) => node(name)),
     );
-    const backward = candidatesOf(address(), names.map((name) => node(name)).reverse());
+    const backward = rankCandidates(address(), names.map((name) => node(name)).reverse());
     expect(backward).toEqual(forward);
   });
 

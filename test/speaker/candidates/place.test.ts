@@ -3,11 +3,16 @@ import { parseIp } from "../../../lib/address/ip.ts";
 import type { EndpointSlice } from "../../../lib/model/endpoint-slice.ts";
 import { parseSpeakerLease, serializeInterfaces } from "../../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
-import { serviceEndpoints, sliceFacts } from "../../../speaker/candidates/endpoints.ts";
-import { interfaceFacts, interfacesFor, matchesGlob, withNetworks } from "../../../speaker/candidates/interfaces.ts";
+import { mergeServiceSlices, summariseSlice } from "../../../speaker/candidates/endpoints.ts";
+import {
+  interfacesForAddress,
+  matchesGlob,
+  usableInterfaces,
+  withParsedSubnets,
+} from "../../../speaker/candidates/interfaces.ts";
 import type { Link, LinkAddress } from "../../../speaker/candidates/link.ts";
-import type { NodeFacts } from "../../../speaker/candidates/order.ts";
-import { type Cluster, nodeFacts, placeOf } from "../../../speaker/candidates/place.ts";
+import type { ClusterNode } from "../../../speaker/candidates/order.ts";
+import { type ClusterSnapshot, computePlacement, listClusterNodes } from "../../../speaker/candidates/place.ts";
 import { meta, nodeObject } from "../../sim/world/objects.ts";
 
 function link(name: string, index: number, changes: Partial<Link> = {}): Link {
@@ -54,7 +59,7 @@ describe("interfaceFacts", () => {
     ],
     ["without addresses last", [link("x", 1, { addresses: [] }), link("y", 2)], ["y", "x"]],
   ])("%s", (_name, links, names) => {
-    expect(interfaceFacts(links).map((one) => one.name)).toEqual(names);
+    expect(usableInterfaces(links).map((one) => one.name)).toEqual(names);
   });
 
   test("subnets without host bits, sorted; the link-local address apart", () => {
@@ -65,7 +70,7 @@ describe("interfaceFacts", () => {
       { address: "10.0.1.8", prefixLength: 24, metric: 0 },
       { address: "169.254.1.1", prefixLength: 16, metric: 0 },
     ];
-    expect(interfaceFacts([link("eth0", 1, { addresses })])).toMatchObject([
+    expect(usableInterfaces([link("eth0", 1, { addresses })])).toMatchObject([
       { subnets: ["10.0.1.0/24", "fd99::/64"], linkLocal: "fe80::1" },
     ]);
   });
@@ -86,7 +91,7 @@ describe("interfaceFacts", () => {
       own("169.254.1.1", 16),
     ];
     const virtual = { broadcast: false, addresses: [own("10.0.1.200", 32)] };
-    const told = (links: readonly Link[]) => interfaceFacts(links).map((one) => one.addresses);
+    const told = (links: readonly Link[]) => usableInterfaces(links).map((one) => one.addresses);
     const links = [link("lo", 1, virtual), link("eth0", 2, { addresses }), link("kube-ipvs0", 3, virtual)];
     expect(told(links)).toEqual([["10.0.1.50", "10.0.1.7", "fd99::7", "fd99::8"]]);
     const many = Array.from({ length: 100 }, (_, index) => own(`10.0.1.${index + 100}`, 32));
@@ -96,7 +101,7 @@ describe("interfaceFacts", () => {
 
 describe("interfacesFor", () => {
   const altNames = ["enp2s0", "enx020000000002"];
-  const facts = withNetworks(interfaceFacts([link("eth1", 1), link("eth2", 2, { altNames }), link("wlan0", 3)]));
+  const facts = withParsedSubnets(usableInterfaces([link("eth1", 1), link("eth2", 2, { altNames }), link("wlan0", 3)]));
   test.each([
     ["10.0.2.100", [], ["eth2"]],
     ["10.9.9.9", [], []],
@@ -110,7 +115,7 @@ describe("interfacesFor", () => {
   ])("%s with %j is carried by %j", (address, globs, names) => {
     const ip = parseIp(address);
     if (!ip.ok) throw new Error(ip.reason);
-    expect(interfacesFor(facts, globs, ip.value).map((one) => one.name)).toEqual(names);
+    expect(interfacesForAddress(facts, globs, ip.value).map((one) => one.name)).toEqual(names);
   });
 
   test.each([
@@ -130,7 +135,7 @@ describe("endpoints", () => {
     addressType: EndpointSlice["addressType"],
     endpoints: readonly [node: string, ready: boolean, serving: boolean, terminating: boolean][],
   ) =>
-    sliceFacts({
+    summariseSlice({
       meta: { ...meta("web-1", 1), namespace: "default" },
       service: "web",
       addressType,
@@ -149,9 +154,9 @@ describe("endpoints", () => {
     ["starting", [["n1", false, false, false]], [false, [], []]],
     ["outside the cluster", [["", true, true, false]], [true, [], []]],
   ])("%s", (_name, endpoints, [anywhere, ready, serving]) => {
-    const sum = serviceEndpoints([slice("IPv4", endpoints)]);
-    expect(sum[4]).toEqual({ anywhere, ready: new Set(ready), serving: new Set(serving) });
-    expect(sum[6].anywhere).toBe(false);
+    const sum = mergeServiceSlices([slice("IPv4", endpoints)]);
+    expect(sum[4]).toEqual({ hasAny: anywhere, ready: new Set(ready), serving: new Set(serving) });
+    expect(sum[6].hasAny).toBe(false);
   });
 });
 
@@ -172,27 +177,27 @@ describe("placeOf", () => {
     conditions: [],
   });
   const endpoints = (ready: readonly string[]) =>
-    serviceEndpoints([{ service: "", addressType: "IPv4", anywhere: ready.length > 0, ready, serving: ready }]);
-  const cluster = (changes: Partial<Cluster> = {}): Cluster => ({
+    mergeServiceSlices([{ service: "", addressType: "IPv4", hasAny: ready.length > 0, ready, serving: ready }]);
+  const cluster = (changes: Partial<ClusterSnapshot> = {}): ClusterSnapshot => ({
     node: "n1",
     instance: "i1",
     nodes: new Map([["n1", nodeObject()]]),
-    interfaces: withNetworks(interfaceFacts([link("eth0", 1)])),
+    interfaces: withParsedSubnets(usableInterfaces([link("eth0", 1)])),
     proxyReady: true,
     kernelAnswers: new Set(),
     uplinkLost: new Set(),
-    unheard: {},
-    hearing: {},
+    reversePathDrops: {},
+    connectivity: {},
     answersExcluded: true,
-    joined: new Set(),
+    sameSegmentPairs: new Set(),
     endpoints: new Map([
       ["default/web", endpoints(["n1"])],
       ["default/api", endpoints(["n2"])],
     ]),
     ...changes,
   });
-  const at = (one: VirtualIP, changes: Partial<Cluster> = {}, others: readonly NodeFacts[] = []) =>
-    placeOf(one, cluster(changes), nodeFacts(cluster(changes), others));
+  const at = (one: VirtualIP, changes: Partial<ClusterSnapshot> = {}, others: readonly ClusterNode[] = []) =>
+    computePlacement(one, cluster(changes), listClusterNodes(cluster(changes), others));
 
   test.each([
     ["answered-by-kernel", "Cluster", false],
@@ -202,23 +207,26 @@ describe("placeOf", () => {
     "a node whose kernel has the address is a rival when it is excluded as %s",
     (reason, policy, outOfService) => {
       const nodes = new Map([["n2", { ...nodeObject(), outOfService }]]);
-      const others = nodeFacts(cluster({ node: "n2", nodes, kernelAnswers: new Set(["10.0.1.100"]) }), []);
-      expect(at(vip(policy), {}, others)).toMatchObject({ excluded: [{ node: "n2", reason }], kernelRivals: ["n2"] });
+      const others = listClusterNodes(cluster({ node: "n2", nodes, kernelAnswers: new Set(["10.0.1.100"]) }), []);
+      expect(at(vip(policy), {}, others)).toMatchObject({
+        excluded: [{ node: "n2", reason }],
+        kernelAnsweringNodes: ["n2"],
+      });
     },
   );
 
   test("this node by what it sees itself", () => {
     expect(at(vip("Local"))).toMatchObject({
       ordered: [{ node: "n1", instance: "i1", interface: "eth0" }],
-      standing: { rule: undefined, usable: [{ interface: "eth0" }], unusable: undefined },
-      reporter: false,
+      eligibility: { exclusion: undefined, usable: [{ interface: "eth0" }], unusable: undefined },
+      isReporter: false,
     });
   });
 
   test("every node chooses the interface that a node would choose itself, over its Lease (W3)", () => {
     const here = link("zeta", 1, { addresses: [{ address: "10.0.1.7", prefixLength: 24, metric: 0 }] });
     const spare = link("alpha", 2, { addresses: [{ address: "10.0.1.8", prefixLength: 24, metric: 0 }] });
-    const own = interfaceFacts([spare, here]);
+    const own = usableInterfaces([spare, here]);
     const lease = parseSpeakerLease({
       metadata: {
         name: "berth-speaker-n1",
@@ -232,35 +240,35 @@ describe("placeOf", () => {
       proxyReady: true,
       kernelAnswers: new Set<string>(),
       uplinkLost: new Set<string>(),
-      hearing: {},
+      connectivity: {},
       answersExcluded: true,
-      interfaces: withNetworks(lease?.facts.interfaces ?? []),
+      interfaces: withParsedSubnets(lease?.nodeInfo.interfaces ?? []),
     };
-    const chosen = at(vip("Cluster"), { interfaces: withNetworks(own) })?.ordered[0]?.interface;
+    const chosen = at(vip("Cluster"), { interfaces: withParsedSubnets(own) })?.ordered[0]?.interface;
     const n1 = { name: "n1", node: nodeObject(), speaker: seen };
     const there = at(vip("Cluster"), { node: "n2", interfaces: [] }, [n1]);
     expect([chosen, there?.ordered[0]?.interface]).toEqual(["zeta", "zeta"]);
   });
 
   test("a shared address needs every Local Service on the node, and some endpoint under Cluster", () => {
-    expect(at(vip("Local", ["web", "api"]))?.standing.rule).toBe("no-local-endpoint");
-    expect(at(vip("Cluster", ["web", "api"]))?.standing.rule).toBeUndefined();
-    expect(at(vip("Cluster", ["web", "none"]))?.standing.rule).toBeUndefined();
-    expect(at(vip("Cluster", ["none"]))?.standing.rule).toBe("no-endpoint");
-    expect(at(vip("Cluster", []))?.standing.rule).toBe("no-service");
+    expect(at(vip("Local", ["web", "api"]))?.eligibility.exclusion).toBe("no-local-endpoint");
+    expect(at(vip("Cluster", ["web", "api"]))?.eligibility.exclusion).toBeUndefined();
+    expect(at(vip("Cluster", ["web", "none"]))?.eligibility.exclusion).toBeUndefined();
+    expect(at(vip("Cluster", ["none"]))?.eligibility.exclusion).toBe("no-endpoint");
+    expect(at(vip("Cluster", []))?.eligibility.exclusion).toBe("no-service");
   });
 
   test("an IPv6 address needs IPv6 endpoints", () => {
-    expect(at({ ...vip("Cluster"), address: "fd99::100" })?.standing.rule).toBe("no-endpoint");
+    expect(at({ ...vip("Cluster"), address: "fd99::100" })?.eligibility.exclusion).toBe("no-endpoint");
   });
 
   test("nobody can, so the only speaker says so; an address that cannot be read has no place", () => {
-    const unplugged = withNetworks(interfaceFacts([link("eth0", 1, { carrier: false })]));
+    const unplugged = withParsedSubnets(usableInterfaces([link("eth0", 1, { carrier: false })]));
     expect(at(vip("Cluster"), { interfaces: unplugged })).toMatchObject({
       ordered: [],
       excluded: [{ node: "n1", reason: "no-carrier" }],
-      standing: { usable: [], unusable: "no-carrier" },
-      reporter: true,
+      eligibility: { usable: [], unusable: "no-carrier" },
+      isReporter: true,
     });
     expect(at({ ...vip("Cluster"), address: "nonsense" })).toBeUndefined();
   });

@@ -2,9 +2,9 @@
 import { expect, test } from "@jest/globals";
 import { parseIp } from "../../../lib/address/ip.ts";
 import { parseSpeakerLease, serializeInterfaces } from "../../../lib/model/speaker-lease.ts";
-import { interfaceFacts } from "../../../speaker/candidates/interfaces.ts";
-import { arpProxyOf, withProxyArp } from "../../../speaker/candidates/proxy-arp.ts";
-import { speakerOf } from "../../../speaker/neighbours/neighbours.ts";
+import { usableInterfaces } from "../../../speaker/candidates/interfaces.ts";
+import { findArpProxy, withProxyArp } from "../../../speaker/candidates/proxy-arp.ts";
+import { speakerFromLease } from "../../../speaker/neighbours/neighbours.ts";
 
 const link = {
   index: 1,
@@ -30,12 +30,12 @@ test.each([
   ["IPv6", "fd00::9", 1, [way("eth0")], false],
 ])("%s", (_, address, setting, routes, answers) => {
   const table = ["Iface", subnet("eth1", 1, 100), ...routes].join("\n");
-  const interfaces = interfaceFacts(withProxyArp([link], table, new Map([["eth1", setting]])));
+  const interfaces = usableInterfaces(withProxyArp([link], table, new Map([["eth1", setting]])));
   const annotations = { "berth.dev/interfaces": serializeInterfaces({ interfaces }) };
   const lease = parseSpeakerLease({ metadata: { name: "berth-speaker-b", annotations } });
   const ip = parseIp(address);
   if (lease === undefined || !ip.ok) throw new Error("not read");
-  const nodes = [{ name: "b", node: undefined, speaker: speakerOf(lease, false) }];
-  expect(arpProxyOf(ip.value, ["eth1"], "a", nodes)).toEqual(answers ? { node: "b", interface: "eth1" } : undefined);
-  expect(arpProxyOf(ip.value, ["eth1"], "b", nodes)).toBeUndefined();
+  const nodes = [{ name: "b", node: undefined, speaker: speakerFromLease(lease, false) }];
+  expect(findArpProxy(ip.value, ["eth1"], "a", nodes)).toEqual(answers ? { node: "b", interface: "eth1" } : undefined);
+  expect(findArpProxy(ip.value, ["eth1"], "b", nodes)).toBeUndefined();
 });

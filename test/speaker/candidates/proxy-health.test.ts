@@ -2,14 +2,14 @@ import { describe, expect, test } from "@jest/globals";
 import { silentLogger } from "../../../lib/runtime/log.ts";
 import type { Scheduler } from "../../../lib/runtime/scheduler.ts";
 import {
-  afterReady,
+  assumeProxyReady,
   initialProxyHealth,
-  type ProxyAnswer,
+  type ProxyCheckResult,
   stepProxyHealth,
 } from "../../../speaker/candidates/proxy-health.ts";
 import { startProxyMonitor } from "../../../speaker/shell/host/proxy-monitor.ts";
 
-type Round = readonly [atMs: number, ...answers: ProxyAnswer[]];
+type Round = readonly [atMs: number, ...answers: ProxyCheckResult[]];
 
 describe("whether kube-proxy translates", () => {
   test.each<[string, readonly Round[], boolean]>([
@@ -89,7 +89,7 @@ describe("whether kube-proxy translates", () => {
       false,
     ],
   ])("the speaker before this one was ready a moment ago: %s", (_name, rounds, ready) => {
-    const start = afterReady(initialProxyHealth(0));
+    const start = assumeProxyReady(initialProxyHealth(0));
     expect(rounds.reduce((state, [at, ...answers]) => stepProxyHealth(state, answers, at), start).ready).toBe(ready);
   });
 
@@ -107,14 +107,14 @@ describe("whether kube-proxy translates", () => {
         };
       },
     };
-    let answer: ProxyAnswer = 503;
+    let answer: ProxyCheckResult = 503;
     const monitor = startProxyMonitor({
       clock: { monotonicMs: () => 0, wallMs: () => 0 },
       log: silentLogger,
       addresses: () => ["10.0.0.1"],
       onReady: (ready) => told.push(ready),
       scheduler,
-      ask: async (host) => {
+      checkHealth: async (host) => {
         asked.push(host);
         return answer;
       },

@@ -1,6 +1,10 @@
 /** What strict reverse path filtering makes of a node with two interfaces. The lines are those of /proc/net/route, in its byte order. */
 import { expect, test } from "@jest/globals";
-import { type Unheard, unheardMessage, unheardOn } from "../../../speaker/candidates/reverse-path.ts";
+import {
+  findReversePathDrops,
+  type ReversePathDrop,
+  reversePathDropMessage,
+} from "../../../speaker/candidates/reverse-path.ts";
 
 const HEAD = "Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT";
 const network = (name: string, destination: string, metric: number): string =>
@@ -17,10 +21,10 @@ const WIFI = [byDefault("wlan0", 600), network("wlan0", HOME, 600)];
 function droppedClients(routes: readonly string[], filters: Readonly<Record<string, number>>, own: readonly string[]) {
   const addresses = own.map((address) => ({ address, prefixLength: 24, metric: 0 }));
   const links = Object.keys(filters).map((name) => ({ name, addresses }));
-  return unheardOn([HEAD, ...routes, ""].join("\n"), new Map(Object.entries(filters)), links);
+  return findReversePathDrops([HEAD, ...routes, ""].join("\n"), new Map(Object.entries(filters)), links);
 }
 
-test.each<[string, readonly string[], Readonly<Record<string, number>>, Readonly<Record<string, Unheard>>]>([
+test.each<[string, readonly string[], Readonly<Record<string, number>>, Readonly<Record<string, ReversePathDrop>>]>([
   ["one interface hears everybody", WIRE, { eth0: 1 }, {}],
   [
     "wire and Wi-Fi in one network: the slower one is deaf",
@@ -43,7 +47,7 @@ test.each<[string, readonly string[], Readonly<Record<string, number>>, Readonly
   expect(droppedClients(routes, filters, ["192.168.1.2"])).toEqual(unheard);
 });
 
-test.each<[string, readonly string[], number, readonly string[], Unheard | undefined]>([
+test.each<[string, readonly string[], number, readonly string[], ReversePathDrop | undefined]>([
   ["loose mode drops every client", WIRE, 2, [], "everybody-unnumbered"],
   ["strict mode drops every client", WIRE, 1, [], "everybody-unnumbered"],
   ["a node without a default route drops every client", [], 2, [], "everybody-unnumbered"],
@@ -57,14 +61,14 @@ test.each<[string, readonly string[], number, readonly string[], Unheard | undef
 });
 
 test("the remedy for an unnumbered interface turns off both settings that apply to it", () => {
-  expect(unheardMessage("everybody-unnumbered", { node: "n1", interface: "eth0.7" })).toContain(
+  expect(reversePathDropMessage("everybody-unnumbered", { node: "n1", interface: "eth0.7" })).toContain(
     "sysctl -w net.ipv4.conf.all.rp_filter=0 net.ipv4.conf.eth0/7.rp_filter=0,",
   );
 });
 
 test("the user is told the command that mends it, and on which node", () => {
-  expect(unheardMessage("routed", { node: "n1", interface: "eth1" })).toMatch(
+  expect(reversePathDropMessage("routed", { node: "n1", interface: "eth1" })).toMatch(
     /^the kernel on node n1 drops packets from clients behind a router on eth1.*sysctl -w net\.ipv4\.conf\.eth1\.rp_filter=2/,
   );
-  expect(unheardMessage("routed", { node: "n1", interface: "eth0.7" })).toContain("conf.eth0/7.rp_filter=2");
+  expect(reversePathDropMessage("routed", { node: "n1", interface: "eth0.7" })).toContain("conf.eth0/7.rp_filter=2");
 });

@@ -1,6 +1,6 @@
 /** The metrics of routes that somebody else than the kernel has made. The lines are those of /proc/net/route and /proc/net/ipv6_route. */
 import { expect, test } from "@jest/globals";
-import { interfaceFacts } from "../../../speaker/candidates/interfaces.ts";
+import { usableInterfaces } from "../../../speaker/candidates/interfaces.ts";
 import type { Link } from "../../../speaker/candidates/link.ts";
 import { withRouteMetrics } from "../../../speaker/candidates/route-metrics.ts";
 
@@ -46,7 +46,7 @@ test("wire and Wi-Fi in one network: the wire comes first, also where the kernel
   const wire = link("eth0", 3, ["192.168.1.8", 24, 0], ["2001:db8::8", 64, 0]);
   const routes4 = [HEAD, route4("wlan0", HOME, 600), route4("eth0", HOME, 100)].join("\n");
   const routes6 = [route6("wlan0", "00000100"), route6("eth0", "00000100")].join("\n");
-  const names = (links: readonly Link[]) => interfaceFacts(links).map((one) => one.name);
+  const names = (links: readonly Link[]) => usableInterfaces(links).map((one) => one.name);
   expect(names([wifi, wire])).toEqual(["wlan0", "eth0"]);
   expect(names(withRouteMetrics([wifi, wire], routes4, routes6))).toEqual(["eth0", "wlan0"]);
 });

@@ -1,31 +1,36 @@
 /** W3: which interfaces are on one segment, what is answered on which, and what is announced when that changes. */
 import { describe, expect, test } from "@jest/globals";
 import { parseIp } from "../../../lib/address/ip.ts";
-import { type InterfaceFacts, withNetworks } from "../../../speaker/candidates/interfaces.ts";
+import { type InterfaceInfo, withParsedSubnets } from "../../../speaker/candidates/interfaces.ts";
 import type { Link } from "../../../speaker/candidates/link.ts";
-import { join, NOT_JOINED, segmentsOf, stillJoined } from "../../../speaker/candidates/segments.ts";
+import {
+  addSameSegmentPair,
+  groupBySegment,
+  NO_SAME_SEGMENT_PAIRS,
+  retainValidPairs,
+} from "../../../speaker/candidates/segments.ts";
 import type { FromWorker, ToWorker } from "../../../speaker/frames/messages.ts";
-import { segmentNames, stillMet } from "../../../speaker/neighbours/met.ts";
-import { initialSpeaker } from "../../../speaker/node/initial.ts";
+import { reachedPathsWithCarrier, segmentNames } from "../../../speaker/neighbours/met.ts";
+import { initialSpeakerState } from "../../../speaker/node/initial.ts";
 import type { SpeakerInput, SpeakerState, SpeakerStep } from "../../../speaker/node/state.ts";
 import { stepSpeaker } from "../../../speaker/node/step.ts";
 import { endpointsOn, link, nodeObject, SERVICE, speakerLease, virtualIP } from "../../sim/world/objects.ts";
 
-function iface(name: string, subnets: readonly string[], changes: Partial<InterfaceFacts> = {}): InterfaceFacts {
+function iface(name: string, subnets: readonly string[], changes: Partial<InterfaceInfo> = {}): InterfaceInfo {
   const mac = `02:00:00:00:01:0${name.slice(-1)}`;
   return { name, mac, subnets, carrier: true, linkLocal: "", address4: "", addresses: [], ...changes };
 }
 
-function segments(facts: readonly InterfaceFacts[], address: string, pairs: readonly (readonly [string, string])[]) {
+function segments(facts: readonly InterfaceInfo[], address: string, pairs: readonly (readonly [string, string])[]) {
   const ip = parseIp(address);
   if (!ip.ok) throw new Error(ip.reason);
-  return segmentsOf(withNetworks(facts), ip.value, pairs.reduce(join, NOT_JOINED));
+  return groupBySegment(withParsedSubnets(facts), ip.value, pairs.reduce(addSameSegmentPair, NO_SAME_SEGMENT_PAIRS));
 }
 
 describe("segments", () => {
   const apart = [iface("eth0", ["10.0.0.0/24"]), iface("eth1", ["10.1.0.0/24"]), iface("eth2", [])];
 
-  test.each<[string, readonly InterfaceFacts[], string, readonly (readonly [string, string])[], readonly string[]]>([
+  test.each<[string, readonly InterfaceInfo[], string, readonly (readonly [string, string])[], readonly string[]]>([
     ["other subnets, nothing heard", apart, "192.0.2.9", [], ["eth0", "eth1", "eth2"]],
     ["one has heard the other", apart, "192.0.2.9", [["eth0", "eth2"]], ["eth0 eth2", "eth1"]],
     [
@@ -59,17 +64,17 @@ describe("segments", () => {
     expect(segments(apart, "192.0.2.9", [["eth1", "eth2"]])).toEqual([["eth0"], ["eth1", "eth2"]]);
   });
 
-  test.each<[string, Partial<InterfaceFacts> | undefined, number]>([
+  test.each<[string, Partial<InterfaceInfo> | undefined, number]>([
     ["nothing has changed", {}, 1],
     ["another subnet", { subnets: ["10.9.0.0/24"] }, 1],
     ["without carrier", { carrier: false }, 0],
     ["another MAC", { mac: "02:00:00:00:99:99" }, 0],
     ["gone", undefined, 0],
   ])("what was heard is forgotten with the cable: %s", (_, changes, left) => {
-    const joined = join(NOT_JOINED, ["eth0", "eth1"]);
+    const joined = addSameSegmentPair(NO_SAME_SEGMENT_PAIRS, ["eth0", "eth1"]);
     const before = [iface("eth0", []), iface("eth1", [])];
     const after = changes === undefined ? [iface("eth0", [])] : [iface("eth0", []), iface("eth1", [], changes)];
-    expect(stillJoined(joined, before, after).size).toBe(left);
+    expect(retainValidPairs(joined, before, after).size).toBe(left);
   });
 });
 
@@ -100,22 +105,22 @@ describe("the name of a segment (E3)", () => {
     const gone: SpeakerInput = { type: "lease", input: { type: "gone", node: "n0" } };
     const on = (state: SpeakerState, now: number, ...inputs: readonly SpeakerInput[]) =>
       stepSpeaker(state, inputs, now).state;
-    const met = on(initialSpeaker("n1", "i-n1", 0), 10, links, lease("n1", 1), lease("n0", 2), heard);
-    expect([...met.met]).toEqual(["n0 eth0"]);
+    const met = on(initialSpeakerState("n1", "i-n1", 0), 10, links, lease("n1", 1), lease("n0", 2), heard);
+    expect([...met.reachedPaths]).toEqual(["n0 eth0"]);
     expect(met.segments).toEqual({ eth0: "n0" });
     const before = on(on(met, 20, gone), 3_600_000, lease("n1", 3));
-    expect([...before.met]).toEqual(["n0 eth0"]);
+    expect([...before.reachedPaths]).toEqual(["n0 eth0"]);
     const after = on(before, 3_603_000, lease("n1", 4));
-    expect([...after.met]).toEqual([]);
+    expect([...after.reachedPaths]).toEqual([]);
     expect(after.segments).toEqual({ eth0: "n1" });
-    expect([...on(on(after, 3_603_010, lease("n0", 5)), 3_603_020, heard).met]).toEqual(["n0 eth0"]);
+    expect([...on(on(after, 3_603_010, lease("n0", 5)), 3_603_020, heard).reachedPaths]).toEqual(["n0 eth0"]);
   });
 
   test("who was heard is forgotten with the carrier", () => {
     const met = new Set(["n1 eth0", "n1 eth1"]);
     const after = [iface("eth0", []), iface("eth1", [], { carrier: false })];
-    expect([...stillMet(met, after)]).toEqual(["n1 eth0"]);
-    expect(stillMet(met, [iface("eth0", []), iface("eth1", [])])).toBe(met);
+    expect([...reachedPathsWithCarrier(met, after)]).toEqual(["n1 eth0"]);
+    expect(reachedPathsWithCarrier(met, [iface("eth0", []), iface("eth1", [])])).toBe(met);
   });
 });
 
@@ -159,7 +164,7 @@ describe("an address whose pool names two interfaces", () => {
   let now = 1_000;
   function on(before: SpeakerStep | undefined, ...inputs: readonly SpeakerInput[]): SpeakerStep {
     now += 10;
-    return stepSpeaker(before?.state ?? initialSpeaker("n1", "i-n1", now), inputs, now);
+    return stepSpeaker(before?.state ?? initialSpeakerState("n1", "i-n1", now), inputs, now);
   }
 
   /** Table and announcements, in their order. */

@@ -73,7 +73,15 @@ describe("the monitor", () => {
       return answers.get(name) ?? ok({ roundTripMs: 1 });
     };
     const onLost = (lost: readonly string[]) => void told.push(lost);
-    const stop = startUplinkMonitor({ log: silentLogger, targets, interfaces, former, onLost, scheduler, ask });
+    const stop = startUplinkMonitor({
+      log: silentLogger,
+      targets,
+      interfaces,
+      initiallyLost: former,
+      onLost,
+      scheduler,
+      sendPing: ask,
+    });
     const settle = () => new Promise((resolve) => setImmediate(resolve));
     const round = async (count = 1) => {
       for (let done = 0; done < count; done++) {

@@ -2,7 +2,7 @@ import { describe, expect, test } from "@jest/globals";
 import { GATEWAY, macOf, planOf, station, TARGETS, world } from "./world.ts";
 
 describe("the alarm (E6)", () => {
-  const bystander = [station("a", { targets: TARGETS }), station("b"), GATEWAY];
+  const bystander = [station("a", { vips: TARGETS }), station("b"), GATEWAY];
 
   test("the fifth question of a burst and the last three go to everybody, for different addresses", () => {
     const { segment, silent } = world();
@@ -57,7 +57,7 @@ describe("the alarm (E6)", () => {
 
   test("silent, and given another address meanwhile: it asks all the same", () => {
     const { segment, silent } = world({ stations: bystander });
-    const given = (targets: readonly string[]) => station("a", { targets });
+    const given = (targets: readonly string[]) => station("a", { vips: targets });
     segment.input({ type: "plan", plan: planOf(given(TARGETS.slice(0, 2)), ...bystander.slice(1)) });
     segment.run(3_000);
     for (const address of TARGETS) silent.add(address);
@@ -129,7 +129,7 @@ describe("the alarm (E6)", () => {
 });
 
 describe("the witnesses of a burst (E6)", () => {
-  const known = [station("a", { targets: TARGETS, watched: true }), station("b"), GATEWAY];
+  const known = [station("a", { vips: TARGETS, watched: true }), station("b"), GATEWAY];
   const questionsTo = (node: string, { asked }: ReturnType<typeof world>["segment"]) =>
     asked.filter(({ probe }) => probe.address === station(node).address4).length;
 

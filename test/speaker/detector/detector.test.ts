@@ -29,7 +29,7 @@ describe("at rest", () => {
   test("whose bond answers with the MAC of another member at times is heard, where its Lease names that (balance-alb)", () => {
     const other = "02:00:00:00:00:bb";
     for (const bondMacs of [[other], []]) {
-      const stations = [station("a", { targets: TARGETS, watched: true, bondMacs }), station("b"), GATEWAY];
+      const stations = [station("a", { vips: TARGETS, watched: true, bondMacs }), station("b"), GATEWAY];
       const { segment } = world({ stations });
       segment.run(5_000);
       const usual = segment.answer;
@@ -47,7 +47,7 @@ describe("at rest", () => {
   });
 
   test("stations that it does not watch are asked for a target once, then for their own address, every three seconds", () => {
-    const { segment } = world({ stations: [station("a", { targets: TARGETS }), station("b")] });
+    const { segment } = world({ stations: [station("a", { vips: TARGETS }), station("b")] });
     segment.run(60_000);
     expect(segment.asked.length).toBeLessThanOrEqual(44);
     // The one answer proves that the network lets such answers through (E3).
@@ -56,7 +56,7 @@ describe("at rest", () => {
 
   test("who answers for the first time is told once, the gateway and who is silent never (E3)", () => {
     const gateway = station("b", { node: "", mac: "", address4: "10.0.0.254" });
-    const { segment, silent } = world({ stations: [station("a", { targets: TARGETS }), station("b"), gateway] });
+    const { segment, silent } = world({ stations: [station("a", { vips: TARGETS }), station("b"), gateway] });
     silent.add("b");
     segment.run(20_000);
     expect(segment.met).toEqual(["a on eth0"]);
@@ -120,12 +120,12 @@ describe("verdicts", () => {
 
   test("silent, and given another address: that one is missed before it is told", () => {
     const [first = "", second = ""] = TARGETS;
-    const before = station("a", { targets: [first, second], watched: true });
+    const before = station("a", { vips: [first, second], watched: true });
     const { segment, silent } = world({ stations: [before, station("b"), GATEWAY] });
     segment.run(2_000);
     for (const address of TARGETS) silent.add(address);
     segment.run(1_000);
-    const plan = { type: "plan", plan: planOf({ ...before, targets: TARGETS }, station("b"), GATEWAY) } as const;
+    const plan = { type: "plan", plan: planOf({ ...before, vips: TARGETS }, station("b"), GATEWAY) } as const;
     segment.input(plan);
     segment.told.length = 0;
     segment.run(200);
@@ -213,7 +213,7 @@ describe("verdicts", () => {
     expect(segment.verdicts.at(-1)?.addresses).toEqual(["10.0.0.101"]);
     const others = TARGETS.filter((address) => address !== "10.0.0.101");
     const plan = (targets: readonly string[]) =>
-      planOf(station("a", { targets: [...targets] }), station("b"), station("c"), GATEWAY);
+      planOf(station("a", { vips: [...targets] }), station("b"), station("c"), GATEWAY);
     segment.input({ type: "plan", plan: plan(others) });
     segment.told.length = 0;
     segment.run(5_000);

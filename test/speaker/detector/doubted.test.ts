@@ -4,7 +4,7 @@ import { GATEWAY, planOf, type Segment, station, TARGETS, world } from "./world.
 
 /** This node does not watch it: it would ask in three seconds. */
 function plan(doubted: boolean) {
-  return planOf(station("a", { targets: TARGETS, doubted }), station("b"), GATEWAY);
+  return planOf(station("a", { vips: TARGETS, reportedUsGone: doubted }), station("b"), GATEWAY);
 }
 
 function doubt(segment: Segment): void {

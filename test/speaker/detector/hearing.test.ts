@@ -1,14 +1,14 @@
 /** Whether a node hears anybody at all, verdict or not (election.md section 4, E1). */
 import { describe, expect, test } from "@jest/globals";
-import type { StationPlan } from "../../../speaker/detector/types.ts";
+import type { TargetPlan } from "../../../speaker/detector/types.ts";
 import { longTest } from "../../long-test.ts";
 import { GATEWAY, station, TARGETS, world } from "./world.ts";
 
 /** Nobody holds anything, so everybody is asked for its own address every three seconds only. */
-const IDLE: readonly StationPlan[] = [station("a"), station("b"), GATEWAY];
+const IDLE: readonly TargetPlan[] = [station("a"), station("b"), GATEWAY];
 
 /** A segment at rest, and when each of the stations fell silent. */
-function silentAll(options: { readonly stations?: readonly StationPlan[]; readonly afterMs?: number } = {}) {
+function silentAll(options: { readonly stations?: readonly TargetPlan[]; readonly afterMs?: number } = {}) {
   const { segment, silent } = world({ stations: options.stations ?? IDLE });
   segment.run(options.afterMs ?? 10_000);
   for (const one of ["a", "b", "g"]) silent.add(one);
@@ -46,7 +46,9 @@ describe("nobody is heard any more", () => {
   );
 
   test("and it ends when anybody has answered two questions in a row, also one that does not count", () => {
-    const { segment, silent } = silentAll({ stations: [station("a"), GATEWAY, station("b", { counts: false })] });
+    const { segment, silent } = silentAll({
+      stations: [station("a"), GATEWAY, station("b", { countsForQuorum: false })],
+    });
     segment.run(10_000);
     silent.delete("b");
     segment.run(2_200);
@@ -66,7 +68,7 @@ describe("nobody is heard any more", () => {
 
   test("a switch that learns anew: three seconds of silence are not enough", () => {
     const { segment, silent } = silentAll({
-      stations: [station("a", { targets: TARGETS, watched: true }), station("b")],
+      stations: [station("a", { vips: TARGETS, watched: true }), station("b")],
     });
     segment.run(2_900);
     silent.clear();
@@ -76,9 +78,9 @@ describe("nobody is heard any more", () => {
 });
 
 describe("what proves nothing", () => {
-  test.each<[string, readonly StationPlan[]]>([
+  test.each<[string, readonly TargetPlan[]]>([
     ["one other station alone is silent", [station("a")]],
-    ["the others are off by their Leases", [station("a"), station("b", { counts: false })]],
+    ["the others are off by their Leases", [station("a"), station("b", { countsForQuorum: false })]],
     ["the second one was never heard", [station("a"), station("c")]],
   ])("%s", (_, stations) => {
     const { segment } = silentAll({ stations });
@@ -98,7 +100,7 @@ describe("what proves nothing", () => {
 
   test("time in which this node did not run: silence is counted from then on", () => {
     const { segment, sinceMs } = silentAll({
-      stations: [station("a", { targets: TARGETS, watched: true }), station("b")],
+      stations: [station("a", { vips: TARGETS, watched: true }), station("b")],
     });
     segment.run(2_500);
     segment.stall(60_000);
@@ -113,7 +115,7 @@ describe("what proves nothing", () => {
   });
 
   test("a step that comes late: the time until then is not counted", () => {
-    const { segment } = silentAll({ stations: [station("a", { targets: TARGETS, watched: true }), station("b")] });
+    const { segment } = silentAll({ stations: [station("a", { vips: TARGETS, watched: true }), station("b")] });
     segment.run(2_500);
     segment.stall(10_000);
     segment.run(300);

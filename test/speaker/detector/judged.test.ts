@@ -6,7 +6,10 @@ test("silent: an address that is out of the plan for the first second of its rec
   const [again = "", ...others] = TARGETS;
   const { segment, silent } = world();
   const follow = (targets: readonly string[]): void =>
-    segment.input({ type: "plan", plan: planOf(station("a", { targets, watched: true }), station("b"), GATEWAY) });
+    segment.input({
+      type: "plan",
+      plan: planOf(station("a", { vips: targets, watched: true }), station("b"), GATEWAY),
+    });
   segment.run(2_000);
   for (const address of TARGETS) silent.add(address);
   segment.run(1_000);
@@ -27,11 +30,11 @@ describe("a verdict that was told ends with the first answer, also when it was d
   const [first = "", second = "", ...more] = TARGETS;
   const holding = (targets: readonly string[]) => ({
     type: "plan" as const,
-    plan: planOf(station("a", { targets, watched: true }), station("b"), GATEWAY),
+    plan: planOf(station("a", { vips: targets, watched: true }), station("b"), GATEWAY),
   });
 
   function judged(how: "silent" | "gone") {
-    const stations = [station("a", { targets: [first, second], watched: true }), station("b"), GATEWAY];
+    const stations = [station("a", { vips: [first, second], watched: true }), station("b"), GATEWAY];
     const { segment, silent } = world({ stations });
     segment.run(2_000);
     for (const address of TARGETS) silent.add(address);

@@ -1,9 +1,14 @@
 /** Who bears witness, and whose word counts (hazards E1 and E16). */
 import { describe, expect, test } from "@jest/globals";
 import { createDetector, stepDetector } from "../../../speaker/detector/detector.ts";
-import type { Station } from "../../../speaker/detector/station.ts";
-import type { StationPlan } from "../../../speaker/detector/types.ts";
-import { countHeard, GATEWAY_SILENT_MS, WITNESSES_MAX, witnessesOf } from "../../../speaker/detector/witnesses.ts";
+import type { Target } from "../../../speaker/detector/station.ts";
+import type { TargetPlan } from "../../../speaker/detector/types.ts";
+import {
+  ASSUME_OFF_AFTER_MS,
+  countWitnessReplies,
+  MAX_WITNESSES,
+  selectWitnesses,
+} from "../../../speaker/detector/witnesses.ts";
 import { longTest } from "../../long-test.ts";
 import { GATEWAY, planOf, station } from "./world.ts";
 
@@ -13,20 +18,20 @@ const HEARD = NOW - 350;
 const SINCE = NOW - 250;
 
 /** The stations as a node has them, and when it heard each; undefined: never. */
-function known(heard: readonly (readonly [StationPlan, number | undefined])[]): ReadonlyMap<string, Station> {
+function known(heard: readonly (readonly [TargetPlan, number | undefined])[]): ReadonlyMap<string, Target> {
   const plan = planOf(...heard.map(([one]) => one));
   const { state } = stepDetector(createDetector(), { type: "plan", plan }, 0);
   const at = new Map(heard.map(([one, heardMs]) => [one.node, heardMs]));
-  return new Map([...state.stations].map(([key, one]) => [key, { ...one, heardMs: at.get(one.plan.node) }]));
+  return new Map([...state.targets].map(([key, one]) => [key, { ...one, lastReplyMs: at.get(one.plan.node) }]));
 }
 
-function count(heard: readonly (readonly [StationPlan, number | undefined])[]) {
+function count(heard: readonly (readonly [TargetPlan, number | undefined])[]) {
   const stations = known([[station("a"), HEARD], ...heard]);
-  const judged = [...stations.values()].find((one) => one.plan.node === "a") as Station;
-  return countHeard(stations, judged, witnessesOf(stations, judged), SINCE);
+  const judged = [...stations.values()].find((one) => one.plan.node === "a") as Target;
+  return countWitnessReplies(stations, judged, selectWitnesses(stations, judged), SINCE);
 }
 
-const off = { counts: false };
+const off = { countsForQuorum: false };
 
 describe("what is counted", () => {
   test.each([
@@ -38,32 +43,35 @@ describe("what is counted", () => {
     ["one without a Lease that answers", [[station("b", off), NOW]], { seen: 1, stations: 2, beside: 1 }],
     ["a gateway that answers", [[GATEWAY, NOW]], { seen: 2, stations: 3, beside: 0 }],
     ["one that fell silent with the judged one", [[GATEWAY, HEARD]], { seen: 1, stations: 3, beside: 0 }],
-    ["one that was off", [[GATEWAY, HEARD - GATEWAY_SILENT_MS]], { seen: 1, stations: 2, beside: 0 }],
-    ["one that was off for less", [[GATEWAY, HEARD + 1 - GATEWAY_SILENT_MS]], { seen: 1, stations: 3, beside: 0 }],
+    ["one that was off", [[GATEWAY, HEARD - ASSUME_OFF_AFTER_MS]], { seen: 1, stations: 2, beside: 0 }],
+    ["one that was off for less", [[GATEWAY, HEARD + 1 - ASSUME_OFF_AFTER_MS]], { seen: 1, stations: 3, beside: 0 }],
   ] as const)("%s", (_, heard, expected) => {
     expect(count(heard)).toEqual(expected);
   });
 
   test("a gateway that fell silent with the judged one counts on, however long both are silent", () => {
     const stations = known([
-      [station("a"), HEARD - 10 * GATEWAY_SILENT_MS],
-      [GATEWAY, HEARD - 10 * GATEWAY_SILENT_MS - 3_000],
+      [station("a"), HEARD - 10 * ASSUME_OFF_AFTER_MS],
+      [GATEWAY, HEARD - 10 * ASSUME_OFF_AFTER_MS - 3_000],
     ]);
-    const judged = [...stations.values()].find((one) => one.plan.node === "a") as Station;
-    expect(countHeard(stations, judged, witnessesOf(stations, judged), SINCE).stations).toBe(3);
+    const judged = [...stations.values()].find((one) => one.plan.node === "a") as Target;
+    expect(countWitnessReplies(stations, judged, selectWitnesses(stations, judged), SINCE).stations).toBe(3);
   });
 
   test("of many those that count are asked first, the gateway before them", () => {
     const many = Array.from({ length: 80 }, (_, index) => {
       const node = `n${String(index).padStart(2, "0")}`;
-      return [station("b", { node, mac: node, address4: `10.0.1.${index}`, counts: index >= 67 }), NOW] as const;
+      return [
+        station("b", { node, mac: node, address4: `10.0.1.${index}`, countsForQuorum: index >= 67 }),
+        NOW,
+      ] as const;
     });
     const stations = known([[station("a"), HEARD], ...many, [GATEWAY, NOW]]);
-    const judged = [...stations.values()].find((one) => one.plan.node === "a") as Station;
-    const nodes = witnessesOf(stations, judged).map((key) => stations.get(key)?.plan);
-    expect(nodes).toHaveLength(WITNESSES_MAX);
+    const judged = [...stations.values()].find((one) => one.plan.node === "a") as Target;
+    const nodes = selectWitnesses(stations, judged).map((key) => stations.get(key)?.plan);
+    expect(nodes).toHaveLength(MAX_WITNESSES);
     expect(nodes[0]?.node).toBe("");
-    expect(nodes.filter((one) => one?.counts === true)).toHaveLength(14);
+    expect(nodes.filter((one) => one?.countsForQuorum === true)).toHaveLength(14);
   });
 });
 
@@ -75,8 +83,8 @@ describe("who is asked of many (E6)", () => {
       return [station("b", { node, mac: node, address4: `10.0.${1 + (index >> 7)}.${index & 127}` }), NOW] as const;
     });
     const stations = known([[station("a"), HEARD], ...many]);
-    const judged = [...stations.values()].find((one) => one.plan.node === "a") as Station;
-    return witnessesOf(stations, { ...judged, segment: { ...judged.segment, address4: by } });
+    const judged = [...stations.values()].find((one) => one.plan.node === "a") as Target;
+    return selectWitnesses(stations, { ...judged, segment: { ...judged.segment, address4: by } });
   }
 
   test("up to 45 others: all of them, so that no split has two greater parts", () => {
@@ -122,13 +130,13 @@ longTest("E1: whoever is off, the two sides of a split never both see more than 
         const wasOff = bit(2 * nodes + (side ? 2 : 1)) && gatewaySide !== side;
         const others = names.flatMap((name, index) => {
           if (index === self) return [];
-          const plan = station(name, { counts: isFresh(index) });
+          const plan = station(name, { countsForQuorum: isFresh(index) });
           return [[plan, sideOf(index) === side ? NOW : HEARD] as const];
         });
-        const gateway = [GATEWAY, gatewaySide === side ? NOW : wasOff ? HEARD - GATEWAY_SILENT_MS : HEARD] as const;
+        const gateway = [GATEWAY, gatewaySide === side ? NOW : wasOff ? HEARD - ASSUME_OFF_AFTER_MS : HEARD] as const;
         const stations = known([...others, gateway]);
-        const about = [...stations.values()].find((one) => one.plan.node === names[judged]) as Station;
-        const heard = countHeard(stations, about, witnessesOf(stations, about), SINCE);
+        const about = [...stations.values()].find((one) => one.plan.node === names[judged]) as Target;
+        const heard = countWitnessReplies(stations, about, selectWitnesses(stations, about), SINCE);
         return heard.seen / heard.stations;
       });
       if (shares.some((share) => share > 0.5)) proven++;

@@ -6,21 +6,21 @@ import type {
   DetectorEffect,
   DetectorInput,
   LivenessProbe,
-  StationPlan,
+  TargetPlan,
   Verdict,
   WatchPlan,
 } from "../../../speaker/detector/types.ts";
 
 export const macOf = (node: string): string => `02:00:00:00:00:${node.charCodeAt(0).toString(16)}`;
 
-export function station(node: string, changes: Partial<StationPlan> = {}): StationPlan {
+export function station(node: string, changes: Partial<TargetPlan> = {}): TargetPlan {
   const last = node.charCodeAt(0);
   const base = { node, mac: macOf(node), address4: `10.0.0.${last}`, linkLocal: `fe80::${last}` };
-  return { ...base, targets: [], watched: false, counts: true, doubted: false, ...changes };
+  return { ...base, vips: [], watched: false, countsForQuorum: true, reportedUsGone: false, ...changes };
 }
 
-export function planOf(...stations: readonly StationPlan[]): WatchPlan {
-  return { segments: [{ interface: "eth0", address4: "10.0.0.9", linkLocal: "fe80::9", stations }] };
+export function planOf(...stations: readonly TargetPlan[]): WatchPlan {
+  return { segments: [{ interface: "eth0", address4: "10.0.0.9", linkLocal: "fe80::9", targets: stations }] };
 }
 
 interface Arrival {
@@ -35,7 +35,7 @@ export class Segment {
   readonly asked: { readonly at: number; readonly probe: LivenessProbe }[] = [];
   readonly told: {
     readonly at: number;
-    readonly effect: Exclude<DetectorEffect, { type: "ask" | "met" | "hearing" }>;
+    readonly effect: Exclude<DetectorEffect, { type: "send-probe" | "met" | "hearing" }>;
   }[] = [];
   /** Who answered for the first time. */
   readonly met: string[] = [];
@@ -62,7 +62,7 @@ export class Segment {
   }
 
   alarm(alarm: Omit<Alarm, "interface">): void {
-    this.input({ type: "heard", answers: [], alarms: [{ interface: "eth0", ...alarm }] });
+    this.input({ type: "heard", replies: [], alarms: [{ interface: "eth0", ...alarm }] });
   }
 
   /** Lets time pass; with `lateMs` every tick comes that much later than it was asked for. */
@@ -77,7 +77,7 @@ export class Segment {
       if (arrival !== undefined && arrival.at <= at) {
         this.#arrivals.shift();
         const { address, mac } = arrival;
-        this.input({ type: "heard", answers: [{ interface: "eth0", address, mac }], alarms: [] });
+        this.input({ type: "heard", replies: [{ interface: "eth0", address, mac }], alarms: [] });
       } else {
         this.input({ type: "tick" });
       }
@@ -91,7 +91,7 @@ export class Segment {
     const waiting = this.#arrivals.filter(({ at }) => at <= this.now);
     this.#arrivals = this.#arrivals.filter(({ at }) => at > this.now);
     const answers = waiting.map(({ address, mac }) => ({ interface: "eth0", address, mac }));
-    this.input({ type: "heard", answers, alarms: [] });
+    this.input({ type: "heard", replies: answers, alarms: [] });
     this.input({ type: "tick" });
   }
 
@@ -108,7 +108,7 @@ export class Segment {
       this.hearing.push({ at: this.now, hears: effect.hears });
       return;
     }
-    if (effect.type !== "ask") {
+    if (effect.type !== "send-probe") {
       this.told.push({ at: this.now, effect });
       return;
     }
@@ -125,7 +125,7 @@ export const GATEWAY = station("g", { node: "", mac: "", linkLocal: "" });
 
 /** A holds four addresses, B is another speaker, and there is a gateway. */
 export function world(
-  options: { readonly seed?: number; readonly stations?: readonly StationPlan[]; readonly loss?: number } = {},
+  options: { readonly seed?: number; readonly stations?: readonly TargetPlan[]; readonly loss?: number } = {},
 ) {
   const silent = new Set<string>();
   const ownerOf = (address: string): string => {
@@ -142,7 +142,7 @@ export function world(
   };
   const segment = new Segment(seededRandom(options.seed ?? 1), answer);
   segment.loss = options.loss ?? 0;
-  const stations = options.stations ?? [station("a", { targets: TARGETS, watched: true }), station("b"), GATEWAY];
+  const stations = options.stations ?? [station("a", { vips: TARGETS, watched: true }), station("b"), GATEWAY];
   segment.input({ type: "plan", plan: planOf(...stations) });
   return { segment, silent };
 }

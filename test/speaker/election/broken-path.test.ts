@@ -1,19 +1,19 @@
 /** A holder that this node is apart from (election.md section 5). Node `a` is this one, `b` holds with epoch 3. */
 import { describe, expect, test } from "@jest/globals";
 import type { Holder } from "../../../lib/model/virtual-ip.ts";
-import type { View } from "../../../speaker/election/inputs.ts";
+import type { SpeakerView } from "../../../speaker/election/inputs.ts";
 import { holder, NOW, next, peer, play, sketch, vip } from "./fixtures.ts";
 import { lost, OLD_MS, start, verdict } from "./on-wire.ts";
 
 /** The holder has found this node gone, which runs, and does not answer it since. */
 describe("a holder that this node is apart from (E18)", () => {
   const untilMs = NOW + OLD_MS + 20_000;
-  const apart = { brokenPath: { untilMs, renews: true } };
-  const late = { brokenPath: { untilMs, renews: false } };
-  const silent = (on: string): Pick<View, "verdicts"> => ({
+  const apart = { brokenPath: { untilMs, isRenewingLease: true } };
+  const late = { brokenPath: { untilMs, isRenewingLease: false } };
+  const silent = (on: string): Pick<SpeakerView, "verdicts"> => ({
     verdicts: new Map([...verdict(apart).verdicts, ...verdict({}, on).verdicts]),
   });
-  const sites: Partial<View> = {
+  const sites: Partial<SpeakerView> = {
     segments: { eth0: "a" },
     ...peer("c", { segments: { eth0: "c" } }),
   };
@@ -46,9 +46,9 @@ describe("a holder that this node is apart from (E18)", () => {
     expect(start(...lost("ab", {}, apart)).wakeAt).toBe(untilMs);
   });
 
-  const takenFromHere = (reason: string, changes: Partial<Holder> = {}, world: Partial<View> = {}): string => {
+  const takenFromHere = (reason: string, changes: Partial<Holder> = {}, world: Partial<SpeakerView> = {}): string => {
     const record = holder("b", 4, { reason, ...changes });
-    return sketch(next(play(vip(holder("a", 3)), {}), { input: { type: "seen", vip: vip(record) }, world }));
+    return sketch(next(play(vip(holder("a", 3)), {}), { input: { type: "watch-event", vip: vip(record) }, world }));
   };
 
   test("it is one when a record says that it has taken from this node as from one that is gone", () => {

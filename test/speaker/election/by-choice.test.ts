@@ -1,12 +1,12 @@
 /** Moves by choice (E13): who is preferred, what is wrong with the holder's node, and how long each time waits. */
 import { describe, expect, test } from "@jest/globals";
 import type { Candidate } from "../../../speaker/candidates/order.ts";
-import type { Place } from "../../../speaker/candidates/place.ts";
+import type { Placement } from "../../../speaker/candidates/place.ts";
 import { type Beat, candidate, holder, next, type Play, peer, place, play, sketch, vip } from "./fixtures.ts";
 
 /** Candidates in the order of the letters; `a` is this node. */
-function placed(order: string, changes: Readonly<Record<string, Partial<Candidate>>>): Place {
-  const usable = place(order).standing.usable.map((one) => ({ ...one, fault: changes["a"]?.fault }));
+function placed(order: string, changes: Readonly<Record<string, Partial<Candidate>>>): Placement {
+  const usable = place(order).eligibility.usable.map((one) => ({ ...one, fault: changes["a"]?.fault }));
   return { ...place(order, { usable }), ordered: [...order].map((node) => ({ ...candidate(node), ...changes[node] })) };
 }
 
@@ -17,7 +17,7 @@ const MINUTE = 60_000;
 
 function moved(from: Play, epoch: number, to: string, reason: string, beat: Beat = {}): Play {
   const record = holder(to, epoch, { from: to === "a" ? "b" : "a", reason });
-  return next(from, { ...beat, input: { type: "seen", vip: vip(record) } });
+  return next(from, { ...beat, input: { type: "watch-event", vip: vip(record) } });
 }
 
 describe("the pool prefers another node", () => {
@@ -28,7 +28,7 @@ describe("the pool prefers another node", () => {
     expect(waiting.wakeAt).toBe(waiting.now + 30_000);
     expect(sketch(next(waiting, { place: PREFER_B, afterMs: 29_999 }))).toBe("answers | ");
     expect(sketch(next(waiting, { place: PREFER_B, afterMs: 30_000 }))).toBe(
-      "answers, pass 4 | write b@4 from a hand-over-preferred",
+      "answers, hand-over 4 | write b@4 from a hand-over-preferred",
     );
   });
 
@@ -47,7 +47,7 @@ describe("the pool prefers another node", () => {
     const seen = next(next(HOLDING, { place: both }), { place: onlyC, afterMs: 20_000 });
     const back = next(seen, { place: both, afterMs: 9_000 });
     expect(sketch(next(back, { place: both, afterMs: 1_000 }))).toBe(
-      "answers, pass 4 | write c@4 from a hand-over-preferred",
+      "answers, hand-over 4 | write c@4 from a hand-over-preferred",
     );
   });
 
@@ -58,10 +58,10 @@ describe("the pool prefers another node", () => {
     const later = next(seen, { place: both, afterMs: 20_000 });
     expect(sketch(later)).toBe("answers | ");
     expect(later.wakeAt).toBe(later.now + 10_000);
-    expect(sketch(next(later, { place: both, afterMs: 10_000 }))).toMatch(/^answers, pass 4 | write b@4/);
+    expect(sketch(next(later, { place: both, afterMs: 10_000 }))).toMatch(/^answers, hand-over 4 | write b@4/);
   });
 
-  test.each<[string, Place, Beat["world"]]>([
+  test.each<[string, Placement, Beat["world"]]>([
     ["as much preferred as this one", placed("bac", { a: { preference: 10 }, b: { preference: 10 } }), {}],
     ["preferred, but demoted", placed("bac", { b: { preference: 10, demoted: true } }), {}],
     ["preferred, without the API", PREFER_B, { hasApi: false }],
@@ -87,7 +87,7 @@ describe("the pool prefers another node", () => {
       const gone = moved(start, epoch, "b", "hand-over-preferred", { place: PREFER_B });
       // What happens because b dies does not count.
       const record = holder("a", epoch + 1, { reason: "holder-unreachable" });
-      at = next(gone, { place: NONE, afterMs: 5_000, input: { type: "seen", vip: vip(record) } });
+      at = next(gone, { place: NONE, afterMs: 5_000, input: { type: "watch-event", vip: vip(record) } });
     }
     expect(waits).toEqual([30, 60, 120, 240, 480, 960, 1920, 3600, 3600, 3600]);
     const quiet = next(at, { place: NONE, afterMs: 120 * MINUTE });
@@ -101,7 +101,7 @@ describe("the pool prefers another node", () => {
     const back = next(handing, { place: PREFER_B, afterMs: 1_000 });
     expect(sketch(back)).toBe("silent, claim 5 | yielded hand-over-timeout, write a@5 taken-back");
     const record = holder("a", 5, { reason: "taken-back" });
-    const held = next(back, { place: PREFER_B, input: { type: "seen", vip: vip(record) } });
+    const held = next(back, { place: PREFER_B, input: { type: "watch-event", vip: vip(record) } });
     // Passed over for 30 s first, and then twice 30 s without a gap; it may be that nothing else happens all that time.
     expect(held.wakeAt).toBe(held.now + 30_000);
     const seen = next(held, { place: PREFER_B, afterMs: 30_000 });
@@ -130,7 +130,7 @@ describe("something is wrong with the holder's node", () => {
     expect(sketch(noticed)).toBe("answers | ");
     expect(sketch(next(noticed, { place: THERE, afterMs: 2_999 }))).toBe("answers | ");
     expect(sketch(next(noticed, { place: THERE, afterMs: 3_000 }))).toBe(
-      "answers, pass 4 | write b@4 from a hand-over-uplink-lost",
+      "answers, hand-over 4 | write b@4 from a hand-over-uplink-lost",
     );
   });
 
@@ -138,7 +138,7 @@ describe("something is wrong with the holder's node", () => {
     const start = next(HOLDING, { place: unavailable });
     expect(sketch(next(start, { place: unavailable, afterMs: 29_999 }))).toBe("answers | ");
     expect(sketch(next(start, { place: unavailable, afterMs: 30_000 }))).toBe(
-      "answers, pass 4 | write b@4 from a hand-over-network-unavailable",
+      "answers, hand-over 4 | write b@4 from a hand-over-network-unavailable",
     );
   });
 
@@ -149,13 +149,13 @@ describe("something is wrong with the holder's node", () => {
   });
 
   test("the interface that answers counts, and not the best one", () => {
-    const [eth0 = { interface: "", mac: "" }] = place("a").standing.usable;
+    const [eth0 = { interface: "", mac: "" }] = place("a").eligibility.usable;
     const best = { interface: "eth9", mac: "02:00:00:00:09:0a" };
     const fault = "hand-over-uplink-lost";
-    const bestLost = { ...THERE, standing: { ...THERE.standing, usable: [{ ...best, fault }, eth0] } } as const;
+    const bestLost = { ...THERE, eligibility: { ...THERE.eligibility, usable: [{ ...best, fault }, eth0] } } as const;
     const start = next(HOLDING, { place: bestLost });
     expect(sketch(next(start, { place: bestLost, afterMs: 10 * MINUTE }))).toBe("answers | ");
-    const ownLost = { ...NONE, standing: { ...NONE.standing, usable: [best, { ...eth0, fault }] } } as const;
+    const ownLost = { ...NONE, eligibility: { ...NONE.eligibility, usable: [best, { ...eth0, fault }] } } as const;
     const other = next(HOLDING, { place: ownLost });
     expect(sketch(next(other, { place: ownLost, afterMs: 3_000 }))).toMatch(/hand-over-uplink-lost$/);
   });
@@ -177,7 +177,7 @@ describe("something is wrong with the holder's node", () => {
     expect(sketch(next(back, { place: NONE, afterMs: 10 * MINUTE }))).toBe("answers | ");
     // It stays lost here alone: then it was not the router.
     expect(sketch(next(found, { place: first, afterMs: 500 }))).toBe(
-      "answers, pass 4 | write b@4 from a hand-over-uplink-lost",
+      "answers, hand-over 4 | write b@4 from a hand-over-uplink-lost",
     );
   });
 
@@ -188,19 +188,19 @@ describe("something is wrong with the holder's node", () => {
   });
 
   describe("externalTrafficPolicy Local", () => {
-    const local = (order: string, changes: Parameters<typeof placed>[1], isReady = false): Place => {
+    const local = (order: string, changes: Parameters<typeof placed>[1], isReady = false): Placement => {
       const there = placed(order, changes);
-      return { ...there, standing: { ...there.standing, isLocal: true, isReady } };
+      return { ...there, eligibility: { ...there.eligibility, isLocal: true, isReady } };
     };
-    const anywhere = (order: string, changes: Parameters<typeof placed>[1]): Place => {
+    const anywhere = (order: string, changes: Parameters<typeof placed>[1]): Placement => {
       const there = local(order, changes);
-      return { ...there, standing: { ...there.standing, isLocal: false } };
+      return { ...there, eligibility: { ...there.eligibility, isLocal: false } };
     };
     const demoted = { demoted: true } as const;
 
     test("its Node is not Ready, so its endpoints go next: handed over at once", () => {
       expect(sketch(next(HOLDING, { place: local("bca", { a: demoted }) }))).toBe(
-        "answers, pass 4 | write b@4 from a hand-over-node-not-ready",
+        "answers, hand-over 4 | write b@4 from a hand-over-node-not-ready",
       );
     });
 
@@ -211,7 +211,7 @@ describe("something is wrong with the holder's node", () => {
       expect(sketch(next(back, { place: there }))).toMatch(/write b@6 from a hand-over-node-not-ready$/);
     });
 
-    test.each<[string, Place]>([
+    test.each<[string, Placement]>([
       ["nobody's Node is Ready (E9)", local("abc", { a: demoted, b: demoted, c: demoted })],
       ["no other node has an endpoint", local("a", { a: demoted })],
       ["demoted for another reason", local("bca", { a: demoted }, true)],
@@ -236,7 +236,7 @@ describe("something is wrong with the holder's node", () => {
       waits.push(start.wakeAt - start.now);
       const gone = moved(start, epoch, "b", "hand-over-uplink-lost", { place: THERE });
       const record = holder("a", epoch + 1, { from: "b", reason: "hand-over-shutdown" });
-      at = next(gone, { place: NONE, input: { type: "seen", vip: vip(record) } });
+      at = next(gone, { place: NONE, input: { type: "watch-event", vip: vip(record) } });
     }
     expect(waits).toEqual([3_000, 30_000, 60_000]);
   });

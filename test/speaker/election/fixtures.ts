@@ -1,11 +1,11 @@
 /** States and inputs for the tests of the election: node `a` is this one, `b` and `c` are others. */
 import type { Holder, VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { Candidate } from "../../../speaker/candidates/order.ts";
-import type { Place } from "../../../speaker/candidates/place.ts";
-import type { Effect, Input, View } from "../../../speaker/election/inputs.ts";
+import type { Placement } from "../../../speaker/candidates/place.ts";
+import type { Effect, Input, SpeakerView } from "../../../speaker/election/inputs.ts";
 import type { AddressState } from "../../../speaker/election/state.ts";
-import { initialState, type Step, step } from "../../../speaker/election/step.ts";
-import type { Neighbour } from "../../../speaker/neighbours/neighbours.ts";
+import { type ElectionStep, initialAddressState, stepElection } from "../../../speaker/election/step.ts";
+import type { Peer } from "../../../speaker/neighbours/neighbours.ts";
 import { nodeObject } from "../../sim/world/objects.ts";
 
 export const NOW = 100_000;
@@ -18,12 +18,12 @@ export const MACS: Readonly<Record<string, string>> = {
 export const FOREIGN = "de:ad:00:00:00:01";
 
 /** What a test says of a neighbour; its speaker runs on a node that is Ready, unless it says otherwise. */
-interface Told extends Partial<Pick<Neighbour, "lease" | "segments" | "node">> {
+interface Told extends Partial<Pick<Peer, "lease" | "segments" | "node">> {
   readonly instance?: string;
   readonly leaving?: boolean;
 }
 
-function neighbour(name: string, { instance = `i${name}`, leaving = false, ...changes }: Told = {}): Neighbour {
+function neighbour(name: string, { instance = `i${name}`, leaving = false, ...changes }: Told = {}): Peer {
   const speaker = {
     instance,
     expired: changes.lease === "expired",
@@ -32,13 +32,22 @@ function neighbour(name: string, { instance = `i${name}`, leaving = false, ...ch
     proxyReady: true,
     kernelAnswers: new Set<string>(),
     uplinkLost: new Set<string>(),
-    hearing: {},
+    connectivity: {},
     answersExcluded: true,
   };
-  return { name, node: nodeObject(), speaker, lease: "fresh", counts: true, segments: {}, said: "", ...changes };
+  return {
+    name,
+    node: nodeObject(),
+    speaker,
+    lease: "fresh",
+    countsForQuorum: true,
+    segments: {},
+    leaseFingerprint: "",
+    ...changes,
+  };
 }
 
-export function world(changes: Partial<View> = {}): View {
+export function world(changes: Partial<SpeakerView> = {}): SpeakerView {
   return {
     node: "a",
     instance: "ia",
@@ -47,15 +56,15 @@ export function world(changes: Partial<View> = {}): View {
     adopted: false,
     hasApi: true,
     stalledMs: Number.NEGATIVE_INFINITY,
-    ending: false,
-    stopping: false,
-    markedMs: Number.NEGATIVE_INFINITY,
-    neighbours: new Map([..."bc"].map((name) => [name, neighbour(name)])),
+    shutdownRequested: false,
+    handingOverAll: false,
+    leavingPublishedMs: Number.NEGATIVE_INFINITY,
+    peers: new Map([..."bc"].map((name) => [name, neighbour(name)])),
     segments: {},
-    hearing: new Map(),
+    connectivity: new Map(),
     verdicts: new Map(),
-    onTheWay: new Map(),
-    unrecorded: 0,
+    handOversInFlight: new Map(),
+    unrecordedCount: 0,
     macOwners: new Map(Object.entries(MACS).map(([node, mac]) => [mac, node])),
     nextGeneration: 8,
     appliedGeneration: 7,
@@ -63,8 +72,8 @@ export function world(changes: Partial<View> = {}): View {
   };
 }
 
-export function peer(node: string, changes: Told): Pick<View, "neighbours"> {
-  return { neighbours: new Map([...world().neighbours, [node, neighbour(node, changes)]]) };
+export function peer(node: string, changes: Told): Pick<SpeakerView, "peers"> {
+  return { peers: new Map([...world().peers, [node, neighbour(node, changes)]]) };
 }
 
 export function candidate(node: string): Candidate {
@@ -73,7 +82,7 @@ export function candidate(node: string): Candidate {
     instance: `i${node}`,
     interface: "eth0",
     mac: MACS[node] ?? "",
-    hears: undefined,
+    hasConnectivity: undefined,
     isolated: false,
     lastResort: 0,
     demoted: false,
@@ -83,18 +92,26 @@ export function candidate(node: string): Candidate {
 }
 
 /** The candidates in order; node `a` stands as it is in the list. */
-export function place(order = "abc", changes: Partial<Place["standing"]> = {}): Place {
+export function place(order = "abc", changes: Partial<Placement["eligibility"]> = {}): Placement {
   const rule = order.includes("a") ? undefined : "node-selector";
-  const reason = changes.rule ?? "node-selector";
+  const reason = changes.exclusion ?? "node-selector";
   const usable = [{ interface: "eth0", mac: MACS["a"] ?? "" }];
   return {
     ordered: [...order].map(candidate),
     excluded: [..."abc"].filter((node) => !order.includes(node)).map((node) => ({ node, reason })),
-    standing: {
-      ...{ rule, usable, segments: [["eth0"]], isLocal: false, isReady: true, isDrained: false, unusable: undefined },
+    eligibility: {
+      ...{
+        exclusion: rule,
+        usable,
+        segments: [["eth0"]],
+        isLocal: false,
+        isReady: true,
+        isDrained: false,
+        unusable: undefined,
+      },
       ...changes,
     },
-    reporter: order === "",
+    isReporter: order === "",
   };
 }
 
@@ -138,18 +155,18 @@ export interface Play {
 export interface Beat {
   readonly input?: Input;
   readonly afterMs?: number;
-  readonly world?: Partial<View>;
-  readonly place?: Place;
+  readonly world?: Partial<SpeakerView>;
+  readonly place?: Placement;
 }
 
 /** Plays the beats one after another; the effects are those of the last one. */
 export function play(start: VirtualIP, ...beats: readonly Beat[]): Play {
-  let state = initialState(start, NOW);
+  let state = initialAddressState(start, NOW);
   let now = NOW;
-  let last: Step = { state, effects: [], wakeAt: Number.POSITIVE_INFINITY };
+  let last: ElectionStep = { state, effects: [], wakeAt: Number.POSITIVE_INFINITY };
   for (const beat of beats) {
     now += beat.afterMs ?? 0;
-    last = step(state, beat.input ?? { type: "tick" }, world(beat.world), beat.place ?? place(), now);
+    last = stepElection(state, beat.input ?? { type: "tick" }, world(beat.world), beat.place ?? place(), now);
     state = last.state;
   }
   return { state, effects: last.effects, now, wakeAt: last.wakeAt };
@@ -158,18 +175,18 @@ export function play(start: VirtualIP, ...beats: readonly Beat[]): Play {
 /** Goes on from a state with one input. */
 export function next(from: Play, beat: Beat): Play {
   const now = from.now + (beat.afterMs ?? 0);
-  const done = step(from.state, beat.input ?? { type: "tick" }, world(beat.world), beat.place ?? place(), now);
+  const done = stepElection(from.state, beat.input ?? { type: "tick" }, world(beat.world), beat.place ?? place(), now);
   return { state: done.state, effects: done.effects, now, wakeAt: done.wakeAt };
 }
 
 /** One line for what a step did: what is answered, what is under way, what is to be done. */
 export function sketch(played: Play): string {
   const { state, effects } = played;
-  const parts = [state.serving === undefined ? "silent" : "answers"];
+  const parts = [state.announcing === undefined ? "silent" : "answers"];
   if (state.handOver !== undefined) parts.push(`handing to ${state.handOver.to}`);
-  if (state.reading !== undefined) parts.push(`reads (${state.reading.why})`);
-  if (state.task.kind === "write") parts.push(`${state.task.act} ${state.task.epoch}`);
-  else if (state.task.kind !== "none") parts.push(`${state.task.kind} (${state.task.why})`);
+  if (state.pendingRead !== undefined) parts.push(`reads (${state.pendingRead.reason})`);
+  if (state.task.kind === "write") parts.push(`${state.task.action} ${state.task.epoch}`);
+  else if (state.task.kind !== "none") parts.push(`${state.task.kind} (${state.task.reason})`);
   return `${parts.join(", ")} | ${effects.map(effectText).join(", ")}`;
 }
 
@@ -184,7 +201,7 @@ function effectText(effect: Effect): string {
     case "moved":
     case "yielded":
       return `${effect.type} ${effect.reason}`;
-    case "missed":
+    case "declared-unreachable":
       return `missed by ${effect.by}`;
     default:
       return effect.type;
@@ -199,10 +216,10 @@ export function unanswered(from: Play): Play {
 /** The worker's answer to the probe under way. */
 export function probed(from: Play, answers: readonly string[], sent = true): Input {
   const { task } = from.state;
-  return { type: "probed", id: task.kind === "probe" ? task.id : -1, answers, sent };
+  return { type: "probed", id: task.kind === "probe" ? task.id : -1, replies: answers, sent };
 }
 
 /** The server's answer to the read under way. */
 export function answered(from: Play, found: VirtualIP): Input {
-  return { type: "read", id: from.state.reading?.id ?? -1, result: { kind: "found", vip: found } };
+  return { type: "read", id: from.state.pendingRead?.id ?? -1, result: { kind: "found", vip: found } };
 }

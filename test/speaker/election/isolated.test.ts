@@ -1,20 +1,24 @@
 /** What a node that hears nobody leaves to the candidates that do (election.md sections 4 and 5, E1). */
 import { describe, expect, test } from "@jest/globals";
 import type { Candidate } from "../../../speaker/candidates/order.ts";
-import type { Place } from "../../../speaker/candidates/place.ts";
-import type { View } from "../../../speaker/election/inputs.ts";
+import type { Placement } from "../../../speaker/candidates/place.ts";
+import type { SpeakerView } from "../../../speaker/election/inputs.ts";
 import { answered, type Beat, holder, NOW, next, peer, place, play, sketch, vip } from "./fixtures.ts";
 
 /** Node `a`, this one, hears nobody: it stands last, as order.ts has it. */
-function heard(order: string, own: Partial<Candidate>, others: Partial<Candidate> = { hears: true }): Place {
+function heard(
+  order: string,
+  own: Partial<Candidate>,
+  others: Partial<Candidate> = { hasConnectivity: true },
+): Placement {
   const { ordered, ...rest } = place(order);
   return { ...rest, ordered: ordered.map((one) => ({ ...one, ...(one.node === "a" ? own : others) })) };
 }
 
-const ISOLATED = { hears: false, isolated: true, demoted: true } as const;
+const ISOLATED = { hasConnectivity: false, isolated: true, demoted: true } as const;
 const LAST = heard("ca", ISOLATED);
-const hearing = (heardMs: number): Partial<View> => ({
-  hearing: new Map([["eth0", { hears: false, sinceMs: 0, heardMs }]]),
+const hearing = (heardMs: number): Partial<SpeakerView> => ({
+  connectivity: new Map([["eth0", { connected: false, sinceMs: 0, lastReplyMs: heardMs }]]),
 });
 
 describe("nobody has it, and others hear", () => {
@@ -29,15 +33,15 @@ describe("nobody has it, and others hear", () => {
     const left = play(address, { ...beat, place: LAST });
     expect(sketch(next(left, { ...beat, place: LAST, afterMs: 60_000 }))).toBe("silent | ");
     // The same where this node hears.
-    const sound = heard("ac", { hears: true });
+    const sound = heard("ac", { hasConnectivity: true });
     const takes = next(play(address, { ...beat, place: sound }), { ...beat, place: sound, afterMs: 10_000 });
     expect(sketch(takes)).not.toBe("silent | ");
   });
 
   test("its question was under way when it found that it hears nobody: no answer says nothing", () => {
-    const asked = play(vip(holder("b", 3)), { ...lost, place: heard("ac", { hears: true }) });
+    const asked = play(vip(holder("b", 3)), { ...lost, place: heard("ac", { hasConnectivity: true }) });
     expect(sketch(asked)).toMatch(/probe/);
-    const beat: Beat = { ...lost, place: LAST, input: { type: "probed", id: 1, answers: [], sent: true } };
+    const beat: Beat = { ...lost, place: LAST, input: { type: "probed", id: 1, replies: [], sent: true } };
     expect(sketch(next(asked, beat))).toBe("silent | ");
   });
 
@@ -48,8 +52,8 @@ describe("nobody has it, and others hear", () => {
 });
 
 describe("the first addresses, before anybody has answered this process", () => {
-  const unknown = { hears: undefined };
-  const listening = { hearing: new Map([["eth0", { hears: undefined, sinceMs: NOW, heardMs: 0 }]]) };
+  const unknown = { hasConnectivity: undefined };
+  const listening = { connectivity: new Map([["eth0", { connected: undefined, sinceMs: NOW, lastReplyMs: 0 }]]) };
 
   test("nobody says yet that he hears: it waits two seconds for the first answer, then it takes as ever (E3)", () => {
     const all = heard("ac", unknown, unknown);
@@ -61,7 +65,7 @@ describe("the first addresses, before anybody has answered this process", () => 
 
   test("it is answered meanwhile: at once", () => {
     const waits = play(vip(), { place: heard("ac", unknown, unknown), world: listening });
-    expect(sketch(next(waits, { place: heard("ac", { hears: true }, unknown) }))).toMatch(/probe/);
+    expect(sketch(next(waits, { place: heard("ac", { hasConnectivity: true }, unknown) }))).toMatch(/probe/);
   });
 
   test("alone it waits for nobody", () => {
@@ -76,7 +80,7 @@ describe("named by one that did not know", () => {
     const left = play(named, { place: LAST });
     expect(sketch(left)).toBe("silent | ");
     expect(left.wakeAt).toBe(NOW + 1_500);
-    expect(sketch(next(left, { place: LAST, afterMs: 1_500 }))).toMatch(/pass 5 \| write c@5/);
+    expect(sketch(next(left, { place: LAST, afterMs: 1_500 }))).toMatch(/hand-over 5 \| write c@5/);
   });
 
   test.each<[string, Beat]>([
@@ -105,9 +109,9 @@ describe("a holder that hears nobody", () => {
     const found = next(begun, beat);
     expect(sketch(next(found, { ...beat, afterMs: 2_999 }))).toBe("answers | ");
     const passing = next(found, { ...beat, afterMs: 3_000 });
-    expect(sketch(passing)).toBe("answers, pass 5 | write c@5 from a hand-over-isolated");
+    expect(sketch(passing)).toBe("answers, hand-over 5 | write c@5 from a hand-over-isolated");
     const record = vip(holder("c", 5, { from: "a", reason: "hand-over-isolated" }));
-    const handing = next(passing, { ...beat, input: { type: "seen", vip: record } });
+    const handing = next(passing, { ...beat, input: { type: "watch-event", vip: record } });
     expect(sketch(next(handing, { ...beat, afterMs: 1_000 }))).toBe("silent | yielded hand-over-timeout");
   });
 
@@ -117,7 +121,10 @@ describe("a holder that hears nobody", () => {
   });
 
   test("nobody else hears: it keeps what it has", () => {
-    const beat: Beat = { place: heard("ac", { hears: false }, { hears: false }), world: hearing(NOW - 1) };
+    const beat: Beat = {
+      place: heard("ac", { hasConnectivity: false }, { hasConnectivity: false }),
+      world: hearing(NOW - 1),
+    };
     expect(sketch(next(next(begun, beat), { ...beat, afterMs: 600_000 }))).toBe("answers | ");
   });
 });

@@ -18,11 +18,11 @@ describe("a Lease says that its node leaves (F5)", () => {
   test.each<[string, Beat]>([
     ["the second in line", { ...marked, place: place("ca") }],
     ["without the API", { ...marked, world: { ...marked.world, hasApi: false } }],
-    ["itself about to go", { ...marked, world: { ...marked.world, ending: true, stopping: true } }],
+    ["itself about to go", { ...marked, world: { ...marked.world, shutdownRequested: true, handingOverAll: true } }],
     ["right after a stop of its own", { ...marked, world: { ...marked.world, stalledMs: NOW } }],
     [
       "with as many on their way as can be announced",
-      { ...marked, world: { ...marked.world, onTheWay: new Map([["a", 200]]) } },
+      { ...marked, world: { ...marked.world, handOversInFlight: new Map([["a", 200]]) } },
     ],
     [
       "released since: nobody is about to answer it",
@@ -59,15 +59,15 @@ describe("a Lease says that its node leaves (F5)", () => {
     const answer: Beat = { ...marked, input: { type: "heard", mac: MAC_B, how: "answer" } };
     const taken = play(held, marked);
     expect(sketch(next(taken, answer))).toBe("answers, claim 4 | ");
-    expect(sketch(next(taken, { ...answer, afterMs: 400 }))).toBe("answers, reads (peer-heard), claim 4 | ");
+    expect(sketch(next(taken, { ...answer, afterMs: 400 }))).toBe("answers, reads (peer-announced), claim 4 | ");
   });
 
-  const ending: Beat = { world: { ending: true, stopping: true, markedMs: NOW } };
+  const ending: Beat = { world: { shutdownRequested: true, handingOverAll: true, leavingPublishedMs: NOW } };
 
   test("the leaver waits a second for them before it writes records itself", () => {
     const waiting = next(HOLDING, ending);
     expect(sketch(waiting)).toBe("answers | ");
-    expect(sketch(next(waiting, { ...ending, afterMs: 1_000 }))).toMatch(/^answers, pass 4/);
+    expect(sketch(next(waiting, { ...ending, afterMs: 1_000 }))).toMatch(/^answers, hand-over 4/);
   });
 
   test("it falls silent as it hears a candidate announce, and leaves the record to that one for 5 s", () => {
@@ -76,8 +76,10 @@ describe("a Lease says that its node leaves (F5)", () => {
     expect(sketch(silent)).toBe("silent | yielded successor-heard");
     const later: Beat = { world: { ...ending.world, appliedGeneration: 8 } };
     expect(sketch(next(silent, later))).toBe("silent | ");
-    expect(sketch(next(silent, { ...later, afterMs: 5_000 }))).toBe("silent, pass 4 | write b@4 hand-over-shutdown");
-    expect(sketch(next(HOLDING, { ...heard, place: place("ab") }))).toMatch(/^answers, reads \(peer-heard\)/);
+    expect(sketch(next(silent, { ...later, afterMs: 5_000 }))).toBe(
+      "silent, hand-over 4 | write b@4 hand-over-shutdown",
+    );
+    expect(sketch(next(HOLDING, { ...heard, place: place("ab") }))).toMatch(/^answers, reads \(peer-announced\)/);
   });
 
   test("the one that it got the address from counts as well, once its own rounds cannot be under way any more", () => {

@@ -21,15 +21,15 @@ const MAC_B = MACS["b"] ?? "";
 const HOLDING = play(vip(holder("a", 3)), {});
 
 describe("hand-over (F10)", () => {
-  const leaving: Beat = { world: { stopping: true } };
+  const leaving: Beat = { world: { handingOverAll: true } };
   const passing = next(HOLDING, leaving);
 
   test("names the best other candidate, with itself as `from`, and answers on", () => {
-    expect(sketch(passing)).toBe("answers, pass 4 | write b@4 from a hand-over-shutdown");
+    expect(sketch(passing)).toBe("answers, hand-over 4 | write b@4 from a hand-over-shutdown");
     expect(passing.effects[0]).toMatchObject({ holder: { node: "b", instance: "ib", interface: "eth0", mac: MAC_B } });
   });
 
-  const handed = next(passing, { ...leaving, input: { type: "seen", vip: vip(holder("b", 4, { from: "a" })) } });
+  const handed = next(passing, { ...leaving, input: { type: "watch-event", vip: vip(holder("b", 4, { from: "a" })) } });
 
   test("the watch may show it before the write is answered", () => {
     expect(sketch(handed)).toBe("answers, handing to b | ");
@@ -41,7 +41,7 @@ describe("hand-over (F10)", () => {
     const named = vip(holder("b", 4, { from: "a" }));
     const written = { type: "written", epoch: 4, result: { kind: "ok", vip: named } } as const;
     expect(sketch(next(early, { ...leaving, input: written }))).toBe(
-      "silent, reads (peer-heard) | yielded successor-heard, read",
+      "silent, reads (peer-announced) | yielded successor-heard, read",
     );
     const other = next(passing, { ...leaving, input: { type: "heard", mac: MACS["c"] ?? "", how: "announcement" } });
     expect(sketch(next(other, { ...leaving, input: written }))).toMatch(/^answers.* handing to b/);
@@ -49,11 +49,11 @@ describe("hand-over (F10)", () => {
 
   test("not heard: a leaving node tries the next one, another one takes it back; b is passed over for 30 s", () => {
     expect(sketch(next(handed, { ...leaving, afterMs: 1_000 }))).toBe(
-      "silent, pass 5 | yielded hand-over-timeout, write c@5 hand-over-shutdown",
+      "silent, hand-over 5 | yielded hand-over-timeout, write c@5 hand-over-shutdown",
     );
     const back = next(handed, { afterMs: 1_000 });
     expect(sketch(back)).toBe("silent, claim 5 | yielded hand-over-timeout, write a@5 taken-back");
-    expect(back.state.skipped).toEqual([{ node: "b", untilMs: back.now + 30_000 }]);
+    expect(back.state.skippedNodes).toEqual([{ node: "b", untilMs: back.now + 30_000 }]);
   });
 
   const only: Beat = { ...leaving, place: place("ab") };
@@ -75,7 +75,7 @@ describe("hand-over (F10)", () => {
   });
 
   test("not from one that has named itself: it runs, and is not heard here alone", () => {
-    const took = next(HOLDING, { ...only, input: { type: "seen", vip: vip(holder("b", 4, { from: "a" })) } });
+    const took = next(HOLDING, { ...only, input: { type: "watch-event", vip: vip(holder("b", 4, { from: "a" })) } });
     expect(sketch(next(took, { ...only, afterMs: 1_000 }))).toBe("silent | yielded hand-over-timeout");
   });
 
@@ -84,28 +84,28 @@ describe("hand-over (F10)", () => {
   });
 
   test("the successor starts at once; named by surprise and unable, it gives the other time to take it back", () => {
-    const named: Beat = { input: { type: "seen", vip: vip(holder("a", 4, { from: "b" })) } };
+    const named: Beat = { input: { type: "watch-event", vip: vip(holder("a", 4, { from: "b" })) } };
     expect(sketch(play(vip(holder("b", 3)), {}, named))).toBe("answers | announce, moved first-holder");
     const unable = play(vip(holder("b", 3)), { place: place("c") }, { ...named, place: place("c") });
     expect(sketch(unable)).toBe("silent | ");
     expect(unable.wakeAt).toBe(NOW + 1_500);
     expect(sketch(next(unable, { place: place("c"), afterMs: 1_500 }))).toBe(
-      "silent, pass 5 | write c@5 hand-over-not-candidate",
+      "silent, hand-over 5 | write c@5 hand-over-not-candidate",
     );
   });
 });
 
 describe("no longer a candidate", () => {
   test.each([
-    ["exclude-label", "bc", "answers, pass 4 | write b@4 from a hand-over-not-candidate"],
-    ["out-of-service", "bc", "answers, pass 4 | write b@4 from a hand-over-not-candidate"],
+    ["exclude-label", "bc", "answers, hand-over 4 | write b@4 from a hand-over-not-candidate"],
+    ["out-of-service", "bc", "answers, hand-over 4 | write b@4 from a hand-over-not-candidate"],
     ["node-selector", "", "silent | yielded not-candidate"],
-    ["local-endpoint-terminating", "b", "answers, pass 4 | write b@4 from a hand-over-no-endpoint"],
+    ["local-endpoint-terminating", "b", "answers, hand-over 4 | write b@4 from a hand-over-no-endpoint"],
     ["local-endpoint-terminating", "", "answers | "],
     ["no-local-endpoint", "b", "silent | yielded no-endpoint"],
     ["no-endpoint", "", "silent | yielded no-endpoint"],
   ] as const)("%s with candidates %j", (rule, order, outcome) => {
-    const served = next(HOLDING, { world: { appliedGeneration: 7 }, place: place(order, { rule }) });
+    const served = next(HOLDING, { world: { appliedGeneration: 7 }, place: place(order, { exclusion: rule }) });
     expect(sketch(served).replace(/, Announced=False \w+/, "")).toBe(outcome);
   });
 
@@ -115,23 +115,23 @@ describe("no longer a candidate", () => {
     ["gone", false, "b"],
     ["addresses", true, "b"],
   ] as const)("the first in line is found %s, proven: %s: handed over to %s", (kind, proven, to) => {
-    const { verdicts } = verdict({ kind, sinceMs: NOW, toldMs: NOW, proven });
-    const excluded = { place: place("bc", { rule: "exclude-label" }), world: { verdicts } } as const;
-    expect(sketch(next(HOLDING, excluded))).toBe(`answers, pass 4 | write ${to}@4 from a hand-over-not-candidate`);
+    const { verdicts } = verdict({ kind, sinceMs: NOW, reportedMs: NOW, actionable: proven });
+    const excluded = { place: place("bc", { exclusion: "exclude-label" }), world: { verdicts } } as const;
+    expect(sketch(next(HOLDING, excluded))).toBe(`answers, hand-over 4 | write ${to}@4 from a hand-over-not-candidate`);
     // Silent already, it has only its interfaces to know the segment by.
-    const ended = place("bc", { rule: "no-local-endpoint" });
+    const ended = place("bc", { exclusion: "no-local-endpoint" });
     const silent = next(HOLDING, { place: ended, world: { verdicts } });
     const confirmed: Beat = { place: ended, world: { verdicts, appliedGeneration: 8 } };
-    expect(sketch(next(silent, confirmed))).toBe(`silent, pass 4 | write ${to}@4 hand-over-no-endpoint`);
+    expect(sketch(next(silent, confirmed))).toBe(`silent, hand-over 4 | write ${to}@4 hand-over-no-endpoint`);
   });
 
   test("what was silenced is given up only when the worker has confirmed the silence", () => {
-    const gone: Beat = { place: place("b", { rule: "no-local-endpoint" }) };
+    const gone: Beat = { place: place("b", { exclusion: "no-local-endpoint" }) };
     const silent = next(HOLDING, gone);
     expect(sketch(next(silent, { ...gone, afterMs: 50 }))).toBe("silent | ");
     const confirmed: Beat = { ...gone, world: { appliedGeneration: 8 } };
-    expect(sketch(next(silent, confirmed))).toBe("silent, pass 4 | write b@4 hand-over-no-endpoint");
-    const nobody = place("", { rule: "no-service" });
+    expect(sketch(next(silent, confirmed))).toBe("silent, hand-over 4 | write b@4 hand-over-no-endpoint");
+    const nobody = place("", { exclusion: "no-service" });
     expect(sketch(next(next(HOLDING, { place: nobody }), { ...confirmed, place: nobody }))).toBe(
       "silent, release 4 | write nobody@4 holder-not-candidate",
     );
@@ -140,23 +140,23 @@ describe("no longer a candidate", () => {
   test.each(["no-endpoint", "no-local-endpoint"] as const)(
     "%s on any node: the record stays, and the address is answered here again when there is one",
     (rule) => {
-      const nobody: Beat = { place: place("", { rule }), world: { appliedGeneration: 8 } };
+      const nobody: Beat = { place: place("", { exclusion: rule }), world: { appliedGeneration: 8 } };
       const silent = next(next(HOLDING, nobody), nobody);
       expect(sketch(silent)).toBe("silent | ");
       const back: Beat = { world: { appliedGeneration: 8 }, place: place("bac") };
       expect(sketch(next(silent, back))).toBe("answers | announce, Announced=True Announced");
-      const stopping: Beat = { ...nobody, world: { appliedGeneration: 8, stopping: true } };
+      const stopping: Beat = { ...nobody, world: { appliedGeneration: 8, handingOverAll: true } };
       expect(sketch(next(silent, stopping))).toBe("silent, release 4 | write nobody@4 holder-not-candidate");
     },
   );
 
   test("carrier lost: handed on without `from`; carrier back before that: read first", () => {
-    const out: Beat = { place: place("bc", { rule: undefined, usable: [], unusable: "no-carrier" }) };
+    const out: Beat = { place: place("bc", { exclusion: undefined, usable: [], unusable: "no-carrier" }) };
     const silent = next(HOLDING, out);
     expect(sketch(next(silent, { ...out, world: { appliedGeneration: 8 } }))).toBe(
-      "silent, reads (was-silent), pass 4 | write b@4 hand-over-not-candidate",
+      "silent, reads (after-withdrawal), hand-over 4 | write b@4 hand-over-not-candidate",
     );
-    expect(sketch(next(silent, { afterMs: 20 }))).toBe("silent, reads (was-silent) | ");
+    expect(sketch(next(silent, { afterMs: 20 }))).toBe("silent, reads (after-withdrawal) | ");
     expect(sketch(next(silent, { input: answered(silent, vip(holder("a", 3))) }))).toBe("answers | announce");
   });
 
@@ -164,13 +164,13 @@ describe("no longer a candidate", () => {
     const mac = "02:00:00:00:00:99";
     const changed: Beat = { place: place("abc", { usable: [{ interface: "eth0", mac }] }) };
     const silent = next(HOLDING, changed);
-    expect(sketch(silent)).toBe("silent, reads (was-silent) | yielded interface-unusable, read");
+    expect(sketch(silent)).toBe("silent, reads (after-withdrawal) | yielded interface-unusable, read");
     const claiming = next(silent, { ...changed, input: answered(silent, vip(holder("a", 3))) });
     expect(sketch(claiming)).toBe("silent, claim 4 | write a@4 interface-changed");
     const won = vip(holder("a", 4, { mac, reason: "interface-changed" }));
     const told = next(claiming, { ...changed, input: { type: "written", epoch: 4, result: { kind: "ok", vip: won } } });
     expect(sketch(told)).toBe("answers | announce, moved interface-changed");
-    expect(told.state.serving?.mac).toBe(mac);
+    expect(told.state.announcing?.mac).toBe(mac);
   });
 
   test("another interface carries the address now: a new epoch says so", () => {
@@ -198,7 +198,7 @@ describe("instances of one node", () => {
 
   test("F8: a former instance's record on a node that is no candidate is handed on", () => {
     const start = play(vip(holder("a", 3, { instance: "old" })), { place: place("bc") });
-    expect(sketch(start)).toBe("silent, pass 4 | write b@4 hand-over-not-candidate");
+    expect(sketch(start)).toBe("silent, hand-over 4 | write b@4 hand-over-not-candidate");
   });
 
   test("an instance that does not act answers nothing, whatever the record says", () => {
@@ -206,8 +206,8 @@ describe("instances of one node", () => {
   });
 
   test("S3: after a stop a record that only the watch has shown is read before it is believed", () => {
-    const named: Beat = { input: { type: "seen", vip: vip(holder("a", 4)) }, world: { stalledMs: NOW } };
-    expect(sketch(play(vip(holder("b", 3)), {}, named))).toBe("silent, reads (was-silent) | read");
+    const named: Beat = { input: { type: "watch-event", vip: vip(holder("a", 4)) }, world: { stalledMs: NOW } };
+    expect(sketch(play(vip(holder("b", 3)), {}, named))).toBe("silent, reads (after-withdrawal) | read");
   });
 });
 
@@ -215,7 +215,7 @@ describe("the object goes (A1)", () => {
   const deleted = vip(holder("a", 3), { deletionTimestamp: "now" });
 
   test("silence, its confirmation, then the record that says so; others do nothing", () => {
-    const silent = next(HOLDING, { input: { type: "seen", vip: deleted } });
+    const silent = next(HOLDING, { input: { type: "watch-event", vip: deleted } });
     expect(sketch(silent)).toBe("silent | yielded deleted");
     expect(sketch(next(silent, { world: { appliedGeneration: 8 } }))).toBe(
       "silent, release 4 | write nobody@4 holder-released",
@@ -225,8 +225,8 @@ describe("the object goes (A1)", () => {
   });
 
   test("gone when it is read: silent", () => {
-    const lower = next(HOLDING, { input: { type: "seen", vip: vip(holder("b", 2)) } });
-    const id = lower.state.reading?.id ?? -1;
+    const lower = next(HOLDING, { input: { type: "watch-event", vip: vip(holder("b", 2)) } });
+    const id = lower.state.pendingRead?.id ?? -1;
     expect(sketch(next(lower, { input: { type: "read", id, result: { kind: "gone" } } }))).toBe(
       "silent | yielded deleted",
     );

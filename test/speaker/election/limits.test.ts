@@ -49,7 +49,7 @@ describe("an adopted record", () => {
   const record = vip(holder("a", 3, { instance: "old" }));
   test("is announced when it comes back after a silence: somebody else may have been believed", () => {
     const silent = next(play(record, adopted), { ...adopted, input: { type: "lost", mac: MAC_B } });
-    expect(sketch(silent)).toBe("silent, reads (was-silent) | yielded peer-announced-in-gap, read");
+    expect(sketch(silent)).toBe("silent, reads (after-withdrawal) | yielded peer-announced-in-gap, read");
     expect(sketch(next(silent, { ...adopted, input: answered(silent, record) }))).toBe("answers | announce");
   });
 
@@ -63,7 +63,7 @@ describe("an adopted record", () => {
 
   test("is announced if it has come since this process began: the one that it names may be gone, and has said nothing", () => {
     const start = play(vip(holder("b", 3)), adopted);
-    const late: Input = { type: "seen", vip: vip(holder("a", 4, { instance: "old" })) };
+    const late: Input = { type: "watch-event", vip: vip(holder("a", 4, { instance: "old" })) };
     expect(sketch(next(start, { ...adopted, input: late }))).toBe("answers | announce, moved first-holder");
   });
 });
@@ -84,7 +84,7 @@ describe("conditions cost a bounded number of writes", () => {
       const effect = latest.shift();
       if (effect?.type !== "condition") break;
       writes += 1;
-      const seen = { type: "seen", vip: shown(effect.claim) } as const;
+      const seen = { type: "watch-event", vip: shown(effect.claim) } as const;
       now = now.map((one, index) => next(one, { place: views[index] ?? place(""), input: seen, afterMs: 20 }));
       latest = [...latest, ...now.flatMap(({ effects }) => conditionsOf(effects))];
     }
@@ -125,7 +125,7 @@ describe("the past", () => {
     for (let epoch = 4; epoch < 24; epoch += 2) {
       now = next(now, { input: { type: "written", epoch, result: { kind: "refused" } }, afterMs: 10_000 });
       now = next(now, { input: answered(now, vip(holder("b", epoch))) });
-      now = unanswered(next(now, { input: { type: "seen", vip: vip(holder("", epoch + 1)) } }));
+      now = unanswered(next(now, { input: { type: "watch-event", vip: vip(holder("", epoch + 1)) } }));
       expect(now.state.task.kind).toBe("write");
     }
     const refused = next(now, { input: { type: "written", epoch: 24, result: { kind: "refused" } } });
@@ -136,7 +136,7 @@ describe("the past", () => {
     const writing = unanswered(play(vip(holder("", 3)), {}, {}));
     expect(writing.state.task.kind).toBe("write");
     const anew = next(writing, {
-      input: { type: "seen", vip: vip(holder("b", 1), { uid: "another" }) },
+      input: { type: "watch-event", vip: vip(holder("b", 1), { uid: "another" }) },
     });
     const late = { type: "written", epoch: 4, result: { kind: "ok", vip: vip(holder("a", 4)) } } as const;
     const after = next(anew, { input: late });

@@ -35,8 +35,8 @@ describe("a holder that the wire finds gone", () => {
   });
 
   test.each([
-    ["that this node may not conclude (E1)", "abc", {}, { proven: false }],
-    ["when this node is on its way out", "abc", { ending: true }, {}],
+    ["that this node may not conclude (E1)", "abc", {}, { actionable: false }],
+    ["when this node is on its way out", "abc", { shutdownRequested: true }, {}],
     ["of an address that this node is no candidate for", "cb", {}, {}],
   ])("nothing comes of a verdict %s", (_, order, world, view) => {
     expect(sketch(start(...lost(order, world, view)))).toBe("silent | ");
@@ -47,14 +47,14 @@ describe("a holder that the wire finds gone", () => {
     expect(sketch(early)).toBe("silent | ");
     expect(early.wakeAt).toBe(NOW + 1_000);
     const known = start({ input: heard(MAC_B), afterMs: 100 }, { afterMs: 300, world: verdict({ sinceMs: NOW }) });
-    expect(known.state.serving).toBeDefined();
+    expect(known.state.announcing).toBeDefined();
   });
 
   test("a verdict that was last told before the record, or before its holder was heard, says nothing of it", () => {
-    const old = verdict({ kind: "silent", sinceMs: NOW - 1_000, toldMs: NOW });
+    const old = verdict({ kind: "silent", sinceMs: NOW - 1_000, reportedMs: NOW });
     expect(sketch(start({}, { afterMs: 2_000, world: old }))).toBe("silent | ");
-    const again = verdict({ kind: "silent", sinceMs: NOW - 1_000, toldMs: NOW + 1_500 });
-    expect(start({}, { afterMs: 2_000, world: again }).state.serving).toBeDefined();
+    const again = verdict({ kind: "silent", sinceMs: NOW - 1_000, reportedMs: NOW + 1_500 });
+    expect(start({}, { afterMs: 2_000, world: again }).state.announcing).toBeDefined();
     const heardLater = start({ afterMs: 1_600, input: heard(MAC_B) }, { afterMs: 400, world: again });
     expect(sketch(heardLater)).toBe("silent | ");
   });
@@ -65,7 +65,7 @@ describe("a holder that the wire finds gone", () => {
     const later = next(other, { afterMs: 2_000, world: verdict() });
     expect(sketch(later)).toBe("silent, probe (holder-unreachable) | probe");
     expect(sketch(next(later, { input: probed(later, []), world: verdict() }))).toContain("claim 4");
-    expect(next(later, { input: probed(later, [MAC_C]), world: verdict() }).state.serving).toBeUndefined();
+    expect(next(later, { input: probed(later, [MAC_C]), world: verdict() }).state.announcing).toBeUndefined();
   });
 
   const instead = (mac: string): Input => ({ type: "heard", mac, how: "instead" });
@@ -92,16 +92,16 @@ describe("a holder that the wire finds gone", () => {
   test("an address that nobody answers is not delayed by refusals of the past (E13)", () => {
     const refused = start({}, { afterMs: OLD_MS });
     const state = { ...refused.state, failures: 5, retryAtMs: NOW + 60_000 };
-    expect(next({ ...refused, state }, { world: verdict() }).state.serving).toBeDefined();
+    expect(next({ ...refused, state }, { world: verdict() }).state.announcing).toBeDefined();
   });
 
   test("a probe of the slow way does not hold it up", () => {
-    const slow = start(...lost("abc", { ...verdict({ proven: false }) }));
+    const slow = start(...lost("abc", { ...verdict({ actionable: false }) }));
     const state = {
       ...slow.state,
-      task: { kind: "probe", why: "holder-lease-expired", id: 9, sinceMs: slow.now } as const,
+      task: { kind: "probe", reason: "holder-lease-expired", id: 9, sinceMs: slow.now } as const,
     };
-    expect(next({ ...slow, state }, { world: verdict() }).state.serving).toBeDefined();
+    expect(next({ ...slow, state }, { world: verdict() }).state.announcing).toBeDefined();
   });
 });
 
@@ -144,7 +144,7 @@ describe("answered before any record", () => {
   });
 
   test("any record wins: another has taken it", () => {
-    const other = next(taken, { input: { type: "seen", vip: vip(holder("c", 4)) }, world: verdict() });
+    const other = next(taken, { input: { type: "watch-event", vip: vip(holder("c", 4)) }, world: verdict() });
     expect(sketch(other)).toContain("silent");
   });
 
@@ -174,7 +174,7 @@ describe("answered before any record", () => {
     const later = next(yielded, { afterMs: 6_000, world: { ...verdict(), ...down } });
     expect(sketch(later)).toContain("probe (holder-unreachable)");
     const again = next(later, { input: probed(later, []), afterMs: 300, world: { ...verdict(), ...down } });
-    expect(again.state.serving).toBeDefined();
+    expect(again.state.announcing).toBeDefined();
   });
 
   test("two have begun, neither heard the other first: the first in line goes on, the second yields at once (E7)", () => {
@@ -189,11 +189,11 @@ describe("answered before any record", () => {
       world: verdict(),
     });
     const again = next(refused, { input: answered(refused, vip(holder("b", 3))), world: verdict() });
-    expect(sketch(next(again, { ...hears, afterMs: 1_000 }))).toContain("reads (peer-heard)");
+    expect(sketch(next(again, { ...hears, afterMs: 1_000 }))).toContain("reads (peer-announced)");
   });
 
   test("the one that is let is told once more, when it has had the time to hear of it: whoever goes on after that has a record (E7, rule Y)", () => {
-    const down = { ...verdict(), hasApi: false, unrecorded: 1 };
+    const down = { ...verdict(), hasApi: false, unrecordedCount: 1 };
     const early = next(start(...lost("abc", down)), { input: heard(MAC_C), afterMs: 300, world: down });
     expect(sketch(early)).toBe("answers | ");
     expect(early.wakeAt).toBe(early.now + 102);
@@ -211,7 +211,7 @@ describe("answered before any record", () => {
     [5_000, 999, "answers"],
     [5_000, 1_000, "silent"],
   ])("of %i addresses that were taken at once, the other is heard after %i ms: %s", (taking, afterMs, what) => {
-    const down = { ...verdict(), hasApi: false, unrecorded: taking };
+    const down = { ...verdict(), hasApi: false, unrecordedCount: taking };
     const begun = start(...lost("abc", down));
     expect(sketch(next(begun, { input: heard(MAC_C), afterMs, world: down }))).toContain(what);
   });

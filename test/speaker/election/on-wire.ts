@@ -1,19 +1,19 @@
-import type { View } from "../../../speaker/election/inputs.ts";
+import type { SpeakerView } from "../../../speaker/election/inputs.ts";
 import { pathKey } from "../../../speaker/neighbours/path.ts";
-import type { WeighedVerdict } from "../../../speaker/neighbours/verdicts.ts";
+import type { EvaluatedVerdict } from "../../../speaker/neighbours/verdicts.ts";
 import { ADDRESS, type Beat, holder, NOW, place, play, vip } from "./fixtures.ts";
 
 export const OLD_MS = 5_000;
 
-export function verdict(changes: Partial<WeighedVerdict> = {}, node = "b"): Pick<View, "verdicts"> {
-  const view: WeighedVerdict = {
+export function verdict(changes: Partial<EvaluatedVerdict> = {}, node = "b"): Pick<SpeakerView, "verdicts"> {
+  const view: EvaluatedVerdict = {
     ...{ node, interface: "eth0", instance: `i${node}`, seen: 3, stations: 3, beside: 0 },
     kind: "gone",
-    heardMs: NOW + OLD_MS - 300,
+    lastReplyMs: NOW + OLD_MS - 300,
     sinceMs: NOW + OLD_MS,
-    toldMs: NOW + OLD_MS,
+    reportedMs: NOW + OLD_MS,
     addresses: new Set([ADDRESS]),
-    proven: true,
+    actionable: true,
     brokenPath: undefined,
     ...changes,
   };
@@ -21,7 +21,11 @@ export function verdict(changes: Partial<WeighedVerdict> = {}, node = "b"): Pick
 }
 
 /** The record is old enough to be judged, and then the wire speaks. */
-export const lost = (order: string, world: Partial<View> = {}, view: Partial<WeighedVerdict> = {}): readonly Beat[] => [
+export const lost = (
+  order: string,
+  world: Partial<SpeakerView> = {},
+  view: Partial<EvaluatedVerdict> = {},
+): readonly Beat[] => [
   { place: place(order) },
   { afterMs: OLD_MS, place: place(order), world: { ...verdict(view), ...world } },
 ];

@@ -54,7 +54,7 @@ describe("who waits, and for how long", () => {
     ["fresh", { node: undefined }, "holder-node-gone"],
   ] as const)("a holder whose Lease is %s is succeeded with its reason", (lease, changes, why) => {
     const start = play(vip(holder("b", 3)), { world: peer("b", { lease, ...changes }), place: place("ac") });
-    expect(start.state.task).toMatchObject({ kind: "probe", why });
+    expect(start.state.task).toMatchObject({ kind: "probe", reason: why });
   });
 
   test("who is no candidate, or has no API, or is leaving, takes nothing", () => {
@@ -63,7 +63,7 @@ describe("who waits, and for how long", () => {
     expect(sketch(play(vip(holder("b", 3)), { world: { ...dead, hasApi: false }, place: place("ac") }))).toBe(
       "silent | ",
     );
-    expect(sketch(play(vip(holder("b", 3)), { world: { ...dead, stopping: true }, place: place("ac") }))).toBe(
+    expect(sketch(play(vip(holder("b", 3)), { world: { ...dead, handingOverAll: true }, place: place("ac") }))).toBe(
       "silent | ",
     );
   });
@@ -147,7 +147,7 @@ describe("what a probe's answer means", () => {
 
   test("an answer to an older probe counts for nothing; a probe without an answer ends after a minute", () => {
     const start = play(vip(), {});
-    expect(next(start, { input: { type: "probed", id: 99, answers: [], sent: true } }).state.task.kind).toBe("probe");
+    expect(next(start, { input: { type: "probed", id: 99, replies: [], sent: true } }).state.task.kind).toBe("probe");
     expect(start.wakeAt).toBe(NOW + 60_000);
     const again = next(start, { afterMs: 60_000 });
     expect(again.state.task).toMatchObject({ kind: "probe", id: 2 });
@@ -206,7 +206,7 @@ describe("what a write's outcome means", () => {
 });
 
 describe("epochs that go back (F6)", () => {
-  const lower = next(HOLDING, { input: { type: "seen", vip: vip(holder("b", 2)) }, afterMs: 1_000 });
+  const lower = next(HOLDING, { input: { type: "watch-event", vip: vip(holder("b", 2)) }, afterMs: 1_000 });
 
   test("a lagging event is answered by a read, and the holder goes on", () => {
     expect(sketch(lower)).toBe("answers, reads (lower-epoch) | read");
@@ -226,7 +226,7 @@ describe("epochs that go back (F6)", () => {
   });
 
   test("an answer that is older than what was learned meanwhile is asked for again", () => {
-    const newer = next(lower, { input: { type: "seen", vip: vip(holder("a", 5)) }, afterMs: 5 });
+    const newer = next(lower, { input: { type: "watch-event", vip: vip(holder("a", 5)) }, afterMs: 5 });
     expect(sketch(next(newer, { input: answered(newer, vip(holder("a", 3))) }))).toBe(
       "answers, reads (lower-epoch) | read",
     );
@@ -241,10 +241,12 @@ describe("rule Y: a known peer announces what is answered here", () => {
   });
 
   test("confirmed, though an event that goes back has asked for the read anew: announces once more all the same", () => {
-    const lower = next(heard, { input: { type: "seen", vip: vip(holder("b", 2)) }, afterMs: 5 });
-    expect(sketch(lower)).toBe("answers, reads (peer-heard) | read");
+    const lower = next(heard, { input: { type: "watch-event", vip: vip(holder("b", 2)) }, afterMs: 5 });
+    expect(sketch(lower)).toBe("answers, reads (peer-announced) | read");
     // What was asked before the event proves nothing about it.
-    expect(sketch(next(lower, { input: answered(heard, vip(holder("a", 3))) }))).toBe("answers, reads (peer-heard) | ");
+    expect(sketch(next(lower, { input: answered(heard, vip(holder("a", 3))) }))).toBe(
+      "answers, reads (peer-announced) | ",
+    );
     expect(sketch(next(lower, { input: answered(lower, vip(holder("a", 3))) }))).toBe("answers | announce");
     expect(sketch(next(lower, { afterMs: 200 }))).toMatch(/yielded peer-heard-without-api$/);
   });
@@ -258,20 +260,20 @@ describe("rule Y: a known peer announces what is answered here", () => {
   test("no answer within 200 ms: silent; then the API's word brings it back", () => {
     expect(heard.wakeAt).toBe(heard.now + 200);
     const silent = next(heard, { afterMs: 200 });
-    expect(sketch(silent)).toBe("silent, reads (was-silent) | yielded peer-heard-without-api");
+    expect(sketch(silent)).toBe("silent, reads (after-withdrawal) | yielded peer-heard-without-api");
     expect(sketch(next(silent, { input: answered(silent, vip(holder("a", 3))) }))).toBe("answers | announce");
   });
 
   test("no API: silent at once; comes back by a probe that finds nobody, after its rank and a jitter", () => {
     const cut = { world: { hasApi: false } };
     const silent = next(HOLDING, { ...cut, input: { type: "heard", mac: MAC_B, how: "announcement" }, afterMs: 5_000 });
-    expect(sketch(silent)).toBe("silent, reads (was-silent) | yielded peer-heard-without-api");
+    expect(sketch(silent)).toBe("silent, reads (after-withdrawal) | yielded peer-heard-without-api");
     expect(silent.wakeAt - silent.now).toBeGreaterThanOrEqual(100);
     expect(silent.wakeAt - silent.now).toBeLessThan(150);
     const asks = next(silent, { ...cut, afterMs: 150 });
-    expect(sketch(asks)).toBe("silent, reads (was-silent), probe (come-back) | probe");
+    expect(sketch(asks)).toBe("silent, reads (after-withdrawal), probe (resume-without-api) | probe");
     expect(sketch(next(asks, { ...cut, input: probed(asks, [MAC_B]), afterMs: 300 }))).toBe(
-      "silent, reads (was-silent) | ",
+      "silent, reads (after-withdrawal) | ",
     );
     expect(sketch(next(asks, { ...cut, input: probed(asks, []), afterMs: 300 }))).toBe(
       "answers, reads (write-outcome) | announce",
@@ -279,23 +281,31 @@ describe("rule Y: a known peer announces what is answered here", () => {
   });
 
   test("the predecessor of a hand-over may still be heard, and a successor's rounds do not count against it", () => {
-    const named = play(vip(holder("b", 3)), {}, { input: { type: "seen", vip: vip(holder("a", 4, { from: "b" })) } });
-    expect(named.state.serving).toBeDefined();
+    const named = play(
+      vip(holder("b", 3)),
+      {},
+      { input: { type: "watch-event", vip: vip(holder("a", 4, { from: "b" })) } },
+    );
+    expect(named.state.announcing).toBeDefined();
     const early = next(named, { input: { type: "heard", mac: MAC_B, how: "announcement" }, afterMs: 1_000 });
     expect(sketch(early)).toBe("answers | ");
     const late = next(named, { input: { type: "heard", mac: MAC_B, how: "announcement" }, afterMs: 2_000 });
-    expect(sketch(late)).toBe("answers, reads (peer-heard) | read");
+    expect(sketch(late)).toBe("answers, reads (peer-announced) | read");
   });
 
   test("who once handed it over is heard as anybody else when this node comes back under the same record", () => {
     const cut = { world: { hasApi: false } };
     const heard: Beat = { ...cut, input: { type: "heard", mac: MAC_B, how: "announcement" } };
-    const held = play(vip(holder("b", 3)), {}, { input: { type: "seen", vip: vip(holder("a", 4, { from: "b" })) } });
+    const held = play(
+      vip(holder("b", 3)),
+      {},
+      { input: { type: "watch-event", vip: vip(holder("a", 4, { from: "b" })) } },
+    );
     const silent = next(held, { ...heard, afterMs: 5_000 });
     const asks = next(silent, { ...cut, afterMs: 150 });
     const back = next(asks, { ...cut, input: probed(asks, []), afterMs: 300 });
     expect(sketch(back)).toBe("answers, reads (write-outcome) | announce");
-    expect(sketch(next(back, heard))).toBe("silent, reads (was-silent) | yielded peer-heard-without-api");
+    expect(sketch(next(back, heard))).toBe("silent, reads (after-withdrawal) | yielded peer-heard-without-api");
   });
 
   test("A4: a stranger never silences, is told off once in ten seconds, and is forgotten after a minute", () => {
@@ -310,7 +320,7 @@ describe("rule Y: a known peer announces what is answered here", () => {
     expect(sketch(next(again, { ...stranger, afterMs: 8_999 }))).toBe("answers | ");
     expect(sketch(next(again, { ...stranger, afterMs: 9_000 }))).toBe("answers | announce");
     expect(sketch(next(defended, { afterMs: 60_000 }))).not.toContain("announce");
-    expect(next(defended, { afterMs: 60_000 }).state.foreign).toBeUndefined();
+    expect(next(defended, { afterMs: 60_000 }).state.foreignHost).toBeUndefined();
   });
 
   test("A4: the one announcement comes after all that a host says when it comes up", () => {

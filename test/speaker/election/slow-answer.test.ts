@@ -11,7 +11,7 @@ describe("a peer was heard, and the server has not said within 200 ms who holds"
     const silent = next(heard, { afterMs: 200 });
     expect(silent.wakeAt - silent.now).toBeGreaterThanOrEqual(100);
     const asks = next(silent, { afterMs: 150 });
-    expect(sketch(asks)).toBe("silent, reads (was-silent), probe (come-back) | probe");
+    expect(sketch(asks)).toBe("silent, reads (after-withdrawal), probe (resume-without-api) | probe");
     const back = next(asks, { input: probed(asks, []), afterMs: 300 });
     expect(sketch(back)).toBe("answers, reads (write-outcome) | announce, read");
     expect(sketch(next(back, { input: answered(back, vip(holder("b", 4))) }))).toBe(
@@ -23,13 +23,13 @@ describe("a peer was heard, and the server has not said within 200 ms who holds"
     const later = { place: place("bac") };
     const silent = next(heard, { ...later, afterMs: 200 });
     expect(silent.wakeAt - silent.now).toBeGreaterThanOrEqual(200);
-    expect(sketch(next(silent, { ...later, afterMs: 150 }))).toBe("silent, reads (was-silent) | ");
+    expect(sketch(next(silent, { ...later, afterMs: 150 }))).toBe("silent, reads (after-withdrawal) | ");
   });
 
   test("the peer answers: it has the address until the server says something else", () => {
     const asks = next(next(heard, { afterMs: 200 }), { afterMs: 150 });
     const found = next(asks, { input: probed(asks, [MAC_B]), afterMs: 300 });
-    expect(sketch(found)).toBe("silent, reads (was-silent) | ");
+    expect(sketch(found)).toBe("silent, reads (after-withdrawal) | ");
     expect(sketch(next(found, { input: answered(found, vip(holder("a", 3))) }))).toBe("answers | announce");
   });
 
@@ -39,7 +39,7 @@ describe("a peer was heard, and the server has not said within 200 ms who holds"
   ])("not when %s meanwhile: only the answer brings it back (S3)", (_, beat) => {
     const world = { ...beat.world };
     const silent = next(next(heard, { ...beat, world, afterMs: 200 }), { world, afterMs: 1_000 });
-    expect(sketch(silent)).toBe("silent, reads (was-silent) | ");
+    expect(sketch(silent)).toBe("silent, reads (after-withdrawal) | ");
     expect(sketch(next(silent, { world, input: answered(silent, vip(holder("a", 3))) }))).toMatch(/^answers/);
   });
 });

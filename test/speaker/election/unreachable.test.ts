@@ -1,11 +1,11 @@
 /** An address that is answered, and whose clients the kernel of the holder's node does not hear (reverse-path.ts). */
 import { expect, test } from "@jest/globals";
-import type { Place } from "../../../speaker/candidates/place.ts";
+import type { Placement } from "../../../speaker/candidates/place.ts";
 import { type Beat, holder, next, place, play, vip } from "./fixtures.ts";
 
-const deaf = (there: Place): Place => {
-  const usable = there.standing.usable.map((one) => ({ ...one, unheard: "routed" as const }));
-  return { ...there, standing: { ...there.standing, usable } };
+const deaf = (there: Placement): Placement => {
+  const usable = there.eligibility.usable.map((one) => ({ ...one, reversePathDrop: "routed" as const }));
+  return { ...there, eligibility: { ...there.eligibility, usable } };
 };
 const claims = (played: ReturnType<typeof next>): readonly string[] =>
   played.effects.flatMap((one) =>
@@ -22,7 +22,7 @@ test("the holder says so, with the way out, and takes it back when it is mended"
     ...vip(holder("a", 3)),
     conditions: [{ ...condition, lastTransitionTime: "", observedGeneration: 1 }],
   };
-  const mended = next(told, { input: { type: "seen", vip: shown } });
+  const mended = next(told, { input: { type: "watch-event", vip: shown } });
   expect(claims(mended)).toEqual([expect.stringMatching(/^False Node a accepts traffic/)]);
 });
 
@@ -38,7 +38,7 @@ test("who does not hold the address says nothing", () => {
 
 test("a node whose kernel has the address, and answers beside the holder, is named with the way out", () => {
   const rival = { node: "c", reason: "no-local-endpoint" } as const;
-  const there = { ...place(), excluded: [rival], kernelRivals: ["c"] };
+  const there = { ...place(), excluded: [rival], kernelAnsweringNodes: ["c"] };
   const told = play(vip(holder("a", 3)), { place: there });
   const conflicts = told.effects.flatMap((one) => (one.type === "condition" ? [one.claim] : []));
   expect(conflicts).toContainEqual({

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "@jest/globals";
 import {
-  type Announced,
   type AnnouncementFrame,
+  type AnnounceRequest,
   type AnnouncerState,
   createAnnouncer,
   ROUND_MS,
@@ -9,8 +9,8 @@ import {
 } from "../../../speaker/frames/announcer.ts";
 import { longTest } from "../../long-test.ts";
 
-const v4 = (address: string, name = "eth0"): Announced => ({ address, family: 4, interface: name });
-const v6 = (address: string, name = "eth0"): Announced => ({ address, family: 6, interface: name });
+const v4 = (address: string, name = "eth0"): AnnounceRequest => ({ address, family: 4, interface: name });
+const v6 = (address: string, name = "eth0"): AnnounceRequest => ({ address, family: 6, interface: name });
 const many = (count: number, name = "eth0") =>
   Array.from({ length: count }, (_, i) => v4(`10.0.${i >> 8}.${i & 255}`, name));
 type Sent = AnnouncementFrame & { readonly at: number };
@@ -31,7 +31,7 @@ function run(start: AnnouncerState, from: number, until = Number.POSITIVE_INFINI
   throw new Error("never ends");
 }
 
-const plan = (entries: readonly Announced[], now = 0, state = createAnnouncer()) =>
+const plan = (entries: readonly AnnounceRequest[], now = 0, state = createAnnouncer()) =>
   stepAnnouncer(state, { type: "plan", entries }, now).state;
 
 describe("the rounds", () => {
@@ -43,7 +43,7 @@ describe("the rounds", () => {
         ["reply", round * ROUND_MS],
       ]),
     );
-    expect(state.lanes.size).toBe(0);
+    expect(state.queues.size).toBe(0);
   });
 
   test("IPv6: one advertisement, five times", () => {
@@ -54,7 +54,7 @@ describe("the rounds", () => {
   });
 
   test("a defence is one round, and none while rounds are under way", () => {
-    const defence: Announced = { ...v4("10.0.0.1"), once: true };
+    const defence: AnnounceRequest = { ...v4("10.0.0.1"), once: true };
     const alone = run(plan([defence, { ...v6("2001:db8::1"), once: true }]), 0);
     expect(alone.sent.map(({ form, at }) => [form, at])).toEqual([
       ["request", 0],
@@ -78,7 +78,7 @@ describe("the rounds", () => {
 
   test("no longer held: not one frame more, the others go on", () => {
     const before = run(plan([v4("10.0.0.1"), v4("10.0.0.2")]), 0, 2000);
-    const held = (entry: Announced) => entry.address === "10.0.0.2";
+    const held = (entry: AnnounceRequest) => entry.address === "10.0.0.2";
     const { sent } = run(stepAnnouncer(before.state, { type: "keep", held }, 2000).state, 2000);
     expect(new Set(sent.map(({ address }) => address))).toEqual(new Set(["10.0.0.2"]));
     expect(sent).toHaveLength(6);
@@ -86,7 +86,7 @@ describe("the rounds", () => {
 
   test("the same address on another interface is another announcement", () => {
     const state = plan([v4("10.0.0.1"), v4("10.0.0.1", "eth1")]);
-    const held = (entry: Announced) => entry.interface === "eth1";
+    const held = (entry: AnnounceRequest) => entry.interface === "eth1";
     const { sent } = run(stepAnnouncer(state, { type: "keep", held }, 0).state, 0);
     expect(sent.map((frame) => frame.interface)).toEqual(Array(10).fill("eth1"));
   });

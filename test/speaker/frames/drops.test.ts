@@ -4,9 +4,9 @@ import { type Logger, silentLogger } from "../../../lib/runtime/log.ts";
 import { renderMetrics } from "../../../lib/runtime/metrics.ts";
 import { buildIndex } from "../../../speaker/frames/address-index.ts";
 import { isMalformed } from "../../../speaker/frames/drops.ts";
-import { macSet } from "../../../speaker/frames/mac-set.ts";
-import { REPLY_BYTES_MAX, type ResponderDrop, respond } from "../../../speaker/frames/responder.ts";
-import { finishChecksum } from "../../../speaker/packet/ndp.ts";
+import { createMacSet } from "../../../speaker/frames/mac-set.ts";
+import { MAX_REPLY_BYTES, type ResponderDrop, respond } from "../../../speaker/frames/responder.ts";
+import { writeChecksum } from "../../../speaker/packet/ndp.ts";
 import { DropLog } from "../../../speaker/shell/drop-log.ts";
 import { FrameCounters } from "../../../speaker/shell/metrics.ts";
 import { frame, hex } from "../packet/fixtures.ts";
@@ -19,7 +19,7 @@ const index = buildIndex({
   listened: ["192.0.2.99", "2001:db8::97"],
   probed: [],
   lost: new Set(),
-  peers: macSet(["0a:00:00:00:00:0a"]),
+  peers: createMacSet(["0a:00:00:00:00:0a"]),
 }).index;
 
 type Change = readonly [at: number, ...bytes: number[]];
@@ -30,7 +30,7 @@ function changed(name: string, ...changes: readonly (Change | "as it is")[]): Ui
   const bytes = new Uint8Array(Math.max(recorded.length, end));
   bytes.set(recorded);
   for (const change of changes) if (change !== "as it is") bytes.set(change.slice(1), change[0]);
-  if (bytes[12] === 0x86 && !changes.includes("as it is")) finishChecksum(bytes, 14);
+  if (bytes[12] === 0x86 && !changes.includes("as it is")) writeChecksum(bytes, 14);
   return bytes;
 }
 /** Where the fields are: behind the Ethernet header, and behind the IPv6 header. */
@@ -73,7 +73,7 @@ test.each(Object.entries(FRAMES))("%s", (reason, bytes) => {
   const eth0 = { name: "eth0", mac: hex("02:00:00:00:00:0c") };
   const memory = new Uint8Array(bytes.length + 64);
   memory.set(bytes);
-  expect(respond(index, eth0, memory, 0, bytes.length, new Uint8Array(REPLY_BYTES_MAX), 0)).toBe(reason);
+  expect(respond(index, eth0, memory, 0, bytes.length, new Uint8Array(MAX_REPLY_BYTES), 0)).toBe(reason);
 });
 
 test("malformed is what no well-behaved station sends", () => {

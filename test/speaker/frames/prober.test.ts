@@ -1,7 +1,7 @@
 import { describe, expect, test } from "@jest/globals";
 import {
   createProber,
-  PROBES_MAX,
+  MAX_CONCURRENT_PROBES,
   type ProbeRequest,
   type ProberEffect,
   type ProberInput,
@@ -16,7 +16,7 @@ const answer = (address: string, mac: string, name = "eth0", toQuestion = false)
   address,
   interface: name,
   mac,
-  toQuestion,
+  isLivenessReply: toQuestion,
 });
 
 /** Gives the inputs at their times, follows `wakeAt` between them, and returns every effect with its time. */
@@ -43,7 +43,7 @@ function play(inputs: readonly (readonly [number, ProberInput])[], until = 10_00
 }
 
 const asks = (seen: readonly (readonly [number, ProberEffect])[]) =>
-  seen.filter(([, e]) => e.type === "ask").map(([at]) => at);
+  seen.filter(([, e]) => e.type === "send-probe").map(([at]) => at);
 const ends = (seen: readonly (readonly [number, ProberEffect])[]) =>
   seen.flatMap(([at, e]) => (e.type === "probed" ? [{ at, id: e.id, answers: e.answers, sent: e.sent }] : []));
 
@@ -80,8 +80,11 @@ describe("the prober", () => {
     const start: [number, ProberInput] = [0, { type: "probe", requests: [{ ...request(1, "10.0.0.1"), to: A }] }];
     const toDetector = { type: "answers", answers: [answer("10.0.0.1", A, "eth0", true)] } as const;
     const { seen } = play([start, [210, toDetector]]);
-    expect(seen.filter(([, e]) => e.type === "ask")).toEqual(
-      [0, 100, 200, 300, 400, 500].map((at) => [at, { type: "ask", address: "10.0.0.1", interface: "eth0", to: A }]),
+    expect(seen.filter(([, e]) => e.type === "send-probe")).toEqual(
+      [0, 100, 200, 300, 400, 500].map((at) => [
+        at,
+        { type: "send-probe", address: "10.0.0.1", interface: "eth0", to: A },
+      ]),
     );
     expect(ends(seen)).toEqual([{ at: 600, id: 1, answers: [], sent: true }]);
     const lives = play([start, [210, { type: "answers", answers: [answer("10.0.0.1", A)] }]]);
@@ -123,7 +126,7 @@ describe("the prober", () => {
   test("a late loop delays questions but never crowds them", () => {
     const first = stepProber(createProber(), { type: "probe", requests: [request(1, "10.0.0.1")] }, 0);
     const late = stepProber(first.state, { type: "tick" }, 350);
-    expect(late.effects).toEqual([{ type: "ask", address: "10.0.0.1", interface: "eth0" }]);
+    expect(late.effects).toEqual([{ type: "send-probe", address: "10.0.0.1", interface: "eth0" }]);
     expect(late.wakeAt).toBe(450);
   });
 
@@ -138,11 +141,17 @@ describe("the prober", () => {
   });
 
   test("more than the bound are refused, not kept", () => {
-    const requests = Array.from({ length: PROBES_MAX + 2 }, (_, id) => request(id, "10.0.0.1"));
+    const requests = Array.from({ length: MAX_CONCURRENT_PROBES + 2 }, (_, id) => request(id, "10.0.0.1"));
     const { state, effects } = stepProber(createProber(), { type: "probe", requests }, 0);
-    expect(state.probes.size).toBe(PROBES_MAX);
+    expect(state.probes.size).toBe(MAX_CONCURRENT_PROBES);
     expect(effects.filter((effect) => effect.type === "probed")).toEqual(
-      [PROBES_MAX, PROBES_MAX + 1].map((id) => ({ type: "probed", id, address: "10.0.0.1", answers: [], sent: false })),
+      [MAX_CONCURRENT_PROBES, MAX_CONCURRENT_PROBES + 1].map((id) => ({
+        type: "probed",
+        id,
+        address: "10.0.0.1",
+        answers: [],
+        sent: false,
+      })),
     );
   });
 });

@@ -1,10 +1,10 @@
 import { describe, expect, test } from "@jest/globals";
 import { buildIndex } from "../../../speaker/frames/address-index.ts";
-import { macSet } from "../../../speaker/frames/mac-set.ts";
-import { hear, REPLY_BYTES_MAX, replyBytes, respond } from "../../../speaker/frames/responder.ts";
+import { createMacSet } from "../../../speaker/frames/mac-set.ts";
+import { detectClaim, MAX_REPLY_BYTES, replyBytes, respond } from "../../../speaker/frames/responder.ts";
 import { writeAnnouncement, writeLivenessProbe, writeProbe } from "../../../speaker/frames/unasked.ts";
 import { decodeArp } from "../../../speaker/packet/arp.ts";
-import { finishChecksum } from "../../../speaker/packet/ndp.ts";
+import { writeChecksum } from "../../../speaker/packet/ndp.ts";
 import { decodeNd } from "../../../speaker/packet/ndp-codec.ts";
 import { frame, hex, toHex } from "../packet/fixtures.ts";
 
@@ -30,7 +30,7 @@ const LISTENED = buildIndex({
 const NOTHING = buildIndex({ entries: [], listened: [], probed: [], lost: NONE }).index;
 
 const answer = (index: typeof HELD, receiver: typeof eth0, bytes: Uint8Array) => {
-  const out = new Uint8Array(REPLY_BYTES_MAX + 4).fill(0xee);
+  const out = new Uint8Array(MAX_REPLY_BYTES + 4).fill(0xee);
   const outcome = respond(index, receiver, bytes, 0, bytes.length, out, 2);
   const length = replyBytes(outcome);
   expect(toHex(out.subarray(0, 2)) + toHex(out.subarray(2 + length))).toMatch(/^(ee)+$/);
@@ -103,7 +103,7 @@ describe("the responder", () => {
   test("does not tell another node's kernel who holds an IPv6 address; its speaker, its probes and hosts are answered (W7)", () => {
     const entries = on("eth0", "192.0.2.20", "2001:db8::20", "2001:db8::99");
     const of = (mac: string) =>
-      buildIndex({ entries, listened: [], probed: [], lost: NONE, peers: macSet([mac]) }).index;
+      buildIndex({ entries, listened: [], probed: [], lost: NONE, peers: createMacSet([mac]) }).index;
     const kernels = ["ns-multicast", "ns-ndisc6", "ns-unicast-nud"];
     for (const name of kernels) expect(answer(of(A), eth0, frame(name)).outcome).toBe("peer-kernel");
     for (const name of kernels) expect(answer(of("0a:00:00:00:00:0a"), eth0, frame(name)).outcome).toBe("na-reply");
@@ -117,7 +117,7 @@ describe("the responder", () => {
       expect(decodeNd(reply, 14, reply.length)).toMatchObject({ value: { solicited: true, override: true } });
       expect(decodeNd(reply, 14, reply.length)).not.toHaveProperty("value.linkLayer", ME);
       expect(
-        hear(
+        detectClaim(
           buildIndex({ entries: [], listened: ["2001:db8::20"], probed: [], lost: NONE }).index,
           reply,
           0,
@@ -143,7 +143,7 @@ describe("the responder", () => {
       const cut = bytes.subarray(0, Math.floor(random() * (bytes.length + 1)));
       const { outcome } = answer(HELD, eth0, cut);
       expect(typeof outcome).toBe("string");
-      hear(HELD, cut, 0, cut.length);
+      detectClaim(HELD, cut, 0, cut.length);
     }
   });
 });
@@ -176,8 +176,8 @@ describe("hearing", () => {
   ];
   test.each(rows)("%s", (name, index, address, how, mac) => {
     const bytes = frame(name);
-    const heard = hear(index, bytes, 0, bytes.length);
-    expect(heard === undefined ? undefined : [heard.known.address, heard.how, heard.mac]).toEqual(
+    const heard = detectClaim(index, bytes, 0, bytes.length);
+    expect(heard === undefined ? undefined : [heard.indexed.address, heard.how, heard.mac]).toEqual(
       address === "" ? undefined : [address, how, mac],
     );
   });
@@ -187,7 +187,7 @@ describe("hearing", () => {
     const outcomes = [ME, ""].map((mac) => {
       const out = new Uint8Array(100);
       const bytes = out.subarray(0, writeLivenessProbe({ ...asked, mac }, A, out, 0));
-      return [answer(HELD, eth0, bytes).outcome, hear(HELD, bytes, 0, bytes.length)?.how];
+      return [answer(HELD, eth0, bytes).outcome, detectClaim(HELD, bytes, 0, bytes.length)?.how];
     });
     expect(outcomes).toEqual([
       ["arp-reply", undefined],
@@ -200,7 +200,7 @@ describe("hearing", () => {
       const out = new Uint8Array(100);
       const { outcome, reply } = answer(HELD, eth0, out.subarray(0, write(out)));
       const listened = buildIndex({ entries: [], listened: [address], probed: [], lost: NONE }).index;
-      return [outcome, hear(listened, reply, 0, reply.length)?.toQuestion];
+      return [outcome, detectClaim(listened, reply, 0, reply.length)?.isLivenessReply];
     };
     const v4 = { interface: "eth0", address: "192.0.2.20", mac: ME, source: "192.0.2.9", destination: "" };
     const v6 = { ...v4, address: "2001:db8::20", source: "fe80::9", destination: "fe80::ff:fe00:c" };
@@ -213,16 +213,16 @@ describe("hearing", () => {
   test("an advertisement without a link-layer option speaks for its Ethernet source", () => {
     const bytes = frame("na-unsolicited").slice(0, 78);
     bytes[19] = 24;
-    finishChecksum(bytes, 14);
+    writeChecksum(bytes, 14);
     bytes[11] = 0x77;
-    expect(hear(HELD, bytes, 0, bytes.length)).toMatchObject({ how: "announcement", mac: "02:00:00:00:00:77" });
+    expect(detectClaim(HELD, bytes, 0, bytes.length)).toMatchObject({ how: "announcement", mac: "02:00:00:00:00:77" });
   });
 
   test("a malformed announcement is not heard", () => {
     const bytes = frame("na-unsolicited");
     bytes[21] = 64;
-    expect(hear(HELD, bytes, 0, bytes.length)).toBeUndefined();
-    expect(hear(HELD, frame("arp-gratuitous-reply"), 0, 41)).toBeUndefined();
+    expect(detectClaim(HELD, bytes, 0, bytes.length)).toBeUndefined();
+    expect(detectClaim(HELD, frame("arp-gratuitous-reply"), 0, 41)).toBeUndefined();
   });
 });
 
@@ -272,7 +272,7 @@ describe("the index", () => {
       lost: new Set(["192.0.2.20"]),
     });
     expect(answer(index, eth0, frame("arp-request")).outcome).toBe("not-held-here");
-    expect(hear(index, frame("arp-reply"), 0, 42)?.how).toBe("answer");
+    expect(detectClaim(index, frame("arp-reply"), 0, 42)?.how).toBe("answer");
   });
   test("an address held on two segments is answered on both", () => {
     const entries = [...on("eth0", "192.0.2.20"), ...on("eth1", "192.0.2.20")];
@@ -287,7 +287,7 @@ describe("the index", () => {
     const outcomes = Array.from({ length: 4002 }, (_, i) => {
       request[76] = i >> 8;
       request[77] = i & 0xff;
-      finishChecksum(request, 14);
+      writeChecksum(request, 14);
       return answer(index, eth0, request).outcome;
     });
     expect(outcomes.every((outcome, i) => outcome === (i % 2 === 1 && i < 4000 ? "na-reply" : "unknown-address"))).toBe(

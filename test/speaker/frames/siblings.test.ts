@@ -1,8 +1,8 @@
 import { describe, expect, test } from "@jest/globals";
 import type { FromWorker } from "../../../speaker/frames/messages.ts";
-import { SiblingNews } from "../../../speaker/frames/same-segment.ts";
-import { siblingAt, siblingsOf } from "../../../speaker/frames/siblings.ts";
-import type { OutFrame, Wire } from "../../../speaker/frames/wire.ts";
+import { SameSegmentDetector } from "../../../speaker/frames/same-segment.ts";
+import { findSendingSibling, findSiblings } from "../../../speaker/frames/siblings.ts";
+import type { InterfaceSockets, OutgoingFrame } from "../../../speaker/frames/wire.ts";
 
 const eth0 = { name: "eth0", mac: "02:00:00:00:00:01" };
 const eth1 = { name: "eth1", mac: "fe:00:00:00:00:02" };
@@ -18,12 +18,12 @@ function frameFrom(mac: string, at = 0): Uint8Array {
 
 describe("siblings", () => {
   test("the others in use, but for one that has the same MAC", () => {
-    expect(siblingsOf(eth0, [eth0, eth1, vlan]).map((one) => one.name)).toEqual(["eth1"]);
-    expect(siblingsOf(eth0, [eth0])).toEqual([]);
+    expect(findSiblings(eth0, [eth0, eth1, vlan]).map((one) => one.name)).toEqual(["eth1"]);
+    expect(findSiblings(eth0, [eth0])).toEqual([]);
   });
 
   test("two others with one MAC are none: a VLAN on eth0 and eth0 itself cannot be told apart from eth1", () => {
-    expect(siblingsOf(eth1, [eth0, eth1, vlan])).toEqual([]);
+    expect(findSiblings(eth1, [eth0, eth1, vlan])).toEqual([]);
   });
 
   test.each([
@@ -32,8 +32,8 @@ describe("siblings", () => {
     ["fe:00:00:00:00:03", undefined],
     [eth0.mac, undefined],
   ])("a frame from %s: %s", (mac, name) => {
-    const siblings = siblingsOf(eth0, [eth0, eth1]);
-    expect(siblingAt(siblings, frameFrom(mac, 64), 64)?.name).toBe(name);
+    const siblings = findSiblings(eth0, [eth0, eth1]);
+    expect(findSendingSibling(siblings, frameFrom(mac, 64), 64)?.name).toBe(name);
   });
 });
 
@@ -41,48 +41,48 @@ describe("two interfaces on one segment (W3)", () => {
   function listening() {
     const told: FromWorker[] = [];
     const asked: string[] = [];
-    const frames: OutFrame[] = [];
-    const send: Wire["send"] = (out) => {
+    const frames: OutgoingFrame[] = [];
+    const send: InterfaceSockets["send"] = (out) => {
       frames.push(...out);
       asked.push(...out.map((frame) => frame.interface));
       return new Set();
     };
-    return { told, asked, frames, news: new SiblingNews({ send }, (message) => told.push(message)) };
+    return { told, asked, frames, news: new SameSegmentDetector({ send }, (message) => told.push(message)) };
   }
 
   test("are told once, when each has heard the other, and again after the links changed", () => {
     const { told, asked, news } = listening();
-    news.heard("eth1", "eth0", 1_000);
+    news.onSiblingFrame("eth1", "eth0", 1_000);
     expect([told, asked]).toEqual([[], ["eth1"]]);
-    news.heard("eth0", "eth1", 1_001);
-    news.heard("eth1", "eth0", 1_002);
+    news.onSiblingFrame("eth0", "eth1", 1_001);
+    news.onSiblingFrame("eth1", "eth0", 1_002);
     expect(told).toEqual([{ type: "one-segment", interfaces: ["eth0", "eth1"] }]);
     expect(asked).toEqual(["eth1"]);
-    news.forget();
-    news.heard("eth0", "eth1", 1_003);
+    news.reset();
+    news.onSiblingFrame("eth0", "eth1", 1_003);
     expect(told).toHaveLength(1);
-    news.heard("eth1", "eth0", 1_004);
+    news.onSiblingFrame("eth1", "eth0", 1_004);
     expect(told).toHaveLength(2);
   });
 
   test("whoever forges a frame of one on the segment of the other joins nothing, and is asked once a second", () => {
     const { told, asked, news } = listening();
-    for (let now = 0; now < 3_000; now += 10) news.heard("eth1", "eth0", now);
+    for (let now = 0; now < 3_000; now += 10) news.onSiblingFrame("eth1", "eth0", now);
     expect(told).toEqual([]);
     expect(asked).toEqual(["eth1", "eth1", "eth1"]);
   });
 
   test("two frames that are far apart say nothing about each other", () => {
     const { told, news } = listening();
-    news.heard("eth1", "eth0", 0);
-    news.heard("eth0", "eth1", 1_000);
+    news.onSiblingFrame("eth1", "eth0", 0);
+    news.onSiblingFrame("eth0", "eth1", 1_000);
     expect(told).toEqual([]);
   });
 
   test("the question is an ARP probe to everybody, for no address", () => {
     const out = new Uint8Array(64);
     const { frames, news } = listening();
-    news.heard("eth1", "eth0", 0);
+    news.onSiblingFrame("eth1", "eth0", 0);
     expect(frames.map(({ family, write }) => [family, write(eth1.mac, out, 0)])).toEqual([[4, 42]]);
     expect([...out.subarray(0, 6)]).toEqual(Array(6).fill(0xff));
     // Sender and target address.

@@ -4,7 +4,7 @@ import { KubeError } from "../../../lib/kube/errors.ts";
 import type { Json } from "../../../lib/model/decode.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
 import { seededRandom } from "../../../lib/runtime/random.ts";
-import { createHeartbeat, type HeartbeatNews } from "../../../speaker/lease/heartbeat-loop.ts";
+import { createHeartbeat, type HeartbeatEvent } from "../../../speaker/lease/heartbeat-loop.ts";
 import { FakeApi, FakeTime } from "../../lib/kube/fakes.ts";
 
 let api: FakeApi;
@@ -24,19 +24,19 @@ const lease = (name: string, resourceVersion: string, holderIdentity: string): J
 
 describe("the heartbeat's shell", () => {
   function setUp() {
-    const news: HeartbeatNews["type"][] = [];
+    const news: HeartbeatEvent["type"][] = [];
     const heartbeat = createHeartbeat({
       api,
       namespace: "berth-system",
       node: "n1",
       instance: "pod/1",
-      onNews: (one) => news.push(one.type),
+      onEvent: (one) => news.push(one.type),
       clock: time,
       random: seededRandom(1),
       log: silentLogger,
       scheduler: time,
     });
-    heartbeat.facts({
+    heartbeat.setNodeInfo({
       interfaces: [],
       proxyReady: true,
       kernelAnswers: [],
@@ -63,8 +63,8 @@ describe("the heartbeat's shell", () => {
       },
     });
     await api.last.answer(lease("berth-speaker-n1", "5", "pod/1"));
-    expect([heartbeat.role, heartbeat.pulse, heartbeat.lease?.instance]).toEqual(["acting", "heard", "pod/1"]);
-    expect(news).toEqual(["pulse", "pulse", "renewed", "acting"]);
+    expect([heartbeat.role, heartbeat.apiStatus, heartbeat.lease?.instance]).toEqual(["acting", "reachable", "pod/1"]);
+    expect(news).toEqual(["api-responded", "api-responded", "renewed", "acting"]);
     await time.advance(4_000);
     expect(api.last).toMatchObject({ verb: "patch", type: "json", path: `${LEASES}/berth-speaker-n1` });
     expect((api.last.body as Json[])[0]).toEqual({ op: "test", path: "/spec/holderIdentity", value: "pod/1" });
@@ -76,7 +76,7 @@ describe("the heartbeat's shell", () => {
     expect([api.closings, news]).toEqual([1, ["pulse-lost"]]);
     await time.advance(1_300);
     await api.last.refuse(new KubeError("api-refused", "no", { status: 403 }));
-    expect([api.closings, news]).toEqual([1, ["pulse-lost", "pulse"]]);
+    expect([api.closings, news]).toEqual([1, ["pulse-lost", "api-responded"]]);
   });
 
   test("the watch, shutdown and release reach the machine", async () => {
@@ -87,7 +87,7 @@ describe("the heartbeat's shell", () => {
     const seen = heartbeat.lease;
     if (seen === undefined) throw new Error("no lease");
     const meta = { ...seen.meta, resourceVersion: "7" };
-    heartbeat.observed({ ...seen, meta });
+    heartbeat.observeLease({ ...seen, meta });
     expect(heartbeat.lease?.meta.resourceVersion).toBe("7");
     heartbeat.shutdown();
     expect(api.last.body).toContainEqual({
@@ -106,6 +106,6 @@ describe("the heartbeat's shell", () => {
   test("an answer that is no Lease is a refusal, not a crash", async () => {
     const { heartbeat, news } = setUp();
     await api.last.answer({ kind: "Status" });
-    expect([heartbeat.role, news]).toEqual(["waiting", ["pulse"]]);
+    expect([heartbeat.role, news]).toEqual(["waiting", ["api-responded"]]);
   });
 });

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "@jest/globals";
-import { FENCED_BY_ANNOTATION, type SpeakerFacts } from "../../../lib/model/speaker-lease.ts";
+import { FENCED_BY_ANNOTATION, type SpeakerNodeInfo } from "../../../lib/model/speaker-lease.ts";
 import { initialHeartbeat, stepHeartbeat } from "../../../speaker/lease/heartbeat.ts";
 import { acting, annotate, facts, role, World } from "./heartbeat-world.ts";
 
@@ -11,10 +11,10 @@ describe("the pulse", () => {
     const lost = old.news.filter((news) => news === "pulse-lost").length;
     expect(role(old)).toBe("acting");
     expect(lost).toBeGreaterThan(60 / 3.3);
-    expect(old.state.pulse).toBe("lost");
+    expect(old.state.apiStatus).toBe("lost");
     old.link = "up";
     world.run(4_000);
-    expect([old.state.pulse, role(old)]).toEqual(["heard", "acting"]);
+    expect([old.state.apiStatus, role(old)]).toEqual(["reachable", "acting"]);
   });
 
   test("the first answer after an outage says so", () => {
@@ -24,7 +24,7 @@ describe("the pulse", () => {
     expect(failed.effects).toEqual([{ type: "pulse-lost" }]);
     const again = stepHeartbeat(failed.state, { type: "tick" }, failed.wakeAt ?? 0).state;
     const answered = stepHeartbeat(again, { type: "answered", request: 2, lease: undefined }, 2_000);
-    expect(answered.effects).toContainEqual({ type: "pulse", restored: true });
+    expect(answered.effects).toContainEqual({ type: "api-responded", restored: true });
   });
 
   test("a request without any outcome counts as failed after 3 s, and its late answer for nothing", () => {
@@ -99,41 +99,41 @@ describe("facts and marks", () => {
   test("changed facts are written at once, a flapping link at most every 200 ms", () => {
     const { world, old } = acting();
     world.run(1_000);
-    world.input(old, { type: "facts", facts: facts(false) });
+    world.input(old, { type: "facts", nodeInfo: facts(false) });
     world.run(20);
-    expect(world.lease().facts).toEqual(facts(false));
+    expect(world.lease().nodeInfo).toEqual(facts(false));
     const before = old.sent.length;
     for (let flap = 0; flap < 100; flap++) {
-      world.input(old, { type: "facts", facts: facts(flap % 2 === 0) });
+      world.input(old, { type: "facts", nodeInfo: facts(flap % 2 === 0) });
       world.run(10);
     }
     expect(old.sent.length - before).toBeLessThanOrEqual(6);
     world.run(300);
-    expect(world.lease().facts).toEqual(facts(false));
+    expect(world.lease().nodeInfo).toEqual(facts(false));
   });
 
   test("that somebody is heard for the first time is written at once; the end of it, and its return, with the next renewal", () => {
     const { world, old } = acting();
     world.run(1_000);
-    const hears = (eth0: boolean): SpeakerFacts => ({ ...facts(), hearing: { eth0 } });
-    world.input(old, { type: "facts", facts: hears(true) });
+    const hears = (eth0: boolean): SpeakerNodeInfo => ({ ...facts(), hearing: { eth0 } });
+    world.input(old, { type: "facts", nodeInfo: hears(true) });
     world.run(20);
-    expect(world.lease().facts.hearing).toEqual({ eth0: true });
+    expect(world.lease().nodeInfo.hearing).toEqual({ eth0: true });
     world.run(1_000);
     for (let flap = 0; flap < 10; flap++) {
       const before = old.sent.length;
-      world.input(old, { type: "facts", facts: hears(flap % 2 === 1) });
+      world.input(old, { type: "facts", nodeInfo: hears(flap % 2 === 1) });
       world.run(20);
       expect(old.sent.length).toBe(before);
       world.run(4_000);
-      expect(world.lease().facts.hearing).toEqual({ eth0: flap % 2 === 1 });
+      expect(world.lease().nodeInfo.hearing).toEqual({ eth0: flap % 2 === 1 });
     }
   });
 
   test("the same facts again are not written", () => {
     const { world, old } = acting();
     const before = old.sent.length;
-    world.input(old, { type: "facts", facts: facts() });
+    world.input(old, { type: "facts", nodeInfo: facts() });
     world.run(100);
     expect(old.sent.length).toBe(before);
   });

@@ -1,7 +1,7 @@
 /** Processes of one node around one Lease, in simulated time: the machine, its requests, and a server that can be cut off. */
 import { KubeError } from "../../../lib/kube/errors.ts";
 import type { Json } from "../../../lib/model/decode.ts";
-import { parseSpeakerLease, type SpeakerFacts, type SpeakerLease } from "../../../lib/model/speaker-lease.ts";
+import { parseSpeakerLease, type SpeakerLease, type SpeakerNodeInfo } from "../../../lib/model/speaker-lease.ts";
 import { initialHeartbeat, stepHeartbeat } from "../../../speaker/lease/heartbeat.ts";
 import type {
   HeartbeatEffect,
@@ -9,13 +9,13 @@ import type {
   HeartbeatState,
   LeaseCall,
 } from "../../../speaker/lease/heartbeat-types.ts";
-import { leaseRequest } from "../../../speaker/lease/heartbeat-write.ts";
+import { buildLeaseRequest } from "../../../speaker/lease/heartbeat-write.ts";
 import { LeaseServer, type Operation } from "../../lib/kube/lease-server.ts";
 
 export const COLLECTION = "/apis/coordination.k8s.io/v1/namespaces/berth-system/leases";
 export const PATH = `${COLLECTION}/berth-speaker-n1`;
 
-export const facts = (carrier = true): SpeakerFacts => ({
+export const facts = (carrier = true): SpeakerNodeInfo => ({
   interfaces: [
     {
       name: "eth0",
@@ -70,7 +70,7 @@ export class World {
       pending: undefined,
     };
     this.processes.push(process);
-    this.input(process, { type: "facts", facts: facts() });
+    this.input(process, { type: "facts", nodeInfo: facts() });
     this.input(process, { type: "start" });
     return process;
   }
@@ -121,7 +121,7 @@ export class World {
 
   #execute(process: Process, effect: HeartbeatEffect): void {
     if (effect.type !== "request") {
-      if (effect.type === "pulse" || effect.type === "renewed") return;
+      if (effect.type === "api-responded" || effect.type === "renewed") return;
       const detail = "adopt" in effect ? effect.adopt : "by" in effect ? effect.by : "to" in effect ? effect.to : "";
       process.news.push(`${effect.type} ${detail}`.trim());
       return;
@@ -136,7 +136,7 @@ export class World {
 
   #perform(process: Process, request: number, call: LeaseCall): HeartbeatInput {
     const context = { namespace: "berth-system", node: "n1", instance: process.state.instance, wallMs: this.now };
-    const asked = leaseRequest(call, context);
+    const asked = buildLeaseRequest(call, context);
     try {
       const raw =
         asked.verb === "get"

@@ -8,7 +8,7 @@ describe("who acts for a node", () => {
     const { world, old } = acting();
     expect(old.news).toEqual(["acting"]);
     expect(old.sent.slice(0, 2)).toEqual(["read", "create"]);
-    expect(world.lease()).toMatchObject({ instance: "old/1", facts: facts(), leaving: false, previousInstance: "" });
+    expect(world.lease()).toMatchObject({ instance: "old/1", nodeInfo: facts(), leaving: false, previousInstance: "" });
     expect(world.lease().meta.labels).toEqual({ "berth.dev/component": "speaker" });
   });
 
@@ -20,7 +20,7 @@ describe("who acts for a node", () => {
     world.run(10_000);
     expect([role(process), new Set(process.sent)]).toEqual(["waiting", new Set(["read"])]);
     expect(process.sent.length).toBeLessThan(15);
-    world.input(process, { type: "facts", facts: facts() });
+    world.input(process, { type: "facts", nodeInfo: facts() });
     world.run(100);
     expect(role(process)).toBe("acting");
   });
@@ -236,7 +236,7 @@ describe("who acts for a node", () => {
       object["metadata"] = metadata;
     });
     world.run(8_000);
-    expect([world.lease().facts, role(old)]).toEqual([facts(), "acting"]);
+    expect([world.lease().nodeInfo, role(old)]).toEqual([facts(), "acting"]);
   });
 });
 

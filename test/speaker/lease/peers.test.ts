@@ -1,17 +1,17 @@
 import { describe, expect, test } from "@jest/globals";
 import { LEASE_EXPIRY_MS, parseSpeakerLease, type SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import {
+  findMacOwner,
+  getLeaseStatus,
   hasMissedRenewal,
   initialPeers,
-  isOutage,
-  knownPeer,
-  type LeaseVerdict,
-  leaseVerdict,
+  isWatchOutage,
+  type LeaseStatus,
+  msSinceRenewal,
   type PeersEffect,
   type PeersInput,
   type PeersState,
   stepPeers,
-  unchangedMs,
 } from "../../../speaker/lease/peers.ts";
 
 /** n1 is the observer. Each version is a renewal, unless the test says which one it shows. */
@@ -72,8 +72,8 @@ class Observer {
     this.now = end;
     this.input({ type: "tick" });
   }
-  verdict(node: string): LeaseVerdict {
-    return leaseVerdict(this.state, node, this.now);
+  verdict(node: string): LeaseStatus {
+    return getLeaseStatus(this.state, node, this.now);
   }
 }
 
@@ -102,7 +102,7 @@ describe("the Leases of the others", () => {
     observer.run(1_500, "n1", "n3");
     expect(hasMissedRenewal(observer.state, "n2", observer.now)).toBe(true);
     observer.run(3_999, "n1", "n3");
-    expect([observer.verdict("n2"), unchangedMs(observer.state, "n2", observer.now)]).toEqual(["fresh", 9_999]);
+    expect([observer.verdict("n2"), msSinceRenewal(observer.state, "n2", observer.now)]).toEqual(["fresh", 9_999]);
     observer.now += 1;
     expect([observer.verdict("n2"), observer.verdict("n3")]).toEqual(["expired", "fresh"]);
   });
@@ -131,7 +131,7 @@ describe("the Leases of the others", () => {
     const last = Number(observer.state.peers.get("n2")?.lease.meta.resourceVersion);
     observer.run(9_000, "n1", "n3");
     observer.input({ type: "lease", lease: lease("n2", 9_000, { renewal: last, next: "n2/2" }) });
-    expect([observer.verdict("n2"), unchangedMs(observer.state, "n2", observer.now)]).toEqual(["fresh", 9_000]);
+    expect([observer.verdict("n2"), msSinceRenewal(observer.state, "n2", observer.now)]).toEqual(["fresh", 9_000]);
     expect(observer.state.peers.get("n2")?.lease.nextInstance).toBe("n2/2");
     observer.now += 1_000;
     expect(observer.verdict("n2")).toBe("expired");
@@ -155,7 +155,7 @@ describe("the Leases of the others", () => {
     expect(observer.verdict("n2")).toBe("unknown");
     observer.now += 60_000;
     observer.input({ type: "tick" });
-    expect([observer.verdict("n2"), isOutage(observer.state, observer.now)]).toEqual(["unknown", true]);
+    expect([observer.verdict("n2"), isWatchOutage(observer.state, observer.now)]).toEqual(["unknown", true]);
     observer.renewed("n1");
     expect([observer.verdict("n2"), hasMissedRenewal(observer.state, "n2", observer.now)]).toEqual(["unknown", false]);
     observer.run(3_000, "n1", "n3");
@@ -269,17 +269,17 @@ describe("known MACs", () => {
     const observer = withMac();
     observer.now += 10 * 3_600_000;
     observer.input({ type: "tick" });
-    expect([knownPeer(observer.state, MAC, observer.now), knownPeer(observer.state, OTHER, observer.now)]).toEqual([
-      "n2",
-      undefined,
-    ]);
+    expect([
+      findMacOwner(observer.state, MAC, observer.now),
+      findMacOwner(observer.state, OTHER, observer.now),
+    ]).toEqual(["n2", undefined]);
   });
 
   test("that of another member of its bond is the node's as well, also when it joins later", () => {
     const observer = withMac();
-    expect(knownPeer(observer.state, OTHER, observer.now)).toBeUndefined();
+    expect(findMacOwner(observer.state, OTHER, observer.now)).toBeUndefined();
     observer.input({ type: "lease", lease: lease("n2", 9_001, { macs: [MAC], bondMacs: [OTHER] }) });
-    expect([MAC, OTHER].map((mac) => knownPeer(observer.state, mac, observer.now))).toEqual(["n2", "n2"]);
+    expect([MAC, OTHER].map((mac) => findMacOwner(observer.state, mac, observer.now))).toEqual(["n2", "n2"]);
   });
 
   test("in a Lease that nobody renews for an hour: foreign, for its machine may be used elsewhere", () => {
@@ -289,12 +289,12 @@ describe("known MACs", () => {
       observer.now += 3_000;
       observer.renewed("n1");
     }
-    expect(knownPeer(observer.state, MAC, observer.now)).toBe("n2");
+    expect(findMacOwner(observer.state, MAC, observer.now)).toBe("n2");
     observer.now = end;
     observer.renewed("n1");
-    expect(knownPeer(observer.state, MAC, observer.now)).toBeUndefined();
+    expect(findMacOwner(observer.state, MAC, observer.now)).toBeUndefined();
     observer.input({ type: "lease", lease: lease("n2", 99_999, { macs: [MAC] }) });
-    expect(knownPeer(observer.state, MAC, observer.now)).toBe("n2");
+    expect(findMacOwner(observer.state, MAC, observer.now)).toBe("n2");
   });
 
   test("an hour longer than it was there, by time alone, and then it is foreign and forgotten", () => {
@@ -302,12 +302,12 @@ describe("known MACs", () => {
     observer.now += 3_600_000;
     observer.input({ type: "lease", lease: lease("n2", 9_001, { macs: [OTHER] }) });
     observer.now += 3_599_999;
-    expect(knownPeer(observer.state, MAC, observer.now)).toBe("n2");
+    expect(findMacOwner(observer.state, MAC, observer.now)).toBe("n2");
     observer.now += 1;
-    expect([knownPeer(observer.state, MAC, observer.now), knownPeer(observer.state, OTHER, observer.now)]).toEqual([
-      undefined,
-      "n2",
-    ]);
+    expect([
+      findMacOwner(observer.state, MAC, observer.now),
+      findMacOwner(observer.state, OTHER, observer.now),
+    ]).toEqual([undefined, "n2"]);
     observer.input({ type: "tick" });
     expect([...observer.state.macs.keys()]).toEqual([OTHER]);
   });
@@ -317,7 +317,7 @@ describe("known MACs", () => {
     observer.input({ type: "gone", node: "n2" });
     observer.now += 3_599_999;
     observer.input({ type: "tick" });
-    expect(knownPeer(observer.state, MAC, observer.now)).toBe("n2");
+    expect(findMacOwner(observer.state, MAC, observer.now)).toBe("n2");
     observer.now += 1;
     observer.input({ type: "tick" });
     expect([observer.state.macs.size, observer.state.peers.has("n2"), observer.state.peers.has("n3")]).toEqual([
@@ -331,6 +331,6 @@ describe("known MACs", () => {
     const observer = withMac();
     observer.input({ type: "lease", lease: lease("n3", 9_002, { macs: [MAC] }) });
     observer.input({ type: "lease", lease: lease("n2", 9_003) });
-    expect(knownPeer(observer.state, MAC, observer.now)).toBe("n3");
+    expect(findMacOwner(observer.state, MAC, observer.now)).toBe("n3");
   });
 });

@@ -1,6 +1,11 @@
 /** The multicast listener step by step, at times that are given. */
 import { describe, expect, test } from "@jest/globals";
-import { BURST, FRAMES_PER_SECOND, type ListenerInput, SPECIFIC_MAX } from "../../../speaker/multicast/listener.ts";
+import {
+  BURST_FRAMES,
+  FRAMES_PER_SECOND,
+  type ListenerInput,
+  MAX_SPECIFIC_QUERIES,
+} from "../../../speaker/multicast/listener.ts";
 import { type MldQuery, RECORDS_PER_REPORT } from "../../../speaker/packet/mld.ts";
 import { OLDER, range, SOURCE, settled, UP, World } from "./listener-world.ts";
 
@@ -46,7 +51,7 @@ describe("changes", () => {
     expect([world.records, world.wakeAt]).toEqual([["left 0", "left 1", "left 2"], Number.POSITIVE_INFINITY]);
     const many = settled(range(10_000));
     many.give({ type: "end" });
-    expect(many.sent).toHaveLength(BURST);
+    expect(many.sent).toHaveLength(BURST_FRAMES);
   });
   test("the later of two changes of a group is the one that is told again", () => {
     const world = new World();
@@ -250,13 +255,13 @@ describe("many groups", () => {
     const told = world.records.indexOf("joined 77777");
     expect([told >= 900, told < 1100]).toEqual([true, true]);
     expect(world.records.filter((one) => one.startsWith("listening"))).toHaveLength(MANY);
-    expect(mostInASecond(world.times.slice(0, 3000))).toBeLessThanOrEqual(FRAMES_PER_SECOND + BURST);
+    expect(mostInASecond(world.times.slice(0, 3000))).toBeLessThanOrEqual(FRAMES_PER_SECOND + BURST_FRAMES);
   });
   test("asked for one by one beyond the bound: all are told instead", () => {
     const world = settled(range(MANY));
-    for (const group of range(SPECIFIC_MAX + 50)) world.ask({ group, maxResponseMs: 5000 });
-    expect(world.state.specific.size).toBeLessThanOrEqual(SPECIFIC_MAX);
-    expect(Number.isFinite(world.state.generalAt)).toBe(true);
+    for (const group of range(MAX_SPECIFIC_QUERIES + 50)) world.ask({ group, maxResponseMs: 5000 });
+    expect(world.state.specificResponseAt.size).toBeLessThanOrEqual(MAX_SPECIFIC_QUERIES);
+    expect(Number.isFinite(world.state.generalResponseAt)).toBe(true);
     world.until(120_000);
     expect(new Set(world.records).size).toBe(MANY);
   });
@@ -266,6 +271,6 @@ describe("many groups", () => {
       world.ask({ maxResponseMs: 0 });
       world.until(60_001 + ms);
     }
-    expect(world.sent.length).toBeLessThanOrEqual(3 * FRAMES_PER_SECOND + BURST);
+    expect(world.sent.length).toBeLessThanOrEqual(3 * FRAMES_PER_SECOND + BURST_FRAMES);
   });
 });

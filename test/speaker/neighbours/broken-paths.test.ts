@@ -1,18 +1,18 @@
 /** Pairs of nodes whose path is broken (election.md section 5, E18): how it is found, and when it ends. */
 import { describe, expect, test } from "@jest/globals";
-import { type InterfaceFacts, interfaceFacts, withNetworks } from "../../../speaker/candidates/interfaces.ts";
+import { type InterfaceInfo, usableInterfaces, withParsedSubnets } from "../../../speaker/candidates/interfaces.ts";
 import { initialPeers, type PeersState, stepPeers } from "../../../speaker/lease/peers.ts";
 import {
   type BrokenPath,
   type BrokenPaths,
-  onMissed,
-  reportedPaths,
-  stillBroken,
-  without,
+  onDeclaredUnreachable,
+  refreshBrokenPaths,
+  reportedBrokenPaths,
+  withoutPath,
 } from "../../../speaker/neighbours/broken-paths.ts";
-import type { Neighbour } from "../../../speaker/neighbours/neighbours.ts";
-import { isolatedOn, onVerdict } from "../../../speaker/neighbours/verdicts.ts";
-import { initialSpeaker } from "../../../speaker/node/initial.ts";
+import type { Peer } from "../../../speaker/neighbours/neighbours.ts";
+import { isolatedInterfaces, onVerdict } from "../../../speaker/neighbours/verdicts.ts";
+import { initialSpeakerState } from "../../../speaker/node/initial.ts";
 import type { SpeakerState } from "../../../speaker/node/state.ts";
 import { TIMES } from "../../../speaker/times.ts";
 import { link, speakerLease } from "../../sim/world/objects.ts";
@@ -32,9 +32,9 @@ function peersAt(now: number, renewedMs: number): PeersState {
 }
 
 interface Changes {
-  readonly lease?: Neighbour["lease"];
+  readonly lease?: Peer["lease"];
   readonly instance?: string;
-  readonly peerInterface?: Partial<InterfaceFacts>;
+  readonly peerInterface?: Partial<InterfaceInfo>;
   readonly carrier?: boolean;
   readonly listening?: readonly string[];
   readonly renewedMs?: number;
@@ -46,30 +46,33 @@ function stateOf(brokenPaths: BrokenPaths, changes: Changes = {}, now = NOW): Sp
     instance,
     expired: false,
     leaving: false,
-    interfaces: withNetworks(interfaceFacts([link("n2", true)]).map((one) => ({ ...one, ...peerInterface }))),
+    interfaces: withParsedSubnets(usableInterfaces([link("n2", true)]).map((one) => ({ ...one, ...peerInterface }))),
     proxyReady: true,
     kernelAnswers: new Set<string>(),
     uplinkLost: new Set<string>(),
-    hearing: {},
+    connectivity: {},
     answersExcluded: true,
   };
   return {
-    ...initialSpeaker("n1", "i-n1", NOW),
+    ...initialSpeakerState("n1", "i-n1", NOW),
     brokenPaths,
-    interfaces: withNetworks(interfaceFacts([link("n1", carrier)])),
-    listening: { interfaces: listening, isStale: false, toldMs: NOW },
-    peers: peersAt(now, changes.renewedMs ?? now - NOW),
-    neighbours: new Map([
-      ["n2", { name: "n2", node: undefined, speaker, lease, counts: true, segments: {}, said: "" }],
+    interfaces: withParsedSubnets(usableInterfaces([link("n1", carrier)])),
+    listening: { interfaces: listening, isStale: false, sentMs: NOW },
+    peerLeases: peersAt(now, changes.renewedMs ?? now - NOW),
+    peers: new Map([
+      [
+        "n2",
+        { name: "n2", node: undefined, speaker, lease, countsForQuorum: true, segments: {}, leaseFingerprint: "" },
+      ],
     ]),
   };
 }
 
 const missed = (apart: BrokenPaths, changes: Changes = {}, now = NOW): BrokenPaths =>
-  onMissed(stateOf(apart, changes, now), new Set([KEY]), now);
+  onDeclaredUnreachable(stateOf(apart, changes, now), new Set([KEY]), now);
 const MISSED = missed(new Map());
 const later = (ms: number, apart: BrokenPaths = MISSED, changes: Changes = {}): BrokenPaths =>
-  stillBroken(stateOf(apart, changes, NOW + ms), NOW + ms);
+  refreshBrokenPaths(stateOf(apart, changes, NOW + ms), NOW + ms);
 const one = (apart: BrokenPaths): BrokenPath | undefined => apart.get(KEY);
 
 /** Where no answer can come, none that is missing says anything. */
@@ -85,9 +88,9 @@ const UNASKED: readonly (readonly [string, Changes])[] = [
 
 describe("a peer that has taken from this node", () => {
   test("is apart from it until it is heard, on this interface", () => {
-    expect(later(TIMES.apartMaxMs, later(TIMES.brokenMs)).size).toBe(1);
-    expect(without(MISSED, KEY).size).toBe(0);
-    expect(without(MISSED, "n2 eth1")).toBe(MISSED);
+    expect(later(TIMES.brokenPathBackoffMaxMs, later(TIMES.brokenPathReportMs)).size).toBe(1);
+    expect(withoutPath(MISSED, KEY).size).toBe(0);
+    expect(withoutPath(MISSED, "n2 eth1")).toBe(MISSED);
   });
 
   test.each(UNASKED)("is not where %s", (_, changes) => {
@@ -102,11 +105,14 @@ describe("a peer that has taken from this node", () => {
 
 describe("an operator is told", () => {
   test("of a peer that has not answered for five seconds while its Lease is renewed", () => {
-    const told = (apart: BrokenPaths): readonly string[] => reportedPaths(apart, isolatedOn(stateOf(apart)));
-    expect(told(later(TIMES.brokenMs - 1))).toEqual([]);
-    expect(told(later(TIMES.brokenMs, MISSED, { renewedMs: 0 }))).toEqual([]);
-    expect(told(later(TIMES.brokenMs))).toEqual([KEY]);
-    expect(told(later(TIMES.brokenMs + 1_000, later(TIMES.brokenMs), { renewedMs: 0 }))).toEqual([KEY]);
+    const told = (apart: BrokenPaths): readonly string[] =>
+      reportedBrokenPaths(apart, isolatedInterfaces(stateOf(apart)));
+    expect(told(later(TIMES.brokenPathReportMs - 1))).toEqual([]);
+    expect(told(later(TIMES.brokenPathReportMs, MISSED, { renewedMs: 0 }))).toEqual([]);
+    expect(told(later(TIMES.brokenPathReportMs))).toEqual([KEY]);
+    expect(told(later(TIMES.brokenPathReportMs + 1_000, later(TIMES.brokenPathReportMs), { renewedMs: 0 }))).toEqual([
+      KEY,
+    ]);
   });
 
   test("not where this node hears nobody: its own port may be dead", () => {
@@ -120,9 +126,9 @@ describe("an operator is told", () => {
       beside: 0,
       quietMs: 300,
     } as const;
-    const state = stateOf(later(TIMES.brokenMs));
+    const state = stateOf(later(TIMES.brokenPathReportMs));
     const verdicts = onVerdict(state, verdict, NOW);
-    expect(reportedPaths(state.brokenPaths, isolatedOn({ ...state, verdicts }))).toEqual([]);
+    expect(reportedBrokenPaths(state.brokenPaths, isolatedInterfaces({ ...state, verdicts }))).toEqual([]);
   });
 });
 

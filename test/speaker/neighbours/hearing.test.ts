@@ -1,9 +1,9 @@
 /** On which interfaces this node hears anybody: what it tells in its Lease, and what it holds of itself (election.md section 4, E1). */
 import { describe, expect, test } from "@jest/globals";
 import type { FromWorker } from "../../../speaker/frames/messages.ts";
-import { hearingTold, ownHearing } from "../../../speaker/neighbours/hearing.ts";
-import { isolatedOn } from "../../../speaker/neighbours/verdicts.ts";
-import { initialSpeaker } from "../../../speaker/node/initial.ts";
+import { connectivityForElection, connectivityToPublish } from "../../../speaker/neighbours/hearing.ts";
+import { isolatedInterfaces } from "../../../speaker/neighbours/verdicts.ts";
+import { initialSpeakerState } from "../../../speaker/node/initial.ts";
 import type { SpeakerInput, SpeakerState } from "../../../speaker/node/state.ts";
 import { stepSpeaker } from "../../../speaker/node/step.ts";
 import { endpointsOn, link, nodeObject, SERVICE, speakerLease, virtualIP } from "../../sim/world/objects.ts";
@@ -19,7 +19,7 @@ let revision = 10;
 function ownLease(hearing: Readonly<Record<string, boolean>>): SpeakerInput {
   revision += 1;
   const lease = speakerLease("n1", "i-n1", revision);
-  return { type: "lease", input: { type: "lease", lease: { ...lease, facts: { ...lease.facts, hearing } } } };
+  return { type: "lease", input: { type: "lease", lease: { ...lease, nodeInfo: { ...lease.nodeInfo, hearing } } } };
 }
 
 const KNOWN: readonly SpeakerInput[] = [
@@ -37,7 +37,7 @@ function once(...inputs: readonly SpeakerInput[]): {
 } {
   let now = 1_000;
   const told: unknown[] = [];
-  let { state } = stepSpeaker(initialSpeaker("n1", "i-n1", now), KNOWN, now);
+  let { state } = stepSpeaker(initialSpeakerState("n1", "i-n1", now), KNOWN, now);
   for (const input of inputs) {
     now += 100;
     const step = stepSpeaker(state, [input], now);
@@ -49,7 +49,7 @@ function once(...inputs: readonly SpeakerInput[]): {
 
 describe("the Lease says", () => {
   test("nothing before anybody has answered, then whether anybody does, on each change", () => {
-    expect(hearingTold(once().state)).toEqual({});
+    expect(connectivityToPublish(once().state)).toEqual({});
     const { told } = once(hears(true), hears(true), hears(false, 3_000), hears(true));
     expect(told).toEqual([{ eth0: true }, { eth0: false }, { eth0: true }]);
   });
@@ -61,31 +61,31 @@ describe("the Lease says", () => {
 
   test("that nobody is heard also after a restart, until somebody is: no restart mends a port", () => {
     const { state } = once(ownLease({ eth0: false }));
-    expect(hearingTold(state)).toEqual({ eth0: false });
+    expect(connectivityToPublish(state)).toEqual({ eth0: false });
     const later = once(ownLease({ eth0: false }), hears(true));
-    expect(hearingTold(later.state)).toEqual({ eth0: true });
+    expect(connectivityToPublish(later.state)).toEqual({ eth0: true });
   });
 
   test("and never that somebody is heard because a former process did", () => {
-    expect(hearingTold(once(ownLease({ eth0: true })).state)).toEqual({});
+    expect(connectivityToPublish(once(ownLease({ eth0: true })).state)).toEqual({});
   });
 });
 
 describe("of itself the node holds", () => {
   test("that it is isolated as soon as it knows it", () => {
-    expect(ownHearing(once(ownLease({ eth0: true }), hears(true), hears(false, 3_000)).state)).toEqual({
+    expect(connectivityForElection(once(ownLease({ eth0: true }), hears(true), hears(false, 3_000)).state)).toEqual({
       eth0: false,
     });
   });
 
   test("and until the others can know that it is no longer: else it would come first for itself, and last for them", () => {
     const recovered = [hears(true), ownLease({ eth0: true }), hears(false), ownLease({ eth0: false }), hears(true)];
-    expect(ownHearing(once(...recovered).state)).toEqual({ eth0: false });
-    expect(ownHearing(once(...recovered, ownLease({ eth0: true })).state)).toEqual({ eth0: true });
+    expect(connectivityForElection(once(...recovered).state)).toEqual({ eth0: false });
+    expect(connectivityForElection(once(...recovered, ownLease({ eth0: true })).state)).toEqual({ eth0: true });
   });
 
   test("and its candidates are put in order anew when its Lease says it, though nothing else has changed", () => {
-    const ownOf = (state: SpeakerState) => state.places.get(ADDRESS)?.ordered.map((one) => one.hears);
+    const ownOf = (state: SpeakerState) => state.placements.get(ADDRESS)?.ordered.map((one) => one.hasConnectivity);
     const back = [hears(true), hears(false), ownLease({ eth0: false }), hears(true)];
     expect(ownOf(once(...back).state)).toEqual([false]);
     expect(ownOf(once(...back, ownLease({ eth0: true })).state)).toEqual([true]);
@@ -93,15 +93,15 @@ describe("of itself the node holds", () => {
 
   test("when anybody was last heard, by the clock of the main thread", () => {
     const { state } = once(hears(true), hears(false, 150));
-    expect(state.hearing.get("eth0")).toEqual({ hears: false, sinceMs: 1_000, heardMs: 1_050 });
+    expect(state.connectivity.get("eth0")).toEqual({ connected: false, sinceMs: 1_000, lastReplyMs: 1_050 });
   });
 
   test("the metric counts the interface, verdict or not", () => {
-    expect(isolatedOn(once(hears(true)).state)).toEqual([]);
-    expect(isolatedOn(once(hears(true), hears(false)).state)).toEqual(["eth0"]);
+    expect(isolatedInterfaces(once(hears(true)).state)).toEqual([]);
+    expect(isolatedInterfaces(once(hears(true), hears(false)).state)).toEqual(["eth0"]);
   });
 
   test("what is told of an interface that nothing is asked on any more is late", () => {
-    expect(hearingTold(once(linked(false), hears(true)).state)).toEqual({});
+    expect(connectivityToPublish(once(linked(false), hears(true)).state)).toEqual({});
   });
 });

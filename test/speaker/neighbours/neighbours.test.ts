@@ -2,13 +2,13 @@
 import { expect, test } from "@jest/globals";
 import { LEASE_EXPIRY_MS, type SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import { initialPeers, type PeersInput, type PeersState, stepPeers } from "../../../speaker/lease/peers.ts";
-import { type Seen, seeNeighbours } from "../../../speaker/neighbours/neighbours.ts";
+import { evaluatePeers, type PeerSources } from "../../../speaker/neighbours/neighbours.ts";
 import { speakerLease } from "../../sim/world/objects.ts";
 
 class Observer {
   now = 0;
   #peers: PeersState = initialPeers("n1", 0);
-  #seen: Seen = { peers: this.#peers, nodes: new Map(), judging: true, neighbours: new Map() };
+  #seen: PeerSources = { peerLeases: this.#peers, nodes: new Map(), canEvaluateLeases: true, peers: new Map() };
 
   tell(input: PeersInput): void {
     this.#peers = stepPeers(this.#peers, input, this.now).state;
@@ -26,9 +26,9 @@ class Observer {
 
   look(): boolean {
     const before = this.#seen;
-    const now = { ...before, peers: this.#peers };
-    this.#seen = { ...now, neighbours: seeNeighbours(now, before, this.now) };
-    return this.#seen.neighbours !== before.neighbours;
+    const now = { ...before, peerLeases: this.#peers };
+    this.#seen = { ...now, peers: evaluatePeers(now, before, this.now) };
+    return this.#seen.peers !== before.peers;
   }
 
   /** The Lease of n2. */
@@ -37,8 +37,8 @@ class Observer {
   }
 
   get counts(): readonly unknown[] {
-    const { lease, counts } = this.#seen.neighbours.get("n2") ?? {};
-    return [lease, counts];
+    const { lease, countsForQuorum } = this.#seen.peers.get("n2") ?? {};
+    return [lease, countsForQuorum];
   }
 }
 

@@ -1,7 +1,7 @@
 /** How long the main thread goes on by what its detector told (election.md section 4). */
 import { describe, expect, test } from "@jest/globals";
 import type { FromWorker } from "../../../speaker/frames/messages.ts";
-import { initialSpeaker } from "../../../speaker/node/initial.ts";
+import { initialSpeakerState } from "../../../speaker/node/initial.ts";
 import type { SpeakerState } from "../../../speaker/node/state.ts";
 import { stepSpeaker } from "../../../speaker/node/step.ts";
 import { link } from "../../sim/world/objects.ts";
@@ -13,7 +13,7 @@ const VERDICT: FromWorker = {
 };
 
 function stateOf(...messages: readonly FromWorker[]): SpeakerState {
-  let state = initialSpeaker("n1", "i-n1", 1_000);
+  let state = initialSpeakerState("n1", "i-n1", 1_000);
   let now = 1_000;
   for (const message of messages) {
     now += 10;

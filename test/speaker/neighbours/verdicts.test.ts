@@ -2,8 +2,8 @@
 import { describe, expect, test } from "@jest/globals";
 import type { Verdict } from "../../../speaker/detector/types.ts";
 import { initialPeers, type PeersState, stepPeers } from "../../../speaker/lease/peers.ts";
-import { isolatedOn, VERDICT_MS, weigh } from "../../../speaker/neighbours/verdicts.ts";
-import { initialSpeaker } from "../../../speaker/node/initial.ts";
+import { evaluateVerdicts, isolatedInterfaces, VERDICT_TTL_MS } from "../../../speaker/neighbours/verdicts.ts";
+import { initialSpeakerState } from "../../../speaker/node/initial.ts";
 import type { SpeakerState } from "../../../speaker/node/state.ts";
 import { speakerLease } from "../../sim/world/objects.ts";
 
@@ -35,8 +35,8 @@ interface Case {
 function stateOf({ kind = "gone", seen, stations, lease = "fresh", ...rest }: Case): SpeakerState {
   const { beside = 0 } = rest;
   const verdict = { node: "n2", interface: "eth0", kind, addresses: new Set(["10.0.0.100"]), seen, stations, beside };
-  const times = { heardMs: NOW - 800, sinceMs: NOW - 500, toldMs: NOW - 500 };
-  const told = { instance: "i-n2", ...times, proven: false, brokenPath: undefined };
+  const times = { lastReplyMs: NOW - 800, sinceMs: NOW - 500, reportedMs: NOW - 500 };
+  const told = { instance: "i-n2", ...times, actionable: false, brokenPath: undefined };
   const speaker = {
     instance: "i-n2",
     expired: lease === "expired",
@@ -45,16 +45,19 @@ function stateOf({ kind = "gone", seen, stations, lease = "fresh", ...rest }: Ca
     proxyReady: true,
     kernelAnswers: new Set<string>(),
     uplinkLost: new Set<string>(),
-    hearing: {},
+    connectivity: {},
     answersExcluded: true,
   };
   return {
-    ...initialSpeaker("n1", "i-n1", NOW),
-    judging: rest.judging ?? true,
+    ...initialSpeakerState("n1", "i-n1", NOW),
+    canEvaluateLeases: rest.judging ?? true,
     apiUp: rest.apiUp ?? true,
-    peers: peersAfter(rest.unchangedMs ?? 1_000),
-    neighbours: new Map([
-      ["n2", { name: "n2", node: undefined, speaker, lease, counts: true, segments: {}, said: "" }],
+    peerLeases: peersAfter(rest.unchangedMs ?? 1_000),
+    peers: new Map([
+      [
+        "n2",
+        { name: "n2", node: undefined, speaker, lease, countsForQuorum: true, segments: {}, leaseFingerprint: "" },
+      ],
     ]),
     verdicts: new Map([[KEY, { ...verdict, ...told }]]),
   };
@@ -84,27 +87,27 @@ describe("what proves a verdict", () => {
     ["a silent speaker's node answers: that is hearing enough", { kind: "silent", seen: 1, stations: 4 }, true],
     ["one silent address, the others answered", { kind: "addresses", seen: 1, stations: 2 }, true],
   ])("%s", (_, one, proven) => {
-    expect(weigh(stateOf(one), NOW).get(KEY)?.proven).toBe(proven);
+    expect(evaluateVerdicts(stateOf(one), NOW).get(KEY)?.actionable).toBe(proven);
   });
 });
 
 test("one that is not told again for three seconds has ended", () => {
   const state = stateOf({ seen: 3, stations: 4 });
-  expect(weigh(state, NOW - 500 + VERDICT_MS).size).toBe(1);
-  expect(weigh(state, NOW - 499 + VERDICT_MS).size).toBe(0);
+  expect(evaluateVerdicts(state, NOW - 500 + VERDICT_TTL_MS).size).toBe(1);
+  expect(evaluateVerdicts(state, NOW - 499 + VERDICT_TTL_MS).size).toBe(0);
 });
 
 test("another process of that node was not judged", () => {
   const state = stateOf({ seen: 3, stations: 4 });
-  const before = state.neighbours.get("n2");
+  const before = state.peers.get("n2");
   if (before?.speaker === undefined) throw new Error("the peer is missing");
   const restarted = { ...before, speaker: { ...before.speaker, instance: "i-new" } };
-  expect(weigh({ ...state, neighbours: new Map([["n2", restarted]]) }, NOW).size).toBe(0);
+  expect(evaluateVerdicts({ ...state, peers: new Map([["n2", restarted]]) }, NOW).size).toBe(0);
 });
 
 test("isolated: by interface, only where somebody else could have answered", () => {
-  expect(isolatedOn(stateOf({ seen: 1, stations: 4 }))).toEqual(["eth0"]);
-  expect(isolatedOn(stateOf({ seen: 2, stations: 4 }))).toEqual([]);
-  expect(isolatedOn(stateOf({ seen: 1, stations: 2 }))).toEqual([]);
-  expect(isolatedOn(stateOf({ seen: 1, stations: 4, beside: 1 }))).toEqual([]);
+  expect(isolatedInterfaces(stateOf({ seen: 1, stations: 4 }))).toEqual(["eth0"]);
+  expect(isolatedInterfaces(stateOf({ seen: 2, stations: 4 }))).toEqual([]);
+  expect(isolatedInterfaces(stateOf({ seen: 1, stations: 2 }))).toEqual([]);
+  expect(isolatedInterfaces(stateOf({ seen: 1, stations: 4, beside: 1 }))).toEqual([]);
 });

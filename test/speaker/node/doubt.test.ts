@@ -1,17 +1,17 @@
 /** Own renewals that do not come through the watch of Leases: what is listed anew, and how often (F7). */
 import { expect, test } from "@jest/globals";
-import { initialSpeaker } from "../../../speaker/node/initial.ts";
+import { initialSpeakerState } from "../../../speaker/node/initial.ts";
 import type { SpeakerInput } from "../../../speaker/node/state.ts";
 import { stepSpeaker } from "../../../speaker/node/step.ts";
 
 test("the Leases each time, everything else once a minute: a server that is late could do nothing else", () => {
-  let state = initialSpeaker("n1", "i-n1", 0);
+  let state = initialSpeakerState("n1", "i-n1", 0);
   const doubts: (readonly [number, boolean])[] = [];
   for (let now = 1_000; now <= 70_000; now += 1_000) {
     const renewed: SpeakerInput = { type: "lease", input: { type: "renewed", resourceVersion: String(now) } };
     const done = stepSpeaker(state, [renewed, { type: "tick" }], now);
     state = done.state;
-    for (const effect of done.effects) if (effect.type === "doubt-watches") doubts.push([now, effect.all]);
+    for (const effect of done.effects) if (effect.type === "relist") doubts.push([now, effect.all]);
   }
   expect(doubts.length).toBeGreaterThan(10);
   const everything = doubts.filter(([, all]) => all).map(([now]) => now);

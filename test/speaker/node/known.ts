@@ -1,16 +1,17 @@
 /** What a speaker is told until it knows everything: this node is n1, n2 lives beside it. */
+import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import type { FromWorker } from "../../../speaker/frames/messages.ts";
 import type { SpeakerInput } from "../../../speaker/node/state.ts";
 import { endpointsOn, link, macOf, nodeObject, SERVICE, speakerLease, virtualIP } from "../../sim/world/objects.ts";
 
 export const ADDRESS = "10.0.0.100";
 export const worker = (message: FromWorker): SpeakerInput => ({ type: "worker", message });
-export const lease = (node: string, revision: number, changes = {}): SpeakerInput => ({
+export const lease = (node: string, revision: number, changes: Partial<SpeakerLease> = {}): SpeakerInput => ({
   type: "lease",
   input: { type: "lease", lease: { ...speakerLease(node, `i-${node}`, revision), ...changes } },
 });
 export const facts = (node: string) => ({
-  facts: {
+  nodeInfo: {
     interfaces: [
       { name: "eth0", mac: macOf(node), subnets: ["10.0.0.0/24"], carrier: true, linkLocal: "", address4: "" },
     ],
@@ -19,6 +20,7 @@ export const facts = (node: string) => ({
     uplinkLost: [],
     segments: {},
     hearing: {},
+    answersExcluded: true,
   },
 });
 export const record = (node: string, epoch: number, from = "") => ({

@@ -1,6 +1,6 @@
 /** The one loop: what goes to the worker and in which order, when nothing happens, and how a speaker goes. */
 import { describe, expect, test } from "@jest/globals";
-import { initialSpeaker } from "../../../speaker/node/initial.ts";
+import { initialSpeakerState } from "../../../speaker/node/initial.ts";
 import type { SpeakerEffect, SpeakerInput, SpeakerState, SpeakerStep } from "../../../speaker/node/state.ts";
 import { stepSpeaker } from "../../../speaker/node/step.ts";
 import { endpointsOn, link, macOf, nodeObject, virtualIP } from "../../sim/world/objects.ts";
@@ -8,7 +8,7 @@ import { ADDRESS, facts, KNOWN, lease, record, seen, worker } from "./known.ts";
 
 function run(...batches: readonly (readonly SpeakerInput[])[]): SpeakerStep & { readonly now: number } {
   let now = 1_000;
-  let done: SpeakerStep = { state: initialSpeaker("n1", "i-n1", now), effects: [], wakeAt: 0 };
+  let done: SpeakerStep = { state: initialSpeakerState("n1", "i-n1", now), effects: [], wakeAt: 0 };
   for (const batch of batches) {
     now += 10;
     done = stepSpeaker(done.state, batch, now);
@@ -62,7 +62,7 @@ describe("what goes to the worker", () => {
     const flooded = on(HOLDING.state, HOLDING.now + 1, ...changed);
     expect(flooded.effects).toEqual([]);
     expect(flooded.state.addresses).toBe(HOLDING.state.addresses);
-    expect(flooded.state.places).toBe(HOLDING.state.places);
+    expect(flooded.state.placements).toBe(HOLDING.state.placements);
   });
 
   test("the condition waits for the worker's word", () => {
@@ -78,7 +78,7 @@ describe("what goes to the worker", () => {
       { type: "yielded", reason: "deleted" },
       { type: "worker", message: { type: "watch", plan: { segments: [] } } },
     ]);
-    expect([gone.state.addresses.size, gone.state.places.size, gone.state.names.size]).toEqual([0, 0, 0]);
+    expect([gone.state.addresses.size, gone.state.placements.size, gone.state.vipNames.size]).toEqual([0, 0, 0]);
   });
 
   test("begun and ended in one batch: nothing is announced, and yet the generation moves on", () => {
@@ -100,7 +100,7 @@ describe("what goes to the worker", () => {
     );
     expect(names(fenced.effects)).toEqual(["table", "resume", "yielded", "read"]);
     expect(fenced.effects[0]).toMatchObject({ message: { entries: [] } });
-    const id = fenced.state.addresses.get(ADDRESS)?.reading?.id ?? -1;
+    const id = fenced.state.addresses.get(ADDRESS)?.pendingRead?.id ?? -1;
     const read: SpeakerInput = { type: "read", name: ADDRESS, id, result: { kind: "found", vip: record("n1", 3) } };
     expect(names(on(fenced.state, HOLDING.now + 5, read).effects)).toEqual(["table", "announce"]);
   });
@@ -180,7 +180,7 @@ describe("how a speaker goes", () => {
   test("the next instance takes over: answers on for a second after it acts, and writes nothing", () => {
     const given = on(shutdown.state, HOLDING.now + 2, event("handed-over"));
     // Whoever has given its Lease away takes nothing on the wire either.
-    expect(given.state.view.ending).toBe(true);
+    expect(given.state.view.shutdownRequested).toBe(true);
     const acting = on(given.state, HOLDING.now + 300, event("successor-acting"), event("ended"));
     const late = on(acting.state, HOLDING.now + 1_200, { type: "tick" });
     expect([given.effects, acting.effects, late.effects]).toEqual([[], [], []]);

@@ -1,15 +1,15 @@
 /** `--announce-every`: what is announced once more, and what is not while it moves. */
 import { expect, test } from "@jest/globals";
-import { initialState } from "../../../speaker/election/state.ts";
-import { oneMoreRound } from "../../../speaker/node/table.ts";
+import { initialAddressState } from "../../../speaker/election/state.ts";
+import { announceHeldAddressesOnce } from "../../../speaker/node/table.ts";
 import { virtualIP } from "../../sim/world/objects.ts";
 
 test("each address that the node holds by record, wherever it is answered; none that is on its way", () => {
   const holder = { instance: "i", interface: "eth0", mac: "", epoch: 1, from: "", since: "", reason: "first-holder" };
   const one = (address: string, node: string) =>
-    initialState({ ...virtualIP(address, 1), holder: { ...holder, node } }, 0);
-  const handing = { to: "n2", epoch: 2, untilMs: 1_000, named: false };
-  const passing = { kind: "write", act: "pass", to: "n2", epoch: 2, why: "hand-over-preferred" } as const;
+    initialAddressState({ ...virtualIP(address, 1), holder: { ...holder, node } }, 0);
+  const handing = { to: "n2", epoch: 2, untilMs: 1_000, writtenByThisNode: false };
+  const passing = { kind: "write", action: "hand-over", to: "n2", epoch: 2, reason: "hand-over-preferred" } as const;
   const addresses = [
     one("10.0.0.1", "n1"),
     // Taken on the evidence of the wire: the record names the one that is lost.
@@ -23,7 +23,7 @@ test("each address that the node holds by record, wherever it is answered; none 
     ...["10.0.0.2", "10.0.0.3", "10.0.0.4"].map((address) => ({ address, interface: "eth0" })),
   ];
   const said = { type: "announce", address: "10.0.0.1", reason: "first-holder", once: true };
-  expect(oneMoreRound({ node: "n1", table }, addresses)).toEqual([
+  expect(announceHeldAddressesOnce({ node: "n1", table }, addresses)).toEqual([
     { ...said, interface: "eth0" },
     { ...said, interface: "eth1" },
   ]);

@@ -1,9 +1,9 @@
 /** Whom a node watches (election.md section 4, hazard E6), out of what a whole speaker knows. */
 import { describe, expect, test } from "@jest/globals";
-import { initialSpeaker } from "../../../speaker/node/initial.ts";
+import { initialSpeakerState } from "../../../speaker/node/initial.ts";
 import type { SpeakerInput } from "../../../speaker/node/state.ts";
 import { stepSpeaker } from "../../../speaker/node/step.ts";
-import { BESIDE_MAX, WATCHERS, watchedBy } from "../../../speaker/node/watch-plan.ts";
+import { MAX_WATCHED_NON_VOTERS, nodesWatchedBy, WATCHERS_PER_NODE } from "../../../speaker/node/watch-plan.ts";
 import { Cluster } from "../../sim/world/cluster.ts";
 import {
   endpointsOn,
@@ -23,15 +23,15 @@ describe("the ring of watchers", () => {
       const names = Array.from({ length: count }, (_, index) => `node-${index}`);
       const watchers = new Map<string, number>(names.map((name) => [name, 0]));
       for (const name of names) {
-        const watched = watchedBy(
+        const watched = nodesWatchedBy(
           name,
           names.filter((other) => other !== name),
         );
-        expect(watched.size).toBe(Math.min(WATCHERS, count - 1));
+        expect(watched.size).toBe(Math.min(WATCHERS_PER_NODE, count - 1));
         expect(watched.has(name)).toBe(false);
         for (const one of watched) watchers.set(one, (watchers.get(one) ?? 0) + 1);
       }
-      expect(new Set(watchers.values())).toEqual(new Set([Math.min(WATCHERS, count - 1)]));
+      expect(new Set(watchers.values())).toEqual(new Set([Math.min(WATCHERS_PER_NODE, count - 1)]));
     },
   );
 });
@@ -40,14 +40,14 @@ describe("the ring, some being no part of it (E17)", () => {
   const names = Array.from({ length: 30 }, (_, index) => `node-${index}`);
   const [living, idle] = [names.slice(0, 12), names.slice(12)];
   const watchedOf = (name: string, beside: readonly string[]) =>
-    watchedBy(
+    nodesWatchedBy(
       name,
       living.filter((other) => other !== name),
       beside,
     );
 
   test.each(idle)("%s is watched by three of those that are", (one) => {
-    expect(living.filter((name) => watchedOf(name, [one]).has(one))).toHaveLength(WATCHERS);
+    expect(living.filter((name) => watchedOf(name, [one]).has(one))).toHaveLength(WATCHERS_PER_NODE);
   });
 
   test("those that are watch each other as if the rest were not there", () => {
@@ -55,12 +55,12 @@ describe("the ring, some being no part of it (E17)", () => {
       const alone = watchedOf(name, []);
       const both = watchedOf(name, idle);
       expect([...both].filter((one) => living.includes(one))).toEqual([...alone]);
-      expect(both.size).toBeLessThanOrEqual(WATCHERS + BESIDE_MAX);
+      expect(both.size).toBeLessThanOrEqual(WATCHERS_PER_NODE + MAX_WATCHED_NON_VOTERS);
     }
   });
 
   test("one alone watches three of many", () => {
-    expect(watchedBy("node-0", [], idle).size).toBe(BESIDE_MAX);
+    expect(nodesWatchedBy("node-0", [], idle).size).toBe(MAX_WATCHED_NON_VOTERS);
   });
 });
 
@@ -72,9 +72,9 @@ describe("a speaker's plan among nodes that are off", () => {
     cluster.run(8_000);
     end(cluster, "n5");
     cluster.run(20_000);
-    const { text } = cluster.processes.get("n1")?.[0]?.state.watching ?? {};
-    const { stations } = JSON.parse(text ?? "").segments[0];
-    return (stations as readonly { node: string; counts: boolean; watched: boolean }[]).filter(
+    const { text } = cluster.processes.get("n1")?.[0]?.state.sentWatchPlan ?? {};
+    const { targets: stations } = JSON.parse(text ?? "").segments[0];
+    return (stations as readonly { node: string; countsForQuorum: boolean; watched: boolean }[]).filter(
       (one) => one.node !== "",
     );
   }
@@ -85,21 +85,21 @@ describe("a speaker's plan among nodes that are off", () => {
     ["with its cable out here", (cluster: Cluster, node: string) => cluster.unplug(node)],
   ])("%s: it is a station still, does not count, and is not in the ring", (_, end) => {
     const stations = planAfter(end);
-    expect(stations.map((one) => [one.node, one.counts, one.watched])).toEqual(
+    expect(stations.map((one) => [one.node, one.countsForQuorum, one.watched])).toEqual(
       NAMES.slice(1).map((node) => [node, node !== "n5", node !== "n5"]),
     );
   });
 
   test("all of them living, each counts", () => {
     const stations = planAfter(() => {});
-    expect(stations.map((one) => one.counts)).toEqual([true, true, true, true]);
+    expect(stations.map((one) => one.countsForQuorum)).toEqual([true, true, true, true]);
   });
 });
 
 describe("the plan of a speaker", () => {
   const cluster = new Cluster({ seed: 7, nodes: 3, addresses: 4 });
   cluster.run(8_000);
-  const planOf = (node: string) => JSON.parse(cluster.processes.get(node)?.[0]?.state.watching.text ?? "{}");
+  const planOf = (node: string) => JSON.parse(cluster.processes.get(node)?.[0]?.state.sentWatchPlan.text ?? "{}");
 
   test("every address of a node is asked for by the two others, with the MAC of the record, and nobody watches itself", () => {
     for (const node of cluster.names) {
@@ -109,16 +109,16 @@ describe("the plan of a speaker", () => {
         .map((other) =>
           [...cluster.api.vips.values()].filter((vip) => vip.holder?.node === other).map((vip) => vip.address),
         );
-      const peers = segment.stations.filter((one: { node: string }) => one.node !== "");
+      const peers = segment.targets.filter((one: { node: string }) => one.node !== "");
       expect(peers.map((one: { node: string }) => one.node)).toEqual(cluster.names.filter((other) => other !== node));
-      expect(peers.map((one: { targets: string[] }) => one.targets)).toEqual(held);
+      expect(peers.map((one: { vips: string[] }) => one.vips)).toEqual(held);
       expect(peers.every((one: { watched: boolean }) => one.watched)).toBe(true);
     }
   });
 
   test("the gateway is a station without targets", () => {
-    const gateway = planOf("n1").segments[0].stations.at(-1);
-    expect(gateway).toMatchObject({ node: "", address4: "10.0.0.254", targets: [], watched: false });
+    const gateway = planOf("n1").segments[0].targets.at(-1);
+    expect(gateway).toMatchObject({ node: "", address4: "10.0.0.254", vips: [], watched: false });
   });
 });
 
@@ -158,7 +158,10 @@ describe("the plan where the interface has no IPv4 address and no network", () =
       const interfaces = [
         { ...bare, altNames, name: namesOf(other), mac: macOf(other), linkLocal: linkLocalOf(other) },
       ];
-      return { type: "lease", input: { type: "lease", lease: { ...lease, facts: { ...lease.facts, interfaces } } } };
+      return {
+        type: "lease",
+        input: { type: "lease", lease: { ...lease, nodeInfo: { ...lease.nodeInfo, interfaces } } },
+      };
     });
     const own = link(node, true);
     const addresses = own.addresses.filter((one) => one.address === linkLocalOf(node));
@@ -171,9 +174,9 @@ describe("the plan where the interface has no IPv4 address and no network", () =
       { type: "synced" },
       { type: "own-lease", phase: "acting", adopted: false },
     ];
-    const first = stepSpeaker(initialSpeaker(node, `i-${node}`, 0), inputs, 10);
+    const first = stepSpeaker(initialSpeakerState(node, `i-${node}`, 0), inputs, 10);
     const { state } = stepSpeaker(first.state, [{ type: "tick" }], 2_000);
-    return JSON.parse(state.watching.text).segments.flatMap((one: { stations: readonly unknown[] }) => one.stations);
+    return JSON.parse(state.sentWatchPlan.text).segments.flatMap((one: { targets: readonly unknown[] }) => one.targets);
   }
 
   test("the ring has every node whose interface has the same name, and three of them watch the holder (E6)", () => {
@@ -183,7 +186,7 @@ describe("the plan where the interface has no IPv4 address and no network", () =
       expect(stations).toEqual(NODES.filter((other) => other !== node));
     }
     const watchers = others.filter((node) => stationsOf(node, () => "eth0").find((one) => one.node === "n1")?.watched);
-    expect(watchers).toHaveLength(WATCHERS);
+    expect(watchers).toHaveLength(WATCHERS_PER_NODE);
   });
 
   test("an alternative name is one as well", () => {

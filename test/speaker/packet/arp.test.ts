@@ -2,9 +2,9 @@ import { describe, expect, test } from "@jest/globals";
 import {
   ARP_BYTES,
   type ArpPacket,
-  arpProblem,
   decodeArp,
   encodeArp,
+  validateArp,
   writeArpReply,
 } from "../../../speaker/packet/arp.ts";
 import { decodeEthernet, ETHER_TYPE_ARP, encodeEthernet } from "../../../speaker/packet/ethernet.ts";
@@ -82,7 +82,7 @@ const BROKEN: readonly (readonly [string, string, string])[] = [
 
 describe("broken ARP", () => {
   test("the table begins with a good packet", () => {
-    expect(arpProblem(hex(GOOD), 0, 28)).toBeUndefined();
+    expect(validateArp(hex(GOOD), 0, 28)).toBeUndefined();
   });
   test.each(BROKEN)("%s is %s", (_what, reason, text) => {
     const bytes = hex(text);
@@ -93,7 +93,7 @@ describe("broken ARP", () => {
   });
   test("every truncation of a recorded frame is a named drop", () => {
     const bytes = frame("arp-request");
-    for (let end = 14; end < 42; end++) expect(arpProblem(bytes, 14, end)).toBe("arp-short");
+    for (let end = 14; end < 42; end++) expect(validateArp(bytes, 14, end)).toBe("arp-short");
   });
 });
 

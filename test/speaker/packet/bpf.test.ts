@@ -1,5 +1,5 @@
 import { describe, expect, test } from "@jest/globals";
-import { arpFilter, assemble, ndFilter, OWN_MACS_MAX } from "../../../speaker/packet/bpf.ts";
+import { arpFilter, assemble, MAX_OWN_MACS, ndFilter } from "../../../speaker/packet/bpf.ts";
 import { runBpf } from "./bpf-interpreter.ts";
 import { frame, hex, toHex } from "./fixtures.ts";
 
@@ -113,20 +113,20 @@ describe("fields", () => {
     }
   });
   test("each of as many own MACs as there may be is dropped, their neighbours are not", () => {
-    const macs = Array.from({ length: OWN_MACS_MAX }, (_, i) => `02:00:00:00:01:${i.toString(16).padStart(2, "0")}`);
+    const macs = Array.from({ length: MAX_OWN_MACS }, (_, i) => `02:00:00:00:01:${i.toString(16).padStart(2, "0")}`);
     const bytes = frame("arp-request");
-    const passes = Array.from({ length: OWN_MACS_MAX + 1 }, (_, i) => {
+    const passes = Array.from({ length: MAX_OWN_MACS + 1 }, (_, i) => {
       bytes.set([0x02, 0, 0, 0, 1, i], 6);
       return runBpf(arpFilter(ETH0, macs), bytes, BROADCAST, ETH0) > 0;
     });
-    expect(passes).toEqual([...Array<boolean>(OWN_MACS_MAX).fill(false), true]);
+    expect(passes).toEqual([...Array<boolean>(MAX_OWN_MACS).fill(false), true]);
   });
 });
 
 describe("the assembler", () => {
   test("lays instructions out as struct sock_filter", () => {
     const program = assemble([
-      { op: "load", bytes: 2, at: 12 },
+      { op: "load", bytes: 2, offset: 12 },
       { op: "equal", value: 0x0806, no: "drop" },
       { op: "return", bytes: 0x40000 },
       { op: "label", name: "drop" },

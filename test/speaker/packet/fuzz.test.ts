@@ -5,9 +5,9 @@
 import { describe, expect, test } from "@jest/globals";
 import { buildIndex } from "../../../speaker/frames/address-index.ts";
 import {
-  hear,
-  hearAlarm,
-  REPLY_BYTES_MAX,
+  detectAlarm,
+  detectClaim,
+  MAX_REPLY_BYTES,
   type ResponderDrop,
   replyBytes,
   respond,
@@ -15,7 +15,7 @@ import {
 import { type ArpDrop, decodeArp, encodeArp } from "../../../speaker/packet/arp.ts";
 import { decodeEthernet, encodeEthernet } from "../../../speaker/packet/ethernet.ts";
 import { type Echo, encodeEchoRequest, isEchoReply } from "../../../speaker/packet/icmp-echo.ts";
-import { finishChecksum, type NdDrop } from "../../../speaker/packet/ndp.ts";
+import { type NdDrop, writeChecksum } from "../../../speaker/packet/ndp.ts";
 import { decodeNd, encodeNd } from "../../../speaker/packet/ndp-codec.ts";
 import { readRedirect } from "../../../speaker/packet/redirect.ts";
 import { longTest } from "../../long-test.ts";
@@ -130,12 +130,12 @@ describe("decoders", () => {
       (input) => {
         const [one, other] = alike(input, ({ bytes, at, end }) => {
           const told = readRedirect(bytes, at, end);
-          return told && { ...told, targetAt: told.targetAt - at };
+          return told && { ...told, targetOffset: told.targetOffset - at };
         });
         same(one, other);
         if (one === undefined) return;
         read += 1;
-        same([one.targetAt, input.length >= one.targetAt + 32], [14 + 40 + 8, true]);
+        same([one.targetOffset, input.length >= one.targetOffset + 32], [14 + 40 + 8, true]);
       },
     );
     expect(read).toBeGreaterThan(RUNS / 10);
@@ -161,7 +161,7 @@ describe("decoders", () => {
 
 describe("the responder", () => {
   const answered = (bytes: Uint8Array, at: number, end: number) => {
-    const out = new Uint8Array(REPLY_BYTES_MAX + 64).fill(0xee);
+    const out = new Uint8Array(MAX_REPLY_BYTES + 64).fill(0xee);
     const outcome = respond(index, eth0, bytes, at, end, out, 32);
     const length = replyBytes(outcome);
     return {
@@ -173,8 +173,8 @@ describe("the responder", () => {
   };
   const told = ({ bytes, at, end }: Placed) => ({
     ...answered(bytes, at, end),
-    heard: hear(index, bytes, at, end),
-    alarm: answered(bytes, at, end).outcome === "not-held-here" ? hearAlarm(index, bytes, at, end) : undefined,
+    heard: detectClaim(index, bytes, at, end),
+    alarm: answered(bytes, at, end).outcome === "not-held-here" ? detectAlarm(index, bytes, at, end) : undefined,
   });
 
   test("answers a spoiled frame only with a whole, valid reply in its place, for an address of its own", () => {
@@ -272,7 +272,7 @@ describe("the responder", () => {
     for (let value = 0; value <= 0xff; value++) {
       const bytes = whole.slice();
       bytes[14 + 40 + 24 + 1] = value;
-      finishChecksum(bytes, 14);
+      writeChecksum(bytes, 14);
       expect([value, answered(bytes, 0, bytes.length).outcome]).toEqual([
         value,
         value === 1 ? "na-reply" : "nd-option-length",

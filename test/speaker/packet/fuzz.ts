@@ -2,8 +2,8 @@
 import { readdirSync } from "node:fs";
 import { drawRandom } from "../../../lib/runtime/random.ts";
 import { ETHERNET_HEADER_BYTES } from "../../../speaker/packet/ethernet.ts";
-import { ipv6Problem } from "../../../speaker/packet/ipv6.ts";
-import { finishChecksum } from "../../../speaker/packet/ndp.ts";
+import { validateIpv6 } from "../../../speaker/packet/ipv6.ts";
+import { writeChecksum } from "../../../speaker/packet/ndp.ts";
 import { IS_FULL } from "../../scale.ts";
 import { frame, toHex } from "./fixtures.ts";
 
@@ -74,9 +74,9 @@ export function spoiled(dice: Dice, valid: readonly Uint8Array[]): Uint8Array {
 /** As `spoiled`; half of the IPv6 ones get a right checksum, or nothing behind the checksum would ever be tried. */
 export function spoiledFrame(dice: Dice, valid: readonly Uint8Array[]): Uint8Array {
   const bytes = spoiled(dice, valid);
-  const isIpv6 = ipv6Problem(bytes, ETHERNET_HEADER_BYTES, bytes.length) === undefined;
+  const isIpv6 = validateIpv6(bytes, ETHERNET_HEADER_BYTES, bytes.length) === undefined;
   if (isIpv6 && bytes.length >= ETHERNET_HEADER_BYTES + 44 && dice.below(2) === 0)
-    finishChecksum(bytes, ETHERNET_HEADER_BYTES);
+    writeChecksum(bytes, ETHERNET_HEADER_BYTES);
   return bytes;
 }
 

@@ -1,11 +1,11 @@
 /** For tests of multicast listener discovery: the checksum behind the hop-by-hop header, for frames that were changed. */
 import { icmpv6Checksum } from "../../../speaker/packet/icmpv6.ts";
-import { HOP_BY_HOP_BYTES, MLD_AT } from "../../../speaker/packet/mld.ts";
+import { HOP_BY_HOP_BYTES, MLD_OFFSET } from "../../../speaker/packet/mld.ts";
 import { frame } from "./fixtures.ts";
 
 /** Where the IPv6 packet and the message begin in a frame. */
 export const IP = 14;
-export const MLD = IP + MLD_AT;
+export const MLD = IP + MLD_OFFSET;
 
 /** Makes the checksum of the frame right, if its length lets it have one. */
 export function finishMld(bytes: Uint8Array): Uint8Array {

@@ -3,12 +3,12 @@ import { isMalformed } from "../../../speaker/frames/drops.ts";
 import { icmpv6Checksum } from "../../../speaker/packet/icmpv6.ts";
 import {
   decodeMldQuery,
-  MLD_FRAME_BYTES_MAX,
+  MAX_MLD_FRAME_BYTES,
   type MldDrop,
   type MldQuery,
   RECORDS_PER_REPORT,
-  writeMld1,
-  writeMldReport,
+  writeMld1Message,
+  writeMld2Report,
 } from "../../../speaker/packet/mld.ts";
 import { frame, hex, toHex } from "./fixtures.ts";
 import { changedMld as changed, IP, MLD } from "./mld-frames.ts";
@@ -20,17 +20,17 @@ const zeros = (count: number): number[] => Array.from({ length: count }, () => 0
 const LLMNR = [0xff, 2, ...zeros(11), 1, 0, 3];
 
 const written = (write: (out: Uint8Array) => number) => {
-  const out = new Uint8Array(MLD_FRAME_BYTES_MAX).fill(0xee);
+  const out = new Uint8Array(MAX_MLD_FRAME_BYTES).fill(0xee);
   return toHex(out.subarray(0, write(out)));
 };
 const decoded = (bytes: Uint8Array) => decodeMldQuery(bytes, IP, bytes.length);
 
 describe("what the kernel sends of its own groups, byte for byte", () => {
   test.each([
-    ["mld-v2-joined", (out: Uint8Array) => writeMldReport([{ kind: "joined", group: 0x55 }], LINK_LOCAL, MAC, out, 0)],
-    ["mld-v2-left", (out: Uint8Array) => writeMldReport([{ kind: "left", group: 0x55 }], LINK_LOCAL, MAC, out, 0)],
-    ["mld-v1-report", (out: Uint8Array) => writeMld1({ kind: "joined", group: 0x55 }, LINK_LOCAL, MAC, out, 0)],
-    ["mld-v1-done", (out: Uint8Array) => writeMld1({ kind: "left", group: 0x55 }, LINK_LOCAL, MAC, out, 0)],
+    ["mld-v2-joined", (out: Uint8Array) => writeMld2Report([{ kind: "joined", group: 0x55 }], LINK_LOCAL, MAC, out, 0)],
+    ["mld-v2-left", (out: Uint8Array) => writeMld2Report([{ kind: "left", group: 0x55 }], LINK_LOCAL, MAC, out, 0)],
+    ["mld-v1-report", (out: Uint8Array) => writeMld1Message({ kind: "joined", group: 0x55 }, LINK_LOCAL, MAC, out, 0)],
+    ["mld-v1-done", (out: Uint8Array) => writeMld1Message({ kind: "left", group: 0x55 }, LINK_LOCAL, MAC, out, 0)],
   ] as const)("%s", (name, write) => {
     expect(written(write)).toBe(toHex(frame(name)));
   });
@@ -38,20 +38,20 @@ describe("what the kernel sends of its own groups, byte for byte", () => {
 
 describe("reports", () => {
   test("an answer has the record type MODE_IS_EXCLUDE, in version 1 it is a report", () => {
-    const answer = written((out) => writeMldReport([{ kind: "listening", group: 0xabcdef }], LINK_LOCAL, MAC, out, 0));
+    const answer = written((out) => writeMld2Report([{ kind: "listening", group: 0xabcdef }], LINK_LOCAL, MAC, out, 0));
     expect(answer.slice(-40)).toBe("02000000ff0200000000000000000001ffabcdef");
     const older = (kind: "listening" | "joined") =>
-      written((out) => writeMld1({ kind, group: 0xabcdef }, LINK_LOCAL, MAC, out, 0));
+      written((out) => writeMld1Message({ kind, group: 0xabcdef }, LINK_LOCAL, MAC, out, 0));
     expect(older("listening")).toBe(older("joined"));
   });
   test("from :: while there is no link-local address", () => {
-    const bytes = hex(written((out) => writeMldReport([{ kind: "joined", group: 1 }], "::", MAC, out, 0)));
+    const bytes = hex(written((out) => writeMld2Report([{ kind: "joined", group: 1 }], "::", MAC, out, 0)));
     expect([toHex(bytes.subarray(22, 38)), icmpv6Checksum(bytes, IP, 8)]).toEqual(["0".repeat(32), 0]);
   });
   test("as many records as 1,280 bytes hold, in their order", () => {
     const records = Array.from({ length: RECORDS_PER_REPORT }, (_, i) => ({ kind: "joined", group: i }) as const);
-    const bytes = hex(written((out) => writeMldReport(records, LINK_LOCAL, MAC, out, 0)));
-    expect([RECORDS_PER_REPORT, bytes.length - IP, bytes.length]).toEqual([61, 1276, MLD_FRAME_BYTES_MAX]);
+    const bytes = hex(written((out) => writeMld2Report(records, LINK_LOCAL, MAC, out, 0)));
+    expect([RECORDS_PER_REPORT, bytes.length - IP, bytes.length]).toEqual([61, 1276, MAX_MLD_FRAME_BYTES]);
     expect([bytes[MLD + 7], icmpv6Checksum(bytes, IP, 8)]).toEqual([61, 0]);
     expect(records.map((_, i) => bytes[MLD + 8 + i * 20 + 19])).toEqual(records.map(({ group }) => group));
   });

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "@jest/globals";
 import { decodeEthernet, ETHER_TYPE_IPV6 } from "../../../speaker/packet/ethernet.ts";
 import { icmpv6Checksum } from "../../../speaker/packet/icmpv6.ts";
-import { finishChecksum, ndProblem } from "../../../speaker/packet/ndp.ts";
+import { validateNd, writeChecksum } from "../../../speaker/packet/ndp.ts";
 import { decodeNd, encodeNd, type NdMessage, writeSolicitedAdvertisement } from "../../../speaker/packet/ndp-codec.ts";
 import { frame, hex, toHex } from "./fixtures.ts";
 
@@ -133,9 +133,9 @@ const BROKEN: readonly (readonly [string, string, string, Break])[] = [
 describe("broken neighbour messages", () => {
   test.each(BROKEN)("%s is %s", (_what, reason, base, breakIt) => {
     const bytes = frame(base).slice(14);
-    expect(ndProblem(bytes, 0, bytes.length)).toBeUndefined();
+    expect(validateNd(bytes, 0, bytes.length)).toBeUndefined();
     breakIt(bytes);
-    if (reason !== "ip6-length") finishChecksum(bytes, 0);
+    if (reason !== "ip6-length") writeChecksum(bytes, 0);
     expect(decodeNd(bytes, 0, bytes.length)).toEqual({ ok: false, reason });
   });
 
@@ -144,7 +144,7 @@ describe("broken neighbour messages", () => {
     bytes.set(frame(solicited).slice(14));
     bytes[5] = 40;
     bytes[65] = 2;
-    finishChecksum(bytes, 0);
+    writeChecksum(bytes, 0);
     expect(decodeNd(bytes, 0, 80)).toEqual({ ok: false, reason: "nd-option-address" });
   });
 
@@ -166,14 +166,14 @@ describe("broken neighbour messages", () => {
     for (let at = 8; at < good.length; at++) {
       const bytes = good.slice();
       bytes[at] = (bytes[at] ?? 0) ^ 0x10;
-      expect(ndProblem(bytes, 0, bytes.length)).toBeDefined();
+      expect(validateNd(bytes, 0, bytes.length)).toBeDefined();
     }
   });
 
   test("every truncation of a recorded frame is a named drop", () => {
     const bytes = frame("ns-dad-nonce").slice(14);
-    for (let end = 0; end < 40; end++) expect(ndProblem(bytes, 0, end)).toBe("ip6-short");
-    for (let end = 40; end < bytes.length; end++) expect(ndProblem(bytes, 0, end)).toBe("ip6-length");
+    for (let end = 0; end < 40; end++) expect(validateNd(bytes, 0, end)).toBe("ip6-short");
+    for (let end = 40; end < bytes.length; end++) expect(validateNd(bytes, 0, end)).toBe("ip6-length");
   });
 });
 

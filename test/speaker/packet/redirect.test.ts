@@ -7,7 +7,7 @@ test("whom the kernel has sent where", () => {
   const bytes = frame("redirect");
   const redirect = readRedirect(bytes, 0, bytes.length);
   expect(redirect).toMatchObject({ mac: "02:00:00:00:00:c1", address: "2001:db8::9" });
-  expect(addressText(bytes, redirect?.targetAt ?? 0, 16)).toBe("2001:db8::100");
+  expect(addressText(bytes, redirect?.targetOffset ?? 0, 16)).toBe("2001:db8::100");
 });
 
 test("one to a router, another message and a short frame are none", () => {

@@ -1,12 +1,19 @@
 /** When the addresses that are given next are asked for, and what is told of the answers. */
 import { beforeEach, describe, expect, test } from "@jest/globals";
-import { aimAnew, aimAt, NO_SCAN, nextQuestions, onAnswered, type Scan } from "../../../speaker/scan/scan.ts";
-import type { Target } from "../../../speaker/scan/targets.ts";
+import {
+  INITIAL_SCAN,
+  invalidateScanTargets,
+  onScanProbeResult,
+  type ScanState,
+  setScanTargets,
+  startScanBatch,
+} from "../../../speaker/scan/scan.ts";
+import type { ScanTarget } from "../../../speaker/scan/targets.ts";
 
 const HOST = "02:aa:00:00:00:01";
 const OTHER = "02:aa:00:00:00:02";
 
-let scan: Scan;
+let scan: ScanState;
 let now: number;
 /** Who answers for which address. */
 let hosts: Record<string, string>;
@@ -16,18 +23,18 @@ let isSent: boolean;
 let log: { readonly atMs: number; readonly address: string }[];
 
 beforeEach(() => {
-  [scan, now, hosts, given, isSent, log] = [NO_SCAN, 1_000, {}, new Set(), true, []];
+  [scan, now, hosts, given, isSent, log] = [INITIAL_SCAN, 1_000, {}, new Set(), true, []];
 });
 
-const targets = (count: number, from = 0): readonly Target[] =>
+const targets = (count: number, from = 0): readonly ScanTarget[] =>
   Array.from({ length: count }, (_, at) => {
     const address = `10.0.${(from + at) >> 8}.${(from + at) & 255}`;
     return { address, name: address, poolFamily: "lan/IPv4", interface: "eth0", from: "10.0.9.1" };
   });
 
 /** A new list of the controller. */
-function aim(list: readonly Target[]): void {
-  scan = aimAt(aimAnew(scan, ["eth0"], true, now), list);
+function aim(list: readonly ScanTarget[]): void {
+  scan = setScanTargets(invalidateScanTargets(scan, ["eth0"], true, now), list);
 }
 
 /** Asks whenever it is time; the answers come 300 ms later. */
@@ -35,11 +42,11 @@ function run(forMs: number): void {
   const untilMs = now + forMs;
   for (let serial = log.length + 1; scan.wakeAt <= untilMs; serial = log.length + 1) {
     now = Math.max(now, scan.wakeAt);
-    const next = nextQuestions(scan, serial, (name) => given.has(name), now);
+    const next = startScanBatch(scan, serial, (name) => given.has(name), now);
     scan = next.scan;
-    for (const { address } of next.questions) log.push({ atMs: now, address });
-    for (const [at, { address }] of next.questions.entries())
-      scan = onAnswered(scan, serial + at, isSent, hosts[address], now + 300);
+    for (const { address } of next.probes) log.push({ atMs: now, address });
+    for (const [at, { address }] of next.probes.entries())
+      scan = onScanProbeResult(scan, serial + at, isSent, hosts[address], now + 300);
   }
   now = untilMs;
 }

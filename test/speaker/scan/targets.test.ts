@@ -1,9 +1,9 @@
 /** Who asks for the addresses that are given next, on which interface, and from where. */
 import { describe, expect, test } from "@jest/globals";
 import { type NextAddresses, parseNextAddresses } from "../../../lib/model/next-addresses.ts";
-import { type InterfaceFacts, withNetworks } from "../../../speaker/candidates/interfaces.ts";
-import type { NodeFacts, NodeObjectFacts } from "../../../speaker/candidates/order.ts";
-import { TARGETS_MAX, type Target, targetsOf } from "../../../speaker/scan/targets.ts";
+import { type InterfaceInfo, withParsedSubnets } from "../../../speaker/candidates/interfaces.ts";
+import type { ClusterNode, NodeObjectInfo } from "../../../speaker/candidates/order.ts";
+import { MAX_SCAN_TARGETS, type ScanTarget, selectScanTargets } from "../../../speaker/scan/targets.ts";
 
 const NAMES = ["a", "b", "c"] as const;
 type Name = (typeof NAMES)[number];
@@ -11,7 +11,7 @@ type Name = (typeof NAMES)[number];
 const next = (...pools: readonly object[]): readonly NextAddresses[] => parseNextAddresses(JSON.stringify(pools));
 const LAN = next({ pool: "lan", ranges: ["10.0.0.20-10.0.0.22", "fd00::20-fd00::20"] });
 
-const eth0 = (host: number, changes: Partial<InterfaceFacts> = {}): InterfaceFacts => ({
+const eth0 = (host: number, changes: Partial<InterfaceInfo> = {}): InterfaceInfo => ({
   name: "eth0",
   mac: `02:00:00:00:00:0${host}`,
   subnets: ["10.0.0.0/24", "172.16.0.0/24", "fd00::/64"],
@@ -23,25 +23,25 @@ const eth0 = (host: number, changes: Partial<InterfaceFacts> = {}): InterfaceFac
 });
 
 interface Cluster {
-  readonly interfaces?: Partial<Record<Name, readonly InterfaceFacts[]>>;
-  readonly objects?: Partial<Record<Name, Partial<NodeObjectFacts>>>;
+  readonly interfaces?: Partial<Record<Name, readonly InterfaceInfo[]>>;
+  readonly objects?: Partial<Record<Name, Partial<NodeObjectInfo>>>;
   /** The segment of each node's eth0. */
   readonly segments?: Partial<Record<Name, string>>;
 }
 
 /** What each node asks for. */
-function asked(pools: readonly NextAddresses[], cluster: Cluster = {}): Readonly<Record<Name, readonly Target[]>> {
-  const interfacesOf = (name: Name) => withNetworks(cluster.interfaces?.[name] ?? [eth0(NAMES.indexOf(name) + 1)]);
-  const nodes = NAMES.map((name): NodeFacts => {
+function asked(pools: readonly NextAddresses[], cluster: Cluster = {}): Readonly<Record<Name, readonly ScanTarget[]>> {
+  const interfacesOf = (name: Name) => withParsedSubnets(cluster.interfaces?.[name] ?? [eth0(NAMES.indexOf(name) + 1)]);
+  const nodes = NAMES.map((name): ClusterNode => {
     const speaker = {
       ...{ instance: name, expired: false, leaving: false, interfaces: interfacesOf(name), proxyReady: true },
-      ...{ kernelAnswers: new Set<string>(), uplinkLost: new Set<string>(), hearing: {}, answersExcluded: true },
+      ...{ kernelAnswers: new Set<string>(), uplinkLost: new Set<string>(), connectivity: {}, answersExcluded: true },
     };
     const usual = { labels: { rack: name }, ready: true, networkUnavailable: false, excluded: false, drained: false };
     return { name, node: { ...usual, outOfService: false, ...cluster.objects?.[name] }, speaker };
   });
   const segmentOf = (node: string) => cluster.segments?.[node as Name];
-  const of = (node: Name) => targetsOf(pools, { node, interfaces: interfacesOf(node), segmentOf }, nodes);
+  const of = (node: Name) => selectScanTargets(pools, { node, interfaces: interfacesOf(node), segmentOf }, nodes);
   return { a: of("a"), b: of("b"), c: of("c") };
 }
 
@@ -100,7 +100,7 @@ describe("who asks", () => {
   test("no more than can be asked for in time, whatever somebody wrote", () => {
     const wide = Array.from({ length: 9 }, (_, at) => `fd00::${at + 1}:0-fd00::${at + 1}:ffff`);
     const all = Object.values(asked(next({ pool: "lan", ranges: wide }))).flat();
-    expect(all).toHaveLength(TARGETS_MAX);
-    expect(new Set(all.map((one) => one.address)).size).toBe(TARGETS_MAX);
+    expect(all).toHaveLength(MAX_SCAN_TARGETS);
+    expect(new Set(all.map((one) => one.address)).size).toBe(MAX_SCAN_TARGETS);
   });
 });

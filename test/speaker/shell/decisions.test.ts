@@ -45,8 +45,8 @@ class Speaker {
           this.#fromWorker = callback;
         },
       },
-      heartbeat: { setFacts: () => {}, tell: () => {} },
-      ...{ doubt: () => {}, onReady: () => {} },
+      heartbeat: { setNodeInfo: () => {}, send: () => {} },
+      ...{ relistIfStale: () => {}, onReady: () => {} },
     });
   }
 

@@ -2,11 +2,11 @@
 import { expect, test } from "@jest/globals";
 import { type Logger, silentLogger } from "../../../lib/runtime/log.ts";
 import { renderMetrics } from "../../../lib/runtime/metrics.ts";
-import { initialState } from "../../../speaker/election/state.ts";
+import { initialAddressState } from "../../../speaker/election/state.ts";
 import type { BrokenPath } from "../../../speaker/neighbours/broken-paths.ts";
 import { onVerdict } from "../../../speaker/neighbours/verdicts.ts";
-import { initialSpeaker } from "../../../speaker/node/initial.ts";
-import { Gauges, silentMs } from "../../../speaker/shell/gauges.ts";
+import { initialSpeakerState } from "../../../speaker/node/initial.ts";
+import { failoverDurationMs, StateReporter } from "../../../speaker/shell/gauges.ts";
 import { vipOf } from "../../controller/objects.ts";
 
 const BROKEN: BrokenPath = { instance: "i-n2", sinceMs: 0, untilMs: 30_000, count: 0, isReported: false };
@@ -16,10 +16,10 @@ test("a broken path: by peer and interface, and their number", async () => {
   const say = (level: string) => (fields: Record<string, unknown>, message: string) =>
     void lines.push(`${level} ${String(fields["peer"])} ${String(fields["interface"])}: ${message}`);
   const log: Logger = { ...silentLogger, warn: say("warn"), info: say("info") };
-  const gauges = new Gauges(log);
+  const gauges = new StateReporter(log);
   const show = (...paths: readonly (readonly [string, boolean])[]): void => {
     const map = new Map(paths.map(([key, isReported]) => [key, { ...BROKEN, isReported }]));
-    gauges.show({ ...initialSpeaker("n1", "i-n1", 0), brokenPaths: map });
+    gauges.update({ ...initialSpeakerState("n1", "i-n1", 0), brokenPaths: map });
   };
   show();
   show(["n2 eth0", false]);
@@ -39,17 +39,20 @@ test("a broken path: by peer and interface, and their number", async () => {
 test("addresses that a foreign host answers for as well count while this node holds them", async () => {
   const foreign = { mac: "02:aa:00:00:00:01", sinceMs: 0 };
   const serving = { interface: "eth0", mac: "02:00:00:00:00:01", generation: 1, sinceMs: 0, lastResort: 0 } as const;
-  const held = { ...initialState(vipOf("10.0.0.1", undefined), 0), serving, foreign };
-  const addresses = [held, { ...held, foreign: undefined }, { ...held, serving: undefined }];
-  const state = initialSpeaker("n1", "i-n1", 0);
-  new Gauges(silentLogger).show({ ...state, addresses: new Map(addresses.map((one, at) => [String(at), one])) });
+  const held = { ...initialAddressState(vipOf("10.0.0.1", undefined), 0), announcing: serving, foreignHost: foreign };
+  const addresses = [held, { ...held, foreignHost: undefined }, { ...held, announcing: undefined }];
+  const state = initialSpeakerState("n1", "i-n1", 0);
+  new StateReporter(silentLogger).update({
+    ...state,
+    addresses: new Map(addresses.map((one, at) => [String(at), one])),
+  });
   expect(await renderMetrics()).toMatch(/^berth_speaker_addresses_contested 1$/m);
 });
 
 test("how long a dead node was silent: from its last answer until its address is answered again", () => {
   const held = vipOf("10.0.0.1", undefined, { holder: { node: "n2", epoch: 3 } });
   const verdicts = onVerdict(
-    { ...initialSpeaker("n1", "i-n1", 0), linked: false },
+    { ...initialSpeakerState("n1", "i-n1", 0), linksLoaded: false },
     {
       ...{ node: "n2", interface: "eth0", kind: "gone", addresses: [] },
       seen: 2,
@@ -61,7 +64,7 @@ test("how long a dead node was silent: from its last answer until its address is
   );
   const state = { vips: new Map([["a", held]]), verdicts };
   const moved = { name: "a", interface: "eth0", reason: "holder-unreachable" } as const;
-  expect(silentMs(state, moved, 1_060)).toBe(310);
-  expect(silentMs(state, { ...moved, reason: "hand-over-shutdown" }, 1_060)).toBeUndefined();
-  expect(silentMs(state, { ...moved, interface: "eth1" }, 1_060)).toBeUndefined();
+  expect(failoverDurationMs(state, moved, 1_060)).toBe(310);
+  expect(failoverDurationMs(state, { ...moved, reason: "hand-over-shutdown" }, 1_060)).toBeUndefined();
+  expect(failoverDurationMs(state, { ...moved, interface: "eth1" }, 1_060)).toBeUndefined();
 });

@@ -2,7 +2,7 @@ import { beforeEach, expect, test } from "@jest/globals";
 import { KubeError } from "../../../lib/kube/errors.ts";
 import { parseSpeakerLease, type SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
-import { LeaseOwner, OWNER_GAP_MS } from "../../../speaker/shell/lease-owner.ts";
+import { LeaseOwner, OWNER_ATTEMPT_INTERVAL_MS } from "../../../speaker/shell/lease-owner.ts";
 import { FakeApi, FakeTime } from "../../lib/kube/fakes.ts";
 
 let api: FakeApi;
@@ -23,7 +23,7 @@ const lease = (uid: string, holderIdentity = "me"): SpeakerLease => {
 const node = (uid: string) => ({ metadata: { name: "n1", uid } });
 
 test("the Lease gets the Node of now as its owner, once", async () => {
-  owner.observed(lease("l1"));
+  owner.observeLease(lease("l1"));
   expect(api.last).toMatchObject({ verb: "get", path: "/api/v1/nodes/n1" });
   await api.last.answer(node("u1"));
   expect(api.last).toMatchObject({
@@ -40,34 +40,34 @@ test("the Lease gets the Node of now as its owner, once", async () => {
     ],
   });
   await api.last.answer({});
-  await time.advance(OWNER_GAP_MS);
-  owner.observed(lease("l1"));
+  await time.advance(OWNER_ATTEMPT_INTERVAL_MS);
+  owner.observeLease(lease("l1"));
   expect(api.calls).toHaveLength(2);
 });
 
 test("a Lease that was collected with its Node and made again gets the new Node", async () => {
-  owner.observed(lease("l1"));
+  owner.observeLease(lease("l1"));
   await api.last.answer(node("u1"));
   await api.last.answer({});
-  await time.advance(OWNER_GAP_MS);
-  owner.observed(undefined);
-  owner.observed(lease("l2"));
+  await time.advance(OWNER_ATTEMPT_INTERVAL_MS);
+  owner.observeLease(undefined);
+  owner.observeLease(lease("l2"));
   await api.last.answer(node("u2"));
   expect(api.last.body).toMatchObject([{ value: "l2" }, { value: [{ uid: "u2" }] }]);
 });
 
 test("a Node that is gone, or a refusal, is tried again after ten minutes and not before", async () => {
-  owner.observed(lease("l1"));
+  owner.observeLease(lease("l1"));
   await api.last.refuse(new KubeError("not-found", "no such Node"));
-  await time.advance(OWNER_GAP_MS - 1);
-  owner.observed(lease("l1"));
+  await time.advance(OWNER_ATTEMPT_INTERVAL_MS - 1);
+  owner.observeLease(lease("l1"));
   expect(api.calls).toHaveLength(1);
   await time.advance(1);
-  owner.observed(lease("l1"));
+  owner.observeLease(lease("l1"));
   expect(api.calls).toHaveLength(2);
 });
 
 test("a Lease that another process acts by is left to that one", () => {
-  owner.observed(lease("l1", "other"));
+  owner.observeLease(lease("l1", "other"));
   expect(api.calls).toEqual([]);
 });

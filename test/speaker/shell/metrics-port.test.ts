@@ -22,8 +22,8 @@ test("the speaker goes on, says so on its pod once in fifty minutes, and serves 
   serveMetrics({
     port,
     host: "127.0.0.1",
-    ready: () => undefined,
-    alive: () => undefined,
+    readinessProblem: () => undefined,
+    livenessProblem: () => undefined,
     log: silentLogger,
     api: { create: async (path: string, event: Json) => void said.push({ path, event }) as never },
     clock: { monotonicMs: () => now, wallMs: () => now },

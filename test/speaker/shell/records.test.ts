@@ -15,7 +15,7 @@ const effect = (changes: Partial<Effect> = {}): Effect => ({
   uid: "uid",
   fromEpoch: 3,
   resourceVersion: "77",
-  bareStatus: false,
+  hasNoStatus: false,
   holder: intent,
   ...changes,
 });
@@ -68,7 +68,7 @@ describe("compare-and-set", () => {
     [true, { op: "add", path: "/status", value: { holder: written } }],
     [false, { op: "add", path: "/status/holder", value: written }],
   ])("the first record (no status at all: %s) tests the resourceVersion", (bareStatus, add) => {
-    expect(compareAndSetPatch(effect({ fromEpoch: undefined, bareStatus }), NOW)).toEqual([
+    expect(compareAndSetPatch(effect({ fromEpoch: undefined, hasNoStatus: bareStatus }), NOW)).toEqual([
       { op: "test", path: "/metadata/uid", value: "uid" },
       { op: "test", path: "/metadata/resourceVersion", value: "77" },
       add,

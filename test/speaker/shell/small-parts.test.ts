@@ -1,11 +1,16 @@
 import { describe, expect, test } from "@jest/globals";
-import { Limiter, RECORDS_MAX } from "../../../speaker/shell/limiter.ts";
-import { initialBudget, moveEvents, spend, warningEvents } from "../../../speaker/shell/move-events.ts";
+import { CONCURRENT_RECORD_CALLS_MAX, ConcurrencyLimiter } from "../../../speaker/shell/limiter.ts";
+import {
+  buildMoveEvents,
+  buildWarningEvents,
+  initialEventBudget,
+  spendEventBudget,
+} from "../../../speaker/shell/move-events.ts";
 import { vip } from "../election/fixtures.ts";
 
 describe("Limiter", () => {
   test("so many at a time, the rest in order, also after one that fails", async () => {
-    const limiter = new Limiter(2);
+    const limiter = new ConcurrencyLimiter(2);
     const gates = Array.from({ length: 4 }, () => Promise.withResolvers<void>());
     const begun: number[] = [];
     gates.forEach((gate, index) => {
@@ -25,7 +30,7 @@ describe("Limiter", () => {
   });
 
   test("when a node dies its hundreds of records are written 32 at a time (election.md section 5)", () => {
-    const records = new Limiter(RECORDS_MAX);
+    const records = new ConcurrencyLimiter(CONCURRENT_RECORD_CALLS_MAX);
     let begun = 0;
     const neverAnswered = (): Promise<void> => {
       begun += 1;
@@ -38,7 +43,7 @@ describe("Limiter", () => {
 
 describe("Limiter, when calls hang", () => {
   test("however often the same is asked for, it waits once, in its place and as it was said last", async () => {
-    const limiter = new Limiter(1);
+    const limiter = new ConcurrencyLimiter(1);
     const gate = Promise.withResolvers<void>();
     const made: string[] = [];
     const say = (key: string, text: string) => limiter.run(key, async () => void made.push(text));
@@ -65,7 +70,7 @@ describe("events of moves", () => {
   const at = { nowText: "2026-01-02T03:04:05.678Z", instance: "pod", serial: "1f" };
 
   test("one on the VirtualIP, one on the Service, with names of their own", () => {
-    const made = moveEvents(event, at);
+    const made = buildMoveEvents(event, at);
     expect(made).toMatchObject([
       {
         namespace: "default",
@@ -88,7 +93,7 @@ describe("events of moves", () => {
     ["Conflict", "True", "ForeignHost", 2],
     ["Conflict", "False", "NoConflict", 0],
   ] as const)("%s=%s %s warns %d times", (type, status, reason, count) => {
-    const made = warningEvents(event.vip, { type, status, reason, message: "n".repeat(5_000) }, at);
+    const made = buildWarningEvents(event.vip, { type, status, reason, message: "n".repeat(5_000) }, at);
     expect(made).toHaveLength(count);
     for (const { body } of made) {
       expect(body).toMatchObject({ type: "Warning", reason });
@@ -100,20 +105,24 @@ describe("events of moves", () => {
   test("a shared address: each Service is warned, and the first alone is told of a move", () => {
     const shared = { ...event.vip, services: [service, { ...service, namespace: "mail", name: "smtp" }] };
     const claim = { type: "Announced", status: "False", reason: "NoCarrier", message: "" } as const;
-    expect(warningEvents(shared, claim, at).map((one) => one.namespace)).toEqual(["default", "shop", "mail"]);
-    expect(moveEvents({ ...event, vip: shared }, at)).toHaveLength(2);
+    expect(buildWarningEvents(shared, claim, at).map((one) => one.namespace)).toEqual(["default", "shop", "mail"]);
+    expect(buildMoveEvents({ ...event, vip: shared }, at)).toHaveLength(2);
   });
 
   test("more Services than the budget has are all told, and paid for afterwards", () => {
-    const { budget, admitted } = spend(initialBudget, 0, 64);
-    expect([admitted, spend(budget, 14_000).admitted, spend(budget, 15_000).admitted]).toEqual([true, false, true]);
+    const { budget, admitted } = spendEventBudget(initialEventBudget, 0, 64);
+    expect([admitted, spendEventBudget(budget, 14_000).admitted, spendEventBudget(budget, 15_000).admitted]).toEqual([
+      true,
+      false,
+      true,
+    ]);
   });
 
   test("fifty at once, then one a second", () => {
-    let budget = initialBudget;
+    let budget = initialEventBudget;
     let admitted = 0;
     const ask = (now: number): void => {
-      const spent = spend(budget, now);
+      const spent = spendEventBudget(budget, now);
       budget = spent.budget;
       if (spent.admitted) admitted += 1;
     };

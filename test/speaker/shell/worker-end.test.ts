@@ -23,8 +23,8 @@ function shell() {
         tell = callback;
       },
     },
-    heartbeat: { setFacts: () => {}, tell: () => {} },
-    doubt: () => {},
+    heartbeat: { setNodeInfo: () => {}, send: () => {} },
+    relistIfStale: () => {},
     onReady: () => {},
   });
   const lost: string[] = [];
@@ -47,6 +47,6 @@ test("an interface without sockets: not ready until it is mended, and nobody is 
   const before = made.notReady();
   tell({ type: "failed", message: "eth1: bind", fatal: false });
   expect([made.notReady(), made.notAlive(), lost]).toEqual(["eth1: bind", undefined, []]);
-  tell({ type: "mended" });
+  tell({ type: "recovered" });
   expect(made.notReady()).toBe(before);
 });

@@ -19,7 +19,7 @@ const bond: LinkMessage = {
   kind: "bond",
   deviceType: 1,
   flags: CARRIER,
-  isMoved: false,
+  hasPathChanged: false,
 };
 const vlan = { ...bond, index: 3, name: "bond0.7", kind: "vlan" };
 const sameMac = { ...bond, index: 4, name: "eth0", kind: "", master: bond.index };
@@ -33,11 +33,11 @@ test.each<[string, readonly LinksInput[], readonly LinkMessage[]]>([
   ["a member with its own MAC is released", [{ ...ownMac, master: 0 }], [bond, vlan]],
   ["a member with its own MAC is removed", [{ type: "link-gone", index: ownMac.index }], [bond, vlan]],
   ["a member takes over the bond's MAC", [down(sameMac), { ...ownMac, mac: BOND_MAC }], [bond, vlan]],
-  ["the kernel reports a failover", [{ ...vlan, isMoved: true }], [vlan]],
+  ["the kernel reports a failover", [{ ...vlan, hasPathChanged: true }], [vlan]],
   ["a member with the bond's MAC loses carrier", [down(sameMac)], []],
   ["a member is reported unchanged", [ownMac], []],
   ["a bridge port loses carrier", [down(port)], []],
-  ["the bond regains carrier", [down(bond), { ...bond, isMoved: true }], []],
+  ["the bond regains carrier", [down(bond), { ...bond, hasPathChanged: true }], []],
   ["a link is removed after its failover", [down(ownMac), { type: "link-gone", index: vlan.index }], [bond]],
 ])("failovers counted when %s", (_, events, expected) => {
   const { state } = play(createLinks(), [bond, vlan, sameMac, ownMac, bridge, port, ...events]);

@@ -1,10 +1,10 @@
 /** Devices that the kernel of the tests does not have, as recorded in a guest that has them (fixtures/guest/record.sh). */
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "@jest/globals";
-import { interfaceFacts } from "../../../speaker/candidates/interfaces.ts";
+import { usableInterfaces } from "../../../speaker/candidates/interfaces.ts";
 import type { Link } from "../../../speaker/candidates/link.ts";
 import { arpFilter } from "../../../speaker/packet/bpf.ts";
-import { createLinks, type LinksState, linksOf } from "../../../speaker/sockets/links.ts";
+import { createLinks, type LinksState, listLinks } from "../../../speaker/sockets/links.ts";
 import { isWireless } from "../../../speaker/sockets/wireless.ts";
 import { toHex } from "../packet/fixtures.ts";
 import { messages, play } from "./recorded.ts";
@@ -16,8 +16,8 @@ const lines = (name: string) =>
     .filter((line) => line !== "" && !line.startsWith("#"));
 const dump = [{ type: "resync" } as const, ...recorded("dump-links"), ...recorded("dump-addresses")];
 const having = (...names: string[]) => play(createLinks(), [...dump, ...names.flatMap(recorded)]).state;
-const link = (state: LinksState, name: string): Link | undefined => linksOf(state)?.find((one) => one.name === name);
-const used = (state: LinksState) => interfaceFacts(linksOf(state) ?? []).map((one) => one.name);
+const link = (state: LinksState, name: string): Link | undefined => listLinks(state)?.find((one) => one.name === name);
+const used = (state: LinksState) => usableInterfaces(listLinks(state) ?? []).map((one) => one.name);
 
 describe("in the dump", () => {
   const state = having();
@@ -37,7 +37,7 @@ describe("in the dump", () => {
     expect([link(state, "hwsim0")?.broadcast, used(state).includes("hwsim0")]).toEqual([false, false]);
   });
   test("each has the subnets of its own addresses", () => {
-    const subnets = Object.fromEntries(interfaceFacts(linksOf(state) ?? []).map((one) => [one.name, one.subnets]));
+    const subnets = Object.fromEntries(usableInterfaces(listLinks(state) ?? []).map((one) => [one.name, one.subnets]));
     expect(subnets).toMatchObject({
       eth0: ["192.0.2.0/24"],
       "eth0.7": ["198.51.100.0/25"],
@@ -57,7 +57,7 @@ describe("events", () => {
   });
   test("and both, whose switch port is another now, have to be made known to switches again (IFLA_EVENT)", () => {
     const state = having("bond-slave-lost");
-    const moved = [...state.rejoins.keys()].map((index) => linksOf(state)?.find((one) => one.index === index)?.name);
+    const moved = [...state.rejoins.keys()].map((index) => listLinks(state)?.find((one) => one.index === index)?.name);
     expect(moved.sort()).toEqual(["bond0", "bond0.30"]);
   });
   test("the last slave with a cable is released: no carrier on the bond, nor on its VLAN; the slave has its own MAC again", () => {

@@ -1,8 +1,8 @@
 /** Attributes of links that neither the kernel of the tests nor the recorded ones have: built byte by byte (rtnetlink(7)). */
 import { expect, test } from "@jest/globals";
 import { parseMac } from "../../../lib/address/mac.ts";
-import { interfaceFacts } from "../../../speaker/candidates/interfaces.ts";
-import { createLinks, type LinksInput, linksOf } from "../../../speaker/sockets/links.ts";
+import { usableInterfaces } from "../../../speaker/candidates/interfaces.ts";
+import { createLinks, type LinksInput, listLinks } from "../../../speaker/sockets/links.ts";
 import { parseNetlink } from "../../../speaker/sockets/netlink.ts";
 import { play } from "./recorded.ts";
 
@@ -48,7 +48,7 @@ function newLink(index: number, name: string, kind: string, ...more: readonly At
 
 function linksAfter(...inputs: readonly (readonly LinksInput[])[]) {
   const done = [2, 3].map((sequence): LinksInput => ({ type: "done", sequence, interrupted: false }));
-  return linksOf(play(createLinks(), [{ type: "resync" }, ...inputs.flat(), ...done]).state) ?? [];
+  return listLinks(play(createLinks(), [{ type: "resync" }, ...inputs.flat(), ...done]).state) ?? [];
 }
 
 test("a bond, and what has its MAC on top of it, may be heard by the MACs of all members, those that they came with too", () => {
@@ -67,7 +67,7 @@ test("a bond, and what has its MAC on top of it, may be heard by the MACs of all
     newLink(7, "br0", "bridge", [IFLA.ADDRESS, mac("02:00:00:00:00:0e")]),
     newLink(8, "eth3", "", [IFLA.ADDRESS, mac("02:00:00:00:00:0f")], [IFLA.MASTER, number32(7)]),
   );
-  expect(interfaceFacts(links).map((one) => [one.name, one.mac, one.bondMacs ?? []])).toEqual([
+  expect(usableInterfaces(links).map((one) => [one.name, one.mac, one.bondMacs ?? []])).toEqual([
     ["eth2", D, []],
     ["bond0", A, [B, C]],
     ["bond0.7", A, [B, C]],

@@ -1,14 +1,15 @@
 import { describe, expect, test } from "@jest/globals";
-import { interfaceFacts } from "../../../speaker/candidates/interfaces.ts";
+import { usableInterfaces } from "../../../speaker/candidates/interfaces.ts";
 import type { Link } from "../../../speaker/candidates/link.ts";
-import { createLinks, type LinksInput, type LinksState, linksOf } from "../../../speaker/sockets/links.ts";
-import { dumpRequest, parseNetlink, RTM_GETADDR, RTM_GETLINK } from "../../../speaker/sockets/netlink.ts";
+import { createLinks, type LinksInput, type LinksState, listLinks } from "../../../speaker/sockets/links.ts";
+import { encodeDumpRequest, parseNetlink, RTM_GETADDR, RTM_GETLINK } from "../../../speaker/sockets/netlink.ts";
 import { datagrams, messages, play } from "./recorded.ts";
 
 const resync: LinksInput = { type: "resync" };
 /** The sequence numbers of the recording are those of the first dump of a fresh state. */
 const dumped = play(createLinks(), [resync, ...messages("dump-links"), ...messages("dump-addresses")]).state;
-const link = (state: LinksState, index: number): Link | undefined => linksOf(state)?.find((one) => one.index === index);
+const link = (state: LinksState, index: number): Link | undefined =>
+  listLinks(state)?.find((one) => one.index === index);
 const having = (...names: string[]) => play(dumped, names.flatMap(messages)).state;
 
 const ETH0: Link = {
@@ -56,7 +57,7 @@ test.each([
     kind: "",
     deviceType: 1,
     flags,
-    isMoved: false,
+    hasPathChanged: false,
   };
   const state = play(createLinks(), [{ type: "resync" }, input]).state;
   const sequence = (offset: number): LinksInput => ({
@@ -64,7 +65,7 @@ test.each([
     sequence: state.dump * 2 + offset,
     interrupted: false,
   });
-  expect(linksOf(play(state, [sequence(0), sequence(1)]).state)?.map((one) => one.broadcast)).toEqual([broadcast]);
+  expect(listLinks(play(state, [sequence(0), sequence(1)]).state)?.map((one) => one.broadcast)).toEqual([broadcast]);
 });
 
 test("a member of a VRF has its own traffic, a port of a bridge has not", () => {
@@ -75,7 +76,7 @@ test("a member of a VRF has its own traffic, a port of a bridge has not", () => 
     permanentMac: "",
     deviceType: 1,
     flags: 0x1_1043,
-    isMoved: false,
+    hasPathChanged: false,
   } as const;
   const found: LinksInput[] = [
     { ...like, index: 2, name: "blue", master: 0, kind: "vrf", flags: 0x1_04c1 },
@@ -86,7 +87,7 @@ test("a member of a VRF has its own traffic, a port of a bridge has not", () => 
     { type: "address", index: 4, address: "10.0.0.1", prefixLength: 24, metric: 0 },
   ];
   const done = [2, 3].map((sequence): LinksInput => ({ type: "done", sequence, interrupted: false }));
-  const links = linksOf(play(createLinks(), [resync, ...found, ...done]).state) ?? [];
+  const links = listLinks(play(createLinks(), [resync, ...found, ...done]).state) ?? [];
   expect(links.map(({ name, master }) => [name, master])).toEqual([
     ["blue", ""],
     ["br0", ""],
@@ -95,14 +96,14 @@ test("a member of a VRF has its own traffic, a port of a bridge has not", () => 
     ["nk0", ""],
   ]);
   // Nor is the node's end of a pod's cable used.
-  expect(interfaceFacts(links).map((one) => one.name)).toEqual(["eth0", "br0"]);
+  expect(usableInterfaces(links).map((one) => one.name)).toEqual(["eth0", "br0"]);
 });
 
 describe("a recorded dump", () => {
   test("gives the links with their addresses", () => {
     expect(link(dumped, 2)).toEqual(ETH0);
     expect(
-      linksOf(dumped)?.map(({ index, name, kind, master, carrier, broadcast }) => [
+      listLinks(dumped)?.map(({ index, name, kind, master, carrier, broadcast }) => [
         index,
         name,
         kind,
@@ -126,7 +127,7 @@ describe("a recorded dump", () => {
     expect(begun.effects).toEqual([{ type: "dump-links", sequence: 2 }]);
     const half = play(begun.state, messages("dump-links"));
     expect(half.effects).toEqual([{ type: "dump-addresses", sequence: 3 }]);
-    expect([linksOf(createLinks()), linksOf(begun.state), linksOf(half.state)]).toEqual([
+    expect([listLinks(createLinks()), listLinks(begun.state), listLinks(half.state)]).toEqual([
       undefined,
       undefined,
       undefined,
@@ -166,7 +167,7 @@ describe("a recorded dump", () => {
       ...messages("address-added"),
       ...relabelled(messages("dump-addresses"), 5),
     ]).state;
-    expect(linksOf(again)?.map(({ index }) => index)).toEqual([1, 2, 3, 4, 6, 7]);
+    expect(listLinks(again)?.map(({ index }) => index)).toEqual([1, 2, 3, 4, 6, 7]);
     expect(link(again, 4)?.addresses.map(({ address }) => address)).toContain("203.0.113.1");
   });
 });
@@ -271,9 +272,9 @@ describe("broken netlink", () => {
 });
 
 test("the requests are struct nlmsghdr and the fixed part", () => {
-  expect(Buffer.from(dumpRequest(RTM_GETADDR, 7)).toString("hex")).toBe(
+  expect(Buffer.from(encodeDumpRequest(RTM_GETADDR, 7)).toString("hex")).toBe(
     "180000001600010307000000000000000000000000000000",
   );
-  const links = Buffer.from(dumpRequest(RTM_GETLINK, 7)).toString("hex");
+  const links = Buffer.from(encodeDumpRequest(RTM_GETLINK, 7)).toString("hex");
   expect(links).toBe(`280000001200010307000000${"00".repeat(20)}08001d0008000000`);
 });

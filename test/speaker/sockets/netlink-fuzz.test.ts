@@ -1,8 +1,8 @@
 /** What the kernel would never say does not stop the worker either: spoiled rtnetlink, from a seed (test/speaker/packet/fuzz.ts). */
 import { readdirSync } from "node:fs";
 import { expect, test } from "@jest/globals";
-import { interfaceFacts } from "../../../speaker/candidates/interfaces.ts";
-import { createLinks, type LinksInput, linksOf, stepLinks } from "../../../speaker/sockets/links.ts";
+import { usableInterfaces } from "../../../speaker/candidates/interfaces.ts";
+import { createLinks, type LinksInput, listLinks, stepLinks } from "../../../speaker/sockets/links.ts";
 import { parseNetlink } from "../../../speaker/sockets/netlink.ts";
 import { toHex } from "../packet/fixtures.ts";
 import { alike, Dice, RUNS, SEED, spoiled } from "../packet/fuzz.ts";
@@ -37,7 +37,7 @@ test("a spoiled message is refused with a reason or read, within its bounds; the
       const inputs: readonly LinksInput[] = one.ok ? one.value : [{ type: "resync" }];
       for (const message of inputs) state = stepLinks(state, message).state;
       if (run % 500 === 0) state = createLinks();
-      interfaceFacts(linksOf({ ...state, phase: "settled", dump: 1 }) ?? []);
+      usableInterfaces(listLinks({ ...state, phase: "settled", dump: 1 }) ?? []);
     } catch (thrown) {
       throw new Error(`seed ${SEED}, run ${run}, input ${toHex(input)}`, { cause: thrown });
     }

@@ -4,7 +4,7 @@
  */
 import { writeAnnouncement } from "../../../speaker/frames/unasked.ts";
 import { BATCH_FRAMES, FrameBatch } from "../../../speaker/sockets/batch.ts";
-import { AF_PACKET, check, libc, SOCK_RAW } from "../../../speaker/sockets/libc.ts";
+import { AF_PACKET, checkSyscall, libc, SOCK_RAW } from "../../../speaker/sockets/libc.ts";
 import { hex } from "../packet/fixtures.ts";
 import { Dice, recordedFrames, spoiledFrame } from "../packet/fuzz.ts";
 import { CLIENT_MAC } from "./namespaces.ts";
@@ -48,11 +48,11 @@ function addressed(frame: Uint8Array): Uint8Array {
 }
 
 const corpus = Array.from({ length: CORPUS }, () => addressed(forged()));
-const fd = check("socket", libc.socket(AF_PACKET, SOCK_RAW, 0));
+const fd = checkSyscall("socket", libc.socket(AF_PACKET, SOCK_RAW, 0));
 const address = new Uint8Array(20);
 new DataView(address.buffer).setUint16(0, AF_PACKET, true);
 new DataView(address.buffer).setInt32(4, Number(index), true);
-check("bind", libc.bind(fd, address, address.length));
+checkSyscall("bind", libc.bind(fd, address, address.length));
 
 const batch = new FrameBatch(SLOT_BYTES);
 process.stdout.write(`${JSON.stringify({ sent: 0 })}\n`);

@@ -1,6 +1,6 @@
 /** What a speaker reads of the kernel in the namespace that it runs in: the order of its interfaces and local routes, on each change a JSON line on stdout. */
 import { createInterface } from "node:readline";
-import { interfaceFacts } from "../../../speaker/candidates/interfaces.ts";
+import { usableInterfaces } from "../../../speaker/candidates/interfaces.ts";
 import { KernelReader } from "../../../speaker/shell/host/kernel-reader.ts";
 import { Rtnetlink } from "../../../speaker/sockets/rtnetlink.ts";
 
@@ -14,12 +14,12 @@ const links = new Rtnetlink();
 const kernel = new KernelReader((input) => {
   if (input.type === "local-routes") say({ localRoutes: input.networks });
   if (input.type !== "worker" || input.message.type !== "links") return;
-  const order = interfaceFacts(input.message.links).map((one) => one.name);
+  const order = usableInterfaces(input.message.links).map((one) => one.name);
   say({ order: order.join(" ") });
 });
 setInterval(() => {
   const changed = links.drain();
   if (changed === undefined) kernel.read();
-  else kernel.follow(changed);
+  else kernel.setLinks(changed);
 }, 50);
 createInterface({ input: process.stdin }).on("close", () => process.exit(0));

@@ -1,14 +1,14 @@
 /** Opens the wire on eth0, taken for a radio if an argument says so, and prints what the kernel makes of the interface. */
 import { execFileSync } from "node:child_process";
 import { Counters } from "../../../speaker/frames/counters.ts";
-import { Wire } from "../../../speaker/frames/wire.ts";
+import { InterfaceSockets } from "../../../speaker/frames/wire.ts";
 
 const shown = (): { readonly ifindex: number; readonly address: string; readonly promiscuity: number } =>
   JSON.parse(execFileSync("ip", ["-details", "-json", "link", "show", "eth0"], { encoding: "utf8" }))[0];
 
 const { ifindex: index, address: mac } = shown();
 const link = { index, name: "eth0", mac, carrier: true, master: "", kind: "veth", broadcast: true, addresses: [] };
-const wire = new Wire(new Counters(), () => process.argv.includes("radio"));
+const wire = new InterfaceSockets(new Counters(), () => process.argv.includes("radio"));
 const { failures } = wire.reconcile([link], new Set(["eth0"]));
 const open = shown().promiscuity;
 wire.reconcile([], new Set());

@@ -3,17 +3,17 @@
  * line on stdin is sent as a frame. It is independent of the code under test but for the system calls.
  */
 import { createInterface } from "node:readline";
-import { AF_PACKET, check, libc, MSG_DONTWAIT, SOCK_NONBLOCK, SOCK_RAW } from "../../../speaker/sockets/libc.ts";
+import { AF_PACKET, checkSyscall, libc, MSG_DONTWAIT, SOCK_NONBLOCK, SOCK_RAW } from "../../../speaker/sockets/libc.ts";
 
 const ETH_P_ALL = 3;
 const index = Number(process.argv[2]);
-const fd = check("socket", libc.socket(AF_PACKET, SOCK_RAW | SOCK_NONBLOCK, 0));
+const fd = checkSyscall("socket", libc.socket(AF_PACKET, SOCK_RAW | SOCK_NONBLOCK, 0));
 const address = new Uint8Array(20);
 const view = new DataView(address.buffer);
 view.setUint16(0, AF_PACKET, true);
 view.setUint16(2, ETH_P_ALL, false);
 view.setInt32(4, index, true);
-check("bind", libc.bind(fd, address, address.length));
+checkSyscall("bind", libc.bind(fd, address, address.length));
 
 const buffer = new Uint8Array(2048);
 const own = new Set<string>();
@@ -30,7 +30,7 @@ const lines = createInterface({ input: process.stdin });
 lines.on("line", (line) => {
   own.add(line);
   const frame = Uint8Array.from(Buffer.from(line, "hex"));
-  check("send", libc.send(fd, frame, frame.length, 0));
+  checkSyscall("send", libc.send(fd, frame, frame.length, 0));
 });
 lines.on("close", () => process.exit(0));
 process.stdout.write(`${JSON.stringify({ ready: true })}\n`);

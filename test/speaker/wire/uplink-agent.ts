@@ -2,18 +2,18 @@
 import { createInterface } from "node:readline";
 import { silentLogger } from "../../../lib/runtime/log.ts";
 import { uplinkTargets } from "../../../speaker/candidates/uplink.ts";
-import { gatewaysOf, readRoutes4, readRoutes6 } from "../../../speaker/shell/host/gateways.ts";
+import { parseGateways, readRoutes4, readRoutes6 } from "../../../speaker/shell/host/gateways.ts";
 import { startUplinkMonitor } from "../../../speaker/shell/host/uplink-monitor.ts";
 import { ping } from "../../../speaker/sockets/ping.ts";
 
 const say = (message: object) => process.stdout.write(`${JSON.stringify(message)}\n`);
 const stop = startUplinkMonitor({
   log: silentLogger,
-  former: [],
+  initiallyLost: [],
   interfaces: () => ["eth0", "eth1"],
-  targets: () => uplinkTargets(["eth0", "eth1"], gatewaysOf(readRoutes4(), readRoutes6())),
+  targets: () => uplinkTargets(["eth0", "eth1"], parseGateways(readRoutes4(), readRoutes6())),
   onLost: (lost) => say({ lost }),
-  ask: async (target, timeoutMs, name) => {
+  sendPing: async (target, timeoutMs, name) => {
     const pong = await ping(target, timeoutMs, name);
     say({ asked: name, family: target.family, answered: pong.ok });
     return pong;

@@ -62,11 +62,14 @@ describe("fencing", () => {
     expect(station.messages.slice(from).filter((f) => f.hex === form)).toHaveLength(4);
   });
 
-  const PEER = { node: "b", mac: "02:00:00:00:00:dd", address4: "192.0.2.77", linkLocal: "", targets: [] };
+  const PEER = { node: "b", mac: "02:00:00:00:00:dd", address4: "192.0.2.77", linkLocal: "", vips: [] };
   /** The station is another node of the cluster from here on; without an argument nobody is. */
   const watch = (...peers: readonly (typeof PEER)[]) => {
-    const stations = peers.map((one) => ({ ...one, watched: false, counts: true, doubted: false }));
-    say({ type: "watch", plan: { segments: [{ interface: "eth0", address4: "192.0.2.1", linkLocal: "", stations }] } });
+    const stations = peers.map((one) => ({ ...one, watched: false, countsForQuorum: true, reportedUsGone: false }));
+    say({
+      type: "watch",
+      plan: { segments: [{ interface: "eth0", address4: "192.0.2.1", linkLocal: "", targets: stations }] },
+    });
   };
   const announced = (address: string, mac: string) =>
     frameOf((out) => writeAnnouncement("reply", address, mac, out, 0));

@@ -1,6 +1,6 @@
 /** The frame worker under a flood of hostile frames; see wire.e2e.ts. Needs root. */
 import { afterAll, beforeAll, expect, jest, test } from "@jest/globals";
-import { LINE_EVERY_MS } from "../../../speaker/frames/drops.ts";
+import { LOG_INTERVAL_MS } from "../../../speaker/frames/drops.ts";
 import { ANNOUNCED_LIMITS, HELD_LIMITS } from "../../../speaker/worker/hearing-limit.ts";
 import { medianOf } from "../../bench/figures.ts";
 import { ensurePackages } from "../../lab/packages.ts";
@@ -153,7 +153,7 @@ test("a flood of hostile frames: answers go on, so does the main thread, and it 
   await agent.heard((m) => m.type === "logged", from);
   const logged = agent.messages.slice(from).filter((m) => m.type === "logged");
   expect(logged).toHaveLength(1);
-  expect(Date.now() - began < LINE_EVERY_MS).toBe(true);
+  expect(Date.now() - began < LOG_INTERVAL_MS).toBe(true);
   expect(logged[0]).toMatchObject({
     fields: { frames: { "nd-checksum": expect.any(Number) }, lastSender: { "nd-checksum": expect.any(String) } },
   });

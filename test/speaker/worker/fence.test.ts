@@ -5,15 +5,15 @@ import {
   type FenceEffect,
   type FenceInput,
   type FenceState,
-  isAnswering,
   isInTime,
-  isPlainTurn,
+  isUneventfulIteration,
+  mayReply,
   stepFence,
 } from "../../../speaker/worker/fence.ts";
 
 type Timed = readonly [number, FenceInput];
 const TURN: FenceInput = { type: "turn" };
-const SIGN: FenceInput = { type: "signed" };
+const SIGN: FenceInput = { type: "main-alive" };
 const drained = (dropped = 0, announced: readonly { address: string; mac: string }[] = []): FenceInput => ({
   type: "drained",
   dropped,
@@ -154,7 +154,7 @@ const CASES: readonly (readonly [string, readonly Timed[], readonly object[], bo
 test.each(CASES)("%s", (_what, inputs, effects, answering) => {
   const result = play(inputs);
   expect(result.effects).toEqual(effects);
-  expect(isAnswering(result.state)).toBe(answering);
+  expect(mayReply(result.state)).toBe(answering);
 });
 
 describe("a batch in flight", () => {
@@ -192,7 +192,7 @@ describe("a plain turn", () => {
         const before = { ...state, loopAt };
         const step = stepFence(before, TURN, now);
         const same = { state: { ...before, loopAt: now }, effects: [] };
-        const isPlain = isPlainTurn(state, loopAt, now);
+        const isPlain = isUneventfulIteration(state, loopAt, now);
         plain += Number(isPlain);
         const isRight = isPlain ? isDeepStrictEqual(step, same) : step.effects.length === 1;
         if (!isRight) wrong.push({ now, before, isPlain, step });

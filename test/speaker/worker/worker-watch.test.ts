@@ -1,24 +1,24 @@
 import { expect, test } from "@jest/globals";
-import { SILENT_TURNS_MAX, WorkerWatch } from "../../../speaker/worker/worker-watch.ts";
+import { MAX_MISSED_TICKS, WorkerWatchdog } from "../../../speaker/worker/worker-watch.ts";
 
-const turns = (watch: WorkerWatch, count: number): readonly boolean[] =>
-  Array.from({ length: count }, () => watch.turn());
+const turns = (watch: WorkerWatchdog, count: number): readonly boolean[] =>
+  Array.from({ length: count }, () => watch.tick());
 const NONE = (count: number): readonly boolean[] => Array.from({ length: count }, () => false);
 
 test("a worker that falls silent is given up, once, after so many turns without a word", () => {
-  const watch = new WorkerWatch();
-  watch.heard();
-  expect(turns(watch, SILENT_TURNS_MAX + 5)).toEqual([...NONE(SILENT_TURNS_MAX - 1), true, ...NONE(5)]);
+  const watch = new WorkerWatchdog();
+  watch.onWorkerMessage();
+  expect(turns(watch, MAX_MISSED_TICKS + 5)).toEqual([...NONE(MAX_MISSED_TICKS - 1), true, ...NONE(5)]);
 });
 
 test("any word begins the count anew", () => {
-  const watch = new WorkerWatch();
+  const watch = new WorkerWatchdog();
   for (let round = 0; round < 5; round++) {
-    watch.heard();
-    expect(turns(watch, SILENT_TURNS_MAX - 1)).toEqual(NONE(SILENT_TURNS_MAX - 1));
+    watch.onWorkerMessage();
+    expect(turns(watch, MAX_MISSED_TICKS - 1)).toEqual(NONE(MAX_MISSED_TICKS - 1));
   }
 });
 
 test("one that has not begun yet, on a machine however slow, is waited for", () => {
-  expect(turns(new WorkerWatch(), 100)).toEqual(NONE(100));
+  expect(turns(new WorkerWatchdog(), 100)).toEqual(NONE(100));
 });

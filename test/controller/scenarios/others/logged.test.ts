@@ -1,6 +1,6 @@
 /** The log of the controller: each decision about an address has its line with the reason; of objects it has names and addresses, no more. */
 import { expect, test } from "@jest/globals";
-import { createWarnings } from "../../../../controller/shell/warnings.ts";
+import { createWarningSender } from "../../../../controller/shell/warnings.ts";
 import { createLogger, type LogLevel } from "../../../../lib/runtime/log.ts";
 import { clientOf } from "../../scripted-api.ts";
 import { Scene } from "../scene.ts";
@@ -10,7 +10,7 @@ function logged(level: LogLevel) {
   const log = createLogger({ name: "c", level, sink: { write: (line) => lines.push(line) } });
   const scene = new Scene({ log });
   const clock = { monotonicMs: () => scene.now, wallMs: () => scene.now };
-  const warn = createWarnings({ api: clientOf(async () => ({})), clock, log, instance: "pod" });
+  const warn = createWarningSender({ api: clientOf(async () => ({})), clock, log, instance: "pod" });
   /** `reason object: message` of each line since the last call. */
   const said = async (): Promise<readonly string[]> => {
     await scene.settle();

@@ -1,6 +1,6 @@
 /** So many of something that not all of it can be named: what is said stays within what the API server takes. docs/troubleshooting.md. */
 import { expect, test } from "@jest/globals";
-import { createLedger, setPools } from "../../../../controller/books/ledger.ts";
+import { createAllocations, setPools } from "../../../../controller/books/ledger.ts";
 import { eventJson } from "../../../../controller/plan/events.ts";
 import { planPoolStatus } from "../../../../controller/plan/pool-status.ts";
 import { activePools, type Pools, setPool } from "../../../../controller/pools/pools.ts";
@@ -26,7 +26,7 @@ test("400 pools that overlap: the first of them are named, and how many more the
   );
   const wide = poolOf("wide", ["10.0.0.0/8"], { priority: 1 });
   const pools = [...small, wide].reduce((all: Pools, pool) => setPool(all, pool.meta.name, pool), new Map());
-  const ledger = createLedger();
+  const ledger = createAllocations();
   setPools(ledger, activePools(pools));
   const { apply } = planPoolStatus(must(pools.get("wide")), ledger, "2026-11-01T00:00:00Z");
   const status = fields(fields(apply)["status"]);

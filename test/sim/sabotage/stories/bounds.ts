@@ -88,7 +88,7 @@ export const BROKEN_BOUNDS: readonly Broken[] = [
   },
   {
     rule: "after a pause, 1.2 s without the API (S2)",
-    sabotage: { times: { confirmMs: 1_400 } },
+    sabotage: { times: { confirmReadMs: 1_400 } },
     story: pausedWithoutApi,
   },
   {
@@ -112,7 +112,7 @@ export const BROKEN_BOUNDS: readonly Broken[] = [
     rule: "a verdict ends with the first answer (S2)",
     sabotage: {
       state: (state, now) => {
-        const verdicts = [...state.verdicts].map(([key, one]) => [key, { ...one, toldMs: now + 1 }] as const);
+        const verdicts = [...state.verdicts].map(([key, one]) => [key, { ...one, reportedMs: now + 1 }] as const);
         return { ...state, verdicts: new Map(verdicts) };
       },
       input: (input) => (input.type === "worker" && input.message.type === "back" ? undefined : input),
@@ -121,7 +121,7 @@ export const BROKEN_BOUNDS: readonly Broken[] = [
   },
   {
     rule: "within a hand-over, a second (S2, F10)",
-    sabotage: { deaf: true, times: { handOverMs: 1_300 } },
+    sabotage: { deaf: true, times: { handOverTimeoutMs: 1_300 } },
     story: handedOver,
   },
   {
@@ -131,12 +131,12 @@ export const BROKEN_BOUNDS: readonly Broken[] = [
   },
   {
     rule: "whoever was heard is believed for no longer than 5 s (L1)",
-    sabotage: { times: { announcedMs: 9_000 } },
+    sabotage: { times: { trustAnnouncementMs: 9_000 } },
     story: takerEnds,
   },
   {
     rule: "an address whose speaker is silent is answered within 3 s (L1)",
-    sabotage: { times: { silentMs: 9_000 } },
+    sabotage: { times: { speakerRestartGraceMs: 9_000 } },
     story: newPod,
   },
 ];

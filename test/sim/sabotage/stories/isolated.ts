@@ -86,7 +86,7 @@ export const namedTooEarly: SabotageStory = (sabotage) =>
   bothWays(sabotage, ({ cluster, holder }, broken) => {
     begin(cluster, "deaf", broken, FOR_LONG_MS);
     const [process] = cluster.processes.get(broken) ?? [];
-    while (process?.state.hearing.get("eth0")?.hears === true) {
+    while (process?.state.connectivity.get("eth0")?.connected === true) {
       cluster.run(10);
       cluster.api.slowMs = 2_000;
     }

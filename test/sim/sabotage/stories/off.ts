@@ -1,6 +1,6 @@
 /** Stories of broken rules about who counts and who watches when nodes are off, or the gateway is (E16, E17). */
 import type { WatchPlan } from "../../../../speaker/detector/types.ts";
-import { watchedBy } from "../../../../speaker/node/watch-plan.ts";
+import { nodesWatchedBy } from "../../../../speaker/node/watch-plan.ts";
 import { begin } from "../../random/faults.ts";
 import { ADDRESS, FOR_LONG_MS, settled, unsound } from "../../stories/story.ts";
 import type { Cluster } from "../../world/cluster.ts";
@@ -73,7 +73,7 @@ export const followersAreOff: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage, nodes: 6 });
   const others = cluster.names.filter((name) => name !== holder);
   const followers = others.filter((name) =>
-    watchedBy(
+    nodesWatchedBy(
       name,
       cluster.names.filter((other) => other !== name),
     ).has(holder),
@@ -86,9 +86,9 @@ export const followersAreOff: SabotageStory = (sabotage) => {
 export function ringOfAll(plan: WatchPlan, names: readonly string[]): WatchPlan {
   const segments = plan.segments.map((segment) => {
     const own = names.find((name) => addressOf(name) === segment.address4) ?? "";
-    const others = segment.stations.map((one) => one.node).filter((node) => node !== "");
-    const watched = watchedBy(own, [...new Set(others)]);
-    return { ...segment, stations: segment.stations.map((one) => ({ ...one, watched: watched.has(one.node) })) };
+    const others = segment.targets.map((one) => one.node).filter((node) => node !== "");
+    const watched = nodesWatchedBy(own, [...new Set(others)]);
+    return { ...segment, targets: segment.targets.map((one) => ({ ...one, watched: watched.has(one.node) })) };
   });
   return { segments };
 }

@@ -123,11 +123,11 @@ export const usedBefore: SabotageStory = (sabotage) => {
 /** Sabotage: an answer is taken for that of whoever should have given it. */
 export function anyMac(input: DetectorInput, state: DetectorState): DetectorInput {
   if (input.type !== "heard") return input;
-  const answers = input.answers.map((answer) => {
-    const owner = [...state.stations.values()].find((one) => one.targets.includes(answer.address));
+  const answers = input.replies.map((answer) => {
+    const owner = [...state.targets.values()].find((one) => one.vips.includes(answer.address));
     return owner === undefined ? answer : { ...answer, mac: owner.mac };
   });
-  return { ...input, answers };
+  return { ...input, replies: answers };
 }
 
 /** A foreign host comes up with the address, says so three times over two seconds, and then no more (A4). */

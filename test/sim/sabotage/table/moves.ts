@@ -34,7 +34,7 @@ function waitsForSilence(input: SpeakerInput, state: SpeakerState): SpeakerInput
 /** Nothing is heard about addresses that were taken and are not recorded yet. */
 function deafWhileUnrecorded(input: SpeakerInput, state: SpeakerState): SpeakerInput | undefined {
   if (input.type !== "worker" || input.message.type !== "heard") return input;
-  const name = state.names.get(input.message.address) ?? "";
+  const name = state.vipNames.get(input.message.address) ?? "";
   return state.addresses.get(name)?.unrecorded === undefined ? input : undefined;
 }
 
@@ -51,7 +51,7 @@ function comesBackUnasked(input: SpeakerInput, state: SpeakerState): SpeakerInpu
   if (input.type !== "worker" || input.message.type !== "probed") return input;
   const name = state.probes.get(input.message.id)?.name ?? "";
   const task = state.addresses.get(name)?.task;
-  const isBack = task?.kind === "probe" && task.why === "come-back";
+  const isBack = task?.kind === "probe" && task.reason === "resume-without-api";
   return isBack ? { ...input, message: { ...input.message, answers: [] } } : input;
 }
 
@@ -62,29 +62,29 @@ function withoutProbes(input: SpeakerInput): SpeakerInput | undefined {
 /** Whether a holder takes itself for the last resort already. */
 function withLastResort(state: SpeakerState, lastResort: 0 | 1): SpeakerState {
   return withAddresses(state, (one) =>
-    one.serving === undefined ? one : { ...one, serving: { ...one.serving, lastResort } },
+    one.announcing === undefined ? one : { ...one, announcing: { ...one.announcing, lastResort } },
   );
 }
 
 /** That the last endpoint is gone is not told. */
 function withoutLastEndpoint(input: SpeakerInput): SpeakerInput | undefined {
-  return input.type === "endpoints" && input.endpoints?.[4].anywhere === false ? undefined : input;
+  return input.type === "endpoints" && input.endpoints?.[4].hasAny === false ? undefined : input;
 }
 
 export const BROKEN_MOVES: readonly Broken[] = [
   {
     rule: "a successor that is not heard within a second is given up (F10)",
-    sabotage: { times: { handOverMs: 1_000_000 } },
+    sabotage: { times: { handOverTimeoutMs: 1_000_000 } },
     story: moves.unheardSuccessor,
   },
   {
     rule: "a successor that was not heard is passed over for a while (F10)",
-    sabotage: { times: { skipMs: 0 } },
+    sabotage: { times: { skipNodeMs: 0 } },
     story: moves.unheardSuccessor,
   },
   {
     rule: "whoever was heard to announce is believed for five seconds (S2)",
-    sabotage: { times: { announcedMs: 0 } },
+    sabotage: { times: { trustAnnouncementMs: 0 } },
     story: leftToTheFirst,
   },
   {
@@ -95,13 +95,13 @@ export const BROKEN_MOVES: readonly Broken[] = [
   {
     rule: "moves by choice wait twice as long each time (E13)",
     sabotage: {
-      state: (state) => withAddresses(state, (one) => ({ ...one, voluntary: { count: 0, atMs: 0 } })),
+      state: (state) => withAddresses(state, (one) => ({ ...one, voluntaryMoves: { count: 0, atMs: 0 } })),
     },
     story: moves.comesAndGoes,
   },
   {
     rule: "a preferred node must have been there for half a minute (E13)",
-    sabotage: { times: { voluntaryMs: 0 } },
+    sabotage: { times: { voluntaryBackoffMs: 0 } },
     story: moves.looksIn,
   },
   {
@@ -127,7 +127,7 @@ export const BROKEN_MOVES: readonly Broken[] = [
   {
     rule: "after a store was put back the record gets an epoch above all that were seen (F6)",
     sabotage: {
-      state: (state) => withAddresses(state, (one) => ({ ...one, topEpoch: one.record?.epoch ?? 0 })),
+      state: (state) => withAddresses(state, (one) => ({ ...one, highestEpoch: one.record?.epoch ?? 0 })),
     },
     story: moves.putBack,
   },
@@ -184,17 +184,17 @@ export const BROKEN_MOVES: readonly Broken[] = [
   },
   {
     rule: "whoever fell silent for another leaves it the time to yield, too, before it asks (rule Y)",
-    sabotage: { times: { comeBackRankMs: 0 } },
+    sabotage: { times: { resumeRankDelayMs: 0 } },
     story: moves.bothYield,
   },
   {
     rule: "rounds of the one that hands over may be under way as its successor begins (F10)",
-    sabotage: { times: { declineMs: 0 } },
+    sabotage: { times: { declineDelayMs: 0 } },
     story: moves.handedOverInARound,
   },
   {
     rule: "a successor that cannot hold the address leaves it for a while to the one that answers still (F10)",
-    sabotage: { times: { declineMs: 0 } },
+    sabotage: { times: { declineDelayMs: 0 } },
     story: moves.successorFlickers,
   },
 ];

@@ -9,7 +9,7 @@ import type { Broken } from "./table.ts";
 
 /** Else the missing renewals of Leases have everything listed anew, some seconds later. */
 export const withoutDoubt = (effects: readonly SpeakerEffect[]): readonly SpeakerEffect[] =>
-  effects.filter(({ type }) => type !== "doubt-watches");
+  effects.filter(({ type }) => type !== "relist");
 
 export const BROKEN_RECORDS: readonly Broken[] = [
   {
@@ -17,7 +17,7 @@ export const BROKEN_RECORDS: readonly Broken[] = [
     sabotage: {
       state: (state, now) => ({
         ...state,
-        peers: { ...state.peers, countFromMs: Number.NEGATIVE_INFINITY, selfSeenMs: now },
+        peerLeases: { ...state.peerLeases, countFromMs: Number.NEGATIVE_INFINITY, selfSeenMs: now },
       }),
     },
     story: records.outageBehindWalls,
@@ -101,7 +101,7 @@ export const BROKEN_RECORDS: readonly Broken[] = [
   },
   {
     rule: "a young record whose holder was not heard is not judged (E2)",
-    sabotage: { times: { youngMs: 0 } },
+    sabotage: { times: { newRecordGraceMs: 0 } },
     story: records.youngRecord,
   },
   {
@@ -126,7 +126,7 @@ export const BROKEN_RECORDS: readonly Broken[] = [
   },
   {
     rule: "a stranger is told off once in ten seconds (A4)",
-    sabotage: { times: { defendMs: 0 } },
+    sabotage: { times: { defendIntervalMs: 0 } },
     story: records.stranger,
   },
   {

@@ -9,25 +9,25 @@ import { eachStation } from "./wire.ts";
 /** Whoever answers does not learn that another one was recorded. */
 function othersUnread(input: SpeakerInput, state: SpeakerState): SpeakerInput | undefined {
   if (input.type !== "virtual-ip") return input;
-  const isServing = state.addresses.get(input.name)?.serving !== undefined;
+  const isServing = state.addresses.get(input.name)?.announcing !== undefined;
   return isServing && input.vip?.holder?.node !== state.node ? undefined : input;
 }
 
 function withoutOutcome(one: AddressState): AddressState {
-  return one.reading?.why === "write-outcome" ? { ...one, reading: undefined } : one;
+  return one.pendingRead?.reason === "write-outcome" ? { ...one, pendingRead: undefined } : one;
 }
 
 /** A MAC that stands in no Lease any more is foreign at once. */
 function withoutFormerMacs(state: SpeakerState): SpeakerState {
-  const { peers } = state;
-  const macOwners = new Map([...state.macOwners].filter(([mac]) => peers.macs.get(mac)?.lastSeenMs === undefined));
+  const { peerLeases } = state;
+  const macOwners = new Map([...state.macOwners].filter(([mac]) => peerLeases.macs.get(mac)?.lastSeenMs === undefined));
   return { ...state, macOwners };
 }
 
 /** Once it was told to end it answers nothing. */
 function silentAsItLeaves(effects: readonly SpeakerEffect[], state: SpeakerState): readonly SpeakerEffect[] {
   const silence = { type: "table", generation: state.generation, entries: [] } as const;
-  return state.leaving !== undefined ? [...effects, { type: "worker", message: silence }] : effects;
+  return state.shutdown !== undefined ? [...effects, { type: "worker", message: silence }] : effects;
 }
 
 export const BROKEN_RETRIES: readonly Broken[] = [
@@ -48,7 +48,7 @@ export const BROKEN_RETRIES: readonly Broken[] = [
   },
   {
     rule: "by the Lease candidates take their turns, one second apart (section 5)",
-    sabotage: { times: { rankMs: 0 } },
+    sabotage: { times: { leaseRankDelayMs: 0 } },
     story: retries.turnsByLease,
   },
   {
@@ -68,7 +68,7 @@ export const BROKEN_RETRIES: readonly Broken[] = [
   },
   {
     rule: "an alarm makes one burst a second of each pair at most (E6)",
-    sabotage: { detector: (state) => eachStation(state, (one) => ({ ...one, burstMs: Number.NEGATIVE_INFINITY })) },
+    sabotage: { detector: (state) => eachStation(state, (one) => ({ ...one, lastBurstMs: Number.NEGATIVE_INFINITY })) },
     story: retries.manyAlarms,
   },
   {

@@ -1,5 +1,5 @@
 /** Each rule, how it is broken on purpose, and the story that must find it. */
-import type { StationPlan, WatchPlan } from "../../../../speaker/detector/types.ts";
+import type { TargetPlan, WatchPlan } from "../../../../speaker/detector/types.ts";
 import type { AddressState } from "../../../../speaker/election/state.ts";
 import type { SpeakerEffect, SpeakerState } from "../../../../speaker/node/state.ts";
 import type { Sabotage } from "../sabotage.ts";
@@ -17,13 +17,13 @@ export interface Broken {
 /** Whoever is first in line claims what a living node holds. */
 function takeBack(effects: readonly SpeakerEffect[], state: SpeakerState, now: number): readonly SpeakerEffect[] {
   const claims = [...state.addresses.values()].flatMap((one): readonly SpeakerEffect[] => {
-    const first = state.places.get(one.name)?.ordered[0];
+    const first = state.placements.get(one.name)?.ordered[0];
     const { record, task } = one;
     const isIdle = task.kind === "none" && record !== undefined && now > one.recordSeenMs + 2_000;
     if (first?.node !== state.node || !isIdle || record.node === state.node || record.node === "") return [];
     const holder = { ...first, from: "", epoch: record.epoch + 1, reason: "first-holder" };
     const { name, uid, resourceVersion } = one;
-    const about = { name, uid, resourceVersion, fromEpoch: record.epoch, bareStatus: false, holder };
+    const about = { name, uid, resourceVersion, fromEpoch: record.epoch, hasNoStatus: false, holder };
     return [{ type: "compare-and-set", ...about }];
   });
   return [...effects, ...claims];
@@ -34,8 +34,8 @@ function justMoved(addresses: Iterable<AddressState>, now: number): boolean {
 }
 
 /** Every station of a plan, as `change` makes it. */
-export function withStations(plan: WatchPlan, change: (one: StationPlan) => StationPlan): WatchPlan {
-  return { segments: plan.segments.map((segment) => ({ ...segment, stations: segment.stations.map(change) })) };
+export function withStations(plan: WatchPlan, change: (one: TargetPlan) => TargetPlan): WatchPlan {
+  return { segments: plan.segments.map((segment) => ({ ...segment, targets: segment.targets.map(change) })) };
 }
 
 export const BROKEN: readonly Broken[] = [
@@ -80,17 +80,17 @@ export const BROKEN: readonly Broken[] = [
   },
   {
     rule: "a silent speaker gets two seconds to come back",
-    sabotage: { times: { silentMs: 0 } },
+    sabotage: { times: { speakerRestartGraceMs: 0 } },
     story: stories.restartAtHome,
   },
   {
     rule: "the window stretches with the round trips (E5)",
     sabotage: {
       detector: (state) => {
-        const stations = [...state.stations].map(([key, one]) => {
-          return [key, { ...one, rtt: { ...one.rtt, worstMs: 0, formerMs: 0 } }] as const;
+        const stations = [...state.targets].map(([key, one]) => {
+          return [key, { ...one, rtt: { ...one.rtt, worstMs: 0, previousWorstMs: 0 } }] as const;
         });
-        return { ...state, stations: new Map(stations) };
+        return { ...state, targets: new Map(stations) };
       },
     },
     story: stories.slowAnswers,
@@ -100,12 +100,12 @@ export const BROKEN: readonly Broken[] = [
     sabotage: { judgesUnread: true },
     story: stories.starvedWatchers,
   },
-  { rule: "the second in line waits (E7)", sabotage: { times: { wireRankMs: 0 } }, story: stories.oneTaker },
+  { rule: "the second in line waits (E7)", sabotage: { times: { detectorRankDelayMs: 0 } }, story: stories.oneTaker },
   { rule: "what queued up in a gap is never answered (S3)", sabotage: { answersBacklog: true }, story: stories.frozen },
   { rule: "a hand-over says who hands over (F10)", sabotage: { forgetsFrom: true }, story: stories.handOver },
   {
     rule: "a successor is handed no more than it can announce in time",
-    sabotage: { times: { lotMs: 1_000_000 } },
+    sabotage: { times: { announceBudgetMs: 1_000_000 } },
     story: wide.manyHandedOver,
   },
   { rule: "a Lease says that its node leaves (F5)", sabotage: { forgetsLeaving: true }, story: stories.twoLeave },
@@ -116,12 +116,12 @@ export const BROKEN: readonly Broken[] = [
   },
   {
     rule: "whoever leaves gives those who have read that a second before it writes records (F5)",
-    sabotage: { times: { markMs: 0 } },
+    sabotage: { times: { leavingGraceMs: 0 } },
     story: leaving.leavesAsAnotherDies,
   },
   {
     rule: "rounds of the one that leaves may be under way as another one begins (F5)",
-    sabotage: { times: { crossMs: 0 } },
+    sabotage: { times: { inFlightGraceMs: 0 } },
     story: leaving.leavesInARound,
   },
   { rule: "sticky: nothing moves without need", sabotage: { effects: takeBack }, story: stories.returns },
@@ -129,17 +129,17 @@ export const BROKEN: readonly Broken[] = [
     rule: "who was never heard cannot be missed (E3)",
     sabotage: {
       detector: (state) => {
-        const stations = [...state.stations].map(([key, one]) => {
-          return [key, { ...one, isSpeakerKnown: true, heardMs: one.heardMs ?? 0 }] as const;
+        const stations = [...state.targets].map(([key, one]) => {
+          return [key, { ...one, hasSpeakerReplied: true, lastReplyMs: one.lastReplyMs ?? 0 }] as const;
         });
-        return { ...state, stations: new Map(stations) };
+        return { ...state, targets: new Map(stations) };
       },
     },
     story: stories.privateVlan,
   },
   {
     rule: "who is off does not count (E16)",
-    sabotage: { plan: (plan) => withStations(plan, (one) => ({ ...one, counts: true })) },
+    sabotage: { plan: (plan) => withStations(plan, (one) => ({ ...one, countsForQuorum: true })) },
     story: off.oneOfThreeIsOff,
   },
   {
@@ -160,19 +160,22 @@ export const BROKEN: readonly Broken[] = [
     rule: "a gateway that is off does not count (E16)",
     sabotage: {
       detector: (state) => {
-        const lastMs = Math.max(...[...state.stations.values()].map((one) => one.heardMs ?? 0));
-        const stations = [...state.stations].map(([key, one]) => {
-          const isSilent = one.plan.node === "" && one.heardMs !== undefined && one.heardMs < lastMs - 2_000;
-          return [key, isSilent ? { ...one, heardMs: lastMs - 2_000 } : one] as const;
+        const lastMs = Math.max(...[...state.targets.values()].map((one) => one.lastReplyMs ?? 0));
+        const stations = [...state.targets].map(([key, one]) => {
+          const isSilent = one.plan.node === "" && one.lastReplyMs !== undefined && one.lastReplyMs < lastMs - 2_000;
+          return [key, isSilent ? { ...one, lastReplyMs: lastMs - 2_000 } : one] as const;
         });
-        return { ...state, stations: new Map(stations) };
+        return { ...state, targets: new Map(stations) };
       },
     },
     story: off.gatewayIsOff,
   },
   {
     rule: "a gateway that falls silent with the holder counts (E1)",
-    sabotage: { plan: (plan) => withStations(plan, (one) => ({ ...one, counts: one.counts && one.node !== "" })) },
+    sabotage: {
+      plan: (plan) =>
+        withStations(plan, (one) => ({ ...one, countsForQuorum: one.countsForQuorum && one.node !== "" })),
+    },
     story: off.gatewayStaysWithTheHolder,
   },
   {
@@ -202,7 +205,7 @@ export const BROKEN: readonly Broken[] = [
     rule: "a verdict counts for what it was told after",
     sabotage: {
       state: (state, now) => {
-        const verdicts = [...state.verdicts].map(([key, one]) => [key, { ...one, toldMs: now + 1_000 }] as const);
+        const verdicts = [...state.verdicts].map(([key, one]) => [key, { ...one, reportedMs: now + 1_000 }] as const);
         return { ...state, verdicts: new Map(verdicts) };
       },
     },
@@ -236,7 +239,7 @@ export const BROKEN: readonly Broken[] = [
   },
   {
     rule: "a record says 'released' when the worker is silent (F13)",
-    sabotage: { state: (state) => ({ ...state, applied: state.generation + 1 }) },
+    sabotage: { state: (state) => ({ ...state, appliedGeneration: state.generation + 1 }) },
     story: stories.deleted,
   },
 ];

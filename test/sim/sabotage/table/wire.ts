@@ -1,7 +1,7 @@
 /** The rules about what is asked on the wire, what an answer is worth, and when a worker stops to answer, each broken on purpose (see table.ts). */
 import type { Candidate } from "../../../../speaker/candidates/order.ts";
 import type { DetectorState } from "../../../../speaker/detector/detector.ts";
-import type { Station } from "../../../../speaker/detector/station.ts";
+import type { Target } from "../../../../speaker/detector/station.ts";
 import type { SpeakerEffect, SpeakerInput, SpeakerState } from "../../../../speaker/node/state.ts";
 import type { FenceTold } from "../sabotage.ts";
 import * as paths from "../stories/broken-paths.ts";
@@ -11,17 +11,17 @@ import * as isolated from "../stories/isolated.ts";
 import * as wire from "../stories/wire.ts";
 import { type Broken, withStations } from "./table.ts";
 
-export function eachStation(state: DetectorState, change: (one: Station) => Station): DetectorState {
-  return { ...state, stations: new Map([...state.stations].map(([key, one]) => [key, change(one)])) };
+export function eachStation(state: DetectorState, change: (one: Target) => Target): DetectorState {
+  return { ...state, targets: new Map([...state.targets].map(([key, one]) => [key, change(one)])) };
 }
 
 /** The loop turns as if it had turned all the time, and the main thread had not been waited for meanwhile. */
 function withoutGaps({ input, state }: FenceTold, now: number): FenceTold {
-  return { input, state: { ...state, loopAt: now, signAt: state.signAt + now - state.loopAt } };
+  return { input, state: { ...state, loopAt: now, mainAliveAt: state.mainAliveAt + now - state.loopAt } };
 }
 
 /** Two losses in a row are enough for it: one that is missed and one of the burst. */
-function judgedSoon(one: Station): Station {
+function judgedSoon(one: Target): Target {
   const { burst } = one;
   if (burst === undefined || burst.lost < 2) return one;
   return { ...one, burst: { ...burst, lost: 16, nodeLost: burst.nodeSent } };
@@ -48,38 +48,40 @@ function withoutHearing(effect: SpeakerEffect): SpeakerEffect {
 
 /** What a node knows of itself as a candidate. */
 function asOwn(state: SpeakerState, change: (own: Candidate) => Partial<Candidate>): SpeakerState {
-  const places = [...state.places].map(([name, place]) => {
+  const places = [...state.placements].map(([name, place]) => {
     const ordered = place.ordered.map((one) => (one.node === state.node ? { ...one, ...change(one) } : one));
     return [name, { ...place, ordered }] as const;
   });
-  return { ...state, places: new Map(places) };
+  return { ...state, placements: new Map(places) };
 }
 
 /** As if it had answered under the next record already. */
 function asHeldBefore(state: SpeakerState): SpeakerState {
   const addresses = [...state.addresses].map(([name, one]) => {
-    return [name, { ...one, toldEpoch: (one.record?.epoch ?? 0) + 1 }] as const;
+    return [name, { ...one, reportedEpoch: (one.record?.epoch ?? 0) + 1 }] as const;
   });
   return { ...state, addresses: new Map(addresses) };
 }
 
 /** Whom nobody has answered takes itself to hear. */
 function asHearing(state: SpeakerState): SpeakerState {
-  const hearing = [...state.hearing].map(([name, one]) => [name, { ...one, hears: one.hears ?? true }] as const);
-  return { ...state, hearing: new Map(hearing) };
+  const hearing = [...state.connectivity].map(
+    ([name, one]) => [name, { ...one, connected: one.connected ?? true }] as const,
+  );
+  return { ...state, connectivity: new Map(hearing) };
 }
 
 /** As if others had answered it ever since. */
 function asHeardNow(state: SpeakerState, now: number): SpeakerState {
-  const hearing = [...state.hearing].map(([name, one]) => [name, { ...one, heardMs: now }] as const);
-  return { ...state, hearing: new Map(hearing) };
+  const hearing = [...state.connectivity].map(([name, one]) => [name, { ...one, lastReplyMs: now }] as const);
+  return { ...state, connectivity: new Map(hearing) };
 }
 
 export const BROKEN_WIRE: readonly Broken[] = [
   { rule: "the worker notices its own gaps (F1)", sabotage: { fence: withoutGaps }, story: stories.frozen },
   {
     rule: "a main thread that is silent for three seconds stops the answers (F1)",
-    sabotage: { fence: ({ input, state }) => ({ input, state: { ...state, mainSilent: true } }) },
+    sabotage: { fence: ({ input, state }) => ({ input, state: { ...state, isMainUnresponsive: true } }) },
     story: fences.mainStandsStill,
   },
   {
@@ -103,12 +105,12 @@ export const BROKEN_WIRE: readonly Broken[] = [
   },
   {
     rule: "whoever was stopped reads the record before it believes that it is named (F1)",
-    sabotage: { times: { backlogMs: 0 } },
+    sabotage: { times: { stallBacklogMs: 0 } },
     story: fences.namedWhileStopped,
   },
   {
     rule: "whoever was stopped does not believe for a second that another one leaves (F1)",
-    sabotage: { times: { backlogMs: 0 } },
+    sabotage: { times: { stallBacklogMs: 0 } },
     story: fences.saidToLeaveWhileStopped,
   },
   {
@@ -158,12 +160,12 @@ export const BROKEN_WIRE: readonly Broken[] = [
   },
   {
     rule: "where nobody hears anybody all take as ever (E3)",
-    sabotage: { state: (state) => asOwn(state, ({ hears }) => ({ isolated: hears === false })) },
+    sabotage: { state: (state) => asOwn(state, ({ hasConnectivity }) => ({ isolated: hasConnectivity === false })) },
     story: isolated.nobodyHears,
   },
   {
     rule: "questions go through all addresses of a holder by turns (E2)",
-    sabotage: { detector: (state) => eachStation(state, (one) => ({ ...one, next: 0 })) },
+    sabotage: { detector: (state) => eachStation(state, (one) => ({ ...one, nextVipIndex: 0 })) },
     story: wire.oneOfManySilent,
   },
   {
@@ -211,17 +213,17 @@ export const BROKEN_WIRE: readonly Broken[] = [
   },
   {
     rule: "whoever answers again after a time without endpoints asks first",
-    sabotage: { times: { idleMs: Number.POSITIVE_INFINITY } },
+    sabotage: { times: { probeAfterIdleMs: Number.POSITIVE_INFINITY } },
     story: wire.takenWhileIdle,
   },
   {
     rule: "a stranger is told off when it has said all that it says (A4)",
-    sabotage: { times: { defendAfterMs: 0 } },
+    sabotage: { times: { defendDelayMs: 0 } },
     story: wire.strangerComesUp,
   },
   {
     rule: "with the API server a record confirms whoever hears a peer announce its address (rule Y)",
-    sabotage: { times: { confirmMs: 0 } },
+    sabotage: { times: { confirmReadMs: 0 } },
     story: wire.peerInError,
   },
   {
@@ -231,12 +233,12 @@ export const BROKEN_WIRE: readonly Broken[] = [
   },
   {
     rule: "where there are no others the two leave each other alone for a while",
-    sabotage: { times: { apartMs: 0 } },
+    sabotage: { times: { brokenPathBackoffMs: 0 } },
     story: paths.heardByNobodyElse,
   },
   {
     rule: "and no longer than for a while: nobody may be left to answer (E13)",
-    sabotage: { times: { apartMs: 3_600_000 } },
+    sabotage: { times: { brokenPathBackoffMs: 3_600_000 } },
     story: paths.takerFallsSilent,
   },
   {
@@ -246,7 +248,7 @@ export const BROKEN_WIRE: readonly Broken[] = [
   },
   {
     rule: "whoever was found gone asks the peer that has taken at once, and is not apart from one that answers",
-    sabotage: { plan: (plan) => withStations(plan, (one) => ({ ...one, doubted: false })) },
+    sabotage: { plan: (plan) => withStations(plan, (one) => ({ ...one, reportedUsGone: false })) },
     story: paths.foundGoneBefore,
   },
 ];

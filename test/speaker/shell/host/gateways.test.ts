@@ -1,7 +1,7 @@
 import { describe, expect, test } from "@jest/globals";
 import { parseInterfaces, serializeInterfaces } from "../../../../lib/model/speaker-lease.ts";
-import { interfaceFacts } from "../../../../speaker/candidates/interfaces.ts";
-import { gatewaysOf, withGateways } from "../../../../speaker/shell/host/gateways.ts";
+import { usableInterfaces } from "../../../../speaker/candidates/interfaces.ts";
+import { parseGateways, withGateways } from "../../../../speaker/shell/host/gateways.ts";
 
 const HEAD = "Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT";
 const route4 = (name: string, destination: string, gateway: string, flags: string): string =>
@@ -53,7 +53,7 @@ describe("default gateways out of /proc/net", () => {
     ],
     ["what cannot be read says nothing", ["", "eth0 00000000 xyz 0003", "x"], ["", "a b c"], {}],
   ])("%s", (_, four, six, expected) => {
-    expect(Object.fromEntries(gatewaysOf(four.join("\n"), six.join("\n")))).toEqual(expected);
+    expect(Object.fromEntries(parseGateways(four.join("\n"), six.join("\n")))).toEqual(expected);
   });
 });
 
@@ -62,7 +62,7 @@ test("the Lease lists every default gateway of an interface, except link-local o
   const links = ["eth0", "eth1"].map((name) => ({ ...link, name, addresses: [] }));
   const four = ["0200000A", "0100000A"].map((gateway) => route4("eth0", "00000000", gateway, "0003"));
   const six = [ROUTER, ROUTER.replace("fe80", "fd00")].map((gateway) => route6(ZERO, "00", gateway, "0003", "eth0"));
-  const interfaces = interfaceFacts(withGateways(links, [HEAD, ...four].join("\n"), six.join("\n")));
+  const interfaces = usableInterfaces(withGateways(links, [HEAD, ...four].join("\n"), six.join("\n")));
   const published = parseInterfaces(serializeInterfaces({ interfaces }));
   expect(published.map(({ gateways }) => gateways)).toEqual([["10.0.0.1", "10.0.0.2", "fd00::1"], undefined]);
 });

@@ -10,13 +10,13 @@ test("each wireless interface is warned of once while it is there, and counted",
   const named: unknown[] = [];
   const log: Logger = { ...silentLogger, warn: ({ interface: name }) => named.push(name) };
   const warning = new WirelessWarning(log, (path) => path.startsWith("/sys/class/net/wl"));
-  warning.look(["eth0"]);
+  warning.update(["eth0"]);
   expect([named, await shown()]).toEqual([[], "berth_speaker_wireless_interfaces 0"]);
-  warning.look(["eth0", "wlan0"]);
-  warning.look(["eth0", "wlan0", "wlp2s0"]);
+  warning.update(["eth0", "wlan0"]);
+  warning.update(["eth0", "wlan0", "wlp2s0"]);
   expect([named, await shown()]).toEqual([["wlan0", "wlp2s0"], "berth_speaker_wireless_interfaces 2"]);
-  warning.look(["eth0"]);
+  warning.update(["eth0"]);
   expect(await shown()).toBe("berth_speaker_wireless_interfaces 0");
-  warning.look(["wlan0"]);
+  warning.update(["wlan0"]);
   expect(named).toEqual(["wlan0", "wlp2s0", "wlan0"]);
 });
