@@ -1,4 +1,4 @@
-/** `kubectl berth`: looks at Berth in a cluster, and says why. */
+/** The entry point of `kubectl berth`, the kubectl plugin for inspecting and operating Berth. */
 import { styleText } from "node:util";
 import { Argument, Command, Option } from "commander";
 import { dump } from "js-yaml";
@@ -27,11 +27,9 @@ import { readClusterEnvironment } from "./shell/surroundings.ts";
 import { serveUi } from "./shell/ui.ts";
 import { checkWorkloads } from "./shell/workloads.ts";
 
-/** The command could not do what it was asked. */
 const EXIT_FAILED = 1;
-/** It was not understood. */
+/** The command line was invalid. */
 const EXIT_USAGE = 2;
-/** `doctor` has found something. */
 const EXIT_DOCTOR_FOUND_PROBLEMS = 3;
 
 interface OutputOptions {
@@ -155,7 +153,7 @@ program
   .description("Watch addresses move between nodes")
   .action(async () => {
     const { api } = openSession();
-    // What keeps it from watching is told at once.
+    // Read the cluster once first, so that a connection or permission error is reported immediately.
     await readCluster(api);
     watchMoves(api, printLine);
   });
@@ -191,17 +189,17 @@ function printResult(format: OutputOptions["output"], result: object, text: () =
   else console.log(text());
 }
 
-/** Plain where the output is no terminal, or NO_COLOR is set. */
+/** Adds no colour if the output is not a terminal or NO_COLOR is set. */
 function colourise(...[colour, text]: Parameters<Colourise>): string {
   return styleText(colour, text, { stream: process.stdout });
 }
 
-// `| head` has read enough.
+// Exit quietly when the reader closes the pipe, as `| head` does.
 process.stdout.on("error", () => process.exit());
 const words = wordsToComplete(process.argv);
 const done =
   words === undefined
-    ? // kubectl takes -n=shop for -n shop.
+    ? // kubectl accepts `-n=shop` as well as `-n shop`.
       program.parseAsync(process.argv.map((word) => word.replace(/^(-[a-z])=/, "$1")))
     : listCompletions(parseCursorContext(program, words)).then((lines) => console.log(lines.join("\n")));
 done.catch((thrown: unknown) => {

@@ -1,4 +1,7 @@
-/** What the command looks at: the objects of the cluster at one moment, and what the programs make of them. */
+/**
+ * A snapshot is the input to the commands: the cluster's objects at one moment, and the state that the controller and
+ * speakers derive from them.
+ */
 import { vipsOfService } from "../controller/books/ledger.ts";
 import { isManagedByBerth } from "../controller/plan/plan.ts";
 import { FIELD_MANAGER } from "../controller/rules/other-writers.ts";
@@ -10,7 +13,7 @@ import { toNodeObjectInfo } from "../speaker/candidates/place.ts";
 import { speakerFromLease } from "../speaker/neighbours/neighbours.ts";
 
 export interface Snapshot extends ClusterView {
-  /** Those of the Services that are asked about. */
+  /** The EndpointSlices of only those Services that the command is about. */
   readonly slices: readonly SliceSummary[];
 }
 
@@ -27,8 +30,9 @@ export function speakerViewOfNodes(snapshot: Snapshot): readonly ClusterNode[] {
 }
 
 /**
- * Whether another program has written other addresses than Berth's into the status. The writer's name alone does not tell: a list that Berth took
- * over as it was keeps the name of the load balancer before it.
+ * Whether another program has written addresses other than Berth's into the Service's status. The field manager's name
+ * is not enough to decide this, because a list that Berth adopted unchanged keeps the name of the previous load
+ * balancer.
  */
 export function isStatusOverwritten({ context }: Snapshot, service: Service): boolean {
   const { ingress, ingressWriter = FIELD_MANAGER, meta } = service;

@@ -1,4 +1,4 @@
-/** What somebody asks about: `svc/web`, `web`, `shop/web`, or an address. */
+/** Parses the subject of a command, which is a Service (`svc/web`, `web` or `shop/web`) or an address. */
 import { formatIp, type Ip, parseIp } from "../lib/address/ip.ts";
 import { type Service, serviceKey } from "../lib/model/service.ts";
 import type { VirtualIP } from "../lib/model/virtual-ip.ts";
@@ -8,12 +8,12 @@ import type { Snapshot } from "./snapshot.ts";
 export type Subject = { readonly ip: Ip } | { readonly service: Service };
 
 const KIND_PREFIX = /^(svc|services?)(\.v1)?\//i;
-/** A Service's name, and its namespace before it. */
+/** A Service name, optionally preceded by its namespace. */
 const SERVICE_NAME_PATTERN = /^([a-z0-9-]+\/)?[a-z0-9-]+$/i;
-/** Of Services of that name elsewhere so many are named. */
+/** Limits the suggestions when a Service of that name exists in other namespaces. */
 const MAX_SUGGESTED_NAMESPACES = 5;
 
-/** @param namespace where a Service without one in its name is looked for */
+/** @param namespace The namespace to use if `text` does not include one. */
 export function parseSubject(text: string, namespace: string, services: readonly Service[]): Result<Subject> {
   const trimmed = text.trim();
   const ip = parseIp(trimmed.replace(/^\[(.*)\]$/, "$1").replace(/\/(32|128)$/, ""));
@@ -42,7 +42,9 @@ export function vipsOfSubject({ vips }: Pick<Snapshot, "vips">, subject: Subject
   return vips.filter(({ services }) => services.some((user) => serviceKey(user) === key));
 }
 
-/** The Services whose endpoints decide: that one, and those that share an address with it. */
+/**
+ * Returns the Services whose endpoints affect placement: the subject itself, and all Services that use its addresses.
+ */
 export function relatedServices(snapshot: Pick<Snapshot, "vips" | "services">, subject: Subject): readonly Service[] {
   const subjectKeys = "service" in subject ? [serviceKey(subject.service.meta)] : [];
   const keys = new Set([

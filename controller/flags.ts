@@ -1,4 +1,4 @@
-/** What the controller is told at its start: flags, each also an environment variable. */
+/** The controller's command-line flags. Each can also be set by an environment variable. */
 import { Command, Option } from "commander";
 import { addCommonFlags, type CommonFlags, parseBoolean, parseIntegerInRange } from "../lib/runtime/flags.ts";
 
@@ -57,7 +57,7 @@ export function controllerCommand(): Command {
   return addCommonFlags(command, { podUid: "used in its leader election identity", healthPort: 7472 });
 }
 
-/** Reads flags and environment. Help and errors are written by commander, which then ends the process. */
+/** Parses the flags and the environment. For help and errors, Commander prints the text and exits the process. */
 export function readControllerFlags(argv: readonly string[], command: Command = controllerCommand()): ControllerFlags {
   return command.parse([...argv]).opts<ControllerFlags>();
 }

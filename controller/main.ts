@@ -1,4 +1,6 @@
-/** Berth's controller: reads its flags, starts the parts, and gives up the Lease when told to go. */
+/**
+ * The controller's entry point: parses the flags, starts the components and releases the leader's Lease on shutdown.
+ */
 import { randomUUID } from "node:crypto";
 import { createKubeApi } from "../lib/kube/client.ts";
 import { loadKubeConfig } from "../lib/kube/kubeconfig.ts";
@@ -39,7 +41,7 @@ async function start(options: ControllerFlags, log: ProgramLogger): Promise<void
     probeFreeAddresses: options.probeFreeAddresses,
     concurrency,
     onLogLevel: createLogLevelHandler(log, options.nodeName),
-    // Not even loaded unless somebody wants it.
+    // The web UI's code is loaded only if it is enabled.
     startPage: options.ui ? (await import("./shell/page.ts")).startPage : undefined,
   });
   const health = {

@@ -20,7 +20,7 @@ export const addressesInUse = gauge("berth_addresses_in_use", "Number of Virtual
 ]);
 export const pendingServices = gauge("berth_services_waiting", "Services with no address or with a partly met request");
 export const poolsInvalid = gauge("berth_pools_invalid", "IPPools with an invalid spec");
-/* BOUNDED by the IPPools: these series go with their pool. */
+/* Bounded by the number of IPPools: these series are removed with their pool. */
 export const poolAddresses = gauge("berth_pool_addresses", "Allocatable addresses in an IPPool, both used and free", [
   "pool",
   "family",

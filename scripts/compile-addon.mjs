@@ -1,9 +1,10 @@
-// The first part of "prepare", which npm runs after `npm ci`. Compiles raw-socket against the Node 26 that the npm package "node" brought, whatever
-// Node started npm, and says at once and clearly when the install did not end with what everything else relies on.
+// The first part of the "prepare" script, which npm runs after `npm ci`. Compiles raw-socket against the Node 26 from
+// the npm package "node", whichever Node started npm, and fails early with a clear message if the install is
+// incomplete.
 //
-// npm's own compile step of raw-socket is switched off ("allowScripts" in package.json): it would take its headers
-// from the machine's configuration or from the network, and the setting that points it elsewhere is going away. An npm
-// before 11 knows no "allowScripts" and compiles twice. "overrides" lifts nan to a version that compiles against Node 26.
+// npm's own compile step for raw-socket is disabled ("allowScripts" in package.json). It would get its headers from the
+// machine's configuration or the network, and the setting that overrides this is being removed. npm before version 11
+// ignores "allowScripts" and compiles twice. "overrides" raises nan to a version that compiles against Node 26.
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -17,7 +18,7 @@ function fail(message) {
   process.exit(1);
 }
 
-/** Compiles the addon with the node-gyp that npm ships; npm tells its lifecycle scripts where that is. */
+/** Compiles the addon with the node-gyp that ships with npm, whose path npm passes to lifecycle scripts. */
 function compile(directory, nodeHome) {
   const gyp = process.env.npm_config_node_gyp;
   if (gyp === undefined) {
@@ -27,7 +28,8 @@ function compile(directory, nodeHome) {
     cwd: directory,
     encoding: "utf8",
     maxBuffer: 16 * 1024 * 1024,
-    // By the environment: node-gyp lets an npm_config_nodedir from the user's ~/.npmrc win over its own command line.
+    // Set through the environment, because node-gyp prefers an npm_config_nodedir from the user's ~/.npmrc to its own
+    // command line.
     env: { ...process.env, npm_config_nodedir: nodeHome },
   });
   if (run.status !== 0) {
@@ -51,7 +53,8 @@ if (!existsSync(join(nodeHome, "include/node/node.h"))) {
 const addon = join(root, "node_modules/raw-socket");
 const require = createRequire(import.meta.url);
 try {
-  // npm prepares an install from git twice, and `npm pack` prepares again.
+  // Skip compiling if the addon already loads. npm runs "prepare" twice for an install from git, and again for `npm
+  // pack`.
   require(addon);
 } catch {
   compile(addon, nodeHome);

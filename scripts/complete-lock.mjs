@@ -1,8 +1,9 @@
-// Run by hand after package-lock.json changed: `npm run lock`.
+// Run manually with `npm run lock` after package-lock.json has changed.
 //
-// `npm ci` refuses a lock that lacks an optional package of another platform, even though it would never install it.
-// A registry mirror that carries only part of those packages makes npm write such a lock. This adds the missing entries,
-// with the exact version their parent asks for and the platform their name states, so that npm knows them and skips them.
+// `npm ci` rejects a lock file that lacks an optional package for another platform, even though it would never install
+// it. npm writes such a lock file if the registry mirror has only some of those packages. This script adds the missing
+// entries, with the exact version that their parent requires and the platform from their name, so that npm recognises
+// and skips them.
 import { readFileSync, writeFileSync } from "node:fs";
 
 const platforms = [

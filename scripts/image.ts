@@ -1,8 +1,9 @@
 /**
- * `make image`: for each platform the root tree of its image, then one archive of them. No Docker daemon and no registry of images, since
- * tests and demo run on machines that have neither; for this machine's own platform, which is built if none is named, also no network.
+ * `make image`: builds the root file system for each platform, then one archive that contains them all. It needs no
+ * Docker daemon or image registry, because the tests and the demo run on machines that have neither. Building for this
+ * machine's own platform, the default, needs no network either.
  *
- * The image stands on every node, with NET_RAW: it has what runs and nothing else, no shell, no npm, no compiler.
+ * The image runs on every node with NET_RAW, so it contains only what it needs: no shell, npm or compiler.
  */
 import { relative } from "node:path";
 import { writeArchive } from "./image/archive.ts";
@@ -23,7 +24,7 @@ async function main(platformList: string): Promise<void> {
   const archive = writeArchive(platforms, {
     name: imageName,
     version: packageVersion,
-    // No clock: equal sources give an equal digest.
+    // A fixed timestamp, so that the same sources give the same digest.
     createdAt: new Date(0),
     path: archivePath,
   });

@@ -1,6 +1,6 @@
 /**
- * Lays what the npm package holds into build/package. npm runs this as "prepare": after `npm ci`, before `npm pack`, and for an install from git. So
- * nothing is compiled or fetched where the package is installed.
+ * Builds the contents of the npm package in build/package. npm runs this as "prepare": after `npm ci`, before `npm
+ * pack`, and for an install from git. Installing the packed package therefore compiles and fetches nothing.
  */
 import { join } from "node:path";
 import { root } from "./image/names.ts";

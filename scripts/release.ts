@@ -1,4 +1,4 @@
-/** `make release VERSION=… IMAGE=…`: what a release hands out, in dist/. */
+/** `make release VERSION=… IMAGE=…`: builds the release artefacts in dist/. */
 import { spawnSync } from "node:child_process";
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -8,7 +8,10 @@ import { preparePlatforms } from "./image/tools.ts";
 import { buildRelease } from "./release/build.ts";
 import { parseReleaseOptions } from "./release/wanted.ts";
 
-/** When the commit was made, so that everybody who builds it gets the same; else what is wrong, and the way out. */
+/**
+ * Returns SOURCE_DATE_EPOCH or else the commit time, so that the build is reproducible. Returns an error message if
+ * there is no valid time.
+ */
 function readBuildTime(): Date | string {
   const args = ["log", "-1", "--format=%ct"];
   const seconds = process.env["SOURCE_DATE_EPOCH"] || spawnSync("git", args, { cwd: root, encoding: "utf8" }).stdout;

@@ -1,7 +1,7 @@
 /**
- * Runs the tests: `test.ts check`, `test.ts test`, with a number also that slice of the other lab stories, or `test.ts all`. Every
- * stage streams to the terminal; the numbers of all of them are added up, failures are printed again, and the summary is the last
- * line of the standard output.
+ * Runs the tests: `test.ts check`, `test.ts test` or `test.ts all`. `test.ts test NUMBER` also runs that slice of the
+ * extended end-to-end tests. Each stage streams to the terminal. At the end the counts are added up, failures are
+ * printed again, and the summary is the last line of standard output.
  */
 import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
@@ -22,12 +22,12 @@ import {
 
 const killAfterMs = 30_000;
 
-/** Runs one command to its end; undefined standard input, so that nothing waits for a person. */
+/** Runs the stage's command without standard input, so that it cannot wait for a user. Resolves with its exit code. */
 function runCommand(stage: Stage): Promise<number | null> {
   const [program = "", ...args] = stage.command;
   const child = spawn(program, args, {
     cwd: root,
-    // What jest and the lab say of their progress goes to one place, the error output, so that it stays in order.
+    // Jest and the lab both write their progress to stderr, so that it stays in order.
     stdio: ["ignore", stage.report === undefined ? "inherit" : 2, "inherit"],
     env: { ...process.env, FORCE_COLOR: process.stderr.isTTY ? "1" : "0" },
   });
@@ -47,7 +47,7 @@ function runCommand(stage: Stage): Promise<number | null> {
   });
 }
 
-/** @param failedStages names of the stages before this one that had a failure */
+/** @param failedStages The names of earlier stages that had a failure. */
 async function runStage(stage: Stage, failedStages: ReadonlySet<string>): Promise<Tally> {
   if (stage.rootFiles?.length === 0) {
     return failureTally(`${stage.name}: no test files found`);
@@ -67,13 +67,13 @@ async function runStage(stage: Stage, failedStages: ReadonlySet<string>): Promis
   return tallyJestRun(stage.name, existsSync(stage.report) ? readFileSync(stage.report, "utf8") : undefined, exitCode);
 }
 
-/** Without root nothing on real interfaces runs; it is said which files, and each counts as one skipped test. */
+/** Tests on real interfaces need root. Without it, their files are listed and each counts as one skipped test. */
 function skipWithoutRoot(stage: string, files: readonly string[]): Tally {
   console.log(`Skipped tests that require root (${stage}):${files.map((file) => `\n  ${file}`).join("")}`);
   return { ...emptyTally, skipped: files.length };
 }
 
-/** What is to run; undefined when it was not asked for in a way that is understood. */
+/** Returns the stages of a suite, or undefined if the suite name is unknown. */
 function selectStages(suite: string, slice: Slice | undefined): readonly Stage[] | undefined {
   const defaultTests = Object.keys(DEFAULT_TESTS);
   if (suite === "check") return checkStages();
@@ -82,7 +82,7 @@ function selectStages(suite: string, slice: Slice | undefined): readonly Stage[]
   return undefined;
 }
 
-/** The last test of a run: the machine is as it was before the first. */
+/** The last test of a run, which checks that the run left the machine unchanged. */
 function checkHostUnchanged(before: HostState): Tally {
   const name = "host unchanged";
   const changes = hostChanges(before, readHostState());

@@ -1,4 +1,4 @@
-/** What the speaker is told at its start: flags, each also an environment variable. */
+/** The speaker's command-line flags. Each can also be set through an environment variable. */
 import { Command, Option } from "commander";
 import {
   addCommonFlags,
@@ -8,7 +8,10 @@ import {
   parseNonEmpty,
 } from "../lib/runtime/flags.ts";
 
-/** The speaker shares the ports of its node: one that no other program of a cluster is known to use, below those that the kernel gives out. */
+/**
+ * The speaker uses the host network. No other common cluster component is known to use this port, and it is below the
+ * ephemeral range.
+ */
 const PROBE_PORT = 17_473;
 
 export interface SpeakerFlags extends CommonFlags {
@@ -19,7 +22,7 @@ export interface SpeakerFlags extends CommonFlags {
   readonly strictExcludeLabel: boolean;
 }
 
-/** The program's command line. Commander reads `process.env` itself. */
+/** Defines the command line. Commander reads `process.env` itself. */
 export function speakerCommand(): Command {
   const command = new Command("berth-speaker")
     .description(
@@ -68,7 +71,7 @@ export function speakerCommand(): Command {
   return addCommonFlags(command, { podUid, healthPort: 7473 });
 }
 
-/** Reads flags and environment. Help and errors are written by commander, which then ends the process. */
+/** Parses the flags and environment. For help or on an error, Commander prints the message and exits the process. */
 export function readSpeakerFlags(argv: readonly string[], command: Command = speakerCommand()): SpeakerFlags {
   return command.parse([...argv]).opts<SpeakerFlags>();
 }

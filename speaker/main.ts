@@ -1,4 +1,4 @@
-/** Berth's speaker: reads its flags, starts the parts, and hands everything over when told to go. */
+/** The speaker's entry point: reads the flags, starts its components, and hands its addresses over on shutdown. */
 import { randomUUID } from "node:crypto";
 import { networkInterfaces } from "node:os";
 import type { KubeApi } from "../lib/kube/api.ts";
@@ -82,7 +82,8 @@ async function start(options: SpeakerFlags, log: ProgramLogger): Promise<void> {
     },
   });
   shell.onLost(async () => {
-    // Another process acts for this node, or the frame worker is gone or hangs: this one starts again.
+    // Another process acts for this node, or the frame worker has died or hung. Exit, so that the container is
+    // restarted.
     await frames.close();
     exitImmediately(1);
   });
@@ -109,7 +110,10 @@ async function openPorts(options: SpeakerFlags, shell: SpeakerShell, api: KubeAp
   serveMetrics({ ...health, host, port, api, clock: systemClock, pod: { namespace, name: podName, uid: podUid } });
 }
 
-/** The Lease is asked for after the step that learns what was lost before this process: it must not say that such an uplink is whole. */
+/**
+ * Starts the heartbeat only after the step that picks up the previous process's lost uplinks, so that the first Lease
+ * write does not report them as working.
+ */
 function startHeartbeat(
   shell: SpeakerShell,
   heartbeat: Heartbeat,
@@ -122,14 +126,17 @@ function startHeartbeat(
   setImmediate(() => heartbeat.start());
 }
 
-/** Both end with the process. */
+/** Polls the kernel's settings and kube-proxy's health until the process exits. */
 function startHostMonitors(shell: SpeakerShell, log: Logger): ProxyMonitor {
   const onReady = (ready: boolean): void => shell.post({ type: "proxy", ready });
   setInterval(() => shell.readKernel(), KERNEL_POLL_MS);
   return startProxyMonitor({ clock: systemClock, log, addresses: ownAddresses, onReady });
 }
 
-/** By the Lease of the speaker before this one, if that is as young as no machine can start again. */
+/**
+ * Whether the previous speaker reported kube-proxy as ready. Its Lease is trusted only if it is too recent for the node
+ * to have rebooted.
+ */
 function wasProxyReady(shell: SpeakerShell): boolean {
   const { node, peerLeases } = shell.state;
   const lease = peerLeases.peers.get(node)?.lease;
@@ -137,7 +144,7 @@ function wasProxyReady(shell: SpeakerShell): boolean {
   return Math.abs(systemClock.wallMs() - Date.parse(lease.renewTime)) < LEASE_EXPIRY_MS;
 }
 
-/** Ends with the process, too. */
+/** Pings the default gateways until the process exits. */
 function watchUplink(shell: SpeakerShell, log: Logger): void {
   const { node, peerLeases } = shell.state;
   startUplinkMonitor({
@@ -149,7 +156,7 @@ function watchUplink(shell: SpeakerShell, log: Logger): void {
   });
 }
 
-/** The node's own addresses, without loopback and link-local ones; asked for again each time, for they change. */
+/** The node's own addresses, without loopback and link-local ones. Read on every call, because they can change. */
 function ownAddresses(): readonly string[] {
   const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
   return all.filter((info) => !info.internal && !info.address.startsWith("fe80:")).map((one) => one.address);

@@ -1,38 +1,44 @@
-/** What is wrong with the holder's node although it answers: it hands over to one that is better off, if there is one. */
+/** Faults of a node that is still announcing. The holder hands over to a healthy node, if there is one. */
 const FAULT_REASONS = [
   "hand-over-network-unavailable",
-  /** The opt-in uplink check: its gateway does not answer it any more. */
+  /** The optional uplink check found that the gateway has stopped replying. */
   "hand-over-uplink-lost",
-  /** It has heard nobody since it began to answer, and nobody can have heard it (election.md section 5). */
+  /** No host has replied to the node since it began announcing, so no peer can have seen it announce. */
   "hand-over-isolated",
 ] as const;
 export type FaultReason = (typeof FAULT_REASONS)[number];
 
-/** Why an address moved. Each move has exactly one, and it reaches the record, the event, the metric and the log. */
+/**
+ * Why an address moved. Each move has exactly one reason, which appears in the holder record, the event, the metric and
+ * the log.
+ */
 export const MOVE_REASONS = [
   "first-holder",
-  /** The wire: the holder's addresses and its own address were silent (election.md section 4). */
+  /** Failure detector: neither the held addresses nor the node's own address replied. */
   "holder-unreachable",
-  /** The wire: its node answers, its speaker did not come back in time. */
+  /** Failure detector: the node replies, but its speaker did not recover in time. */
   "holder-speaker-silent",
-  /** The wire: it answers for others of its addresses, but not for this one. */
+  /** Failure detector: the holder replies for its other addresses, but not for this one. */
   "holder-address-silent",
   "holder-lease-expired",
   "holder-node-gone",
   "holder-released",
   "holder-not-candidate",
-  /** Released: while nobody could answer for it, a foreign host took the address. */
+  /** Released, because a foreign host took the address while no node could announce it. */
   "address-in-use",
   "hand-over-shutdown",
   "hand-over-not-candidate",
   "hand-over-no-endpoint",
-  /** externalTrafficPolicy Local: its Node is not Ready, and the node controller takes its endpoints away next. */
+  /**
+   * externalTrafficPolicy Local: the holder's Node is not Ready, so the node controller is about to remove its
+   * endpoints.
+   */
   "hand-over-node-not-ready",
-  /** Voluntary: a node that the pool prefers, or one without the exclude label, has been able to hold it for long enough (election.md section 5). */
+  /** Voluntary: a node that the pool prefers, or one without the exclude label, has been eligible for long enough. */
   "hand-over-preferred",
-  /** Somebody drains the node of addresses. */
+  /** The user is draining addresses from the node. */
   "hand-over-drained",
-  /** Somebody wants this node to have it. */
+  /** The user requested the move to this node. */
   "hand-over-asked",
   ...FAULT_REASONS,
   "taken-back",
@@ -41,14 +47,14 @@ export const MOVE_REASONS = [
 ] as const;
 export type MoveReason = (typeof MOVE_REASONS)[number];
 
-/** Moves by choice: they wait, longer each time (E13). An address that nobody answers is never delayed by these. */
+/** Voluntary moves are delayed, for longer each time. They never delay the take-over of an unannounced address. */
 export function isVoluntary(reason: string): boolean {
   return VOLUNTARY_REASONS.has(reason);
 }
 
 const VOLUNTARY_REASONS: ReadonlySet<string> = new Set<MoveReason>(["hand-over-preferred", ...FAULT_REASONS]);
 
-/** Why a node stopped answering for an address. Reaches metric and log. */
+/** Why a node stopped announcing an address. Appears in the metric and the log. */
 export type WithdrawalReason =
   | "successor-heard"
   | "hand-over-timeout"
@@ -59,14 +65,14 @@ export type WithdrawalReason =
   | "interface-unusable"
   | "no-endpoint"
   | "not-candidate"
-  /** Both had taken it from a lost node, and the other one comes first. */
+  /** Two nodes took over from a failed holder, and the other one ranks higher. */
   | "first-in-line-heard"
   | "peer-heard-without-api"
   | "peer-announced-in-gap"
   | "fenced"
   | "lease-lost";
 
-/** Why a node is not a candidate for an address. Reaches the condition `Announced` when no node is left. */
+/** Why a node is not a candidate for an address. Appears in the `Announced` condition when there are no candidates. */
 export type ExclusionReason =
   | "no-service"
   | "no-endpoint"
@@ -125,7 +131,7 @@ export type AnnounceFailure =
   | "NoLocalEndpoint"
   | "AnsweredByKernel"
   | "NoSpeaker"
-  /** Different things on different nodes: the message names them. */
+  /** Nodes are excluded for different reasons, which the message lists. */
   | "NoCandidate";
 
 const FAILURE_BY_EXCLUSION: Readonly<Record<ExclusionReason, AnnounceFailure>> = {
@@ -148,7 +154,10 @@ const FAILURE_BY_EXCLUSION: Readonly<Record<ExclusionReason, AnnounceFailure>> =
 
 const DELIBERATE_EXCLUSIONS: ReadonlySet<AnnounceFailure> = new Set(["NoNodeSelected", "NodesExcluded"]);
 
-/** One word for why no node can hold the address. Nodes that somebody ruled out say nothing while there are others. */
+/**
+ * The single reason why no node can hold the address. Deliberately excluded nodes are ignored unless there are no
+ * others.
+ */
 export function summariseExclusions(excluded: readonly { readonly reason: ExclusionReason }[]): AnnounceFailure {
   const reasons = new Set(excluded.map((exclusion) => FAILURE_BY_EXCLUSION[exclusion.reason]));
   for (const serviceWide of ["NoService", "NoEndpoint"] as const) if (reasons.has(serviceWide)) return serviceWide;

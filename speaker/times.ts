@@ -1,83 +1,107 @@
-/** Milliseconds; each with the section of the rules that it comes from. */
+/**
+ * The election's timeouts and delays, in milliseconds. The holder is the node that announces an address, and a node's
+ * rank is its position in the candidate order.
+ */
 export const TIMES = {
-  /** A successor starts at once; the predecessor yields when it hears it, at the latest after this (section 8). */
+  /**
+   * In a hand-over the previous holder withdraws when it sees the successor announce, or after this time at the latest.
+   */
   handOverTimeoutMs: 1_000,
   /**
-   * A successor has no more on its way to it than it announces in so long, at the pace of the announcer: all of it must be heard
-   * within the second of each hand-over (section 8). Whoever must wait looks again after half of it.
+   * A successor is handed no more addresses at once than it can announce in this time at the rate limit, so that each
+   * one is seen within the hand-over timeout. Addresses that must wait retry after half this time.
    */
   announceBudgetMs: 200,
-  /** Successors that have seen in the Lease that a node leaves are heard within this; what is left then it hands over itself (F5). */
+  /**
+   * Time for successors to take over after a Lease is marked as leaving. The leaving node then hands over the rest
+   * itself.
+   */
   leavingGraceMs: 1_000,
   /**
-   * Rounds of a node that leaves may be under way for so long after somebody has begun in its place: the last of a lot is announced at
-   * the end of `lotMs`, and only then the other can hear it. Less, and both fall silent. And of two that have taken the same from a lost
-   * node: beside the time that all their announcements take (section 5).
+   * How long a leaving node's announcements may still arrive after a successor has started. The last address of a batch
+   * is announced only at the end of `announceBudgetMs`. With a shorter time, both nodes would withdraw. It also applies
+   * when two nodes take over from the same failed holder, in addition to the time that their announcements take.
    */
   inFlightGraceMs: 400,
-  /** A successor that was not heard is passed over for so long (section 8). */
+  /** How long a successor that failed to announce is skipped. */
   skipNodeMs: 30_000,
-  /** What each rank waits more than the one before it, while the Lease is the only detector. */
+  /** The delay per rank before claiming an address without a failure detector verdict. */
   leaseRankDelayMs: 1_000,
-  /** The same when the wire has found the holder gone: each rank announces so much later (section 5). */
+  /** The delay per rank after the failure detector has declared the holder failed. */
   detectorRankDelayMs: 100,
-  /** A silent speaker on a node that answers is given so long to come back: its kernel still forwards (section 5). */
+  /** Time for an unresponsive speaker to recover if its node still replies. The kernel keeps forwarding meanwhile. */
   speakerRestartGraceMs: 2_000,
-  /** A record so young whose holder was not heard yet is not judged by the wire (E2). */
+  /** The failure detector ignores a new record for this long, unless its holder has been seen announcing. */
   newRecordGraceMs: 1_000,
-  /** Another node was heard announcing: so long it is believed before the wire is asked, since it may have died as well. Its five rounds are over by then. */
+  /**
+   * How long another node's announcement is trusted before probing, in case that node has failed too. Its five rounds
+   * of announcements are over by then.
+   */
   trustAnnouncementMs: 5_000,
-  /** A peer that finds this node gone, and is gone for it, is left alone for so long where nobody else could take from it; doubled up to the maximum. */
+  /**
+   * When two nodes declare each other gone and no third can take over, how long to wait before taking over. Doubles up
+   * to the maximum.
+   */
   brokenPathBackoffMs: 30_000,
   brokenPathBackoffMaxMs: 3_600_000,
-  /** Such a peer has not answered for so long, though its Lease is renewed: an operator is told that the path is broken. */
+  /** A broken path is reported once the peer has not replied for this long while still renewing its Lease. */
   brokenPathReportMs: 5_000,
-  /** First claims wait so long after the process began to act, so that speakers that start together share the addresses. */
+  /** The delay before a new speaker's first claims, so that speakers that start together share the addresses. */
   startupSettleMs: 2_000,
-  /** A GET that is to confirm a holder against a peer's announcement (section 7). */
+  /** The timeout of the GET that confirms a holder after a peer announced its address. */
   confirmReadMs: 200,
-  /** Without the API a former holder comes back after (rank + 1) times this, probing first (section 7). */
+  /** Without the API server, a holder that withdrew probes and resumes after (rank + 1) times this delay. */
   resumeRankDelayMs: 100,
-  /** The holder's API connection alone is lost: ask again. */
+  /** The interval between probes of a holder that still replies but has lost its API connection. */
   cutOffRetryMs: 3_000,
-  /** A known peer answers for an address that has another record: look again. */
+  /** The retry delay when a peer that the record does not name replies for the address. */
   peerRetryMs: 2_000,
-  /** A foreign host has the address of a first use: doubled up to the maximum. */
+  /** The retry delay when a foreign host uses an address before its first announcement. Doubles up to the maximum. */
   conflictRetryMs: 5_000,
   conflictRetryMaxMs: 60_000,
-  /** A write or read failed: doubled up to the maximum. */
+  /** The retry delay after a failed write or read. Doubles up to the maximum. */
   apiRetryMs: 500,
   apiRetryMaxMs: 5_000,
   /**
-   * The worker answers every probe, and paces their questions: those of 1,000 addresses take 6 s. A probe that is given up before
-   * its turn is asked again behind all others, for ever; so this is only for an answer that was lost.
+   * Only guards against a lost result: the worker reports on every probe, but rate-limits them, so 1,000 addresses take
+   * 6 s. With a short timeout, a probe would expire before its turn and rejoin the back of the queue forever.
    */
   probeTimeoutMs: 60_000,
-  /** Peers that ask on the wire make the one that answers read its record, once in this time. */
+  /** Probes from peers make the holder read its record at most once in this interval. */
   peerProbeReadIntervalMs: 5_000,
   /** RFC 5227 section 2.4 (c), DEFEND_INTERVAL. */
   defendIntervalMs: 10_000,
-  /** A host that comes up says so two or three times, over two seconds: RFC 5227 section 2.3 (ANNOUNCE_NUM, ANNOUNCE_INTERVAL), RFC 4861 section 7.2.6. */
+  /**
+   * A starting host announces itself two or three times over two seconds: RFC 5227 section 2.3 (ANNOUNCE_NUM,
+   * ANNOUNCE_INTERVAL), RFC 4861 section 7.2.6.
+   */
   defendDelayMs: 2_500,
-  /** A foreign host not heard for so long is no conflict any more. */
+  /** A conflict ends when the foreign host has not been seen for this long. */
   conflictExpiryMs: 60_000,
-  /** Nobody could answer for so long: a host that takes an address by the rules asks for it for 4 s (RFC 5227 section 2.1, PROBE_WAIT to ANNOUNCE_WAIT). */
+  /**
+   * An address that was unannounced for this long is probed before it is announced again. A compliant host needs 4 s to
+   * claim an address (RFC 5227 section 2.1, PROBE_WAIT to ANNOUNCE_WAIT).
+   */
   probeAfterIdleMs: 5_000,
-  /** An address that nobody can hold is asked for so often; one that a foreign host uses every `conflictRetryMaxMs`. */
+  /**
+   * The probe interval for an address without candidates. While a foreign host uses it, `conflictRetryMaxMs` applies
+   * instead.
+   */
   unheldProbeIntervalMs: 600_000,
-  /** A condition that did not show on the object, or did not stay there, is posted again. */
+  /** A condition that did not appear on the object, or was overwritten, is written again after this time. */
   conditionRewriteMs: 30_000,
-  /** For so long after a stop what the watch shows counts as a backlog. */
+  /** For this long after a stall, watch events are treated as possibly out of date. */
   stallBacklogMs: 1_000,
   /**
-   * A move by choice waits so long, doubled for each one of late up to the maximum; they are forgotten after that time without one (E13). That is
-   * more than the maximum, or a node that fails once an hour would move its addresses twice an hour for ever.
+   * The delay before a voluntary move. It doubles with each recent move up to the maximum, and resets after a period
+   * without one. That period exceeds the maximum, or a node that fails once an hour would move its addresses twice an
+   * hour forever.
    */
   voluntaryBackoffMs: 30_000,
   voluntaryBackoffMaxMs: 3_600_000,
   voluntaryBackoffResetMs: 7_200_000,
-  /** A lost uplink may be everybody's, which the others' Leases show a moment later. */
+  /** The delay before acting on a fault. A lost uplink may affect all nodes, which their Leases show a moment later. */
   faultSettleMs: 3_000,
-  /** A successor that cannot hold the address leaves its predecessor the time to take it back. */
+  /** A successor that cannot hold the address waits this long, so that the previous holder can take it back. */
   declineDelayMs: 1_500,
 } as const;

@@ -1,12 +1,15 @@
 /**
- * Jest's environment for Node, in a context whose global object has no interceptors: behind them each look at a global (Math, Map, Set)
- * costs ten times a call, and the simulations spent half of their time on that.
+ * Jest's Node environment, but with a global object that has no interceptors. With them, each access to a global (Math,
+ * Map, Set) costs as much as ten calls, which took half of the simulations' time.
  */
 import { constants, createContext, runInContext } from "node:vm";
 import type { EnvironmentContext, JestEnvironmentConfig } from "@jest/environment";
 import { TestEnvironment } from "jest-environment-node";
 
-/** Those that a context has of its own, and which tests and Node must share all the same (jest-environment-node says why). */
+/**
+ * Globals that every context has its own copy of, but that tests and Node must share. jest-environment-node explains
+ * why.
+ */
 const SHARED: ReadonlySet<string | symbol> = new Set(["ArrayBuffer", "Uint8Array"]);
 
 export default class PlainEnvironment extends TestEnvironment {
@@ -28,8 +31,8 @@ export default class PlainEnvironment extends TestEnvironment {
 }
 
 /**
- * Jest's own getters put the value in their place, but on the global object that was left behind: each look at structuredClone would go through
- * them again.
+ * Caches a lazy global on first access. Jest's own getters cache the value on the original global object, so every
+ * access to structuredClone would run the getter again.
  */
 function onceLooked(own: object, key: string | symbol, { get, set, ...rest }: PropertyDescriptor): PropertyDescriptor {
   const put = (value: unknown): unknown => {

@@ -1,2 +1,5 @@
-/** `make test` goes through all of the simulations; `make check`, which is to be over within a minute, and a file that is run alone, through a part. */
+/**
+ * `make test` runs all simulations. `make check`, which must finish within a minute, and a single test file run only a
+ * subset.
+ */
 export const IS_FULL = process.env["BERTH_SIM"] === "full";

@@ -1,6 +1,6 @@
 /**
- * What may stand at the end of a command line. All of it comes from the commands as they are declared: the name of a value in the help, as in
- * `--to <node>`, says what it is, so a new command is completed without a line here.
+ * Works out what can be completed at the end of a command line. Everything is derived from the command declarations:
+ * the placeholder in the help, as in `--to <node>`, identifies the kind of value, so a new command needs no code here.
  */
 import type { Command, Option } from "commander";
 
@@ -10,32 +10,35 @@ export interface Choice {
 }
 
 export interface CursorContext {
-  /** What the program itself knows. */
+  /** The completions that are known without querying the cluster. */
   readonly choices: readonly Choice[];
-  /** What the help calls a value that stands here, such as "node"; "" for none. */
+  /** The help's placeholder for the value expected here, such as "node". Empty if no value is expected. */
   readonly placeholder: string;
-  /** What is there of the word, less the flag before a `=`. */
+  /** The part of the word typed so far, without any leading `--flag=`. */
   readonly prefix: string;
-  /** The flags before it, by the name of their property; "" for one without a value. */
+  /** The flags earlier on the line, keyed by option attribute name. A flag without a value maps to "". */
   readonly flags: Readonly<Record<string, string>>;
 }
 
-/** What has been read of the line. */
+/** The parser's state after the words read so far. */
 interface ParsedLine {
   readonly command: Command;
   readonly operandCount: number;
   readonly flags: Readonly<Record<string, string>>;
-  /** Its value is the next word. */
+  /** The option whose value is the next word. */
   readonly pendingOption?: Option;
 }
 
-/** What a shell asks to complete, by `__complete` or by the name under which kubectl calls the program for it; undefined for a person's command. */
+/**
+ * Returns the words to complete if a shell invoked the program through `__complete`, or kubectl invoked it as
+ * `kubectl_complete-berth`. Returns undefined for a normal command.
+ */
 export function wordsToComplete([, path = "", ...words]: readonly string[]): readonly string[] | undefined {
   if (path.endsWith("kubectl_complete-berth")) return words;
   return words[0] === "__complete" ? words.slice(1) : undefined;
 }
 
-/** @param words what follows the name of the program; the last one is to be completed */
+/** @param words The arguments after the program name. The last one is the word to complete. */
 export function parseCursorContext(program: Command, words: readonly string[]): CursorContext {
   const line = words.slice(0, -1).reduce<ParsedLine>(parseWord, { command: program, operandCount: 0, flags: {} });
   const { command, flags, pendingOption } = line;
@@ -65,7 +68,7 @@ function parseWord(line: ParsedLine, word: string): ParsedLine {
   return { ...line, flags: { ...flags, [option.attributeName()]: value.join("=") } };
 }
 
-/** A command, an argument, or the flag that is still missing. */
+/** Offers a subcommand, a positional argument, or a mandatory flag that is still missing. */
 function completeOperand({ command, operandCount, flags }: ParsedLine): Pick<CursorContext, "choices" | "placeholder"> {
   const commands = command.createHelp().visibleCommands(command);
   if (commands.length > 0) {
@@ -87,7 +90,7 @@ function toChoices(texts: readonly string[] = []): readonly Choice[] {
   return texts.map((text) => ({ text, description: "" }));
 }
 
-/** Nothing where the line has it already. */
+/** Returns no choice if the option is already on the command line. */
 function optionChoice(option: Option, flags: ParsedLine["flags"]): readonly Choice[] {
   if (Object.hasOwn(flags, option.attributeName())) return [];
   return [{ text: option.long ?? option.short ?? "", description: option.description }];
@@ -97,7 +100,7 @@ function findOption(command: Command, flag: string): Option | undefined {
   return listOptions(command).find(({ long, short }) => long === flag || short === flag);
 }
 
-/** Those of the command and of the program. */
+/** Returns the command's own options and the program's global options. */
 function listOptions(command: Command): readonly Option[] {
   const help = command.createHelp();
   return [...help.visibleOptions(command), ...help.visibleGlobalOptions(command)];

@@ -1,9 +1,12 @@
 /**
- * What a shell loads to complete `kubectl-berth`: each script asks the program itself, by its hidden command `__complete`. `kubectl berth` is
- * completed by kubectl, which asks a program of the name `kubectl_complete-berth`.
+ * Shell completion scripts for `kubectl-berth`. Each script gets its completions from the hidden `__complete` command.
+ * `kubectl berth` is completed by kubectl instead, which runs a program named `kubectl_complete-berth`.
  */
 
-/** In bash a word ends at : and = too, so of an IPv6 address it wants only what follows. `read` without -r takes a backslash as the shell does. */
+/**
+ * Bash also splits words at `:` and `=`, so for an IPv6 address it expects only the part after the last separator.
+ * `read` is used without -r so that backslashes are handled as the shell handles them.
+ */
 const bash = `# bash completion for kubectl-berth
 _kubectl_berth() {
   local line words word flag='' reply

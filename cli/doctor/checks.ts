@@ -1,4 +1,7 @@
-/** What stands in Berth's way in this cluster: before it is installed, and as its speakers see it afterwards. */
+/**
+ * The checks of `kubectl berth doctor`: what would stop Berth from working in this cluster and, once it is installed,
+ * the problems that its speakers report.
+ */
 
 import { runs } from "../../controller/pools/interval-set.ts";
 import { DISABLE_SERVICELB_HINT, otherWriterMessage, otherWriterRemedy } from "../../controller/rules/other-writers.ts";
@@ -19,17 +22,17 @@ export interface DaemonSet {
   /** `namespace/name`. */
   readonly name: string;
   readonly images: readonly string[];
-  /** `name=value`, of all its containers. */
+  /** The environment variables of all containers, as `name=value`. */
   readonly env: readonly string[];
 }
 
-/** What the cluster runs beside Berth. */
+/** The parts of the cluster other than Berth that the checks look at. */
 export interface ClusterEnvironment {
-  /** `v1.36.0`. */
+  /** The Kubernetes version, such as `v1.36.0`. */
   readonly version: string;
-  /** undefined: there is no ConfigMap of kube-proxy, as on k3s or with Cilium, or the account may not read it. */
+  /** Undefined if kube-proxy has no ConfigMap (as on k3s or with Cilium), or the account may not read it. */
   readonly proxy: { readonly mode: string; readonly strictARP: boolean } | undefined;
-  /** undefined where the account may not list them. */
+  /** Undefined if the account may not list DaemonSets. */
   readonly daemonSets: readonly DaemonSet[] | undefined;
   readonly isInstalled: boolean;
 }
@@ -37,7 +40,10 @@ export interface ClusterEnvironment {
 const MIN_KUBERNETES_MINOR = 31;
 const MAX_NAMES_PER_MESSAGE = 8;
 
-/** Programs that announce addresses or write them, and how each is told to stop. The mark is in a name, an image or a variable. */
+/**
+ * Other load balancers that announce addresses or write them to Services, and how to disable each. The pattern is
+ * matched against the names, images and environment variables of DaemonSets.
+ */
 const OTHER_LOAD_BALANCERS: readonly { readonly pattern: RegExp; readonly problem: string }[] = [
   {
     pattern: /\/svclb-/,
@@ -63,7 +69,10 @@ const OTHER_LOAD_BALANCERS: readonly { readonly pattern: RegExp; readonly proble
   },
 ];
 
-/** These take kube-proxy's place on some interfaces alone. Berth does not read on which; an address elsewhere is dead. */
+/**
+ * These data planes replace kube-proxy on selected interfaces only, and an address on any other interface gets no
+ * traffic. Berth does not read which interfaces are selected.
+ */
 const DATA_PLANES: readonly { readonly pattern: RegExp; readonly setting: string }[] = [
   {
     pattern: /\/cilium$/,
@@ -75,7 +84,7 @@ const DATA_PLANES: readonly { readonly pattern: RegExp; readonly setting: string
   },
 ];
 
-/** What to look at in this cluster when an address is not reached. */
+/** Returns what the user should check in this cluster when an address is unreachable. */
 export function unreachableRemedy({ daemonSets = [] }: ClusterEnvironment): string {
   const found = DATA_PLANES.filter(({ pattern }) => daemonSets.some(({ name }) => pattern.test(name)));
   const settings = found.map(({ setting }) => `${setting}. `).join("");
@@ -143,7 +152,7 @@ function checkOtherLoadBalancers({ daemonSets }: ClusterEnvironment): readonly F
   return found.map(({ problem }) => ({ isGood: false, message: problem }));
 }
 
-/** Who has written the addresses that stand in the Services' status, if it was not Berth. */
+/** Reports programs other than Berth that have written addresses into the status of Services. */
 function checkStatusWriters(snapshot: Snapshot, { isInstalled }: ClusterEnvironment): readonly Finding[] {
   const overwritten = snapshot.services.filter((service) => isStatusOverwritten(snapshot, service));
   return [...Map.groupBy(overwritten, (service) => service.ingressWriter)].map(([writer, services]) => {
@@ -159,7 +168,7 @@ function checkStatusWriters(snapshot: Snapshot, { isInstalled }: ClusterEnvironm
   });
 }
 
-/** A pool on none of the nodes' networks, whose addresses nobody announces. */
+/** Reports pools with ranges that no node has an interface for. Addresses in those ranges are never announced. */
 function checkPools(snapshot: Snapshot): readonly Finding[] {
   const nodeInterfaces = speakerViewOfNodes(snapshot).flatMap(({ speaker }) => speaker?.interfaces ?? []);
   return snapshot.context.allocations.allocator.pools.map(({ name, owned, l2, problems }) => {
@@ -175,7 +184,7 @@ function checkPools(snapshot: Snapshot): readonly Finding[] {
   });
 }
 
-/** What each speaker says of its node in its Lease. */
+/** Reports the node problems that each speaker publishes in its Lease. */
 function checkSpeakers(snapshot: Snapshot): readonly Finding[] {
   return snapshot.speakers.map(({ node, nodeInfo }) => {
     const isolatedInterfaces = Object.entries(nodeInfo.hearing).flatMap(([name, hasConnectivity]) =>

@@ -1,4 +1,4 @@
-/** Why pods of Berth do not start, which is what stalls an update. */
+/** Finds out why Berth's pods do not start, which is what stalls a rolling update. */
 import { asInteger, asText, fields, items, type Json, parseMeta } from "../../lib/model/decode.ts";
 import type { Finding } from "./checks.ts";
 

@@ -1,4 +1,4 @@
-/** Whose an address is, and who answers for it. */
+/** `kubectl berth explain ADDRESS`: which Services use an address, and which node announces it. */
 import { poolOf } from "../../controller/books/allocator.ts";
 import { type Owner, ownerOf } from "../../controller/books/ledger.ts";
 import { findReservedAddress } from "../../controller/pools/pools.ts";

@@ -1,20 +1,29 @@
-/** The way of a connection to a Service, link by link, and the first one that is broken. */
+/**
+ * `kubectl berth explain` prints a chain of checks that follows the path of a connection to a Service. A link is one
+ * such check. The field names and states are part of the `-o json` output.
+ */
 export interface Link {
   readonly what: string;
   readonly state: "ok" | "open" | "broken";
   readonly lines: readonly string[];
-  /** What to do. A broken link without it says so in its first line; an open one without it asks for nothing. */
+  /**
+   * The remedy. If it is absent, a "broken" link gives the remedy in its first line, and an "open" link (a warning or
+   * information) needs no action.
+   */
   readonly wayOut?: string;
 }
 
 export interface Chain {
   readonly subject: string;
   readonly links: readonly Link[];
-  /** One sentence: what to do. */
+  /** One sentence that says what to do next. */
   readonly conclusion: string;
 }
 
-/** `whole` is what to say where there is nothing to do. */
+/**
+ * Concludes with the remedy of the first broken link, or else of the first link that has a remedy. `defaultConclusion`
+ * is used if there is nothing to fix.
+ */
 export function buildChain(subject: string, links: readonly Link[], defaultConclusion: string): Chain {
   const first = links.find(({ state }) => state === "broken") ?? links.find(({ wayOut }) => wayOut !== undefined);
   return {

@@ -1,4 +1,7 @@
-/** Who answers for an address, who would come next, and why the others do not. */
+/**
+ * Explains which node announces an address (its holder), which nodes are on standby, and why the others are not
+ * eligible.
+ */
 
 import { parseIp } from "../../lib/address/ip.ts";
 import { isProblemCondition } from "../../lib/model/conditions.ts";
@@ -12,14 +15,13 @@ import { type ExclusionReason, exclusionText } from "../../speaker/reasons.ts";
 import { type Snapshot, speakerViewOfNodes } from "../snapshot.ts";
 import type { Link } from "./chain.ts";
 
-/** Nodes that one line names. */
 const MAX_NODES_PER_LINE = 8;
 
 export const PROXY_NOT_READY =
   "kube-proxy is not ready (to check it, run on the node: curl http://127.0.0.1:10256/healthz)";
 
 const CHECK_SPEAKERS = "check the speaker pods: kubectl -n berth-system get pods -o wide";
-/** For the reasons whose own text names no way out. */
+/** Remedies for the exclusion reasons whose own text does not include one. */
 const REMEDIES: Partial<Record<ExclusionReason, string>> = {
   "node-selector": "label a node, or change spec.l2.nodeSelector in the IPPool",
   "no-such-interface": "set spec.l2.interfaces to an interface that exists on the nodes (list them with: ip -br link)",
@@ -38,7 +40,7 @@ export function holderLink(snapshot: Snapshot, vip: VirtualIP): Link {
   const labelNode = (node: string): string => (drained.has(node) ? `${node} (drained)` : node);
   const standby = ordered.map((candidate) => candidate.node).filter((node) => node !== currentHolder?.node);
   const excludedByReason = Map.groupBy(excluded, (exclusion) => exclusion.reason);
-  // The record may go on naming a node that has fallen silent.
+  // The holder record may still name a node that has stopped announcing.
   const isWithdrawn = vip.conditions.some(({ type, status }) => type === "Announced" && status === "False");
   const lines = [
     currentHolder === undefined || isWithdrawn
@@ -67,20 +69,20 @@ export function holderLink(snapshot: Snapshot, vip: VirtualIP): Link {
     return { what, state: "broken", lines: [remedy, ...lines] };
   }
   if (snapshot.speakers.some(({ node, nodeInfo }) => node === currentHolder.node && !nodeInfo.proxyReady)) {
-    // Not broken: the rules that it has written may still carry the traffic.
+    // Only a warning: the rules that kube-proxy has already written may still carry the traffic.
     const remedy = `Node ${currentHolder.node}: ${PROXY_NOT_READY}`;
     return { what, state: "open", lines: [remedy, ...lines], wayOut: remedy };
   }
   return { what, state: "ok", lines };
 }
 
-/** Whether a drained holder has somebody to hand over to: the first in line is not drained. */
+/** Whether a drained holder has a node to hand over to, that is, the first candidate is not drained. */
 export function hasHandOverTarget(snapshot: Snapshot, vip: VirtualIP): boolean {
   const [first] = rankNodes(snapshot, vip).ordered;
   return snapshot.nodes.some((node) => node.meta.name === first?.node && !isDrained(node));
 }
 
-/** Why the node may not have the address; undefined if it may. */
+/** Returns why the node may not hold the address, or undefined if it may. */
 export function ineligibilityMessage(snapshot: Snapshot, vip: VirtualIP, node: string): string | undefined {
   const { ordered, excluded } = rankNodes(snapshot, vip);
   const target = ordered.find((candidate) => candidate.node === node);
@@ -93,7 +95,7 @@ export function ineligibilityMessage(snapshot: Snapshot, vip: VirtualIP, node: s
   return unknownNodeMessage(snapshot, node);
 }
 
-/** What to say of a node that the cluster does not have; undefined if it does. */
+/** Returns an error message if the cluster has no such node, otherwise undefined. */
 export function unknownNodeMessage({ nodes }: Pick<Snapshot, "nodes">, node: string): string | undefined {
   const names = nodes.map(({ meta }) => meta.name);
   return names.includes(node)

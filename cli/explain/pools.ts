@@ -1,4 +1,4 @@
-/** Which pools a Service could draw from, and what keeps it from the others. */
+/** Explains which pools could allocate an address to a Service, and why the others cannot. */
 import { findPoolSpace } from "../../controller/books/allocator.ts";
 import { describeInvalidPool, type PlanContext } from "../../controller/plan/problems.ts";
 import { size } from "../../controller/pools/interval-set.ts";
@@ -7,7 +7,7 @@ import { familiesOf, requestedPoolsOf } from "../../controller/rules/requests.ts
 import type { Family } from "../../lib/address/ip.ts";
 import type { Service } from "../../lib/model/service.ts";
 
-/** A line for each pool, in the order in which they are drawn from; pools that cannot be used come last. */
+/** Returns one line per pool, in allocation order. Unusable and missing pools come last. */
 export function describePools(world: PlanContext, service: Service): readonly string[] {
   const { pools } = world.allocations.allocator;
   const requestedPools = requestedPoolsOf(service) ?? [];

@@ -1,4 +1,6 @@
-/** Why a Service has its address, or none, and why nobody answers. */
+/**
+ * `kubectl berth explain svc/NAME`: why a Service has or lacks an address, and why that address may not be announced.
+ */
 
 import { vipsOfService } from "../../controller/books/ledger.ts";
 import { withoutPriorNote } from "../../controller/books/prior-status.ts";
@@ -38,7 +40,7 @@ export function explainService(snapshot: Snapshot, service: Service): Chain {
   return buildChain(subject, links, connectionHint(service));
 }
 
-/** Ping is not answered: `docs/troubleshooting.md` says why. */
+/** Suggests testing a port, because the addresses do not reply to ping (see `docs/troubleshooting.md`). */
 function connectionHint({ ingress, ports }: Service): string {
   const ip = ingress[0]?.ip ?? "";
   const port = ports[0];
@@ -105,7 +107,7 @@ function addressLink({ context }: Snapshot, service: Service): Link {
   };
 }
 
-/** Set for an address that left its pool or that the cluster itself uses. */
+/** Returns a link only for an address that is no longer in its pool or that the cluster itself uses. */
 export function warningLink({ context }: Snapshot, vip: VirtualIP): Link | undefined {
   const warning = addressWarning(vip, context);
   if (warning === undefined) return undefined;

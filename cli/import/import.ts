@@ -1,4 +1,6 @@
-/** The heart of `kubectl berth import`: objects of another load balancer in, those of Berth out. */
+/**
+ * The core of `kubectl berth import`: converts another load balancer's configuration into IPPools and Service patches.
+ */
 import { nextAnycastAddress } from "../../controller/pools/pool-config.ts";
 import { compareIps, formatIp, type Ip } from "../../lib/address/ip.ts";
 import type { IpRange } from "../../lib/address/range.ts";
@@ -29,15 +31,18 @@ import { formatImportYaml } from "./write.ts";
 export type Product = "metallb" | "openelb" | "purelb" | "kube-vip";
 
 export interface ImportResult {
-  /** IPPools to be applied, then merge patches for Services, in this order: both before Berth's controller starts. */
+  /** The IPPools, followed by merge patches for Services. Apply them in this order before Berth's controller starts. */
   readonly objects: readonly (PoolObject | ServicePatch)[];
-  /** What is different in Berth, and what to do; the most important first. */
+  /** How Berth will behave differently and what to do about it, most important first. */
   readonly notes: readonly Note[];
-  /** What kept something from being written. The objects are not complete then, and applying them gives Services other addresses. */
+  /**
+   * Errors that prevented part of the conversion. If there are any, `objects` is incomplete, and applying it would
+   * change the addresses of some Services.
+   */
   readonly problems: readonly Problem[];
   /**
-   * All of it as one file for `kubectl apply`, with notes, problems and the commands for Services as comments. With problems the IPPools
-   * are comments too, so that a pipe into kubectl does no harm.
+   * The whole result as one file for `kubectl apply`, with notes, problems and Service patch commands as comments. If
+   * there are problems, the IPPools are commented out too, so that piping the output into kubectl is harmless.
    */
   readonly yaml: string;
 }
@@ -46,7 +51,7 @@ interface ProductImporter {
   readonly matchers: ProductMatchers;
   readonly serviceRules: ServiceRules;
   readonly readPools: (report: Report, found: FoundConfig) => readonly PoolDraft[];
-  /** What prints the configuration of a cluster. */
+  /** The command that prints this product's configuration from a cluster. */
   readonly command: string;
 }
 
@@ -77,13 +82,12 @@ const IMPORTERS: Readonly<Record<Product, ProductImporter>> = {
   },
 };
 
-/** A message names so many. */
 const MAX_KINDS_PER_MESSAGE = 5;
 
-/** For addresses in use that no pool of the input has. */
+/** The name of the extra pool for addresses that are in use but belong to no imported pool. */
 const UNPOOLED_POOL_NAME = "kept-addresses";
 
-/** Pure: equal files give equal results. Nothing that can be wrong in a file throws. */
+/** A pure function. Invalid input is reported in `problems` and never throws. */
 export function importFrom(product: Product, files: readonly SourceFile[]): ImportResult {
   const { matchers, serviceRules, readPools, command } = IMPORTERS[product];
   const report: Report = { notes: [], problems: [] };
@@ -123,7 +127,7 @@ export function importFrom(product: Product, files: readonly SourceFile[]): Impo
   };
 }
 
-/** Without the Services nobody knows who has what cannot be kept. */
+/** Without the Services in the input, the import cannot check whether each one can keep its address. */
 function noteServicesNotChecked(report: Report, pools: readonly NamedPool[], command: string): void {
   const remedy = `To check them, import the output of \`${command}\``;
   const text = `Existing Service addresses were not checked, because the input contains no Service with an address. ${remedy}`;
@@ -136,13 +140,19 @@ function noteServicesNotChecked(report: Report, pools: readonly NamedPool[], com
   }
 }
 
-/** The lowest address in the range that is the first of a /64; load balancers that know no such rule give it out first. */
+/**
+ * Returns the lowest Subnet-Router anycast address (the first of a /64) in the range. Load balancers that do not
+ * reserve this address allocate it first.
+ */
 function firstAnycastAddress({ family, first, last }: IpRange): Ip | undefined {
   const value = nextAnycastAddress(first);
   return family === 6 && value <= last ? { family, value } : undefined;
 }
 
-/** Pools that give nothing unasked: their Services keep what they have, and nobody else gets it. */
+/**
+ * Builds pools with `autoAssign: false` for addresses outside every imported pool. Their Services keep them, and they
+ * are not assigned automatically to other Services.
+ */
 function createPoolsForUnpooled(
   report: Report,
   unpooledAddresses: readonly Ip[],

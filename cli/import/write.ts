@@ -1,4 +1,7 @@
-/** The result of an import as a file for `kubectl apply`: notes stand beside what they are about, and changes of Services as commands. */
+/**
+ * Formats the result of an import as a file for `kubectl apply`. Notes appear as comments next to their subject, and
+ * Service patches as commented-out commands.
+ */
 import { dump } from "js-yaml";
 import type { Note, Problem } from "./input/report.ts";
 import type { PoolObject } from "./pools/pools.ts";
@@ -43,7 +46,7 @@ export function formatImportYaml(
   return [header.join(""), ...documents, ...footer].join("---\n");
 }
 
-/** `kubectl patch` for one Service, for a POSIX shell. */
+/** Returns the `kubectl patch` command for one Service, quoted for a POSIX shell. */
 export function patchCommand({ metadata, spec }: ServicePatch): string {
   const { namespace, name, annotations } = metadata;
   const body = {
@@ -63,7 +66,9 @@ export function patchCommand({ metadata, spec }: ServicePatch): string {
   return parts.map(shellQuote).join(" ");
 }
 
-/** Some YAML readers take other characters for line ends, which would end the comment. */
+/**
+ * Escapes non-ASCII characters. Some YAML parsers treat certain of them as line breaks, which would end the comment.
+ */
 function asciiJson(body: object): string {
   return JSON.stringify(body).replace(
     /[\u007F-\uFFFF]/g,
@@ -79,7 +84,7 @@ function formatBullet(text: string): string {
   return formatComment(`- ${text}`, "  ");
 }
 
-/** Text of users may have line ends, which would end the comment. */
+/** Wraps text as a YAML comment. Line breaks in user-supplied text are replaced, because they would end the comment. */
 function formatComment(text: string, indent = ""): string {
   const lines: string[] = [];
   let line = "#";

@@ -1,4 +1,4 @@
-/** What has kept the command from its work, and the way out. */
+/** Formats the error that stopped a command, together with a remedy. */
 import { KubeError } from "../../lib/kube/errors.ts";
 import type { BerthError } from "../../lib/runtime/errors.ts";
 
@@ -14,7 +14,10 @@ export function formatError(error: BerthError): string {
   return message;
 }
 
-/** The API server names the account. That of a pod is the controller's, for who runs the command in its image. */
+/**
+ * The API server's message names the account. A service account suggests that the command was run inside the
+ * controller's pod.
+ */
 function forbiddenRemedy(message: string): string {
   return message.includes("system:serviceaccount:")
     ? "Run kubectl berth on your own machine, with a kubeconfig that has this permission"

@@ -1,10 +1,10 @@
-/** What the commands say, as text. */
+/** Renders the results of the commands as text. */
 import { formatUsage, type Status } from "../../controller/view/status.ts";
 import type { Finding } from "../doctor/checks.ts";
 import type { Chain, Link } from "../explain/chain.ts";
 import { escapeControlCharacters, formatTable, formatUsageBar } from "./text.ts";
 
-/** Colours a text, or leaves it as it is where there is no terminal. */
+/** Colours the text, or returns it unchanged if the output is not a terminal. */
 export type Colourise = (colour: "green" | "yellow" | "red" | "bold", text: string) => string;
 
 const STATE_SYMBOLS = {

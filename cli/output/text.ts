@@ -1,11 +1,14 @@
-/** Texts for a terminal: what somebody wrote into an annotation must not steer it. */
+/**
+ * Helpers for terminal output. Text from the cluster, such as an annotation, must not be able to inject escape
+ * sequences.
+ */
 
-/** Control characters, in ASCII and after it, shown as what they are. */
+/** Replaces C0 and C1 control characters with visible `\xNN` escapes. */
 export function escapeControlCharacters(text: string): string {
   return text.replaceAll(/\p{Cc}/gu, (character) => `\\x${character.charCodeAt(0).toString(16).padStart(2, "0")}`);
 }
 
-/** Columns as wide as their widest cell, two blanks apart; nothing for no rows. */
+/** Pads each column to its widest cell, with two spaces between columns. Returns no lines if there are no rows. */
 export function formatTable(headers: readonly string[], rows: readonly (readonly string[])[]): readonly string[] {
   if (rows.length === 0) return [];
   const all = [headers, ...rows.map((row) => row.map(escapeControlCharacters))];
@@ -18,7 +21,7 @@ export function formatTable(headers: readonly string[], rows: readonly (readonly
   );
 }
 
-/** Ten blocks: one for anything in use, ten for nothing left. */
+/** Draws a bar of ten blocks. Any usage fills at least one block, and only 100% fills all ten. */
 export function formatUsageBar(share: number): string {
   const filled = share === 0 ? 0 : share === 1 ? 10 : Math.min(9, Math.max(1, Math.round(share * 10)));
   return "█".repeat(filled) + "░".repeat(10 - filled);

@@ -1,4 +1,4 @@
-/** The commands that change something: each tells what has become of it. */
+/** The commands that change the cluster: move, drain, undrain, pin and renumber. Each prints its outcome. */
 import { vipsOfPool, vipsOfService } from "../../controller/books/ledger.ts";
 import { ASSIGNED_CONDITION } from "../../controller/books/published.ts";
 import { familyOfVipName } from "../../controller/books/vip-names.ts";
@@ -27,7 +27,7 @@ import { annotate, drain, moveTo, undrain, waitUntil } from "./wishes.ts";
 
 export type PrintLine = (line: string) => void;
 
-/** Addresses are given anew one after the other. */
+/** The timeout is long because Services are renumbered one at a time. */
 const RENUMBER_TIMEOUT_MS = 60_000;
 
 export async function moveAddresses(session: Session, text: string, to: string, printLine: PrintLine): Promise<void> {
@@ -46,7 +46,7 @@ export async function moveAddresses(session: Session, text: string, to: string, 
   }
 }
 
-/** Throws "api-timeout" where an address stays that another node may have. */
+/** Throws "api-timeout" if the node still holds an address that another node could take over. */
 export async function drainNode(session: Session, node: string, printLine: PrintLine): Promise<void> {
   await assertNodeExists(session.api, node);
   const remaining = await drain(session, node, currentTimestamp());
@@ -78,7 +78,7 @@ async function assertNodeExists(api: KubeApi, node: string): Promise<void> {
   if (problem !== undefined) throw new BerthError("not-found", problem);
 }
 
-/** Each Service asks for the addresses that it has, so that it gets them in another cluster too. */
+/** Annotates each Service to request its current addresses, so that it gets the same ones in another cluster. */
 export async function pinAddresses(
   { api, namespace }: Session,
   allNamespaces: boolean,
@@ -107,7 +107,10 @@ export async function pinAddresses(
   printLine(`No Services with an address found in ${where}`);
 }
 
-/** Services with addresses that the pool does not have any more ask for others. Throws "api-timeout" where one gets none. */
+/**
+ * Requests new addresses for Services whose address is no longer in the pool. Throws "api-timeout" if a Service does
+ * not get one in time.
+ */
 export async function renumberPool({ api, sleep }: Session, pool: string, printLine: PrintLine): Promise<void> {
   const before = await readCluster(api);
   if (!before.context.pools.has(pool) && !before.context.allocations.poolUsage.has(pool)) {
@@ -184,7 +187,7 @@ function servicesUsing({ services }: Snapshot, vips: readonly VirtualIP[]): read
   return services.filter(({ meta }) => keys.has(serviceKey(meta)));
 }
 
-/** A pin would erase that request, or contradict it. */
+/** Whether the Service has an invalid or unmet request, which pinning would overwrite or contradict. */
 function hasUnmetRequest(service: Service, addresses: readonly string[]): boolean {
   const request = parseRequest(service);
   if (!request.ok || findCondition(service.conditions, ASSIGNED_CONDITION)?.reason === "RequestNotMet") return true;

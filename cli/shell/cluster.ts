@@ -1,4 +1,4 @@
-/** Reads the cluster, and lets the controller's own books say what they make of it. */
+/** Reads the cluster's objects, and rebuilds the allocation state from them with the controller's own code. */
 
 import { LEADER_LEASE, parseLeaderLease } from "../../controller/leader/leader-loop.ts";
 import { buildPlanContext } from "../../controller/shell/cluster-state.ts";
@@ -22,10 +22,10 @@ import { type SliceSummary, summariseSlice } from "../../speaker/candidates/endp
 import type { Snapshot } from "../snapshot.ts";
 import { withProgress } from "./progress.ts";
 
-/** Thousands of objects come in one answer. */
+/** A single response can contain thousands of objects. */
 const LIST_TIMEOUT_MS = 30_000;
 
-/** Throws "not-found" where Berth is not installed, unless `isOptional`: then there are no pools. */
+/** Throws "not-found" if Berth is not installed. With `isOptional`, returns a snapshot without pools instead. */
 export async function readCluster(api: KubeApi, isOptional = false): Promise<Snapshot> {
   const list = (apiVersion: string, resource: string) =>
     listResource(api, apiVersion, resource).catch((thrown: unknown) => {
@@ -80,7 +80,7 @@ export async function readCluster(api: KubeApi, isOptional = false): Promise<Sna
   };
 }
 
-/** The endpoints of these Services. */
+/** Reads the EndpointSlices of these Services. */
 export async function readSlices(api: KubeApi, services: readonly Service[]): Promise<readonly SliceSummary[]> {
   const lists = services.map(({ meta }) => {
     const path = apiPath("discovery.k8s.io/v1", "endpointslices", { namespace: meta.namespace });
@@ -117,7 +117,10 @@ async function listServiceCidrs(api: KubeApi): Promise<readonly ServiceCidr[]> {
   }
 }
 
-/** Wherever Berth lives; who may not look everywhere, as its own controller, looks where it lives by its manifest. */
+/**
+ * Lists Berth's Leases in all namespaces. An account that may not do so, such as the controller's, falls back to the
+ * pod's namespace or berth-system.
+ */
 async function listLeases(api: KubeApi): Promise<readonly Json[]> {
   const read = (scope: { readonly namespace?: string }) =>
     listItems(api, apiPath("coordination.k8s.io/v1", "leases", scope), { labelSelector: LEASE_SELECTOR });

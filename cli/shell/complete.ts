@@ -1,4 +1,4 @@
-/** Answers the shells: what may stand at the end of a command line, with the names that are in the cluster. */
+/** Handles completion requests from shells, including names that are looked up in the cluster. */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { contextNames } from "../../lib/kube/kubeconfig.ts";
 import { apiPath } from "../../lib/kube/path.ts";
@@ -10,14 +10,17 @@ import type { Choice, CursorContext } from "../completion/place.ts";
 import { escapeControlCharacters } from "../output/text.ts";
 import { connect, type Session } from "./session.ts";
 
-/** Somebody waits with a finger on the key. */
+/** Short, because the user is waiting at the prompt. */
 const TIMEOUT_MS = 2_000;
 
-/** What tells the shell to offer files, or none, as Cobra's programs say it (ShellCompDirectiveDefault and NoFileComp): kubectl understands it too. */
+/**
+ * Cobra's directives for whether the shell should offer file names (ShellCompDirectiveDefault and
+ * ShellCompDirectiveNoFileComp). kubectl understands them too.
+ */
 const OFFER_FILES = ":0";
 const OFFER_NO_FILES = ":4";
 
-/** By what the help calls a value. */
+/** How to look up completions in the cluster, keyed by the value's placeholder in the help. */
 const CLUSTER_LOOKUPS: Readonly<Record<string, (session: Session) => Promise<readonly Choice[]>>> = {
   node: ({ api }) => listNames(api, apiPath("v1", "nodes")),
   namespace: ({ api }) => listNames(api, apiPath("v1", "namespaces")),
@@ -32,7 +35,10 @@ const CLUSTER_LOOKUPS: Readonly<Record<string, (session: Session) => Promise<rea
   },
 };
 
-/** A line for each choice, with what it is after a tab, and one for files. Never fails: without a cluster there are fewer. */
+/**
+ * Returns one line per completion, with its description after a tab, and a final directive line. Never fails: if the
+ * cluster is unreachable, its names are left out.
+ */
 export async function listCompletions({
   choices,
   placeholder,

@@ -1,4 +1,6 @@
-/** Says of each address that comes, goes or moves when and why, as it happens. */
+/**
+ * `kubectl berth watch`: prints the time and reason whenever an address appears, disappears or moves to another node.
+ */
 import { formatMove, MoveFinder } from "../../controller/view/moves.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { createInformer } from "../../lib/kube/informer.ts";
@@ -9,7 +11,7 @@ import { systemClock } from "../../lib/runtime/clock.ts";
 import { silentLogger } from "../../lib/runtime/log.ts";
 import { systemRandom } from "../../lib/runtime/random.ts";
 
-/** Until the returned function is called. */
+/** Watches until the returned function is called. */
 export function watchMoves(api: KubeApi, printLine: (line: string) => void): () => void {
   const moves = new MoveFinder();
   const vips = createInformer<VirtualIP>(

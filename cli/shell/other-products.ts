@@ -1,4 +1,4 @@
-/** Reads what another load balancer is configured by: files, standard input, or the cluster. */
+/** Reads another load balancer's configuration from files, standard input or the cluster. */
 import { readFileSync } from "node:fs";
 import { ignoreNotFound } from "../../controller/shell/writes.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
@@ -7,7 +7,10 @@ import { BerthError } from "../../lib/runtime/errors.ts";
 import type { Product } from "../import/import.ts";
 import type { SourceFile } from "../import/input/find.ts";
 
-/** Where each keeps its pools, the versions that are in use; what a cluster does not have is left out. */
+/**
+ * The API paths of each product's configuration, in the versions that are in use. Paths that the cluster does not have
+ * are skipped.
+ */
 const CONFIG_PATHS: Readonly<Record<Product, readonly string[]>> = {
   metallb: [
     "/apis/metallb.io/v1beta1/ipaddresspools",
@@ -38,7 +41,7 @@ export function readFiles(names: readonly string[]): readonly SourceFile[] {
   });
 }
 
-/** Throws "not-found" where the cluster has nothing of it. */
+/** Throws "not-found" if the cluster has no configuration for the product. */
 export async function readProductConfig(api: KubeApi, product: Product): Promise<readonly SourceFile[]> {
   const read = async (path: string): Promise<readonly SourceFile[]> => {
     const list = await ignoreNotFound(api.get(path));

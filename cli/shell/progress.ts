@@ -1,4 +1,6 @@
-/** Says on the terminal what takes longer than a moment, for as long as it does. Scripts and logs see nothing of it. */
+/**
+ * Shows a progress line while an operation takes longer than a second. Nothing is written unless stderr is a terminal.
+ */
 import { clearLine, cursorTo } from "node:readline";
 
 const SECOND_MS = 1_000;

@@ -1,14 +1,14 @@
-/** Tries from this machine whether addresses are reached. */
+/** Tests whether Service addresses are reachable from this machine. */
 import { connect } from "node:net";
 import { ASSIGNED_CONDITION } from "../../controller/books/published.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
 import type { Finding } from "../doctor/checks.ts";
 
 const TIMEOUT_MS = 2_000;
-/** BOUNDED: one Service tells nearly as much as all. */
+/** A small sample is enough, because one Service reveals nearly as much as all of them. */
 const MAX_SERVICES_TESTED = 5;
 
-/** The first TCP port of the first Services that have an address of Berth's. */
+/** Connects to the first TCP port of the first few Services that have an address from Berth. */
 export function checkReachability(services: readonly Service[], remedy: string): Promise<readonly Finding[]> {
   const targets = services.flatMap((service) => {
     const port = service.ports.find((servicePort) => servicePort.protocol === "TCP")?.port;

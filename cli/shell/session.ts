@@ -1,4 +1,4 @@
-/** The cluster that the command talks to, and what in it is meant. */
+/** Connects to the cluster, and resolves the Service or address named on the command line. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { createKubeApi } from "../../lib/kube/client.ts";
@@ -17,10 +17,10 @@ export interface ConnectionOptions {
 
 export interface Session {
   readonly api: KubeApi;
-  /** Where a Service is looked for. */
+  /** The namespace in which Service names are looked up. */
   readonly namespace: string;
   readonly forward: PortForwarder;
-  /** Between two looks at the cluster. */
+  /** Waits between polls of the cluster. */
   readonly sleep: (ms: number) => Promise<void>;
 }
 
@@ -31,7 +31,10 @@ export function connect({ kubeconfig, context, namespace }: ConnectionOptions): 
   return { api, namespace: namespace || contextNamespace, forward: createPortForwarder(config), sleep };
 }
 
-/** Reads the cluster with the endpoints of what `text` names. Throws "not-found" where there is nothing of that name. */
+/**
+ * Reads the cluster, including the endpoints of the Service or address that `text` names. Throws "not-found" if it
+ * names neither.
+ */
 export async function resolveSubject(
   { api, namespace }: Session,
   text: string,

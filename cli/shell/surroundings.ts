@@ -1,4 +1,4 @@
-/** Reads what else is in the cluster. */
+/** Reads the Kubernetes version, kube-proxy's settings and all DaemonSets for `kubectl berth doctor`. */
 import { load } from "js-yaml";
 import { ignoreNotFound } from "../../controller/shell/writes.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
@@ -25,7 +25,7 @@ export async function readClusterEnvironment(api: KubeApi): Promise<ClusterEnvir
   };
 }
 
-/** undefined where the account may not read it: much can be said without. */
+/** Returns undefined if the account may not read the object. Most checks can run without it. */
 async function unlessForbidden(call: Promise<Json | undefined>): Promise<Json | undefined> {
   try {
     return await call;
@@ -46,7 +46,7 @@ function parseDaemonSet(raw: Json): readonly DaemonSet[] {
   return [{ name: objectKey(meta.namespace, meta.name), images, env }];
 }
 
-/** As kubeadm writes it: the file stands as text in the ConfigMap. */
+/** Expects kubeadm's layout, in which the ConfigMap holds the configuration file as text. */
 function parseKubeProxyConfig(configMap: Json): ClusterEnvironment["proxy"] {
   const text = asText(fields(fields(configMap)["data"])["config.conf"]) ?? "";
   try {

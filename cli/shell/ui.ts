@@ -1,4 +1,7 @@
-/** Brings the controller's page to this machine: a port here for one of a controller's pod, whichever pod works just then. */
+/**
+ * `kubectl berth ui`: forwards a local port to the controller's web UI. Each connection goes to a controller pod that
+ * is ready at that moment.
+ */
 import { createServer, type Socket } from "node:net";
 import { PAGE_PORT } from "../../controller/view/view.ts";
 import { KubeError } from "../../lib/kube/errors.ts";
@@ -15,12 +18,12 @@ const UI_DISABLED_MESSAGE =
 const REQUIRED_PERMISSIONS =
   "You need permission to list pods, and to get and create pods/portforward, in namespace berth-system";
 
-/** Ends with the process. A port of 0 lets the kernel choose. */
+/** Serves until the process exits. Port 0 lets the kernel choose a free port. */
 export async function serveUi(session: Session, port: number, printLine: (line: string) => void): Promise<void> {
   let lastError = "";
   let isReachable = false;
   const server = createServer((socket) => {
-    // The browser tries again by itself, and then gets another controller.
+    // The browser retries by itself, and a controller is selected again for the new connection.
     socket.on("error", () => socket.destroy());
     forwardToController(session, socket).catch((thrown: unknown) => {
       const { message } = BerthError.from(thrown);
@@ -61,7 +64,7 @@ async function forwardToController({ api, forward }: Session, socket: Socket): P
   }
 }
 
-/** The youngest that is ready: where the page has just been switched on, the older ones do not have it. */
+/** Picks the newest ready pod. If the UI has just been enabled, older pods do not serve it. */
 async function findController(api: Session["api"]): Promise<string> {
   const response = await api.get(apiPath("v1", "pods", { namespace: NAMESPACE }), {
     query: { labelSelector: SELECTOR },

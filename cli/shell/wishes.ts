@@ -1,4 +1,4 @@
-/** What a person wants of the speakers, as annotations that they obey; and whether it has come true. */
+/** Requests moves and drains by setting annotations that the speakers act on, and waits for the result. */
 
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath, pointerSegment } from "../../lib/kube/path.ts";
@@ -15,7 +15,7 @@ const WAIT_TIMEOUT_MS = 10_000;
 const POLL_INTERVAL_MS = 250;
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
-/** Returns when the node answers for the address. A move that fails or is interrupted is cancelled. */
+/** Resolves once the node holds the address. A move that fails or is interrupted is cancelled. */
 export async function moveTo(
   { api, sleep }: Session,
   { meta, address, holder }: VirtualIP,
@@ -69,7 +69,7 @@ async function cancelMove(api: KubeApi, name: string, request: string): Promise<
   }
 }
 
-/** Returns when the node answers for nothing, or with the addresses that it still has when the time is over. */
+/** Waits until the node holds no addresses. Returns the addresses that it still holds at the timeout. */
 export async function drain({ api, sleep }: Session, node: string, timestamp: string): Promise<readonly string[]> {
   await annotate(api, apiPath("v1", "nodes", { name: node }), DRAINED_ANNOTATION, timestamp);
   let held: readonly string[] = [];
@@ -93,7 +93,10 @@ export async function annotate(api: KubeApi, path: string, name: string, value: 
   await api.patch(path, "merge", body);
 }
 
-/** Looks until it is so, or the time is over; `what` is told meanwhile. */
+/**
+ * Polls until the condition is true or the time limit expires, showing `label` as progress. Returns whether it became
+ * true.
+ */
 export function waitUntil(
   sleep: Session["sleep"],
   label: string,

@@ -1,6 +1,7 @@
 /**
- * Which addresses are free, and which one a Service gets: the lowest of the first pool that has one. Finding the pool of
- * an address is O(log runs), taking and giving back is O(log runs), whatever the sizes of the pools.
+ * Tracks the free addresses and chooses one for a Service: the lowest address of the first pool that has one. Finding
+ * the pool of an address, allocating and releasing are O(log n) in the number of address ranges, whatever the size of
+ * the pools.
  */
 import type { Family, Ip } from "../../lib/address/ip.ts";
 import { add, contains, type IntervalSet, lowest, remove, runs } from "../pools/interval-set.ts";
@@ -14,34 +15,34 @@ export interface PoolSpace {
 }
 
 export interface Allocator {
-  /** In the order in which they are drawn from; no address is in two of them. BOUNDED by the IPPools of the cluster. */
+  /** In allocation order. No address is in two pools. Bounded by the number of IPPools. */
   readonly pools: readonly ActivePool[];
-  /** What each of them has left, by its place in `pools`. */
+  /** The free addresses of each pool, by its index in `pools`. */
   readonly free: Readonly<Record<Family, PersistentList<IntervalSet>>>;
-  /** Which pool has an address, given out or not: disjoint runs in ascending order. */
+  /** Maps addresses, free or not, to their pool: disjoint ranges in ascending order. */
   readonly poolRanges: Readonly<Record<Family, readonly PoolRange[]>>;
   /** Index into `pools`, by name. */
   readonly indexByName: ReadonlyMap<string, number>;
-  /** The places that have a free address of the family: full pools cost nothing. */
+  /** Indexes of the pools that have a free address, so that a search skips full pools at no cost. */
   readonly poolsWithFree: Readonly<Record<Family, BitSet>>;
 }
 
-/** Some of the places, in the order in which they are tried. */
+/** The pools to try for a Service, as indexes into `Allocator.pools`. */
 export interface PoolOrder {
-  /** As a user wrote them. */
+  /** The pools in the order in which the user listed them. */
   readonly indexes: readonly number[];
-  /** Instead of them, if the order is that of the pools. */
+  /** Used instead of `indexes` when the default allocation order applies. */
   readonly indexSet: BitSet | undefined;
-  /** A user wrote it: his order holds for each family by itself. */
+  /** The user listed the pools, so the order applies to each family separately. */
   readonly isUserOrder: boolean;
-  /** What is left of it for Services with certain labels. */
+  /** Caches the subsets of this order that Services with particular labels may use. */
   readonly byLabels?: LabelCache;
 }
 
 export interface LabelCache {
-  /** The labels that a rule of one of the pools asks for: others make no difference. */
+  /** The label names that occur in the pools' Service selectors. Other labels make no difference. */
   readonly names: ReadonlySet<string>;
-  /** By the names and values of those that a Service has. */
+  /** Keyed by the names and values of a Service's relevant labels. */
   readonly cache: Map<string, PoolOrder>;
 }
 
@@ -56,7 +57,7 @@ export interface Choice {
   readonly pool: ActivePool;
 }
 
-/** Everything is free but what is in use. O((pools + in use) × log). */
+/** Builds an allocator in which everything but `inUse` is free. O(n log n) in the pools and the addresses in use. */
 export function buildAllocator(pools: readonly ActivePool[], inUse: Iterable<Ip>): Allocator {
   const rangesOf = (family: Family): readonly PoolRange[] => {
     const all = pools.flatMap((pool, poolIndex) => runs(pool.owned[family]).map((run) => ({ ...run, poolIndex })));
@@ -92,23 +93,23 @@ export function buildAllocator(pools: readonly ActivePool[], inUse: Iterable<Ip>
   };
 }
 
-/** The address is in use from now on; no change if no pool has it. */
+/** Marks the address as in use. Does nothing if it is in no pool. */
 export function markUsed(allocator: Allocator, ip: Ip): Allocator {
   return updateFreeSet(allocator, ip, remove);
 }
 
-/** The address is free from now on, if a pool gives it out. */
+/** Marks the address as free, if a pool can allocate it. */
 export function markFree(allocator: Allocator, ip: Ip): Allocator {
   return updateFreeSet(allocator, ip, add);
 }
 
-/** The pool that has this address, whether or not it is free or ever given out. */
+/** The pool that contains this address, even if the address is in use or reserved. */
 export function poolOf(allocator: Allocator, ip: Ip): ActivePool | undefined {
   const poolIndex = findPoolIndex(allocator.poolRanges[ip.family], ip.value);
   return poolIndex === undefined ? undefined : allocator.pools[poolIndex];
 }
 
-/** What the cluster itself uses this address of a pool for, to end the sentence "ADDRESS is …". */
+/** Describes what the cluster itself uses this pool address for. The text completes the sentence "ADDRESS is …". */
 export function clusterUseOf(allocator: Allocator, ip: Ip | undefined): string | undefined {
   const pool = ip && poolOf(allocator, ip);
   const reserved = ip && pool && findReservedAddress(pool, ip);
@@ -126,10 +127,11 @@ export function isFree(allocator: Allocator, ip: Ip): boolean {
 }
 
 /**
- * A free address for each family, as far as there are any, from the pools at these places, in this order. `room` says how
- * many addresses may be taken from one of them if those of some families are changed. One pool with an address of every
- * family comes before two pools with one each, so that both lie in one network plan; but not in a user's own list, whose
- * first choice comes first: each family has its address from the first pool that has one.
+ * Chooses a free address for each family that has one, trying the pools in the given order. `remainingQuota` returns
+ * how many addresses may be allocated from a pool if the Service's addresses of the given families are replaced.
+ *
+ * One pool that covers all families is preferred to a separate pool for each, so that both addresses belong to the same
+ * network plan. If the user listed the pools, each family simply uses the first pool that has a free address.
  */
 export function chooseAddresses(
   allocator: Allocator,
@@ -159,7 +161,7 @@ export function chooseAddresses(
   return choices;
 }
 
-/** The first that has a free address of the family and fits. */
+/** The first pool that has a free address of the family and satisfies `fits`. */
 function findFirstPool(
   allocator: Allocator,
   { indexes, indexSet }: PoolOrder,

@@ -1,6 +1,6 @@
 /**
- * The cache as this process may believe it: what it has just written itself counts until the watch delivers it, else
- * every write would be followed by a decision from before it.
+ * An overlay on a watch cache that shows this process's own writes until the watch delivers them. Without it, every
+ * write would be followed by a decision based on the state before that write.
  */
 import { compareResourceVersions } from "../../lib/kube/resource-version.ts";
 
@@ -11,21 +11,29 @@ export interface Versioned {
 interface Assumption<T> {
   /** undefined: the object is gone. */
   readonly object: T | undefined;
-  /** resourceVersion of the cached object at the time, undefined if there was none: another one in the cache is newer, unless it says that it is older. */
+  /**
+   * The resourceVersion of the cached object when the assumption was made, or undefined if there was no object. Any
+   * other version in the cache ends the assumption, unless it is provably older than our write.
+   */
   readonly basedOn: string | undefined;
   readonly sinceMs: number;
 }
 
-/** An object that was made and removed while no watch ran never shows in the cache: then the assumption ends by age. */
+/**
+ * An object that was created and deleted while no watch was running never appears in the cache, so assumptions expire.
+ */
 export const ASSUMPTION_TTL_MS = 30_000;
 
 export interface AssumeCache<T extends Versioned> {
   get(key: string): T | undefined;
-  /** The cache has just brought what was assumed, and nothing else: no reason to look again. Else two of three passes for a new Service are in vain. */
+  /**
+   * Whether the cache now holds exactly the assumed version, so that there is no need to reconcile again. Without this
+   * check, two of the three reconciles of a new Service would be wasted.
+   */
   isConfirmed(key: string): boolean;
-  /** Takes the outcome of an own write or read for true. */
+  /** Assumes that the result of our own write or read is the current state. */
   assume(key: string, object: T | undefined, now: number): void;
-  /** Ends what is too old; the keys whose object may have changed by that. */
+  /** Drops expired assumptions and returns their keys, since those objects may now look different. */
   expire(now: number): readonly string[];
   clear(): void;
 }
@@ -35,7 +43,7 @@ function isOlder(cached: Versioned | undefined, written: Versioned | undefined):
   return compareResourceVersions(cached.meta.resourceVersion, written.meta.resourceVersion) === "lower";
 }
 
-/** BOUNDED: an assumption lives 30 s at the most, and there is one per object written. */
+/** Bounded: there is one assumption per written object, and it lasts at most 30 s. */
 export function createAssumeCache<T extends Versioned>(cached: (key: string) => T | undefined): AssumeCache<T> {
   const assumed = new Map<string, Assumption<T>>();
   return {
@@ -45,7 +53,7 @@ export function createAssumeCache<T extends Versioned>(cached: (key: string) => 
       if (assumption === undefined) return object;
       if (assumption.basedOn === object?.meta.resourceVersion) return assumption.object;
       if (isOlder(object, assumption.object)) {
-        // The watch brings what somebody wrote before this process did.
+        // The watch delivered a write that happened before ours.
         assumed.set(key, { ...assumption, basedOn: object?.meta.resourceVersion });
         return assumption.object;
       }
@@ -57,7 +65,7 @@ export function createAssumeCache<T extends Versioned>(cached: (key: string) => 
       return written !== undefined && written.meta.resourceVersion === cached(key)?.meta.resourceVersion;
     },
     assume(key, object, now) {
-      // The watch was faster than the answer.
+      // The watch event arrived before the response to our request.
       if (object !== undefined && cached(key)?.meta.resourceVersion === object.meta.resourceVersion)
         assumed.delete(key);
       else assumed.set(key, { object, basedOn: cached(key)?.meta.resourceVersion, sinceMs: now });

@@ -1,6 +1,9 @@
 /**
- * Which addresses are in use, and by whom: by VirtualIPs, by Service.status, and by writes under way. It is changed in
- * place, since it holds the whole cluster, but it is a plain value and knows no clock: same changes, same ledger.
+ * The allocation state: which addresses are in use, and by whom. An address is in use if it has a VirtualIP, if a
+ * Service's status lists it (a "claim"), or if its VirtualIP is being created.
+ *
+ * The state covers the whole cluster, so it is mutated in place. It uses no clock: the same updates give the same
+ * state.
  */
 import { compareIps, type Family, type Ip, sameIp, virtualIpName } from "../../lib/address/ip.ts";
 import type { Labels } from "../../lib/model/meta.ts";
@@ -19,37 +22,47 @@ export interface Allocations {
   allocator: Allocator;
   /** Like `allocator`, but addresses that a Service requests by name count as used. */
   unrequested: Allocator;
-  /** The addresses that each Service requests by name, by `namespace/name`. BOUNDED by the Services. */
+  /** The addresses that each Service requests by name, by `namespace/name`. Bounded by the number of Services. */
   readonly requests: Map<string, readonly Ip[]>;
   /** The Services that request an address, by VirtualIP name. */
   readonly requesters: NameIndex;
-  /** VirtualIPs by name, those being deleted included. BOUNDED by the objects of the cluster, as are the maps below. */
+  /**
+   * VirtualIPs by name, including those being deleted. This map and the next ones are bounded by the cluster's objects.
+   */
   readonly vips: Map<string, VirtualIP>;
-  /** Names of the VirtualIPs that name a Service, by `namespace/name`. */
+  /** Names of the VirtualIPs that list a Service, by its `namespace/name`. */
   readonly vipsByService: NameIndex;
-  /** Services whose status lists an address, by VirtualIP name, whoever manages them. */
+  /** The Services whose status lists an address, by VirtualIP name. Includes Services that Berth does not manage. */
   readonly claims: Map<string, Map<string, StatusClaim>>;
   /** VirtualIP names that a Service's status lists, by `namespace/name`. */
   readonly claimsByService: Map<string, readonly string[]>;
-  /** Addresses whose VirtualIP is being created, with the Service that they are for. BOUNDED by the workers. */
+  /** Addresses whose VirtualIP is being created, and for which Service. Bounded by the number of workers. */
   readonly creating: Map<string, PendingCreation>;
-  /** VirtualIPs that are being written, by the `namespace/name` of the Service whose pass does it. BOUNDED by the workers. */
+  /**
+   * VirtualIP writes in flight, by `namespace/name` of the Service being reconciled. Bounded by the number of workers.
+   */
   readonly pendingWrites: Map<string, readonly PendingVip[]>;
-  /** Names of the VirtualIPs with this sharing key. */
+  /** VirtualIP names by sharing key. */
   readonly vipsBySharingKey: NameIndex;
-  /** Names of the VirtualIPs for which a foreign host with this MAC was found to answer. */
+  /** VirtualIP names by the MAC of the foreign host that was found using the address. */
   readonly vipsByForeignMac: NameIndex;
   /** The `poolFamilyKey`s in which a speaker's probe of a free address went unanswered. */
   poolsWithUnansweredProbe: ReadonlySet<string>;
-  /** How often an address was put aside, by VirtualIP name, of those that are not now. BOUNDED by STRIKES_MAX. */
+  /**
+   * How often each address has been quarantined, by VirtualIP name. Recorded when a quarantine ends. Bounded by
+   * MAX_QUARANTINE_COUNTS.
+   */
   readonly quarantineCounts: Map<string, number>;
-  /** Names of the VirtualIPs that a Service was last taken out of, by family and `namespace/name`. BOUNDED by FORMER_MAX. */
+  /**
+   * The VirtualIP that each Service was last removed from, by family and `namespace/name`. Bounded by
+   * MAX_PREVIOUS_VIPS.
+   */
   readonly previousVips: Map<string, string>;
-  /** Services that have a sharing key, or had one and are among others still, by `namespace/name`. */
+  /** Services that have a sharing key, or had one and still share an address, by `namespace/name`. */
   readonly sharers: Map<string, SharingInfo>;
-  /** What the VirtualIPs make of each pool that one of them names, whether or not it exists. */
+  /** Usage of each pool that a VirtualIP refers to, whether or not the pool exists. */
   readonly poolUsage: Map<string, PoolUsage>;
-  /** By namespace: places of the pools that its Services may draw from without asking. Emptied when a rule changes. */
+  /** The autoAssign pools that each namespace may use. Cleared when a rule changes. */
   readonly poolOrderCache: Map<string, PoolOrder>;
 }
 
@@ -65,18 +78,18 @@ export interface StatusClaim {
   readonly key: string;
   readonly uid: string;
   readonly creationTimestamp: string;
-  /** By that record it was shared when the Services were edited apart. */
+  /** The Service's condition records that the address is shared by Services that have since become incompatible. */
   readonly hasSharingConflict: boolean;
 }
 
-/** A VirtualIP as it will be. */
+/** A VirtualIP as it will be once the write in flight succeeds. */
 export interface PendingVip {
   readonly name: string;
   readonly pool: string;
   readonly namespaces: ReadonlySet<string>;
 }
 
-/** What decides whether two Services can share, without the address. */
+/** The properties that decide whether two Services can share an address. */
 export interface SharingInfo {
   readonly uid: string;
   /** "" for none. */
@@ -84,16 +97,16 @@ export interface SharingInfo {
   readonly externalTrafficPolicy: ExternalTrafficPolicy;
   readonly ports: VirtualIPService["ports"];
   readonly selector: Labels;
-  /** As `askedPools` reads them. */
+  /** The pools that the Service requests: empty for none, undefined if the annotation is invalid. */
   readonly pools: readonly string[] | undefined;
 }
 
-/** Who has an address. */
+/** The owner of an address. */
 export type Owner =
   | { readonly type: "nobody" }
   | { readonly type: "vip"; readonly vip: VirtualIP }
   | { readonly type: "creating"; readonly key: string }
-  /** No VirtualIP, but a Service.status lists it: the oldest of those Services. */
+  /** There is no VirtualIP, but a Service's status lists the address. If several do, this is the oldest. */
   | { readonly type: "claim"; readonly claim: StatusClaim };
 
 export function createAllocations(): Allocations {
@@ -119,7 +132,7 @@ export function createAllocations(): Allocations {
   };
 }
 
-/** Takes over the pools; what is in use stays in use. */
+/** Replaces the pools. Addresses in use stay in use. */
 export function setPools(allocations: Allocations, pools: readonly ActivePool[]): void {
   const names = new Set([...allocations.vips.keys(), ...allocations.claims.keys(), ...allocations.creating.keys()]);
   allocations.allocator = buildAllocator(
@@ -132,7 +145,7 @@ export function setPools(allocations: Allocations, pools: readonly ActivePool[])
   for (const vip of allocations.vips.values()) trackIfOutsidePool(allocations, vip);
 }
 
-/** The VirtualIP of this name as it is now; undefined once the object is gone. True if its address became free. */
+/** Records the current state of a VirtualIP, or undefined once it is gone. Returns true if its address is now free. */
 export function setVip(allocations: Allocations, name: string, vip: VirtualIP | undefined): boolean {
   const before = allocations.vips.get(name);
   for (const service of before?.services ?? []) removeFromIndex(allocations.vipsByService, serviceKey(service), name);
@@ -158,7 +171,7 @@ export function setVip(allocations: Allocations, name: string, vip: VirtualIP | 
   return syncAllocators(allocations, name);
 }
 
-/** The Service as it is now. True if an address became free. */
+/** Records the addresses that the Service's status claims. Returns true if an address became free. */
 export function setService(allocations: Allocations, key: string, service: Service | undefined): boolean {
   const before = allocations.claimsByService.get(key) ?? [];
   const ips = service === undefined ? [] : claimedIps(service);
@@ -192,7 +205,7 @@ export function setRequests(allocations: Allocations, key: string, ips: readonly
   for (const name of new Set([...before, ...after])) syncAllocators(allocations, name);
 }
 
-/** What the Service has to do with sharing, as it is now; undefined if nothing. True if that is something else than before. */
+/** Records the Service's sharing properties, or undefined if it does not share. Returns true if they changed. */
 export function setSharer(allocations: Allocations, key: string, sharer: SharingInfo | undefined): boolean {
   const before = allocations.sharers.get(key);
   if (sharer === undefined) allocations.sharers.delete(key);
@@ -200,21 +213,23 @@ export function setSharer(allocations: Allocations, key: string, sharer: Sharing
   return JSON.stringify(before) !== JSON.stringify(sharer);
 }
 
-/** Another Service with this key is being given an address just now. */
+/** Whether a VirtualIP is being created for another Service with this sharing key. */
 export function isSharedAddressBeingCreated(allocations: Allocations, sharingKey: string, key: string): boolean {
   for (const creation of allocations.creating.values())
     if (creation.sharingKey === sharingKey && creation.key !== key) return true;
   return false;
 }
 
-/** Holds an address from the decision until its VirtualIP is there or the creation has failed. */
+/** Marks an address as in use from the decision until its VirtualIP exists or the creation has failed. */
 export function beginCreation(allocations: Allocations, ip: Ip, key: string, sharingKey = ""): void {
   const name = virtualIpName(ip);
   allocations.creating.set(name, { key, sharingKey });
   syncAllocators(allocations, name);
 }
 
-/** Ends a reservation; call it after `setVip` when the creation worked. True if the address became free. */
+/**
+ * Undoes `beginCreation`. After a successful creation, call `setVip` first. Returns true if the address became free.
+ */
 export function endCreation(allocations: Allocations, ip: Ip): boolean {
   const name = virtualIpName(ip);
   allocations.creating.delete(name);
@@ -236,23 +251,26 @@ export function claimsOn(allocations: Allocations, ip: Ip): readonly StatusClaim
   return [...(allocations.claims.get(virtualIpName(ip))?.values() ?? [])].sort(compareClaims);
 }
 
-/** Whether the status of another Service than this one lists the address. */
+/** Whether the status of any other Service lists the address. */
 export function isClaimedByOtherService(allocations: Allocations, ip: Ip, key: string): boolean {
   return claimsOn(allocations, ip).some((claim) => claim.key !== key);
 }
 
-/** The VirtualIPs that name this Service, sorted by name; their uid may be that of a predecessor. */
+/**
+ * The VirtualIPs that list this Service, sorted by name. The listed uid may belong to an earlier Service of the same
+ * name.
+ */
 export function vipsOfService(allocations: Allocations, key: string): readonly VirtualIP[] {
   const names = [...(allocations.vipsByService.get(key) ?? [])].sort();
   return names.map((name) => allocations.vips.get(name)).filter((vip) => vip !== undefined);
 }
 
-/** VirtualIPs that keep an address which their pool does not have any more, in the order of the addresses. */
+/** VirtualIPs whose address is no longer in their pool, sorted by address. */
 export function vipsOutsidePool(allocations: Allocations, pool: string): readonly VirtualIP[] {
   return sortedVips(allocations, allocations.poolUsage.get(pool)?.outsidePool ?? []);
 }
 
-/** VirtualIPs that name the pool, in the order of the addresses. */
+/** VirtualIPs that refer to the pool, sorted by address. */
 export function vipsOfPool(allocations: Allocations, pool: string): readonly VirtualIP[] {
   return sortedVips(allocations, allocations.poolUsage.get(pool)?.names ?? []);
 }
@@ -265,12 +283,12 @@ function sortedVips(allocations: Allocations, names: Iterable<string>): readonly
   return all.sort((left, right) => compareIps(left.ip, right.ip)).map(({ vip }) => vip);
 }
 
-/** The VirtualIP that a Service of this name had last in this family, whether or not it is there still. */
+/** The name of the last VirtualIP that a Service of this name had in this family. It may no longer exist. */
 export function previousVipName(allocations: Allocations, family: Family, key: string): string | undefined {
   return allocations.previousVips.get(`${family} ${key}`);
 }
 
-/** Whether some address of this pool and family went unanswered. If so, no host there does proxy ARP. */
+/** Whether a probe of some address in this pool and family got no reply, which rules out proxy ARP there. */
 export function hasUnansweredProbe(allocations: Allocations, pool: string, family: Family): boolean {
   return allocations.poolsWithUnansweredProbe.has(poolFamilyKey(pool, family));
 }
@@ -280,7 +298,7 @@ export function countVips(allocations: Allocations, family: Family): number {
   return allocations.poolUsage.values().reduce((sum, usage) => sum + usage.count[family], 0);
 }
 
-/** The older Service wins a tie (RFC 3339 texts of one zone sort by time), then the name decides. */
+/** Oldest Service first (RFC 3339 timestamps in the same time zone sort as strings), then by name. */
 function compareClaims(left: StatusClaim, right: StatusClaim): number {
   if (left.creationTimestamp !== right.creationTimestamp)
     return left.creationTimestamp < right.creationTimestamp ? -1 : 1;
@@ -307,7 +325,7 @@ function trackIfOutsidePool(allocations: Allocations, vip: VirtualIP): void {
   if (!hasAddress(pool, ip)) allocations.poolUsage.get(vip.pool)?.outsidePool.add(vip.meta.name);
 }
 
-/** As the newest; the oldest is forgotten for it. */
+/** Inserts the entry as the newest, and evicts the oldest if the map then exceeds `max`. */
 function setWithEviction<T>(map: Map<string, T>, key: string, value: T, max: number): void {
   map.delete(key);
   map.set(key, value);

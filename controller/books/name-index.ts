@@ -1,7 +1,7 @@
-/** Names by a key that several of them may have. Changed in place; a key without names is not in it. */
+/** Maps a key to a set of names. Mutated in place. A key is removed with its last name. */
 export type NameIndex = Map<string, Set<string>>;
 
-/** "" is no key. */
+/** An empty key is ignored. */
 export function addToIndex(index: NameIndex, key: string, name: string): void {
   if (key !== "") index.set(key, (index.get(key) ?? new Set()).add(name));
 }

@@ -1,4 +1,7 @@
-/** What is given next, for the speakers to ask who lives there (lib/model/next-addresses.ts). */
+/**
+ * Lists the addresses that will be allocated next, so that the speakers can probe them for foreign hosts in advance.
+ * The list is published in an annotation of the controller's Lease.
+ */
 import type { Family } from "../../lib/address/ip.ts";
 import { type NextAddresses, serializeNextAddresses } from "../../lib/model/next-addresses.ts";
 import { add, lowestRuns } from "../pools/interval-set.ts";
@@ -6,16 +9,19 @@ import { findPoolSpace } from "./allocator.ts";
 import type { Allocations } from "./ledger.ts";
 import { ipOfVipName } from "./vip-names.ts";
 
-/** Of each pool and family: as many as a burst of Services takes at once. */
+/** Per pool and family. Enough for a burst of new Services. */
 const MAX_ADDRESSES = 1_024;
-/** A pool full of holes has a run for each free address: so many are told, and the next ones as these are given. */
+/** In a fragmented pool every free address is a range of its own. Later ranges are published as these are allocated. */
 const MAX_RANGES = 64;
-/** Every speaker is sent the Lease with each renewal: 300 of them some 2 MB a second at this size, which takes hundreds of pools. */
+/**
+ * Every speaker receives the Lease on each renewal: about 2 MB/s for 300 speakers at this size. It takes hundreds of
+ * pools to reach it.
+ */
 const MAX_ANNOTATION_BYTES = 16_384;
 
 /**
- * The free addresses, and those that nobody gets since a foreign host has answered for them, put aside or not: whether it still does is to be
- * asked as well, before the time of the one that was put aside is over.
+ * Lists the free addresses and those that are withheld because a foreign host replied for them, quarantined or not. The
+ * latter are probed too, so that we know whether the host is still there before a quarantine ends.
  */
 export function formatNextAddresses({ allocator, poolUsage }: Pick<Allocations, "allocator" | "poolUsage">): string {
   const all = allocator.pools.flatMap((pool): readonly NextAddresses[] => {

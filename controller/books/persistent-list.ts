@@ -1,10 +1,10 @@
 /**
- * A list of which one entry is changed at a time. The old list stays as it was; the new one has a path of nodes of its own, of 32
- * entries each, and shares the rest.
+ * An immutable list with cheap single-entry updates, stored as a 32-way tree. An update copies the nodes on the path to
+ * the entry and shares the rest with the old list.
  */
 export interface PersistentList<T> {
   readonly length: number;
-  /** So many times 5 bits of an index say which way to go, before the last 5 say which entry. */
+  /** The number of inner levels. Each uses 5 bits of the index, and the last 5 bits select the entry in a leaf. */
   readonly depth: number;
   readonly root: Branch<T>;
 }
@@ -24,7 +24,7 @@ export function createPersistentList<T>(items: readonly T[]): PersistentList<T> 
   return { length: items.length, depth, root: nodes[0] ?? [] };
 }
 
-/** undefined outside the list. */
+/** Returns undefined if the index is out of range. */
 export function entryAt<T>({ length, depth, root }: PersistentList<T>, index: number): T | undefined {
   if (index >= length) return undefined;
   let node: Branch<T> | undefined = root;
@@ -34,7 +34,7 @@ export function entryAt<T>({ length, depth, root }: PersistentList<T>, index: nu
   return (node as readonly T[] | undefined)?.[index & (WIDTH - 1)];
 }
 
-/** O(log entries). The index is one of the list's. */
+/** Returns a list with one entry replaced, in O(log n). The index must be in range. */
 export function withEntry<T>(list: PersistentList<T>, index: number, entry: T): PersistentList<T> {
   return { ...list, root: replaceInBranch(list.root, list.depth, index, entry) };
 }

@@ -1,20 +1,20 @@
-/** What the VirtualIPs make of the pool that they name. */
+/** Per-pool usage, derived from the VirtualIPs that refer to each pool. */
 import type { Family } from "../../lib/address/ip.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { familyOfVipName } from "./vip-names.ts";
 
-/** The VirtualIPs that name one pool. */
+/** The VirtualIPs that refer to one pool. */
 export interface PoolUsage {
   readonly count: Record<Family, number>;
   readonly names: Set<string>;
-  /** Names of those whose address the pool does not have (any more). */
+  /** Names of the VirtualIPs whose address is not in the pool, or no longer. */
   readonly outsidePool: Set<string>;
   readonly quarantined: Set<string>;
-  /** How many have a Service of this namespace. */
+  /** The number of VirtualIPs that have a Service in each namespace. */
   readonly byNamespace: Map<string, number>;
 }
 
-/** Counts the VirtualIP in its pool, or out of it. */
+/** Adds the VirtualIP to its pool's usage (delta 1) or removes it (delta -1). */
 export function updatePoolUsage(usageByPool: Map<string, PoolUsage>, vip: VirtualIP, delta: 1 | -1): void {
   const usage = usageByPool.get(vip.pool) ?? emptyUsage();
   usageByPool.set(vip.pool, usage);

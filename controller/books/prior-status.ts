@@ -1,7 +1,9 @@
 /**
- * What stood in the status of a Service before Berth had to do with it: addresses that another load balancer gave. They stay, and are
- * taken over as soon as a pool has them. A Service that waits is marked by Berth's condition, whose message notes them at its end;
- * what comes into the status after that mark is nobody's gift, and is undone: taken over, it would go round the pool's rules and the quota.
+ * Tracks the "prior" entries of a Service's status: addresses that another load balancer assigned before Berth managed
+ * the Service. They are kept, and adopted as soon as a pool contains them.
+ *
+ * While a Service is pending, Berth lists these entries in a note at the end of its condition message. Anything added
+ * to the status later is removed, because adopting it would bypass the pool's rules and quota.
  */
 import type { Ip } from "../../lib/address/ip.ts";
 import { type DesiredCondition, findCondition } from "../../lib/model/conditions.ts";
@@ -10,19 +12,22 @@ import type { Ingress, Service } from "../../lib/model/service.ts";
 import { byteLength, MESSAGE_MAX_BYTES } from "../../lib/model/text.ts";
 import { ASSIGNED_CONDITION, listedIps, publishedIps, withPublished } from "./published.ts";
 
-/** k3s writes an address of every node there. Where this does not name them all, nothing is taken away: not each could be told from what came later. */
+/**
+ * k3s lists an address of every node in the status. If the list is longer than this, the note says "many" and no entry
+ * is removed, because prior entries can no longer be distinguished from later ones.
+ */
 const MAX_NOTE_BYTES = 2_048;
-/** What is told beside the note; it is never cut off for a long text. */
+/** The space for the rest of the message, so that a long message never truncates the note. */
 export const MAX_PROBLEM_BYTES = MESSAGE_MAX_BYTES - MAX_NOTE_BYTES;
 const MANY = "many";
-/** At the end of the message, as `noteText` writes it. */
+/** Matches what `formatNote` appends to the message. */
 const NOTE_PATTERN = / \(before: ([^()]+)\)$/;
 
-/** The entries of the status that are older than Berth's mark; all of them while there is none. */
+/** The status entries that predate Berth's condition, or all entries if there is no condition yet. */
 export function priorEntries(service: Service): readonly Ingress[] {
   const condition = findCondition(service.conditions, ASSIGNED_CONDITION);
   if (condition === undefined) return service.ingress;
-  // What Berth publishes takes the place of everything else. A record that somebody has made unreadable says nothing.
+  // Published addresses replace all prior entries. If the message has been edited and cannot be parsed, ignore it.
   if (condition.status === "True") return publishedIps(service).length === 0 ? service.ingress : [];
   const noted = NOTE_PATTERN.exec(condition.message)?.[1];
   if (noted === undefined) return [];
@@ -31,24 +36,30 @@ export function priorEntries(service: Service): readonly Ingress[] {
   return service.ingress.filter((entry) => notedNames.includes(ipOrHostname(entry)));
 }
 
-/** The addresses among them. */
+/** The IP addresses among the prior entries. */
 export function priorIps(service: Service): readonly Ip[] {
   return listedIps(priorEntries(service));
 }
 
-/** What the Service has, or had before Berth: not what somebody has written into its status since. */
+/**
+ * The addresses that Berth published or that predate Berth. Excludes anything that others have added to the status
+ * since.
+ */
 export function publishedAndPriorIps(service: Service): readonly Ip[] {
   return withPublished(service, priorIps(service));
 }
 
-/** What is told to a Service without an address of Berth's, with the note of what is left in its status. */
+/**
+ * Appends the note that lists the remaining status entries to the condition of a Service that has no address from
+ * Berth.
+ */
 export function withPriorNote(claim: DesiredCondition, remaining: readonly Ingress[]): DesiredCondition {
   if (remaining.length === 0) return claim;
   const note = formatNote(remaining.map(ipOrHostname).join(", "));
   return { ...claim, message: `${claim.message}${byteLength(note) > MAX_NOTE_BYTES ? formatNote(MANY) : note}` };
 }
 
-/** The conditions as they are told, without the note. */
+/** The conditions with the note removed, for display and comparison. */
 export function withoutPriorNote(conditions: readonly Condition[]): readonly Condition[] {
   return conditions.map((condition) =>
     condition.type === ASSIGNED_CONDITION

@@ -1,30 +1,38 @@
 /**
- * What Berth has published for a Service, as the Service itself records it. The condition counts before the ingress
- * list: another controller may overwrite the list, but does not know the condition; and the two are written in one patch.
+ * Writes and parses the addresses that Berth has published for a Service, which are recorded in the message of its
+ * AddressAssigned condition. The condition takes precedence over the ingress list: another controller may overwrite the
+ * list but does not know the condition, and Berth writes both in one patch.
  *
- * So the beginning of the condition's message is a format, which every later version must read.
+ * The start of the message is therefore a stored format that every later version must be able to read.
  */
 import { formatIp, type Ip, isUsable, parseIp, sameIp } from "../../lib/address/ip.ts";
 import { findCondition } from "../../lib/model/conditions.ts";
 import type { Ingress, Service } from "../../lib/model/service.ts";
 import { RENUMBER_MAX_LENGTH } from "../../lib/model/virtual-ip.ts";
 
-/** On Services: whether every address that the Service can have is there. Its presence marks a Service that Berth manages. */
+/**
+ * The Service condition that reports whether all addresses are assigned. Its presence marks a Service as managed by
+ * Berth.
+ */
 export const ASSIGNED_CONDITION = "berth.dev/AddressAssigned";
 
 export interface PublishedAddress {
   readonly ip: Ip;
   readonly pool: string;
-  /** The value of `berth.dev/renumber` that this address fulfils; "" for none, or if the record is of a Berth that did not note it. */
+  /**
+   * The `berth.dev/renumber` value that this address fulfils. "" if none, or if an older version of Berth wrote the
+   * message.
+   */
   readonly renumber: string;
   /**
-   * Several Services had it together that do not go together any more: should the VirtualIP be lost, they get it back all the same. A note of all
-   * that share would cost the first one a write when the second comes.
+   * The address is shared by Services that have since become incompatible. If the VirtualIP is lost, they all still get
+   * the address back. Ordinary sharing is not recorded, because the first Service would need another write when the
+   * second joins.
    */
   readonly hasSharingConflict: boolean;
 }
 
-/** The message of the condition: the addresses first, then what is wrong. `publishedAddresses` reads the first part back. */
+/** Builds the condition message: the addresses, then any problems. `publishedAddresses` parses the first part. */
 export function formatAssignedMessage(assigned: readonly PublishedAddress[], problems: readonly string[]): string {
   const addresses = assigned.map(formatPublishedAddress).join(", ");
   return [addresses, ...problems].filter((text) => text !== "").join("; ");
@@ -39,25 +47,25 @@ function formatPublishedAddress({ ip, pool, renumber, hasSharingConflict }: Publ
 }
 
 /**
- * Why a wish of `berth.dev/renumber` is not fulfilled yet. It stands behind the addresses and is read back: that a wish waits is known from the
- * Service alone, whatever somebody writes into the VirtualIP.
+ * Explains why a `berth.dev/renumber` request is not fulfilled yet. The text follows the addresses and is parsed again,
+ * so that the Service alone shows that the request is pending, whatever is written into the VirtualIP.
  */
 export function formatRenumberPending(renumber: string, cause: string): string {
   return `berth.dev/renumber ${encodeNote(renumber)} waits: ${cause}`;
 }
 
-/** Whether Berth has told the Service that this wish waits. */
+/** Whether the Service's condition reports this renumber request as pending. */
 export function isRenumberPending(service: Service, renumber: string): boolean {
   return isPublished(service) && messageOf(service).includes(`; ${formatRenumberPending(renumber, "")}`);
 }
 
-/** Any text of a user without what separates the parts of the message. */
+/** Escapes user text so that it contains none of the message's separators. */
 function encodeNote(text: string): string {
   const encoded = encodeURIComponent(text.toWellFormed());
   return encoded.replaceAll("(", "%28").replaceAll(")", "%29");
 }
 
-/** "" for what Berth has not written, or what would not fit into a VirtualIP. */
+/** Returns "" for text that Berth cannot have written or that would not fit into a VirtualIP. */
 function decodeNote(encoded: string): string {
   try {
     const text = decodeURIComponent(encoded);
@@ -67,12 +75,12 @@ function decodeNote(encoded: string): string {
   }
 }
 
-/** Berth has written addresses into the status; what stands there now may be another's. */
+/** Whether Berth has written addresses to the status. Another program may have overwritten the ingress list since. */
 export function isPublished(service: Service): boolean {
   return findCondition(service.conditions, ASSIGNED_CONDITION)?.status === "True";
 }
 
-/** The addresses that Berth has published, by its own record, each with its pool. */
+/** The addresses that Berth has published according to its condition, each with its pool. */
 export function publishedAddresses(service: Service): readonly PublishedAddress[] {
   if (!isPublished(service)) return [];
   const parts = messageOf(service).split("; ")[0]?.split(", ") ?? [];
@@ -91,36 +99,35 @@ function messageOf(service: Service): string {
   return findCondition(service.conditions, ASSIGNED_CONDITION)?.message ?? "";
 }
 
-/** As `publishedText` writes it. */
+/** Matches the output of `formatPublishedAddress`. */
 const PUBLISHED_ADDRESS_PATTERN = /^(\S+) from IPPool (\S+)(?: \(renumber ([^()\s]+)\))?( \(shared\))?$/;
 
-/** What Berth has published of this address; undefined if nothing. */
+/** The condition's entry for this address, if Berth has published it. */
 export function findPublishedAddress(service: Service, ip: Ip): PublishedAddress | undefined {
   return publishedAddresses(service).find((record) => sameIp(record.ip, ip));
 }
 
-/** The same without the pools. */
 export function publishedIps(service: Service): readonly Ip[] {
   return publishedAddresses(service).map(({ ip }) => ip);
 }
 
-/** The addresses in entries of an ingress list, whoever wrote them. */
+/** The addresses in an ingress list, regardless of which program wrote them. */
 export function listedIps(ingress: readonly Ingress[]): readonly Ip[] {
   return parseUsableIps(ingress.map((entry) => entry.ip));
 }
 
-/** Both: no other Service may get any of these. */
+/** The published addresses and those in the ingress list. No other Service may be assigned any of them. */
 export function claimedIps(service: Service): readonly Ip[] {
   return withPublished(service, listedIps(service.ingress));
 }
 
-/** What Berth has published first, then those of the others that are not among it. */
+/** The published addresses, followed by those of `others` that are not among them. */
 export function withPublished(service: Service, others: readonly Ip[]): readonly Ip[] {
   const published = publishedIps(service);
   return [...published, ...others.filter((ip) => !published.some((publishedIp) => sameIp(publishedIp, ip)))];
 }
 
-/** Those of the texts that are addresses which a Service can have. */
+/** Parses the texts and keeps the addresses that a Service can have. */
 function parseUsableIps(texts: readonly string[]): readonly Ip[] {
   return texts.flatMap((text) => {
     const ip = parseIp(text);

@@ -1,4 +1,4 @@
-/** The name of a VirtualIP spells its address out. */
+/** Parses VirtualIP names. A VirtualIP is named after its address, with dashes instead of colons for IPv6. */
 import { type Family, type Ip, parseIp } from "../../lib/address/ip.ts";
 
 const EXPANDED_IPV6_NAME = /^([0-9a-f]{4}-){7}[0-9a-f]{4}$/;
@@ -7,7 +7,6 @@ export function familyOfVipName(name: string): Family {
   return name.includes(".") ? 4 : 6;
 }
 
-/** The address that a VirtualIP's name spells out. */
 export function ipOfVipName(name: string): Ip | undefined {
   if (EXPANDED_IPV6_NAME.test(name)) return { family: 6, value: BigInt(`0x${name.replaceAll("-", "")}`) };
   const ip = parseIp(familyOfVipName(name) === 4 ? name : name.replaceAll("-", ":"));

@@ -1,4 +1,4 @@
-/** The shell of the leader election: sends its requests, and tells the program when it leads. */
+/** Runs the leader election: sends the state machine's API requests and reports leadership changes to the program. */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { isNoResponse, KubeError } from "../../lib/kube/errors.ts";
 import { apiPath } from "../../lib/kube/path.ts";
@@ -35,7 +35,10 @@ const callsCounter = counter("berth_leader_calls_total", "API requests for the l
 ]);
 const leaderGauge = gauge("berth_leader", "1 if this controller is the leader, 0 otherwise.");
 
-/** What the program hears of; `pulse-lost` has closed the connections already. */
+/**
+ * The events that the program receives. On `pulse-lost` (no response from the API server) the connections are already
+ * closed.
+ */
 export type LeaderEvent = Exclude<LeaderEffect, { type: "request" }>;
 
 export interface LeaderOptions {
@@ -46,7 +49,7 @@ export interface LeaderOptions {
   /** `<podUid>/<random>` (instanceId in lib/model/speaker-lease.ts). */
   readonly identity: string;
   readonly onEvent: (event: LeaderEvent) => void;
-  /** What the Lease says beside, written with each renewal: all of its annotations, or undefined to leave them as they are. */
+  /** Called for each renewal. Returns all annotations of the Lease, or undefined to leave them unchanged. */
   readonly annotations?: () => Readonly<Record<string, string>> | undefined;
   readonly clock: Clock;
   readonly random: Random;
@@ -57,13 +60,19 @@ export interface LeaderOptions {
 
 export interface Leader {
   start(): void;
-  /** Whether this process may act now; ask before each act. */
+  /** Whether this process may act now. Check it before every write. */
   isLeading(): boolean;
-  /** Releases the Lease; to be called when nothing acts any more. Resolves when it is released, or cannot be. */
+  /**
+   * Releases the Lease. Call it once all work has stopped. Resolves when the Lease is released or the release has
+   * failed.
+   */
   stop(): Promise<void>;
-  /** identity of the leader as last seen, "" if nobody. */
+  /** The identity of the last observed leader, or "" if there is none. */
   readonly holder: string;
-  /** The Lease as last seen, and when it last was another one, in monotonic milliseconds: every two seconds while one of the controllers leads. */
+  /**
+   * The last observed Lease and when it last changed, in monotonic milliseconds. It changes every 2 s while there is a
+   * leader.
+   */
   readonly observed: Pick<LeaderState, "lease" | "changedMs">;
 }
 
@@ -154,7 +163,9 @@ class LeaderLoop implements Leader {
   }
 }
 
-/** The body of a write: a new Lease, or a JSON patch that tests what it relies on (422 when that is not so). */
+/**
+ * The request body: a new Lease, or a JSON patch that tests its preconditions (the server returns 422 if they fail).
+ */
 export function buildLeaseWrite(
   call: Exclude<LeaderCall, { type: "read" }>,
   options: Pick<LeaderOptions, "namespace" | "name" | "identity" | "clock" | "timing" | "annotations">,
@@ -179,7 +190,8 @@ export function buildLeaseWrite(
     case "take":
       return [
         { op: "test", path: "/metadata/resourceVersion", value: call.from.resourceVersion },
-        // A store that was put back gives a version twice: the second time to a leader that lives.
+        // After etcd is restored from a backup, the same resourceVersion can be issued again, this time to a live
+        // leader.
         ...(call.from.renewTime === "" ? [] : [{ op: "test", path: "/spec/renewTime", value: call.from.renewTime }]),
         { op: "add", path: "/spec/holderIdentity", value: identity },
         { op: "add", path: "/spec/acquireTime", value: time },
@@ -205,7 +217,7 @@ export function buildLeaseWrite(
   }
 }
 
-/** The parts of a Lease that the election looks at; throws "bad-object" for anything else. */
+/** Extracts the fields that the election uses. Throws "bad-object" if the object is not a Lease. */
 export function parseLeaderLease(raw: Json): LeaderLease {
   const meta = parseMeta(raw);
   const spec = fields(fields(raw)["spec"]);

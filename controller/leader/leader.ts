@@ -1,12 +1,12 @@
 /**
- * One active controller by a coordination.k8s.io Lease. A pure machine; controller/leader/leader-loop.ts executes its effects.
+ * Leader election on a coordination.k8s.io Lease, as a pure state machine. leader-loop.ts executes its effects.
  *
- * Nobody's timestamp is compared with anybody's clock: a Lease is taken when its resourceVersion has not changed for
- * `durationMs` of the observer's own monotonic clock. The leader counts from when it SENT its last renewal that
- * succeeded, and falls silent `deadlineMs` after that, which is before anybody can have waited `durationMs` since.
+ * Timestamps are never compared across machines. A replica takes the Lease once its resourceVersion has been unchanged
+ * for `durationMs` on that replica's own monotonic clock. The leader stops acting `deadlineMs` after it sent its last
+ * successful renewal, which is before any other replica can have waited `durationMs`.
  *
- * This is no fencing: a request that is under way when the time is over still arrives. What must never happen twice is
- * kept by the API server (an address is the name of its VirtualIP), not by this.
+ * This is not fencing: a request that is in flight at the deadline still arrives. Addresses stay unique because a
+ * VirtualIP is named after its address and the API server refuses duplicate names.
  */
 import { higherResourceVersion, indicatesEtcdRestore } from "../../lib/kube/resource-version.ts";
 import { isSamePod } from "../../lib/model/speaker-lease.ts";
@@ -14,39 +14,41 @@ import { assertNever } from "../../lib/runtime/errors.ts";
 import { drawRandom } from "../../lib/runtime/random.ts";
 
 export interface LeaderTiming {
-  /** Unchanged for this long, others take the Lease. */
+  /** Another replica takes the Lease once it has been unchanged for this long. */
   readonly durationMs: number;
-  /** How often the leader renews, and the others look. */
+  /** How often the leader renews the Lease and the other replicas read it. */
   readonly renewMs: number;
-  /** After this long without a renewal the leader stops; less than durationMs by more than a late timer. */
+  /**
+   * The leader stops after this long without a renewal. Must be below `durationMs` by more than a timer can be late.
+   */
   readonly deadlineMs: number;
 }
 
-/** A dead leader is replaced within 8 s + 2 s; one lost renewal (2 s) and its repetition fit into the deadline. */
+/** A dead leader is replaced within 8 s + 2 s. One lost renewal (2 s) and its retry fit within the deadline. */
 export const DEFAULT_TIMING: LeaderTiming = { durationMs: 8_000, renewMs: 2_000, deadlineMs: 5_000 };
 
-/** A request that is not answered within this time gives the next one its chance before the deadline. */
+/** Short enough for a retry before the deadline. */
 const REQUEST_TIMEOUT_MS = 2_000;
 const REQUEST_LOST_MS = 3_000;
 const RETRY_MS = 300;
 const JITTER = 0.2;
 
-/** The Lease as far as the election is concerned. */
+/** The fields of the Lease that the election uses. */
 export interface LeaderLease {
   readonly resourceVersion: string;
   /** "" when it was released. */
   readonly holder: string;
   readonly transitions: number;
-  /** As text, for each renewal has another one. Never compared with a clock. */
+  /** Kept as text. It only distinguishes one renewal from the next and is never compared with a clock. */
   readonly renewTime: string;
 }
 
 export type LeaderCall =
   | { readonly type: "read" }
   | { readonly type: "create" }
-  /** Refused if the Lease changed since it was seen, to the same version too. */
+  /** Refused if the Lease has changed since it was read, even if it has the same resourceVersion again. */
   | { readonly type: "take"; readonly from: LeaderLease }
-  /** Refused when somebody else holds it. */
+  /** Refused if another replica holds the Lease. */
   | { readonly type: "renew" }
   | { readonly type: "release" };
 
@@ -56,12 +58,15 @@ export interface LeaderState {
   readonly started: boolean;
   readonly hasObserved: boolean;
   readonly lease: LeaderLease | undefined;
-  /** When the resourceVersion last changed before these eyes. */
+  /** When this process last saw the resourceVersion change. */
   readonly changedMs: number;
   readonly highestVersion: string;
-  /** The store went back: an own name in it, or none, is old news, and somebody may be leading on what was lost. */
+  /**
+   * etcd was restored from a backup. Even if the Lease names this process or is released, another replica may still be
+   * leading on a write that was lost.
+   */
   readonly isLeaseSuspect: boolean;
-  /** Leads until this time; undefined: does not lead. */
+  /** The end of this process's leadership, or undefined if it is not the leader. */
   readonly leadsUntilMs: number | undefined;
   readonly mustRead: boolean;
   readonly request: number;
@@ -76,14 +81,17 @@ export type LeaderInput =
   | { readonly type: "answered"; readonly request: number; readonly lease: LeaderLease | undefined }
   | { readonly type: "refused"; readonly request: number; readonly retryAfterMs: number | undefined }
   | { readonly type: "failed"; readonly request: number }
-  /** Clean shutdown, given when the program has stopped acting: the Lease is released, so that another takes it at once. */
+  /**
+   * Clean shutdown, sent after the program has stopped acting. Releases the Lease so that another replica takes over at
+   * once.
+   */
   | { readonly type: "stop" }
   | { readonly type: "tick" };
 
 export type LeaderLoss =
-  /** It could not renew in time. */
+  /** The Lease could not be renewed in time. */
   | "deadline"
-  /** Somebody else is in the Lease. */
+  /** The Lease names another replica. */
   | "taken"
   | "stopped";
 
@@ -92,9 +100,9 @@ export type LeaderEffect =
   | { readonly type: "leading" }
   | { readonly type: "not-leading"; readonly reason: LeaderLoss }
   | { readonly type: "api-responded" }
-  /** The API server did not answer: close every connection. */
+  /** The API server did not respond: close every connection. */
   | { readonly type: "pulse-lost" }
-  /** The API server's store went back: relist everything. */
+  /** etcd was restored from a backup: relist everything. */
   | { readonly type: "rollback" }
   | { readonly type: "ended" };
 
@@ -124,7 +132,10 @@ export function initialLeaderState(identity: string, seed: number, timing: Leade
   };
 }
 
-/** Whether this process may act now. Asked before each act: a process that was frozen has not been told yet. */
+/**
+ * Whether this process may act now. Check it before every write: a process that was frozen has not yet seen the loss
+ * event.
+ */
 export function isLeading(state: LeaderState, now: number): boolean {
   return state.leadsUntilMs !== undefined && now < state.leadsUntilMs;
 }
@@ -208,12 +219,12 @@ function onAnswered(state: LeaderState, lease: LeaderLease | undefined, now: num
   return sendIfDue(scheduleNextCall(transition.state, now), [...effects, ...transition.effects], now);
 }
 
-/** Each write has another holder or time. */
+/** Every write changes the holder or the renewal time. */
 function isSameLease(lease: LeaderLease, previous: LeaderLease | undefined): boolean {
   return lease.holder === previous?.holder && lease.renewTime === previous.renewTime;
 }
 
-/** A write that succeeded names this process, as of when it was sent. */
+/** A successful write makes this process the leader, counted from when the request was sent. */
 function extendLeadership(state: LeaderState, sentMs: number, now: number): Transition {
   const untilMs = sentMs + state.timing.deadlineMs;
   if (state.stopping !== "no" || now >= untilMs) return { state, effects: [] };
@@ -228,9 +239,9 @@ function stepDownIfReplaced(state: LeaderState, lease: LeaderLease): Transition 
 function onRefused(state: LeaderState, retryAfterMs: number | undefined, now: number): LeaderStep {
   const effects: LeaderEffect[] = [{ type: "api-responded" }];
   const base: LeaderState = { ...state, inFlight: undefined, mustRead: true };
-  // Not ours any more, so there is nothing to release.
+  // The Lease is no longer ours, so there is nothing to release.
   if (state.inFlight?.call.type === "release") return finish(base, effects);
-  // A leader has its deadline to meet; for the others a refusal mostly means that somebody else was faster.
+  // The leader must retry before its deadline. For a standby, a refusal usually means that another replica was faster.
   const waitMs = state.leadsUntilMs === undefined ? state.timing.renewMs : RETRY_MS;
   return sendIfDue({ ...base, dueMs: now + Math.max(waitMs, retryAfterMs ?? 0) }, effects, now);
 }
@@ -244,7 +255,7 @@ function onFailed(state: LeaderState, now: number): LeaderStep {
   return sendIfDue({ ...base, random: draw.next, dueMs }, effects, now);
 }
 
-/** The next look: at the beat, or when the Lease of another can be taken, whichever comes first. */
+/** Schedules the next call after the regular interval, or when the Lease can be taken if that is sooner. */
 function scheduleNextCall(state: LeaderState, now: number): LeaderState {
   const draw = drawRandom(state.random);
   const intervalMs = state.timing.renewMs * (1 + JITTER * (2 * draw.value - 1));
@@ -254,15 +265,15 @@ function scheduleNextCall(state: LeaderState, now: number): LeaderState {
   return { ...next, dueMs: Math.min(next.dueMs, Math.max(now, takeAt)) };
 }
 
-/** Nobody else can be leading on this Lease: it is released, our own, or of a dead process of this very pod. */
+/** Whether no other process can be leading: the Lease is released, ours, or held by a dead process of this same pod. */
 function canTakeImmediately(state: LeaderState, lease: LeaderLease): boolean {
   if (state.isLeaseSuspect) return false;
   return lease.holder === "" || lease.holder === state.identity || isSamePod(lease.holder, state.identity);
 }
 
 /**
- * A Lease that was never there is made at once. One that was deleted may have left a leader behind that has not
- * noticed: whoever saw it waits as if it had not changed, and the leader itself makes it anew.
+ * A Lease that never existed is created at once. If it was deleted, the leader may not have noticed yet, so a standby
+ * that has seen it waits the full duration. The leader itself recreates it at once.
  */
 function canCreate(state: LeaderState, now: number): boolean {
   return (
@@ -286,7 +297,7 @@ function sendIfDue(state: LeaderState, effects: readonly LeaderEffect[], now: nu
   if (state.inFlight !== undefined)
     return { state, effects, wakeAt: capAtDeadline(state, state.inFlight.sentMs + REQUEST_LOST_MS) };
   if (now < state.dueMs) return { state, effects, wakeAt: capAtDeadline(state, state.dueMs) };
-  // One that never held the Lease has nothing to release.
+  // There is nothing to release unless this process holds the Lease.
   if (state.stopping === "requested" && state.lease?.holder !== state.identity) return finish(state, effects);
   const call = nextCall(state, now);
   const request = state.request + 1;

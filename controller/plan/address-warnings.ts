@@ -31,7 +31,10 @@ export function addressWarning(vip: VirtualIP, context: PlanContext): Notice | u
   return { reason: "ReservedAddressInUse", message: `${vip.address} is ${use}: ${remedy}` };
 }
 
-/** The faults that speakers report. Their advice to set `l2.interfaces` is wrong for an address that left its pool. */
+/**
+ * The problems that speakers report. Omits the advice to set `l2.interfaces`, which is wrong for an address that left
+ * its pool.
+ */
 export function speakerProblems(vip: VirtualIP, context: PlanContext): readonly Condition[] {
   const isMisleading = ({ reason }: Condition) =>
     reason === "NoInterface" && outsidePoolWarning(vip, context) !== undefined;

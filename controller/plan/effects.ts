@@ -1,4 +1,4 @@
-/** What a plan asks the shell to do, in order. */
+/** The plan for one Service and its effects: the API calls and events that the shell executes in order. */
 import { parseIp } from "../../lib/address/ip.ts";
 import type { DesiredCondition } from "../../lib/model/conditions.ts";
 import type { Ingress } from "../../lib/model/service.ts";
@@ -12,18 +12,28 @@ export interface ObjectVersion {
 }
 
 export type Effect =
-  /** A name that exists already is the API server's "no": the shell reads that object and plans again. */
+  /** If the name already exists, the API server refuses. The shell then reads that object and plans again. */
   | { readonly type: "create-vip"; readonly name: string; readonly spec: VirtualIPSpec }
   /**
-   * Refused unless the object is still the one that the plan was made from: two Services may write to it at once. One that takes the Service out
-   * comes after a `write-service` or `confirm-service`, so that a stale cache takes nothing away.
+   * Refused if the object has changed since the plan was made, because two Services may write to it at once. An update
+   * that removes the Service follows a `write-service` or `confirm-service`, so that a stale cache cannot release an
+   * address.
    */
   | (ObjectVersion & { readonly type: "update-vip"; readonly spec: VirtualIPSpec })
-  /** Refused in the same way, so also when a speaker has taken the address meanwhile. Comes after a `confirm-service`. */
+  /**
+   * Also refused if the object has changed, for example because a speaker has become its holder. Follows a
+   * `confirm-service`.
+   */
   | (ObjectVersion & { readonly type: "delete-vip"; readonly address: string })
-  /** One patch of the Service's status subresource, refused unless uid and resourceVersion are those of the snapshot (or of the last write of this pass). */
+  /**
+   * One patch of the Service's status subresource. Refused unless the uid and resourceVersion match the snapshot, or
+   * the previous write of this reconcile.
+   */
   | ServiceWrite
-  /** A consistent read must show the Service as the snapshot has it (gone, if the snapshot has none); else the pass ends. */
+  /**
+   * Ends the reconcile unless a consistent read shows the Service as in the snapshot (or absent, if the snapshot has
+   * none).
+   */
   | { readonly type: "confirm-service" }
   | { readonly type: "warn"; readonly reason: string; readonly message: string };
 
@@ -35,9 +45,9 @@ export interface Notice {
 export interface ServiceWrite {
   readonly type: "write-service";
   readonly ingress: readonly Ingress[] | undefined;
-  /** Takes off the finalizer that an earlier version of Berth has written. */
+  /** Removes the finalizer that an earlier version of Berth added. */
   readonly removeFinalizer: boolean;
-  /** A claim to write, `null` to remove Berth's condition, undefined leaves it. */
+  /** The condition to write. `null` removes Berth's condition, and undefined leaves it unchanged. */
   readonly condition: DesiredCondition | null | undefined;
 }
 
@@ -46,17 +56,20 @@ export type ReconcileOutcome = "not-ours" | "released" | "assigned" | "partly-as
 export interface Plan {
   readonly effects: readonly Effect[];
   readonly outcome: ReconcileOutcome;
-  /** True while something is missing that a pool or another Service could bring: plan again when an address or pool changes. */
+  /**
+   * True while the Service lacks something that a pool or another Service could provide. Plan again when an address or
+   * pool changes.
+   */
   readonly isPending: boolean;
-  /** While it waits for everything: what it asks for (`Waiting.kind` in waiting-room.ts). */
+  /** Set for a pending Service: summarises its request, so that the pending queue can group identical ones. */
   readonly requestFingerprint?: string;
-  /** What is as it should be, and yet not what its owner may expect. */
+  /** Things that work as designed but that the user may not expect. */
   readonly notices?: readonly Notice[];
-  /** While it waits: names of the VirtualIPs of the addresses that it asks for. */
+  /** Set for a pending Service: the VirtualIP names of the addresses that it requests. */
   readonly requestedVips?: readonly string[];
 }
 
-/** The addresses that a plan is about to create, to be reserved before its first call. */
+/** The addresses whose VirtualIP the plan creates. They must be marked as in use before the first API call. */
 export function plannedCreations(effects: readonly Effect[]) {
   return effects.flatMap((effect) => {
     const ip = effect.type === "create-vip" ? parseIp(effect.spec.address) : undefined;
@@ -66,7 +79,7 @@ export function plannedCreations(effects: readonly Effect[]) {
   });
 }
 
-/** The VirtualIPs that will be made or have another spec. */
+/** The effects that create a VirtualIP or change its spec. */
 export function vipWrites(effects: readonly Effect[]) {
   return effects.filter((effect) => effect.type === "create-vip" || effect.type === "update-vip");
 }

@@ -1,4 +1,7 @@
-/** Warnings for the owners of Services and pools (events.k8s.io/v1). Never for success, never the same one twice in ten minutes. */
+/**
+ * Builds and rate-limits the Warning events (events.k8s.io/v1) for Services and pools. Success produces no event, and
+ * the same warning is sent at most once in ten minutes.
+ */
 import { asInteger, fields, type Json } from "../../lib/model/decode.ts";
 import type { ObjectMeta } from "../../lib/model/meta.ts";
 import { microTime, NOTE_MAX_BYTES, truncateToBytes } from "../../lib/model/text.ts";
@@ -8,20 +11,20 @@ export interface Warning {
   readonly apiVersion: string;
   readonly meta: ObjectMeta;
   readonly reason: string;
-  /** What Berth was doing: part of the events API. */
+  /** What Berth was doing. The events API requires it. */
   readonly action: "AssignAddress" | "ReadPool";
   readonly message: string;
 }
 
 export interface EventLimiter {
-  /** When a warning was last sent, by object and text. BOUNDED by REMEMBERED_MAX. */
+  /** When each warning was last sent, by object and text. Bounded by MAX_REMEMBERED_EVENTS. */
   readonly sent: ReadonlyMap<string, number>;
   readonly globalBucket: TokenBucket;
-  /** By namespace, but for those that may send as many as ever. BOUNDED by what `all` lets through until one is full again. */
+  /** Full buckets are omitted. Bounded by the number of events that the global bucket admits during one refill. */
   readonly namespaceBuckets: ReadonlyMap<string, TokenBucket>;
 }
 
-/** How many may be sent at once, and when that was. */
+/** The number of events that could be sent at time `atMs`. */
 interface TokenBucket {
   readonly tokens: number;
   readonly atMs: number;
@@ -29,7 +32,10 @@ interface TokenBucket {
 
 const MIN_REPEAT_INTERVAL_MS = 600_000;
 const MAX_REMEMBERED_EVENTS = 1_000;
-/** At once; an empty bucket is full again after FULL_SECONDS. A namespace with thousands of warnings leaves others as many. */
+/**
+ * An empty bucket refills in REFILL_SECONDS. A namespace with thousands of warnings can use only half of the global
+ * rate.
+ */
 const NAMESPACE_BURST = 50;
 const GLOBAL_BURST = 100;
 const REFILL_SECONDS = 10;
@@ -53,7 +59,7 @@ export function admitEvent(
     NAMESPACE_BURST,
     now,
   );
-  // As it is sent: a message can be as long as the annotations of a Service.
+  // Use the truncated message, as it is sent: the full one can be as long as a Service's annotations.
   const key = `${uid} ${warning.reason} ${truncateToBytes(warning.message, NOTE_MAX_BYTES)}`;
   const last = limit.sent.get(key);
   const repeated = last !== undefined && now - last < MIN_REPEAT_INTERVAL_MS;
@@ -86,7 +92,10 @@ export function eventNamespace(warning: Warning): string {
   return warning.meta.namespace === "" ? "default" : warning.meta.namespace;
 }
 
-/** What is told again stands in the same event (events.k8s.io/v1 EventSeries): how often until now, and when last. */
+/**
+ * The patch that records a repetition in the existing event (events.k8s.io/v1 EventSeries): the count and the latest
+ * time.
+ */
 export function seriesJson(event: Json, nowText: string): Json {
   const count = asInteger(fields(fields(event)["series"])["count"]) ?? 1;
   return { series: { count: count + 1, lastObservedTime: microTime(Date.parse(nowText)) } };

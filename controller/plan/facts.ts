@@ -1,4 +1,7 @@
-/** What `kubectl describe svc` should explain for as long as it is true, beyond the life of one event. */
+/**
+ * Collects the warnings that `kubectl describe svc` should show for as long as they apply, which can be longer than the
+ * one-hour lifetime of an event. Each becomes a reminder with the time at which its event is due.
+ */
 import { findCondition, isProblemCondition } from "../../lib/model/conditions.ts";
 import type { Service } from "../../lib/model/service.ts";
 import { NOTE_MAX_BYTES, truncateToBytes } from "../../lib/model/text.ts";
@@ -12,16 +15,21 @@ import type { Notice, Plan } from "./effects.ts";
 import type { PlanContext } from "./problems.ts";
 import { findSplitKeys } from "./split-keys.ts";
 
-/** An event lives an hour; the speaker writes one when an address falls silent. */
+/**
+ * The speaker emits an event when an address stops being announced. Repeat it shortly before it expires after an hour.
+ */
 const SPEAKER_EVENT_REPEAT_MS = 3_480_000;
-/** What every new Service is for a moment is told when it lasts: no speaker writes an event for it. */
+/**
+ * Every new Service briefly has these reasons, so speakers emit no event for them. Report them only if they last this
+ * long.
+ */
 const TRANSIENT_GRACE_MS = 300_000;
 const TRANSIENT_REASONS: ReadonlySet<string> = new Set(["NoService", "NoEndpoint"]);
 
-/** Of a Service of Berth's, after a pass over it was planned. */
+/** The reminders for a Service that Berth manages, given the plan that was just made for it. */
 export function serviceReminders(service: Service, plan: Plan, nowMs: number): readonly Reminder[] {
   const unread = describeUnknownAnnotations(service);
-  // That it is not shared was told when it got its address.
+  // NotShared was already reported when the address was assigned.
   const notices = (plan.notices ?? []).map((notice) => ({
     ...notice,
     dueMs: notice.reason === "NotShared" ? nowMs + REMINDER_INTERVAL_MS : nowMs,
@@ -35,11 +43,13 @@ export function serviceReminders(service: Service, plan: Plan, nowMs: number): r
   if (reason === "Assigned") return advice;
   const warned = plan.effects.find((effect) => effect.type === "warn" && effect.reason === reason);
   if (warned?.type === "warn") return [{ ...truncateNotice(warned), dueMs: nowMs + REMINDER_INTERVAL_MS }, ...advice];
-  // Told by whoever led before, some time ago.
+  // A previous leader may have reported this some time ago, so it is due now.
   return existing === undefined ? advice : [{ ...truncateNotice(existing), dueMs: nowMs }, ...advice];
 }
 
-/** Of an address: why nobody answers for it, or who else does. `wallMs`: the same moment as `nowMs`, since 1970. */
+/**
+ * The reminders about why an address is not announced, or which other host uses it. `wallMs` is `nowMs` as Unix time.
+ */
 export function vipReminders(vip: Pick<VirtualIP, "conditions">, nowMs: number, wallMs: number): readonly Reminder[] {
   return vip.conditions.filter(isProblemCondition).map((condition) => {
     const sinceMs = Date.parse(condition.lastTransitionTime);
@@ -67,13 +77,15 @@ export function addressReminders(context: PlanContext, nowMs: number): ReadonlyM
   return reminders;
 }
 
-/** Of every address while no speaker works: nobody is there to write that into its conditions, or to keep them true. */
+/**
+ * Applies to every address while no speaker is running, since nothing then keeps the VirtualIP's conditions up to date.
+ */
 export function noSpeakerReminder({ address }: VirtualIP, namespace: string, nowMs: number): Reminder {
   const message = `${address} might not be announced: no speaker is running, or none can reach the API server. Check: kubectl -n ${namespace} describe daemonset,pods`;
   return { reason: "NoSpeaker", message, dueMs: nowMs };
 }
 
 function truncateNotice({ reason, message }: Notice): Notice {
-  // As an event has it: what is cut later was the same text.
+  // Truncate as for an event, so that messages that differ only after the limit count as the same.
   return { reason, message: truncateToBytes(message, NOTE_MAX_BYTES) };
 }

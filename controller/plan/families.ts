@@ -1,4 +1,4 @@
-/** Which address a Service has or gets in each of its families. Pure: it reads the ledger and changes nothing. */
+/** Decides which address a Service keeps or gets in each of its IP families. It only reads the allocation state. */
 import { type Family, formatIp, type Ip } from "../../lib/address/ip.ts";
 import type { Service } from "../../lib/model/service.ts";
 import { poolOf } from "../books/allocator.ts";
@@ -25,7 +25,7 @@ import { keepFamiliesTogether } from "./keep-together.ts";
 import { explainNoChoice, explainRequestedIp, type PlanContext, type Problem } from "./problems.ts";
 import { chooseRequestedLast, findRequestedBySharer } from "./requested.ts";
 
-/** One decision per family of the Service, in its order. */
+/** Returns one decision per family, in the order of `spec.ipFamilies`. */
 export function decideFamilies(
   context: PlanContext,
   service: Service,
@@ -46,7 +46,7 @@ export function decideFamilies(
   return mustWithholdAll(service, decisions) ? withholdAll(decisions) : decisions;
 }
 
-/** The decisions of a Service whose request cannot be read: what it has stays, nothing new is given. */
+/** The decisions for a Service whose request is invalid: it keeps its addresses and gets no new ones. */
 export function keepCurrentAddresses(
   context: PlanContext,
   service: Service,
@@ -69,7 +69,7 @@ function allocate(
 ): ReadonlyMap<Family, AllocationResult> {
   const result = new Map<Family, AllocationResult>();
   const kept = [...current].filter(([family]) => !families.includes(family));
-  /** The quotas count what this pass has decided already. */
+  /** Quotas must include the decisions already made in this reconcile. */
   const currentContext = (): PlanContext => ({
     ...context,
     decided: uncountedAllocations(context, service, [...kept, ...result]),
@@ -98,7 +98,10 @@ function allocate(
   return result;
 }
 
-/** What the pools do not count yet of what this pass writes: what comes to the Service, and what goes on to another pool. */
+/**
+ * The decisions of this reconcile that pool usage does not include yet: new addresses, and addresses that move to
+ * another pool.
+ */
 function uncountedAllocations(
   { allocations }: PlanContext,
   service: Service,
@@ -116,7 +119,7 @@ function uncountedAllocations(
   });
 }
 
-/** The address that was asked for: free, or of Services that this one can be among. */
+/** Allocates a specific address, which must be free or used by Services that this one can share it with. */
 function allocateRequested(context: PlanContext, service: Service, ip: Ip, request: AddressRequest): AllocationResult {
   const { pools, sharingKey } = request;
   const owner = ownerOf(context.allocations, ip);
@@ -134,7 +137,10 @@ function allocateRequested(context: PlanContext, service: Service, ip: Ip, reque
   return { problem: { reason: "AddressInUse", message: `${formatIp(ip)} is in use` } };
 }
 
-/** Of an address that stays although another one was wished for: that the wish waits. Who asks for one by name is told of that one. */
+/**
+ * If an address stays despite a renumber request, reports that request as pending. Does not apply to a Service that
+ * requests a specific address, whose problem is about that address.
+ */
 function withRenumberPending(service: Service, decision: FamilyDecision, request: AddressRequest): FamilyDecision {
   const { problem, family } = decision;
   const isRenumberRequested = request.renumber !== "" && !request.ips.has(family);
@@ -145,8 +151,8 @@ function withRenumberPending(service: Service, decision: FamilyDecision, request
 }
 
 /**
- * What its owner should know of an address that stays: that a foreign host uses it, or that the Services which share it do
- * not go together any more. Nothing is taken away for that.
+ * Reports that a foreign host uses an address that the Service keeps, or that the Services sharing it have become
+ * incompatible. The address stays assigned in both cases.
  */
 function withConflictProblem(
   context: PlanContext,
@@ -166,7 +172,7 @@ function withConflictProblem(
   return message === undefined ? decision : { ...decision, problem: { reason: "SharingConflict", message } };
 }
 
-/** What is held stays until what was asked for instead is there. */
+/** The current address stays until its replacement is available. */
 function toDecision(
   family: Family,
   current: CurrentAddress | undefined,
@@ -178,9 +184,9 @@ function toDecision(
 }
 
 /**
- * RequireDualStack gives both or none, as MetalLB does: an address of a Service that is turned into one goes again if the
- * other family has none. What once was whole is never taken apart. The address may be another Service's before the policy is turned back: whoever
- * does not want to risk it writes PreferDualStack.
+ * RequireDualStack assigns both families or neither, as in MetalLB. A Service that is changed to this policy loses its
+ * address if the other family has none, and another Service may get that address before the policy is changed back.
+ * PreferDualStack avoids this risk. A Service that already had both addresses is exempt.
  */
 function mustWithholdAll(service: Service, decisions: readonly FamilyDecision[]): boolean {
   if (service.ipFamilyPolicy !== "RequireDualStack" || !decisions.some((decision) => decision.type === "none"))

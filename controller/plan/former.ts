@@ -1,6 +1,7 @@
 /**
- * A Service that is made anew under its name, or is of the type again, has the address that it had, as long as nobody else has it: what is
- * written down of it in names and firewalls is right again. Where its VirtualIP is still there its holder goes on answering.
+ * A Service that is recreated under the same name, or changed back to type LoadBalancer, gets its previous address if
+ * that is still available. This keeps DNS records and firewall rules valid. If the VirtualIP still exists, its holder
+ * keeps announcing the address.
  */
 import { type Family, sameIp } from "../../lib/address/ip.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
@@ -15,7 +16,7 @@ import { type CurrentAddress, isDeleting } from "./holding.ts";
 import { explainRequestedIp, type PlanContext } from "./problems.ts";
 import { isReleased } from "./vip-release.ts";
 
-/** undefined where there is none, or where it may not have it any more. */
+/** Returns undefined if there is no previous address or the Service may no longer have it. */
 export function findPreviousAddress(
   context: PlanContext,
   service: Service,
@@ -49,7 +50,10 @@ export function findPreviousAddress(
     : undefined;
 }
 
-/** Only Services of this name are named in it, or none any more. */
+/**
+ * Whether the VirtualIP lists only Services of this name, or none. False if it is being deleted or a foreign host uses
+ * it.
+ */
 function hasNoOtherUser(vip: VirtualIP, key: string): boolean {
   if (isDeleting(vip) || knownForeignMac(vip) !== "") return false;
   return isReleased(vip) || vip.services.every((entry) => serviceKey(entry) === key);

@@ -1,21 +1,20 @@
 /**
- * Which address a Service has now. Three places say it, and others write to each of them, so they are asked in this order; the first that
- * has one of the family decides.
+ * Finds the address that a Service currently has. Three sources record it, and other programs can write to each of
+ * them. They are checked in this order, and the first that has an address of the family wins:
  *
- *     asked                                             Holding          why at this place
- *     ------------------------------------------------  ---------------  -----------------------------------------------------------
- *     1. what Berth has published, by its record in                      clients use it: whatever became of the VirtualIP, it does
- *        the condition of the Service                                    not move
- *          its VirtualIP names the Service              keep
- *          its VirtualIP is being deleted               await            by hand; it is made anew once the object is gone
- *          its VirtualIP does not name the Service      join             somebody has taken the Service out
- *          it has no VirtualIP                          create           somebody deleted it, or a backup is without it
- *     2. a VirtualIP that names the Service             keep             a pass was cut off before it published; first one that the
- *                                                                        status lists from before Berth, since that one is in use
- *     3. what the status lists from before Berth        join or create   another load balancer gave it, and a pool has it
+ * 1. The addresses that Berth published in the Service's condition. Clients use them, so they must not change, whatever
+ * happened to the VirtualIP:
+ *    - `keep`: the VirtualIP lists the Service.
+ *    - `await`: the VirtualIP is being deleted by hand. It is recreated once the object is gone.
+ *    - `join`: the Service was removed from the VirtualIP.
+ *    - `create`: the VirtualIP was deleted, or is missing from a restored backup.
+ * 2. A VirtualIP that lists the Service (`keep`), left by a reconcile that was interrupted before it published. An
+ * address that was in the status before Berth comes first, since it is in use.
+ * 3. An address that another load balancer wrote to the status before Berth, if a pool contains it (`join` or
+ * `create`).
  *
- * An address that is another Service's by now is passed over (`reclaim`, `isAnothers`). And one that the Service asks for comes before all
- * that it does not ask for (`findHolding`).
+ * An address that now belongs to another Service is skipped (`reclaim`, `belongsToOtherService`). An address that
+ * satisfies the Service's request is preferred to one that does not (`findCurrentAddress`).
  */
 import { type Family, formatIp, type Ip, parseIp, sameIp } from "../../lib/address/ip.ts";
 import type { L2Rules } from "../../lib/model/selector.ts";
@@ -38,33 +37,41 @@ import { type AddressRequest, renumberPrefix, sharingKeyOf } from "../rules/requ
 import { canShareWith, describeSharingConflict, shareRefusal } from "../rules/sharing.ts";
 import type { PlanContext, Problem } from "./problems.ts";
 
-/** How an address is had, or comes to be had. */
+/** An address of a Service, and what must happen to its VirtualIP. */
 export type CurrentAddress =
   | { readonly type: "keep"; readonly ip: Ip; readonly vip: VirtualIP }
-  /** The VirtualIP is to be created: a new address, or the one of the status whose VirtualIP was lost. */
+  /** The VirtualIP must be created: the address is new, or it is in the status and its VirtualIP was lost. */
   | { readonly type: "create"; readonly ip: Ip; readonly pool: PoolSource; readonly inUseBefore?: true }
-  /** The VirtualIP is there, and the Service is to be named in it: somebody has taken it out. */
+  /**
+   * The VirtualIP exists, and the Service must be added to it: it shares the address, or was removed from the
+   * VirtualIP.
+   */
   | { readonly type: "join"; readonly ip: Ip; readonly vip: VirtualIP }
-  /** The status keeps an address whose VirtualIP somebody deleted by hand; it comes again once that object is gone. */
+  /**
+   * The VirtualIP is being deleted by hand. The status keeps the address, and the VirtualIP is recreated once it is
+   * gone.
+   */
   | { readonly type: "await"; readonly ip: Ip; readonly vip: VirtualIP };
 
-/** What happens in one family. */
+/** The decision for one IP family of a Service. */
 export type FamilyDecision = {
   readonly family: Family;
-  /** What the owner of the Service should know; also beside an address that stays, when he asked for another. */
+  /** A problem to report to the user. Also set if the address stays although the Service requested another one. */
   readonly problem: Problem | undefined;
 } & (CurrentAddress | { readonly type: "none" });
 
-/** The pool may be gone for good; what it said of the wire is lost then, and the address is announced where its subnet is. */
+/**
+ * Used when the pool is gone and its L2 rules with it. The address is then announced wherever its subnet is connected.
+ */
 const DEFAULT_L2_RULES: L2Rules = { interfaces: [], nodeSelector: undefined, preferred: [] };
 
-/** The VirtualIPs that belong to this very Service (by uid), those being deleted included. */
+/** The VirtualIPs that list this Service by uid, including those being deleted. */
 export function ownVips(context: PlanContext, service: Service): readonly VirtualIP[] {
   const key = serviceKey(service.meta);
   return vipsOfService(context.allocations, key).filter((vip) => findServiceEntry(vip, service) !== undefined);
 }
 
-/** What the VirtualIP says of this very Service. */
+/** The VirtualIP's entry for this Service, matched by name and uid. */
 export function findServiceEntry(vip: VirtualIP, service: Service): VirtualIPService | undefined {
   const { namespace, name, uid } = service.meta;
   return vip.services.find((entry) => entry.namespace === namespace && entry.name === name && entry.uid === uid);
@@ -75,9 +82,12 @@ export function isDeleting(object: { readonly meta: { readonly deletionTimestamp
 }
 
 /**
- * What the Service has in this family: the first of the table above, but for a wish that a later one fulfils: that is a change which was
- * cut off half-way. One that is noted to fulfil `berth.dev/renumber` counts more than one of which it is not known: a store that went back in the middle of the change has
- * the Service out of the VirtualIP that it was to leave, while its status still names that address.
+ * The Service's address in this family: the first candidate in the order above, unless only a later one satisfies the
+ * request, which happens when a change was interrupted halfway.
+ *
+ * An address that is recorded as fulfilling `berth.dev/renumber` is preferred to one without such a record. If etcd is
+ * restored in the middle of a change, the Service can be missing from its old VirtualIP while its status still lists
+ * that address.
  */
 export function findCurrentAddress(
   context: PlanContext,
@@ -98,7 +108,10 @@ function recordsRenumber(service: Service, current: CurrentAddress, renumber: st
   return entry?.renumber === renumber || findPublishedAddress(service, current.ip)?.renumber === renumber;
 }
 
-/** In the order of the table above. `sharingKey` is undefined if it cannot be read: then that of the VirtualIP counts. */
+/**
+ * In the order given at the top of this file. `sharingKey` is undefined if the annotation is invalid, and the
+ * VirtualIP's key then applies.
+ */
 function listCandidates(
   context: PlanContext,
   service: Service,
@@ -136,7 +149,10 @@ function listCandidates(
   ];
 }
 
-/** Another Service has published it, and this one cannot share it: somebody else than Berth wrote it into the VirtualIP. */
+/**
+ * Another Service claims the address and this one cannot share it, so it was not Berth that added this one to the
+ * VirtualIP.
+ */
 function belongsToOtherService(
   context: PlanContext,
   service: Service,
@@ -154,8 +170,8 @@ function isShareable(context: PlanContext, service: Service, vip: VirtualIP, sha
 }
 
 /**
- * An address that the Service's status names and none of its VirtualIPs has: lost, taken out of it, or from before Berth,
- * which has no record of it then.
+ * Recovers an address that is in the Service's status but in none of its VirtualIPs. Either the VirtualIP was lost, the
+ * Service was removed from it, or the address predates Berth. In the last case `record` is undefined.
  */
 function reclaim(
   context: PlanContext,
@@ -167,7 +183,8 @@ function reclaim(
   const owner = ownerOf(context.allocations, ip);
   if (owner.type === "creating") return undefined;
   if (owner.type === "claim" && owner.claim.uid !== service.meta.uid) {
-    // Of several that have shared it, whoever comes first makes the VirtualIP, and the others join.
+    // Of several Services that shared the address, the first to be reconciled creates the VirtualIP and the others join
+    // it.
     const other = context.allocations.sharers.get(owner.claim.key);
     const isShared = record !== undefined && (sharingKey ?? "") !== "" && other?.sharingKey === sharingKey;
     const hadSharingConflict = record?.hasSharingConflict === true && owner.claim.hasSharingConflict;
@@ -183,22 +200,23 @@ function reclaim(
   }
   const pool = poolOf(context.allocations.allocator, ip);
   if (record === undefined) {
-    // Another load balancer (k3s has one) wrote the addresses of its nodes there.
+    // Some load balancers, such as the one in k3s, write node addresses to the status.
     if (pool === undefined || findReservedAddress(pool, ip)?.isNodeAddress === true) return undefined;
     return { type: "create", ip, pool, inUseBefore: true };
   }
   const claimants = claimsOn(context.allocations, ip).map(({ key }) => key);
   const isPoolRequested = isPoolRequestedByAny(context.allocations, record.pool, service, claimants);
-  // A pool that was shrunk or is gone takes nothing away that Berth has given.
+  // Shrinking or deleting a pool does not take away an address that Berth has assigned.
   const source =
     pool === undefined || isPoolRequested ? { name: record.pool, l2: l2RulesOf(context, record.pool) } : pool;
   return { type: "create", ip, pool: source, inUseBefore: true };
 }
 
 /**
- * Of a VirtualIP that is there the Service gets back what Berth has published by its own record, if none of those that are named in it
- * has published it too. Of several that have, all keep it who had it together when they were edited apart: the records of those that
- * collide say so. From before Berth: what was shared then, if it can be shared now.
+ * Whether the Service may not rejoin an existing VirtualIP. It may rejoin if:
+ * - Berth published the address for it, and no Service in the VirtualIP claims the address too;
+ * - the Services shared the address before they became incompatible, as their conditions record; or
+ * - it can share the address now. This also covers addresses that were shared before Berth.
  */
 function isRejoinRefused(
   context: PlanContext,
@@ -213,7 +231,7 @@ function isRejoinRefused(
     ({ uid }) => uid !== service.meta.uid && others.has(uid),
   );
   if (record !== undefined && otherClaims.length === 0) return false;
-  // Of three of which two collide, the third has no such note: it goes with both.
+  // If two of three Services conflict, the third has no such record, because it is compatible with both.
   const isCompatible = (claim: StatusClaim) =>
     canShareWith(context, service, sharingKey ?? vip.sharingKey ?? "", claim.key, ip);
   if (
@@ -225,8 +243,9 @@ function isRejoinRefused(
 }
 
 /**
- * What a pool says of the wire for an address that it, or nobody, has. Of one that is not in force (it is invalid, and this process
- * has seen no valid spec of it) the ranges are at fault: its rules are read all the same, so that nothing is announced where it must not be.
+ * The L2 rules for an address that is in this pool or in none. If the pool is invalid and this process has seen no
+ * valid spec, only its ranges are at fault. Its L2 rules still apply, so that the address is not announced where it
+ * must not be.
  */
 function l2RulesOf(context: PlanContext, pool: string): L2Rules {
   return (
@@ -234,15 +253,15 @@ function l2RulesOf(context: PlanContext, pool: string): L2Rules {
   );
 }
 
-/** What Berth has published for the Service and cannot give back to it: it is another's by now. */
+/** Whether an address that Berth published for the Service cannot be recovered because it now has another owner. */
 export function isLost(context: PlanContext, service: Service, record: PublishedAddress, sharingKey: string): boolean {
   const isOwn = ownVips(context, service).some((vip) => vip.address === formatIp(record.ip));
   return !isOwn && reclaim(context, service, record.ip, record, sharingKey) === undefined;
 }
 
 /**
- * Whether Services have the address that do not go together: as the VirtualIP says, or, while it is lost or not all are in it again, as
- * the records said before.
+ * Whether incompatible Services share the address. This is read from the VirtualIP, or from the Services' conditions
+ * while the VirtualIP is lost or some of them have not rejoined it yet.
  */
 export function detectSharingConflict(
   context: PlanContext,
@@ -259,7 +278,10 @@ export function detectSharingConflict(
   );
 }
 
-/** An address by Berth's record of the Service whose VirtualIP another Service is making just now: who may be in it is known once it stands. */
+/**
+ * Whether another Service is creating the VirtualIP of one of this Service's published addresses. Whether this one can
+ * join is known only once it exists.
+ */
 export function isVipBeingCreatedByOther(context: PlanContext, service: Service): boolean {
   const key = serviceKey(service.meta);
   return publishedAddresses(service).some(({ ip }) => {
@@ -269,10 +291,14 @@ export function isVipBeingCreatedByOther(context: PlanContext, service: Service)
 }
 
 /**
- * The value of `berth.dev/renumber` that this address fulfils. Two objects record it, the Service and the VirtualIP: a wish is open if
- * neither has it, so that nothing that somebody writes into one of them moves the address, or if the Service says that it waits; else the Service's record counts.
- * One without a value may be of a Berth that had it in the VirtualIP alone. Beside an address that was asked for by name the wish is
- * void. `request` is undefined if it cannot be read. A text that somebody writes into the VirtualIP before the Service was told that the wish waits counts as fulfilled.
+ * The `berth.dev/renumber` value that this address fulfils. `request` is undefined if the Service's request is invalid.
+ *
+ * Both the Service's condition and the VirtualIP record the value. A request is open only if neither has it, so that
+ * editing one of them does not change the address, or if the condition reports it as pending. Otherwise the condition
+ * takes precedence. A condition without a value may come from an older Berth that recorded it only in the VirtualIP.
+ *
+ * Renumbering does not apply to an address that is requested by name. A value that is written into the VirtualIP by
+ * hand before the request is reported as pending counts as fulfilled.
  */
 export function fulfilledRenumber(
   service: Service,
@@ -295,7 +321,10 @@ export function fulfilledRenumber(
   return request === undefined ? inVip : "";
 }
 
-/** A pool that was edited takes nothing away; only an explicit wish for another address or pool is one. */
+/**
+ * Whether the Service can stay on this address. Editing a pool never forces a change. Only an explicit request for
+ * another address or pool does, or a foreign host that gets the address quarantined.
+ */
 export function satisfiesRequest(
   context: PlanContext,
   service: Service,

@@ -1,4 +1,7 @@
-/** What a Service asks for by name in one family holds the other one back. Pure: it reads the ledger and changes nothing. */
+/**
+ * Holds back a change in one IP family while the address requested in the other is unavailable. It only reads the
+ * allocation state.
+ */
 import { formatIp, sameIp } from "../../lib/address/ip.ts";
 import type { Service } from "../../lib/model/service.ts";
 import { evaluateConflict } from "../rules/quarantine.ts";
@@ -7,8 +10,9 @@ import { type FamilyDecision, findCurrentAddress } from "./holding.ts";
 import type { PlanContext } from "./problems.ts";
 
 /**
- * Who asks for addresses by name and cannot have one of them stays as he was, in the other family too: one that is half followed would
- * have cost an address that he did not mean to give up alone. What a foreign host uses is left all the same.
+ * If a requested address is unavailable, the Service keeps its current address in the other family too. Applying half
+ * of the request would cost an address that the user did not mean to give up on its own. An address that must be
+ * quarantined because a foreign host uses it is still replaced.
  */
 export function keepFamiliesTogether(
   context: PlanContext,
@@ -22,7 +26,8 @@ export function keepFamiliesTogether(
   const { reason } = unmet.problem;
   return decisions.map((decision): FamilyDecision => {
     if (decision.family === unmet.family || decision.type === "none") return decision;
-    // Not what fulfils the request, which may be the new address of a pass that was cut off, but what clients use.
+    // Look up the address that clients use. The one that satisfies the request may be new, from an interrupted
+    // reconcile.
     const current = findCurrentAddress(context, service, decision.family, undefined);
     if (current === undefined || sameIp(current.ip, decision.ip)) return decision;
     if (current.type === "keep" && evaluateConflict(context.allocations, current.vip) === "quarantine") return decision;

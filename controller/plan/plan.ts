@@ -1,7 +1,7 @@
 /**
- * From the snapshot of one Service to what is to be written, in order (election.md section 10 says why this order):
- * giving is VirtualIP, then Service; taking is Service.status, then VirtualIP. A pass can be cut off after any effect,
- * and the next one, of this process or another, ends in the same state.
+ * Plans the writes for one Service from a snapshot. Assigning writes the VirtualIP before the Service's status, and
+ * releasing writes them in the opposite order, so the status never shows an address that the Service does not own. A
+ * reconcile can be interrupted after any effect: the next one, in this process or another, reaches the same state.
  */
 import { formatIp, parseIp, virtualIpName } from "../../lib/address/ip.ts";
 import { type DesiredCondition, findCondition, isConditionUpToDate } from "../../lib/model/conditions.ts";
@@ -44,9 +44,9 @@ export interface PlanInput {
   readonly key: string;
   readonly service: Service | undefined;
   readonly context: PlanContext;
-  /** Whether Services without loadBalancerClass are Berth's. */
+  /** Whether Berth manages Services that have no loadBalancerClass. */
   readonly classLess: boolean;
-  /** For the end of a quarantine: milliseconds since 1970. */
+  /** Unix time in milliseconds, used to compute the end of a quarantine. */
   readonly wallMs: number;
 }
 
@@ -62,8 +62,8 @@ export function planService(input: PlanInput): Plan {
 }
 
 /**
- * Whether the plan only sets right what somebody else overwrote: nothing new is given, and Berth's condition stands as it
- * should, whatever it says: who is told that something is missing can be fought over as well.
+ * Whether the plan only restores what another program overwrote: it assigns nothing new and leaves Berth's condition
+ * unchanged. The condition may report a problem, since the status of a pending Service can be overwritten too.
  */
 export function isStatusRepair(service: Service, plan: Plan): boolean {
   if (!hasBerthCondition(service) || plan.outcome === "released" || plan.outcome === "not-ours") return false;
@@ -73,13 +73,16 @@ export function isStatusRepair(service: Service, plan: Plan): boolean {
   return !changesCondition && !plan.effects.some((effect) => effect.type === "create-vip");
 }
 
-/** Type LoadBalancer, of Berth's class or (if the flag allows) of none, and not being deleted, even if somebody's finalizer still holds it. */
+/**
+ * True for a LoadBalancer Service with Berth's class, or with no class if `classLess` is set. False once it is being
+ * deleted, even if a finalizer still holds it.
+ */
 export function isManagedByBerth(service: Service, classLess: boolean): boolean {
   if (service.type !== "LoadBalancer" || isDeleting(service)) return false;
   return service.loadBalancerClass === undefined ? classLess : service.loadBalancerClass === LB_CLASS;
 }
 
-/** VirtualIPs that name this Service by a uid that it does not have (any more). */
+/** VirtualIPs that list this Service's name with a different uid. */
 function staleVips({ key, service, context }: PlanInput): readonly VirtualIP[] {
   const uid = service?.meta.uid;
   return vipsOfService(context.allocations, key).filter(
@@ -89,7 +92,7 @@ function staleVips({ key, service, context }: PlanInput): readonly VirtualIP[] {
 
 function planAssignment(service: Service, stale: readonly VirtualIP[], { context, wallMs }: PlanInput): Plan {
   const request = parseRequest(service);
-  // Another Service with the same sharing key is being given an address: this one may join it in a moment.
+  // If another Service with the same sharing key is being assigned an address, wait: this one may be able to join it.
   const sharingKey = sharingKeyOf(service) ?? "";
   const joinsSoon =
     sharingKey !== "" && isSharedAddressBeingCreated(context.allocations, sharingKey, serviceKey(service.meta));
@@ -145,7 +148,10 @@ function planAssignment(service: Service, stale: readonly VirtualIP[], { context
   };
 }
 
-/** What decides whether the Service is given anything, as a text; "" if that is more than what it asks for. */
+/**
+ * Serialises everything that decides whether the Service can get an address. Returns "" if it cannot be grouped with
+ * others.
+ */
 function fingerprintRequest(
   service: Service,
   request: Result<AddressRequest>,
@@ -163,7 +169,7 @@ function outcomeOf(condition: DesiredCondition): ReconcileOutcome {
   return condition.reason === "Assigned" ? "assigned" : "partly-assigned";
 }
 
-/** The one patch that publishes: addresses and condition together; undefined if both stand already. */
+/** The single patch that publishes both the addresses and the condition. Undefined if both are up to date. */
 function planStatusWrite(
   service: Service,
   ingress: readonly Ingress[],
@@ -182,9 +188,10 @@ function planStatusWrite(
 }
 
 /**
- * What stays in the status of a Service that Berth has no address for. What Berth published goes, and what came there while it waited; what
- * another controller wrote before Berth ever managed the Service stays, but for addresses that belong to somebody else. Where there is no
- * IPPool at all, nothing is Berth's to give, and the other load balancer is still the one that serves.
+ * The ingress entries to keep for a Service that Berth has no address for. Entries that Berth published, or that
+ * appeared while the Service was pending, are removed. Entries that another controller wrote before Berth managed the
+ * Service stay, unless the address has another owner. If there is no IPPool at all, the other load balancer is still in
+ * charge, so its later entries stay too.
  */
 function ingressWithoutAddress(service: Service, context: PlanContext): readonly Ingress[] {
   if (isPublished(service)) return [];
@@ -199,13 +206,19 @@ function ingressWithoutAddress(service: Service, context: PlanContext): readonly
   });
 }
 
-/** What neither Berth's record nor a VirtualIP has: the controller of another class may have been faster than this one. */
+/**
+ * The entries that are in neither Berth's condition nor a VirtualIP. The controller of the Service's new class may
+ * already have written its own.
+ */
 function ingressOfOthers(service: Service, context: PlanContext): readonly Ingress[] {
   const own = new Set([...publishedIps(service).map(formatIp), ...ownVips(context, service).map((vip) => vip.address)]);
   return service.ingress.filter(({ ip }) => !own.has(ip));
 }
 
-/** A Service that is not, or no longer, Berth's: everything of Berth's goes, its marks last. */
+/**
+ * For a Service that Berth does not manage, or no longer: removes everything that Berth wrote, the condition and
+ * finalizer last.
+ */
 function planRelease(service: Service, stale: readonly VirtualIP[], { key, context }: PlanInput): Plan {
   const own = ownVips(context, service).filter((vip) => !isDeleting(vip));
   if (!hasBerthCondition(service) && own.length === 0) {
@@ -234,17 +247,17 @@ function planRelease(service: Service, stale: readonly VirtualIP[], { key, conte
   return { effects, outcome: "released", isPending: false };
 }
 
-/** The condition is written in the same patch as the addresses, so it marks them. */
+/** The condition is written in the same patch as the addresses, so it identifies them as Berth's. */
 function hasBerthCondition(service: Service): boolean {
   return findCondition(service.conditions, ASSIGNED_CONDITION) !== undefined;
 }
 
-/** Other load balancers write the same one: on a Service that Berth has not marked it is theirs. */
+/** Other load balancers use the same finalizer, so it is Berth's only if the Service has Berth's condition. */
 function hasOldFinalizer(service: Service): boolean {
   return hasBerthCondition(service) && service.meta.finalizers.includes(SERVICE_FINALIZER);
 }
 
-/** Problems of an address that the Service has and that is what it asked for. */
+/** Problems with an address that is assigned and satisfies the request. */
 const INFORMATIONAL_REASONS: ReadonlySet<string> = new Set(["AddressConflict", "ProxyARP", "SharingConflict"]);
 
 function conditionOf(

@@ -1,4 +1,4 @@
-/** The status of an IPPool: its counts, the condition Ready with every problem of its spec named, and Retained: what it only keeps. */
+/** Plans the status of an IPPool: its address counts and the conditions Ready, Retained and Quarantined. */
 
 import { type Family, formatIp, virtualIpName } from "../../lib/address/ip.ts";
 import {
@@ -25,28 +25,29 @@ import { describeQuarantined } from "../rules/quarantine.ts";
 import { isReleased } from "./vip-release.ts";
 
 export const READY_CONDITION = "Ready";
-/** Present while the pool keeps addresses that its spec does not have: of a shrunk pool, or of one being deleted. */
+/** Present while addresses stay in use although the pool was shrunk or is being deleted. */
 export const RETAINED_CONDITION = "Retained";
-/** Present while addresses of the pool are put aside. */
+/** Present while addresses of the pool are quarantined. */
 export const QUARANTINED_CONDITION = "Quarantined";
 /** The status of one pool is written at most this often. */
 export const MIN_STATUS_INTERVAL_MS = 1_000;
 const DELETING_MESSAGE =
   "The pool is being deleted and allocates no new addresses. Assigned addresses are kept, and an IPPool that contains them adopts them unchanged";
-/** Addresses, or problems, that a message names. */
 const MAX_ITEMS_PER_MESSAGE = 16;
-/** A spec that is longer than this as JSON is not kept in the status, so that the object stays well below what the API server stores. */
+/**
+ * A spec whose JSON is larger is not copied to the status, so that the object stays well below the API server's size
+ * limit.
+ */
 const MAX_LAST_VALID_SPEC_BYTES = 262_144;
-/** What the schema allows for the ranges in one text. */
+/** The schema's limit for `status.addresses`. */
 const ADDRESSES_MAX_BYTES = 96_000;
-/** Services of one address that a message names. */
 const MAX_SERVICES_PER_MESSAGE = 4;
 
 export interface PoolStatusPlan {
   readonly status: IPPoolStatus;
-  /** Body of a server-side apply on the status; undefined if all of it stands already. */
+  /** The body of a server-side apply on the status. Undefined if the status is up to date. */
   readonly apply: Json | undefined;
-  /** Set when the condition turns to something that the owner of the pool should hear of. */
+  /** Set when the Ready condition changes to something that deserves an event. */
   readonly warning: DesiredCondition | undefined;
 }
 
@@ -71,12 +72,12 @@ export function planPoolStatus(entry: PoolEntry, allocations: Allocations, nowTe
   const claims = [ready, ...extra];
   const conditions = claims.map((claim) => conditionJson(stampCondition(pool.conditions, claim, stamp)));
   const { name, uid, resourceVersion } = pool.meta;
-  // Who knows of no valid spec takes none away that somebody has written meanwhile.
+  // If this process knows no valid spec, it must not erase one that another process has stored in the meantime.
   const precondition = isInvalid(entry) && lastValidSpec === undefined ? { resourceVersion } : {};
   const apply = {
     apiVersion: API_VERSION,
     kind: "IPPool",
-    // The uid keeps the apply from bringing back a pool that was deleted meanwhile.
+    // The uid stops the apply from recreating a pool that was deleted in the meantime.
     metadata: { name, uid, ...precondition },
     status: { ...status, ...(lastValidSpec === undefined ? {} : { lastValidSpec }), conditions },
   };
@@ -96,8 +97,9 @@ function warningOf(
 }
 
 /**
- * The spec in force, for the next process, while that of the object cannot be followed. A healthy pool has it already. One that was valid for less
- * than STATUS_PERIOD_MS may never be written here, and the one before it stays.
+ * The last valid spec, stored for the next controller process while the current spec is invalid. A valid pool needs no
+ * copy. A spec that was valid for less than MIN_STATUS_INTERVAL_MS may never be stored, in which case the one before it
+ * stays.
  */
 function lastValidSpecToStore({ fallbackSpec }: PoolEntry): JsonObject | undefined {
   return fallbackSpec === undefined || byteLength(JSON.stringify(fallbackSpec.raw)) > MAX_LAST_VALID_SPEC_BYTES
@@ -105,14 +107,14 @@ function lastValidSpecToStore({ fallbackSpec }: PoolEntry): JsonObject | undefin
     : fallbackSpec.raw;
 }
 
-/** True when every part of the spec works as written; a mere note does not change that. */
+/** Ready is True when every part of the spec works as written. Informational problems do not affect that. */
 function readyCondition(entry: PoolEntry, allocations: Allocations): DesiredCondition {
   const active = findPoolSpace(allocations.allocator, entry.pool.meta.name)?.pool;
   const specProblems = entry.compiled.problems;
   const all = [...specProblems, ...(isInvalid(entry) ? [] : clusterProblems(active, allocations))];
   const type = READY_CONDITION;
   const serious = all.find((problem) => !isInformational(problem.reason));
-  // What makes it False is named before what is only worth knowing.
+  // List the problems that make the condition False before the informational ones.
   const inOrder = [false, true].flatMap((note) => all.filter(({ reason }) => isInformational(reason) === note));
   const messages = inOrder.map((problem) => problem.message);
   const text = joinWithLimit(messages, MAX_ITEMS_PER_MESSAGE, "; ");
@@ -127,13 +129,13 @@ function readyCondition(entry: PoolEntry, allocations: Allocations): DesiredCond
   return { type, status: "False", reason: serious.reason, message };
 }
 
-/** What is wrong with the pool in this cluster, whatever its own spec says. */
+/** The problems that arise from the rest of the cluster rather than from the pool's own spec. */
 function clusterProblems(active: ActivePool | undefined, allocations: Allocations): readonly PoolProblem[] {
   if (active === undefined) return [];
   const clashes = [...active.reserved, ...usedInServiceCidrs(active, allocations)].flatMap(
     ({ ip, description, isGuess, mac }) => {
       const vip = allocations.vips.get(virtualIpName(ip));
-      // A foreign host beside a Service is told by the condition of their address.
+      // A foreign host on a Service's address is reported in the condition of that address instead.
       return vip === undefined || vip.services.length === 0 || isGuess === true || mac !== undefined
         ? []
         : [`${formatIp(ip)} (assigned to ${formatServices(vip)}) is ${description}`];
@@ -165,7 +167,7 @@ function usedInServiceCidrs(active: ActivePool, allocations: Allocations): reado
   });
 }
 
-/** What stays in use although the spec does not have it any more. */
+/** Lists the addresses that stay in use although they are no longer in the pool. */
 function retainedCondition({ pool }: PoolEntry, allocations: Allocations): DesiredCondition | undefined {
   const { name, deletionTimestamp } = pool.meta;
   const deleting = deletionTimestamp !== undefined;
@@ -177,7 +179,7 @@ function retainedCondition({ pool }: PoolEntry, allocations: Allocations): Desir
   return { type: RETAINED_CONDITION, status: "True", reason: deleting ? "Deleting" : "OutsideSpec", message };
 }
 
-/** Addresses that are put aside since hosts outside the cluster use them. */
+/** Lists the addresses that are quarantined because foreign hosts use them. */
 function quarantinedCondition({ pool }: PoolEntry, allocations: Allocations): DesiredCondition | undefined {
   const texts = describeQuarantined(allocations, pool.meta.name);
   if (texts.length === 0) return undefined;
@@ -206,7 +208,7 @@ function computePoolStatus(entry: PoolEntry, allocations: Allocations): IPPoolSt
   };
 }
 
-/** Stops at 2^53 - 1, as the schema says. */
+/** Capped at 2^53 - 1, as documented in the schema. */
 function toCount(value: bigint): number {
   return value > BigInt(Number.MAX_SAFE_INTEGER) ? Number.MAX_SAFE_INTEGER : Number(value);
 }

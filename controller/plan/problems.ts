@@ -1,4 +1,4 @@
-/** Every reason why a Service lacks an address, in words that its owner can act on. */
+/** Explains why a Service has no address, in messages that the user can act on. */
 
 import { type Family, formatIp, type Ip } from "../../lib/address/ip.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
@@ -38,7 +38,7 @@ export interface Problem {
   readonly message: string;
 }
 
-/** What takes every address of a family out of a pool that has some in its spec. */
+/** What can remove every address of a family from a pool whose spec lists some. */
 const EXCLUSION_CAUSES: Readonly<Record<Family, string>> = {
   4: "spec.excluded or spec.avoidBuggyIPs excludes them all",
   6: "each is in spec.excluded or is the first address of its /64",
@@ -50,9 +50,11 @@ export interface PlanContext extends RuleContext {
   readonly serviceOf?: (key: string) => Service | undefined;
 }
 
-/** Pools that a message names. */
 const MAX_POOLS_PER_MESSAGE = 8;
-/** What tells the owner most comes first: a pool that he may use and that is full before one that is not for him. */
+/**
+ * The most useful reason comes first: a full pool that the Service may use matters more than a pool that it may not
+ * use.
+ */
 const REASONS_BY_PRIORITY: readonly NoAddressReason[] = [
   "PoolExhausted",
   "QuotaExceeded",
@@ -62,7 +64,7 @@ const REASONS_BY_PRIORITY: readonly NoAddressReason[] = [
   "PoolNotFound",
 ];
 
-/** Why no address of this family could be chosen; `named` are the pools asked for. */
+/** Explains why no address of this family could be chosen. */
 export function explainNoChoice(
   context: PlanContext,
   service: Service,
@@ -77,7 +79,7 @@ export function explainNoChoice(
   return { reason: first?.reason ?? "NoPool", message: all.map((problem) => problem.message).join("; ") };
 }
 
-/** Why the address that was asked for cannot be given, or undefined if it can. */
+/** Explains why the requested address cannot be assigned. Returns undefined if it can. */
 export function explainRequestedIp(
   context: PlanContext,
   service: Service,
@@ -122,7 +124,10 @@ function explainOwner(context: PlanContext, service: Service, ip: Ip, sharingKey
   }
 }
 
-/** The way out where two ask for each other's address: neither goes first by itself, since it would give up what it has for nothing yet. */
+/**
+ * The remedy for two Services that request each other's address. Neither moves first, since it would give up its
+ * address before it has the new one.
+ */
 function swapDeadlockHint({ allocations, serviceOf }: PlanContext, service: Service, vip: VirtualIP): string {
   const own = vipsOfService(allocations, serviceKey(service.meta)).map(({ address }) => address);
   for (const key of vip.services.map(serviceKey)) {
@@ -137,7 +142,7 @@ function swapDeadlockHint({ allocations, serviceOf }: PlanContext, service: Serv
   return "";
 }
 
-/** Why this pool gives nothing to this Service, whether or not anything is free there. */
+/** Explains why the address is reserved, or why the pool's rules or quota refuse this Service. */
 function explainRules(context: PlanContext, service: Service, ip: Ip, pool: ActivePool): Problem | undefined {
   const reserved = findReservedAddress(pool, ip);
   if (reserved?.mac !== undefined) {
@@ -189,7 +194,7 @@ function explainNamedPool(context: PlanContext, service: Service, family: Family
   );
 }
 
-/** Why a pool has nothing of the family to give although its spec, which is `config`, names some. */
+/** Explains why a pool has no allocatable address of the family although its spec (`config`) lists some. */
 function explainNoAllocatable(context: PlanContext, config: PoolConfig, pool: ActivePool, family: Family): Problem {
   const reservedCauses = pool.reserved
     .filter(({ ip }) => ip.family === family)
@@ -205,12 +210,12 @@ function explainNoAllocatable(context: PlanContext, config: PoolConfig, pool: Ac
   return { reason: "PoolExhausted", message };
 }
 
-/** Whether the spec has addresses of the family, given out or not. */
+/** Whether the spec lists addresses of the family, allocatable or not. */
 function specHasFamily({ text }: PoolConfig, family: Family): boolean {
   return text.split(",").some((range) => range.includes(":") === (family === 6));
 }
 
-/** Which pools come before this one and have addresses of it. */
+/** Describes the pools that take precedence over this one and contain some of its addresses. */
 function overlapCauses(context: PlanContext, config: PoolConfig, pool: ActivePool, family: Family): readonly string[] {
   const all = runs(config.allocatable[family]);
   const winners = context.allocations.allocator.pools.filter(
@@ -252,7 +257,10 @@ function explainAutoAssignPools(context: PlanContext, service: Service, family: 
   return { reason: "NoPool", message };
 }
 
-/** The first pool that gives without being asked, names addresses of the family and can give none of them out. */
+/**
+ * Explains the first autoAssign pool that the Service may use and that lists addresses of the family but can allocate
+ * none.
+ */
 function explainEmptyAutoAssignPool(context: PlanContext, service: Service, family: Family): Problem | undefined {
   for (const pool of context.allocations.allocator.pools) {
     const config = context.pools.get(pool.name)?.effectiveConfig;
@@ -273,7 +281,7 @@ function poolNotReadyProblem(name: string, entry: PoolEntry): Problem {
   return { reason: "PoolNotReady", message: `IPPool "${name}" ${describeInvalidPool(entry)}` };
 }
 
-/** What keeps a pool without a valid spec from giving anything, to end the sentence "NAME …". */
+/** Describes why a pool without a valid spec is unusable. The text completes the sentence "NAME …". */
 export function describeInvalidPool({ compiled }: PoolEntry): string {
   return `cannot be used: ${compiled.problems[0]?.message ?? "spec.addresses is invalid"}`;
 }

@@ -1,4 +1,7 @@
-/** An address that a waiting Service requests by name goes to other Services last, unless they can share it. */
+/**
+ * An address that a pending Service requests by name is assigned to other Services only as a last resort, unless they
+ * can share it.
+ */
 import type { Family } from "../../lib/address/ip.ts";
 import type { Service } from "../../lib/model/service.ts";
 import { type Choice, chooseAddresses, isFree, type PoolSpace, poolOf } from "../books/allocator.ts";

@@ -1,4 +1,6 @@
-/** The controller's own condition on a VirtualIP: that its pool does not have the address any more. Written only where that is or was so. */
+/**
+ * The InPool condition of a VirtualIP. The controller writes it only if the address is, or once was, outside its pool.
+ */
 import { type DesiredCondition, findCondition, isConditionUpToDate } from "../../lib/model/conditions.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { findPoolSpace } from "../books/allocator.ts";
@@ -8,7 +10,7 @@ import { hasAddress } from "../pools/pools.ts";
 
 export const IN_POOL_CONDITION = "InPool";
 
-/** What is to be written; undefined if it stands already, or if there is nothing to say. */
+/** The condition to write. Undefined if it is up to date or there is nothing to report. */
 export function planVipCondition(vip: VirtualIP, allocations: Allocations): DesiredCondition | undefined {
   const claim = inPoolCondition(vip, allocations);
   const isUnneeded = claim.status === "True" && findCondition(vip.conditions, IN_POOL_CONDITION) === undefined;

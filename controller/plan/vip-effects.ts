@@ -1,4 +1,4 @@
-/** What is written to VirtualIPs for the decisions about one Service. */
+/** Turns the decisions about one Service into VirtualIP writes and warnings. */
 import { formatIp, parseIp, sameIp, virtualIpName } from "../../lib/address/ip.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
 import { usedByText, type VirtualIP, type VirtualIPSpec, virtualIPSpecJson } from "../../lib/model/virtual-ip.ts";
@@ -15,7 +15,7 @@ import type { PlanContext } from "./problems.ts";
 import { holderOf } from "./vip-release.ts";
 import { buildServiceEntry, buildVipSpec, withoutService } from "./vip-spec.ts";
 
-/** What brings the VirtualIP of a decision to where it should be: made, or its copy of Service and pool brought up to date. */
+/** Creates the decision's VirtualIP, or updates its copy of the Service's and the pool's settings. */
 export function planVipWrite(
   decision: FamilyDecision,
   service: Service,
@@ -47,7 +47,7 @@ export function planVipWrite(
   }
 }
 
-/** Who has a sharing key and gets a new address of his own is told why. */
+/** Warns a Service that has a sharing key but gets a new address of its own, and gives the reason. */
 export function notSharedWarnings(
   decisions: readonly FamilyDecision[],
   service: Service,
@@ -60,7 +60,7 @@ export function notSharedWarnings(
   return explainNotShared(newAddresses, service, request, context).map((notice) => ({ type: "warn", ...notice }));
 }
 
-/** The same for as long as it is so. */
+/** Repeats that warning for as long as the Service cannot share. */
 export function notSharedNotices(
   decisions: readonly FamilyDecision[],
   service: Service,
@@ -71,7 +71,10 @@ export function notSharedNotices(
   return explainNotShared(unshared, service, request, context);
 }
 
-/** `spec.externalIPs` looks like the field for the EXTERNAL-IP column, and is none: whoever has an address of a pool there meant to ask for it. */
+/**
+ * `spec.externalIPs` is easily mistaken for the field behind the EXTERNAL-IP column. A user who lists a pool address
+ * there probably meant to request it.
+ */
 export function externalIpNotices(
   service: Service,
   { ips }: AddressRequest,
@@ -102,8 +105,9 @@ function explainNotShared(
 }
 
 /**
- * What Berth has published for a Service and has to give up since the VirtualIP is another's (a backup that was put back, a
- * status that was copied): the one case in which an address changes without a wish, and not in silence.
+ * Warns about published addresses that the Service loses because they have another owner, for example after a backup
+ * was restored or a status was copied. An address in use changes without a request only in this case, so it must be
+ * reported.
  */
 export function lostAddressWarnings(
   decisions: readonly FamilyDecision[],
@@ -129,7 +133,7 @@ function describeOwner(owner: Owner): string {
   return "no Service";
 }
 
-/** An address that a foreign host uses is kept from everybody for a while; the last Service that leaves it puts it aside. */
+/** Removes the Service from an address that a foreign host uses. The last Service to leave quarantines the address. */
 export function planQuarantine(vip: VirtualIP, key: string, context: PlanContext, wallMs: number): readonly Effect[] {
   if (withoutService(vip, key).services.length > 0) return removeServiceFromVips([vip], key);
   const { name, uid, resourceVersion } = vip.meta;
@@ -142,7 +146,6 @@ export function planQuarantine(vip: VirtualIP, key: string, context: PlanContext
   ];
 }
 
-/** Takes the Service out of them. */
 export function removeServiceFromVips(vips: readonly VirtualIP[], key: string): readonly Effect[] {
   return vips.map((vip): Effect => {
     const { name, uid, resourceVersion } = vip.meta;
@@ -150,7 +153,10 @@ export function removeServiceFromVips(vips: readonly VirtualIP[], key: string): 
   });
 }
 
-/** Of a Service that is gone. A VirtualIP is emptied in order to wait for somebody: where there is nobody, that write is saved. */
+/**
+ * For a deleted Service. Normally the VirtualIP is emptied first and deleted once its holder has withdrawn. If there is
+ * nothing to wait for, it is deleted directly, which saves a write.
+ */
 export function removeServiceOrDeleteVip(vip: VirtualIP, key: string, { allocations }: PlanContext): readonly Effect[] {
   const { name, uid, resourceVersion, finalizers } = vip.meta;
   const isStillUsed = withoutService(vip, key).services.length > 0 || allocations.claims.has(name);
@@ -158,7 +164,10 @@ export function removeServiceOrDeleteVip(vip: VirtualIP, key: string, { allocati
   return [{ type: "delete-vip", name, uid, resourceVersion, address: vip.address }];
 }
 
-/** Both sides are built by the same code, so their keys stand in the same order; `usedBy` is built anew in both, so it is compared as it stands. */
+/**
+ * The same code serialises both sides, so their keys are in the same order. It also recomputes `usedBy`, so the stored
+ * value is compared separately.
+ */
 function isSpecUpToDate(vip: VirtualIP, spec: VirtualIPSpec): boolean {
   const isSame = JSON.stringify(virtualIPSpecJson(spec)) === JSON.stringify(virtualIPSpecJson(vip));
   return isSame && vip.usedBy === usedByText(spec.services);

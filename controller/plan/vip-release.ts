@@ -1,24 +1,25 @@
 /**
- * When a VirtualIP that no Service has any more may go (election.md section 1): its holder has written its silence, or the
- * Lease of the holder's speaker has run out, or the Node is gone. Until then it stands, without Services, and nobody else gets the address.
+ * Decides when a VirtualIP without Services may be deleted: once its holder (the node that announces it) has recorded
+ * its withdrawal, the holder's Lease has expired, or the Node is gone. Until then the object stays, and no other
+ * Service gets the address.
  *
- * One that somebody deletes by hand does not wait. Its Service keeps the address; if that is deleted in the same moment, the next one may get it while a
- * speaker that is cut off from the API server still answers for it.
+ * Deleting a VirtualIP by hand skips this wait. Its Service keeps the address. If the Service is deleted at the same
+ * time, another one may get the address while a speaker that is cut off from the API server still announces it.
  */
 import { HELD_FINALIZER } from "../../lib/model/meta.ts";
 import { LEASE_EXPIRY_MS } from "../../lib/model/speaker-lease.ts";
 import type { Quarantine, VirtualIP } from "../../lib/model/virtual-ip.ts";
 
-/** How often a holder that stands in the way is looked at. */
+/** How often to check a holder that blocks a deletion. */
 export const HOLDER_CHECK_MS = 2_000;
-/** Reads further apart than this prove nothing: through an outage of the API no Lease is renewed. */
+/** Reads that are further apart prove nothing, because no Lease can be renewed during an API server outage. */
 const MAX_READ_GAP_MS = 5_000;
 
-/** What the reads of one speaker's Lease showed. */
+/** Summarises successive reads of one speaker's Lease. */
 export interface LeaseReads {
   /** resourceVersion, or "" while there is no Lease. */
   readonly version: string;
-  /** Since when the reads show this version without a gap. Monotonic milliseconds, as below. */
+  /** The first of the uninterrupted reads that showed this version. Both times are monotonic milliseconds. */
   readonly sinceMs: number;
   readonly lastMs: number;
 }
@@ -33,11 +34,11 @@ export function isExpired(reads: LeaseReads): boolean {
 }
 
 export type ReleaseDecision =
-  /** In use, or it goes as soon as somebody else takes his finalizer off. */
+  /** In use, or being deleted and waiting only for another program's finalizer. */
   | { readonly type: "stays" }
-  /** An earlier version of Berth has left its finalizer on it, which would hold whoever removes Berth. */
+  /** It has a finalizer from an earlier version of Berth, which would block uninstalling Berth. */
   | { readonly type: "remove-finalizer" }
-  /** Put aside: released when its time is over. */
+  /** Released when the quarantine ends. */
   | { readonly type: "quarantined"; readonly quarantine: Quarantine }
   | { readonly type: "released" };
 
@@ -50,17 +51,17 @@ export function evaluateRelease(vip: VirtualIP): ReleaseDecision {
   return services.length > 0 || quarantine === undefined ? { type: "stays" } : { type: "quarantined", quarantine };
 }
 
-/** No Service has it any more, and it goes as soon as its holder is silent. */
+/** Whether no Service has the address any more, so that the VirtualIP is deleted once its holder has withdrawn. */
 export function isReleased({ meta, services, quarantine }: VirtualIP): boolean {
   return meta.deletionTimestamp !== undefined || (services.length === 0 && quarantine === undefined);
 }
 
-/** The node that may still answer, by the record; undefined if nobody does. */
+/** The node that may still announce the address according to the holder record, if any. */
 export function holderOf({ holder }: VirtualIP): string | undefined {
   return holder === undefined || holder.node === "" ? undefined : holder.node;
 }
 
-/** What the reads of a holder's Node and Lease say. */
+/** The result of reading a holder's Node and Lease. */
 export type HolderStatus = "node-gone" | "lease-expired" | "holding";
 
 export function evaluateHolder(nodeExists: boolean, reads: LeaseReads | undefined): HolderStatus {

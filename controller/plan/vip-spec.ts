@@ -1,4 +1,4 @@
-/** What a VirtualIP says of its pool and of the Services that have it. */
+/** Builds the spec of a VirtualIP: its pool settings and its list of Services. */
 import { type Service, serviceKey } from "../../lib/model/service.ts";
 import type { VirtualIP, VirtualIPService, VirtualIPSpec } from "../../lib/model/virtual-ip.ts";
 import { resolvePool } from "../rules/pool-source.ts";
@@ -13,8 +13,9 @@ export function buildServiceEntry(service: Service, renumber: string): VirtualIP
 }
 
 /**
- * The spec as it should be, the entry of one Service in its place or at the end. A Service that is alone on its address
- * decides about the sharing key (undefined: as it is); several are bound by the one that they have met under until all have another.
+ * The desired spec, with this Service's entry replaced or appended. A Service that is alone on its address sets the
+ * sharing key (undefined leaves it unchanged). Services that share an address keep its key until all of them have
+ * changed to the same new one.
  */
 export function buildVipSpec(
   vip: VirtualIP,
@@ -31,7 +32,10 @@ export function buildVipSpec(
   return { address: vip.address, pool: name, services, l2, sharingKey: key, inUseBefore: vip.inUseBefore };
 }
 
-/** The spec without a Service. With nobody left it is released: its holder falls silent, and the object is deleted then (vip-release.ts). */
+/**
+ * The spec with one Service removed. Removing the last one releases the address: its holder withdraws, and the object
+ * is then deleted.
+ */
 export function withoutService(vip: VirtualIP, key: string): VirtualIPSpec {
   const services = vip.services.filter((other) => serviceKey(other) !== key);
   const { address, pool, l2, sharingKey, inUseBefore } = vip;

@@ -1,7 +1,7 @@
 /**
- * A set of integers as disjoint runs, in a treap whose priorities come from the runs themselves: equal sets are equal
- * trees, whatever the order of the changes. Every operation is O(log runs), so a /64 costs no more than a /30. Values
- * are never changed in place.
+ * An immutable set of integers, stored as disjoint runs (inclusive ranges) in a treap. Priorities are derived from the
+ * runs, so equal sets have equal trees whatever the order of the updates. Operations are O(log n) in the number of
+ * runs, so a /64 costs no more than a /30.
  */
 export interface Run {
   readonly first: bigint;
@@ -10,7 +10,7 @@ export interface Run {
 
 interface RunNode extends Run {
   readonly priority: number;
-  /** How many integers this node and those below it hold. */
+  /** The number of integers in this subtree. */
   readonly total: bigint;
   readonly left: IntervalSet;
   readonly right: IntervalSet;
@@ -28,7 +28,7 @@ export function lowest(set: IntervalSet): bigint | undefined {
   return firstRun(set)?.first;
 }
 
-/** The lowest `count` integers, as far as they lie in `runsMax` runs. */
+/** The runs that hold the lowest `count` integers, limited to `maxRuns` runs. */
 export function lowestRuns(set: IntervalSet, count: number, maxRuns: number): readonly Run[] {
   const found: Run[] = [];
   let remaining = BigInt(count);
@@ -55,7 +55,7 @@ export function contains(set: IntervalSet, value: bigint): boolean {
   return false;
 }
 
-/** Adds first to last, both included, whether or not some are in it. */
+/** Adds an inclusive range, which may overlap the set. */
 export function add(set: IntervalSet, run: Run): IntervalSet {
   const [below, above] = cutOut(set, run);
   const before = lastRun(below);
@@ -71,7 +71,7 @@ export function add(set: IntervalSet, run: Run): IntervalSet {
   return join(join(left, createNode(merged)), right);
 }
 
-/** Takes first to last out, both included, whether or not they are in it. */
+/** Removes an inclusive range, which need not be in the set. */
 export function remove(set: IntervalSet, run: Run): IntervalSet {
   const [below, above] = cutOut(set, run);
   return join(below, above);
@@ -113,7 +113,7 @@ export function overlap(set: IntervalSet, run: Run): readonly Run[] {
   return found;
 }
 
-/** What lies below the run and what lies above it; the parts of a run that is cut through stay on their side. */
+/** Returns the parts of the set below and above the run. Runs that cross its ends are trimmed. */
 function cutOut(set: IntervalSet, { first, last }: Run): readonly [IntervalSet, IntervalSet] {
   const [low, rest] = split(set, first);
   const [middle, high] = split(rest, last + 1n);
@@ -128,7 +128,7 @@ function cutOut(set: IntervalSet, { first, last }: Run): readonly [IntervalSet, 
   return [below, above];
 }
 
-/** The runs that begin before `value`, and the others. */
+/** Splits the set into the runs that start before `value` and the rest. */
 function split(set: IntervalSet, value: bigint): readonly [IntervalSet, IntervalSet] {
   if (set === undefined) return [undefined, undefined];
   if (set.first < value) {

@@ -1,7 +1,7 @@
 /**
- * Addresses that no Service gets although a pool has them: those of Nodes, the first and last of every subnet that a
- * speaker is connected to, since routers and hosts take these for their own or for everybody's, and those that a host outside the
- * cluster has answered for.
+ * Collects the reserved addresses, which are not allocated even if a pool contains them: node addresses, gateways,
+ * addresses for which a foreign host (one outside the cluster) has replied, and the ends of every subnet that a speaker
+ * is connected to, which routers and hosts treat as network, broadcast or anycast addresses.
  */
 import { compareIps, type Family, formatIp, type Ip, parseIp, virtualIpName } from "../../lib/address/ip.ts";
 import { cidrRange, type IpRange, parseCidr, rangeContains } from "../../lib/address/range.ts";
@@ -9,24 +9,29 @@ import { parseForeignHosts, parseInterfaces, type RawNodeNetworks } from "../../
 
 export interface ReservedAddress {
   readonly ip: Ip;
-  /** What the address is, to end the sentence "… is …". */
+  /** Completes the sentence "ADDRESS is …". */
   readonly description: string;
-  /** Not known, but likely: whoever asks for it by name gets it, and one in use is no fault. */
+  /**
+   * Reserved only as a precaution. A Service that requests the address by name gets it, and using it is not an error.
+   */
   readonly isGuess?: boolean;
   /**
-   * It stands in a Node object, so it is the node's own. One that is merely on an interface may be there for a Service: kube-vip puts
-   * them there, and leaves them until it is removed.
+   * The address is listed in a Node object. One that is only on an interface may be there for a Service: kube-vip adds
+   * such addresses and leaves them until it is uninstalled.
    */
   readonly isNodeAddress?: true;
   /** A ClusterIP, an address in a Service CIDR, or a gateway: a Service on it takes traffic that the cluster needs. */
   readonly isUsedByCluster?: true;
-  /** The Node whose address it is, or whose speaker has found it in use; undefined for what belongs to a subnet. */
+  /** The Node that has the address, or whose speaker reported it. Undefined for addresses that belong to a subnet. */
   readonly node?: string;
-  /** Of the host outside the cluster that has answered for it. */
+  /** The MAC of the foreign host that replied for the address. */
   readonly mac?: string;
 }
 
-/** Addresses in `spec.externalIPs`, by Service: all nodes would bring another Service's visitors there. Who asks for one by name gets it. */
+/**
+ * The addresses in `spec.externalIPs`. If another Service got one, every node would send its traffic to the Service
+ * that lists it. A Service that requests one by name still gets it.
+ */
 export function reservedExternalIps(byService: ReadonlyMap<string, readonly string[]>): readonly ReservedAddress[] {
   return [...byService].flatMap(([key, texts]) =>
     texts.flatMap((text) => {
@@ -36,22 +41,24 @@ export function reservedExternalIps(byService: ReadonlyMap<string, readonly stri
   );
 }
 
-/** What was off limits when it was last looked, and what a Node that is still there has lost a moment ago. */
+/** The reserved addresses at the last read, and those that were recently removed from a Node that still exists. */
 export interface ReservedHistory {
   readonly reserved: readonly ReservedAddress[];
   readonly recentlyRemoved: readonly { readonly address: ReservedAddress; readonly untilMs: number }[];
 }
 
-/** keepalived takes a second or two to move an address to another node, and a speaker some more to tell of it. */
+/**
+ * keepalived takes a second or two to move an address to another node, and the speaker needs a few more to report it.
+ */
 const REMOVED_HOLD_MS = 10_000;
 
-/** The addresses of one Node, as texts that may also be names. */
+/** The addresses of one Node. The list may also contain host names. */
 export interface NodeAddresses {
   readonly name: string;
   readonly addresses: readonly string[];
 }
 
-/** What one speaker's Lease says of its node's interfaces. */
+/** The interface data that one speaker publishes in its Lease. */
 export interface NodeNetworks {
   readonly node: string;
   readonly subnets: readonly string[];
@@ -61,7 +68,7 @@ export interface NodeNetworks {
 
 export function parseNodeNetworks({ node, interfacesJson }: RawNodeNetworks): NodeNetworks {
   const interfaces = parseInterfaces(interfacesJson);
-  // An older speaker tells of one address only.
+  // Older speakers report only one address.
   const addresses = interfaces.flatMap(({ address4, addresses }) =>
     address4 === "" ? addresses : [address4, ...addresses],
   );
@@ -69,7 +76,10 @@ export function parseNodeNetworks({ node, interfacesJson }: RawNodeNetworks): No
   return { node, subnets: interfaces.flatMap((iface) => iface.subnets), addresses, gateways };
 }
 
-/** In the order of the addresses, each once: a Node object counts before an interface, that before a subnet, and a foreign host last. */
+/**
+ * Sorted by address, without duplicates. If an address has several sources, the first of these wins: Node object,
+ * interface, gateway, subnet, foreign host.
+ */
 export function collectReservedAddresses(
   nodes: readonly NodeAddresses[],
   networks: readonly NodeNetworks[],
@@ -94,7 +104,10 @@ export function collectReservedAddresses(
   return [...found.values()].sort((left, right) => compareIps(left.ip, right.ip));
 }
 
-/** What is off limits now is `limits`. An address that a Node has no more is held back for a while, since it may be on its way to another; not when the Node is gone. */
+/**
+ * Records the current reserved addresses. An address that disappears from a Node stays reserved for a while, because it
+ * may be moving to another node. It is freed at once if the Node is deleted.
+ */
 export function updateReservedHistory(
   before: ReservedHistory,
   reserved: readonly ReservedAddress[],
@@ -110,7 +123,7 @@ export function updateReservedHistory(
   return { reserved, recentlyRemoved };
 }
 
-/** Both, in the order of the addresses. */
+/** The current and the recently removed reserved addresses, sorted by address. */
 export function allReservedAddresses({ reserved, recentlyRemoved }: ReservedHistory): readonly ReservedAddress[] {
   if (recentlyRemoved.length === 0) return reserved;
   return [...reserved, ...recentlyRemoved.map(({ address }) => address)].sort((left, right) =>
@@ -118,10 +131,14 @@ export function allReservedAddresses({ reserved, recentlyRemoved }: ReservedHist
   );
 }
 
-/** A host that answers for this many addresses counts as proxy ARP, unless others in the pool go unanswered. */
+/**
+ * A host that replies for this many addresses is assumed to do proxy ARP, unless other probes in the pool get no reply.
+ */
 export const PROXY_ARP_THRESHOLD = 3;
 
-/** What the speakers have found before anybody had the address. Hosts that do proxy ARP would take the whole pool. */
+/**
+ * The free addresses on which speakers found foreign hosts. Ignores proxy ARP hosts, which would block the whole pool.
+ */
 export function reservedForeignAddresses(
   reports: readonly Pick<RawNodeNetworks, "node" | "foreignHostsJson">[],
   isProxyRuledOut: (ip: Ip) => boolean,
@@ -162,14 +179,14 @@ export function likelyGateways(
     );
 }
 
-/** That not every subnet is known. */
+/** Present while some speakers have not reported their subnets. */
 export interface UnknownSubnets {
   readonly knownSubnets: readonly IpRange[];
-  /** Who has not told, for a message. */
+  /** Which speakers have not reported, for use in a message. */
   readonly explanation: string;
 }
 
-/** undefined when the speaker of every one of these Nodes has told the subnets that it is connected to. */
+/** Returns undefined once the speaker of every Node has reported the subnets that it is connected to. */
 export function findUnknownSubnets(
   nodes: readonly { readonly name: string }[],
   networks: readonly NodeNetworks[],
@@ -192,12 +209,16 @@ export function findUnknownSubnets(
 }
 
 /**
- * While not every speaker has told its subnets: the first and the last of each of these runs of IPv4 addresses, if it can be that of a
- * subnet and lies in none that is known. Clients do not reach such an address; a Service that got it would keep it, and whoever waits
- * for another minute loses nothing. When every Node's speaker has told, nobody is connected to a subnet around the run: it is
- * routed, or announced where the nodes have no address, and what its ends are only its owner knows. Then they are given out, since
- * holding two addresses back for ever from who means just these would be no better; `spec.excluded` is for the others. A Node
- * that never gets a speaker (of another operating system) does hold them back: the pool names it, and who asks by name has them.
+ * Used while some speakers have not reported their subnets. Reserves the first and last address of each IPv4 range if
+ * it could be a network or broadcast address and is in no known subnet. Clients cannot reach such an address and a
+ * Service would keep it, whereas waiting another minute costs nothing.
+ *
+ * Once every speaker has reported, a range outside all known subnets is either routed or announced on a network where
+ * the nodes have no address. Only the user knows whether its ends are usable, so they are allocated rather than
+ * withheld for ever, and `spec.excluded` can remove them.
+ *
+ * A Node that never runs a speaker (one with another operating system, for example) does keep them reserved. The pool's
+ * status names that Node, and a Service can still request the addresses by name.
  */
 export function guessSubnetEnds(
   runs: readonly { readonly first: bigint; readonly last: bigint }[],
@@ -225,7 +246,7 @@ function describeUnreportedNodes(unreportedNodes: readonly string[]): string {
   return `the speakers on ${unreportedNodes.length} nodes, including ${first}, have not reported their subnets yet`;
 }
 
-/** Links of two addresses (RFC 3021, RFC 6164) and single addresses have no ends to spare. IPv6 has no broadcast. */
+/** Two-address links (RFC 3021, RFC 6164) and single addresses have no reserved ends. IPv6 has no broadcast address. */
 function reservedSubnetEnds(subnet: string): readonly ReservedAddress[] {
   const cidr = parseCidr(subnet);
   if (!cidr.ok) return [];
@@ -249,5 +270,5 @@ function byName(left: NodeAddresses, right: NodeAddresses): number {
   return left.name < right.name ? -1 : left.name > right.name ? 1 : 0;
 }
 
-/** Ends a message to whoever wants the address of a node, as on a rented machine that has only one. */
+/** Appended to messages for a user who wants a node's own address, for example on a rented server that has only one. */
 export const NODE_PORT_HINT = ". To expose a Service on a node's own address, use type NodePort";

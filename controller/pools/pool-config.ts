@@ -1,4 +1,4 @@
-/** From the text of an IPPool to the addresses it gives out, with every problem of the text named. */
+/** Compiles the spec of an IPPool into the addresses that it can allocate, and lists every problem in the spec. */
 import { type Family, formatIp, type Ip } from "../../lib/address/ip.ts";
 import { formatRange, type IpRange, isUsableRange, rangesOverlap } from "../../lib/address/range.ts";
 import { parseRanges } from "../../lib/address/typed.ts";
@@ -6,7 +6,7 @@ import type { IPPoolSpec, PoolAccess, Sharing } from "../../lib/model/ip-pool.ts
 import type { L2Rules } from "../../lib/model/selector.ts";
 import { addAll, type IntervalSet, type Run, removeAll, runs, size } from "./interval-set.ts";
 
-/** What a pool may give out, by family. */
+/** A set of addresses for each IP family. */
 export interface AddressSets {
   readonly 4: IntervalSet;
   readonly 6: IntervalSet;
@@ -15,16 +15,19 @@ export interface AddressSets {
 export interface PoolConfig {
   readonly name: string;
   readonly autoAssign: boolean;
-  /** The lowest first; undefined comes last. */
+  /** Lower values come first, and undefined comes last. */
   readonly priority: number | undefined;
   readonly access: PoolAccess;
-  /** How many addresses one namespace may hold; undefined: any number. */
+  /** The most addresses that one namespace may have. Undefined means no limit. */
   readonly quota: number | undefined;
   readonly sharing: Sharing;
   readonly l2: L2Rules;
-  /** spec.addresses less what is never given out. */
+  /** `spec.addresses` without the addresses that are never allocated. */
   readonly allocatable: AddressSets;
-  /** What `spaces` leaves out although the spec has it, for a message: the routers' addresses. A few are named, many are counted. */
+  /**
+   * Describes the subnet-router anycast addresses that `allocatable` omits. A few are listed, and many are only
+   * counted.
+   */
   readonly omittedDescriptions: readonly string[];
   /** spec.addresses in canonical text, for the status. */
   readonly text: string;
@@ -37,9 +40,9 @@ export type PoolProblemReason =
   | "Empty"
   | "Duplicate"
   | "Overlap"
-  /** The same seen from the pool that gives the addresses out. */
+  /** An overlap, as reported by the pool that takes precedence and allocates the addresses. */
   | "OverlapWon"
-  /** Addresses of Nodes and the ends of subnets. */
+  /** Reserved addresses, such as those of Nodes and the ends of subnets. */
   | "Skipped"
   | "ServiceCIDROverlap"
   | "PodCIDROverlap"
@@ -48,29 +51,29 @@ export type PoolProblemReason =
 
 export interface PoolProblem {
   readonly reason: PoolProblemReason;
-  /** Names the field, the value and the way out. */
+  /** Names the field, the value and the remedy. */
   readonly message: string;
 }
 
 export interface CompiledPool {
-  /** undefined when the spec cannot be followed at all. */
+  /** Undefined if the spec is invalid. */
   readonly config: PoolConfig | undefined;
   readonly problems: readonly PoolProblem[];
-  /** spec.addresses in one text: each range in normal form, what cannot be read as it stands. */
+  /** `spec.addresses` as one string. Valid ranges are normalised, and invalid ones appear as written. */
   readonly addresses: string;
 }
 
-/** Routers' addresses that a message names; more are counted. */
+/** Above this number, the message gives only a count. */
 const MAX_ANYCAST_PER_MESSAGE = 3n;
 /** Larger IPv4 pools with avoidBuggyIPs would be cut into more than 65,536 pieces. */
 const MAX_AVOID_BUGGY_SIZE = 1n << 24n;
 
-/** Problems that the rest of the pool does not suffer from; any other one makes the spec unusable. */
+/** Whether the problem makes the whole spec invalid. With any other problem, the rest of the pool still works. */
 export function isFatal(reason: PoolProblemReason): boolean {
   return reason === "InvalidRange" || reason === "UnusableAddresses" || reason === "TooLarge";
 }
 
-/** What is worth knowing and no fault. */
+/** Whether the problem is only worth knowing and leaves the pool Ready. */
 export function isInformational(reason: PoolProblemReason): boolean {
   return reason === "Duplicate" || reason === "OverlapWon" || reason === "Skipped" || reason === "PodCIDROverlap";
 }
@@ -107,7 +110,7 @@ export function compilePool(name: string, pool: IPPoolSpec): CompiledPool {
   return {
     config: {
       ...{ name, autoAssign, priority, access, quota, sharing, l2, allocatable, text },
-      // Of an empty pool the problem says it.
+      // For an empty pool, the Empty problem already says this.
       omittedDescriptions: isEmpty ? [] : describeAnycastAddresses(afterExclusions[6]),
     },
     problems,
@@ -115,7 +118,7 @@ export function compilePool(name: string, pool: IPPoolSpec): CompiledPool {
   };
 }
 
-/** What one item of a list of ranges says. */
+/** One parsed item of `spec.addresses` or `spec.excluded`. */
 interface ParsedItem {
   readonly ranges: readonly IpRange[];
   readonly text: string;
@@ -151,7 +154,7 @@ function subtractRanges(ranges: readonly Run[], excluded: readonly Run[]): Inter
   return removeAll(addAll(undefined, ranges), excluded);
 }
 
-/** Every pair x.255, (x+1).0 that touches the ranges. BOUNDED by AVOID_BUGGY_MAX / 256 per range. */
+/** Every pair x.255, (x+1).0 that touches the ranges. Bounded by MAX_AVOID_BUGGY_SIZE / 256 per range. */
 function buggyRuns(ranges: readonly Run[]): readonly Run[] {
   return ranges.flatMap(({ first, last }) => {
     const found: Run[] = [];
@@ -161,7 +164,7 @@ function buggyRuns(ranges: readonly Run[]): readonly Run[] {
   });
 }
 
-/** Why a pool gives nothing; `left` is what `spec.excluded` leaves of it. */
+/** Explains why a pool has no allocatable address. */
 function emptyPoolProblems(afterExclusions: AddressSets): readonly PoolProblem[] {
   const texts =
     afterExclusions[4] === undefined && afterExclusions[6] === undefined
@@ -181,25 +184,25 @@ function emptyPoolProblems(afterExclusions: AddressSets): readonly PoolProblem[]
 }
 
 /**
- * The address of a /64 whose interface identifier is zero is every router's own there (subnet-router anycast, RFC 4291
- * section 2.6.1): each node would take it for local.
+ * The address of a /64 whose interface identifier is zero belongs to every router on the subnet (subnet-router anycast,
+ * RFC 4291 section 2.6.1). Every node would treat it as local.
  */
 export function isSubnetRouterAnycast({ family, value }: Ip): boolean {
   return family === 6 && BigInt.asUintN(64, value) === 0n;
 }
 
-/** The lowest one that is not below this address. */
+/** The lowest subnet-router anycast address that is not below `value`. */
 export function nextAnycastAddress(value: bigint): bigint {
   return ((value + (1n << 64n) - 1n) >> 64n) << 64n;
 }
 
-/** What the routers' address is, to end the sentence "… is …". */
+/** The text completes the sentence "ADDRESS is …". */
 export function describeAnycastAddress(ip: Ip): string {
   return `the subnet-router anycast address of ${formatIp(ip)}/64`;
 }
 
 function describeAnycastAddresses(set: IntervalSet): readonly string[] {
-  // A run of prefixes for each run of addresses that has the first address of a /64.
+  // For each range, the /64 prefixes whose first address lies in it.
   const prefixes = runs(set)
     .map(({ first, last }) => ({ first: (first + (1n << 64n) - 1n) >> 64n, last: last >> 64n }))
     .filter(({ first, last }) => first <= last);
@@ -214,7 +217,10 @@ function describeAnycastAddresses(set: IntervalSet): readonly string[] {
   );
 }
 
-/** One for each run of addresses is enough: the next is 2^64 addresses further on, and who asks for it by name is refused. */
+/**
+ * Removing the first one of each range is enough: the next is 2^64 addresses away, and a request for it by name is
+ * refused.
+ */
 export function withoutAnycastAddresses(set: IntervalSet): IntervalSet {
   const found = runs(set).map(({ first }) => {
     const anycast = nextAnycastAddress(first);

@@ -1,4 +1,6 @@
-/** All pools together: the order, who wins an overlap, and the last configuration that could be followed. */
+/**
+ * Combines all IPPools: their allocation order, which pool wins an overlap, and each pool's last valid configuration.
+ */
 import { type Family, formatIp, type Ip, sameIp } from "../../lib/address/ip.ts";
 import { formatRange, rangeContains } from "../../lib/address/range.ts";
 import type { IPPool, IPPoolSpec } from "../../lib/model/ip-pool.ts";
@@ -16,40 +18,40 @@ import {
   withoutAnycastAddresses,
 } from "./pool-config.ts";
 
-/** How many ranges a message names. */
 const MAX_RANGES_PER_MESSAGE = 3;
 const MAX_RESERVED_PER_MESSAGE = 16;
 
 export interface PoolEntry {
   readonly pool: IPPool;
   readonly compiled: CompiledPool;
-  /** The configuration in force: that of the spec, else the last valid one of this object that is known. */
+  /** The configuration in use: that of the spec if it is valid, or else the last known valid one of this object. */
   readonly effectiveConfig: PoolConfig | undefined;
-  /** The spec that `inForce` comes from, if that is not the present one. */
+  /** The spec that `effectiveConfig` comes from, if that is not the current spec. */
   readonly fallbackSpec: IPPoolSpec | undefined;
 }
 
-/** By name. BOUNDED by the IPPools of the cluster. */
+/** By name. Bounded by the number of IPPools. */
 export type Pools = ReadonlyMap<string, PoolEntry>;
 
-/** A pool as the allocator sees it: without what an earlier pool has. */
+/** A pool as the allocator sees it, without the addresses that belong to a pool earlier in the order. */
 export interface ActivePool extends PoolConfig {
-  /** What is its own, whether or not it is given out; `spaces` is this less `skipped` and `serviceCidrs`. */
+  /** All addresses that belong to this pool. `allocatable` is this set without `reserved` and `serviceCidrs`. */
   readonly owned: AddressSets;
   readonly reserved: readonly ReservedAddress[];
   /** The Service CIDRs that it overlaps. */
   readonly serviceCidrs: readonly ClusterRange[];
-  /** Being deleted: it keeps what is in use and gives nothing out. */
+  /** A pool that is being deleted keeps the addresses in use and allocates no new ones. */
   readonly deleting: boolean;
   readonly problems: readonly PoolProblem[];
 }
 
 /**
- * The pools after one of them came, changed or went. An edit that cannot be followed keeps what was in force before: what
- * these pools have of the object, or, for who comes later, what its status has.
+ * Returns the pools after one was added, changed or deleted. After an invalid edit, the previous configuration stays in
+ * effect. It comes from memory or, in a process that started later, from `status.lastValidSpec`.
  *
- * Few such edits come so far: an IPv6 range that ends before it begins, unusable addresses in the middle of a range, `avoidBuggyIPs` on more than
- * a /8, and what was stored under an older schema. One that is made while no controller runs leaves nothing in force.
+ * Few invalid edits get past the CRD's validation: an IPv6 range that ends before it starts, unusable addresses in the
+ * middle of a range, `avoidBuggyIPs` on more than a /8, and objects stored under an older schema. If such an edit is
+ * made while no controller is running, the pool has no effective configuration.
  */
 export function setPool(pools: Pools, name: string, pool: IPPool | undefined): Pools {
   const next = new Map(pools);
@@ -59,7 +61,7 @@ export function setPool(pools: Pools, name: string, pool: IPPool | undefined): P
   }
   const before = pools.get(name);
   const isSpecUnchanged = before !== undefined && sameSpec(before.pool, pool);
-  // Whoever led before may have written the last valid spec when this process had read the pool already.
+  // The previous leader may have stored the last valid spec after this process first read the pool.
   if (isSpecUnchanged && (before.effectiveConfig !== undefined || pool.lastValid === undefined)) {
     return next.set(name, { ...before, pool });
   }
@@ -80,12 +82,15 @@ export function setPool(pools: Pools, name: string, pool: IPPool | undefined): P
 }
 
 /**
- * Every pool that has addresses, in the order in which they are drawn from: by priority, then those that must be asked for
- * and lie inside another, then pools that only some may draw from before those for everybody, then by name; pools being deleted last.
- * So a pool that is made for a namespace is used by it without a priority, as those who come from MetalLB expect.
+ * Returns every pool that has an effective configuration, in allocation order:
+ * - pools that are being deleted come last;
+ * - then by priority;
+ * - then pools without autoAssign that lie inside another pool;
+ * - then restricted pools before unrestricted ones, so that a namespace uses its own pool without needing a priority,
+ *   as MetalLB users expect;
+ * - then by name.
  *
- * Where two overlap, the first has the addresses: one order for both, so a priority can also win an overlap. `blind`: not every speaker has told
- * its subnets.
+ * Where two pools overlap, the earlier one owns the addresses, so a priority also decides overlaps.
  */
 export function activePools(
   pools: Pools,
@@ -127,25 +132,25 @@ export function activePools(
   }));
 }
 
-/** Whether the address is the pool's own, given out or not. */
+/** Whether the address belongs to the pool, allocatable or not. */
 export function hasAddress({ owned }: Pick<ActivePool, "owned">, ip: Ip): boolean {
   return contains(owned[ip.family], ip.value);
 }
 
-/** Why the pool gives this address to nobody new, if it leaves it out by itself. */
+/** Returns why the pool does not allocate this address, if it is reserved or in a Service CIDR. */
 export function findReservedAddress(pool: ActivePool, ip: Ip): ReservedAddress | undefined {
   const cidr = pool.serviceCidrs.find((cidr) => rangeContains(cidr, ip));
   if (cidr !== undefined) return { ip, description: `in ${cidr.description}`, isUsedByCluster: true };
   return pool.reserved.find((address) => sameIp(address.ip, ip));
 }
 
-/** Whether only some Services may draw from the pool. */
+/** Whether the pool is limited to certain namespaces or Services. */
 export function isRestricted({ access }: Pick<PoolConfig, "access">): boolean {
   const { namespaces, namespaceSelector, serviceSelector } = access;
   return namespaces.length > 0 || namespaceSelector !== undefined || serviceSelector !== undefined;
 }
 
-/** Whether the spec itself cannot be followed (an older one may still be in force). */
+/** Whether the current spec is invalid. An older one may still be in effect. */
 export function isInvalid(entry: PoolEntry): boolean {
   return entry.compiled.problems.some((problem) => isFatal(problem.reason));
 }
@@ -153,7 +158,10 @@ export function isInvalid(entry: PoolEntry): boolean {
 interface RankedPool {
   readonly config: PoolConfig;
   readonly deleting: boolean;
-  /** It must be asked for, and lies inside a pool that gives without being asked: somebody keeps these addresses for a purpose. */
+  /**
+   * The pool has no autoAssign and lies inside an autoAssign pool, so the user has set these addresses aside for a
+   * purpose.
+   */
   readonly isCarveOut: boolean;
 }
 
@@ -176,7 +184,7 @@ function rankPools(pools: Pools): readonly RankedPool[] {
       : undefined;
   const autoAssignSets: AddressSets = { 4: autoAssignAddresses(4), 6: autoAssignAddresses(6) };
   const ordered = all.map((entry) => {
-    // Most pools have nothing in common with others, and one look is enough.
+    // Most pools overlap no other pool, and a single lookup shows that.
     const mayBeInside =
       !entry.config.autoAssign &&
       ([4, 6] as const).some((family) => startsInside(autoAssignSets, entry.config, family));
@@ -190,7 +198,7 @@ function startsInside(autoAssignSets: AddressSets, { allocatable }: PoolConfig, 
   return first !== undefined && contains(autoAssignSets[family], first);
 }
 
-/** Whether all that the pool has is in the other one, which has more. */
+/** Whether the pool's addresses are a strict subset of those of `outer`. */
 function isInside({ allocatable }: PoolConfig, outer: PoolConfig): boolean {
   const families = [4, 6] as const;
   const isContained = families.every((family) =>
@@ -214,7 +222,7 @@ function comparePools(left: RankedPool, right: RankedPool): number {
   return left.config.name < right.config.name ? -1 : 1;
 }
 
-/** Takes out what earlier pools have, and tells both sides. */
+/** Removes the addresses that earlier pools own, and records the overlap as a problem of both pools. */
 function removeOverlaps(
   { config }: RankedPool,
   earlier: readonly { readonly entry: RankedPool; readonly overlapsWon: PoolProblem[] }[],
@@ -247,7 +255,8 @@ function reservedAddressProblems({
   omittedDescriptions,
   reserved,
 }: Pick<ActivePool, "omittedDescriptions" | "reserved">): readonly PoolProblem[] {
-  // Those of routers are told already, whether or not a speaker has told their subnet.
+  // Subnet-router anycast addresses are already in `omittedDescriptions`, whether or not a speaker has reported their
+  // subnet.
   const others = reserved.filter(({ ip }) => !isSubnetRouterAnycast(ip));
   if (omittedDescriptions.length + others.length === 0) return [];
   const named = others
@@ -268,7 +277,7 @@ function sharedRuns(left: IntervalSet, right: IntervalSet): readonly Run[] {
   return runs(addAll(undefined, shared));
 }
 
-/** Uid and generation alone do not tell: a store that went back counts the generations a second time. */
+/** The uid and generation are not enough: after etcd is restored from a backup, generation numbers are used again. */
 function sameSpec(left: IPPool, right: IPPool): boolean {
   const isSameGeneration = left.meta.generation === right.meta.generation && left.meta.generation > 0;
   return left.meta.uid === right.meta.uid && isSameGeneration && JSON.stringify(left.raw) === JSON.stringify(right.raw);

@@ -1,29 +1,29 @@
 /**
- * What is wrong with a Service for longer than an event lives (an hour): it is told again in time, so that `kubectl describe`
- * has the reason whenever somebody asks. It is changed in place and knows no clock: same calls, same answers.
+ * Schedules repeat events for problems that outlast an event's one-hour lifetime, so that `kubectl describe` always
+ * shows the reason. Mutated in place and uses no clock: the same calls give the same results.
  */
 
 export interface Reminder {
   readonly reason: string;
   readonly message: string;
-  /** When it is to be told (next), unless it stood here before: milliseconds of the monotonic clock. */
+  /** When to emit the next event, in monotonic milliseconds. Ignored if the same reminder is already scheduled. */
   readonly dueMs: number;
 }
 
-/** Half the life of an event. */
+/** Half the lifetime of an event. */
 export const REMINDER_INTERVAL_MS = 1_800_000;
-/** In one sweep: all sweeps together stay below what the limit of events lets through. */
+/** Keeps the sweeps below the event rate limit. */
 const MAX_REMINDERS_PER_SWEEP = 40;
 
 export class Reminders {
-  /** By the key of the object. BOUNDED by the Services and VirtualIPs with something to tell. */
+  /** Bounded by the number of Services and VirtualIPs that have something to report. */
   readonly #byKey = new Map<string, readonly Reminder[]>();
 
   clear(): void {
     this.#byKey.clear();
   }
 
-  /** What is true of the object from now on; what was true before keeps its time. */
+  /** Replaces the object's reminders. One that was already scheduled keeps its due time. */
   set(key: string, reminders: readonly Reminder[]): void {
     const before = this.#byKey.get(key);
     if (reminders.length === 0) {
@@ -34,7 +34,7 @@ export class Reminders {
     this.#byKey.set(key, kept);
   }
 
-  /** Like `note` for all keys with this prefix at once: those that `byName` lacks have nothing to report. */
+  /** Like `set` for all keys with this prefix at once. Keys that are missing from `byName` lose their reminders. */
   replaceAll(prefix: string, byName: ReadonlyMap<string, readonly Reminder[]>): void {
     for (const key of this.#byKey.keys()) {
       if (key.startsWith(prefix) && !byName.has(key.slice(prefix.length))) this.#byKey.delete(key);
@@ -42,7 +42,7 @@ export class Reminders {
     for (const [name, reminders] of byName) this.set(`${prefix}${name}`, reminders);
   }
 
-  /** What is to be told now; it comes again after REMIND_MS. */
+  /** Returns the reminders that are due and schedules them again after REMINDER_INTERVAL_MS. */
   takeDue(nowMs: number): readonly { readonly key: string; readonly reminder: Reminder }[] {
     const found: { key: string; reminder: Reminder }[] = [];
     for (const [key, reminders] of this.#byKey) {

@@ -1,11 +1,18 @@
 /**
- * Passes that write to the same VirtualIP, one after the other. Of several that were planned from one version of it the API server takes one, and the
- * others would have been in vain: with hundreds of Services on an address, most of all writes. It is changed in place, but knows no clock.
+ * Serialises the reconciles that write to the same VirtualIP. The API server accepts only one of several writes based
+ * on the same version, so with hundreds of Services on one address most writes would otherwise be wasted. Mutated in
+ * place and uses no clock.
  */
 export class VipLocks {
-  /** By the name of the VirtualIP, the Service (`namespace/name`) whose pass writes to it. BOUNDED by the workers. */
+  /**
+   * The Service (`namespace/name`) that is writing to each VirtualIP, by VirtualIP name. Bounded by the number of
+   * workers.
+   */
   readonly #lockOwners = new Map<string, string>();
-  /** Services whose passes have to come again, by the VirtualIP that they wait for, and those that were told to. BOUNDED by the Services. */
+  /**
+   * The Services that wait for each VirtualIP. `#woken` has, by Service, the VirtualIPs that it was woken for. Both are
+   * bounded by the number of Services.
+   */
   readonly #waiting = new Map<string, Set<string>>();
   readonly #woken = new Map<string, Set<string>>();
 
@@ -15,7 +22,10 @@ export class VipLocks {
     this.#woken.clear();
   }
 
-  /** Whether the pass of this Service may write to all of these now; if not, `end` of another one names it. */
+  /**
+   * Locks all these VirtualIPs for the Service. If one is busy, returns false, and a later `release` returns this
+   * Service.
+   */
   tryAcquire(key: string, names: readonly string[]): boolean {
     const busy = names.find((name) => this.#lockOwners.has(name));
     if (busy !== undefined) addToSet(this.#waiting, busy, key);
@@ -23,7 +33,7 @@ export class VipLocks {
     return busy === undefined;
   }
 
-  /** The pass of this Service is over, whatever it has written: who is to come now. Of those that wait for one VirtualIP, one at a time. */
+  /** Call it after every reconcile of a Service. Returns the Services to reconcile next, at most one per VirtualIP. */
   release(key: string): readonly string[] {
     const names = new Set(this.#woken.get(key));
     this.#woken.delete(key);

@@ -1,37 +1,44 @@
 /**
- * Services that lack an address or a part of their request. When an address becomes free the oldest is woken first, then the oldest of
- * each other namespace, and so on in turn: thousands that wait in one keep nobody else from it. Not all of them are woken, or one
- * address would cost thousands of passes: of those that ask for the very same, one that looks in vain stands for the rest. What these are told may
- * be older than what it is told, until the rules change. It is changed in place, since thousands may wait, but it knows no clock: same calls,
- * same answers.
+ * The Services that lack an address or part of their request. When an address becomes free, they are woken oldest first
+ * and round-robin across namespaces, so that thousands of pending Services in one namespace cannot starve the others.
+ *
+ * Waking all of them would cost thousands of reconciles per address. Once one Service makes no progress, those with an
+ * identical request are skipped, so their messages may be out of date until the rules change.
+ *
+ * The queue can be large, so it is mutated in place. It uses no clock: the same calls give the same results.
  */
 import { addToIndex, type NameIndex, removeFromIndex } from "../books/name-index.ts";
 
 export interface PendingService {
   /** `namespace/name`. */
   readonly key: string;
-  /** creationTimestamp: RFC 3339 texts of one zone sort by time. */
+  /** The creationTimestamp. RFC 3339 timestamps in the same time zone sort as strings. */
   readonly createdAt: string;
-  /** What it asks for; two with the same text are given an address, or not, for the same reasons. "" for one that is like no other. */
+  /**
+   * Services with the same fingerprint get an address, or fail to, for the same reasons. "" matches no other Service.
+   */
   readonly requestFingerprint: string;
-  /** Names of the VirtualIPs of the addresses that it asks for. */
+  /** The VirtualIP names of the addresses that the Service requests. */
   readonly requestedVips: readonly string[];
 }
 
-/** Woken at once; one more for each of them that has looked. */
+/** How many Services are woken at once. Each one that is reconciled wakes one more. */
 const WAKE_BATCH_SIZE = 16;
 
-/** All its collections are BOUNDED by the Services of the cluster. */
+/** All collections are bounded by the number of Services. */
 export class PendingQueue {
   readonly #byKey = new Map<string, PendingService>();
-  /** By namespace, each sorted by `placeOf`. */
+  /** Each list is sorted by `sortKeyOf`. */
   readonly #byNamespace = new Map<string, PendingService[]>();
-  /** Kinds of which one has looked in vain since an address became free. */
+  /** Fingerprints for which a reconcile has made no progress since an address last became free. */
   readonly #failedFingerprints = new Set<string>();
   readonly #woken = new Set<string>();
-  /** Keys of those that ask for an address, by the name of its VirtualIP. */
+  /** The keys of the Services that request each address, by VirtualIP name. */
   readonly #requesters: NameIndex = new Map();
-  /** Namespaces in which somebody may still be woken, the next one first, and the place of who was woken there last. */
+  /**
+   * The namespaces that may have more Services to wake, next one first, each with the position of the last Service
+   * woken.
+   */
   #cursors: readonly NamespaceCursor[] = [];
 
   get size(): number {
@@ -47,7 +54,10 @@ export class PendingQueue {
     this.#requesters.clear();
   }
 
-  /** What a Service waits for from now on, undefined for nothing; names of the VirtualIPs that it begins or ceases to ask for. */
+  /**
+   * Adds or updates a Service, or removes it if `pending` is undefined. Returns the VirtualIP names that it starts or
+   * stops requesting.
+   */
   update(key: string, pending: PendingService | undefined): readonly string[] {
     const before = this.#byKey.get(key)?.requestedVips ?? [];
     const current = pending?.requestedVips ?? [];
@@ -56,12 +66,12 @@ export class PendingQueue {
     return [...before, ...current].filter((name) => before.includes(name) !== current.includes(name));
   }
 
-  /** It waits, and for an address by name. */
+  /** Whether the Service is pending and requests a specific address. */
   requestsAddress(key: string): boolean {
     return (this.#byKey.get(key)?.requestedVips.length ?? 0) > 0;
   }
 
-  /** It waits from now on, or waits for something else. */
+  /** Adds the Service or updates its request. */
   add(pending: PendingService): void {
     const before = this.#byKey.get(pending.key);
     const isSame = before?.createdAt === pending.createdAt && before.requestFingerprint === pending.requestFingerprint;
@@ -75,7 +85,7 @@ export class PendingQueue {
     queue.splice(upperBound(queue, sortKeyOf(pending)), 0, pending);
   }
 
-  /** It has what it wants, or is gone. */
+  /** Call it when the Service's request is satisfied or the Service is gone. */
   remove(key: string): void {
     const before = this.#byKey.get(key);
     if (before === undefined) return;
@@ -86,18 +96,21 @@ export class PendingQueue {
     if (queue.length === 0) this.#byNamespace.delete(namespaceOf(before));
   }
 
-  /** All of them, the oldest first: the rules have changed, and with them what each is told. */
+  /** All pending Services, oldest first. Used when the rules change, since every message may change with them. */
   all(): readonly string[] {
     const all = [...this.#byNamespace.values()].flat();
     return all.sort(byAge).map(({ key }) => key);
   }
 
-  /** Those that ask for the address of this VirtualIP: what they are told changes with who has it. */
+  /** The Services that request this VirtualIP's address. Their messages depend on who has it. */
   requestersOf(name: string): readonly string[] {
     return [...(this.#requesters.get(name) ?? [])];
   }
 
-  /** An address has become free: who is to look first. Call `looked` for every pass from now on; it tells who is next. */
+  /**
+   * Call it when an address becomes free. Returns the first Services to reconcile, and `onReconciled` returns the later
+   * ones.
+   */
   wake(): readonly string[] {
     this.#failedFingerprints.clear();
     this.#woken.clear();
@@ -106,7 +119,10 @@ export class PendingQueue {
     return this.#wakeNext(WAKE_BATCH_SIZE);
   }
 
-  /** A pass over this Service has been decided; `inVain` if it waits on and nothing is to be written about it. */
+  /**
+   * Call it after planning any Service. `madeNoProgress` means that it is still pending and nothing is to be written.
+   * Returns the Services to wake next.
+   */
   onReconciled(key: string, madeNoProgress: boolean): readonly string[] {
     const requestFingerprint = this.#byKey.get(key)?.requestFingerprint ?? "";
     if (madeNoProgress && requestFingerprint !== "") this.#failedFingerprints.add(requestFingerprint);
@@ -144,7 +160,7 @@ interface NamespaceCursor {
   readonly lastSortKey: string;
 }
 
-/** Index of the first that comes after this place. */
+/** The index of the first entry that sorts after `sortKey`. */
 function upperBound(queue: readonly PendingService[], sortKey: string): number {
   let low = 0;
   let high = queue.length;

@@ -1,13 +1,13 @@
-/** What a change of a VirtualIP or of the pools means for others than the Services that have the address. */
+/** Decides which other objects must be reconciled when a VirtualIP or a pool changes. */
 import { serviceKey } from "../../lib/model/service.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { findPoolSpace } from "../books/allocator.ts";
 import { reportedForeignMac } from "../books/foreign-host.ts";
 import type { Allocations } from "../books/ledger.ts";
 
-/** Whether a Service that waits may have what it wants now: a part of its quota, or a place at a shared address. */
+/** Whether the change may help a pending Service, by freeing quota or making a shared address joinable. */
 export function mayUnblockPending(before: VirtualIP | undefined, after: VirtualIP | undefined): boolean {
-  // One that is released is free in a moment: who looks before has looked in vain, and is behind others then.
+  // A released address is about to become free. A Service woken now would fail and lose its turn to others.
   if (after?.services.length === 0 && after.quarantine === undefined) return false;
   const remainingQuotas = new Set(quotaKeysOf(after));
   return (
@@ -16,18 +16,21 @@ export function mayUnblockPending(before: VirtualIP | undefined, after: VirtualI
   );
 }
 
-/** Whether a Service has given the address back that others go on having. */
+/** Whether a Service was removed from a VirtualIP that still exists. */
 export function hasServiceLeft(before: VirtualIP | undefined, after: VirtualIP | undefined): boolean {
   const remaining = new Set(after?.services.map(({ uid }) => uid));
   return after !== undefined && before?.services.some(({ uid }) => !remaining.has(uid)) === true;
 }
 
-/** Whether other Services have the address than before. */
+/** Whether the VirtualIP's list of Services changed. */
 export function servicesChanged(before: VirtualIP, after: VirtualIP | undefined): boolean {
   return before.services.map(serviceKey).join() !== (after?.services ?? []).map(serviceKey).join();
 }
 
-/** VirtualIPs whose pool does not have their address, is being deleted, or is not there: which of these. */
+/**
+ * The VirtualIPs whose pool does not contain their address ("outside"), is being deleted ("leaving") or is missing
+ * ("gone").
+ */
 export function vipsWithoutPool({
   allocator,
   poolUsage,
@@ -40,12 +43,12 @@ export function vipsWithoutPool({
   return new Map(entries);
 }
 
-/** The quotas that it counts in: pool and namespace. */
+/** The quotas that the VirtualIP counts towards, as pool and namespace. */
 function quotaKeysOf(vip: VirtualIP | undefined): readonly string[] {
   return (vip?.services ?? []).map(({ namespace }) => `${vip?.pool} ${namespace}`);
 }
 
-/** What decides who may join it; "" for one that nobody can share. */
+/** Serialises what decides which Services can join the VirtualIP. "" if it has no sharing key. */
 function sharingFingerprint(vip: VirtualIP | undefined): string {
   if (vip === undefined || (vip.sharingKey ?? "") === "") return "";
   return JSON.stringify([vip.sharingKey, vip.services, reportedForeignMac(vip)]);

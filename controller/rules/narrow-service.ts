@@ -1,6 +1,7 @@
 /**
- * What is kept of the annotations of a Service: those that ask Berth for something, and a few that may have been meant to. Its owner may write
- * 256 KiB into each of thousands, and kubectl writes a copy of the whole object: neither may cost memory here, or time at every pass.
+ * Parses a Service, keeping only the annotations that Berth reads and a few that may have been meant for it. Each of
+ * thousands of Services can carry 256 KiB of annotations, and kubectl stores a copy of the whole object in one. That
+ * must cost neither memory nor time on every reconcile.
  */
 import { asText, fields, type Json, type JsonObject } from "../../lib/model/decode.ts";
 import { parseService, type Service } from "../../lib/model/service.ts";
@@ -9,9 +10,9 @@ import { IPS_ANNOTATIONS, POOL_ANNOTATIONS, RENUMBER_ANNOTATION, SHARING_ANNOTAT
 import { mayBeMeantForBerth } from "./unread-annotations.ts";
 
 const SUPPORTED_ANNOTATIONS = [...POOL_ANNOTATIONS, ...IPS_ANNOTATIONS, RENUMBER_ANNOTATION, ...SHARING_ANNOTATIONS];
-/** Others; a message names as many. */
+/** As many as one message lists. */
 const MAX_UNSUPPORTED_ANNOTATIONS = 4;
-/** Of all values together, in the order above: some thirty names of pools, and addresses. */
+/** Shared by all values, in the order above. Enough for about thirty pool names and the addresses. */
 const MAX_TOTAL_VALUE_BYTES = 4_096;
 
 export function parseNarrowService(raw: Json): Service | undefined {

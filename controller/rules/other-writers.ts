@@ -1,13 +1,13 @@
-/** Programs that write the status of Berth's Services as well, and how each is told to leave them alone. */
+/** Other programs that write to the status of Berth's Services, and how to stop each of them. */
 
-/** The name by which Berth's controller writes. */
+/** The field manager name of Berth's controller. */
 export const FIELD_MANAGER = "berth-controller";
 
 export const DISABLE_SERVICELB_HINT =
   "start every k3s server with --disable=servicelb (RKE2: without --enable-servicelb)";
 
 interface OtherWriter {
-  /** The name by which it writes. */
+  /** Matches the program's field manager name. */
   readonly manager: RegExp;
   readonly program: string;
   readonly remedy: string;
@@ -51,15 +51,16 @@ const KNOWN_WRITERS: readonly OtherWriter[] = [
 const findKnownWriter = (manager: string | undefined) =>
   manager === undefined ? undefined : KNOWN_WRITERS.find((writer) => writer.manager.test(manager));
 
-/** How the program that writes under this name is made to stop. */
+/** How to stop the program that writes with this field manager name. */
 export function otherWriterRemedy(manager: string | undefined): string {
   return findKnownWriter(manager)?.remedy ?? "stop that program, or configure it to ignore this Service";
 }
 
 /**
- * What the owner of a Service is told when its status had to be set right; undefined for what may have been a slip of somebody's hand.
- * @param manager who wrote the list of addresses; undefined where somebody has emptied it, so that nobody has it
- * @param isRepeated it has happened a short while ago as well
+ * The warning for a Service whose status had to be repaired. Undefined if the cause may have been a one-off manual
+ * edit.
+ * @param manager the field manager of the ingress list, or undefined if the list was emptied and so has none
+ * @param isRepeated whether the status was also repaired recently
  */
 export function otherWriterMessage(manager: string | undefined, isRepeated: boolean): string | undefined {
   const known = findKnownWriter(manager);

@@ -1,4 +1,6 @@
-/** Who may draw from which pool, and how much. */
+/**
+ * The rules for which Services may use a pool (namespaces and selectors), and how many addresses they may have (quota).
+ */
 import type { Family } from "../../lib/address/ip.ts";
 import type { Labels } from "../../lib/model/meta.ts";
 import { type LabelSelector, matchesSelector } from "../../lib/model/selector.ts";
@@ -12,31 +14,31 @@ import type { ActivePool } from "../pools/pools.ts";
 import { quotaUsage } from "./quota-use.ts";
 import { requestedPoolsOf } from "./requests.ts";
 
-/** Of each namespace: of so many sets of labels it is remembered which pools they may draw from. */
+/** Per namespace: for how many label sets the allowed pools are cached. */
 const MAX_CACHED_LABEL_SETS = 256;
 
-/** What the rules are judged by. */
+/** The state that the rules are evaluated against. */
 export interface RuleContext {
   readonly allocations: Allocations;
-  /** Labels of a Namespace; undefined while it is not known, which no selector matches. */
+  /** The labels of a Namespace. Undefined while it is unknown, in which case no selector matches. */
   readonly namespaceLabels: (name: string) => Labels | undefined;
-  /** What the pass under way has decided for the Service already, in other families. */
+  /** What the current reconcile has already decided for the Service's other families. */
   readonly decided?: readonly DecidedAllocation[];
 }
 
 export interface DecidedAllocation {
   readonly family: Family;
-  /** The pool that the address counts in; undefined if it counts in none, since the namespace has it already. */
+  /** The pool whose quota the address counts towards. Undefined if the namespace already has the address. */
   readonly pool: string | undefined;
 }
 
-/** Why a pool gives nothing to a Service, in words that its owner can act on. */
+/** Why a pool refuses a Service, in a message that the user can act on. */
 export interface PoolRuleProblem {
   readonly reason: "PoolDeleting" | "PoolNotAllowed" | "QuotaExceeded";
   readonly message: string;
 }
 
-/** Why nothing of the pool may come to the Service, whatever it has already; undefined if it may. */
+/** Why the Service may not use the pool, regardless of quota. Undefined if it may. */
 export function ruleProblem(context: RuleContext, service: Service, pool: ActivePool): PoolRuleProblem | undefined {
   if (pool.deleting) {
     return { reason: "PoolDeleting", message: `IPPool "${pool.name}" is being deleted. Request a different pool` };
@@ -51,7 +53,7 @@ export function ruleProblem(context: RuleContext, service: Service, pool: Active
   return { reason: "PoolNotAllowed", message };
 }
 
-/** Why the Service may take no address of the family there, although the rules allow it; undefined if it may. */
+/** Returns a problem if the namespace's quota leaves no room for an address of this family. */
 export function quotaProblem(
   context: RuleContext,
   service: Service,
@@ -64,7 +66,9 @@ export function quotaProblem(
   return { reason: "QuotaExceeded", message };
 }
 
-/** The places of the pools that a Service may draw from: those it names, in its order, else all that give without asking. */
+/**
+ * The pools to try for a Service: those that it requests, in that order, or else all autoAssign pools that it may use.
+ */
 export function poolOrderFor(
   context: RuleContext,
   service: Service,
@@ -86,7 +90,7 @@ export function poolOrderFor(
   return filterByLabels(allocator, cached, labels);
 }
 
-/** The pools that give without being asked to Services of this namespace, whatever their labels. */
+/** The autoAssign pools that this namespace may use, before Service selectors are applied. */
 function autoAssignOrderFor(context: RuleContext, namespace: string): PoolOrder {
   const { pools } = context.allocations.allocator;
   const indexes = pools.flatMap((pool, index) =>
@@ -96,12 +100,15 @@ function autoAssignOrderFor(context: RuleContext, namespace: string): PoolOrder 
   return { ...defaultOrder(indexes, pools.length), byLabels: { names, cache: new Map() } };
 }
 
-/** Of so many pools those at these places, in the order of the pools. */
+/** The pools at these indexes, in the default allocation order. */
 function defaultOrder(indexes: Iterable<number>, poolCount: number): PoolOrder {
   return { indexes: [], indexSet: createBitSet(indexes, poolCount), isUserOrder: false };
 }
 
-/** Without the pools that refuse a Service with these labels, so that they are not asked one by one for each Service. */
+/**
+ * Removes the pools whose selector rejects these labels. The result is cached, to avoid checking every pool for every
+ * Service.
+ */
 function filterByLabels({ pools }: Allocator, order: PoolOrder, labels: Labels): PoolOrder {
   const { indexSet, byLabels } = order;
   if (indexSet === undefined || byLabels === undefined || byLabels.names.size === 0) return order;
@@ -123,7 +130,10 @@ function labelNames(selector: LabelSelector | undefined): readonly string[] {
   return [...Object.keys(selector.matchLabels), ...selector.matchExpressions.map(({ key }) => key)];
 }
 
-/** How many more addresses of these families the Service may take there; what it would give up for them does not count. */
+/**
+ * How many more addresses the Service may get from the pool. Addresses that it would give up in these families do not
+ * count.
+ */
 export function remainingQuota(
   context: RuleContext,
   service: Service,
@@ -145,7 +155,10 @@ export function remainingQuota(
   return pool.quota - quotaUsage(context.allocations, pool.name, namespace) + replaced.length - alreadyDecided.length;
 }
 
-/** Whether this Service or one of the others, by `namespace/name`, names the pool; one whose wish cannot be read may. */
+/**
+ * Whether this Service or one of `others` (`namespace/name`) requests the pool. An invalid pool annotation counts as a
+ * possible request.
+ */
 export function isPoolRequestedByAny(
   allocations: Allocations,
   pool: string,

@@ -1,4 +1,4 @@
-/** Which pool a VirtualIP that is there belongs to, and what it takes from it. */
+/** Decides which pool an existing VirtualIP belongs to, and so which L2 rules it gets. */
 import type { L2Rules } from "../../lib/model/selector.ts";
 import type { Service } from "../../lib/model/service.ts";
 import { serviceKey } from "../../lib/model/service.ts";
@@ -9,17 +9,21 @@ import { ipOfVipName } from "../books/vip-names.ts";
 import { hasAddress, type Pools } from "../pools/pools.ts";
 import { isPoolRequestedByAny } from "./pool-rules.ts";
 
-/** What a VirtualIP takes from its pool. */
+/** The settings that a VirtualIP copies from its pool. */
 export interface PoolSource {
   readonly name: string;
   readonly l2: L2Rules;
 }
 
 /**
- * The pool that the VirtualIP belongs to: its own while that has the address or one of its Services names it (from another pool the
- * address would not be what that one asks for, and it would lose it by an edit of others), else the one that has it now (a
- * range that was moved, a pool that was renamed), else its own all the same, with the last rules that are known. `service` has the
- * address, or is about to join: the write for it names this pool, so the rules of this one hold for it.
+ * The pool that the VirtualIP belongs to:
+ * - its current pool, if that contains the address or one of its Services requests that pool. In another pool the
+ *   address would no longer satisfy the request, and the Service would lose it through an edit to a pool;
+ * - otherwise the pool that now contains the address, after a range was moved or a pool was renamed;
+ * - otherwise still its current pool, with the last known rules.
+ *
+ * `service` has the address or is about to join it. The write for that Service names the returned pool, so that pool's
+ * rules apply to it.
  */
 export function resolvePool(vip: VirtualIP, service: Service, allocations: Allocations): PoolSource {
   const { allocator } = allocations;
@@ -33,7 +37,7 @@ export function resolvePool(vip: VirtualIP, service: Service, allocations: Alloc
   return currentPool ?? { name: vip.pool, l2: vip.l2 };
 }
 
-/** Whether a Service that has the address brings it to another pool in its next pass. */
+/** Whether the next reconcile of one of its Services will move the VirtualIP to another pool. */
 export function isMovingToOtherPool(
   vip: VirtualIP,
   serviceOf: (key: string) => Service | undefined,

@@ -1,7 +1,7 @@
 /**
- * Addresses that a host outside the cluster turned out to use (election.md section 10). Before the first announcement ever
- * nobody can have used the address by Berth, so the Service gets another one and this one is put aside for a while: a
- * VirtualIP without Services, which says until when. After that Berth only tells.
+ * Handles assigned addresses that a foreign host (one outside the cluster) turns out to use. If the address was never
+ * announced, no client can depend on it, so the Service gets another one and this one is quarantined: its VirtualIP
+ * stays, without Services and with an end time. Once an address has been announced, Berth only reports the conflict.
  */
 import type { Family, Ip } from "../../lib/address/ip.ts";
 import type { Quarantine, VirtualIP } from "../../lib/model/virtual-ip.ts";
@@ -15,20 +15,27 @@ import type { Pools } from "../pools/pools.ts";
 
 const INITIAL_QUARANTINE_MS = 600_000;
 const MAX_QUARANTINE_MS = 86_400_000;
-/** So many addresses of a pool and family may be put aside: this, or a twentieth of them. */
+/**
+ * The most addresses that may be quarantined per pool and family is this number or a twentieth of the pool, whichever
+ * is larger.
+ */
 const MIN_QUARANTINE_LIMIT = 4;
 const POOL_SIZE_DIVISOR = 20n;
 
-/** Whether its pool, which is in force, does not have the address any more, and no other one has: nobody need be kept off it. */
+/**
+ * Whether the VirtualIP's pool is active but neither it nor any other pool contains the address, so that no quarantine
+ * is needed.
+ */
 export function isInNoPool({ allocator }: Allocations, vip: VirtualIP): boolean {
   const ip = ipOfVipName(vip.meta.name);
   return ip !== undefined && findPoolSpace(allocator, vip.pool) !== undefined && poolOf(allocator, ip) === undefined;
 }
 
 /**
- * VirtualIPs that are judged otherwise since this one is as it is: the address makes its host one that does proxy ARP. Not so when such a
- * host falls silent for one of them: it will for the others in a moment, and until then they would be put aside. So the others are told to be proxy ARP's
- * until something of theirs changes.
+ * The VirtualIPs to evaluate again because this change makes their foreign host count as proxy ARP.
+ *
+ * The reverse change triggers nothing. A host that stops replying for one address will soon stop for the others, which
+ * would be quarantined in the meantime. They stay reported as proxy ARP until they change themselves.
  */
 export function vipsToReevaluate(
   allocations: Allocations,
@@ -39,7 +46,7 @@ export function vipsToReevaluate(
   return names?.size === PROXY_ARP_THRESHOLD && knownForeignMac(before) !== knownForeignMac(after) ? names : [];
 }
 
-/** Whether this address is in a pool in which other addresses go unanswered. Called to build the allocator. */
+/** Whether the address is in a pool in which other probes got no reply. Called to build the allocator. */
 export function isProxyRuledOut(allocations: Allocations, pools: Pools, { family, value }: Ip): boolean {
   return pools
     .entries()
@@ -49,11 +56,14 @@ export function isProxyRuledOut(allocations: Allocations, pools: Pools, { family
     );
 }
 
-/** What becomes of an address that a foreign host uses. */
+/** What to do about an address that a foreign host uses. */
 export type ConflictDecision =
-  /** Put it aside and take another one. */
+  /** Quarantine the address and assign another one. */
   | "quarantine"
-  /** It was announced before, or its VirtualIP was made again for a Service that had it: whoever uses it through Berth would lose it. */
+  /**
+   * Keep it, since clients may depend on it: it was announced before, or its VirtualIP was created for a Service that
+   * already had it.
+   */
   | "in-use"
   | "too-many"
   | "proxy-arp";
@@ -71,7 +81,7 @@ export function evaluateConflict(allocations: Allocations, vip: VirtualIP): Conf
   return quarantinedCount < quarantineLimit(allocations, vip.pool, family) + extra ? "quarantine" : "too-many";
 }
 
-/** What the owner of a Service reads beside an address that he keeps; undefined where there is nothing to tell. */
+/** The message for a Service that keeps an address despite a conflict. Undefined if there is no conflict. */
 export function describeConflict(decision: ConflictDecision | undefined, vip: VirtualIP): string | undefined {
   const mac = reportedForeignMac(vip);
   switch (decision) {
@@ -88,14 +98,17 @@ export function describeConflict(decision: ConflictDecision | undefined, vip: Vi
   }
 }
 
-/** Ten minutes at the first time, twice as long at each further one, a day at most. */
+/** The first quarantine lasts ten minutes and each further one twice as long, up to a day. */
 export function createQuarantine(allocations: Allocations, vip: VirtualIP, wallMs: number): Quarantine {
   const times = (allocations.quarantineCounts.get(vip.meta.name) ?? 0) + 1;
   const durationMs = Math.min(MAX_QUARANTINE_MS, INITIAL_QUARANTINE_MS * 2 ** Math.min(times - 1, 10));
   return { until: new Date(wallMs + durationMs).toISOString(), times, mac: reportedForeignMac(vip) ?? "unknown" };
 }
 
-/** How long the address stays aside; 0 or less: it may go. A time that is further away than any quarantine was written by a wrong clock. */
+/**
+ * The time left, or 0 if the quarantine is over. An end beyond the longest possible quarantine comes from a wrong clock
+ * and counts as over.
+ */
 export function remainingQuarantineMs({ until }: Quarantine, wallMs: number): number {
   const remaining = Date.parse(until) - wallMs;
   return remaining > 0 && remaining <= MAX_QUARANTINE_MS ? remaining : 0;
@@ -118,7 +131,7 @@ function quarantineLimit(allocations: Allocations, pool: string, family: Family)
   return Math.max(MIN_QUARANTINE_LIMIT, Number(share > 1_000n ? 1_000n : share));
 }
 
-/** Of the quarantined VirtualIPs of a pool, in the order of their names: address and MAC, for people. */
+/** Describes each quarantined address of a pool (address, MAC and end time), sorted by VirtualIP name. */
 export function describeQuarantined(allocations: Allocations, pool: string): readonly string[] {
   return [...(allocations.poolUsage.get(pool)?.quarantined ?? [])].sort().flatMap((name) => {
     const vip = allocations.vips.get(name);

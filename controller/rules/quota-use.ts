@@ -1,6 +1,6 @@
 /**
- * How many addresses of a pool the Services of a namespace have. What a write under way will make of it counts already, from the decision
- * until the VirtualIP says so or the write has failed: an address that is made, others that are joined, one that another pool takes over.
+ * Counts the addresses that a namespace has in a pool. Writes in flight count from the decision until the VirtualIP
+ * reflects them or they fail. This covers creating an address, joining one, and moving one to another pool.
  */
 import type { VirtualIPSpec } from "../../lib/model/virtual-ip.ts";
 import type { Allocations, PendingVip } from "../books/ledger.ts";
@@ -16,7 +16,7 @@ export function quotaUsage(allocations: Allocations, pool: string, namespace: st
   return (allocations.poolUsage.get(pool)?.byNamespace.get(namespace) ?? 0) + names.size;
 }
 
-/** The pass of this Service is about to write these VirtualIPs; call `endPending` when it is over. */
+/** Records the VirtualIPs that this Service's reconcile is about to write. Call `endPendingWrites` when it finishes. */
 export function beginPendingWrites(
   allocations: Allocations,
   key: string,
@@ -28,7 +28,7 @@ export function beginPendingWrites(
   if (pending.length > 0) allocations.pendingWrites.set(key, pending);
 }
 
-/** True if something of it did not come about: there is room in a quota again. */
+/** Returns true if a write did not take effect, which frees quota. */
 export function endPendingWrites(allocations: Allocations, key: string): boolean {
   const pending = allocations.pendingWrites.get(key) ?? [];
   allocations.pendingWrites.delete(key);

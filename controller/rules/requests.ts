@@ -1,4 +1,7 @@
-/** What a Service asks for by annotation or field. MetalLB's annotations mean what they mean there. */
+/**
+ * Parses what a Service requests through annotations and `spec.loadBalancerIP`. MetalLB's annotations keep their
+ * meaning.
+ */
 import { type Family, formatIp, type Ip, isUsable, sameIp } from "../../lib/address/ip.ts";
 import { parseAddresses, splitList } from "../../lib/address/typed.ts";
 import type { Labels } from "../../lib/model/meta.ts";
@@ -6,14 +9,14 @@ import type { Service } from "../../lib/model/service.ts";
 import { RENUMBER_MAX_LENGTH } from "../../lib/model/virtual-ip.ts";
 import { fail, ok, type Result } from "../../lib/runtime/result.ts";
 
-/** One pool by name, or several, the first choice first; whatever their autoAssign. */
+/** One or more pool names, in order of preference. The pools need not have autoAssign. */
 export const POOL_ANNOTATION = "berth.dev/pool";
 /** Addresses, at most one per family. */
 export const IPS_ANNOTATION = "berth.dev/ips";
-/** Any text; each new one is a wish for another address. */
+/** Any text. Each new value requests another address. */
 export const RENUMBER_ANNOTATION = "berth.dev/renumber";
 
-/** Services with the same text may have one address together. */
+/** Services with the same value may share an address. */
 export const SHARING_ANNOTATION = "berth.dev/sharing-key";
 
 export const SHARING_ANNOTATIONS = [
@@ -24,11 +27,11 @@ export const SHARING_ANNOTATIONS = [
 export const POOL_ANNOTATIONS = [POOL_ANNOTATION, "metallb.io/address-pool", "metallb.universe.tf/address-pool"];
 export const IPS_ANNOTATIONS = [IPS_ANNOTATION, "metallb.io/loadBalancerIPs", "metallb.universe.tf/loadBalancerIPs"];
 const MAX_SHARING_KEY_LENGTH = 253;
-/** BOUNDED: the list is walked at every pass. */
+/** Limited because every reconcile walks the list. */
 const MAX_REQUESTED_POOLS = 32;
 
 export interface AddressRequest {
-  /** In the order in which they are tried; undefined: any pool that gives without being asked. */
+  /** In order of preference. Undefined means any autoAssign pool. */
   readonly pools: readonly string[] | undefined;
   readonly ips: ReadonlyMap<Family, Ip>;
   /** "" for none. */
@@ -37,7 +40,7 @@ export interface AddressRequest {
   readonly sharingKey: string;
 }
 
-/** The families of the Service in its own order; a Service has one or two. */
+/** The Service's one or two families, in the order of `spec.ipFamilies`. */
 export function familiesOf(service: Service): readonly Family[] {
   return service.ipFamilies.map((family) => (family === "IPv4" ? 4 : 6));
 }
@@ -47,7 +50,7 @@ export function renumberPrefix(family: Family): string {
   return `only-IPv${family}:`;
 }
 
-/** The request, or what is wrong with it, in words that name the annotation or field and the way out. */
+/** Returns the request, or an error that names the annotation or field and the remedy. */
 export function parseRequest(service: Service): Result<AddressRequest> {
   const { annotations } = service.meta;
   const ips = parseIps(service);
@@ -71,13 +74,16 @@ export function requestsSpecificAddress(service: Service, family: Family): boole
   return request.ok && request.value.ips.has(family);
 }
 
-/** The pools that the Service names; none if it names none, undefined if what it says cannot be read. */
+/** The pools that the Service requests: empty for none, undefined if the annotation is invalid. */
 export function requestedPoolsOf({ meta }: Service): readonly string[] | undefined {
   const pools = parsePools(meta.annotations);
   return pools.ok ? (pools.value ?? []) : undefined;
 }
 
-/** The sharing key by itself, "" for none: it counts also while the rest of the request cannot be read. Undefined if it cannot be read either. */
+/**
+ * The sharing key, which applies even if the rest of the request is invalid. "" for none, undefined if the key itself
+ * is invalid.
+ */
 export function sharingKeyOf({ meta }: Service): string | undefined {
   const key = parseSharingKey(meta.annotations);
   return key.ok ? key.value : undefined;
@@ -145,7 +151,10 @@ function parsePools(annotations: Labels): Result<readonly string[] | undefined> 
   return ok(pools);
 }
 
-/** Berth's own annotation counts also when it is empty, which is a mistake to be told; MetalLB takes an empty one for none. */
+/**
+ * Berth's own annotation (the first source) counts even if it is empty, so that the mistake can be reported. MetalLB
+ * treats an empty one as absent.
+ */
 function findAnnotations(annotations: Labels, sources: readonly string[]): { source: string; text: string }[] {
   return sources.flatMap((source, index) => {
     const text = annotations[source];
@@ -153,7 +162,7 @@ function findAnnotations(annotations: Labels, sources: readonly string[]): { sou
   });
 }
 
-/** An IPv4 address that is written in IPv6 form (RFC 4291 section 2.5.5.2), as MetalLB reads it. */
+/** Converts an IPv4-mapped IPv6 address (RFC 4291 section 2.5.5.2) to IPv4, as MetalLB does. */
 function unmapIpv4(ip: Ip): Ip {
   return ip.family === 6 && ip.value >> 32n === 0xffffn ? { family: 4, value: ip.value & 0xffff_ffffn } : ip;
 }
@@ -167,7 +176,7 @@ function parseList(source: string, text: string): Result<readonly Ip[]> {
   return unusable?.ok === false ? fail(`${label}: ${unusable.reason} and cannot be assigned to a Service`) : ok(ips);
 }
 
-/** 0.0.0.0 or ::, which stand for "any address" in kube-vip (there DHCP gives it) and are in Services that come from it. */
+/** 0.0.0.0 or ::. Services migrated from kube-vip use these for "any address", which kube-vip obtains by DHCP. */
 export function isUnspecified({ value }: Ip): boolean {
   return value === 0n;
 }

@@ -1,7 +1,7 @@
 /**
- * When several Services have one address: the same key, no port of one protocol twice, the same externalTrafficPolicy, and
- * with Local the same selector, since then only nodes with a pod of every one of them could answer for all. Services of
- * other namespaces only where the pool says so.
+ * The rules for sharing an address. The Services must have the same sharing key and externalTrafficPolicy, and no port
+ * and protocol in common. With the Local policy they also need the same selector, since only a node with a pod of every
+ * Service could announce the address. Sharing across namespaces must be allowed by the pool.
  */
 import { compareIps, type Family, type Ip } from "../../lib/address/ip.ts";
 import { sortedJson } from "../../lib/model/decode.ts";
@@ -16,7 +16,10 @@ import { quotaProblem, type RuleContext, ruleProblem } from "./pool-rules.ts";
 import { resolvePool } from "./pool-source.ts";
 import { requestedPoolsOf } from "./requests.ts";
 
-/** As the schema of VirtualIPs allows. They join one after the other: so many at once are as many writes to the VirtualIP, and 1,600 passes. */
+/**
+ * The limit in the VirtualIP schema. Services join one at a time, so this many at once cost 256 VirtualIP writes and
+ * about 1,600 reconciles.
+ */
 export const MAX_SERVICES_PER_ADDRESS = 256;
 
 export function sharingInfoOf(service: Service, key: string): SharingInfo {
@@ -31,7 +34,10 @@ export function sharingInfoOf(service: Service, key: string): SharingInfo {
   };
 }
 
-/** Why this Service cannot be among the others that have this address, to end the sentence "ADDRESS is in use by …"; undefined if it can. */
+/**
+ * Why this Service cannot share the address with the Services that have it, or undefined if it can. The text completes
+ * the sentence "ADDRESS is in use by …".
+ */
 export function shareRefusal(context: RuleContext, service: Service, key: string, vip: VirtualIP): string | undefined {
   const others = vip.services.filter((entry) => entry.uid !== service.meta.uid);
   const [first] = others;
@@ -59,7 +65,10 @@ export function shareRefusal(context: RuleContext, service: Service, key: string
   return undefined;
 }
 
-/** The key that the VirtualIP stands for: what all of its Services have changed to, else the one that they have met under. */
+/**
+ * The VirtualIP's sharing key: the new key if all its Services have changed to it, or else the one stored in the
+ * VirtualIP.
+ */
 export function effectiveSharingKey(allocations: Allocations, uid: string, key: string, vip: VirtualIP): string {
   const others = vip.services
     .filter((entry) => entry.uid !== uid)
@@ -67,7 +76,9 @@ export function effectiveSharingKey(allocations: Allocations, uid: string, key: 
   return key !== "" && others.every((other) => other?.sharingKey === key) ? key : (vip.sharingKey ?? "");
 }
 
-/** The Services that have the address do not go together (any more): nothing is taken away, but told. */
+/**
+ * Describes why the Services on this address are incompatible. This is only reported, and they all keep the address.
+ */
 export function describeSharingConflict(
   context: RuleContext,
   service: Service,
@@ -82,11 +93,11 @@ export function describeSharingConflict(
 
 export interface Joinable {
   readonly vip: VirtualIP | undefined;
-  /** Why the first of those with the same key could not be joined, in the Service's own namespace if there is one. */
+  /** Why the first VirtualIP with the same key could not be joined, preferring one in the Service's own namespace. */
   readonly refusal: string | undefined;
 }
 
-/** The lowest address of this family whose Services this one can be among. */
+/** Finds the lowest address of this family that the Service can share. */
 export function findJoinable(
   context: RuleContext,
   service: Service,
@@ -117,7 +128,7 @@ export function joinRefusal(
   vip: VirtualIP,
   pools: readonly string[] | undefined,
 ): string | undefined {
-  // Nobody is brought to an address that a foreign host uses.
+  // Never add a Service to an address that a foreign host uses.
   const mac = reportedForeignMac(vip);
   if (mac !== undefined) return `it is in use by a host with MAC ${mac}`;
   const refusedByPool = poolRefusal(context, service, vip, pools, false);
@@ -127,9 +138,9 @@ export function joinRefusal(
 }
 
 /**
- * Why no address of the pool that the VirtualIP belongs to (`sourceOf`) may come to this Service; undefined if it may. One that its namespace
- * has already counts no second time. `isByIp`: the Service asks for this very address, whatever the pool's autoAssign, and whether or not the pool
- * has it still.
+ * Why the VirtualIP's pool (see `resolvePool`) refuses this Service, or undefined if it does not. An address that the
+ * namespace already has does not count towards the quota again. If `isRequestedByIp` is set, the Service requests this
+ * exact address, so the pool need not have autoAssign or still contain the address.
  */
 export function poolRefusal(
   context: RuleContext,
@@ -146,7 +157,8 @@ export function poolRefusal(
   }
   const rule = ruleProblem(context, service, space.pool);
   if (rule !== undefined) return rule.message;
-  // Who has it keeps it; nobody is added to it unawares, or the address that was taken out would never be free.
+  // Services keep an address that was removed from the pool, but no others join it implicitly, or it would never become
+  // free.
   const ip = ipOfVipName(vip.meta.name);
   if (!isRequestedByIp && (ip === undefined || !hasAddress(space.pool, ip))) {
     return `it is no longer in IPPool "${name}", so only Services that request it explicitly (berth.dev/ips) can share it`;
@@ -173,7 +185,7 @@ function vipsWithKey(
   return found.sort((left, right) => compareIps(left.ip, right.ip));
 }
 
-/** Whether a Service that has the address could have it together with this one, whatever VirtualIPs there are. */
+/** Whether this Service could share the address with the Service `other`, regardless of existing VirtualIPs. */
 export function canShareWith(context: RuleContext, service: Service, key: string, other: string, ip: Ip): boolean {
   const sharer = context.allocations.sharers.get(other);
   if (key === "" || sharer?.sharingKey !== key || describeIncompatibility(service, sharer) !== undefined) return false;
@@ -183,7 +195,7 @@ export function canShareWith(context: RuleContext, service: Service, key: string
   );
 }
 
-/** The other Service as it is now, if that is known. */
+/** The current sharing properties of a Service that a VirtualIP lists, if known. */
 function currentSharingInfo(entry: VirtualIPService, allocations: Allocations): SharingInfo | undefined {
   const sharer = allocations.sharers.get(serviceKey(entry));
   return sharer?.uid === entry.uid ? sharer : undefined;
@@ -193,7 +205,7 @@ function describeKey(key: string): string {
   return key === "" ? "no berth.dev/sharing-key annotation" : `sharing key "${key}"`;
 }
 
-/** The first port that both have for one protocol. */
+/** The first port that both Services use with the same protocol. */
 export function commonPort(
   { ports }: Pick<SharingInfo, "ports">,
   other: Pick<SharingInfo, "ports">,
@@ -203,7 +215,7 @@ export function commonPort(
   );
 }
 
-/** What keeps the two from one address, to end the sentence "NAME, which …". */
+/** Why the two Services cannot share an address. The text completes the sentence "NAME, which …". */
 export function describeIncompatibility(
   service: Service,
   other: Pick<SharingInfo, "ports" | "externalTrafficPolicy"> & Partial<Pick<SharingInfo, "selector">>,

@@ -1,4 +1,7 @@
-/** Annotations of a Service that nobody reads although their owner meant Berth: misspelt ones, and those of other products. */
+/**
+ * Finds Service annotations that were probably meant for Berth but that it ignores: misspelt ones and those of other
+ * products.
+ */
 
 import { formatIp } from "../../lib/address/ip.ts";
 import { parseAddresses } from "../../lib/address/typed.ts";
@@ -11,7 +14,10 @@ import {
   SHARING_ANNOTATIONS,
 } from "./requests.ts";
 
-/** What can be asked for: the names that are read, Berth's own first, and what people call it as well. */
+/**
+ * For each kind of request: the supported annotation names, Berth's own first, and other suffixes that users commonly
+ * try.
+ */
 const SUPPORTED: readonly { readonly sources: readonly string[]; readonly aliases: readonly string[] }[] = [
   { sources: IPS_ANNOTATIONS, aliases: ["ip", "address", "addresses", "ip-address", "loadBalancerIP"] },
   { sources: POOL_ANNOTATIONS, aliases: ["pools", "ip-pool", "address-pools"] },
@@ -24,10 +30,10 @@ const KNOWN_SUFFIXES: ReadonlySet<string> = new Set(
     [...sources.map(suffixOf), ...aliases].map((suffix) => suffix.toLowerCase()),
   ),
 );
-/** MetalLB's own note on a Service; it asks for nothing. */
+/** MetalLB writes this annotation itself. It is not a request. */
 const IGNORED_SUFFIXES = ["ip-allocated-from-pool"];
 
-/** Names of other products, by what to write instead. */
+/** Annotations of other products, mapped to the ones to use instead. */
 const OTHER_PRODUCTS: ReadonlyMap<string, readonly string[]> = new Map([
   ["kube-vip.io/loadbalancerIPs", IPS_ANNOTATIONS],
   ["lbipam.cilium.io/ips", IPS_ANNOTATIONS],
@@ -41,12 +47,11 @@ const OTHER_PRODUCTS: ReadonlyMap<string, readonly string[]> = new Map([
   ["io.cilium/lb-ipam-sharing-key", SHARING_ANNOTATIONS],
   ["purelb.io/allow-shared-ip", SHARING_ANNOTATIONS],
 ]);
-/** Letters that may be wrong in a domain: berth.io, metalb.io. */
+/** Catches misspelt domains such as berth.io and metalb.io. */
 const MAX_DOMAIN_EDIT_DISTANCE = 3;
-/** A message names so many. */
 const MAX_ANNOTATIONS_PER_MESSAGE = 4;
 
-/** What the owner is told, or undefined if everything that he wrote is read. */
+/** The warning for the user, or undefined if there is nothing to report. */
 export function describeUnknownAnnotations(service: Service): string | undefined {
   const { annotations, labels } = service.meta;
   const texts = Object.keys(annotations).flatMap((name) => describeIfUnknown(service, name) ?? []);
@@ -55,7 +60,7 @@ export function describeUnknownAnnotations(service: Service): string | undefined
   return texts.length === 0 ? undefined : texts.slice(0, MAX_ANNOTATIONS_PER_MESSAGE).join("; ");
 }
 
-/** What stands behind the domain. */
+/** The part of the name after the domain. */
 function suffixOf(name: string): string {
   return name.slice(name.indexOf("/") + 1);
 }
@@ -64,7 +69,7 @@ function isSupported(name: string): boolean {
   return SUPPORTED.some(({ sources }) => sources.includes(name));
 }
 
-/** Whether the owner may have meant Berth by it: of thousands of Services nearly all have annotations of others alone. */
+/** A cheap first filter. Nearly all annotations on thousands of Services are for other programs. */
 export function mayBeMeantForBerth(name: string): boolean {
   const [domain = "", suffix = ""] = name.split("/");
   return OTHER_PRODUCTS.has(name) || DOMAINS.includes(domain) || KNOWN_SUFFIXES.has(suffix.toLowerCase());
@@ -84,12 +89,14 @@ function describeIfUnknown(service: Service, name: string): string | undefined {
   const intendedDomain = DOMAINS.find((candidate) => editDistance(candidate, domain) <= MAX_DOMAIN_EDIT_DISTANCE);
   if (intendedDomain === undefined) return undefined;
   const nearest = findNearestAnnotation(intendedDomain, suffix);
-  // Another domain may be somebody else's: only a known word counts there.
+  // A similar domain may belong to another product, so it counts only with an exactly matching suffix.
   if (intendedDomain !== domain && nearest.distance > 0) return undefined;
   return `Unknown annotation "${name}". Closest match: ${nearest.name}`;
 }
 
-/** kube-vip's cloud provider notes the address in each Service, where it is no wish any more. */
+/**
+ * kube-vip's cloud provider records the assigned address in this annotation on every Service. It is then not a request.
+ */
 function statusHasAddresses({ ingress }: Service, text: string): boolean {
   const ips = parseAddresses(text);
   return ips.ok && ips.value.every((ip) => isUnspecified(ip) || ingress.some((entry) => entry.ip === formatIp(ip)));
@@ -107,7 +114,7 @@ function findNearestAnnotation(domain: string, suffix: string): { readonly name:
   });
 }
 
-/** How many letters are to be changed, added or removed (Levenshtein), whatever their case. BOUNDED by the 63 letters of a name. */
+/** The case-insensitive Levenshtein distance. Bounded by the 63 characters of a name. */
 function editDistance(left: string, right: string): number {
   const [from, to] = [left.toLowerCase(), right.toLowerCase()];
   let row = Array.from({ length: to.length + 1 }, (_, index) => index);

@@ -1,4 +1,7 @@
-/** Puts the controller together: caches, queue, leader election. Only the leader acts; the standby keeps its caches warm. */
+/**
+ * Assembles the controller from its caches, work queue and leader election. Only the leader acts. A standby keeps its
+ * caches warm.
+ */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { createLoop, type Loop } from "../../lib/kube/loop.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
@@ -18,16 +21,16 @@ export interface AppOptions {
   readonly random: Random;
   readonly log: Logger;
   readonly namespace: string;
-  /** `<podUid>/<random>`, this process in the leader's Lease. */
+  /** `<podUid>/<random>`: identifies this process in the leader's Lease. */
   readonly identity: string;
   readonly podName: string;
   readonly classLess: boolean;
   readonly probeFreeAddresses: boolean;
   readonly concurrency: number;
-  /** The annotation berth.dev/log-level of each Node as it comes; undefined without one. */
+  /** Called on every Node change with its berth.dev/log-level annotation, or undefined if it has none. */
   readonly onLogLevel: (node: string, value: string | undefined) => void;
   readonly scheduler?: Scheduler;
-  /** Absent where nobody has asked for the page. */
+  /** Absent unless the web UI is enabled. */
   readonly startPage?: ((source: PageSource) => Page) | undefined;
 }
 
@@ -40,7 +43,7 @@ export class App {
   readonly #leader: Leader;
   readonly #controller: Controller;
   readonly #page: Page | undefined;
-  /** The election was won and not lost since; work begins when the caches are complete too. */
+  /** This process is the elected leader. Work starts once the caches have synced too. */
   #elected = false;
   #working = false;
 
@@ -113,7 +116,7 @@ export class App {
     this.#scheduleSweep();
   }
 
-  /** Finishes what is under way, then gives up the Lease so that the other controller takes over at once. */
+  /** Finishes the work in progress, then releases the Lease so that the other controller takes over at once. */
   async stop(): Promise<void> {
     this.#elected = false;
     await this.#loop.stop();
@@ -123,7 +126,7 @@ export class App {
     this.#page?.close();
   }
 
-  /** Why this process could not take over now; undefined when it could. */
+  /** Why this process could not take over now, or undefined if it could. */
   notReady(): string | undefined {
     const missing = this.#watches.missing();
     return missing.length === 0 ? undefined : `waiting for caches to sync: ${missing.join(", ")}`;
@@ -144,8 +147,8 @@ export class App {
         this.#watches.relist();
         return;
       case "api-responded":
-        // The API server answers (every two seconds): a list that waits out a long back-off need not. After a restart of
-        // the API server the first retries fail as well, so once is not enough.
+        // The API server responded (this happens every 2 s), so failed lists need not wait out their back-off. Do this
+        // every time, because the first retries after an API server restart fail as well.
         this.#watches.retryNow();
         return;
       case "pulse-lost":

@@ -1,4 +1,7 @@
-/** What the controller knows: the ledger and the pools, fed from the caches and from its own writes. */
+/**
+ * Keeps the allocation state and the pools up to date from the caches and the controller's own writes, and enqueues the
+ * objects that each change affects.
+ */
 
 import { type Ip, parseIp } from "../../lib/address/ip.ts";
 import type { IPPool } from "../../lib/model/ip-pool.ts";
@@ -45,7 +48,10 @@ export interface Caches extends ReservedAddressCaches {
 }
 
 export interface ClusterStateDeps extends Caches {
-  /** Keys are `service:namespace/name`, `vip:name`, `pool:name`, `waiting` (the rules have changed) and `freed` (an address has). */
+  /**
+   * Keys are `service:namespace/name`, `vip:name`, `pool:name`, `waiting` (the rules changed, so retry all pending
+   * Services) and `freed` (an address may have become available).
+   */
   enqueue(key: string): void;
 }
 
@@ -57,17 +63,20 @@ export class ClusterState {
   readonly #deps: ClusterStateDeps;
   readonly #reservedSource: ReservedAddressSource;
   readonly #requestersOf: (name: string) => readonly string[];
-  /** Pools or addresses that are off limits have changed: the allocator is built again before it is asked next. */
+  /** The pools or the reserved addresses have changed, so the allocator is rebuilt before its next use. */
   #isAllocatorStale = false;
-  /** What the off-limit addresses were last read from, by `node/…`, `lease/…` and `namespace/…`. BOUNDED by these objects. */
+  /**
+   * The relevant fields of each object as last seen, by `node/…`, `lease/…` and `namespace/…`. Bounded by these
+   * objects.
+   */
   readonly #fingerprints = new Map<string, string>();
 
-  /** The externalIPs of Services that have some, by `namespace/name`. BOUNDED by these. */
+  /** The externalIPs of the Services that have any, by `namespace/name`. Bounded by the number of Services. */
   readonly #externalIps = new Map<string, readonly string[]>();
   /** The same for ClusterIPs. */
   readonly #clusterIps = new Map<string, readonly string[]>();
 
-  /** `asking` names the Services that wait for the address of a VirtualIP, by `namespace/name`. */
+  /** `requestersOf` returns the pending Services (`namespace/name`) that request a VirtualIP's address. */
   constructor(deps: ClusterStateDeps, requestersOf: (name: string) => readonly string[]) {
     this.#deps = deps;
     this.#reservedSource = new ReservedAddressSource(deps);
@@ -76,7 +85,7 @@ export class ClusterState {
     this.vips = createAssumeCache<VirtualIP>((name) => deps.vips.get(name));
   }
 
-  /** What a plan is made from, up to date. */
+  /** The up-to-date input for planning. */
   planContext(): PlanContext {
     if (this.#isAllocatorStale) this.#rebuildAllocator();
     const { allocations, pools } = this;
@@ -85,7 +94,7 @@ export class ClusterState {
     return { allocations, pools, namespaceLabels: (name) => namespaces.get(name)?.labels, serviceOf };
   }
 
-  /** Reads the caches, which must be complete, and queues everything. */
+  /** Loads the state from the caches, which must have synced, and enqueues every object. */
   load(): void {
     const { services, vips, pools, nodes, leases, namespaces, enqueue } = this.#deps;
     this.allocations = createAllocations();
@@ -109,7 +118,9 @@ export class ClusterState {
     for (const name of this.pools.keys()) enqueue(`pool:${name}`);
   }
 
-  /** Forgets everything but the pools: what was in force once counts again should this process lead again. */
+  /**
+   * Forgets everything but the pools, whose last valid configuration is needed if this process becomes leader again.
+   */
   reset(): void {
     this.services.clear();
     this.vips.clear();
@@ -121,7 +132,7 @@ export class ClusterState {
   }
 
   onService(key: string): void {
-    // The echo of an own write: whoever wrote it has decided from it already.
+    // If the watch only echoes our own write, the reconcile that made it has already taken it into account.
     const isEcho = this.services.isConfirmed(key);
     this.#refreshService(key);
     if (isEcho) return;
@@ -136,14 +147,15 @@ export class ClusterState {
     const inVip = [...(before?.services ?? []), ...(this.allocations.vips.get(name)?.services ?? [])].map(serviceKey);
     const claimed = this.allocations.claims.get(name)?.keys() ?? [];
     const affected = new Set([...inVip, ...claimed]);
-    // Of a Service that is alone on its address, the pass that creates or wrote the VirtualIP goes on without being told, but for a conflict.
+    // If the address has a single Service, the reconcile that wrote the VirtualIP needs no repeat, unless there is a
+    // conflict.
     const creator = this.allocations.creating.get(name)?.key;
     const hasNoConflict = knownForeignMac(this.allocations.vips.get(name)) === "";
     if (hasNoConflict && affected.size === 1 && (isEcho || (creator !== undefined && affected.has(creator)))) return;
     for (const key of affected) this.#deps.enqueue(`service:${key}`);
   }
 
-  /** While another process leads: the last valid spec of a pool is remembered, should this one have to go on from it. */
+  /** Also called on a standby, so that it knows each pool's last valid spec if it becomes leader. */
   rememberPool(name: string): void {
     this.pools = setPool(this.pools, name, this.#deps.pools.get(name));
   }
@@ -152,21 +164,22 @@ export class ClusterState {
     const before = this.pools.get(name);
     this.rememberPool(name);
     const after = this.pools.get(name);
-    // The controller's own writes to the status come back as changes too; they alter nothing here.
+    // The controller's own status writes also arrive as changes. They affect nothing here.
     const isSame = before?.compiled === after?.compiled && isPoolDeleting(before) === isPoolDeleting(after);
     // An idle worker reconciles a key inside `enqueue`, so the allocator must be marked stale first.
     if (!isSame) this.#invalidateAllocator();
     this.#deps.enqueue(`pool:${name}`);
     if (isSame) return;
     for (const [pool, usage] of this.allocations.poolUsage) {
-      // The VirtualIPs of this pool carry a copy of its rules; those that their pool does not have may find a home in it.
+      // This pool's VirtualIPs carry a copy of its rules. VirtualIPs that are outside their own pool may now move to
+      // this one.
       const own = this.pools.get(pool);
       const affected = pool === name || own === undefined || isPoolDeleting(own) ? usage.names : usage.outsidePool;
       for (const vip of affected) this.#enqueueServicesOf(vip);
     }
   }
 
-  /** Labels decide who may draw from a pool; what a Service has, it keeps. */
+  /** Namespace labels decide which pools a Service may use. Assigned addresses are not affected. */
   onNamespace(name: string): void {
     const labels = this.#deps.namespaces.get(name)?.labels;
     if (!this.#updateFingerprint(`namespace/${name}`, labels && JSON.stringify(labels))) return;
@@ -193,7 +206,7 @@ export class ClusterState {
     if (leaseChanged || hasResumed) this.#invalidateAllocator();
   }
 
-  /** What an own write or read has shown, believed before the watch delivers it. */
+  /** Applies the result of our own write or read before the watch delivers it. */
   observe(observation: Observation, now: number): void {
     if (observation.type === "service") {
       this.services.assume(observation.key, observation.service, now);
@@ -204,14 +217,14 @@ export class ClusterState {
     }
   }
 
-  /** The address of this name is used or free other than before: its pool's counts may have changed. */
+  /** Enqueues the pool that contains this VirtualIP's address, because its counts may have changed. */
   enqueuePoolOf(name: string): void {
     const ip = ipOfVipName(name);
     const pool = ip && poolOf(this.allocations.allocator, ip);
     if (pool !== undefined) this.#deps.enqueue(`pool:${pool.name}`);
   }
 
-  /** Ends assumptions that the watch never confirmed, and what was held back for a while. */
+  /** Expires assumptions that the watch never confirmed, and addresses that were only reserved temporarily. */
   sweep(now: number): void {
     if (this.#reservedSource.needsRefresh()) this.#invalidateAllocator();
     for (const key of this.services.expire(now)) this.onService(key);
@@ -240,24 +253,25 @@ export class ClusterState {
     setPools(this.allocations, activePools(this.pools, all, unknownSubnets, ranges));
     const after = vipsWithoutPool(this.allocations);
     for (const name of after.keys()) if (!before.has(name)) this.#enqueueServicesOf(name);
-    // Their condition InPool, unless another pool has taken them over by then; what it says is another thing where the pool went.
+    // Update the InPool condition, unless another pool adopts the address first. Its reason also changes when the pool
+    // is deleted.
     for (const name of new Set([...before.keys(), ...after.keys()])) {
       if (before.get(name) !== after.get(name)) this.#deps.enqueue(`vip:${name}`);
     }
   }
 
-  /** The Services that have the address of this name, but for one of them. */
+  /** Enqueues the Services that have this VirtualIP, except for `exceptKey`. */
   #enqueueServicesOf(name: string, exceptKey = ""): void {
     const keys = (this.allocations.vips.get(name)?.services ?? []).map(serviceKey);
     for (const key of keys) if (key !== exceptKey) this.#deps.enqueue(`service:${key}`);
   }
 
-  /** Who asks for this address is told who has it now. */
+  /** Enqueues the Services that request this address, so that their messages name its current owner. */
   #enqueueRequesters(name: string): void {
     for (const key of this.#requestersOf(name)) this.#deps.enqueue(`service:${key}`);
   }
 
-  /** Whether the text is another one than at the last call with this key. */
+  /** Stores the fingerprint and returns whether it differs from the previous one for this key. */
   #updateFingerprint(key: string, fingerprint: string | undefined): boolean {
     const before = this.#fingerprints.get(key);
     if (fingerprint === undefined) this.#fingerprints.delete(key);
@@ -286,15 +300,19 @@ export class ClusterState {
     for (const name of [...before, ...after]) {
       if (before.includes(name) && after.includes(name)) continue;
       this.enqueuePoolOf(name);
-      // Who has the address with it was told that they do not go together, and may be named in the VirtualIP alone by now.
+      // The other Services on this address may report a sharing conflict with this one, which may have left the
+      // VirtualIP by now.
       this.#enqueueServicesOf(name, key);
       if (!before.includes(name)) this.#enqueueRequesters(name);
-      // It may have been kept for this Service alone.
+      // An empty VirtualIP may have been kept only because of this Service's claim.
       else if (this.allocations.vips.get(name)?.services.length === 0) this.#deps.enqueue(`vip:${name}`);
     }
   }
 
-  /** What the others that have the same address must know: ports come with the VirtualIP, the selector does not. */
+  /**
+   * Updates what the other Services on the same address need to know. The VirtualIP carries the ports but not the
+   * selector.
+   */
   #refreshSharer(key: string): void {
     const service = this.services.get(key);
     if (!this.#recordSharingInfo(key, service)) return;
@@ -302,7 +320,10 @@ export class ClusterState {
     for (const vip of vipsOfService(this.allocations, key)) this.#enqueueServicesOf(vip.meta.name);
   }
 
-  /** One that has taken its key back counts on while it is among others. */
+  /**
+   * A Service whose sharing key was removed is still tracked while it shares an address. Returns true if anything
+   * changed.
+   */
   #recordSharingInfo(key: string, service: Service | undefined): boolean {
     const sharingKey = (service && sharingKeyOf(service)) ?? "";
     const sharesAddress = () => vipsOfService(this.allocations, key).some((vip) => vip.services.length > 1);
@@ -315,7 +336,7 @@ export class ClusterState {
     const vip = this.vips.get(name);
     const freed = setVip(this.allocations, name, vip);
     if (freed || mayUnblockPending(before, vip)) this.#deps.enqueue("freed");
-    // Who has left has written this, so its echo tells nobody.
+    // The departing Service's reconcile made this write, so its echo from the watch wakes no other Service.
     if (hasServiceLeft(before, vip)) this.#enqueueServicesOf(name);
     for (const other of vipsToReevaluate(this.allocations, before, vip)) this.#enqueueServicesOf(other);
     if (freed || before === undefined) this.enqueuePoolOf(name);
@@ -324,7 +345,7 @@ export class ClusterState {
   }
 }
 
-/** What a controller that begins to lead would decide from. */
+/** The planning input that a newly elected controller would build from these caches. */
 export function buildPlanContext(caches: Caches): PlanContext {
   const state = new ClusterState({ ...caches, enqueue: () => undefined }, () => []);
   state.load();
@@ -361,7 +382,9 @@ function isPoolDeleting(entry: PoolEntry | undefined): boolean {
   return entry?.pool.meta.deletionTimestamp !== undefined;
 }
 
-/** Services with addresses first, so that they are confirmed before new ones are given; then the older first. */
+/**
+ * Services that have addresses come first, so that those are confirmed before new ones are assigned. Then oldest first.
+ */
 function byStartupOrder(left: Service, right: Service): number {
   const unassignedLast = Number(left.ingress.length === 0) - Number(right.ingress.length === 0);
   if (unassignedLast !== 0) return unassignedLast;

@@ -1,4 +1,4 @@
-/** The shell around the plans: takes one key of the queue at a time, decides from what is known, and executes. */
+/** The reconciler: takes one key at a time from the work queue, plans from the current state and executes the plan. */
 import { virtualIpName } from "../../lib/address/ip.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import type { Outcome } from "../../lib/kube/loop.ts";
@@ -37,26 +37,26 @@ import { deleteVip, removeVipFinalizer, writeVipCondition } from "./writes.ts";
 export interface ControllerDeps extends ClusterStateDeps {
   readonly api: KubeApi;
   readonly clock: Clock;
-  /** Asked before every write. */
+  /** Checked before every write. */
   isLeader(): boolean;
   warn(warning: Warning): void;
   readonly log: Logger;
-  /** Whether Services without loadBalancerClass are Berth's. */
+  /** Whether Berth manages Services that have no loadBalancerClass. */
   readonly classLess: boolean;
-  /** Where the speakers' Leases are. */
+  /** The namespace of the speakers' Leases. */
   readonly namespace: string;
 }
 
-/** The wall clock may be set in between, so a long quarantine is looked at again now and then. */
+/** The wall clock may be adjusted, so a long quarantine is checked at this interval. */
 const QUARANTINE_RECHECK_MS = 600_000;
-/** A VirtualIP that was emptied by hand, whose Service has not come back to it. */
+/** How often to check a VirtualIP that was emptied by hand and that its Service has not rejoined yet. */
 const CLAIMED_RECHECK_MS = 60_000;
 const DONE: Outcome = { type: "done" };
-/** A status that another controller goes on overwriting is set right at most this often, so that no write storm comes of it. */
+/** If another controller keeps overwriting a status, repair it at most this often to avoid a write storm. */
 const MIN_REPAIR_INTERVAL_MS = 1_000;
-/** So long it is remembered that it was: who does it again is no slip of somebody's hand. */
+/** How long a repair is remembered. A second overwrite in this time is unlikely to be a manual mistake. */
 const REPAIR_MEMORY_MS = 600_000;
-/** Several renewals, and longer than the only speaker of a cluster takes to start again. */
+/** Covers several Lease renewals, and is longer than a cluster's only speaker takes to restart. */
 const NO_SPEAKER_MS = 30_000;
 
 export class Controller {
@@ -64,18 +64,18 @@ export class Controller {
   readonly #cluster: ClusterState;
   readonly #holderChecker: HolderChecker;
   readonly #poolWriter: PoolWriter;
-  /** But for what belongs to one pass. */
+  /** The dependencies that all reconciles share. */
   readonly #executorDeps: Omit<ExecutorDeps, "isOutdated">;
   readonly #pending = new PendingQueue();
   readonly #reminders = new Reminders();
   readonly #vipLocks = new VipLocks();
-  /** When the status of a Service was last set right. BOUNDED: forgotten by the sweep. */
+  /** When each Service's status was last repaired. Bounded because the sweep removes old entries. */
   readonly #lastRepairMs = new Map<string, number>();
   #active = false;
-  /** When the Lease of any speaker last changed, or this process began to lead. */
+  /** When any speaker's Lease last changed, or when this process became leader. */
   #speakerSeenMs = 0;
   #lacksSpeakers = false;
-  /** So many times the API server's store went back. */
+  /** How often this process has seen etcd restored from a backup. */
   #restoreCount = 0;
 
   constructor(deps: ControllerDeps) {
@@ -98,7 +98,10 @@ export class Controller {
     };
   }
 
-  /** Call it on becoming leader, once the caches are complete: nothing is given before every use is known. */
+  /**
+   * Call it on becoming leader, once the caches have synced. Nothing may be allocated until all addresses in use are
+   * known.
+   */
   begin(): void {
     this.#active = true;
     this.#speakerSeenMs = this.#deps.clock.monotonicMs();
@@ -106,7 +109,9 @@ export class Controller {
     this.#cluster.load();
   }
 
-  /** No longer the leader: everything is forgotten but the caches, which are not of this object, and the pools. */
+  /**
+   * Call it on losing leadership. Forgets everything but the pools. The caches belong to the caller and are unaffected.
+   */
   end(): void {
     this.#active = false;
     this.#cluster.reset();
@@ -147,7 +152,10 @@ export class Controller {
     if (this.#active) this.#cluster.onLease(key);
   }
 
-  /** For the Lease of the controllers; undefined while this process gives nothing, and knows no better than who did before. */
+  /**
+   * The annotations for the controller's Lease. Undefined while this process is inactive, which keeps those of the
+   * previous leader.
+   */
   leaseAnnotations(probeFreeAddresses = true): Readonly<Record<string, string>> | undefined {
     if (!this.#active) return undefined;
     // An empty list replaces the one that an earlier leader published, and stops speakers of every version.
@@ -158,7 +166,7 @@ export class Controller {
     };
   }
 
-  /** The API server's store went back: what this process has written may not be there any more. */
+  /** etcd was restored from a backup, so this process's own writes may have been lost. */
   onEtcdRestored(): void {
     this.#restoreCount += 1;
     if (this.#active) this.#cluster.sweep(Number.POSITIVE_INFINITY);
@@ -194,7 +202,7 @@ export class Controller {
     this.#reminders.set(`vip:${name}`, reminders ?? []);
   }
 
-  /** Of an address every Service that has it is told. */
+  /** A reminder about an address is sent to every Service that has it. */
   #emitReminder(key: string, { reason, message }: Reminder): void {
     const { services, vips } = this.#cluster;
     const name = key.slice(key.indexOf(":") + 1);
@@ -248,7 +256,8 @@ export class Controller {
       ? { key, createdAt: service?.meta.creationTimestamp ?? "", requestFingerprint, requestedVips }
       : undefined;
     for (const name of this.#pending.update(key, pending)) {
-      // Who has that address and asks for one too may be told of the way out of waiting for each other.
+      // If a Service on that address is itself waiting for one, the two may be deadlocked, and its message should give
+      // the remedy.
       const users = (allocations.vips.get(name)?.services ?? []).map(serviceKey);
       this.#enqueueServices(users.filter((sharerKey) => sharerKey !== key && this.#pending.requestsAddress(sharerKey)));
     }
@@ -264,7 +273,8 @@ export class Controller {
       this.#warnAboutOtherWriter(service, this.#lastRepairMs.has(key));
       this.#lastRepairMs.set(key, started);
     }
-    // Between this line and the first call nothing else runs, so no other pass can choose the same address or the last of a quota.
+    // Nothing else runs between planning and the first API call, so no other reconcile can take the same address or the
+    // last of a quota.
     const creations = plannedCreations(plan.effects);
     for (const { ip, sharingKey } of creations) beginCreation(allocations, ip, key, sharingKey);
     beginPendingWrites(allocations, key, written);
@@ -282,7 +292,7 @@ export class Controller {
     }
   }
 
-  /** Whatever else is said of a Service is a warning, and logged as one. */
+  /** Logs assignments and releases. Any other status is a warning and is logged as one elsewhere. */
   #logStatusWrite({ meta, ingress, conditions }: Service): void {
     const condition = findCondition(conditions, ASSIGNED_CONDITION);
     if (condition !== undefined && condition.reason !== "Assigned") return;
@@ -292,7 +302,10 @@ export class Controller {
     else this.#deps.log.info({ ...fields, reason: condition.reason }, condition.message);
   }
 
-  /** Whoever writes into the status of Berth's Services takes their addresses away for a moment, again and again. */
+  /**
+   * Warns about another program that writes to the Service's status, since each of its writes briefly removes the
+   * addresses.
+   */
   #warnAboutOtherWriter(service: Service, isRepeated: boolean): void {
     const { meta, ingress, ingressWriter } = service;
     if (ingressWriter === FIELD_MANAGER || (ingress.length > 0 && ingressWriter === undefined)) return;
@@ -302,7 +315,10 @@ export class Controller {
     this.#deps.warn({ kind: "Service", apiVersion: "v1", meta, reason: "StatusOverwritten", action, message });
   }
 
-  /** For one pass. An answer that was on its way when the store went back tells of what may never have been. */
+  /**
+   * The dependencies for one reconcile. A response that was in flight when etcd was restored may describe a lost write,
+   * so it is ignored.
+   */
   #depsForReconcile(): ExecutorDeps {
     const before = this.#restoreCount;
     const isOutdated = () => this.#restoreCount !== before;
@@ -326,7 +342,7 @@ export class Controller {
         const { allocations, pools } = this.#cluster.planContext();
         const remainingMs = remainingQuarantineMs(decision.quarantine, this.#deps.clock.wallMs());
         const pool = pools.get(vip.pool)?.pool;
-        // Excluded since, as the condition of the pool advises: nobody gets it anyway.
+        // The address was excluded in the meantime, as the pool's condition advises, so no Service can get it anyway.
         const isExcluded = isInNoPool(allocations, vip);
         if (remainingMs === 0 || isExcluded || pool === undefined || pool.meta.deletionTimestamp !== undefined) {
           return this.#release(vip);
@@ -344,26 +360,31 @@ export class Controller {
     const { allocations } = this.#cluster.planContext();
     const claim = planVipCondition(vip, allocations);
     if (claim === undefined) return DONE;
-    // It would not be true any more in a moment. Should the move not come about, the next look says it.
+    // The condition would be out of date in a moment. If the move does not happen, the next reconcile writes it.
     const isAboutToMove = isMovingToOtherPool(vip, (key) => this.#cluster.services.get(key), allocations);
     if (isAboutToMove) return { type: "requeue", afterMs: HOLDER_CHECK_MS };
     await this.#requeueOnConflict(writeVipCondition(this.#deps.api, vip, claim, this.#nowText()));
     return DONE;
   }
 
-  /** Somebody has emptied it by hand: a Service that has published the address is named in it again by its own pass. */
+  /**
+   * Whether a Service still claims a VirtualIP that was emptied by hand. Such Services are enqueued so that they rejoin
+   * it.
+   */
   #isStillClaimed({ meta }: VirtualIP): boolean {
     const { allocations, services } = this.#cluster;
     const ip = ipOfVipName(meta.name);
     if (ip === undefined || meta.deletionTimestamp !== undefined) return false;
     const listed = claimsOn(allocations, ip).flatMap(({ key }) => services.get(key) ?? []);
-    // One of another class has the address from elsewhere and is never named in it.
+    // A Service of another class got the address elsewhere and never joins the VirtualIP.
     const claims = listed.filter((service) => isManagedByBerth(service, this.#deps.classLess));
     this.#enqueueServices(claims.map((service) => serviceKey(service.meta)));
     return claims.length > 0 || allocations.creating.has(meta.name);
   }
 
-  /** Another version meanwhile: the watch brings it, and with it the next look. */
+  /**
+   * A conflict means that the object has changed. The watch delivers the new version and triggers another reconcile.
+   */
   async #requeueOnConflict(write: Promise<void>): Promise<Outcome> {
     try {
       await write;
@@ -374,7 +395,7 @@ export class Controller {
     return DONE;
   }
 
-  /** The address is free when the object is gone: not before its holder is silent. */
+  /** Deletes the VirtualIP, which frees the address, once its holder has stopped announcing it. */
   async #release(vip: VirtualIP): Promise<Outcome> {
     const { api, clock } = this.#deps;
     const node = holderOf(vip);

@@ -1,4 +1,4 @@
-/** Executes the effects of one plan in their order and reports what came out; the next plan starts from that. */
+/** Executes the effects of one plan in order and reports the resulting objects, from which the next plan starts. */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import type { Service } from "../../lib/model/service.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
@@ -11,16 +11,18 @@ export interface ExecutorDeps {
   readonly api: KubeApi;
   /** RFC 3339. */
   nowText(): string;
-  /** Before every write: a process that is no longer the leader writes nothing more. */
+  /** Checked before every write. A process that is no longer the leader stops writing. */
   isLeader(): boolean;
-  /** The store went back since the plan was made: what its first writes gave may be another's by now. */
+  /**
+   * Whether etcd was restored since the plan was made. An address that its first writes assigned may have another owner
+   * by now.
+   */
   isOutdated(): boolean;
-  /** What a write or read has shown, to be believed before the watch delivers it. */
+  /** Reports the result of a write or read, so that it applies before the watch delivers it. */
   observe(object: Observation): void;
   warn(service: Service, reason: string, message: string): void;
-  /** Its status was written. */
   onStatusWritten(service: Service): void;
-  /** Its VirtualIP was deleted. The address is free when the watch says so. */
+  /** Called when a VirtualIP was deleted. The address becomes free when the watch confirms that. */
   onAddressReleased(address: string): void;
 }
 
@@ -28,10 +30,10 @@ export type Observation =
   | { readonly type: "service"; readonly key: string; readonly service: Service | undefined }
   | { readonly type: "vip"; readonly name: string; readonly vip: VirtualIP | undefined };
 
-/** "again": the API server knows better than the plan; what it knows was reported, so plan anew. */
+/** "replan": the plan was based on outdated state. Any newer object has been passed to `observe`. */
 export type ExecutionResult = "done" | "replan" | "not-leader";
 
-/** Runs until an effect fails. Rejects with the error of the API call where planning again at once would not help. */
+/** Runs the effects until one fails. Rejects with the API error if planning again at once would not help. */
 export async function executePlan(
   deps: ExecutorDeps,
   key: string,
@@ -93,7 +95,10 @@ async function executeEffect(
   }
 }
 
-/** 409 on creation: the address belongs to somebody, who is read so that the next plan knows. */
+/**
+ * A 409 on creation means that the address is taken. Reads the existing VirtualIP so that the next plan knows its
+ * owner.
+ */
 async function replanIfVipExists(deps: ExecutorDeps, name: string, create: () => Promise<void>): Promise<EffectResult> {
   try {
     await create();
@@ -107,8 +112,8 @@ async function replanIfVipExists(deps: ExecutorDeps, name: string, create: () =>
 }
 
 /**
- * The VirtualIP changed or went since the snapshot: it is read again and the plan thrown away. A JSON patch whose test fails
- * is answered 422, as is a spec that the API server refuses; whether it was the former, the version tells.
+ * If the VirtualIP changed or was deleted since the snapshot, reads it again and discards the plan. The API server
+ * returns 422 both for a failed JSON patch test and for an invalid spec. The resourceVersion shows which it was.
  */
 async function replanIfVipChanged(
   deps: ExecutorDeps,
@@ -128,7 +133,7 @@ async function replanIfVipChanged(
   }
 }
 
-/** The Service changed or went since the snapshot: it is read again and the plan thrown away. */
+/** If the Service changed or was deleted since the snapshot, reads it again and discards the plan. */
 async function replanIfServiceChanged(
   deps: ExecutorDeps,
   key: string,

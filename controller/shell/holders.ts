@@ -1,4 +1,7 @@
-/** Reads the Node and the speaker's Lease of a holder that stands in the way of a deletion. At most one read per node in two seconds. */
+/**
+ * Checks whether a holder (the node that announces an address) that blocks the deletion of a VirtualIP is still alive,
+ * by reading its Node and its speaker's Lease. Each node is checked at most once every two seconds.
+ */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
 import { parseMeta } from "../../lib/model/decode.ts";
@@ -13,9 +16,9 @@ import {
 import { ignoreNotFound } from "./writes.ts";
 
 export interface HolderChecker {
-  /** What is known of this node now; asks the API server if the last answer is older than HOLDER_CHECK_MS. */
+  /** The holder's status. Queries the API server if the cached result is older than HOLDER_CHECK_MS. */
   check(node: string, now: number): Promise<HolderStatus>;
-  /** Forgets nodes that nobody has asked about for a minute. */
+  /** Forgets nodes that have not been checked for a minute. */
   expire(now: number): void;
 }
 
@@ -28,7 +31,7 @@ interface CachedCheck {
 }
 
 export function createHolderChecker(api: KubeApi, namespace: string, clock: { monotonicMs(): number }): HolderChecker {
-  /** By node. BOUNDED by the nodes that hold an address which is being deleted. */
+  /** By node. Bounded by the number of nodes that hold an address that is being released. */
   const entries = new Map<string, CachedCheck>();
 
   async function readHolder(
@@ -47,7 +50,7 @@ export function createHolderChecker(api: KubeApi, namespace: string, clock: { mo
   return {
     check(node, now) {
       const cached = entries.get(node);
-      // A little less than the period, so that a caller that comes back after exactly that long gets a new answer.
+      // Slightly less than the interval, so that a caller that returns after exactly one interval gets a fresh result.
       if (cached !== undefined && now - cached.checkedMs < HOLDER_CHECK_MS - 100) return cached.status;
       const reading = readHolder(node, cached?.reads);
       const status = reading.then((result) => result.status);

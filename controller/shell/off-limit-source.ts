@@ -1,4 +1,7 @@
-/** What no Service gets, from the Nodes and Leases as they are now, and from what they were a moment ago. */
+/**
+ * Derives the reserved addresses, which no Service is assigned, from the current and recent state of the Nodes and the
+ * speakers' Leases.
+ */
 
 import type { Ip } from "../../lib/address/ip.ts";
 import type { NodeAddressList } from "../../lib/model/node.ts";
@@ -26,22 +29,25 @@ export interface ReservedAddressCaches {
 }
 
 const EMPTY_HISTORY: ReservedHistory = { reserved: [], recentlyRemoved: [] };
-/** The Lease of a speaker is renewed every few seconds. Of one that is not, nobody asks any more whether the foreign hosts in it are still there. */
+/**
+ * A speaker renews its Lease every few seconds. If it stops, it no longer probes the foreign hosts that it reported, so
+ * they expire.
+ */
 const FOREIGN_HOSTS_TTL_MS = 60_000;
 
 export class ReservedAddressSource {
   readonly #caches: ReservedAddressCaches;
   #history = EMPTY_HISTORY;
-  /** When a Lease that names foreign hosts was last seen to change, by node. BOUNDED by the Leases. */
+  /** When each Lease that reports foreign hosts was last seen to change, by node. Bounded by the number of Leases. */
   readonly #renewedMs = new Map<string, number>();
-  /** Whose foreign hosts counted when it was last looked. */
+  /** The nodes whose foreign hosts were included in the last `read`. */
   #reportingNodes: ReadonlySet<string> = new Set();
 
   constructor(caches: ReservedAddressCaches) {
     this.#caches = caches;
   }
 
-  /** Looks at the caches. */
+  /** Computes the reserved addresses from the caches. */
   read(isProxyRuledOut: (ip: Ip) => boolean): {
     readonly reserved: readonly ReservedAddress[];
     readonly unknownSubnets: UnknownSubnets | undefined;
@@ -49,7 +55,7 @@ export class ReservedAddressSource {
     const { nodes, leases, clock } = this.#caches;
     const nodeExists = (node: string) => nodes.get(node) !== undefined;
     const allNodes = nodes.list();
-    // Nobody deletes the Lease of a Node that is gone: what it says of addresses and subnets ends with the Node.
+    // A Lease can outlive its Node. Ignore the addresses and subnets in it once the Node is gone.
     const nodeLeases = leases.list().filter(({ node }) => nodeExists(node));
     const networks = nodeLeases.map(parseNodeNetworks);
     const reports = this.#probeReports();
@@ -67,7 +73,10 @@ export class ReservedAddressSource {
     return new Set(this.#probeReports().flatMap(({ foreignHostsJson }) => parseUnanswered(foreignHostsJson)));
   }
 
-  /** A Lease has changed, if only by its renewal. True when its foreign hosts count again after a while: it is time to read. */
+  /**
+   * Call it on every Lease change, including renewals. Returns true if its foreign hosts had expired and now count
+   * again, so that `read` is due.
+   */
   recordRenewal({ node, foreignHostsJson }: RawNodeNetworks): boolean {
     const wasExpired = this.#renewedMs.has(node) && !this.#isRecentlyRenewed(node);
     if (foreignHostsJson === "") this.#renewedMs.delete(node);
@@ -75,7 +84,10 @@ export class ReservedAddressSource {
     return wasExpired;
   }
 
-  /** Something that was held back since it has just gone is no more, or a speaker that told of foreign hosts is: it is time to read again. */
+  /**
+   * Whether `read` is due, because the hold on a removed address has ended or a speaker that reported foreign hosts has
+   * stopped renewing.
+   */
   needsRefresh(): boolean {
     const now = this.#caches.clock.monotonicMs();
     return (
@@ -100,7 +112,7 @@ export class ReservedAddressSource {
       );
   }
 
-  /** Counted from the first look, for whoever has just begun to lead. */
+  /** A new leader has seen no renewal yet, so it counts from the first call. */
   #isRecentlyRenewed(node: string): boolean {
     const now = this.#caches.clock.monotonicMs();
     const renewedMs = this.#renewedMs.get(node);

@@ -1,4 +1,7 @@
-/** The page of `kubectl berth ui`, on 127.0.0.1 of the pod: whoever may forward a port to it may look. It changes nothing. */
+/**
+ * Serves the read-only web UI for `kubectl berth ui`. It listens on the pod's 127.0.0.1, so viewing it requires
+ * permission to port-forward.
+ */
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
@@ -24,18 +27,18 @@ export interface PageSource {
 
 export interface Page {
   onVip(name: string): void;
-  /** All lists are complete. */
+  /** Called once all caches have synced. */
   onSynced(): void;
   close(): void;
 }
 
-/** Type and text by path. */
+/** Content type and body, by path. */
 const FILES: Readonly<Record<string, readonly [type: string, text: string]>> = {
   "/": ["text/html", DOCUMENT],
   "/style.css": ["text/css", STYLE],
   "/browser.js": ["text/javascript", `new (${Browser})().start();`],
 };
-/** No script, style or connection from anywhere else, and no other page around this one. */
+/** Forbids scripts, styles and connections from other origins, and embedding in another page. */
 const HEADERS = {
   "content-security-policy":
     "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
@@ -44,14 +47,14 @@ const HEADERS = {
   "x-content-type-options": "nosniff",
   "cache-control": "no-store",
 };
-/** An address or localhost. Any other name may be another site's, which points it here to read along. */
+/** An IP address or localhost. Any other host name could be a DNS rebinding attack by another site. */
 const ALLOWED_HOST = /^(localhost|[\d.]+|\[[\da-f:.]+\])(:\d+)?$/i;
 
-/** A port that cannot be had is logged: the controller has other work. */
+/** If the port is unavailable, the error is only logged, so that the controller keeps working. */
 export function startPage(source: PageSource): Page {
   const { watches, clock, log, port = PAGE_PORT } = source;
   const finder = new MoveFinder();
-  /** BOUNDED by MOVES_MAX. */
+  /** Bounded by MAX_MOVES. */
   let moves: readonly TimedMove[] = [];
   const server = createServer((request, response) => {
     try {
@@ -79,7 +82,7 @@ export function startPage(source: PageSource): Page {
   };
 }
 
-/** A text says why there is nothing to show yet. */
+/** Returns a string that explains the delay if there is nothing to show yet. */
 function currentPageState(
   { watches, observedLease, clock }: PageSource,
   moves: readonly TimedMove[],

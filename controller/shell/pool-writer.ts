@@ -1,4 +1,4 @@
-/** Writes the status of the pools, of each at most once in a while. */
+/** Writes the status of each IPPool, at a limited rate, and updates the pool metrics. */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import type { Outcome } from "../../lib/kube/loop.ts";
 import { apiPath } from "../../lib/kube/path.ts";
@@ -24,18 +24,20 @@ const DONE: Outcome = { type: "done" };
 
 export class PoolWriter {
   readonly #deps: PoolWriterDeps;
-  /** When the status of a pool was last written. BOUNDED by the pools, as is the next. */
+  /** When each pool's status was last written. This and the sets below are bounded by the number of pools. */
   readonly #lastWriteMs = new Map<string, number>();
-  /** Keys of pools that are looked at again as soon as they may be written. */
+  /** Queue keys of the pools that are requeued for the time when they may be written again. */
   readonly #queued = new Set<string>();
-  /** Pools whose addresses have been counted. */
   readonly #poolsWithMetrics = new Set<string>();
 
   constructor(deps: PoolWriterDeps) {
     this.#deps = deps;
   }
 
-  /** This pool's turn comes by itself: in a burst every address changes its counts, and one look at the end is enough. */
+  /**
+   * Whether the pool is already requeued. In a burst every address changes its counts, and one reconcile at the end is
+   * enough.
+   */
   isQueued(key: string): boolean {
     return this.#queued.has(key);
   }
@@ -69,7 +71,7 @@ export class PoolWriter {
     if (!hasOldFinalizer && apply === undefined) return DONE;
     this.#lastWriteMs.set(name, now);
     if (hasOldFinalizer) await removePoolFinalizer(this.#deps.api, entry.pool);
-    // The watch brings what has become of it; a pool that was being deleted may be gone.
+    // After the finalizer is removed, wait for the watch: a pool that was being deleted may be gone.
     if (apply === undefined || hasOldFinalizer) return DONE;
     const path = apiPath(API_VERSION, "ippools", { name, subresource: "status" });
     await this.#deps.api.patch(path, "apply", apply, { query: { fieldManager: FIELD_MANAGER, force: "true" } });
@@ -100,7 +102,7 @@ export class PoolWriter {
   }
 }
 
-/** When what was last done at that time may be done again. */
+/** The earliest time at which the pool's status may be written again. */
 function nextWriteMs(times: ReadonlyMap<string, number>, name: string): number {
   return (times.get(name) ?? Number.NEGATIVE_INFINITY) + MIN_STATUS_INTERVAL_MS;
 }

@@ -1,4 +1,7 @@
-/** Sends the warnings that the limit lets through. An event that cannot be written is logged and forgotten: the condition says the same. */
+/**
+ * Logs warnings and sends them as events, subject to the rate limit. An event that cannot be written is logged and
+ * dropped, since the condition has the same information.
+ */
 import { createHash } from "node:crypto";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
@@ -17,7 +20,7 @@ import {
   type Warning,
 } from "../plan/events.ts";
 
-/** The name of an object may have 253 characters, the event's own part included. */
+/** An object name can have 253 characters, including the hash that is appended. */
 const MAX_NAME_PREFIX_LENGTH = 200;
 
 export interface WarningDeps {
@@ -47,7 +50,10 @@ export function createWarningSender({ api, clock, log, instance }: WarningDeps):
   };
 }
 
-/** Who says the same again, also as another process, finds the event that is there: its age and count go on, and it lives longer. */
+/**
+ * If the event already exists, even from another process, updates its series. That keeps its age and count and extends
+ * its lifetime.
+ */
 async function createOrRepeatEvent(api: KubeApi, warning: Warning, body: Json, nowText: string): Promise<void> {
   const namespace = eventNamespace(warning);
   try {
@@ -59,7 +65,7 @@ async function createOrRepeatEvent(api: KubeApi, warning: Warning, body: Json, n
   }
 }
 
-/** One name for one fact about one object. */
+/** The same warning about the same object always gets the same name. */
 function eventName({ meta, reason, message }: Warning): string {
   const text = JSON.stringify([meta.uid, reason, truncateToBytes(message, NOTE_MAX_BYTES)]);
   const hash = createHash("sha256").update(text).digest("hex");

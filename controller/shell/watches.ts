@@ -1,4 +1,4 @@
-/** The lists that the controller watches. */
+/** Creates the informers for all resources that the controller watches. */
 import type { Informer, InformerOptions, KubeApi } from "../../lib/kube/api.ts";
 import { createInformer, type InformerDeps } from "../../lib/kube/informer.ts";
 import { apiPath } from "../../lib/kube/path.ts";
@@ -19,13 +19,13 @@ import {
 import { parseVirtualIP, type VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { parseNarrowService } from "../rules/narrow-service.ts";
 
-/** A cache as the controller needs it; an Informer is one. */
+/** The part of an Informer that the controller reads from. */
 export interface Cache<T> {
   get(key: string): T | undefined;
   list(): readonly T[];
 }
 
-/** The little that the controller needs of an object, and the whole where a page shows it. */
+/** The few fields that the controller needs, plus the full object if the web UI is enabled. */
 export type WithFullObject<Summary, Full> = Summary & { readonly full?: Full | undefined };
 
 export interface WatchHandlers {
@@ -36,7 +36,7 @@ export interface WatchHandlers {
   onNode(name: string): void;
   onLease(key: string): void;
   onServiceCidr(): void;
-  /** All lists are complete; called once. */
+  /** Called once, when all caches have synced. */
   onSynced(): void;
 }
 
@@ -48,17 +48,17 @@ export interface Watches {
   readonly nodes: Informer<WithFullObject<NodeAddressList, Node>>;
   readonly leases: Informer<WithFullObject<RawNodeNetworks, SpeakerLease>>;
   readonly serviceCidrs: Informer<ServiceCidr>;
-  /** The lists that have not arrived yet, by resource. */
+  /** The resources whose first list has not arrived yet. */
   missing(): readonly string[];
   start(): void;
   stop(): void;
-  /** Lists everything again: the API server's store went back. */
+  /** Lists everything again. Used after etcd was restored from a backup. */
   relist(): void;
-  /** The API answers again: pauses after failures end now. */
+  /** Ends any back-off, because the API server is responding again. */
   retryNow(): void;
 }
 
-/** `namespace` is Berth's own, where the speakers' Leases are. `isShown`: a page shows what is watched. */
+/** `namespace` is Berth's own, which holds the speakers' Leases. The web UI needs `keepFullObjects`. */
 export function createWatches(
   api: KubeApi,
   namespace: string,

@@ -1,4 +1,4 @@
-/** The controller's calls to the API server: each is one request with its preconditions. Nothing is decided here. */
+/** The controller's API calls. Each is one request with its preconditions, and none makes a decision. */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
 import { conditionJson, type DesiredCondition, stampCondition, withCondition } from "../../lib/model/conditions.ts";
@@ -35,7 +35,7 @@ function servicePath(meta: { readonly namespace: string; readonly name: string }
   return apiPath("v1", "services", meta);
 }
 
-/** undefined on 404. */
+/** Returns undefined on 404. */
 export async function readService(
   api: KubeApi,
   meta: { readonly namespace: string; readonly name: string },
@@ -44,7 +44,7 @@ export async function readService(
   return parseIfPresent(await ignoreNotFound(api.get(servicePath({ namespace, name }))), parseNarrowService);
 }
 
-/** undefined on 404. */
+/** Returns undefined on 404. */
 export async function readVip(api: KubeApi, name: string): Promise<VirtualIP | undefined> {
   return parseIfPresent(await ignoreNotFound(api.get(vipPath(name))), parseVirtualIP);
 }
@@ -54,7 +54,7 @@ export async function createVip(api: KubeApi, name: string, spec: VirtualIPSpec)
   return parseOrThrow(await api.create(vipPath(), virtualIPJson(name, spec), WRITE_OPTIONS), parseVirtualIP);
 }
 
-/** Replaces the spec of exactly this version: another worker or controller may add a Service to it at the same time. */
+/** Replaces the spec only if the version is unchanged, since another worker or controller may be adding a Service. */
 export async function updateVip(api: KubeApi, version: ObjectVersion, spec: VirtualIPSpec): Promise<VirtualIP> {
   const patch = [
     { op: "test", path: "/metadata/uid", value: version.uid },
@@ -64,13 +64,16 @@ export async function updateVip(api: KubeApi, version: ObjectVersion, spec: Virt
   return parseOrThrow(await api.patch(vipPath(version.name), "json", patch, WRITE_OPTIONS), parseVirtualIP);
 }
 
-/** Deletes exactly this version; rejects with "conflict" if it is another one by now, for one that has a holder or Services again. */
+/**
+ * Deletes only this version. Rejects with "conflict" if the object has changed, for example if it has a holder or
+ * Services again.
+ */
 export async function deleteVip(api: KubeApi, { name, uid, resourceVersion }: ObjectVersion): Promise<void> {
   const preconditions = { uid, resourceVersion };
   await ignoreNotFound(api.delete(vipPath(name), { apiVersion: "v1", kind: "DeleteOptions", preconditions }));
 }
 
-/** Takes the finalizer of an earlier version off exactly this version of a pool; rejects with "conflict" if it is another one by now. */
+/** Removes the finalizer that an earlier version of Berth added. Rejects with "conflict" if the pool has changed. */
 export async function removePoolFinalizer(api: KubeApi, { meta }: IPPool): Promise<void> {
   await ignoreNotFound(
     api.patch(
@@ -82,7 +85,7 @@ export async function removePoolFinalizer(api: KubeApi, { meta }: IPPool): Promi
   );
 }
 
-/** The same of a VirtualIP, which is gone then if it was being deleted. */
+/** The same for a VirtualIP. If it was being deleted, this completes the deletion. */
 export async function removeVipFinalizer(api: KubeApi, { meta }: VirtualIP): Promise<void> {
   await ignoreNotFound(
     api.patch(vipPath(meta.name), "merge", finalizerRemovalPatch(meta, HELD_FINALIZER), WRITE_OPTIONS),
@@ -94,7 +97,10 @@ function finalizerRemovalPatch({ uid, resourceVersion, finalizers }: ObjectMeta,
   return { metadata: { uid, resourceVersion, finalizers: finalizers.filter((name) => name !== finalizer) } };
 }
 
-/** Server-side apply with a manager for this one condition: those of the speakers are not touched. */
+/**
+ * Uses server-side apply with a separate field manager for this condition, so that the speakers' conditions are
+ * untouched.
+ */
 export async function writeVipCondition(
   api: KubeApi,
   vip: VirtualIP,
@@ -103,7 +109,8 @@ export async function writeVipCondition(
 ): Promise<void> {
   const { name, uid } = vip.meta;
   const condition = stampCondition(vip.conditions, claim, { nowText, observedGeneration: undefined });
-  // With the uid an object of the same name that came after this one refuses it (422: a uid never changes), and one that is gone is not made again.
+  // With the uid, a newer object of the same name refuses the write (422, since a uid is immutable), and a deleted one
+  // is not recreated.
   const body = { apiVersion: API_VERSION, kind: "VirtualIP", metadata: { name, uid } };
   const status = { conditions: [conditionJson(condition)] };
   const query = { fieldManager: `${FIELD_MANAGER}-${claim.type.toLowerCase()}`, force: "true" };
@@ -112,8 +119,9 @@ export async function writeVipCondition(
 }
 
 /**
- * One merge patch of services/status. With the resourceVersion in it the lists may be written whole: a condition or
- * finalizer that somebody added meanwhile is a conflict and not a loss. The status subresource takes finalizers too.
+ * Sends one merge patch to services/status. It includes the resourceVersion, so whole lists can be replaced safely: a
+ * condition or finalizer added in the meantime causes a conflict instead of being lost. The status subresource also
+ * accepts finalizers.
  */
 export async function writeService(
   api: KubeApi,
@@ -153,7 +161,7 @@ function ingressJson({ ports = [], ...texts }: Ingress): Json {
   return { ...Object.fromEntries(nonEmpty), ...(ports.length === 0 ? {} : { ports: portsJson }) };
 }
 
-/** undefined instead of an error on 404. */
+/** Returns undefined instead of rejecting on 404. */
 export async function ignoreNotFound(call: Promise<Json>): Promise<Json | undefined> {
   try {
     return await call;

@@ -1,11 +1,11 @@
 /**
- * The page's script. The browser gets the text of this class, so it may use nothing from outside of itself but what a browser has. Whatever
- * comes from the cluster is set as text and never as markup.
+ * The web UI's script. The browser receives the source text of this class, so it may use only its own members and
+ * browser globals. Data from the cluster is always inserted as text, never as markup.
  */
 import type { PageAddress, PagePool, PageState, TimedMove } from "./page-state.ts";
 import type { NodeRow } from "./status.ts";
 
-/** As much of an HTMLElement as is used: the types of browsers would give all other files their global names as well. */
+/** The parts of HTMLElement that are used. Including the DOM types would expose their globals to every other file. */
 interface DomElement {
   textContent: string | null;
   className: string;
@@ -26,9 +26,12 @@ declare const document: {
 };
 
 export class Browser {
-  /** What each list shows: it is drawn again only when that changes, so that nothing flickers and what is selected stays so. */
+  /**
+   * What each list shows. A list is rendered again only when it changes, which avoids flicker and keeps the text
+   * selection.
+   */
   readonly #renderedJson: Record<string, string> = {};
-  /** So often in a row nothing has come: once is the moment in which another controller takes over. */
+  /** A single failure is normal while another controller takes over. */
   #consecutiveFailures = 0;
 
   start(): void {
@@ -39,9 +42,10 @@ export class Browser {
   async #pollForever(): Promise<never> {
     for (;;) {
       const startMs = Date.now();
-      // A tab in the background costs the cluster nothing.
+      // Do not poll while the tab is in the background.
       if (!document.hidden) await this.#refresh();
-      // Each second; where thousands of addresses keep the controller busy for longer, it has nine tenths of its time for itself.
+      // Poll every second, or less often if thousands of addresses make the response slow: use at most a tenth of the
+      // controller's time.
       const pauseMs = this.#consecutiveFailures > 0 ? 1_000 : Math.max(1_000, 9 * (Date.now() - startMs));
       await new Promise((resolve) => setTimeout(resolve, pauseMs));
     }
@@ -67,7 +71,7 @@ export class Browser {
     const count = problems.length;
     const summary = document.getElementById("verdict");
     const text = count === 0 ? "No problems" : count === 1 ? "1 problem" : `${count} problems`;
-    // It is read out when it changes.
+    // Screen readers read it out on every change.
     if (summary.textContent !== text) summary.textContent = text;
     summary.className = count === 0 ? "good" : "bad";
     document.title = count === 0 ? "Berth" : `(${count}) Berth`;
@@ -91,7 +95,7 @@ export class Browser {
   #renderPool({ name, addresses, use }: PagePool): DomElement {
     const bars = use.map(({ text, share }) => {
       const fill = this.#element("i", share === 1 ? "full" : "");
-      // One address of a large range is seen as well.
+      // Keep the bar visible even for one address in a large range.
       fill.style.backgroundSize = `${share === 0 ? 0 : Math.max(2, share * 100)}% 100%`;
       return this.#element("div", "use", this.#element("span", "", share === 1 ? `${text}, full` : text), fill);
     });
@@ -141,7 +145,7 @@ export class Browser {
     return element;
   }
 
-  /** The time of today; of any other day the day as well. */
+  /** Formats the time, with the date unless it is today. */
   #formatTime(ms: number): string {
     const date = new Date(ms);
     const isToday = date.toDateString() === new Date().toDateString();
@@ -149,7 +153,7 @@ export class Browser {
     return isToday ? date.toLocaleTimeString("en-GB") : date.toLocaleString("en-GB", day);
   }
 
-  /** Leaves the addresses in which every word that was typed is found. */
+  /** Shows only the addresses whose row contains every word in the search box. */
   #applyFilter(): void {
     const words = document.getElementById("find").value.toLowerCase().split(/\s+/);
     for (const row of document.getElementById("addresses").children) {

@@ -1,4 +1,4 @@
-/** The page as it is before the cluster has said anything. */
+/** The web UI's HTML, before the script fills it with data from the cluster. */
 export const DOCUMENT = `<!doctype html>
 <html lang="en">
 <head>

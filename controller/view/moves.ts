@@ -1,4 +1,4 @@
-/** What has happened to an address: it came, went, or moved to another node. */
+/** Detects "moves": an address was allocated, was released, or changed its holder (the node that announces it). */
 import { usedByText, type VirtualIP } from "../../lib/model/virtual-ip.ts";
 
 export interface Move {
@@ -7,7 +7,7 @@ export interface Move {
   readonly what: string;
 }
 
-/** undefined: nothing that a watcher wants to know. */
+/** Returns undefined if the change is of no interest to the user. */
 export function detectMove(before: VirtualIP | undefined, after: VirtualIP | undefined): Move | undefined {
   const vip = after ?? before;
   const what = describeChange(before, after);
@@ -31,17 +31,17 @@ export function formatMove({ address, services, what }: Move): string {
   return `${address} (${services || "<none>"})  ${what}`;
 }
 
-/** Finds the moves in what a watch tells of VirtualIPs. */
+/** Detects moves in the watch events of VirtualIPs. */
 export class MoveFinder {
-  /** BOUNDED by the VirtualIPs there are. undefined before the first list: what is there already has not moved. */
+  /** Undefined until the first list, whose items do not count as moves. Bounded by the number of VirtualIPs. */
   #lastSeen: Map<string, VirtualIP> | undefined;
 
-  /** To be called with the first list. */
+  /** Call it with the first list. */
   begin(vips: readonly VirtualIP[]): void {
     this.#lastSeen = new Map(vips.map((vip) => [vip.meta.name, vip]));
   }
 
-  /** To be called with each that came, changed or went. */
+  /** Call it for each VirtualIP that is added, changed or deleted. */
   next(name: string, after: VirtualIP | undefined): Move | undefined {
     const lastSeen = this.#lastSeen;
     if (lastSeen === undefined) return undefined;

@@ -1,13 +1,13 @@
-/** What the page shows: what `kubectl berth status` says, and the last moves. */
+/** The data that the web UI shows: the output of `kubectl berth status` and the most recent moves. */
 import type { Move } from "./moves.ts";
 import { type AddressRow, buildStatus, formatUsage, type NodeRow } from "./status.ts";
 import type { ClusterView } from "./view.ts";
 
-/** BOUNDED: as many moves are kept. */
+/** The number of recent moves that are kept. */
 export const MAX_MOVES = 20;
-/** So long an address is marked as moved. */
+/** How long an address is highlighted after a move. */
 const MOVE_HIGHLIGHT_MS = 60_000;
-/** The Lease of the controllers changes every two seconds, and within ten where a leader has died. */
+/** The controller's Lease changes every 2 s, and within 10 s after a leader dies. */
 const API_UNRESPONSIVE_MS = 12_000;
 
 export interface PageState {
@@ -34,10 +34,11 @@ export interface TimedMove extends Move {
   readonly atMs: number;
 }
 
-/** `silentMs`: so long the API server has told nothing. */
+/** `leaseUnchangedMs` is the time since the controller's Lease was last seen to change. */
 export function buildPageState(view: ClusterView, moves: readonly TimedMove[], leaseUnchangedMs: number): PageState {
   const isApiUnresponsive = leaseUnchangedMs > API_UNRESPONSIVE_MS;
-  // Leases that nobody could renew say nothing of who lives.
+  // Evaluate the Leases as of that last change: during an API server outage, their age says nothing about which nodes
+  // are alive.
   const status = buildStatus({ ...view, wallMs: view.wallMs - leaseUnchangedMs });
   const moved = new Set(
     moves.flatMap(({ address, atMs }) => (view.wallMs - atMs < MOVE_HIGHLIGHT_MS ? [address] : [])),
@@ -48,7 +49,7 @@ export function buildPageState(view: ClusterView, moves: readonly TimedMove[], l
       ...(isApiUnresponsive ? ["The controller cannot reach the API server. This page may be out of date"] : []),
       ...status.problems,
     ],
-    // What is nearly full comes first.
+    // The fullest pools come first.
     pools: status.pools
       .map(({ name, addresses, use }) => ({
         name,

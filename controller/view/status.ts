@@ -1,4 +1,4 @@
-/** The whole of Berth on one screen: what is wrong first. */
+/** Builds the one-screen overview for `kubectl berth status` and the web UI, with the problems first. */
 
 import type { Family } from "../../lib/address/ip.ts";
 import { findCondition, isProblemCondition } from "../../lib/model/conditions.ts";
@@ -24,7 +24,7 @@ export interface Status {
 export interface PoolRow {
   readonly name: string;
   readonly addresses: string;
-  /** By family; a pool without addresses of one has no entry. */
+  /** One entry for each family in which the pool has addresses. */
   readonly use: readonly FamilyUsage[];
 }
 
@@ -40,7 +40,7 @@ export interface AddressRow {
   readonly address: string;
   readonly services: string;
   readonly pool: string;
-  /** "" while nobody answers. */
+  /** "" while no node announces the address. */
   readonly node: string;
   readonly interface: string;
   readonly mac: string;
@@ -83,7 +83,7 @@ function listProblems(view: ClusterView, nodes: readonly NodeRow[]): readonly st
     ...(view.pools.length === 0 ? ["No IPPool found. Create one with free addresses from your network"] : []),
     ...(hasActiveController(view) ? [] : [NO_CONTROLLER_MESSAGE]),
     ...speakers,
-    // An address that left its pool and still works is left to doctor.
+    // An address that left its pool but still works is reported only by `kubectl berth doctor`.
     ...outsidePoolProblems(
       view,
       view.vips.filter(({ conditions }) => conditions.some(isProblemCondition)),
@@ -149,7 +149,7 @@ function nodeNotes(node: Node): readonly string[] {
   ];
 }
 
-/** Nobody counts the addresses of a /64. */
+/** Omits totals that are too large to be useful, such as that of a /64. */
 export function formatUsage({ family, used, total }: FamilyUsage): string {
   return total.length > 7 ? `${used} of a large IPv${family} range` : `${used} of ${total} IPv${family}`;
 }

@@ -1,4 +1,7 @@
-/** How the page looks: light or dark as the system is, one column or two as there is room. */
+/**
+ * The web UI's style sheet. It follows the system's light or dark mode and uses one or two columns depending on the
+ * width.
+ */
 export const STYLE = `:root {
   --ground: #f6f7f8; --sheet: #fff; --line: #dfe3e7; --text: #1b2127; --quiet: #56616c;
   --accent: #0b6a7c; --tint: #e3f2f5; --good: #1d6b3c; --bad: #b3261e; --bad-tint: #fcebe9;

@@ -1,4 +1,7 @@
-/** What a person is shown is made of: the objects of the cluster at one moment, and what the controller makes of them. */
+/**
+ * The input for the CLI and the web UI: a snapshot of the cluster's objects and the state that the controller derives
+ * from them.
+ */
 import type { IPPool } from "../../lib/model/ip-pool.ts";
 import type { Node } from "../../lib/model/node.ts";
 import type { Service } from "../../lib/model/service.ts";
@@ -7,7 +10,7 @@ import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import type { LeaderLease } from "../leader/leader.ts";
 import type { PlanContext } from "../plan/problems.ts";
 
-/** Where the page is, on 127.0.0.1 of each controller's pod. */
+/** The web UI's port, on 127.0.0.1 of each controller pod. */
 export const PAGE_PORT = 7474;
 
 export interface ClusterView {
@@ -16,20 +19,23 @@ export interface ClusterView {
   readonly pools: readonly IPPool[];
   readonly nodes: readonly Node[];
   readonly speakers: readonly SpeakerLease[];
-  /** The Lease by which one of the controllers leads. */
+  /** The controllers' leader election Lease. */
   readonly controller: LeaderLease | undefined;
-  /** What the controller decides from. */
+  /** The state that the controller plans from. */
   readonly context: PlanContext;
   /** Milliseconds since 1970, by this machine's clock. */
   readonly wallMs: number;
 }
 
-/** A Lease is renewed every 3 s. */
+/** Speakers renew their Lease every 3 s. */
 const MAX_LEASE_LAG_MS = 15_000;
-/** How wrong the clock of this machine may be. */
+/** How far this machine's clock may be off. */
 const MAX_CLOCK_SKEW_MS = 60_000;
 
-/** Whether a Lease with this time of renewal has run out: others were renewed since, or all of them are old. */
+/**
+ * Returns a test for whether a Lease has expired: its renewal time lags well behind the newest Lease, or far behind
+ * this machine's clock.
+ */
 export function createLeaseExpiryCheck({
   speakers,
   controller,
@@ -43,7 +49,7 @@ export function createLeaseExpiryCheck({
   };
 }
 
-/** Whether one of the controllers leads; while none does, no Service gets an address. */
+/** Whether a controller is the leader. Without one, no Service gets an address. */
 export function hasActiveController(view: ClusterView): boolean {
   const { controller } = view;
   return controller !== undefined && controller.holder !== "" && !createLeaseExpiryCheck(view)(controller.renewTime);

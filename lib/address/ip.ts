@@ -1,4 +1,6 @@
-/** IP addresses as numbers. Text is read and written by the package ip-address; nothing else in Berth imports it. */
+/**
+ * IP addresses represented as numbers. Parsing and formatting use the ip-address package, which no other file imports.
+ */
 import { Address4, Address6 } from "ip-address";
 import { fail, ok, type Result } from "../runtime/result.ts";
 
@@ -11,10 +13,13 @@ export interface Ip {
 }
 
 const BYTE_LENGTH = { 4: 4, 6: 16 } as const;
-/** The longest text of an address: eight groups of four digits, or six of them and a dotted quad. */
+/** The longest textual form of an address: six groups of four hex digits followed by a dotted quad. */
 const MAX_TEXT_LENGTH = 45;
 
-/** Reads an address without prefix length, zone, brackets or blanks (RFC 4291 section 2.2; dotted quads without leading zeroes). */
+/**
+ * Parses an address without prefix length, zone, brackets or whitespace (RFC 4291 section 2.2). Dotted quads must not
+ * have leading zeroes.
+ */
 export function parseIp(text: string): Result<Ip> {
   if (text.length > MAX_TEXT_LENGTH)
     return fail(`${quote(text.slice(0, MAX_TEXT_LENGTH))}… is too long for an IP address`);
@@ -25,7 +30,7 @@ export function parseIp(text: string): Result<Ip> {
     if (/^[0-9.]+$/.test(text)) return ok({ family: 4, value: new Address4(text).bigInt() });
     if (/^[0-9a-fA-F:.]+$/.test(text)) return ok({ family: 6, value: new Address6(text).bigInt() });
   } catch {
-    // The package throws for every malformed text; at this border that is an ordinary outcome.
+    // The package throws on malformed text, which is an expected outcome when parsing input.
   }
   return fail(`${quote(text)} is not an IP address`);
 }
@@ -35,7 +40,10 @@ export function formatIp(ip: Ip): string {
   return ip.family === 4 ? formatDottedQuad(Number(ip.value)) : Address6.fromBigInt(ip.value).correctForm();
 }
 
-/** The allocator reads and writes dotted quads by the ten thousand, at a tenth of what the package takes for one. */
+/**
+ * A fast path for IPv4. The allocator handles tens of thousands of addresses, and this takes a tenth of the time that
+ * the package needs.
+ */
 function parseDottedQuad(text: string): bigint | undefined {
   const quad = /^(0|[1-9]\d{0,2})\.(0|[1-9]\d{0,2})\.(0|[1-9]\d{0,2})\.(0|[1-9]\d{0,2})$/.exec(text);
   if (quad === null) return undefined;
@@ -68,7 +76,10 @@ export function ipFromBytes(bytes: Uint8Array): Ip {
   return { family: bytes.length === 4 ? 4 : 6, value };
 }
 
-/** The name of the VirtualIP of this address: dotted quad, or all 32 digits in eight groups joined by "-". */
+/**
+ * Returns the name of the VirtualIP object for this address: the dotted quad, or for IPv6 all 32 digits in eight groups
+ * joined by "-".
+ */
 export function virtualIpName(ip: Ip): string {
   if (ip.family === 4) return formatIp(ip);
   return (ip.value.toString(16).padStart(32, "0").match(/.{4}/g) ?? []).join("-");
@@ -78,7 +89,7 @@ export function sameIp(left: Ip, right: Ip): boolean {
   return left.family === right.family && left.value === right.value;
 }
 
-/** IPv4 before IPv6, then by value. */
+/** Orders IPv4 before IPv6, then by value. */
 export function compareIps(left: Ip, right: Ip): number {
   if (left.family !== right.family) return left.family - right.family;
   return left.value < right.value ? -1 : left.value > right.value ? 1 : 0;
@@ -88,11 +99,14 @@ export interface AddressBlock {
   readonly family: Family;
   readonly first: bigint;
   readonly last: bigint;
-  /** What the block is, to end the sentence "… is a … address". */
+  /** The kind of block, as used in the message "… is a … address". */
   readonly name: string;
 }
 
-/** What no Service can be reached by (RFC 6890, RFC 4291 sections 2.4 and 2.5.5.2): sorted by family and first address. */
+/**
+ * Blocks that cannot be used for a Service (RFC 6890, RFC 4291 sections 2.4 and 2.5.5.2), sorted by family and first
+ * address.
+ */
 export const UNUSABLE_BLOCKS: readonly AddressBlock[] = [
   addressBlock("unspecified", 4, 0n, 24),
   addressBlock("loopback", 4, 0x7f00_0000n, 24),
@@ -110,7 +124,9 @@ function addressBlock(name: string, family: Family, first: bigint, hostBits: num
   return { family, first, last: first + (1n << BigInt(hostBits)) - 1n, name };
 }
 
-/** Whether a Service can have this address: not unspecified, loopback, link-local, multicast, broadcast or v4-mapped. */
+/**
+ * Whether a Service can have this address: not unspecified, loopback, link-local, multicast, broadcast or v4-mapped.
+ */
 export function isUsable(ip: Ip): Result<Ip> {
   const found = UNUSABLE_BLOCKS.find(
     (block) => block.family === ip.family && block.first <= ip.value && ip.value <= block.last,

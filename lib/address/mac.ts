@@ -5,7 +5,7 @@ export const MAC_BYTES = 6;
 
 const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
 
-/** Reads six pairs of hexadecimal digits joined by ":". */
+/** Parses six pairs of hexadecimal digits joined by ":". */
 export function parseMac(text: string): Result<Uint8Array> {
   if (!/^[0-9a-fA-F]{2}(:[0-9a-fA-F]{2}){5}$/.test(text)) {
     return fail(`${JSON.stringify(text.slice(0, 40))} is not a MAC address such as 02:00:5e:10:00:01`);
@@ -13,7 +13,7 @@ export function parseMac(text: string): Result<Uint8Array> {
   return ok(Uint8Array.from(text.split(":"), (pair) => Number.parseInt(pair, 16)));
 }
 
-/** Lower-case text of the six bytes at `offset`. Fewer bytes than that are a programming error and throw. */
+/** Formats the six bytes at `offset` in lower case. Throws if there are fewer, which is a programming error. */
 export function formatMac(bytes: Uint8Array, offset = 0): string {
   if (bytes.length < offset + MAC_BYTES) throw new RangeError(`a MAC address must be ${MAC_BYTES} bytes`);
   return Array.from(bytes.subarray(offset, offset + MAC_BYTES), (byte) => HEX[byte]).join(":");

@@ -9,7 +9,10 @@ export function solicitedNodeGroup(ip: Ip): Ip {
   return { family: 6, value: SOLICITED_NODE_PREFIX | (ip.value & 0xff_ffffn) };
 }
 
-/** The Ethernet address of a multicast group: 33:33 and 32 bits (RFC 2464 section 7), or 01:00:5e and 23 bits (RFC 1112 section 6.4). */
+/**
+ * Returns the MAC address of a multicast group: 33:33 followed by the low 32 bits for IPv6 (RFC 2464 section 7), or
+ * 01:00:5e followed by the low 23 bits for IPv4 (RFC 1112 section 6.4).
+ */
 export function multicastMac(ip: Ip): Uint8Array {
   const low = Number(ip.value & 0xffff_ffffn);
   const bytes = [(low >>> 24) & 0xff, (low >>> 16) & 0xff, (low >>> 8) & 0xff, low & 0xff];

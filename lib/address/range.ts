@@ -1,7 +1,7 @@
 import { fail, ok, type Result } from "../runtime/result.ts";
 import { type Family, formatIp, type Ip, parseIp, UNUSABLE_BLOCKS } from "./ip.ts";
 
-/** A run of addresses of one family, both ends included. */
+/** A contiguous range of addresses of one family, including both ends. */
 export interface IpRange {
   readonly family: Family;
   readonly first: bigint;
@@ -14,10 +14,13 @@ export interface Cidr {
 }
 
 const BITS = { 4: 32, 6: 128 } as const;
-/** What to write, to end the reason why a text is no range. */
+/** The hint appended to errors about an invalid range. */
 export const RANGE_FORMAT_HINT = "use a range such as 10.0.0.200-10.0.0.220 or a CIDR such as 10.0.0.16/28";
 
-/** Reads `address/length` (RFC 4632 section 3.1, RFC 4291 section 2.3). Host bits may be set, as in an interface's address. */
+/**
+ * Parses `address/length` (RFC 4632 section 3.1, RFC 4291 section 2.3). Host bits may be set, as in an interface's
+ * address.
+ */
 export function parseCidr(text: string): Result<Cidr> {
   const [addressText = "", lengthText = "", ...more] = text.split("/");
   const address = parseIp(addressText);
@@ -30,8 +33,9 @@ export function parseCidr(text: string): Result<Cidr> {
 }
 
 /**
- * Reads `first-last`, a CIDR or a single address; of `last` its last part is enough (10.0.0.200-220). A CIDR with host bits set is
- * refused: whoever writes 10.0.0.200/24 rarely means all of 10.0.0.0/24, and giving out a router's address is an outage.
+ * Parses `first-last`, a CIDR or a single address. `last` may be shortened to its final part (10.0.0.200-220). A CIDR
+ * with host bits set is rejected: a user who writes 10.0.0.200/24 rarely means all of 10.0.0.0/24, and allocating a
+ * router's address causes an outage.
  */
 export function parseRange(text: string): Result<IpRange> {
   if (text.includes("-")) return parseFirstLast(text);
@@ -71,13 +75,13 @@ function failWithHint(reason: string): Result<never> {
   return fail(`${reason}: ${RANGE_FORMAT_HINT}`);
 }
 
-/** The end of a range in full: `10.0.0.220` for the `220` after `10.0.0.200-`. */
+/** Expands a shortened range end: the `220` in `10.0.0.200-220` becomes `10.0.0.220`. */
 function expandRangeEnd(first: string, last: string): string {
   if (last === "" || /[.:]/.test(last)) return last;
   return first.slice(0, Math.max(first.lastIndexOf("."), first.lastIndexOf(":")) + 1) + last;
 }
 
-/** Every address of the network that the CIDR lies in. */
+/** Returns the whole network that contains the CIDR's address. */
 export function cidrRange(cidr: Cidr): IpRange {
   const hostBits = BigInt(BITS[cidr.address.family] - cidr.prefixLength);
   const first = (cidr.address.value >> hostBits) << hostBits;
@@ -97,7 +101,7 @@ export function rangeSize(range: IpRange): bigint {
   return range.last - range.first + 1n;
 }
 
-/** `first-last` in canonical text. */
+/** Formats the range as `first-last`, with both addresses in canonical form. */
 export function formatRange(range: IpRange): string {
   const { family } = range;
   return `${formatIp({ family, value: range.first })}-${formatIp({ family, value: range.last })}`;
@@ -110,7 +114,7 @@ export function subnetContains(network: Ip, prefixLength: number, ip: Ip): boole
   return network.value >> hostBits === ip.value >> hostBits;
 }
 
-/** Refuses a range that touches a block no Service can be reached by (loopback, link-local, multicast and so on). */
+/** Rejects a range that overlaps a block that Services cannot use (loopback, link-local, multicast and so on). */
 export function isUsableRange(range: IpRange): Result<IpRange> {
   const found = UNUSABLE_BLOCKS.find((block) => rangesOverlap(range, block));
   if (found === undefined) return ok(range);

@@ -1,6 +1,7 @@
 /**
- * Addresses and ranges as people type them: a JSON list, quotes, a line end of a YAML block, several in one line, a dash
- * that a word processor made longer. What is clear is taken; for the rest the reason has the right form.
+ * Lenient parsing of addresses and ranges typed by users. Accepts JSON lists, quotes, the trailing newline of a YAML
+ * block, several values on one line, and typographic dashes. Unambiguous input is accepted. Otherwise the error shows
+ * the expected format.
  */
 import { fail, ok, type Result } from "../runtime/result.ts";
 import { formatIp, type Ip, parseIp } from "./ip.ts";
@@ -12,16 +13,16 @@ const ADDRESS_FORMAT_HINT = "use an address such as 10.0.0.200";
 
 export interface ParsedRange {
   readonly range: IpRange;
-  /** In normal form: `first-last` or a CIDR, whichever was meant. */
+  /** The normalised text: `first-last` if it was written as a range, otherwise a CIDR. */
   readonly text: string;
 }
 
-/** The names in a text, however they are set apart. */
+/** Splits a list on whitespace, commas, semicolons, quotes and brackets. */
 export function splitList(text: string): readonly string[] {
   return text.split(SEPARATORS).filter((name) => name !== "");
 }
 
-/** One range or several; never none. */
+/** Parses one or more ranges. Empty input is an error. */
 export function parseRanges(text: string): Result<readonly ParsedRange[]> {
   const parts = splitList(text.replace(DASH, "-"));
   if (parts.length === 0) return fail(`${JSON.stringify(text)} contains no address: ${RANGE_FORMAT_HINT}`);
@@ -34,7 +35,7 @@ export function parseRanges(text: string): Result<readonly ParsedRange[]> {
   return ok(found);
 }
 
-/** Single addresses; `10.0.0.5/32` is one, a network or a range of several is none. */
+/** Parses one or more single addresses. `10.0.0.5/32` is accepted, but a larger network or range is not. */
 export function parseAddresses(text: string): Result<readonly Ip[]> {
   const parts = splitList(text.replace(DASH, "-"));
   if (parts.length === 0) return fail(`${JSON.stringify(text)} contains no address: ${ADDRESS_FORMAT_HINT}`);
@@ -54,7 +55,7 @@ function normaliseRangeText(part: string, range: IpRange): string {
   return `${formatIp({ family: range.family, value: range.first })}/${length}`;
 }
 
-/** With the address that was probably meant, if there is one in the text. */
+/** Suggests the address that was probably intended, if the text contains one. */
 function invalidAddressMessage(part: string): string {
   const suggestion = [...part.split(/[-/%]/), ...(part.match(/\d+(?:\.\d+){3}/) ?? [])].find(
     (candidate) => parseIp(candidate).ok,

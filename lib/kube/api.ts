@@ -1,4 +1,7 @@
-/** What the programs ask of the API server. lib/kube/client.ts implements it; tests give a scripted one. */
+/**
+ * The interface through which Berth calls the API server. lib/kube/client.ts implements it, and tests supply a scripted
+ * fake.
+ */
 import type { Json } from "../model/decode.ts";
 import type { BerthError } from "../runtime/errors.ts";
 
@@ -11,20 +14,23 @@ export interface RequestOptions {
 }
 
 /**
- * Plain calls on paths (`/api/v1/services`), with plain JSON. Every method rejects with a KubeError: code "not-found"
- * (404), "conflict" (409), "gone" (410), "api-refused" (any other status), "api-timeout", "api-unreachable",
- * "api-too-long" (an answer that would take too much memory: ask for less).
+ * Untyped JSON requests to API paths such as `/api/v1/services`. Requests reject with a KubeError whose code is
+ * "not-found" (404), "conflict" (409), "gone" (410), "api-refused" (any other status), "api-timeout", "api-unreachable"
+ * or "api-too-long" (the response would use too much memory, so request less).
  */
 export interface KubeApi {
   get(path: string, options?: RequestOptions): Promise<Json>;
   create(path: string, body: Json, options?: RequestOptions): Promise<Json>;
   replace(path: string, body: Json, options?: RequestOptions): Promise<Json>;
-  /** "apply" is server-side apply; give fieldManager (and force) in the query. */
+  /** "apply" is server-side apply. Pass fieldManager (and force) in the query. */
   patch(path: string, type: PatchType, body: Json, options?: RequestOptions): Promise<Json>;
   delete(path: string, body?: Json, options?: RequestOptions): Promise<Json>;
-  /** Opens a watch; `onEnd` is called exactly once, after which no event comes. */
+  /** Opens a watch. `onEnd` is called exactly once, and no event follows it. */
   watch(path: string, query: Readonly<Record<string, string>>, handlers: WatchHandlers): WatchHandle;
-  /** Closes every connection, watches included: the pulse of the API has failed (election.md section 2). */
+  /**
+   * Closes every connection, including watches. Used after a Lease renewal fails, because the other connections may be
+   * dead too.
+   */
   closeConnections(): void;
 }
 
@@ -37,20 +43,31 @@ export interface WatchHandle {
   close(): void;
 }
 
-/** A cache of one list of the API server, kept by a reflector. Handlers must not throw; keys are `namespace/name` or `name`. */
+/**
+ * A cache of one API collection, kept up to date by list and watch. Handlers must not throw. Keys are `namespace/name`
+ * or `name`.
+ */
 export interface Informer<T> {
   start(): void;
   stop(): void;
-  /** True once the first list has arrived; never false again. */
+  /** Becomes true when the first list has arrived, and stays true. */
   readonly synced: boolean;
   get(key: string): T | undefined;
   /** All objects, sorted by key. */
   list(): readonly T[];
-  /** Lists again without a resourceVersion (the API server was rolled back, or a connection died). */
+  /**
+   * Lists again without a resourceVersion, for example because etcd was restored from a backup or a connection died.
+   */
   relist(): void;
-  /** The same because the watch is late or dead: a list that is under way goes on. */
+  /**
+   * Lists again because the watch appears to be lagging or dead. Unlike `relist`, this lets a list in progress
+   * continue.
+   */
   relistIfStale(): void;
-  /** The API server was heard elsewhere: end a back-off now. Does nothing while a list or a watch is under way. */
+  /**
+   * Ends the current back-off because another request has reached the API server. Does nothing while a list or watch is
+   * in progress.
+   */
   retryNow(): void;
 }
 
@@ -59,10 +76,16 @@ export interface InformerOptions<T> {
   readonly query?: Readonly<Record<string, string>>;
   /** If the resource is missing or forbidden, the informer counts as synced and quietly retries once a minute. */
   readonly isOptional?: boolean;
-  /** Narrows the object; undefined for one that Berth cannot read (logged and counted, the last good one stays). */
+  /**
+   * Parses an object, or returns undefined if it is invalid. An invalid object is logged and counted, and its last
+   * valid version stays in the cache.
+   */
   readonly parse: (raw: Json) => T | undefined;
-  /** Called with the key of each object that came, changed or went; for those of the first list before onSynced. */
+  /**
+   * Called with the key of each object that is added, changed or deleted. For the first list, these calls precede
+   * onSynced.
+   */
   readonly onChange: (key: string) => void;
-  /** Called once, when everything of the first list is in the cache. */
+  /** Called once, when the whole first list is in the cache. */
   readonly onSynced: () => void;
 }

@@ -1,8 +1,9 @@
 /**
- * KubeApi over @kubernetes/client-node: its KubeConfig for credentials, plain JSON over lib/kube/transport.ts for calls and watches.
+ * Implements KubeApi. Credentials come from the KubeConfig of @kubernetes/client-node, and requests and watches are
+ * plain JSON over lib/kube/transport.ts.
  *
- * All connections belong to one transport of ours, so that a failed pulse can close every one of them at once
- * (election.md section 2): a connection whose other end died without a word stays open for minutes otherwise.
+ * All connections belong to one transport, so that they can all be closed when a Lease renewal fails. A connection
+ * whose remote end has died silently would otherwise stay open for minutes.
  */
 import type { RequestOptions as HttpsOptions } from "node:https";
 import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
@@ -13,14 +14,14 @@ import { errorFromStatus, errorFromThrown, KubeError } from "./errors.ts";
 import { OpenWatch } from "./open-watch.ts";
 import { type HttpResponse, type TlsMaterial, Transport } from "./transport.ts";
 
-/** How long a request may take unless its caller says otherwise. */
+/** The default timeout for a request. */
 const REQUEST_TIMEOUT_MS = 10_000;
 /**
- * The net below the reflector, which itself takes a watch for dead after 90 s without an event: this one also sees a
- * connection that never got as far as an answer.
+ * A backstop for the reflector, which treats a watch as dead after 90 s without an event. This timeout also covers a
+ * connection that never receives a response.
  */
 const WATCH_IDLE_MS = 100_000;
-/** Credentials and certificates are read again after this time: bound service account tokens and CAs rotate. */
+/** Credentials and certificates are reloaded after this time, because bound service account tokens and CAs rotate. */
 const CREDENTIALS_TTL_MS = 10_000;
 
 const CONTENT_TYPE: Record<PatchType | "plain", string> = {
@@ -42,7 +43,7 @@ const METHOD = { get: "GET", create: "POST", replace: "PUT", patch: "PATCH", del
 
 export interface KubeApiOptions {
   readonly config: KubeConfig;
-  /** `berth-speaker/0.1.0`: the API server derives the field manager from the part before the slash. */
+  /** For example `berth-speaker/0.1.0`. The API server derives the field manager from the part before the slash. */
   readonly userAgent: string;
   /** Milliseconds without a byte after which a watch ends with "api-timeout". Default 100,000. */
   readonly watchIdleMs?: number;
@@ -61,7 +62,7 @@ class Client implements KubeApi {
   readonly #options: KubeApiOptions;
   readonly #transport: Transport;
   #config: KubeConfig;
-  /** BOUNDED: one per open watch of the program's informers. */
+  /** Bounded by the number of informers, which have one open watch each. */
   readonly #watches = new Set<OpenWatch>();
   #credentials: Promise<Credentials> | undefined;
   #credentialsLoadedMs = 0;
@@ -121,7 +122,7 @@ class Client implements KubeApi {
     if (this.#credentials === undefined || now - this.#credentialsLoadedMs > CREDENTIALS_TTL_MS) {
       this.#credentialsLoadedMs = now;
       const reading = readCredentials(this.#config, this.#options.userAgent);
-      // A failure must not be kept: the file may be there the next time.
+      // Do not cache a failure, because the file may exist by the next attempt.
       reading.catch(() => {
         if (this.#credentials === reading) this.#credentials = undefined;
       });
@@ -130,7 +131,7 @@ class Client implements KubeApi {
     return this.#credentials;
   }
 
-  /** client-node keeps a token file's content for a minute; a fresh configuration reads it at once. */
+  /** client-node caches a token file for a minute. A new KubeConfig reads it again immediately. */
   #forgetCredentials(): void {
     this.#credentials = undefined;
     this.#config = new KubeConfig();

@@ -1,18 +1,18 @@
-/** Why a call to the API server failed, in the terms of the API server (Kubernetes API conventions, "Response Status Kind"). */
+/** Errors from requests to the API server (Kubernetes API conventions, "Response Status Kind"). */
 import { asInteger, asText, fields, type Json } from "../model/decode.ts";
 import { BerthError, type ErrorCode } from "../runtime/errors.ts";
 
 export interface KubeErrorDetails {
-  /** HTTP status, or the code of a Status that came as an event of a watch; undefined when nothing was answered. */
+  /** The HTTP status, or the code of a Status object received as a watch event. Undefined if there was no response. */
   readonly status?: number;
-  /** Status.reason: "AlreadyExists", "Expired", "Invalid", …; "" when there was none. */
+  /** Status.reason, such as "AlreadyExists", "Expired" or "Invalid". Empty if there was none. */
   readonly reason?: string;
-  /** How long the server asks to be left alone, in milliseconds (Retry-After or details.retryAfterSeconds). */
+  /** How long the server asks the client to wait, in milliseconds (Retry-After or details.retryAfterSeconds). */
   readonly retryAfterMs?: number;
   readonly cause?: unknown;
 }
 
-/** What every method of KubeApi rejects with. */
+/** The error with which every KubeApi request rejects. */
 export class KubeError extends BerthError {
   readonly status: number | undefined;
   readonly reason: string;
@@ -27,13 +27,13 @@ export class KubeError extends BerthError {
   }
 }
 
-/** A server told to wait longer than this is asked again all the same. */
+/** A longer Retry-After is capped at this value. */
 const MAX_RETRY_AFTER_MS = 60_000;
 
 /**
- * The error for an answer that is no success. `body` is a Status object where the API server wrote one; a proxy in
- * front of it writes anything else. `retryAfter` is the header's text, read as seconds (RFC 9110 section 10.2.3; the
- * date form is not used by the API server and is ignored).
+ * Builds the error for an unsuccessful response. `body` is a Status object if the API server wrote it, but a proxy in
+ * front of it may send anything. `retryAfter` is the Retry-After header, read as seconds (RFC 9110 section 10.2.3). The
+ * date form is ignored, because the API server does not use it.
  */
 export function errorFromStatus(httpStatus: number, body: Json | undefined, retryAfter?: string): KubeError {
   const status = fields(body);
@@ -49,14 +49,17 @@ export function errorFromStatus(httpStatus: number, body: Json | undefined, retr
   });
 }
 
-/** The error for a call that ended without an answer. Tells the innermost cause, which is the one that says something. */
+/**
+ * Builds the error for a request that got no response. Uses the message of the innermost cause, which is the most
+ * informative.
+ */
 export function errorFromThrown(thrown: unknown, operation: string): KubeError {
   if (thrown instanceof KubeError) return thrown;
   const message = causeChain(thrown).at(-1)?.message ?? String(thrown);
   return new KubeError("api-unreachable", `${operation}: ${message}`, { cause: thrown });
 }
 
-/** True when the account has no right to it. */
+/** Whether the account lacks permission for the request. */
 export function isForbidden(thrown: unknown): boolean {
   return thrown instanceof KubeError && thrown.status === 403;
 }
@@ -66,7 +69,7 @@ export function isMissingOrForbidden(thrown: unknown): boolean {
   return isForbidden(thrown) || BerthError.from(thrown).code === "not-found";
 }
 
-/** True when nothing was answered: the connection may be dead, and whether a write took effect is not known. */
+/** Whether there was no response. The connection may be dead, and a write may or may not have taken effect. */
 export function isNoResponse(error: BerthError): boolean {
   return error.code === "api-timeout" || error.code === "api-unreachable";
 }
@@ -82,7 +85,7 @@ function retryAfterSeconds(header: string | undefined): number | undefined {
   return header !== undefined && /^\d{1,9}$/.test(header) ? Number(header) : undefined;
 }
 
-/** The error and what led to it, outermost first. BOUNDED: eight deep. */
+/** Returns the error and its causes, outermost first, up to eight deep. */
 function causeChain(thrown: unknown): readonly Error[] {
   const chain: Error[] = [];
   let current = thrown;

@@ -1,4 +1,7 @@
-/** The shell of the reflector: executes its effects, and keeps the parsed objects. */
+/**
+ * Implements Informer. It runs the reflector (the list-and-watch state machine), executes its effects, and caches the
+ * parsed objects.
+ */
 import { asText, fields, items, type Json } from "../model/decode.ts";
 import type { Clock } from "../runtime/clock.ts";
 import { assertNever, BerthError } from "../runtime/errors.ts";
@@ -31,7 +34,7 @@ export interface InformerDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
-  /** The system's timers unless a test says otherwise. */
+  /** Defaults to the system's timers. Tests supply their own. */
   readonly scheduler?: Scheduler;
 }
 
@@ -44,7 +47,7 @@ class ReflectorInformer<T> implements Informer<T> {
   readonly #options: InformerOptions<T>;
   readonly #deps: InformerDeps;
   readonly #log: Logger;
-  /** For metrics: the last step of the path, "services". */
+  /** The last segment of the path, such as "services", for metrics and logs. */
   readonly #resource: string;
   readonly #alarm: Alarm;
   readonly #cache: ObjectCache<T>;
@@ -53,7 +56,7 @@ class ReflectorInformer<T> implements Informer<T> {
   #synced = false;
   /** The resource is optional, and its last list was refused as missing or forbidden. */
   #unavailable = false;
-  /** What the gauge shows: most deliveries change an object and not their number. */
+  /** The last value written to the gauge. Most deliveries modify an object and leave the count unchanged. */
   #reportedSize = -1;
   #watch: { readonly number: number; readonly handle: WatchHandle } | undefined;
 
@@ -117,7 +120,7 @@ class ReflectorInformer<T> implements Informer<T> {
         return;
       case "restarted":
         restartCounter.inc({ resource: this.#resource, reason: effect.reason });
-        // The end of each watch's time, and the silence of a resource in which nothing happens: counted, not told.
+        // Watch timeouts and idle resources are routine, so they are counted but not logged.
         if (effect.reason === "closed" || effect.reason === "idle" || this.#unavailable) return;
         this.#log.info({ reason: effect.reason, delayMs: Math.round(effect.delayMs) }, "Restarting watch");
         return;
@@ -186,7 +189,7 @@ class ReflectorInformer<T> implements Informer<T> {
     eventCounter.inc({ resource: this.#resource, type: isKnown || type === "ERROR" ? type : "other" });
     const resourceVersion = asText(fields(fields(object)["metadata"])["resourceVersion"]);
     if (isKnown && resourceVersion !== undefined) return { type: "event", watch, event: type, object, resourceVersion };
-    // An ERROR event carries a Status; anything else that cannot be read is as much a reason not to trust this watch.
+    // An ERROR event carries a Status. Any other unreadable event is equally a reason to distrust this watch.
     const error = errorFromStatus(500, type === "ERROR" ? object : undefined);
     this.#log.warn({ type, error }, "Watch returned an error");
     return { type: "event-error", watch, failure: classifyFailure(error) };
@@ -212,7 +215,7 @@ class ReflectorInformer<T> implements Informer<T> {
     if (isFirst) this.#callHandler(() => this.#options.onSynced());
   }
 
-  /** Handlers promise not to throw. One that does anyway must not cost the others their events. */
+  /** Handlers must not throw, but if one does, the remaining events still have to be delivered. */
   #callHandler(handler: () => void): void {
     try {
       handler();

@@ -1,6 +1,6 @@
 /**
- * How a program finds the API server and logs in to it: client-node's KubeConfig, less what the image has no program for. A deep
- * import, because the package's index loads every model of the Kubernetes API.
+ * Finds the API server and the credentials for it with client-node's KubeConfig, and rejects login methods that the
+ * image cannot support. The import is a deep one, because the package's index loads every Kubernetes API model.
  */
 import { accessSync, constants, existsSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
@@ -11,21 +11,22 @@ import { asText, fields, items, type Json } from "../model/decode.ts";
 import { BerthError } from "../runtime/errors.ts";
 
 export interface KubeConfigOptions {
-  /** Instead of the kubeconfig's current one. */
+  /** Overrides the kubeconfig's current context. */
   readonly context?: string | undefined;
   /**
-   * The program runs where a person works: ways to log in that run another program are open to it, and as with kubectl a pod's account counts only
-   * where there is no kubeconfig.
+   * True for the CLI, which is run by a user. Exec credential plugins are then allowed and, as with kubectl, a pod's
+   * service account is used only if there is no kubeconfig.
    */
   readonly isInteractive?: boolean;
 }
 
 /**
- * The configuration of a program: the given kubeconfig file, else the pod's service account, else KUBECONFIG or
- * ~/.kube/config. Throws "bad-config" when there is none of them, when it cannot be read, names no cluster, or asks for a proxy or another program.
+ * Loads the given kubeconfig file, or else the pod's service account, or else KUBECONFIG or ~/.kube/config. Throws
+ * "bad-config" if none exists, or if the configuration is unreadable, has no cluster, or needs a proxy or an
+ * unsupported login method.
  */
 export function loadKubeConfig(kubeconfig: string | undefined, options: KubeConfigOptions = {}): KubeConfig {
-  // client-node would then go to port 8080 of this machine.
+  // Without this check, client-node would fall back to localhost:8080.
   if (!kubeconfig && !isInCluster() && defaultFiles().length === 0) {
     const remedy = "Use --kubeconfig FILE or set KUBECONFIG";
     throw new BerthError(
@@ -47,7 +48,7 @@ export function loadKubeConfig(kubeconfig: string | undefined, options: KubeConf
   return config;
 }
 
-/** What a person may choose from; also where nothing is chosen yet. */
+/** Lists the context names. Works even if no current context is set. */
 export function contextNames(kubeconfig: string | undefined): readonly string[] {
   return load(kubeconfig, true)
     .getContexts()
@@ -64,7 +65,8 @@ function load(kubeconfig: string | undefined, isInteractive: boolean): KubeConfi
     }
     return mergeConfigs(files.map(readFile));
   } catch (thrown) {
-    // The parser shows the lines around a mistake, after the first of its message: a token may be among them. So it is no cause, either.
+    // After its first line, the parser's message quotes the text around the error, which may include a token. So only
+    // the first line is kept, and the error is not attached as a cause.
     const [message] = BerthError.from(thrown).message.split("\n");
     throw new BerthError("bad-config", `cannot read the kubeconfig ${files.join(", ")}: ${message}`);
   }
@@ -77,7 +79,9 @@ function readFile(file: string): KubeConfig {
   return config;
 }
 
-/** As kubectl does it: what an earlier file says counts. client-node takes the last current context, and so another cluster. */
+/**
+ * Merges like kubectl: earlier files win. client-node would use the last current context, and so a different cluster.
+ */
 function mergeConfigs(configs: readonly KubeConfig[]): KubeConfig {
   const firstByName = <T extends { readonly name: string }>(entries: readonly T[]): T[] =>
     entries.filter((entry, index) => entries.findIndex(({ name }) => name === entry.name) === index);
@@ -99,7 +103,7 @@ function useContext(config: KubeConfig, name: string): void {
   config.setCurrentContext(name);
 }
 
-/** Ways to log in that run another program, which the image does not have, or ask a person. */
+/** Rejects login methods that prompt the user or run another program, which the image does not contain. */
 function rejectUnsupportedAuth(config: KubeConfig, allowExec: boolean): void {
   const user = config.getCurrentUser();
   const provider = user?.authProvider;
@@ -133,7 +137,10 @@ function isInCluster(): boolean {
   return Boolean(process.env["KUBERNETES_SERVICE_HOST"]) && existsSync(token);
 }
 
-/** Of the files in KUBECONFIG those that are there, as for kubectl; but where none is, all of them, so that they are named. */
+/**
+ * Returns the files in KUBECONFIG (or else ~/.kube/config) that exist, as kubectl does. If none of those in KUBECONFIG
+ * exists, returns them all so that the error can name them.
+ */
 function defaultFiles(): readonly string[] {
   const { KUBECONFIG = "", HOME } = process.env;
   const fromEnvironment = KUBECONFIG.split(delimiter).filter((file) => file !== "");
@@ -144,9 +151,10 @@ function defaultFiles(): readonly string[] {
 }
 
 /**
- * client-node looks for a user's `token-file`, but the field is `tokenFile` (client-go, tools/clientcmd/api/v1). What it reads again when it
- * changes is the file of an auth provider, as for a pod's service account. As in client-go the file counts before a `token`, and a relative path
- * from the kubeconfig's folder.
+ * Adds support for `tokenFile` (client-go, tools/clientcmd/api/v1), which client-node misses because it looks for
+ * `token-file`. The file is registered as an auth provider, as for a pod's service account, so that client-node rereads
+ * it. As in client-go, the file takes precedence over `token`, and a relative path is resolved from the kubeconfig's
+ * directory.
  */
 function addTokenFiles(config: KubeConfig, kubeconfig: string): void {
   const users = items(fields(parseYaml(readFileSync(kubeconfig, "utf8")) as Json)["users"]).map(fields);

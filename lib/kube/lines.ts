@@ -1,18 +1,18 @@
-/** The lines of a watch: one JSON text each, however the chunks of the connection cut them. */
+/** Splits a watch stream into lines of one JSON event each, regardless of chunk boundaries. */
 import { fail, ok, type Result } from "../runtime/result.ts";
 
-/** An object has at most 1.5 MiB in etcd; its JSON may be a few times that. */
+/** An object is at most 1.5 MiB in etcd, but its JSON can be several times larger. */
 export const MAX_LINE_BYTES = 16 * 1024 * 1024;
 const NEWLINE = 10;
 
 export class LineSplitter {
-  /** The beginning of a line whose end has not come. BOUNDED: LINE_MAX_BYTES together. */
+  /** The chunks of the current incomplete line. Bounded by MAX_LINE_BYTES in total. */
   #parts: Buffer[] = [];
   #bytes = 0;
 
   /**
-   * The lines that this chunk completes, without their ends, empty ones left out. Fails with "line-too-long" when a line has more
-   * than LINE_MAX_BYTES; what follows is of no use then.
+   * Returns the non-empty lines that this chunk completes, without newlines. Fails with "line-too-long" if a line
+   * exceeds MAX_LINE_BYTES, after which the rest of the stream is unusable.
    */
   push(chunk: Buffer): Result<readonly string[], "line-too-long"> {
     const lines: string[] = [];
@@ -27,7 +27,8 @@ export class LineSplitter {
   }
 
   #completeLine(last: Buffer): string {
-    // A whole line in one chunk, as nearly all are, is not copied; nor is a character cut in two, since bytes are joined first.
+    // Nearly all lines fit in one chunk and need no copy. Otherwise the bytes are joined before decoding, so that no
+    // multi-byte character is split.
     if (this.#parts.length === 0) return last.toString("utf8");
     const text = Buffer.concat([...this.#parts, last]).toString("utf8");
     this.#parts = [];

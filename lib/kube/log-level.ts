@@ -1,13 +1,13 @@
-/** How much a program logs, while it runs: what an annotation of its Node says, else what its flag says. */
+/** Changes the log level at run time. An annotation on the program's Node overrides the level set by the flag. */
 import { LOG_LEVEL_ANNOTATION } from "../model/node.ts";
 import { LOG_LEVELS, type ProgramLogger } from "../runtime/log.ts";
 
-/** Of a value that is no level. */
+/** How much of an invalid annotation value is logged. */
 const MAX_LOGGED_VALUE_LENGTH = 40;
 
 /**
- * Call it for each Node that comes, changes or goes, with the annotation's value there; only that of `node` counts. A restart would do
- * the same and lose what is to be seen.
+ * Returns a handler to call with the name and annotation value of each Node that is added, changed or deleted. Only
+ * `node` is acted on. Changing the flag instead would need a restart, which loses the state being investigated.
  */
 export function createLogLevelHandler(
   log: ProgramLogger,
@@ -26,7 +26,7 @@ export function createLogLevelHandler(
       return;
     }
     const from = log.level;
-    // Told by whichever of the two says more.
+    // Log the change at the more verbose of the two levels, so that it is visible.
     if (LOG_LEVELS.indexOf(level) < LOG_LEVELS.indexOf(from)) log.level = level;
     log.info({ node, from, to: level, reason: value === undefined ? "flag" : LOG_LEVEL_ANNOTATION }, "Log level set");
     log.level = level;

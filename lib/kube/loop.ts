@@ -1,4 +1,4 @@
-/** The shell of the work queue: runs a reconcile function over its keys, a bounded number at a time. */
+/** Runs a reconcile function on the keys of a work queue, with bounded concurrency. */
 import type { Clock } from "../runtime/clock.ts";
 import { assertNever, BerthError } from "../runtime/errors.ts";
 import type { Logger } from "../runtime/log.ts";
@@ -8,22 +8,22 @@ import { Alarm, type Scheduler, systemScheduler } from "../runtime/scheduler.ts"
 import { KubeError } from "./errors.ts";
 import { type Backoff, WorkQueue } from "./workqueue.ts";
 
-/** What became of one key; a closed set. */
+/** The result of reconciling one key. */
 export type Outcome =
   | { readonly type: "done" }
-  /** Nothing failed, but look again after this time. */
+  /** Succeeded, but reconcile again after this delay. */
   | { readonly type: "requeue"; readonly afterMs: number }
-  /** Failed; again after the key's back-off. What a reconcile function throws counts as this. */
+  /** Failed, so retry after the key's back-off. An exception from the reconcile function is treated the same way. */
   | { readonly type: "retry"; readonly error: BerthError }
-  /** Failed in a way that only a change of the object can mend: not tried again until somebody adds the key. */
+  /** Failed in a way that only a change to the object can fix. It is not retried until the key is added again. */
   | { readonly type: "terminal"; readonly error: BerthError };
 
 export interface LoopOptions {
-  /** For logs and metrics: "service", "pool". */
+  /** The queue's name in logs and metrics, such as "service" or "pool". */
   readonly name: string;
   /** How many keys may be worked on at once. */
   readonly concurrency: number;
-  /** Brings one key in order, from whatever the caches say now; it never learns which event woke it. */
+  /** Reconciles one key from the current state of the caches. It does not know which event triggered it. */
   readonly reconcile: (key: string) => Promise<Outcome>;
   readonly clock: Clock;
   readonly random: Random;
@@ -35,11 +35,11 @@ export interface LoopOptions {
 export interface Loop {
   add(key: string): void;
   addAfter(key: string, delayMs: number): void;
-  /** Keys may be added before; nothing runs until then. */
+  /** Keys can be added earlier, but nothing runs until this is called. */
   start(): void;
-  /** No further key is begun; resolves when those under way are finished. */
+  /** Starts no further keys, and resolves when those in progress have finished. */
   stop(): Promise<void>;
-  /** Keys waiting or being worked on, delayed ones not counted. */
+  /** The number of keys waiting or in progress, excluding delayed keys. */
   readonly size: number;
 }
 
@@ -61,7 +61,10 @@ class ReconcileLoop implements Loop {
   readonly #alarm: Alarm;
   #state: "new" | "running" | "stopped" = "new";
   #active = 0;
-  /** What the gauge shows: it is set on changes only, since every key comes by here several times. */
+  /**
+   * The last value written to the gauge. The gauge is only set on a change, because it is checked several times per
+   * key.
+   */
   #reportedDepth = -1;
   #onDrained: (() => void) | undefined;
 
@@ -109,7 +112,7 @@ class ReconcileLoop implements Loop {
     return this.#options.clock.monotonicMs();
   }
 
-  /** Gives work to free workers, and sets the alarm for what becomes due later. */
+  /** Hands keys to free workers, and sets the alarm for the next delayed key. */
   #dispatch(): void {
     if (this.#state !== "running") return;
     while (this.#active < this.#options.concurrency) {
@@ -157,7 +160,7 @@ class ReconcileLoop implements Loop {
         const { error } = outcome;
         const minDelayMs = error instanceof KubeError ? (error.retryAfterMs ?? 0) : 0;
         const delayMs = this.#queue.retry(key, this.#now(), this.#options.random(), minDelayMs);
-        // A conflict is how two writers meet, not a failure of anything.
+        // Conflicts are normal when two writers update the same object.
         const level = error.code === "conflict" ? "debug" : "warn";
         this.#log[level]({ key, error, delayMs: Math.round(delayMs) }, "Reconcile failed, retrying");
         return;

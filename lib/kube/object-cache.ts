@@ -1,4 +1,7 @@
-/** The parsed objects of one list, and what a delivery of the reflector changes in them. */
+/**
+ * Caches the parsed objects of one collection, and applies the list pages and watch events (deliveries) from the
+ * reflector.
+ */
 import { asText, fields, type Json } from "../model/decode.ts";
 import { assertNever } from "../runtime/errors.ts";
 import { objectKey } from "./path.ts";
@@ -6,22 +9,22 @@ import type { Delivery } from "./reflector-types.ts";
 
 interface Entry<T> {
   readonly value: T;
-  /** uid and resourceVersion: the object is the same if this is. */
+  /** The uid and resourceVersion. If they are unchanged, so is the object. */
   readonly version: string;
 }
 
 export interface CacheChange {
-  /** Keys that came, changed or went, sorted and without repeats. */
+  /** The keys that were added, changed or deleted, sorted and without duplicates. */
   readonly changed: readonly string[];
-  /** Keys of objects that could not be read ("" for one without a name). */
+  /** The keys of objects that could not be parsed ("" for an object without a name). */
   readonly unreadable: readonly string[];
 }
 
 export class ObjectCache<T> {
   readonly #parse: (raw: Json) => T | undefined;
-  /** BOUNDED by the size of the collection in the API server. */
+  /** Bounded by the size of the collection in the API server. */
   #entries = new Map<string, Entry<T>>();
-  /** The pages so far of a list that is under way. BOUNDED like the entries. */
+  /** The entries received so far from a list in progress. Bounded like `#entries`. */
   #listed = new Map<string, Entry<T>>();
   #sorted: readonly T[] | undefined = [];
 
@@ -37,7 +40,7 @@ export class ObjectCache<T> {
     return this.#entries.get(key)?.value;
   }
 
-  /** All objects, sorted by key; the same array until something changes. */
+  /** Returns all objects sorted by key. The same array is returned until something changes. */
   list(): readonly T[] {
     this.#sorted ??= [...this.#entries]
       .sort(([left], [right]) => (left < right ? -1 : 1))
@@ -65,9 +68,9 @@ export class ObjectCache<T> {
   }
 
   /**
-   * What is not in the list is gone: its deletion happened while nobody watched. After a rollback of the API server a version
-   * that is known may be given a second time, to something else. Where the list does not tell of the rollback, as when its own version is not lower,
-   * such an object stays as it was until it changes.
+   * Objects missing from a complete list were deleted while no watch was open. After an etcd restore, a known
+   * resourceVersion can be reused for different content, so everything is parsed again. If the restore is not detected
+   * (the list's own version is not lower), such an object stays stale until it next changes.
    */
   #applyPage({ items, first, last, rolledBack }: Extract<Delivery, { type: "page" }>): CacheChange {
     if (first) this.#listed = new Map();

@@ -1,11 +1,14 @@
-/** One watch of the API server: lines become events, and WatchHandlers' promises are kept whatever the connection does. */
+/**
+ * One open watch on the API server. Turns lines into events, and upholds the contract of WatchHandlers whatever happens
+ * to the connection.
+ */
 import { asText, fields, type Json } from "../model/decode.ts";
 import { BerthError } from "../runtime/errors.ts";
 import type { WatchHandle, WatchHandlers } from "./api.ts";
 import { errorFromThrown, KubeError } from "./errors.ts";
 import { LineSplitter, MAX_LINE_BYTES } from "./lines.ts";
 
-/** One end, and nothing after it. */
+/** Calls `onEnd` exactly once, and delivers no events after that. */
 export class OpenWatch implements WatchHandle {
   readonly #handlers: WatchHandlers;
   readonly #onClosed: () => void;
@@ -22,7 +25,7 @@ export class OpenWatch implements WatchHandle {
     return this.#ended;
   }
 
-  /** `disconnect` ends the connection that chunks come from. */
+  /** `disconnect` closes the underlying connection. It is called immediately if the watch has already ended. */
   attachConnection(disconnect: () => void): void {
     this.#disconnect = disconnect;
     if (this.#ended) disconnect();
@@ -49,7 +52,7 @@ export class OpenWatch implements WatchHandle {
     if (!lines.ok) this.end(new KubeError("api-unreachable", `watch: line exceeds ${MAX_LINE_BYTES} bytes`));
   }
 
-  /** A line that cannot be read, or a handler that throws, ends the watch: an event that is lost must not go unnoticed. */
+  /** An unreadable line or a handler that throws ends the watch, so that a lost event cannot go unnoticed. */
   #handleLine(line: string): void {
     try {
       const { type, object } = parseEvent(line);
@@ -60,7 +63,7 @@ export class OpenWatch implements WatchHandle {
   }
 }
 
-/** Throws a KubeError for what is no JSON. */
+/** Throws a KubeError if the line is not JSON. */
 function parseEvent(line: string): { readonly type: string; readonly object: Json } {
   try {
     const { type, object } = fields(JSON.parse(line) as Json);

@@ -1,13 +1,16 @@
-/** Paths of the Kubernetes API (API concepts, "Resource URIs"); every part is encoded. */
+/** The optional parts of a Kubernetes API path (API concepts, "Resource URIs"). Each is URL-encoded. */
 export interface PathParts {
   /** Left out for cluster-scoped resources and for lists over all namespaces. */
   readonly namespace?: string;
   readonly name?: string;
-  /** "status", "binding", … */
+  /** For example "status" or "binding". */
   readonly subresource?: string;
 }
 
-/** `apiPath("v1", "services")` → `/api/v1/services`; `apiPath("berth.dev/v1alpha1", "virtualips", {name, subresource: "status"})`. */
+/**
+ * `apiPath("v1", "services")` → `/api/v1/services`; `apiPath("berth.dev/v1alpha1", "virtualips", {name, subresource:
+ * "status"})`.
+ */
 export function apiPath(apiVersion: string, resource: string, parts: PathParts = {}): string {
   const segments = [apiVersion.includes("/") ? "apis" : "api", ...apiVersion.split("/")];
   if (parts.namespace !== undefined) segments.push("namespaces", parts.namespace);
@@ -22,7 +25,7 @@ export function objectKey(namespace: string, name: string): string {
   return namespace === "" ? name : `${namespace}/${name}`;
 }
 
-/** One step of a JSON pointer (RFC 6901 section 3), for the paths of JSON patches. */
+/** Escapes one segment of a JSON pointer (RFC 6901 section 3), for use in JSON patch paths. */
 export function pointerSegment(text: string): string {
   return text.replaceAll("~", "~0").replaceAll("/", "~1");
 }

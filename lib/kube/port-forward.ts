@@ -1,12 +1,12 @@
-/** One connection to a port of a pod, through the API server (kubectl port-forward). */
+/** Forwards one connection to a port of a pod through the API server, like `kubectl port-forward`. */
 import { type Duplex, Writable } from "node:stream";
 import type { KubeConfig } from "@kubernetes/client-node/dist/config.js";
 import { PortForward } from "@kubernetes/client-node/dist/portforward.js";
 import { errorFromStatus, errorFromThrown, KubeError } from "./errors.ts";
 
 /**
- * Joins `stream` with the port until one of the two ends. Rejects with a KubeError: "api-refused" with the status where the API server does not
- * allow it, "api-unreachable" with the kubelet's words where nothing listens on the port.
+ * Connects `stream` to the port until either side closes. Rejects with a KubeError: "api-refused" with the status if
+ * the API server denies the request, or "api-unreachable" with the kubelet's message if nothing listens on the port.
  */
 export type PortForwarder = (
   pod: { readonly namespace: string; readonly name: string },
@@ -29,7 +29,7 @@ export function createPortForwarder(config: KubeConfig): PortForwarder {
       .catch((thrown: unknown) => {
         throw toKubeError(thrown, target);
       });
-    // Only one that was told to connect again and again is a function.
+    // client-node only returns a function when it is asked to reconnect, which we do not do.
     if (typeof socket === "function") return;
     if (stream.destroyed) socket.close();
     stream.on("close", () => socket.close());
@@ -41,7 +41,7 @@ export function createPortForwarder(config: KubeConfig): PortForwarder {
   };
 }
 
-/** The library for WebSockets tells of an answer that is none by its status, in words. */
+/** The WebSocket library reports the HTTP status of a failed upgrade only in its message text. */
 function toKubeError(thrown: unknown, target: string): KubeError {
   const { message = "" } = thrown as { readonly message?: string };
   const status = /^Unexpected server response: (\d+)$/.exec(message)?.[1];

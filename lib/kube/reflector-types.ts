@@ -1,4 +1,4 @@
-/** States, inputs and effects of the reflector; lib/kube/reflector.ts holds the rules. */
+/** The state, inputs and effects of the reflector, the list-and-watch state machine in lib/kube/reflector.ts. */
 import type { Json } from "../model/decode.ts";
 import type { BerthError } from "../runtime/errors.ts";
 import { isNoResponse, KubeError } from "./errors.ts";
@@ -8,12 +8,12 @@ export type ReflectorPhase =
   | {
       readonly type: "listing";
       readonly request: number;
-      /** False after a continue token expired between two pages: then everything comes in one answer. */
+      /** False after a continue token expired between two pages. Everything is then requested in one response. */
       readonly paged: boolean;
-      /** After a silent watch: only the version of the store is asked for, and whatever object comes with it is not taken. */
+      /** Set after an idle watch. Only the current resourceVersion is wanted, and any returned object is ignored. */
       readonly versionOnly: boolean;
       readonly continueToken: string;
-      /** When its first page was asked for, and how long each may take. */
+      /** When the first page was requested, and the timeout for each page. */
       readonly startedMs: number;
       readonly timeoutMs: number;
     }
@@ -21,48 +21,48 @@ export type ReflectorPhase =
       readonly type: "watching";
       readonly watch: number;
       readonly openedMs: number;
-      /** When something last arrived, bookmarks included. */
+      /** When the last event arrived, including bookmarks. */
       readonly lastEventMs: number;
-      /** Something arrived at all. */
+      /** Whether any event has arrived on this watch. */
       readonly hasReceivedEvent: boolean;
     }
   | {
       readonly type: "waiting";
       readonly untilMs: number;
       readonly next: "list" | "watch";
-      /** The server itself asked to wait: nothing cuts this short. */
+      /** The server asked for this delay (Retry-After), so nothing may shorten it. */
       readonly isServerRequested: boolean;
     };
 
 export interface ReflectorState {
   readonly phase: ReflectorPhase;
-  /** Number of the last request or watch; what belongs to an earlier one is ignored. */
+  /** The number of the latest list request or watch. Inputs for earlier ones are ignored. */
   readonly sequence: number;
-  /** Where the next watch starts; "" before the first list. */
+  /** The version from which the next watch starts. Empty before the first list. */
   readonly resourceVersion: string;
-  /** Failures in a row, without an event between them. */
+  /** The number of consecutive failures since the last event. */
   readonly failures: number;
-  /** How many objects are asked for at once. */
+  /** The number of objects requested per page. */
   readonly pageSize: number;
-  /** The last list was answered, and soon. */
+  /** The last list succeeded quickly. */
   readonly lastListWasFast: boolean;
-  /** A 410 was answered by a list and no event has come since. */
+  /** A 410 has triggered a list, and no event has arrived since. */
   readonly expired: boolean;
-  /** State of the generator for jitter (lib/runtime/random.ts). */
+  /** The state of the random generator used for jitter (lib/runtime/random.ts). */
   readonly random: number;
 }
 
-/** What went wrong, as far as the reflector acts on it. */
+/** A failure, classified by how the reflector reacts to it. */
 export interface ReflectorFailure {
   readonly kind: /** 410 or reason Expired: the version or the continue token is too old. */
     | "expired"
-    /** Nothing was answered: refused, reset, timed out. */
+    /** No response: the connection was refused, reset or timed out. */
     | "unanswered"
-    /** The answer was more than is taken: less must be asked for. */
+    /** The response exceeded the size limit, so less must be requested. */
     | "too-long"
-    /** 429, or any refusal that names a time to wait. */
+    /** 429, or any error response with a retry delay. */
     | "throttled"
-    /** Any other answer: 403, 500, an unknown event. */
+    /** Any other error, such as 403, 500 or an unknown event type. */
     | "refused";
   readonly retryAfterMs: number | undefined;
 }
@@ -88,17 +88,17 @@ export type ReflectorInput =
     }
   /** An ERROR event inside the watch, or an event that cannot be read. */
   | { readonly type: "event-error"; readonly watch: number; readonly failure: ReflectorFailure }
-  /** The watch is over; no failure: the server closed it in order. */
+  /** The watch has ended. `failure` is undefined if the server closed it normally. */
   | { readonly type: "watch-ended"; readonly watch: number; readonly failure: ReflectorFailure | undefined }
-  /** The API server was rolled back, or a connection died unseen: nothing known counts. */
+  /** Nothing in the cache can be trusted, because etcd was restored from a backup or a connection died unnoticed. */
   | { readonly type: "relist" }
-  /** The watch is late or dead: listed anew, too, but a list that is under way is the answer to that already. */
+  /** The watch appears to be lagging or dead. List again, unless a list is already in progress. */
   | { readonly type: "relist-if-stale" }
-  /** The API server was heard elsewhere: do not sit out a back-off. */
+  /** Another request has reached the API server, so end the back-off early. */
   | { readonly type: "retry-now" }
   | { readonly type: "tick" };
 
-/** Why a list or a watch began again; a closed set, for metric and log. */
+/** Why a list or watch was restarted. Used as a metric label and in logs. */
 export type ReflectorReason =
   | "expired"
   | "closed"
@@ -112,7 +112,10 @@ export type ReflectorReason =
   | "commanded";
 
 export type Delivery =
-  /** A page of a list: `first` to `last` are everything there is. `rolledBack`: it is older than what was delivered before. */
+  /**
+   * One page of a list. The pages from `first` to `last` make up the whole collection. `rolledBack` means that the list
+   * is older than what was delivered before.
+   */
   | {
       readonly type: "page";
       readonly items: readonly Json[];
@@ -138,11 +141,11 @@ export type ReflectorEffect =
 export interface ReflectorStep {
   readonly state: ReflectorState;
   readonly effects: readonly ReflectorEffect[];
-  /** Monotonic milliseconds at which a tick is due; undefined: nothing happens by time alone. */
+  /** The monotonic time in milliseconds at which a tick is due, or undefined if no timer is needed. */
   readonly wakeAt: number | undefined;
 }
 
-/** Narrows an error of the client to what the reflector distinguishes. */
+/** Classifies a client error for the reflector. */
 export function classifyFailure(error: BerthError): ReflectorFailure {
   const retryAfterMs = error instanceof KubeError ? error.retryAfterMs : undefined;
   const status = error instanceof KubeError ? error.status : undefined;

@@ -1,16 +1,18 @@
 /**
- * Keeps a copy of one list of the API server up to date: list, then watch from there, for ever (Kubernetes API
- * concepts, "Efficient detection of changes"). A pure machine; lib/kube/informer.ts executes its effects.
+ * Keeps a copy of one API collection up to date by listing it and then watching from that version (Kubernetes API
+ * concepts, "Efficient detection of changes"). This is a pure state machine, and lib/kube/informer.ts executes its
+ * effects.
  *
- *     stopped ──start──▶ listing ──last page──▶ watching ──end, error, silence──▶ waiting ──▶ watching or listing
+ *     stopped ──start──▶ listing ──last page──▶ watching ──end, error, idle──▶ waiting ──▶ watching or listing
  *
- * Lists name no resourceVersion, so that they are consistent reads. "0" would be served from the cache of any API
- * server, however far it lags behind, and an older record than one already acted on makes a holder yield for nothing
- * (hazard F6). Since Kubernetes 1.31 the first page of such a list comes from the watch cache, since 1.34 the others too:
- * before, they cost etcd a read for each speaker that starts.
+ * Lists specify no resourceVersion, which makes them consistent reads. "0" could be served from the cache of an API
+ * server that lags arbitrarily far behind, and an outdated holder record would make a node stop announcing an address
+ * for no reason. Since Kubernetes 1.31 the first page of a consistent list comes from the watch cache, and since 1.34
+ * the other pages do too. Before that, each speaker that starts costs etcd a read.
  *
- * The informer of @kubernetes/client-node would be less to keep right. But it ends with a connection that is reset, passes over an event that
- * it cannot read, and does not find out that the server's store was put back: each is an outage for whoever answers by what it says.
+ * The informer of @kubernetes/client-node would be less code to maintain. But it stops when a connection is reset,
+ * skips events that it cannot parse, and does not detect that etcd was restored from a backup. Each of these would
+ * cause an outage, because speakers announce addresses based on this data.
  */
 import { assertNever } from "../runtime/errors.ts";
 import { drawRandom } from "../runtime/random.ts";
@@ -27,33 +29,44 @@ import type {
 import { indicatesEtcdRestore } from "./resource-version.ts";
 
 export const DEFAULT_PAGE_SIZE = 500;
-/** By so much when a page was too long (transport.ts); objects that fill one of the smallest pages do not exist. */
+/**
+ * The page size is divided by this when a response is too large (see transport.ts). No single object is large enough to
+ * exceed the limit.
+ */
 const PAGE_SIZE_DIVISOR = 8;
-/** A page from a busy server; a dead one is found by the pulse long before. */
+/** Long enough for one page from a busy server. A dead server is detected much sooner, by a failed Lease renewal. */
 export const LIST_TIMEOUT_MS = 30_000;
 /**
- * What silenced a watch may have hit the connection too that the next list goes out on; the one after it goes out on another.
- * Only where the last list came soon: a server that is slow with lists must not be asked for each of them twice.
+ * A shorter timeout for the list that follows a stale watch. Whatever stalled the watch may also affect the connection
+ * that this list uses, and the retry will use a different one. It applies only if the last list was fast (see
+ * FAST_LIST_MS), so that a slow server is not asked for every list twice.
  */
 export const STALE_RELIST_TIMEOUT_MS = 10_000;
 export const FAST_LIST_MS = 5_000;
 export const BACKOFF_MIN_MS = 100;
 export const BACKOFF_MAX_MS = 30_000;
 /**
- * A watch on which nothing arrived for this long may be half-open. Bookmarks come about once a minute, so one of them and
- * half of the next are missing. Or nothing happens in its resource: then a bookmark comes only when etcd tells the API server
- * how far it is, by default every ten minutes (kubeadm: 5 s). So silence costs a question and a new watch, and no list.
+ * A watch that receives nothing for this long may be half-open. Bookmarks arrive about once a minute, so this is one
+ * and a half intervals. The resource may also just be quiet: a bookmark then arrives only when etcd reports its
+ * progress to the API server, by default every ten minutes (kubeadm: 5 s). An idle watch therefore triggers only a
+ * version check and a new watch, not a full list.
  */
 export const WATCH_IDLE_MS = 90_000;
 /**
- * The server ends a watch after a random time in this range, so that those of a cluster do not end together. The next one
- * mostly goes out on the connection that this leaves free, to the same API server.
+ * The server ends each watch after a random time in this range, so that a cluster's watches do not all end together.
+ * The next watch usually reuses the freed connection, and so reaches the same API server.
  */
 const WATCH_SECONDS_MIN = 240;
 const WATCH_SECONDS_MAX = 480;
-/** A watch that ends in order within this time and brought nothing is no watch: without a pause it would be a loop. */
+/**
+ * A watch that closes normally within this time without any event counts as a failure. Reopening it without a delay
+ * would be a busy loop.
+ */
 const SHORT_WATCH_MS = 1_000;
-/** After so many refusals of a watch in a row its version may be what is wrong, whatever the server says. */
+/**
+ * After this many consecutive rejections of a watch, list again. Its resourceVersion may be the cause, whatever the
+ * server reports.
+ */
 const REJECTIONS_BEFORE_RELIST = 3;
 
 type Watching = Extract<ReflectorPhase, { type: "watching" }>;
@@ -61,7 +74,7 @@ type Listing = Extract<ReflectorPhase, { type: "listing" }>;
 type Listed = Extract<ReflectorInput, { type: "listed" }>;
 type WatchEvent = Extract<ReflectorInput, { type: "event" }>;
 
-/** `seed` decides jitter and the length of watches. */
+/** `seed` determines the back-off jitter and the watch timeouts. */
 export function initialReflector(seed: number): ReflectorState {
   return {
     phase: { type: "stopped" },
@@ -104,7 +117,8 @@ export function stepReflector(state: ReflectorState, input: ReflectorInput, now:
     case "relist":
       return onRelist(state, now, LIST_TIMEOUT_MS);
     case "relist-if-stale":
-      // Not again from the first page: a server so slow that doubts come faster than its lists would never finish one.
+      // Do not restart a list in progress. If this input arrived faster than a slow server can list, no list would ever
+      // finish.
       if (phase.type === "listing" && !phase.versionOnly) return unchanged(state);
       return onRelist(state, now, state.lastListWasFast ? STALE_RELIST_TIMEOUT_MS : LIST_TIMEOUT_MS);
     case "retry-now":
@@ -118,7 +132,10 @@ export function stepReflector(state: ReflectorState, input: ReflectorInput, now:
   }
 }
 
-/** Each page is delivered as it comes: as parsed JSON, all pages of a large cluster are more than the heap holds. */
+/**
+ * Each page is delivered as it arrives, because the parsed JSON of all pages of a large cluster would not fit in the
+ * heap.
+ */
 function onListed(state: ReflectorState, phase: Listing, input: Listed, now: number): ReflectorStep {
   if (phase.versionOnly) {
     return indicatesEtcdRestore(input.resourceVersion, state.resourceVersion)
@@ -138,7 +155,8 @@ function onListed(state: ReflectorState, phase: Listing, input: Listed, now: num
     return toStep({ ...state, sequence: request, phase: next }, effects);
   }
   if (rolledBack) effects.push({ type: "restarted", reason: "rolled-back", delayMs: 0 });
-  // Failures stay counted until the watch brings something: a list that works beside a watch that does not is no cure.
+  // The failure count is kept until the watch delivers an event, because a working list does not prove that watches
+  // work.
   const lastListWasFast = now - phase.startedMs < FAST_LIST_MS;
   return prependEffects(
     effects,
@@ -147,7 +165,7 @@ function onListed(state: ReflectorState, phase: Listing, input: Listed, now: num
 }
 
 function onListFailed(state: ReflectorState, phase: Listing, failure: ReflectorFailure, now: number): ReflectorStep {
-  // The continue token outlived its snapshot (etcd was compacted between two pages): ask for everything at once.
+  // The continue token expired because etcd was compacted between two pages. Request everything in one response.
   if (failure.kind === "expired" && phase.continueToken !== "") {
     return prependEffects([{ type: "restarted", reason: "expired", delayMs: 0 }], startList(state, false, now));
   }
@@ -162,7 +180,7 @@ function onListFailed(state: ReflectorState, phase: Listing, failure: ReflectorF
 }
 
 function onEvent(state: ReflectorState, phase: Watching, input: WatchEvent, now: number): ReflectorStep {
-  // Versions only grow within a watch. One that does not comes from a server whose store was put back.
+  // Versions only increase within a watch. A lower one means that etcd was restored from a backup.
   if (indicatesEtcdRestore(input.resourceVersion, state.resourceVersion)) {
     return prependEffects(
       [...closeWatchEffects(phase), { type: "restarted", reason: "rolled-back", delayMs: 0 }],
@@ -194,7 +212,7 @@ function toDelivery(input: WatchEvent): Delivery | undefined {
   }
 }
 
-/** The server closed in order: its time was over, or it shuts down. Resume from the last version, at once. */
+/** The server closed the watch normally, on its timeout or at shutdown. Resume immediately from the last version. */
 function onClosed(state: ReflectorState, phase: Watching, now: number): ReflectorStep {
   if (!phase.hasReceivedEvent && now - phase.openedMs < SHORT_WATCH_MS) {
     return backOff(state, "watch", "short-watch", undefined, now);
@@ -204,8 +222,8 @@ function onClosed(state: ReflectorState, phase: Watching, now: number): Reflecto
 
 function onWatchFailed(state: ReflectorState, failure: ReflectorFailure, now: number): ReflectorStep {
   if (failure.kind === "expired") {
-    // The first time at once, whatever failed before it (an API server that comes back answers 410): the list is what
-    // helps. Again without an event between: a loop, so it is slowed down.
+    // On the first 410, list immediately regardless of earlier failures: an API server that has restarted returns 410,
+    // and a list is the fix. A second 410 with no event in between suggests a loop, so back off.
     if (state.expired) return backOff(state, "list", "expired", failure, now);
     const effects: ReflectorEffect[] = [{ type: "restarted", reason: "expired", delayMs: 0 }];
     return prependEffects(effects, startList({ ...state, failures: state.failures + 1, expired: true }, true, now));
@@ -245,7 +263,10 @@ function startList(state: ReflectorState, paged: boolean, now: number, timeoutMs
   return requestList(state, { paged, versionOnly: false, timeoutMs }, query, now);
 }
 
-/** A watch above the version of a server that was put back is silent for ever (F7): resuming it would not show it. */
+/**
+ * After an etcd restore, a watch from a version above the server's never receives anything. Resuming the watch would
+ * not reveal this, so check the server's current version.
+ */
 function startVersionCheck(state: ReflectorState, now: number): ReflectorStep {
   return requestList(state, { paged: true, versionOnly: true, timeoutMs: LIST_TIMEOUT_MS }, { limit: "1" }, now);
 }
@@ -283,7 +304,10 @@ function startWatch(state: ReflectorState, now: number): ReflectorStep {
   return toStep(next, [{ type: "open-watch", watch: watchNumber, query }]);
 }
 
-/** Doubles from 0.1 s to 30 s, of which a random half to all is waited; at least what the server asks for. */
+/**
+ * The back-off doubles from 0.1 s to 30 s, and the delay is a random 50% to 100% of it. It is never shorter than the
+ * server's Retry-After.
+ */
 function backOff(
   state: ReflectorState,
   next: "list" | "watch",

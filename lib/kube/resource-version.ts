@@ -1,13 +1,16 @@
 /**
- * Resource versions are decimal numbers that grow with every write of the API server's store, and may be compared
- * within a resource. The API promises it since Kubernetes 1.35 (KEP-5504); before, it was so because etcd is the store. Text,
- * since they outgrow a double.
+ * Resource versions are decimal numbers that increase with every write to etcd, and can be compared within one resource
+ * type. The API guarantees this since Kubernetes 1.35 (KEP-5504). Before that it held because etcd is the storage
+ * backend. They are kept as strings because they can exceed the precision of a double.
  */
 export type ResourceVersionOrder = "lower" | "equal" | "higher" | "unknown";
 
 const DECIMAL = /^(0|[1-9]\d*)$/;
 
-/** How `left` stands to `right`; "unknown" when one of them is not a number, and then nothing may hang on it. */
+/**
+ * Compares `left` with `right`. Returns "unknown" if either is not a number, in which case no decision may depend on
+ * the order.
+ */
 export function compareResourceVersions(left: string, right: string): ResourceVersionOrder {
   if (!DECIMAL.test(left) || !DECIMAL.test(right)) return "unknown";
   if (left === right) return "equal";
@@ -16,15 +19,15 @@ export function compareResourceVersions(left: string, right: string): ResourceVe
 }
 
 /**
- * Whether a version shows that the API server's store was put back: it is lower than one that was seen before, or it is that one given a second
- * time, to what has been written since (`isOther`).
+ * Whether `version` shows that etcd was restored from a backup: it is lower than a version seen before, or it is the
+ * same version reused for different content (`hasDifferentContent`).
  */
 export function indicatesEtcdRestore(version: string, seen: string, hasDifferentContent = false): boolean {
   const order = compareResourceVersions(version, seen);
   return order === "lower" || (order === "equal" && hasDifferentContent);
 }
 
-/** The higher of two; the left one where they cannot be compared. */
+/** Returns the higher version, or `left` if they cannot be compared. */
 export function higherResourceVersion(left: string, right: string): string {
   if (left === "") return right;
   return compareResourceVersions(left, right) === "lower" ? right : left;

@@ -1,7 +1,7 @@
 /**
- * HTTP/1.1 to the API server over Node's own client, which is in the process anyway: a second one (undici) costs 17 MiB resident,
- * 8 of them anonymous, and the controller a fifth more processor time with 3,000 Services. HTTP/1.1, because on one
- * multiplexed connection a stalled watch would hold up the pulse, and share its fate.
+ * HTTP/1.1 transport to the API server, using Node's built-in client. A second client (undici) costs 17 MiB of resident
+ * memory, 8 MiB of it anonymous, and 20% more controller CPU time with 3,000 Services. HTTP/2 is avoided because on a
+ * single multiplexed connection a stalled watch would also block Lease renewals, and both would fail together.
  */
 import {
   type Agent,
@@ -20,26 +20,26 @@ import { KubeError } from "./errors.ts";
 const CONNECT_TIMEOUT_MS = 5_000;
 /** A connection without a request is closed after this time. */
 const IDLE_CONNECTION_MS = 30_000;
-/** After how much silence the kernel probes whether the other end of a connection is there (tcp(7), TCP_KEEPIDLE). */
+/** The idle time after which the kernel sends TCP keepalive probes (tcp(7), TCP_KEEPIDLE). */
 const KEEPALIVE_IDLE_MS = 15_000;
 /**
- * BOUNDED: connections at once, one for each worker of the controller (`--concurrency` goes to 256), the rest for watches and Leases; further
- * requests wait in the agent.
+ * One connection for each controller worker (`--concurrency` goes up to 256), and the rest for watches and Leases.
+ * Further requests queue in the agent.
  */
 const MAX_CONNECTIONS = 272;
 
 /**
- * Of one answer. Whoever may write Services can make each as long as the API server takes, and a page has hundreds: parsed, it would end
- * the process, and the next one as well.
+ * A user who can write Services can make each one as large as the API server allows, and a page contains hundreds.
+ * Parsing such a page would run the process out of memory, and again after each restart.
  */
 export const MAX_RESPONSE_BYTES = 16 * 1024 * 1024;
 
-/** Whom to trust and as whom to appear. */
+/** The server verification settings and the client certificate. */
 export type TlsMaterial = Pick<ConnectionOptions, "ca" | "cert" | "key" | "servername" | "rejectUnauthorized">;
 
 export interface HttpRequest {
   readonly method: string;
-  /** With its query. */
+  /** Includes the query string. */
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body?: string;
@@ -51,11 +51,11 @@ export interface HttpResponse {
   readonly text: string;
 }
 
-/** What a stream tells: that it was refused, or chunks of an answer with status 200 and then one end. */
+/** A stream calls either `onErrorResponse`, or `onChunk` for each chunk of a 200 response followed by one `onEnd`. */
 export interface StreamHandlers {
   readonly onErrorResponse: (fullResponse: HttpResponse) => void;
   readonly onChunk: (chunk: Buffer) => void;
-  /** undefined when the server ended it in order. */
+  /** `error` is undefined if the server ended the stream normally. */
   readonly onEnd: (error: Error | undefined) => void;
 }
 
@@ -63,17 +63,23 @@ export class Transport {
   readonly #secure: boolean;
   readonly #server: { readonly host: string; readonly port: string; readonly prefix: string };
   #agent: { readonly agent: Agent; readonly material: string } | undefined;
-  /** BOUNDED by the callers: the work queue's concurrency, one watch for each informer, the Leases' calls. */
+  /** Bounded by the callers: the work queue's concurrency, one watch per informer, and the Lease requests. */
   readonly #inFlight = new Set<PendingRequest>();
 
-  /** `server` is an http: or https: URL; its path goes before that of every call. Throws a TypeError when it is no URL. */
+  /**
+   * `server` is an http: or https: URL, whose path is prepended to every request path. Throws a TypeError if it is not
+   * a URL.
+   */
   constructor(server: string) {
     const { protocol, hostname, port, pathname } = new URL(server);
     this.#secure = protocol === "https:";
     this.#server = { host: hostname.replace(/^\[|\]$/g, ""), port, prefix: pathname.replace(/\/+$/, "") };
   }
 
-  /** One call and its whole answer, whatever its status. Rejects with "api-timeout" after timeoutMs, or with what went wrong. */
+  /**
+   * Sends a request and resolves with the complete response, whatever its status. Rejects with "api-timeout" after
+   * `timeoutMs`, or with the network error.
+   */
   send(call: HttpRequest, tls: TlsMaterial, timeoutMs: number): Promise<HttpResponse> {
     return new Promise((resolve, reject) => {
       const pending = this.#start(call, tls, timeoutMs, reject);
@@ -87,7 +93,9 @@ export class Transport {
     });
   }
 
-  /** A call whose answer never ends by itself. The result ends it; nothing is heard after that, no end either. */
+  /**
+   * Starts a streaming request. The returned function cancels it, after which no handler is called, not even `onEnd`.
+   */
   stream(call: HttpRequest, tls: TlsMaterial, idleMs: number, handlers: StreamHandlers): () => void {
     const pending = this.#start(call, tls, idleMs, handlers.onEnd);
     pending.request.on("response", (response) => {
@@ -110,13 +118,16 @@ export class Transport {
     return () => pending.abort();
   }
 
-  /** Ends every call and stream with this error and closes every connection, at once; the next call makes a new one. */
+  /**
+   * Immediately fails every request and stream with this error and closes every connection. The next request opens a
+   * new one.
+   */
   destroy(error: Error): void {
     const agent = this.#agent?.agent;
     this.#agent = undefined;
     for (const pending of [...this.#inFlight]) pending.fail(error);
     if (agent === undefined) return;
-    // Node makes a new connection for what waited on one that ended, though it has been given up by now.
+    // Node would otherwise open new connections for queued requests, although they have been aborted.
     agent.createConnection = () => undefined;
     agent.destroy();
   }
@@ -124,7 +135,7 @@ export class Transport {
   #start(call: HttpRequest, tls: TlsMaterial, timeoutMs: number, onFailure: (error: Error) => void): PendingRequest {
     const { host, port, prefix } = this.#server;
     const { method, body } = call;
-    // Node counts the bytes of a body by itself, but not for DELETE.
+    // Node sets Content-Length automatically, except for DELETE.
     const length = body === undefined ? {} : { "content-length": String(Buffer.byteLength(body)) };
     const request = (this.#secure ? httpsRequest : httpRequest)({
       ...{ host, port, method, path: `${prefix}${call.path}`, agent: this.#agentFor(tls) },
@@ -154,7 +165,7 @@ export class Transport {
   }
 }
 
-/** One request under way. It lands, crashes or is abandoned, once. */
+/** A request in progress. It ends exactly once, by completing, failing or being aborted. */
 class PendingRequest {
   readonly request: ClientRequest;
   readonly #timer: NodeJS.Timeout;
@@ -167,7 +178,8 @@ class PendingRequest {
     this.#timer = timer;
     this.#untrack = untrack;
     this.#onFailure = onFailure;
-    // It stays there for good: what a destroyed request still says is nobody's business, but must not end the process.
+    // This listener is never removed. Errors from a destroyed request are irrelevant, but would crash the process if
+    // unhandled.
     request.on("error", (error) => this.fail(error));
   }
 
@@ -179,7 +191,7 @@ class PendingRequest {
     if (!this.#isDone) this.#timer.refresh();
   }
 
-  /** The connection is whole and can be used again. False when it was over before. */
+  /** Marks the request as done and leaves the connection open for reuse. Returns false if it was already done. */
   complete(): boolean {
     if (this.#isDone) return false;
     this.#isDone = true;
@@ -199,7 +211,7 @@ class PendingRequest {
   }
 }
 
-/** BOUNDED by ANSWER_MAX_BYTES. */
+/** Buffers the whole response, up to MAX_RESPONSE_BYTES. */
 function readWholeResponse(
   pending: PendingRequest,
   response: IncomingMessage,
@@ -241,7 +253,7 @@ function createAgent(tls: TlsMaterial | undefined): Agent {
   return agent;
 }
 
-/** One context for all connections: each would read the certificates anew and keep them. */
+/** All connections share one secure context. Otherwise each would parse and keep its own copy of the certificates. */
 function tlsOptions({ ca, cert, key, servername, rejectUnauthorized }: TlsMaterial) {
   const material = {
     ...(ca === undefined ? {} : { ca }),
@@ -262,7 +274,7 @@ function setConnectTimeout(socket: Duplex, connectEvent: "connect" | "secureConn
   socket.once(connectEvent, stop).once("close", stop);
 }
 
-/** A rotated certificate: requests under way end in peace, nothing new goes over these connections. */
+/** Used after a certificate rotation. Requests in progress finish normally, but their connections are not reused. */
 function retireAgent(agent: Agent): void {
   agent.maxFreeSockets = 0;
   for (const sockets of Object.values(agent.freeSockets)) for (const socket of sockets ?? []) socket.destroy();

@@ -1,18 +1,21 @@
 /**
- * The work queue of a controller, by the contract of client-go's util/workqueue: a key is waiting (dirty), being
- * worked on (processing), or neither. A key added while it is worked on is worked on once more afterwards; so nothing
- * runs twice at once, and nothing is lost. Besides: add after a time, back-off per key, and namespaces take turns, so that who
- * changes thousands of objects all the time waits for himself.
+ * A controller work queue with the semantics of client-go's util/workqueue. A key is waiting (dirty), being processed,
+ * or neither. A key that is added while it is being processed is processed again afterwards, so no key runs twice at
+ * once and no update is lost. The queue also supports delayed adds and per-key back-off. Namespaces are served
+ * round-robin, so one that constantly changes thousands of objects delays mostly itself.
  *
- * Decides by its inputs alone (time and randomness come as parameters), but changes itself in place: a burst of
- * thousands of keys must not copy thousands of keys for each step.
+ * The queue is deterministic, because time and randomness are parameters. It is mutable, so that a burst of thousands
+ * of keys does not copy them all on every step.
  */
 export interface Backoff {
   readonly minMs: number;
   readonly maxMs: number;
 }
 
-/** The first retry soon, since most failures are conflicts; the last ones rarely, since a person must act. */
+/**
+ * The first retry is quick, because most failures are conflicts. Later retries are slow, because a persistent failure
+ * needs a user to act.
+ */
 export const DEFAULT_BACKOFF: Backoff = { minMs: 20, maxMs: 30_000 };
 
 export interface DequeuedKey {
@@ -29,23 +32,26 @@ export interface QueueSnapshot {
 }
 
 interface NamespaceQueue {
-  /** In the order of arrival. */
+  /** In order of arrival. */
   readonly keys: Set<string>;
-  /** Goes on over what is added: a new iterator would step over everything that was deleted. */
+  /** A live iterator that also yields keys added later. A new iterator would have to skip over all deleted entries. */
   readonly iterator: Iterator<string>;
 }
 
-/** Of `service:namespace/name` what stands before the name; keys without a namespace have one lane together. */
+/** Returns the `service:namespace` part of `service:namespace/name`. All keys without a namespace share one queue. */
 function namespacePrefix(key: string): string {
   return key.slice(0, Math.max(0, key.lastIndexOf("/")));
 }
 
-/** All maps are BOUNDED by the keys that exist: those of objects in the informers, and of the just deleted ones. */
+/** All maps are bounded by the number of keys: those of objects in the informers, and of recently deleted objects. */
 export class WorkQueue {
   readonly #backoff: Backoff;
-  /** With the time of arrival. A key that is processed stays here without being in a lane. */
+  /**
+   * Maps each waiting key to its arrival time. A key added while it is being processed is here, but not yet in a
+   * namespace queue.
+   */
   readonly #dirty = new Map<string, number>();
-  /** Whose turn it is comes first; within a lane keys stand in the order of their arrival. */
+  /** In round-robin order: the first entry is served next. */
   readonly #namespaceQueues = new Map<string, NamespaceQueue>();
   readonly #processing = new Set<string>();
   readonly #delayed = new Map<string, number>();
@@ -56,19 +62,19 @@ export class WorkQueue {
     this.#backoff = backoff;
   }
 
-  /** Keys that wait for a worker, delayed ones not counted. */
+  /** The number of keys waiting for a worker, excluding delayed keys. */
   get depth(): number {
     return this.#dirty.size;
   }
 
-  /** The key is to be worked on as soon as there is a worker; at once even if it is in a back-off. */
+  /** Queues the key for the next free worker, even if it is in a back-off. */
   add(key: string, now: number): void {
     if (this.#dirty.has(key)) return;
     this.#dirty.set(key, now);
     if (!this.#processing.has(key)) this.#enqueue(key);
   }
 
-  /** The key is to be worked on when so many milliseconds have passed; of two such times the earlier one counts. */
+  /** Queues the key after a delay. If it is already delayed, the earlier time wins. */
   addAfter(key: string, delayMs: number, now: number): void {
     const dueMs = now + Math.max(0, delayMs);
     if (dueMs <= now) {
@@ -79,7 +85,10 @@ export class WorkQueue {
     this.#nextDelayedMs = Math.min(this.#nextDelayedMs, dueMs);
   }
 
-  /** The next key, which is processed until `finish` is called for it; undefined when nothing waits. */
+  /**
+   * Returns the next key, which counts as being processed until `finish` is called. Returns undefined if no key is
+   * waiting.
+   */
   dequeue(now: number): DequeuedKey | undefined {
     this.#enqueueDueKeys(now);
     const [name, queue] = this.#namespaceQueues.entries().next().value ?? [];
@@ -94,14 +103,14 @@ export class WorkQueue {
     return { key, waitedMs: Math.max(0, now - since) };
   }
 
-  /** The work on a key is over; if it was added meanwhile it waits again. */
+  /** Ends the processing of a key. If it was added in the meantime, it is queued again. */
   finish(key: string): void {
     if (this.#processing.delete(key) && this.#dirty.has(key)) this.#enqueue(key);
   }
 
   /**
-   * The work failed: adds the key after its back-off (doubling from minMs to maxMs, of which half to all is waited),
-   * or after `atLeastMs` if that is longer. Returns the delay.
+   * Queues a failed key after its back-off, or after `minDelayMs` if that is longer. The back-off doubles from minMs to
+   * maxMs, and the delay is a random 50% to 100% of it. Returns the delay.
    */
   retry(key: string, now: number, random: number, minDelayMs = 0): number {
     const failures = this.#failures.get(key) ?? 0;
@@ -112,12 +121,12 @@ export class WorkQueue {
     return delayMs;
   }
 
-  /** The work succeeded, or retrying it is of no use: the next failure starts from the shortest back-off. */
+  /** Resets the key's back-off, after a success or a failure that is not retried. */
   forget(key: string): void {
     this.#failures.delete(key);
   }
 
-  /** When `take` has more to give by time alone; undefined if never. */
+  /** Returns when the next delayed key is due, or undefined if there is none. */
   wakeAt(): number | undefined {
     return Number.isFinite(this.#nextDelayedMs) ? this.#nextDelayedMs : undefined;
   }
@@ -142,7 +151,7 @@ export class WorkQueue {
     this.#namespaceQueues.set(name, { keys, iterator: keys.values() });
   }
 
-  /** Moves what is due among the waiting, the earliest first. */
+  /** Queues the delayed keys that are due, earliest first. */
   #enqueueDueKeys(now: number): void {
     if (now < this.#nextDelayedMs) return;
     const due = [...this.#delayed].filter(([, dueMs]) => dueMs <= now).sort(([, left], [, right]) => left - right);

@@ -1,11 +1,14 @@
-/** Conditions (Kubernetes API conventions, "Typical status properties"): a list keyed by type. */
+/**
+ * Reads, compares and writes status conditions: a list keyed by type (Kubernetes API conventions, "Typical status
+ * properties").
+ */
 import { asInteger, asText, fields, items, type Json } from "./decode.ts";
 import type { Condition } from "./meta.ts";
 import { MESSAGE_MAX_BYTES, truncateToBytes } from "./text.ts";
 
 export type ConditionStatus = Condition["status"];
 
-/** What a decision says; the time and generation come with the write. */
+/** A condition that should be set. The transition time and observed generation are added when it is written. */
 export interface DesiredCondition {
   readonly type: string;
   readonly status: ConditionStatus;
@@ -13,7 +16,7 @@ export interface DesiredCondition {
   readonly message: string;
 }
 
-/** The conditions that can be read; one without type or status is left out. */
+/** Parses a list of conditions, skipping entries without a type or a valid status. */
 export function parseConditions(raw: Json | undefined): readonly Condition[] {
   return items(raw).flatMap((item) => {
     const condition = fields(item);
@@ -38,22 +41,29 @@ export function findCondition(conditions: readonly Condition[], type: string): C
 }
 
 /**
- * Whether a condition of a VirtualIP says what keeps its clients from it, to be told in an event too. That a foreign host is why nobody
- * announces it stands in two conditions, and is told once.
+ * Whether a VirtualIP condition reports a problem that keeps clients from the address, and so also deserves an event.
+ * When a foreign host (one outside the cluster) prevents announcing, two conditions report it. Only `Conflict` counts,
+ * so that there is one event.
  */
 export function isProblemCondition({ type, status, reason }: Pick<Condition, "type" | "status" | "reason">): boolean {
   if (type === "Announced") return status === "False" && reason !== "AddressInUse";
   return (type === "Conflict" || type === "Unreachable") && status === "True";
 }
 
-/** Whether the list already says what the claim says, as far as it fits, whatever the times. */
+/**
+ * Whether the list already contains the desired condition. Timestamps are ignored, and the message is compared after
+ * truncation.
+ */
 export function isConditionUpToDate(conditions: readonly Condition[], desired: DesiredCondition): boolean {
   const found = findCondition(conditions, desired.type);
   if (found?.status !== desired.status || found.reason !== desired.reason) return false;
   return found.message === truncateToBytes(desired.message, MESSAGE_MAX_BYTES);
 }
 
-/** The condition to write: lastTransitionTime moves only with the status, the message is cut to what fits. `nowText` is RFC 3339. */
+/**
+ * Builds the condition to write. lastTransitionTime changes only when the status does, and the message is truncated to
+ * the API limit. `nowText` is in RFC 3339 format.
+ */
 export function stampCondition(
   conditions: readonly Condition[],
   desired: DesiredCondition,
@@ -69,7 +79,7 @@ export function stampCondition(
   };
 }
 
-/** The list with this condition in place of the one of its type, or at the end. */
+/** Returns the list with this condition replacing the one of the same type, or appended if there is none. */
 export function withCondition(conditions: readonly Condition[], condition: Condition): readonly Condition[] {
   const index = conditions.findIndex((old) => old.type === condition.type);
   return index < 0 ? [...conditions, condition] : conditions.with(index, condition);

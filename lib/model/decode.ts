@@ -1,4 +1,7 @@
-/** Narrowing of API objects. A field of the wrong type reads as absent; what must be there is checked by each parser. */
+/**
+ * Helpers that turn the untyped JSON of API objects into typed values. A field of the wrong type is treated as absent.
+ * Each parser checks its own required fields.
+ */
 import type { Labels, ObjectMeta } from "./meta.ts";
 
 export type Json = null | boolean | number | string | readonly Json[] | { readonly [key: string]: Json | undefined };
@@ -9,7 +12,7 @@ export function asObject(raw: Json | undefined): JsonObject | undefined {
   return typeof raw === "object" && raw !== null && !isList(raw) ? raw : undefined;
 }
 
-/** The object's fields, or none. */
+/** The object's fields, or an empty object if the value is not an object. */
 export function fields(raw: Json | undefined): JsonObject {
   return asObject(raw) ?? {};
 }
@@ -26,17 +29,17 @@ export function asBoolean(raw: Json | undefined): boolean | undefined {
   return typeof raw === "boolean" ? raw : undefined;
 }
 
-/** The items of a list, or none. */
+/** The items of a list, or an empty list if the value is not a list. */
 export function items(raw: Json | undefined): readonly Json[] {
   return isList(raw) ? raw : [];
 }
 
-/** The strings of a list; anything else in it is left out. */
+/** The strings in a list. Items of other types are skipped. */
 export function texts(raw: Json | undefined): readonly string[] {
   return items(raw).filter((item) => typeof item === "string");
 }
 
-/** The string values of an object, as labels and annotations are. */
+/** The string-valued entries of an object, such as labels or annotations. */
 export function textMap(raw: Json | undefined): Labels {
   const entries = Object.entries(fields(raw)).filter(
     (entry): entry is [string, string] => typeof entry[1] === "string",
@@ -44,13 +47,13 @@ export function textMap(raw: Json | undefined): Labels {
   return Object.fromEntries(entries);
 }
 
-/** Every item through `parse`; undefined when one of them cannot be read. */
+/** Parses every item of a list. Returns undefined if any item is invalid. */
 export function parseAll<T>(raw: Json | undefined, parse: (item: Json) => T | undefined): readonly T[] | undefined {
   const parsed = items(raw).map(parse);
   return parsed.every((item) => item !== undefined) ? (parsed as readonly T[]) : undefined;
 }
 
-/** metadata of any object (Kubernetes API conventions, "Metadata"); undefined without a name. */
+/** Parses the metadata of any object (Kubernetes API conventions, "Metadata"). Returns undefined if it has no name. */
 export function parseMeta(raw: Json): ObjectMeta | undefined {
   const meta = fields(fields(raw)["metadata"]);
   const name = asText(meta["name"]);
@@ -69,7 +72,10 @@ export function parseMeta(raw: Json): ObjectMeta | undefined {
   };
 }
 
-/** The value as text with the keys of every object in order: the same for equal values, however whoever stores them orders keys. */
+/**
+ * Serialises a value with the keys of every object sorted, so that equal values give equal text whatever order they
+ * were stored in.
+ */
 export function sortedJson(raw: Json | undefined): string {
   const sortKeys = (_key: string, value: Json): Json => {
     const object = asObject(value);

@@ -4,24 +4,27 @@ import type { ObjectMeta } from "./meta.ts";
 /** Names the Service that an EndpointSlice belongs to. */
 export const SERVICE_NAME_LABEL = "kubernetes.io/service-name";
 
-/** The parts of a discovery.k8s.io/v1 EndpointSlice that decide who may announce. */
+/** The parts of a discovery.k8s.io/v1 EndpointSlice that decide which nodes may announce an address. */
 export interface EndpointSlice {
   readonly meta: ObjectMeta;
   /** Name of the Service in the same namespace; "" when the label is missing. */
   readonly service: string;
   readonly addressType: "IPv4" | "IPv6" | "FQDN";
-  /** None in a slice without ports, such as one whose pods lack the named port: kube-proxy sends nothing there. */
+  /**
+   * Empty if the slice has no ports, for example because its pods lack the named port. kube-proxy sends no traffic to
+   * such endpoints.
+   */
   readonly endpoints: readonly Endpoint[];
 }
 
 export interface Endpoint {
-  /** "" when the endpoint is on no node of the cluster. */
+  /** "" when the endpoint is not on a cluster node. */
   readonly nodeName: string;
-  /** Absent in the object means true ("unknown is ready", API documentation of EndpointConditions). */
+  /** Defaults to true: the API documentation of EndpointConditions says to treat an unknown state as ready. */
   readonly ready: boolean;
-  /** Absent in the object means the same as ready. */
+  /** Defaults to the value of `ready`. */
   readonly serving: boolean;
-  /** Absent in the object means false. */
+  /** Defaults to false. */
   readonly terminating: boolean;
 }
 

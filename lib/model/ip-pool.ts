@@ -13,47 +13,56 @@ import {
 import type { Condition, ObjectMeta } from "./meta.ts";
 import { type L2Rules, type LabelSelector, parseL2Rules, parseLabelSelector } from "./selector.ts";
 
-/** What the user writes: the texts of its ranges are judged by the controller, which names every problem in its conditions. */
+/**
+ * The spec of an IPPool. Address ranges stay as text here: the controller validates them and reports each problem in
+ * the pool's conditions.
+ */
 export interface IPPoolSpec {
   readonly addresses: readonly string[];
   readonly excluded: readonly string[];
   readonly autoAssign: boolean;
   readonly avoidBuggyIPs: boolean;
-  /** 1 or more, the lowest first; undefined comes last. */
+  /** 1 or more. Pools with lower values are tried first, and pools without a priority last. */
   readonly priority: number | undefined;
   readonly access: PoolAccess;
-  /** How many addresses one namespace may hold; undefined: any number. */
+  /** The maximum number of addresses per namespace; undefined for no limit. */
   readonly quota: number | undefined;
   readonly sharing: Sharing;
   readonly l2: L2Rules;
-  /** The same as it was applied. */
+  /** The unparsed spec, as it was applied. */
   readonly raw: JsonObject;
 }
 
-/** An IPPool as it stands. */
+/** A parsed IPPool: its spec, metadata and status. */
 export interface IPPool extends IPPoolSpec {
   readonly meta: ObjectMeta;
   readonly status: IPPoolStatus;
-  /** What status.lastValidSpec says; undefined if there is none, or none that can be read. */
+  /** The parsed status.lastValidSpec; undefined if it is absent or invalid. */
   readonly lastValid: IPPoolSpec | undefined;
   readonly conditions: readonly Condition[];
 }
 
-/** Whose Services may have one address together. */
+/** Which Services may share an address. */
 export type Sharing = "SameNamespace" | "AcrossNamespaces";
 
-/** Who may draw from a pool. The two rules on namespaces are ORed; with neither every namespace may. */
+/**
+ * Which Services may get addresses from a pool. The two namespace rules are ORed. If neither is set, all namespaces are
+ * allowed.
+ */
 export interface PoolAccess {
   readonly namespaces: readonly string[];
   readonly namespaceSelector: LabelSelector | undefined;
-  /** ANDed with the rules on namespaces. */
+  /** ANDed with the namespace rules. */
   readonly serviceSelector: LabelSelector | undefined;
 }
 
-/** Counts of addresses. They stop at 2^53 - 1, the largest integer that every JSON reader keeps exact. */
+/**
+ * The status of an IPPool. Address counts are capped at 2^53 - 1, the largest integer that every JSON parser represents
+ * exactly.
+ */
 export interface IPPoolStatus {
   readonly observedGeneration: number;
-  /** spec.addresses in one text: a column of kubectl shows only the first item of a list. */
+  /** spec.addresses joined into one string, because a kubectl column shows only the first item of a list. */
   readonly addresses: string;
   readonly totalIPv4: number;
   readonly totalIPv6: number;
@@ -64,8 +73,8 @@ export interface IPPoolStatus {
 }
 
 /**
- * Narrows an IPPool; undefined only for one without a name or with a selector that cannot be read: guessing could give it to anybody, so the pool
- * counts as deleted. Today's schema refuses such specs.
+ * Parses an IPPool. Returns undefined only if it has no name or an invalid selector. Guessing at a selector could open
+ * the pool to any Service, so such a pool is treated as deleted. The current schema rejects such specs.
  */
 export function parseIPPool(raw: Json): IPPool | undefined {
   const meta = parseMeta(raw);
@@ -100,8 +109,9 @@ function parseSpec(spec: JsonObject): IPPoolSpec | undefined {
 }
 
 /**
- * The schema leaves this open, so a text of anybody may stand there: what has no addresses is no spec. A copy of the spec's own schema would double the
- * cost of its rules, and have to stay as it is when those become stricter.
+ * The schema does not validate status.lastValidSpec, so it may contain anything. A value without addresses is treated
+ * as absent. Copying the spec's schema there would double the cost of its validation rules, and the copy could not
+ * follow when those rules become stricter.
  */
 function parseLastValid(raw: Json | undefined): IPPoolSpec | undefined {
   const spec = asObject(raw);

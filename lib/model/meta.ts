@@ -29,9 +29,10 @@ export const GROUP = "berth.dev";
 export const API_VERSION = "berth.dev/v1alpha1";
 export const LB_CLASS = "berth.dev/l2";
 /**
- * Finalizers that earlier versions of Berth wrote, on Services, VirtualIPs and IPPools. They are taken off wherever they are found, and none is
- * written: only a running controller takes them off, and `kubectl delete -f` of the manifest ends that first. The CRDs could not go then, nor a
- * namespace with a Service that had an address. An order of writes does what they did (controller/plan/vip-release.ts).
+ * Finalizers that earlier versions of Berth put on Services, VirtualIPs and IPPools. They are removed wherever they are
+ * found and never added. Only a running controller can remove a finalizer, and `kubectl delete -f` on the manifest
+ * deletes the controller first. That would block deletion of the CRDs, and of any namespace with a Service that had an
+ * address. The controller now gets the same safety from the order of its writes when it releases an address.
  */
 export const SERVICE_FINALIZER = "service.kubernetes.io/load-balancer-cleanup";
 export const HELD_FINALIZER = "berth.dev/held";

@@ -1,7 +1,10 @@
 import { type Json, parseMeta } from "./decode.ts";
 import type { Labels } from "./meta.ts";
 
-/** The part of a core/v1 Namespace that pools select by. Kubernetes labels each with its own name (kubernetes.io/metadata.name). */
+/**
+ * The parts of a core/v1 Namespace that pools select on. Kubernetes labels every Namespace with its own name
+ * (kubernetes.io/metadata.name).
+ */
 export interface Namespace {
   readonly name: string;
   readonly labels: Labels;

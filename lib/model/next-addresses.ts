@@ -1,6 +1,7 @@
 /**
- * The addresses that the controller gives next, as its own Lease names them: the speakers ask who lives there before anybody gets one
- * (election.md section 10). They come with a renewal that is written anyway.
+ * The annotation on the controller's Lease that lists the addresses it will allocate next. Speakers probe these
+ * addresses to find hosts that already use them before a Service gets one. The list is written with the regular Lease
+ * renewal, so it costs no extra requests.
  */
 import { formatRange, type IpRange, parseRange } from "../address/range.ts";
 import { asText, fields, items, type Json, parseMeta, texts } from "./decode.ts";
@@ -9,21 +10,21 @@ import { COMPONENT_LABEL, CONTROLLER_COMPONENT, parseJson } from "./speaker-leas
 
 export const NEXT_ADDRESSES_ANNOTATION = "berth.dev/next-addresses";
 
-/** BOUNDED: of more pools the first in the order in which they are drawn from. */
+/** With more pools than this, only the first in allocation order are listed. */
 const POOLS_MAX = 256;
-/** BOUNDED, for both families together: a pool full of holes has a run for each free address. */
+/** Per pool, for both IP families together. A fragmented pool could otherwise have one range per free address. */
 const RANGES_MAX = 128;
 
-/** Of one pool. */
+/** The next addresses of one pool. */
 export interface NextAddresses {
   readonly pool: string;
-  /** Where its addresses are announced. */
+  /** The nodes and interfaces on which the pool's addresses are announced. */
   readonly l2: L2Rules;
-  /** In the order in which they are given, IPv4 first. */
+  /** In allocation order, IPv4 first. */
   readonly ranges: readonly IpRange[];
 }
 
-/** As many of the pools, in their order, as `bytesMax` bytes of JSON take. */
+/** Serialises the pools in order, skipping any that would take the JSON over `bytesMax` bytes. */
 export function serializeNextAddresses(pools: readonly NextAddresses[], bytesMax: number): string {
   const texts: string[] = [];
   let bytesLeft = bytesMax;
@@ -40,14 +41,17 @@ export function serializeNextAddresses(pools: readonly NextAddresses[], bytesMax
   return `[${texts.join()}]`;
 }
 
-/** The annotation of the controllers' Lease; "" where it has none, as with an older controller. undefined: it is another Lease. */
+/**
+ * Returns the annotation from the controller's Lease, or "" if it is missing, as with an older controller. Returns
+ * undefined for any other Lease.
+ */
 export function readNextAddressesAnnotation(raw: Json): string | undefined {
   const meta = parseMeta(raw);
   if (meta?.labels[COMPONENT_LABEL] !== CONTROLLER_COMPONENT) return undefined;
   return meta.annotations[NEXT_ADDRESSES_ANNOTATION] ?? "";
 }
 
-/** What cannot be read is left out: nobody asks there. */
+/** Parses the annotation. Invalid entries are skipped, so their addresses are not probed. */
 export function parseNextAddresses(text: string): readonly NextAddresses[] {
   return items(parseJson(text))
     .slice(0, POOLS_MAX)

@@ -2,18 +2,20 @@ import { parseConditions } from "./conditions.ts";
 import { asText, fields, items, type Json, parseMeta, texts } from "./decode.ts";
 import type { ObjectMeta } from "./meta.ts";
 
-/** A Node has this label when load balancers are to leave it out (KEP-1143); installers set it on control planes. */
+/** Marks a Node that load balancers should not use (KEP-1143). Installers set it on control plane nodes. */
 export const EXCLUDE_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers";
-/** Set by a person on a node that is off and will not come back by itself (KEP-2268). */
+/** Set by an administrator on a node that is shut down and will not come back by itself (KEP-2268). */
 export const OUT_OF_SERVICE_TAINT = "node.kubernetes.io/out-of-service";
 
-/** Somebody drains the node of addresses, whatever value it has: it comes last until the annotation goes. */
+/**
+ * Drains the node of addresses, whatever the value: the node ranks last as a candidate until the annotation is removed.
+ */
 export const DRAINED_ANNOTATION = "berth.dev/drained";
 
-/** How much the programs of Berth on the node log; their flag says it for nodes without. */
+/** Sets the log level of Berth's programs on this node. Without it, their log level flag applies. */
 export const LOG_LEVEL_ANNOTATION = "berth.dev/log-level";
 
-/** The parts of a core/v1 Node that decide who may announce. */
+/** The parts of a core/v1 Node that decide whether it may announce addresses. */
 export interface Node {
   readonly meta: ObjectMeta;
   readonly taints: readonly { readonly key: string; readonly value: string; readonly effect: string }[];
@@ -21,7 +23,7 @@ export interface Node {
   readonly ready: boolean;
   /** Condition NetworkUnavailable is True; absent counts as False, since only some CNIs write it. */
   readonly networkUnavailable: boolean;
-  /** status.addresses as they stand: type (InternalIP, Hostname, …) and text. */
+  /** status.addresses, unparsed: the type (InternalIP, Hostname, …) and the address. */
   readonly addresses: readonly { readonly type: string; readonly address: string }[];
 }
 
@@ -48,7 +50,10 @@ export function parseNode(raw: Json): Node | undefined {
   };
 }
 
-/** The label counts by its presence (KEP-1143), but that "false" means what it says, as for cloud providers. */
+/**
+ * The label counts by its presence (KEP-1143), except that the value "false" disables it, as it does for cloud
+ * providers.
+ */
 export function isExcluded(node: Node): boolean {
   return Object.hasOwn(node.meta.labels, EXCLUDE_LABEL) && node.meta.labels[EXCLUDE_LABEL] !== "false";
 }
@@ -61,13 +66,13 @@ export function isOutOfService(node: Node): boolean {
   return node.taints.some((taint) => taint.key === OUT_OF_SERVICE_TAINT);
 }
 
-/** The addresses of a Node, for those who need no more of thousands of them. */
+/** A compact view of a Node, for code that caches thousands of Nodes and needs little more than their addresses. */
 export interface NodeAddressList {
   readonly name: string;
-  /** status.addresses without their types; host names are among them. */
+  /** status.addresses without their types. Includes host names. */
   readonly addresses: readonly string[];
   readonly podCIDRs: readonly string[];
-  /** Of the annotation berth.dev/log-level. */
+  /** The value of the annotation berth.dev/log-level. */
   readonly logLevel: string | undefined;
 }
 

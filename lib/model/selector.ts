@@ -1,17 +1,23 @@
 import { asInteger, asText, fields, type Json, parseAll, textMap, texts } from "./decode.ts";
 import type { Labels } from "./meta.ts";
 
-/** Where an address may be announced: the pool's `l2` block, copied so that a speaker judges from one object. */
+/**
+ * The nodes and interfaces on which an address may be announced. This is the pool's `l2` block, which is copied into
+ * each VirtualIP so that a speaker needs only that one object.
+ */
 export interface L2Rules {
-  /** Names or globs (`eth*`); empty: the interface whose connected subnet contains the address. */
+  /** Names or globs (`eth*`). If empty, the interface whose connected subnet contains the address is used. */
   readonly interfaces: readonly string[];
-  /** Equality and set-based selector over Node labels; absent: every node. */
+  /** Selects Nodes by label, with equality and set-based terms. If absent, all nodes match. */
   readonly nodeSelector: LabelSelector | undefined;
-  /** Who should announce: a node's preference is the sum of the weights whose selectors take it. */
+  /** Which nodes are preferred. A node's preference is the sum of the weights of the entries that match it. */
   readonly preferred: readonly PreferredNodes[];
 }
 
-/** As in the affinity of a pod: of two nodes that may announce, the one with the larger sum should. */
+/**
+ * Works like a pod's preferred node affinity: of two eligible nodes, the one with the larger sum of weights is
+ * preferred.
+ */
 export interface PreferredNodes {
   /** 1 to 100. */
   readonly weight: number;
@@ -29,7 +35,10 @@ export interface LabelSelector {
 
 type Expression = LabelSelector["matchExpressions"][number];
 
-/** Whether the labels satisfy the selector (Kubernetes, "Labels and Selectors"): no selector, or an empty one, takes everything. */
+/**
+ * Whether the labels satisfy the selector (Kubernetes, "Labels and Selectors"). An absent or empty selector matches
+ * everything.
+ */
 export function matchesSelector(selector: LabelSelector | undefined, labels: Labels): boolean {
   if (selector === undefined) return true;
   return (
@@ -38,7 +47,7 @@ export function matchesSelector(selector: LabelSelector | undefined, labels: Lab
   );
 }
 
-/** NotIn also takes what has no such label, as in Kubernetes. */
+/** As in Kubernetes, NotIn also matches objects that lack the label. */
 function matchesExpression(expression: Expression, labels: Labels): boolean {
   const value = Object.hasOwn(labels, expression.key) ? labels[expression.key] : undefined;
   switch (expression.operator) {
@@ -53,7 +62,7 @@ function matchesExpression(expression: Expression, labels: Labels): boolean {
   }
 }
 
-/** A metav1.LabelSelector; undefined for one with an unknown operator or without a key. */
+/** Parses a metav1.LabelSelector. Returns undefined if an expression has an unknown operator or no key. */
 export function parseLabelSelector(raw: Json): LabelSelector | undefined {
   const selector = fields(raw);
   const matchExpressions = parseAll(selector["matchExpressions"], parseExpression);
@@ -72,10 +81,13 @@ function isOperator(text: string | undefined): text is Expression["operator"] {
   return text === "In" || text === "NotIn" || text === "Exists" || text === "DoesNotExist";
 }
 
-/** The `l2` block of an IPPool or VirtualIP; undefined when its selector cannot be read, since guessing could announce anywhere. */
+/**
+ * Parses the `l2` block of an IPPool or VirtualIP. Returns undefined if a selector is invalid, because a guess could
+ * announce the address on the wrong nodes.
+ */
 export function parseL2Rules(raw: Json | undefined): L2Rules | undefined {
   const l2 = fields(raw);
-  // A line end or blank comes with a block of YAML, and no name has one.
+  // A YAML block scalar can add a trailing newline or space. Interface names never contain white space.
   const interfaces = texts(l2["interfaces"]).map((name) => name.trim());
   const preferred = parseAll(l2["preferred"], parsePreferred);
   const rawSelector = l2["nodeSelector"];
@@ -85,7 +97,7 @@ export function parseL2Rules(raw: Json | undefined): L2Rules | undefined {
   return nodeSelector && { interfaces, nodeSelector, preferred };
 }
 
-/** An entry without a selector would prefer every node to every other. */
+/** An entry without a selector is invalid: it would prefer every node. */
 function parsePreferred(raw: Json): PreferredNodes | undefined {
   const entry = fields(raw);
   const weight = asInteger(entry["weight"]);
@@ -95,12 +107,12 @@ function parsePreferred(raw: Json): PreferredNodes | undefined {
   return selector && { weight, selector };
 }
 
-/** The weights of all entries whose selectors take the labels, added up; 0 when none does. */
+/** The sum of the weights of all entries whose selector matches the labels; 0 if none does. */
 export function preferenceScore(preferred: readonly PreferredNodes[], labels: Labels): number {
   return preferred.reduce((sum, { weight, selector }) => sum + (matchesSelector(selector, labels) ? weight : 0), 0);
 }
 
-/** The block as it is written: empty parts are left out, so that equal rules have equal JSON. */
+/** Serialises the `l2` block. Empty parts are omitted, so that equal rules give equal JSON. */
 export function l2RulesJson(l2: L2Rules): Json {
   const { interfaces, nodeSelector, preferred } = l2;
   return {

@@ -1,6 +1,6 @@
 import { fields, type Json, parseMeta, texts } from "./decode.ts";
 
-/** Serves ServiceCIDRs since Kubernetes 1.33. */
+/** The API version that serves ServiceCIDRs since Kubernetes 1.33. */
 export const SERVICE_CIDR_API = "networking.k8s.io/v1";
 
 /** Ranges from which the API server allocates ClusterIPs. */

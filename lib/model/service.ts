@@ -17,9 +17,9 @@ export interface Ingress {
   readonly ip: string;
   /** "" when absent. */
   readonly ipMode: string;
-  /** A cloud's entry by name; Berth never writes one. */
+  /** Set by cloud load balancers. Berth never writes it. */
   readonly hostname: string;
-  /** What a cloud says of single ports; Berth never writes any. Absent where there are none. */
+  /** Per-port status, set by cloud load balancers. Berth never writes it. Absent if empty. */
   readonly ports?: readonly IngressPort[];
 }
 
@@ -35,11 +35,11 @@ export interface IngressPort {
 export interface Service {
   readonly meta: ObjectMeta;
   readonly type: string;
-  /** undefined for a class-less Service. */
+  /** undefined if the Service sets no class. */
   readonly loadBalancerClass: string | undefined;
-  /** The deprecated request for one address; "" when absent. */
+  /** The deprecated way to request a specific address; "" when absent. */
   readonly loadBalancerIP: string;
-  /** Addresses that kube-proxy serves on every node for whoever brings the traffic there; nobody announces them. */
+  /** Addresses that kube-proxy handles on every node if traffic for them arrives. Berth does not announce them. */
   readonly externalIPs: readonly string[];
   /** `["None"]` for a headless Service. */
   readonly clusterIPs: readonly string[];
@@ -51,7 +51,7 @@ export interface Service {
   readonly selector: Labels;
   readonly ingress: readonly Ingress[];
   readonly conditions: readonly Condition[];
-  /** Who wrote the ingress list last, by the name that it gave the API server; absent where the list is empty. */
+  /** The field manager that last wrote the ingress list. Absent if the list is empty. */
   readonly ingressWriter?: string;
 }
 
@@ -79,7 +79,9 @@ export function parseService(raw: Json): Service | undefined {
   };
 }
 
-/** `metadata.managedFields`: whoever changes a list that is written as one has it alone. */
+/**
+ * Reads `metadata.managedFields`. The ingress list is atomic, so the manager that changed it last is its only owner.
+ */
 function findIngressWriter(raw: Json): string | undefined {
   const owner = items(fields(fields(raw)["metadata"])["managedFields"]).find((entry) => {
     const status = fields(fields(fields(entry)["fieldsV1"])["f:status"]);

@@ -1,7 +1,10 @@
 /**
- * The heartbeat Lease of a speaker (election.md section 2; coordination.k8s.io/v1 Lease): one per node, named
- * `berth-speaker-<node>`. It says which process acts for the node and what other nodes must know about it. Its
- * timestamps are for people: age is judged by speaker/lease/peers.ts from the moment a change was seen.
+ * The format of a speaker's heartbeat Lease (coordination.k8s.io/v1). Each node has one, named `berth-speaker-<node>`.
+ * It names the speaker process (the "instance") that is active on the node, and its annotations publish the node info
+ * that other nodes need.
+ *
+ * Its timestamps are not used to decide expiry. Each observer measures the age of a Lease on its own clock, from the
+ * moment it saw the last renewal.
  */
 import { type Family, formatIp, type Ip, parseIp } from "../address/ip.ts";
 import { formatMac, parseMac } from "../address/mac.ts";
@@ -14,29 +17,36 @@ export const SPEAKER_COMPONENT = "speaker";
 /** The label selector that lists the Leases of all speakers and nothing else. */
 export const SPEAKER_LEASE_SELECTOR = `${COMPONENT_LABEL}=${SPEAKER_COMPONENT}`;
 export const CONTROLLER_COMPONENT = "controller";
-/** These and that of the controllers. */
+/** Selects the Leases of the speakers and of the controller. */
 export const LEASE_SELECTOR = `${COMPONENT_LABEL} in (${SPEAKER_COMPONENT},${CONTROLLER_COMPONENT})`;
 
-/** Not renewed for this long: the speaker is gone, cut off, or silent. Three renewals with jitter and time-outs fit in. */
+/**
+ * A Lease that is not renewed for this long has expired: its speaker is dead, cut off or hung. This leaves room for
+ * three renewals, including jitter and timeouts.
+ */
 export const LEASE_EXPIRY_MS = 10_000;
 
 export const INTERFACES_ANNOTATION = "berth.dev/interfaces";
-/** Written as "true" or "false"; absent, as from an older speaker, means true. */
+/** "true" or "false". Older speakers omit it, which means true. */
 export const PROXY_READY_ANNOTATION = "berth.dev/proxy-ready";
-/** A JSON list; absent means that the kernel answers for none. */
+/** A JSON list of the virtual IPs for which the node's kernel replies by itself. Absent means none. */
 export const KERNEL_ANSWERS_ANNOTATION = "berth.dev/kernel-answers";
-/** A JSON list; absent means that no uplink is known to be lost. */
+/** A JSON list of the interfaces whose gateway has stopped replying. Absent means none. */
 export const UPLINK_LOST_ANNOTATION = "berth.dev/uplink-lost";
-/** A JSON object; an interface that is not in it stands on a segment that is not known. */
+/**
+ * A JSON object that maps each interface to the name of its L2 segment. The segment of an unlisted interface is
+ * unknown.
+ */
 export const SEGMENTS_ANNOTATION = "berth.dev/segments";
 /**
- * A JSON object; of an interface that is not in it, as from an older speaker, nothing is known. An older speaker that is put back
- * leaves what stands there. Each change makes every node weigh all places anew: 80 ms for 500 addresses and 300 nodes.
+ * A JSON object that says for each interface whether other hosts reply on it. Nothing is known about an unlisted
+ * interface. Older speakers do not write the annotation, and after a downgrade they leave it unchanged. Each change
+ * makes every node recompute all placements, which takes 80 ms for 500 addresses and 300 nodes.
  */
 export const HEARING_ANNOTATION = "berth.dev/hearing";
-/** A JSON object; absent, as from an older speaker, means that no foreign host was found. */
+/** A JSON object; see ForeignHosts. Older speakers omit it, which means that no foreign host was found. */
 export const FOREIGN_HOSTS_ANNOTATION = "berth.dev/foreign-hosts";
-/** Written as "true" or "false"; absent, as from an older speaker, means false. */
+/** "true" or "false". Older speakers omit it, which means false. */
 export const ANSWERS_EXCLUDED_ANNOTATION = "berth.dev/answers-excluded";
 export const LEAVING_ANNOTATION = "berth.dev/leaving";
 export const NEXT_INSTANCE_ANNOTATION = "berth.dev/next-instance";
@@ -45,64 +55,85 @@ export const PREVIOUS_INSTANCE_ANNOTATION = "berth.dev/previous-instance";
 export const FENCED_BY_ANNOTATION = "berth.dev/fenced-by";
 
 const NAME_PREFIX = "berth-speaker-";
-/** BOUNDED: more interfaces than this in one Lease are neither written nor read; a node announces on a handful. */
+/** At most this many interfaces per Lease are written or read. A node announces on only a few. */
 const INTERFACES_MAX = 64;
-/** BOUNDED: 3 KB of the annotations for an interface. Of more addresses the first in the order of their text are told. */
+/** Limits an interface to 3 KB of annotations. If it has more addresses, the first in string order are published. */
 export const OWN_ADDRESSES_MAX = 64;
-/** BOUNDED: an interface usually has one default gateway for each family. */
+/** An interface usually has one default gateway per IP family. */
 export const GATEWAYS_MAX = 16;
-/** BOUNDED: systemd gives an interface up to five. */
+/** systemd gives an interface up to five alternative names. */
 export const ALT_NAMES_MAX = 16;
-/** BOUNDED: a bond has a handful of members, with two MACs each at most. */
+/** A bond has a few members, with at most two MACs each. */
 export const BOND_MACS_MAX = 32;
-/** What the kernel takes as the name of a link: up to 15 characters, none of them white space, `/` or `:`. */
+/** A valid Linux interface name: up to 15 characters, without white space, `/` or `:`. */
 const LINK_NAME = /^[^\s/:]{1,15}$/;
-/** ALTIFNAMSIZ of the kernel. */
+/** The length is limited by the kernel's ALTIFNAMSIZ. */
 const ALT_NAME = /^[^\s/:]{1,127}$/;
-/** BOUNDED: 16 KB of an object's 256 KB of annotations. The node refuses also those that did not fit, only others learn it later. */
+/**
+ * Uses 16 KB of an object's 256 KB of annotations. The node still refuses to hold addresses beyond this limit; other
+ * nodes only find out later.
+ */
 const KERNEL_ANSWERS_MAX = 1_000;
-/** BOUNDED: 16 KB of the annotations, and as many as the hosts of a /24. */
+/** Uses 16 KB of annotations, and is enough for all the hosts of a /24. */
 export const FOREIGN_HOSTS_MAX = 256;
 
-/** Addresses in the subnets of an interface, and all others. */
+/** The addresses that proxy ARP can cover on an interface: those in its own subnets, and all others. */
 const PROXY_ARP_SCOPES = ["subnets", "others"] as const;
 export type ProxyArpScope = (typeof PROXY_ARP_SCOPES)[number];
 
 /** One interface that the node may announce on. */
 export interface SpeakerInterface {
   readonly name: string;
-  /** Further names that the kernel knows it by (`altname` of `ip link`). Absent without any, and from an older speaker. */
+  /**
+   * Alternative names of the interface (`altname` in `ip link`). Absent if there are none, or if an older speaker wrote
+   * the Lease.
+   */
   readonly altNames?: readonly string[] | undefined;
-  /** Lower case, six pairs. */
+  /** Six lower-case hex pairs. */
   readonly mac: string;
   /**
-   * The MACs of the members of its bond, sorted, without `mac`: in mode balance-alb the kernel sends ARP replies with any of them. Absent
-   * without a bond, and from an older speaker.
+   * The MACs of the bond's members, sorted and excluding `mac`. In balance-alb mode the kernel may send ARP replies
+   * from any of them. Absent if there is no bond, or if an older speaker wrote the Lease.
    */
   readonly bondMacs?: readonly string[] | undefined;
-  /** What the kernel answers for there by proxy ARP. Absent for nothing, and from an older speaker. */
+  /**
+   * The addresses for which the kernel replies by proxy ARP on this interface. Absent if there are none, or if an older
+   * speaker wrote the Lease.
+   */
   readonly proxyArp?: readonly ProxyArpScope[] | undefined;
-  /** Its default gateways, which the controller never allocates. Absent without any, and from an older speaker. */
+  /**
+   * The interface's default gateways, which the controller never allocates. Absent if there are none, or if an older
+   * speaker wrote the Lease.
+   */
   readonly gateways?: readonly string[] | undefined;
   /** Connected subnets in CIDR form, both families. */
   readonly subnets: readonly string[];
   readonly carrier: boolean;
   /** Canonical link-local IPv6 address, the target of probes by neighbour solicitation; "" if there is none. */
   readonly linkLocal: string;
-  /** The node's own IPv4 address there, which its kernel answers for whatever becomes of its speaker; "" if there is none. */
+  /**
+   * The node's own IPv4 address on the interface, for which the kernel replies even if the speaker is down; "" if there
+   * is none.
+   */
   readonly address4: string;
-  /** All of the node's own addresses there that last, both families, without link-local ones; sorted. None from an older speaker. */
+  /**
+   * The node's own addresses on the interface, of both families, sorted. Excludes temporary and link-local addresses.
+   * Empty if an older speaker wrote the Lease.
+   */
   readonly addresses: readonly string[];
 }
 
-/** All MACs by which an interface may be heard. */
+/** All the MACs from which an interface may send. */
 export function interfaceMacs({ mac, bondMacs = [] }: Pick<SpeakerInterface, "mac" | "bondMacs">): readonly string[] {
   return [mac, ...bondMacs];
 }
 
-/** Addresses that no Service has and that hosts outside the cluster have answered for, with their MACs. */
+/** Unallocated addresses that are in use by foreign hosts (hosts outside the cluster), with the MACs of those hosts. */
 export interface ForeignHosts {
-  /** The process that has found them: what another one left in the Lease nobody asks for any more. */
+  /**
+   * The speaker process that found them. Findings left by an earlier process are stale, because they are no longer
+   * probed.
+   */
   readonly instance: string;
   readonly macs: Readonly<Record<string, string>>;
   /** The `poolFamilyKey`s in which a probe went unanswered, so no host does proxy ARP. Absent from an older speaker. */
@@ -113,61 +144,81 @@ export function poolFamilyKey(pool: string, family: Family): string {
   return `${pool}/IPv${family}`;
 }
 
-/** What a speaker tells the others about its node; written on change only. */
+/** What a speaker publishes about its node in the annotations of its Lease. Written only when it changes. */
 export interface SpeakerNodeInfo {
   /** Best first: lowest route metric, then lowest index. */
   readonly interfaces: readonly SpeakerInterface[];
-  /** kube-proxy answers 200 on the node, or there is none: traffic for an address would be translated (E14). */
+  /**
+   * Whether kube-proxy on the node is healthy (HTTP 200) or not installed, so that traffic for an address would be
+   * forwarded.
+   */
   readonly proxyReady: boolean;
-  /** Addresses of VirtualIPs that the node's own kernel answers for, whoever holds them; sorted (E12). */
+  /** Virtual IPs for which the node's own kernel replies, whichever node holds them. Sorted. */
   readonly kernelAnswers: readonly string[];
-  /** Interfaces whose gateway does not answer any more, sorted; only a speaker that checks its uplink knows any. */
+  /** Interfaces whose gateway has stopped replying, sorted. Always empty unless the uplink check is enabled. */
   readonly uplinkLost: readonly string[];
   /**
-   * The segment that each interface stands on, by a name that all who hear each other there have in common: the first by name of those
-   * that this process has heard there, itself included (E3).
+   * The L2 segment of each interface. A segment is named after the alphabetically first node that this process has seen
+   * on it, itself included, so nodes that can reach each other agree on the name. Nodes on different segments must not
+   * take each other's lack of replies for a failure.
    */
   readonly segments: Readonly<Record<string, string>>;
-  /** By interface: true where another station has answered this process, false where all that did are silent; none where nobody ever has (E1). */
+  /**
+   * Connectivity by interface: true if another host replies to this process, false if all the hosts that used to reply
+   * have stopped. An interface on which no host has ever replied is not listed.
+   */
   readonly hearing: Readonly<Record<string, boolean>>;
-  /** Whether it answers where nobody else may while its Node has the exclude label; else never. */
+  /**
+   * Whether the node may announce as a last resort while its Node has the exclude label. If false, it never announces
+   * while it has the label.
+   */
   readonly answersExcluded: boolean;
-  /** For the controller alone, which reads it by `parseNetworksText`: no speaker does. Absent: there are none. */
+  /** Read only by the controller, through `parseRawNodeNetworks`, and never by speakers. Absent if there are none. */
   readonly foreignHosts?: ForeignHosts | undefined;
 }
 
 export interface SpeakerLease {
   readonly meta: ObjectMeta;
   readonly node: string;
-  /** Instance id of the one process that acts for the node; "" when the last one released it. */
+  /** Instance ID of the speaker process that is active on the node; "" if the last one released the Lease. */
   readonly instance: string;
   /** How often the instance changed (spec.leaseTransitions). */
   readonly transitions: number;
-  /** RFC 3339. What it says is for people; that it is another one than before is the sign of life (isRenewed). */
+  /** In RFC 3339 format. The value is informational: only a change counts as a sign of life (see isRenewed). */
   readonly renewTime: string;
   readonly nodeInfo: SpeakerNodeInfo;
-  /** The node gives up all it holds: every successor starts at once. */
+  /** The node is shutting down and gives up all its addresses. Their next candidates take over at once. */
   readonly leaving: boolean;
-  /** The process on the same node that waits to take over (rolling update); "" if none. */
+  /** The process on the same node that is waiting to take over during a rolling update; "" if there is none. */
   readonly nextInstance: string;
-  /** Whose records `instance` may adopt without a move: it handed the Lease over while it lived; "" if nobody did. */
+  /**
+   * The process that handed the Lease over to `instance`, which may therefore adopt its holder records without a move;
+   * "" if there was no hand-over.
+   */
   readonly previousInstance: string;
 }
 
-/** Instance id of a process: `<podUid>/<random>`, so that a restarted container knows its own predecessor. */
+/**
+ * Builds the instance ID of a process, `<podUid>/<random>`. The pod UID lets a restarted container recognise its own
+ * predecessor.
+ */
 export function instanceId(podUid: string, random: string): string {
   return `${podUid}/${random}`;
 }
 
-/** True for two different processes of one pod's container: the kubelet starts one only when the other is dead. */
+/**
+ * Whether two instance IDs belong to the same pod. If so the older process is dead, because the kubelet restarts a
+ * container only after it has exited.
+ */
 export function isSamePod(left: string, right: string): boolean {
   const pod = left.slice(0, left.indexOf("/") + 1);
   return pod.length > 1 && right.startsWith(pod);
 }
 
 /**
- * Whether the process that acts for the node has written since. Others write in its Lease, too: the one that waits its name, another node its
- * mark. That says nothing of who may be dead. Any other time counts, an earlier one as well: clocks are set, and stores put back.
+ * Whether the node's active process has renewed the Lease between the two versions. Other writes are no sign of life: a
+ * waiting process adds its own ID, and older speakers annotate the Leases of other nodes. Any different renewTime
+ * counts, even an earlier one, because clocks get adjusted and etcd can be restored from a backup.
  */
 export function isRenewed(before: SpeakerLease, after: SpeakerLease): boolean {
   return before.instance !== after.instance || before.renewTime !== after.renewTime;
@@ -177,7 +228,7 @@ export function speakerLeaseName(node: string): string {
   return `${NAME_PREFIX}${node}`;
 }
 
-/** Reads a Lease of a speaker; undefined for an object that is none. Facts that cannot be read are left out. */
+/** Parses a speaker's Lease. Returns undefined for any other object. Invalid parts of the node info are skipped. */
 export function parseSpeakerLease(raw: Json): SpeakerLease | undefined {
   const meta = parseMeta(raw);
   if (meta === undefined || !meta.name.startsWith(NAME_PREFIX) || meta.name === NAME_PREFIX) return undefined;
@@ -205,8 +256,8 @@ export function parseSpeakerLease(raw: Json): SpeakerLease | undefined {
 }
 
 /**
- * The facts as the annotation `berth.dev/interfaces` holds them. Equal facts give equal text. The interfaces stay in the node's
- * own order, best first: another node that hands an address over must name the one this node would choose (W3).
+ * Serialises the annotation `berth.dev/interfaces`. Equal input gives equal text. The interfaces keep the node's own
+ * order, best first, because a node that hands an address over must name the interface that this node would choose.
  */
 export function serializeInterfaces(nodeInfo: Pick<SpeakerNodeInfo, "interfaces">): string {
   return JSON.stringify(
@@ -226,7 +277,10 @@ export function serializeInterfaces(nodeInfo: Pick<SpeakerNodeInfo, "interfaces"
   );
 }
 
-/** The facts as annotations, always all of them, so that a change is never a removal. Equal facts give equal text. */
+/**
+ * The node info as annotations. All of them are always present, so an update never has to remove one. Equal input gives
+ * equal text.
+ */
 export function nodeInfoAnnotations(nodeInfo: SpeakerNodeInfo): Readonly<Record<string, string>> {
   return {
     [INTERFACES_ANNOTATION]: serializeInterfaces(nodeInfo),
@@ -240,7 +294,7 @@ export function nodeInfoAnnotations(nodeInfo: SpeakerNodeInfo): Readonly<Record<
   };
 }
 
-/** The whole object, as the API server would return it. Empty marks are left out. */
+/** Serialises the whole Lease, as the API server would return it. Empty lifecycle annotations are omitted. */
 export function serializeSpeakerLease(lease: SpeakerLease): Json {
   const lifecycleAnnotations = {
     [LEAVING_ANNOTATION]: lease.leaving ? "true" : "",
@@ -268,11 +322,11 @@ export function serializeSpeakerLease(lease: SpeakerLease): Json {
   };
 }
 
-/** What a speaker's Lease says of its node's networks, as text: Leases change every few seconds, this does not. */
+/** The unparsed network annotations of a speaker's Lease. The Lease changes every few seconds, but these rarely do. */
 export interface RawNodeNetworks {
   readonly node: string;
   readonly interfacesJson: string;
-  /** What its process says of foreign hosts; "" where it knows of none. */
+  /** The foreign hosts that the Lease's current process reports; "" if it reports none. */
   readonly foreignHostsJson: string;
 }
 
@@ -292,7 +346,7 @@ export function parseRawNodeNetworks(raw: Json): RawNodeNetworks | undefined {
   };
 }
 
-/** By address; what cannot be read is left out. */
+/** Parses the foreign hosts annotation into one entry per address. Invalid entries are skipped. */
 export function parseForeignHosts(text: string): readonly { readonly ip: Ip; readonly mac: string }[] {
   const entries = Object.entries(textMap(fields(parseJson(text))["macs"])).slice(0, FOREIGN_HOSTS_MAX);
   return entries.flatMap(([address, macText]) => {
@@ -324,7 +378,7 @@ function parseConnectivity(text: string): Readonly<Record<string, boolean>> {
   return Object.fromEntries(entries.slice(0, INTERFACES_MAX)) as Record<string, boolean>;
 }
 
-/** An annotation that is no JSON says nothing. */
+/** Parses an annotation. Invalid JSON is treated as an empty list. */
 export function parseJson(text: string): Json {
   try {
     return JSON.parse(text) as Json;
@@ -334,8 +388,9 @@ export function parseJson(text: string): Json {
 }
 
 /**
- * Fields that a newer version adds are ignored; without a name or a MAC the interface is of no use to anybody. Every node asks for
- * these addresses on its wire: a text that is none must end here, whoever wrote it.
+ * Parses one published interface. Unknown fields from newer versions are ignored, and an interface without a valid name
+ * or MAC is dropped. Every node sends probes to these addresses, so invalid ones must be filtered out here, whatever
+ * wrote them.
  */
 function parseInterface(raw: Json): SpeakerInterface | undefined {
   const entry = asObject(raw);
@@ -369,7 +424,7 @@ function parseInterface(raw: Json): SpeakerInterface | undefined {
   };
 }
 
-/** The canonical text of an address that `isFit` takes; "" for every other text. */
+/** The canonical form of an address that passes `isAccepted`; "" for anything else. */
 function canonicalAddressOrEmpty(text: string | undefined, isAccepted: (ip: Ip) => boolean): string {
   const ip = parseIp(text ?? "");
   return ip.ok && isAccepted(ip.value) ? formatIp(ip.value) : "";

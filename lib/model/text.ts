@@ -1,30 +1,39 @@
-/** Texts for people in API objects, within what the API server takes: one that is too long would be refused for ever. */
+/**
+ * Formats text for API objects and keeps it within the API server's limits. A write with over-long text would be
+ * rejected on every retry.
+ */
 
-/** metav1.Condition, and the schemas of Berth's own objects: 32,768 characters; there are never more of these than bytes. */
+/**
+ * metav1.Condition and Berth's own schemas allow 32,768 characters. Counting bytes is safe, since text never has more
+ * characters than bytes.
+ */
 export const MESSAGE_MAX_BYTES = 32_768;
-/** events.k8s.io/v1: at most 1,024, which the API server counts in bytes. */
+/** The limit for the note of an events.k8s.io/v1 Event, which the API server counts in bytes. */
 export const NOTE_MAX_BYTES = 1_024;
 
 const ELLIPSIS = "…";
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** The text, or as much of its beginning as fits into so many bytes of UTF-8 with an ellipsis after it; no character is cut in two. */
+/**
+ * Truncates text to `maxBytes` of UTF-8, including a trailing ellipsis, without splitting a character. Text that fits
+ * is returned unchanged.
+ */
 export function truncateToBytes(text: string, maxBytes: number): string {
-  // A UTF-16 unit has three bytes at most.
+  // A UTF-16 code unit takes at most three bytes in UTF-8.
   if (text.length * 3 <= maxBytes || byteLength(text) <= maxBytes) return text;
   const buffer = new Uint8Array(Math.max(0, maxBytes - byteLength(ELLIPSIS)));
   const { written } = encoder.encodeInto(text, buffer);
-  // Not a slice, which would keep all of the text in memory.
+  // Decode a copy, because a slice would keep the whole original string in memory.
   return `${decoder.decode(buffer.subarray(0, written))}${ELLIPSIS}`;
 }
 
-/** Of the text in UTF-8. */
+/** The length of the text in UTF-8. */
 export function byteLength(text: string): number {
   return encoder.encode(text).length;
 }
 
-/** The first so many of the texts, and how many more there are. */
+/** Joins the first `max` strings, and adds "and N more" if any are left out. */
 export function joinWithLimit(texts: readonly string[], max: number, separator: ", " | "; " = ", "): string {
   const rest = texts.length - max;
   const more = rest > 0 ? `${separator === "; " ? ";" : ""} and ${rest} more` : "";

@@ -6,12 +6,12 @@ import { type L2Rules, l2RulesJson, parseL2Rules } from "./selector.ts";
 
 export type ExternalTrafficPolicy = "Cluster" | "Local";
 
-/** `berth.dev/renumber` as long as the schema allows. */
+/** The longest `berth.dev/renumber` value that the schema allows. */
 export const RENUMBER_MAX_LENGTH = 63;
 
 /**
- * Somebody wants another holder: `NODE/EPOCH`, the epoch being that of the record that he has seen. So the wish is fulfilled once, and says nothing
- * of what comes after it.
+ * Requests a move to another node. The value is `NODE/EPOCH`, where EPOCH is the holder's epoch as the user saw it. The
+ * move raises the epoch, so the request is carried out once and has no effect on later holders.
  */
 export const MOVE_TO_ANNOTATION = "berth.dev/move-to";
 
@@ -21,52 +21,70 @@ export interface VirtualIPService {
   readonly uid: string;
   readonly externalTrafficPolicy: ExternalTrafficPolicy;
   readonly ports: readonly { readonly name: string; readonly protocol: PortProtocol; readonly port: number }[];
-  /** The Service's annotation `berth.dev/renumber` when it got this address; absent or "" if it had none. */
+  /**
+   * The value of the Service's `berth.dev/renumber` annotation when it got this address; absent or "" if it had none.
+   */
   readonly renumber?: string | undefined;
 }
 
-/** Why and for how long an address is put aside (election.md section 10). */
+/** Why and for how long an address is kept out of allocation after a host outside the cluster was found using it. */
 export interface Quarantine {
-  /** RFC 3339. */
+  /** In RFC 3339 format. */
   readonly until: string;
-  /** How often it was put aside in a row. */
+  /** How many times in a row the address has been quarantined. */
   readonly times: number;
-  /** Of the host that uses it. */
+  /** The MAC of the host that uses the address. */
   readonly mac: string;
 }
 
-/** The outcome of the election of one address (election.md section 1): changed only by compare-and-set, each change raises `epoch`. */
+/**
+ * The holder record (`status.holder`), which names the node elected to announce the address. It is changed only by
+ * compare-and-set, and each change raises `epoch`.
+ */
 export interface Holder {
   /** Node name; "" when the address was released. */
   readonly node: string;
-  /** Instance id of the speaker process that won. After an update another one of that node answers: its Lease says which. */
+  /**
+   * Instance ID of the speaker process that won the election. After a rolling update another process on that node
+   * announces the address; the node's Lease says which.
+   */
   readonly instance: string;
   readonly epoch: number;
-  /** RFC 3339, for people. */
+  /** In RFC 3339 format. Informational only. */
   readonly since: string;
   readonly interface: string;
-  /** Lower case, six pairs; "" if the record's is no MAC, so that nobody is asked by it. */
+  /** Six lower-case hex pairs; "" if the record has an invalid MAC, so that no probe is sent to it. */
   readonly mac: string;
-  /** The node that hands over; it answers until it hears the successor, or one second. "" outside a hand-over. */
+  /**
+   * The node that is handing the address over; "" outside a hand-over. It keeps announcing until it sees the
+   * successor's announcement, for at most one second.
+   */
   readonly from: string;
-  /** Why the last change happened: one of the named move reasons. */
+  /** Why the holder last changed: one of the defined move reasons. */
   readonly reason: string;
 }
 
 export interface VirtualIP {
   readonly meta: ObjectMeta;
-  /** Canonical text. The object's name is virtualIpName(address). */
+  /** In canonical form. The object's name is derived from it. */
   readonly address: string;
   readonly pool: string;
   readonly services: readonly VirtualIPService[];
   readonly l2: L2Rules;
-  /** What the Services that share the address have in common; absent or "": it is for one Service alone. */
+  /**
+   * The sharing key of the Services that share the address. Absent or "" if the address is exclusive to one Service.
+   */
   readonly sharingKey?: string | undefined;
-  /** Present on an address that is put aside since a foreign host uses it; such a one names no Service. */
+  /**
+   * Set while the address is quarantined because a host outside the cluster uses it. Such a VirtualIP has no Services.
+   */
   readonly quarantine?: Quarantine | undefined;
-  /** A Service had this address before, by a VirtualIP that somebody has deleted or by another load balancer: this one has no holder yet, but clients use it. */
+  /**
+   * A Service already had this address, from a VirtualIP that was deleted or from another load balancer. Clients use it
+   * although this VirtualIP has no holder yet.
+   */
   readonly inUseBefore?: boolean | undefined;
-  /** `usedByText(services)` as Berth writes it; absent where somebody took it out. */
+  /** Berth writes `usedByText(services)` here. Absent if a user removed it. */
   readonly usedBy?: string | undefined;
   readonly holder: Holder | undefined;
   readonly conditions: readonly Condition[];
@@ -78,7 +96,10 @@ export type VirtualIPSpec = Pick<
   "address" | "pool" | "services" | "l2" | "sharingKey" | "quarantine" | "inUseBefore"
 >;
 
-/** Narrows a VirtualIP; undefined when a part is missing that the schema requires (never guessed: it decides who answers). */
+/**
+ * Parses a VirtualIP. Returns undefined if a required part is missing. Nothing is guessed, because the object decides
+ * which node announces the address.
+ */
 export function parseVirtualIP(raw: Json): VirtualIP | undefined {
   const meta = parseMeta(raw);
   const spec = fields(fields(raw)["spec"]);
@@ -104,7 +125,7 @@ export function parseVirtualIP(raw: Json): VirtualIP | undefined {
   };
 }
 
-/** The node that the present holder is asked to hand over to; "" for none. */
+/** The node that the current holder is requested to hand over to; "" if there is no request for the current epoch. */
 export function requestedMoveTarget({ meta, holder }: VirtualIP): string {
   const [node = "", epoch = ""] = (meta.annotations[MOVE_TO_ANNOTATION] ?? "").split("/");
   return holder !== undefined && epoch === String(holder.epoch) ? node : "";
@@ -136,7 +157,7 @@ function parsePort(raw: Json): VirtualIPService["ports"][number] | undefined {
   return { name: asText(name) ?? "", protocol, port: number };
 }
 
-/** Narrows `status.holder`; undefined without an epoch or a node, the two that the compare-and-set is about. */
+/** Parses `status.holder`. Returns undefined without a node or an epoch, since the compare-and-set depends on both. */
 export function parseHolder(raw: Json): Holder | undefined {
   const holder = fields(raw);
   const node = asText(holder["node"]);
@@ -160,7 +181,7 @@ export function holderJson(holder: Holder): Json {
   return { ...holder };
 }
 
-/** The whole object to create. `name` is virtualIpName(address). */
+/** The whole object, for a create request. `name` must be the name derived from the address. */
 export function virtualIPJson(name: string, spec: VirtualIPSpec): Json {
   return {
     apiVersion: API_VERSION,
@@ -170,7 +191,10 @@ export function virtualIPJson(name: string, spec: VirtualIPSpec): Json {
   };
 }
 
-/** `spec` as it is written, at creation and by a JSON patch that replaces all of it (a merge would keep old selector keys). */
+/**
+ * Serialises `spec`, for creation or for a JSON patch that replaces it whole. A merge patch would keep old selector
+ * keys.
+ */
 export function virtualIPSpecJson(spec: VirtualIPSpec): Json {
   return {
     address: spec.address,
@@ -193,7 +217,7 @@ export function virtualIPSpecJson(spec: VirtualIPSpec): Json {
   };
 }
 
-/** The services in one text: a column of kubectl shows only the first item of a list. */
+/** Joins the Services into one string, because a kubectl column shows only the first item of a list. */
 export function usedByText(services: readonly VirtualIPService[]): string {
   return services.map((service) => `${service.namespace}/${service.name}`).join(",");
 }

@@ -42,7 +42,7 @@ export const IP_POOL_CRD: RequiredCrd = {
 const SCHEMA_PREFIX = "dev.berth.v1alpha1.";
 const REMEDY = "apply the CRDs of this version";
 
-/** One message for each CRD that is missing or too old. Rejects when discovery fails. */
+/** Returns one message for each CRD that is missing or too old. Rejects if discovery fails. */
 export async function checkCrds(api: KubeApi, required: readonly RequiredCrd[]): Promise<readonly string[]> {
   const [served, schemas] = await Promise.all([readServedResources(api), readSchemas(api)]);
   return required.flatMap((crd) => {

@@ -14,7 +14,9 @@ export interface Permission {
 
 const API_VERSION = "authorization.k8s.io/v1";
 
-/** One message that names every missing permission, or none. Rejects when a review fails. */
+/**
+ * Returns one message that lists all missing permissions, or no message if none is missing. Rejects if a review fails.
+ */
 export async function checkPermissions(api: KubeApi, required: readonly Permission[]): Promise<readonly string[]> {
   const missing = (await Promise.all(required.map((permission) => describeMissing(api, permission)))).flat();
   if (missing.length === 0) return [];

@@ -1,8 +1,10 @@
-/** Time as the programs see it. Pure code gets `now` (monotonic milliseconds) as a parameter and never a Clock. */
+/** The source of time. Pure code receives `now` (monotonic milliseconds) as a parameter and never uses a Clock. */
 export interface Clock {
-  /** Milliseconds that only grow, from an arbitrary start. For every deadline and age. */
+  /** Monotonic milliseconds from an arbitrary start. Use this for all deadlines and ages. */
   monotonicMs(): number;
-  /** Milliseconds since 1970. For what people read (`since`, condition times), never for a decision. */
+  /**
+   * Milliseconds since 1970. Use this for timestamps that people read (`since`, condition times), never for decisions.
+   */
   wallMs(): number;
 }
 

@@ -1,4 +1,6 @@
-/** The closed list of reasons a Berth program fails for; logs and metrics carry the code, people read the message. */
+/**
+ * All the reasons for which a Berth program can fail. Logs and metrics carry the code, while the message is for people.
+ */
 export type ErrorCode =
   | "bad-flag"
   | "bad-config"
@@ -13,7 +15,10 @@ export type ErrorCode =
   | "os"
   | "internal";
 
-/** The one error class of Berth. The message says what is wrong and what to do; `cause` keeps what led to it. */
+/**
+ * The base class of all Berth errors. The message says what is wrong and what to do, and `cause` holds the underlying
+ * error.
+ */
 export class BerthError extends Error {
   readonly code: ErrorCode;
 
@@ -23,7 +28,7 @@ export class BerthError extends Error {
     this.code = code;
   }
 
-  /** The single catch-all: whatever was thrown becomes a BerthError, with the original as its cause. */
+  /** Converts any thrown value into a BerthError, with the original as its cause. */
   static from(thrown: unknown, code: ErrorCode = "internal"): BerthError {
     if (thrown instanceof BerthError) return thrown;
     const message = thrown instanceof Error ? thrown.message : String(thrown);
@@ -31,7 +36,7 @@ export class BerthError extends Error {
   }
 }
 
-/** Closes a switch over a discriminated union: a new member that is not handled fails the type check. */
+/** Makes a switch over a discriminated union exhaustive: an unhandled member fails the type check. */
 export function assertNever(value: never): never {
   throw new BerthError("internal", `unhandled case ${JSON.stringify(value)}`);
 }

@@ -1,4 +1,7 @@
-/** The flags that both programs have, each also an environment variable; and what flags are parsed with. */
+/**
+ * The flags shared by the controller and the speaker, each also available as an environment variable, and parsers for
+ * flag values.
+ */
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { LOG_LEVELS, type LogLevel } from "./log.ts";
 import { STARTUP_SOCKET_VARIABLE } from "./startup-socket.ts";
@@ -15,7 +18,7 @@ export interface CommonFlags {
   readonly startupSocket: string;
 }
 
-/** Adds the common flags. `podUid` says what the program uses the uid for. */
+/** Adds the common flags. `podUid` is help text that says what the program uses the pod's uid for. */
 export function addCommonFlags(
   command: Command,
   program: { readonly podUid: string; readonly healthPort: number },
@@ -87,7 +90,7 @@ export function parseBoolean(text: string): boolean {
   return text === "true";
 }
 
-/** At most five digits. */
+/** Accepts at most five digits. */
 export function parseIntegerInRange(text: string, min: number, max: number): number {
   const number = Number(text);
   if (!/^\d{1,5}$/.test(text) || number < min || number > max) {

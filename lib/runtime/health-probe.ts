@@ -1,9 +1,9 @@
-/** Asks another program of this node for its health. */
+/** Queries the health endpoint of another program on this node. */
 import { get } from "node:http";
 
 /**
- * GET without a proxy or a connection that is kept. The status; "refused" when nothing listens or the address is not there;
- * "failed" for no answer within `timeoutMs` or one that is no HTTP. Never rejects.
+ * Sends a GET without a proxy or keep-alive. Resolves with the HTTP status, with "refused" if nothing listens or the
+ * address does not exist, or with "failed" if no valid HTTP response arrives within `timeoutMs`. Never rejects.
  */
 export function probeHealth(
   host: string,
@@ -21,7 +21,7 @@ export function probeHealth(
   });
 }
 
-/** A host without IPv6 on its loopback has no ::1 to connect to: nobody listens there either. */
+/** A host without IPv6 on its loopback interface has no ::1, which also means that nothing listens there. */
 function isNotListening(code: string | undefined): boolean {
   return code === "ECONNREFUSED" || code === "EADDRNOTAVAIL" || code === "ENETUNREACH" || code === "EAFNOSUPPORT";
 }

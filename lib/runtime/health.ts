@@ -1,17 +1,17 @@
-/** The HTTP side of a program: /healthz, /readyz (Kubernetes probes) and /metrics (Prometheus). */
+/** The HTTP server for /healthz and /readyz (Kubernetes probes) and /metrics (Prometheus). */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { BerthError } from "./errors.ts";
 import type { Logger } from "./log.ts";
 import { METRICS_CONTENT_TYPE, renderMetrics } from "./metrics.ts";
 
 export interface HealthOptions {
-  /** 0 lets the kernel choose; the result tells which. */
+  /** 0 lets the kernel choose a port, which is returned in `HealthServer.port`. */
   readonly port: number;
   /** "" or "::" listens on every address of both families. */
   readonly host: string;
-  /** Why the program cannot do its work now; undefined when it can. */
+  /** Returns why the program is not ready, or undefined if it is. */
   readonly readinessProblem: () => string | undefined;
-  /** Why the program must be restarted; undefined when it need not be. */
+  /** Returns why the program must be restarted, or undefined if it is healthy. */
   readonly livenessProblem: () => string | undefined;
   readonly log: Logger;
 }
@@ -22,9 +22,9 @@ export interface HealthServer {
 }
 
 /**
- * Listens with SO_REUSEPORT: a surge pod of a rolling update shares the host's network, and so the port, with the pod
- * it replaces. The kernel then spreads connections over both, so that a probe of one may be answered by the other;
- * nothing may hang on which of them said so. Rejects with "os" when the port cannot be had.
+ * Listens with SO_REUSEPORT, because during a rolling update the surge pod shares the host's network, and so the port,
+ * with the pod that it replaces. The kernel spreads connections over both, so a probe meant for one pod may reach the
+ * other, and nothing may depend on which one responded. Rejects with "os" if the port cannot be opened.
  */
 export async function startHealthServer(options: HealthOptions): Promise<HealthServer> {
   const server = createServer((request, response) => {
@@ -33,7 +33,7 @@ export async function startHealthServer(options: HealthOptions): Promise<HealthS
       response.destroy();
     });
   });
-  // A client that opens connections and says nothing must not collect them.
+  // Stop idle clients from accumulating open connections.
   server.requestTimeout = 5_000;
   server.headersTimeout = 5_000;
   server.maxConnections = 64;
@@ -96,7 +96,7 @@ function sendProbeResult(response: ServerResponse, problem: string | undefined):
 }
 
 function send(response: ServerResponse, status: number, body: string, type = "text/plain; charset=utf-8"): void {
-  // Connections end with the answer: a kept one would tie a probe to the process that is about to leave.
+  // Close the connection after each response. Keep-alive would tie a probe to a process that is about to exit.
   response.writeHead(status, { "content-type": type, connection: "close" }).end(body);
 }
 

@@ -8,29 +8,29 @@ export interface Logger {
   error(fields: Record<string, unknown>, message: string): void;
   /** A logger that adds these fields to each of its lines. */
   child(fields: Record<string, unknown>): Logger;
-  /** For who would have to work for a line that nobody sees. */
+  /** Lets callers skip expensive work for a line that would not be logged. */
   readonly level: LogLevel;
 }
 
 export const LOG_LEVELS = ["debug", "info", "warn", "error", "silent"] as const;
 export type LogLevel = (typeof LOG_LEVELS)[number];
 
-/** The logger of a program: a change of its level is one for all its children, too. */
+/** A program's root logger. Changing its level also changes the level of all its children. */
 export interface ProgramLogger extends Logger {
   level: LogLevel;
 }
 
-/** Where lines go; standard output unless a test says otherwise. */
+/** The destination of log lines. Defaults to standard output, and tests supply their own. */
 export interface LogSink {
   write(line: string): void;
 }
 
 /**
- * What a line says of an error: code, message and what led to it. The stack only of what nobody foresaw: a refused connection is told
- * by its message, and a DOMException (a time-out) has thirty fields that say nothing.
+ * Serialises an error as its code, message and cause. The stack is included only for unexpected errors: the message is
+ * enough for a refused connection, and a DOMException (a timeout) has thirty irrelevant fields.
  */
 function serialiseError(thrown: unknown, isParentExpected = false): unknown {
-  // By its shape: a DOMException is an Error, but not of every realm.
+  // Check the shape and not `instanceof`, because a DOMException may be an Error from another realm.
   const { message, code, reason, cause, stack } = (thrown ?? {}) as Readonly<Record<string, unknown>>;
   if (typeof message !== "string") return thrown;
   const isExpected = isParentExpected || (typeof code === "string" && code !== "internal");
@@ -44,8 +44,8 @@ function serialiseError(thrown: unknown, isParentExpected = false): unknown {
 }
 
 /**
- * A logger that writes synchronously: the last line before an exit or a crash is the one that matters, and an
- * asynchronous destination loses it. Errors under the key `error` are written with their code and cause.
+ * Creates a logger that writes synchronously, because an asynchronous destination would lose the last lines before an
+ * exit or crash. Errors under the key `error` are written with their code and cause.
  */
 export function createLogger(options: {
   readonly name: string;
@@ -66,7 +66,7 @@ export function createLogger(options: {
   return new SharedLevelLogger(root, {});
 }
 
-/** A child of pino's own would keep the level that its parent had when it was made. */
+/** Used in place of pino's child loggers, which keep the level that their parent had when they were created. */
 class SharedLevelLogger implements ProgramLogger {
   readonly #root: PinoLogger;
   readonly #bindings: Record<string, unknown>;
@@ -99,7 +99,7 @@ class SharedLevelLogger implements ProgramLogger {
   }
 }
 
-/** Drops every line; for tests and for parts whose caller does not care. */
+/** Discards every line. For tests, and for callers that want no logging. */
 export const silentLogger: Logger = {
   level: "silent",
   debug: () => {},

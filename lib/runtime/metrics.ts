@@ -1,7 +1,8 @@
 /**
- * Prometheus metrics behind three factories. A metric is made once at module level and is the same one when asked for
- * again by name. BOUNDED: label values come from small sets (outcomes, reasons, resources, interfaces of this node, IPPools),
- * never from objects that come and go with workloads; the caller of a factory sees to it.
+ * Factories for Prometheus counters, gauges and histograms. Metrics are created at module level, and requesting the
+ * same name again returns the existing metric. Callers must keep the number of series bounded: label values come from
+ * small sets (outcomes, reasons, resources, this node's interfaces, IPPools), never from objects that come and go with
+ * workloads.
  */
 import { Counter as PromCounter, Gauge as PromGauge, Histogram as PromHistogram, Registry } from "prom-client";
 import { BerthError } from "./errors.ts";
@@ -14,7 +15,7 @@ export interface Counter<L extends string = never> {
 
 export interface Gauge<L extends string = never> {
   set(labels: LabelValues<L>, value: number): void;
-  /** Forgets one series, for instance of an interface that is gone. */
+  /** Removes one series, for example that of an interface that no longer exists. */
   remove(labels: LabelValues<L>): void;
 }
 
@@ -22,7 +23,7 @@ export interface Histogram<L extends string = never> {
   observe(labels: LabelValues<L>, value: number): void;
 }
 
-/** Seconds; from a local cache hit to a call that timed out. */
+/** Covers everything from a local cache hit to a request that timed out. */
 export const DEFAULT_BUCKETS_SECONDS: readonly number[] = [
   0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30,
 ];
@@ -52,7 +53,7 @@ export function histogram<L extends string = never>(
 
 export const METRICS_CONTENT_TYPE: string = registry.contentType;
 
-/** Everything known, in the text format of Prometheus. */
+/** Renders all metrics in the Prometheus text format. */
 export function renderMetrics(): Promise<string> {
   return registry.metrics();
 }
@@ -69,7 +70,10 @@ function getOrCreate<M>(name: string, kind: abstract new (...args: never[]) => M
   throw new BerthError("internal", `metric ${name} is already registered with a different type`);
 }
 
-/* Not prom-client's default metrics: those keep a 10 ms event-loop timer running, and their names lack our prefix. */
+/*
+ * prom-client's default metrics are not used, because they keep a 10 ms event loop timer running and their names lack
+ * our prefix.
+ */
 new PromGauge({
   name: "berth_process_resident_memory_bytes",
   help: "Resident memory of this process.",
@@ -99,7 +103,7 @@ new PromGauge({
     this.set(cpuSeconds());
   },
 });
-/* Near 1 everything waits. For how long, scheduler.ts measures. */
+/* A value near 1 means that the event loop is saturated. scheduler.ts measures the resulting lag. */
 let utilization = performance.eventLoopUtilization();
 new PromGauge({
   name: "berth_process_event_loop_utilization",

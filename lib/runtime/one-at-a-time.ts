@@ -1,10 +1,10 @@
 /**
- * Inputs of a machine, handled one after the other: one that comes from a callback while the effects of another are executed
- * waits for its turn, so that no step begins from a state that a running step is about to replace.
+ * Handles the inputs of a state machine strictly one after another. An input that arrives from a callback while another
+ * input's effects are running is queued, so that no step starts from a state that a running step is about to replace.
  */
 export class SerialQueue<Input> {
   readonly #handle: (input: Input) => void;
-  /** BOUNDED: one per callback of the effects of the input that is handled. */
+  /** Bounded by the number of callbacks that the current input's effects trigger. */
   readonly #waiting: Input[] = [];
   #running = false;
 
@@ -12,7 +12,10 @@ export class SerialQueue<Input> {
     this.#handle = handle;
   }
 
-  /** Handles it now, or after what is being handled. What `handle` throws comes out here; the rest waits for the next call. */
+  /**
+   * Handles the input now, or after the inputs ahead of it. An exception from `handle` propagates to the caller, and
+   * the remaining inputs wait for the next call.
+   */
   enqueue(input: Input): void {
     this.#waiting.push(input);
     if (this.#running) return;

@@ -1,9 +1,12 @@
-/** A source of randomness in [0, 1). Pure code gets it by parameter, so that a seed decides everything in a simulation. */
+/**
+ * A source of random numbers in [0, 1). Pure code receives it as a parameter, so that a seed fully determines a
+ * simulation.
+ */
 export type Random = () => number;
 
 export const systemRandom: Random = () => Math.random();
 
-/** A small seeded generator (the mulberry32 recurrence): same seed, same sequence, on every machine. */
+/** A small seeded generator (mulberry32). The same seed gives the same sequence on every machine. */
 export function seededRandom(seed: number): Random {
   let state = seed >>> 0;
   return () => {
@@ -13,7 +16,9 @@ export function seededRandom(seed: number): Random {
   };
 }
 
-/** The same generator for machines that keep it in their state: a value in [0, 1), and the state to draw from next. */
+/**
+ * The same generator as a pure function, for state machines. Returns a value in [0, 1) and the next generator state.
+ */
 export function drawRandom(state: number): { readonly value: number; readonly next: number } {
   const next = (state + 0x6d2b79f5) >>> 0;
   let mixed = Math.imul(next ^ (next >>> 15), next | 1);
@@ -21,7 +26,7 @@ export function drawRandom(state: number): { readonly value: number; readonly ne
   return { value: ((mixed ^ (mixed >>> 14)) >>> 0) / 2 ** 32, next };
 }
 
-/** A state for drawRandom, for a machine of this process. */
+/** Returns an initial state for drawRandom. */
 export function randomSeed(random: Random): number {
   return Math.floor(random() * 2 ** 32) >>> 0;
 }

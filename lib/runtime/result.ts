@@ -1,4 +1,4 @@
-/** What a parser returns: failing is normal at the border, so it is a value and not an exception. */
+/** The result of a parser. Invalid input is expected, so a failure is a value and not an exception. */
 export type Result<T, Reason = string> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly reason: Reason };

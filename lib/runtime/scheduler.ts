@@ -1,15 +1,20 @@
 import { histogram } from "./metrics.ts";
 
-/** Timers as the shells see them; a test gives one that it moves by hand. */
+/** An abstraction of timers. Tests supply one that they advance manually. */
 export interface Scheduler {
-  /** Runs once after so many milliseconds; the returned function cancels, and does nothing afterwards. */
+  /**
+   * Runs the callback once after the delay. The returned function cancels it, and does nothing if it has already run.
+   */
   after(delayMs: number, run: () => void): () => void;
 }
 
 /** Longer delays overflow Node's timers and would fire at once. */
 const MAX_DELAY_MS = 2 ** 31 - 1;
 
-/** By the timers that run anyway, for the Leases at least: one of its own would keep an idle process awake. A stall between two goes unseen. */
+/**
+ * Measured with the timers that run anyway, such as those for Lease renewal, because a dedicated timer would keep an
+ * idle process awake. A stall between two timers is not detected.
+ */
 const eventLoopLag = histogram("berth_process_event_loop_lag_seconds", "Delay of timers on the main thread.");
 
 export const systemScheduler: Scheduler = {
@@ -25,7 +30,7 @@ export const systemScheduler: Scheduler = {
   },
 };
 
-/** One wake-up at a time: the shell of a machine tells it the `wakeAt` of each step. */
+/** A single timer for a state machine. The code that runs the machine sets it to the `wakeAt` of each step. */
 export class Alarm {
   readonly #scheduler: Scheduler;
   readonly #run: () => void;
@@ -38,8 +43,8 @@ export class Alarm {
   }
 
   /**
-   * Wakes at `wakeAt`, or somewhat before: an earlier wake-up that is already set stays, since a machine that is woken
-   * too early does nothing and says again when it wants to be. That saves a timer for each event of a watch.
+   * Fires at `wakeAt` or earlier. An earlier timer that is already set is kept, because a state machine that is woken
+   * too early does nothing and returns its `wakeAt` again. This avoids resetting the timer for every watch event.
    */
   set(wakeAt: number | undefined, now: number): void {
     if (wakeAt !== undefined && this.#dueMs !== undefined && this.#dueMs <= wakeAt) return;

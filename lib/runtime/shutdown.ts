@@ -1,19 +1,19 @@
-/** What a program does when it is told to go. */
+/** Handles SIGTERM and SIGINT. */
 import { BerthError } from "./errors.ts";
 import type { Logger } from "./log.ts";
 
 export type ShutdownSignal = "SIGTERM" | "SIGINT";
 
-/** The part of `process` that is used here; a test gives its own. */
+/** The part of `process` that is used here. Tests supply a fake. */
 export interface ProcessLike {
   on(signal: ShutdownSignal, listener: (signal: ShutdownSignal) => void): unknown;
   exit(code: number): void;
 }
 
 /**
- * Runs the handler on the first SIGTERM or SIGINT and exits when it is done: 0, or 1 if it failed. The handler bounds
- * its own time (the kubelet kills after terminationGracePeriodSeconds). A second signal exits at once, since whoever
- * sends it does not want to wait.
+ * Runs the handler on the first SIGTERM or SIGINT, then exits with 0, or with 1 if the handler failed. The handler must
+ * limit its own duration, because the kubelet kills the process after terminationGracePeriodSeconds. A second signal
+ * exits immediately.
  */
 export function onShutdown(
   handler: (signal: ShutdownSignal) => Promise<void>,
@@ -44,7 +44,7 @@ export function onShutdown(
   target.on("SIGINT", onSignal);
 }
 
-/** A handler that throws before its first await must count as a failed one, not as a crash. */
+/** Turns a synchronous exception from the handler into a rejection, so that it does not crash the process. */
 async function runHandler(handler: (signal: ShutdownSignal) => Promise<void>, signal: ShutdownSignal): Promise<void> {
   await handler(signal);
 }

@@ -17,7 +17,7 @@ const REQUEST_TIMEOUT_MS = 2_000;
 
 const socketPath = (name: string): string => `\0berth-startup-${name}`;
 
-/** @param problem why the program has not started yet; undefined once it has */
+/** @param problem Returns why the program has not started yet, or undefined once it has. */
 export async function serveStartupSocket(name: string, problem: () => string | undefined): Promise<Server> {
   const server = createServer((_, response) => {
     const reason = problem();

@@ -1,15 +1,17 @@
-/** The order in which a program starts, so that a pod that cannot work never replaces one that does. */
+/** The startup sequence of a program, ordered so that a pod that cannot work never replaces one that does. */
 import { BerthError } from "./errors.ts";
 import type { Logger } from "./log.ts";
 import { type Scheduler, systemScheduler } from "./scheduler.ts";
 import { serveStartupSocket } from "./startup-socket.ts";
 
 export interface StartupSteps {
-  /** Finds what would keep the program from working, without side effects. Repeated until it finds nothing. */
+  /**
+   * Returns the problems that would stop the program from working, without side effects. Repeated until there are none.
+   */
   preflight(): Promise<readonly string[]>;
   /** Joins the election. From here on, the old pod may hand its work over to this process. */
   join(): void;
-  /** Why the program could not take over now; undefined when it could. */
+  /** Returns why the program could not take over now, or undefined if it could. */
   notReady(): string | undefined;
   /** Opens the TCP ports. This comes last: on a shared port, a broken pod would fail the healthy pod's probes. */
   listen(): Promise<void>;
@@ -23,7 +25,9 @@ const POLL_MS = 250;
  */
 const STABLE_MS = 5_000;
 
-/** @param socketName empty when the manifest has no startup probe: then nothing is checked and the ports open first */
+/**
+ * @param socketName Empty if the manifest has no startup probe. The checks are then skipped and the ports open first.
+ */
 export async function startProgram(socketName: string, steps: StartupSteps, log: Logger): Promise<void> {
   if (socketName === "") {
     await steps.listen();
@@ -36,7 +40,7 @@ export async function startProgram(socketName: string, steps: StartupSteps, log:
 }
 
 export class Startup {
-  /** Why the startup probe fails; undefined for good once the program has started. */
+  /** Why the startup probe fails. Once the program has started, this stays undefined. */
   problem: string | undefined = "waiting for the API server to respond to the startup checks";
   readonly #steps: StartupSteps;
   readonly #log: Logger;

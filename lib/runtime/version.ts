@@ -1,6 +1,6 @@
-/** Which Berth this is. */
+/** The version of this build. */
 
-/** Put in by scripts/image/bundle.ts. */
+/** Defined at build time by scripts/image/bundle.ts. */
 declare const BERTH_VERSION: string | undefined;
 
 export const version = typeof BERTH_VERSION === "undefined" ? "from source" : BERTH_VERSION;

@@ -1,4 +1,4 @@
-/** docs/reference.md: the fields of an IPPool, the flags and the metrics, from where each is defined. */
+/** Generates docs/reference.md from the definitions of the IPPool fields, the flags and the metrics. */
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { load } from "js-yaml";
@@ -19,14 +19,13 @@ interface Schema {
   readonly required?: readonly string[];
   readonly properties?: Readonly<Record<string, Schema>>;
   readonly items?: Schema;
-  /** "atomic" for selectors, which everybody knows by their name. */
+  /** "atomic" for label selectors, whose fields are well known and are not listed. */
   readonly "x-kubernetes-map-type"?: string;
 }
 
 type Row = readonly string[];
 type Flag = ReturnType<typeof speakerCommand>["options"][number];
 
-/** The text of docs/reference.md. */
 export function buildReference(): string {
   const [controller, speaker] = [controllerCommand().options, speakerCommand().options];
   const flags = splitCommonRows(flagRows(controller), flagRows(speaker));
@@ -84,7 +83,7 @@ function formatAsCode(value: unknown): string {
   return value === undefined || value === "" ? "" : `\`${String(value)}\``;
 }
 
-/** Nobody chooses such a flag: its value comes from the pod. */
+/** Users do not set these flags, because the manifest fills them from the pod. */
 function isDownwardApiFlag({ description }: Flag): boolean {
   return description.includes("(downward API:");
 }
@@ -99,7 +98,7 @@ function flagRows(flags: readonly Flag[]): readonly Row[] {
   ]);
 }
 
-/** What both lists have, word for word, and what is left of each. */
+/** Separates the rows that are identical in both lists from those that are unique to each. */
 function splitCommonRows(left: readonly Row[], right: readonly Row[]) {
   const isIn = (rows: readonly Row[]) => (row: Row) => rows.some((other) => other.join("|") === row.join("|"));
   const both = left.filter(isIn(right));
@@ -107,7 +106,10 @@ function splitCommonRows(left: readonly Row[], right: readonly Row[]) {
   return { both, left: withoutCommon(left), right: withoutCommon(right) };
 }
 
-/** Read as text: a metric that is made stands in a register that every program of a test run shares. */
+/**
+ * Scans the source text. Importing the modules would not work, because all programs in a test run share one metrics
+ * registry.
+ */
 function metricRows(directory: string): readonly Row[] {
   const paths = globSync(`${directory}/**/*.ts`, { cwd: root }).sort();
   const text = paths.map((path) => readFileSync(join(root, path), "utf8")).join("\n");

@@ -1,4 +1,4 @@
-/** The part of the image that is ours: the programs, bundled, and the packages with native code beside them. */
+/** Builds Berth's own part of the image: the bundled programs, and the native packages next to them. */
 import { existsSync, globSync } from "node:fs";
 import { basename, join } from "node:path";
 import { build } from "esbuild";
@@ -9,8 +9,8 @@ import type { Platform } from "./platform.ts";
 import { emulatorPrefix, run } from "./tools.ts";
 
 /**
- * Bundle to source. The worker is a program of its own, since a thread has its own module graph; the speaker looks for it
- * beside itself under this name.
+ * Maps each bundle name to its entry point. The worker is a separate bundle because a thread has its own module graph.
+ * The speaker looks for it under this name in its own directory.
  */
 const programs: Readonly<Record<string, string>> = {
   controller: "controller/main.ts",
@@ -26,14 +26,14 @@ const nativePackages = ({ nodeArch }: Platform): Readonly<Record<string, readonl
   "raw-socket": ["package.json", "index.js", "build/Release/raw.node", "README.md"],
 });
 
-/** The native addons, as absolute paths. */
+/** Returns the absolute paths of the native addons. */
 export function nativeAddonPaths(platform: Platform): string[] {
   return nativeFiles(platform).flatMap(({ source }) => (source.endsWith(".node") ? [source] : []));
 }
 
 /**
- * Bundles the programs and lays them, with licences, into the root tree of a platform. Resolves with the directories of the npm packages that
- * they hold.
+ * Bundles the programs and writes them, with their licences, into the platform's root file system. Resolves with the
+ * directories of the npm packages that they include.
  */
 export async function installApp(platform: Platform, version?: string): Promise<readonly string[]> {
   const { rootFs } = platform;
@@ -53,13 +53,13 @@ export async function installApp(platform: Platform, version?: string): Promise<
   return [...bundled, ...native].map((name) => join(findModulesDirectory(platform, name), name));
 }
 
-/** Loads both addons, and calls the C library by one of them. */
+/** A script that loads both addons and calls the C library through koffi. */
 const loadAddonsScript = `require("raw-socket");
 if (require("koffi").load(null).func("int abs(int)")(-26) !== 26) throw new Error("koffi failed to call a C function");`;
 
 /**
- * Starts what lies in the tree, far enough to load the addons and to print the programs' flags: an image that cannot start fails here.
- * For another processor QEMU does it, with the libraries of the tree.
+ * Runs the programs in the root file system far enough to load the addons and print their help, so that an image that
+ * cannot start fails the build. For another architecture this uses QEMU with the image's own libraries.
  */
 export function smokeTestPrograms(platform: Platform): void {
   const { rootFs } = platform;
@@ -74,7 +74,7 @@ export function smokeTestPrograms(platform: Platform): void {
   }
 }
 
-/** Names of the packages that some inputs of a bundle belong to. */
+/** Returns the names of the npm packages that the given bundle inputs belong to. */
 export function packageNamesOfInputs(inputs: readonly string[]): string[] {
   const names = inputs.flatMap((input) => {
     const tail = input.split("node_modules/").at(-1) ?? "";
@@ -90,12 +90,12 @@ function checkedEntryPoints(): Readonly<Record<string, string>> {
   return programs;
 }
 
-/** The node_modules that a package is taken from. */
+/** Returns the node_modules directory that contains the package. */
 function findModulesDirectory({ moduleDirectories }: Platform, name: string): string {
   return moduleDirectories.find((directory) => existsSync(join(directory, name))) ?? root;
 }
 
-/** Each file with its path in node_modules. */
+/** Lists the files of the native packages, each with its path relative to node_modules. */
 function nativeFiles(platform: Platform): { readonly source: string; readonly path: string }[] {
   return Object.entries(nativePackages(platform)).flatMap(([name, patterns]) => {
     const modulesDirectory = findModulesDirectory(platform, name);

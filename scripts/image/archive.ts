@@ -1,9 +1,10 @@
 /**
- * The image as an archive: an OCI image layout (image-spec v1.1, image-layout.md) that also carries the manifest.json
- * of `docker save`, so that containerd, podman, skopeo and docker all read it. Equal trees give equal bytes.
+ * Writes the image as an archive: an OCI image layout (image-spec v1.1, image-layout.md) that also contains the
+ * manifest.json of `docker save`, so that containerd, podman, skopeo and docker can all read it. The same input gives
+ * the same bytes.
  *
- * The index names one image: a manifest or, for several platforms, an index of its own with a manifest for each, from which a node takes
- * its own. That is the form in which buildx and skopeo write them.
+ * The top-level index refers to one image. That is either a manifest or, for several platforms, a nested index with one
+ * manifest per platform. buildx and skopeo write the same structure.
  */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -26,12 +27,12 @@ interface Descriptor extends Blob {
 }
 
 interface Layer extends Blob {
-  /** Digest of the uncompressed tar, which the configuration names. */
+  /** The digest of the uncompressed tar, as listed in the image configuration. */
   readonly diffId: string;
   readonly sizeUnpacked: number;
 }
 
-/** The image for one platform, as it lies in the layout. */
+/** The image for one platform within the layout. */
 interface Image {
   readonly platform: Platform;
   readonly config: Blob;
@@ -39,9 +40,9 @@ interface Image {
   readonly manifest: Descriptor;
 }
 
-/** What an image says of itself, and where the archive goes. */
+/** The image's metadata and the path of the archive. */
 export interface ArchiveOptions {
-  /** With its tag. */
+  /** The image name, including its tag. */
   readonly name: string;
   readonly version: string;
   readonly createdAt: Date;
@@ -49,7 +50,7 @@ export interface ArchiveOptions {
 }
 
 export interface ArchiveSummary {
-  /** Of the manifest or, for several platforms, of their index. */
+  /** The digest of the manifest or, for several platforms, of their index. */
   readonly digest: string;
   readonly sizePacked: number;
   readonly images: readonly { readonly name: string; readonly sizePacked: number; readonly sizeUnpacked: number }[];
@@ -57,12 +58,14 @@ export interface ArchiveSummary {
 
 const layoutDirectory = join(imageDirectory, "oci");
 const blobDirectory = join(layoutDirectory, "blobs/sha256");
-/** Packed base layers of earlier runs, by digest: packing takes five seconds and the base rarely changes. */
+/**
+ * Compressed layers from earlier runs, by digest. Compressing the base layer takes five seconds, and it rarely changes.
+ */
 const cacheDirectory = join(imageDirectory, "cache");
 
 const sha256 = (bytes: Uint8Array): string => createHash("sha256").update(bytes).digest("hex");
 
-/** Writes the archive from the root trees of the platforms. */
+/** Writes the archive from the root file systems of the platforms. */
 export function writeArchive(platforms: readonly Platform[], options: ArchiveOptions): ArchiveSummary {
   rmSync(layoutDirectory, { recursive: true, force: true });
   mkdirSync(blobDirectory, { recursive: true });
@@ -90,7 +93,9 @@ export function writeArchive(platforms: readonly Platform[], options: ArchiveOpt
   };
 }
 
-/** Two layers, what changes seldom first: a new build of Berth moves a few megabytes. */
+/**
+ * Writes two layers with the rarely changing base first, so that a new build of Berth transfers only a few megabytes.
+ */
 function writeImage(platform: Platform, options: ArchiveOptions): Image {
   const base = readdirSync(platform.rootFs).filter((entry) => entry !== appDirectory);
   const layers = [writeLayer(platform.rootFs, base.sort()), writeLayer(platform.rootFs, [appDirectory])];
@@ -105,14 +110,14 @@ function writeImage(platform: Platform, options: ArchiveOptions): Image {
   };
 }
 
-/** The format of `docker save` has no platforms: it names the image that this machine can run, if there is one. */
+/** The `docker save` format has no platforms, so it refers to the image for this machine, or else the first one. */
 function dockerManifest(images: readonly Image[], name: string): object {
   const image = images.find(({ platform }) => platform.native) ?? images[0];
   const path = ({ digest }: Blob): string => `blobs/sha256/${digest}`;
   return image === undefined ? [] : [{ Config: path(image.config), RepoTags: [name], Layers: image.layers.map(path) }];
 }
 
-/** GNU tar with everything fixed that would differ between two runs: order, owners, times. */
+/** Runs GNU tar with a fixed order, owner and time, so that the output is reproducible. */
 export function createTar(directory: string, entries: readonly string[]): Buffer {
   const fixed = ["--format=ustar", "--sort=name", "--mtime=@0", "--owner=0", "--group=0", "--numeric-owner"];
   const args = ["--create", ...fixed, "--directory", directory, ...entries];

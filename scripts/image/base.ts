@@ -1,8 +1,10 @@
 /**
- * The part of the image that changes with Node and the C library only: runtime, libraries, accounts.
+ * Builds the base of the image, which changes only with Node and the C library: the runtime, shared libraries and user
+ * accounts.
  *
- * The libraries are this machine's, so another distribution gives another digest. With a C library before 2.34 the image finds no API server
- * that is configured by name: there DNS is a library of its own, which no program lists.
+ * The libraries are copied from this machine, so another distribution gives a different digest. With glibc before 2.34
+ * the image cannot resolve an API server by host name, because DNS is then a separate library that no program lists as
+ * a dependency.
  */
 import { existsSync, mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -12,12 +14,12 @@ import { root, userId } from "./names.ts";
 import type { Platform } from "./platform.ts";
 import { emulatorPrefix, run } from "./tools.ts";
 
-/** Debian's packages of the libraries below; their licences go along where they are found. */
+/** The Debian packages of the shared libraries. Their licences are copied if they are present. */
 const libraryPackages = ["libc6", "libgcc-s1", "libstdc++6", "libatomic1", "gcc-12-base", "gcc-14-base"];
 
 /**
- * Lays the base into the root tree of a platform.
- * @param addons native addons whose libraries must be there too
+ * Writes the base into the platform's root file system.
+ * @param addons Native addons whose shared libraries must be included too.
  */
 export function installBase(platform: Platform, addons: readonly string[]): void {
   const { nodeHome, sysroot, rootFs } = platform;
@@ -29,7 +31,7 @@ export function installBase(platform: Platform, addons: readonly string[]): void
   const accounts = `root:x:0:0:root:/:/sbin/nologin\nberth:x:${userId}:${userId}:berth:/:/sbin/nologin\n`;
   installText(accounts, join(rootFs, "etc/passwd"));
   installText(`root:x:0:\nberth:x:${userId}:\n`, join(rootFs, "etc/group"));
-  // The C library looks names up as the cluster says (/etc/hosts and /etc/resolv.conf come from the kubelet).
+  // Resolve names through /etc/hosts and /etc/resolv.conf, which the kubelet provides.
   installText("hosts: files dns\n", join(rootFs, "etc/nsswitch.conf"));
   installFile(join(nodeHome, "LICENSE"), join(rootFs, "licenses/node"), "data");
   installFile(join(root, "LICENSE"), join(rootFs, "licenses/berth"), "data");
@@ -41,7 +43,7 @@ export function installBase(platform: Platform, addons: readonly string[]): void
   }
 }
 
-/** Without its symbol table Node is 33 MB smaller; what addons link to is in the dynamic one, which stays. */
+/** Stripping the symbol table makes Node 33 MB smaller. Addons link against the dynamic symbol table, which is kept. */
 function installNode({ native, rootFs, triplet }: Platform, node: string): void {
   const tempDirectory = mkdtempSync(join(tmpdir(), "berth-image-"));
   const stripped = join(tempDirectory, "node");
@@ -55,10 +57,10 @@ function installNode({ native, rootFs, triplet }: Platform, node: string): void 
   rmSync(tempDirectory, { recursive: true });
 }
 
-/** The shared libraries of some programs, the loader included, as absolute paths in a fixed order. */
+/** Returns the sorted absolute paths of the programs' shared libraries, including the loader. */
 function findSharedLibraries(platform: Platform, programs: readonly string[]): string[] {
   const { loader, sysroot } = platform;
-  // This is what ldd(1) does, which knows the loaders of this machine's processor only.
+  // This is what ldd(1) does, but ldd only knows the loaders for this machine's architecture.
   const lists = programs.map((program) =>
     run([...emulatorPrefix(platform, sysroot), join(sysroot, loader), "--list", program]),
   );
@@ -66,8 +68,8 @@ function findSharedLibraries(platform: Platform, programs: readonly string[]): s
 }
 
 /**
- * The libraries in the output of ldd(1), which is that of a loader asked to list them; without the loader itself. One that is missing here would
- * be missing in the image: an error.
+ * Parses library paths from the output of ldd(1) or of a loader's `--list`, excluding the loader itself. Throws if a
+ * library was not found, because it would be missing from the image.
  */
 export function parseLdd(output: string): string[] {
   const missing = /^\s*(\S+) => not found/m.exec(output);

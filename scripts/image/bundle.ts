@@ -1,24 +1,25 @@
 /**
- * How the programs are bundled. What a bundle holds stays in the memory of every process, its text as well as what runs when it is
- * loaded, so what no program of ours can reach is left out by name: 2.5 MB of text became 0.5, and a controller's own memory 17 MiB instead of 27.
+ * The esbuild configuration for the programs. Everything in a bundle stays in each process's memory, both the source
+ * text and whatever it creates on load, so unreachable modules are replaced with stubs. This cut the text from 2.5 MB
+ * to 0.5 MB, and the controller's own memory from 27 MiB to 17 MiB.
  */
 import { relative } from "node:path";
 import type { BuildOptions, Plugin } from "esbuild";
 import { packageVersion, root } from "./names.ts";
 
 interface StubbedImport {
-  /** The file that imports it; everybody else still gets the real one. */
+  /** The importing file. Other importers still get the real module. */
   readonly importer: RegExp;
   readonly path: RegExp;
-  /** What the importer finds in its place. */
+  /** The source code that replaces the module. */
   readonly stub: string;
 }
 
-/** An authenticator of client-node that is never the one. */
+/** A stub for a client-node authenticator that never matches. */
 const authenticatorStub = (name: string): string => `export class ${name} { isAuthProvider() { return false; } }`;
 const emptyModule = "module.exports = {};";
 const kubeConfigModule = /\/@kubernetes\/client-node\/dist\/config\.js$/;
-/** Runs the program that a kubeconfig names; only where a person works. */
+/** Exec credential plugins, which only the CLI supports. */
 const execAuthStub: StubbedImport = {
   importer: kubeConfigModule,
   path: /^\.\/exec_auth\.js$/,
@@ -26,15 +27,15 @@ const execAuthStub: StubbedImport = {
 };
 
 const commonStubs: readonly StubbedImport[] = [
-  // Ways to log in that need another program or a browser: lib/kube/client.ts refuses a kubeconfig that asks for one.
+  // Login methods that need another program or a browser. lib/kube/kubeconfig.ts rejects a kubeconfig that uses one.
   { importer: kubeConfigModule, path: /^\.\/azure_auth\.js$/, stub: authenticatorStub("AzureAuth") },
   execAuthStub,
   { importer: kubeConfigModule, path: /^\.\/gcp_auth\.js$/, stub: authenticatorStub("GoogleCloudPlatformAuth") },
   { importer: kubeConfigModule, path: /^\.\/oidc_auth\.js$/, stub: authenticatorStub("OpenIDConnectAuth") },
-  // client-node's own connections and proxies: ours are made in lib/kube/transport.ts, and a proxy is refused.
+  // client-node's own HTTP client and proxy support. Berth uses lib/kube/transport.ts and rejects proxies.
   { importer: kubeConfigModule, path: /^(undici|socks|socks-proxy-agent|hpagent)$/, stub: emptyModule },
   { importer: kubeConfigModule, path: /^\.\/(gen\/index|middleware)\.js$/, stub: emptyModule },
-  // Parts of prom-client that its index loads for everybody; lib/runtime/metrics.ts has metrics of its own.
+  // Unused parts of prom-client that its index always loads. lib/runtime/metrics.ts has its own process metrics.
   {
     importer: /\/prom-client\/index\.js$/,
     path: /^\.\/lib\/(cluster|defaultMetrics|pushgateway|summary)$/,
@@ -42,15 +43,15 @@ const commonStubs: readonly StubbedImport[] = [
   },
 ];
 
-/** Parts of what forwards a port. */
+/** Stubs for the dependencies of port forwarding. */
 const portForwardStubs: readonly StubbedImport[] = [
-  // Every model of Kubernetes, to find the pod of a Service: a pod is named here.
+  // This imports every Kubernetes model in order to find a Service's pod, but Berth always names the pod.
   {
     importer: /\/@kubernetes\/client-node\/dist\/portforward\.js$/,
     path: /^\.\/gen\/index\.js$/,
     stub: "export const AppsV1Api = undefined, CoreV1Api = undefined;",
   },
-  // Native code that is not installed; ws does without where they do not load.
+  // Optional native modules that are not installed. ws works without them if they fail to load.
   {
     importer: /\/ws\/lib\//,
     path: /^(bufferutil|utf-8-validate)$/,
@@ -58,7 +59,10 @@ const portForwardStubs: readonly StubbedImport[] = [
   },
 ];
 
-/** Fails the build when one of the above matches nothing any more: the package has changed, and something new is in the bundle. */
+/**
+ * Fails the build if a stub no longer matches any import, because the package has then changed and unwanted code may be
+ * in the bundle.
+ */
 const stubImportsPlugin = (stubs: readonly StubbedImport[]): Plugin => ({
   name: "leave-out",
   setup({ onResolve, onLoad, onEnd }) {
@@ -82,8 +86,9 @@ const stubImportsPlugin = (stubs: readonly StubbedImport[]): Plugin => ({
 });
 
 /**
- * The configuration of @kubernetes/client-node imports every generated model, though only the types of a few; the package
- * does not say that its files have no side effects. Saying it here leaves the models out: 7 MB less in each process.
+ * The configuration module of @kubernetes/client-node imports every generated model, although it needs only a few
+ * types, and the package does not declare itself free of side effects. Declaring that here lets esbuild drop the
+ * models, which saves 7 MB in each process.
  */
 const treeShakeClientNodePlugin: Plugin = {
   name: "only-what-is-used",
@@ -99,11 +104,11 @@ const treeShakeClientNodePlugin: Plugin = {
 };
 
 /**
- * Options for esbuild.
- * @param entryPoints name of the bundle to source
- * @param directory where bundles go, absolute
- * @param external packages that are loaded from node_modules beside the bundles
- * @param version what the programs say to --version
+ * Returns the options for esbuild.
+ * @param entryPoints Maps each bundle name to its source file.
+ * @param directory The absolute output directory.
+ * @param external Packages that are loaded from node_modules next to the bundles.
+ * @param version The version that the programs print for --version.
  */
 export function bundleOptions(
   entryPoints: Readonly<Record<string, string>>,
@@ -116,8 +121,8 @@ export function bundleOptions(
     entryPoints: { ...entryPoints },
     outdir: relative(root, directory),
     bundle: true,
-    // CommonJS, because an ES module that imports node:http reads every property of it, and behind three of them Node keeps a
-    // WebSocket with an HTTP client of its own: 15 MB resident, 6 anonymous.
+    // CommonJS, because an ES module that imports node:http reads all its properties, and three of them load a
+    // WebSocket implementation with its own HTTP client. That costs 15 MB of resident memory, 6 MB of it anonymous.
     format: "cjs",
     define: { "import.meta.url": "bundleUrl", BERTH_VERSION: JSON.stringify(version) },
     banner: { js: '"use strict"; const bundleUrl = require("node:url").pathToFileURL(__filename).href;' },
@@ -125,7 +130,8 @@ export function bundleOptions(
     target: "node26",
     external: [...external],
     plugins: [stubImportsPlugin(commonStubs), treeShakeClientNodePlugin],
-    // V8 keeps the text, in two bytes a character if one of them is not ASCII. Names stay, and lines: they are what a stack trace says.
+    // V8 keeps the source text in memory, at two bytes per character if any character is not ASCII. Identifiers and
+    // some line breaks are kept so that stack traces stay useful.
     minifyWhitespace: true,
     minifySyntax: true,
     lineLimit: 160,
@@ -136,7 +142,10 @@ export function bundleOptions(
   };
 }
 
-/** `kubectl berth` in one file, for Node 22 and newer on any system. @param interpreter what starts it */
+/**
+ * Options for bundling `kubectl berth` into one file, for Node 22 and newer on any system.
+ * @param interpreter The command for the shebang line.
+ */
 export function cliOptions(path: string, version?: string, interpreter = "/usr/bin/env node"): BuildOptions {
   const { outdir: _, banner, ...options } = bundleOptions({ "kubectl-berth": "cli/main.ts" }, root, [], version);
   return {
@@ -151,7 +160,10 @@ export function cliOptions(path: string, version?: string, interpreter = "/usr/b
   };
 }
 
-/** Node 22 has no Error.isError; what is older lacks more, and would say so in words that help nobody. */
+/**
+ * Polyfills Error.isError for Node 22, and gives a clear error on older versions, which would fail with a confusing
+ * one.
+ */
 const nodeVersionCheck = `if (Number.parseInt(process.versions.node) < 22) {
   console.error("error: kubectl berth requires Node 22 or newer, but " + process.execPath + " is " + process.versions.node);
   process.exit(1);

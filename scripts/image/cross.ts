@@ -1,7 +1,8 @@
 /**
- * What an image for another processor than this machine's takes, in build/image/ARCHITECTURE: Node and koffi's addon as npm has them,
- * raw-socket compiled for it, and the shared libraries from Debian's packages. Fetched once for a package-lock.json. The libraries that come
- * with the cross compiler would be simpler, but get no security updates.
+ * Prepares what a cross-architecture image needs, in build/image/ARCHITECTURE: Node and koffi's addon from npm, a
+ * cross-compiled raw-socket, and shared libraries from Debian packages. These are fetched once per version of
+ * package-lock.json. The libraries that come with the cross compiler would be simpler to use, but get no security
+ * updates.
  */
 import { createHash } from "node:crypto";
 import { cpSync, existsSync, globSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
@@ -16,7 +17,7 @@ interface Lock {
   readonly packages: Readonly<Record<string, { readonly version: string; readonly integrity?: string }>>;
 }
 
-/** Has everything in place that `platform` names; nothing to do for this machine's own. */
+/** Fetches and builds the platform's dependencies. Does nothing for this machine's own platform. */
 export function prepareCrossBuild(platform: Platform): void {
   if (platform.native) return;
   const lock = readFileSync(join(root, "package-lock.json"), "utf8");
@@ -36,8 +37,8 @@ export function prepareCrossBuild(platform: Platform): void {
 }
 
 /**
- * Debian's packages that the shared libraries of a platform come from, a line each: its name (with its architecture if this machine has it
- * installed), a tab, its version.
+ * Lists the Debian packages that provide the platform's shared libraries. Each line has the name (with its architecture
+ * if installed on this machine), a tab and the version.
  */
 export function listLibraryPackages({ directory, native }: Platform): string {
   return native
@@ -45,7 +46,7 @@ export function listLibraryPackages({ directory, native }: Platform): string {
     : readFileSync(join(directory, "libraries"), "utf8");
 }
 
-/** Unpacks a package of npm's that npm itself would not install here, since it is for another processor. */
+/** Downloads and unpacks an npm package that npm would not install here, because it is for another architecture. */
 function fetchPackage({ directory }: Platform, name: string, version: string | undefined, integrity?: string): void {
   const target = join(directory, "node_modules", name);
   mkdirSync(target, { recursive: true });
@@ -63,7 +64,7 @@ function fetchPackage({ directory }: Platform, name: string, version: string | u
   }
 }
 
-/** As scripts/compile-addon.mjs compiles it for this machine: with the node-gyp of npm, which tells its scripts where that is. */
+/** Cross-compiles the addon with npm's own node-gyp, as scripts/compile-addon.mjs does for this machine. */
 function compileAddon({ directory, nodeArch, nodeHome, triplet }: Platform, name: string): void {
   const copy = join(directory, "node_modules", name);
   cpSync(join(root, "node_modules", name), copy, { recursive: true });
@@ -76,8 +77,8 @@ function compileAddon({ directory, nodeArch, nodeHome, triplet }: Platform, name
 }
 
 /**
- * Unpacks the packages of the libraries that Node needs, with what those depend on. apt-get gets a state of its own, so that this machine
- * goes on knowing its own architecture only, and no root is needed.
+ * Downloads and unpacks the library packages that Node needs, with their dependencies. apt-get uses a private state
+ * directory, so this needs no root and does not add an architecture to this machine.
  */
 function fetchLibraries({ architecture, directory, sysroot }: Platform): void {
   const apt = join(directory, "apt");
@@ -117,7 +118,7 @@ function fetchLibraries({ architecture, directory, sysroot }: Platform): void {
   rmSync(apt, { recursive: true });
 }
 
-/** As on every Debian since 12, /lib is /usr/lib, whichever of the two a package names. */
+/** Links /lib to /usr/lib as Debian has done since version 12, so that packages may use either path. */
 function createMergedUsr(system: string): void {
   for (const name of ["lib", "lib64"]) {
     mkdirSync(join(system, "usr", name), { recursive: true });

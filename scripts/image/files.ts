@@ -1,18 +1,21 @@
-/** Writing into the root tree of an image, with modes of our own, so that neither the umask nor the source's mode reaches a digest. */
+/**
+ * Writes files into an image's root file system with fixed modes, so that neither the umask nor the source file's mode
+ * affects the digest.
+ */
 import { chmodSync, copyFileSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 
 type Mode = "program" | "data";
 const modes: Record<Mode, number> = { program: 0o755, data: 0o644 };
 
-/** Copies a file, and makes the directories above it; a symbolic link is followed. */
+/** Copies a file, following symlinks, and creates its parent directories. */
 export function installFile(source: string, target: string, mode: Mode): void {
   mkdirSync(dirname(target), { recursive: true });
   copyFileSync(source, target);
   chmodSync(target, modes[mode]);
 }
 
-/** Writes a text, and makes the directories above it. */
+/** Writes a text file and creates its parent directories. */
 export function installText(text: string, target: string): void {
   mkdirSync(dirname(target), { recursive: true });
   writeFileSync(target, text);

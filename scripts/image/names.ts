@@ -1,34 +1,34 @@
-/** Names that the image, the manifest and the tests share. */
+/** Names, paths and settings shared by the image build, the manifest and the tests. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
 export const root = join(import.meta.dirname, "../..");
 
-/** What everything built here says of itself, unless a release says otherwise. */
+/** The version of every build that is not a release. */
 export const { version: packageVersion } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
   readonly version: string;
 };
 
 /**
- * The name of an image built here. "localhost" is what podman and buildah give to local images, and no kubelet that
- * lacks the image could ever pull it from somebody else by this name.
+ * The name of a locally built image. podman and buildah use "localhost" for local images, and a kubelet that lacks the
+ * image can never pull this name from a third party.
  */
 export const imageName = "localhost/berth:dev";
 
-/** No account of any node: the usual number for a process that owns nothing. */
+/** The conventional uid for a non-root process that owns nothing. It matches no account on the nodes. */
 export const userId = 65532;
 
 export const imageDirectory = join(root, "build/image");
-/** The root file system of the image for this machine's processor, which the Dockerfile copies too. */
+/** The image's root file system for this machine's architecture. The Dockerfile also copies it. */
 export const nativeRootFs = join(imageDirectory, "root");
 export const archivePath = join(imageDirectory, "berth.tar");
-/** Where the programs lie inside the image. */
+/** The directory of the programs inside the image. */
 export const appDirectory = "app";
 
 /**
- * What every process of the image gets. The C library keeps memory that was freed for each thread, and more of it the larger the
- * pieces were that came and went; these two make it give back what a burst or a large list took: 4 MiB of
- * a speaker's, 3 to 8 of a controller's.
+ * The environment of every process in the image. glibc keeps freed memory for each thread, and keeps more after large
+ * allocations. The two MALLOC settings make it return the memory used by a burst or a large list, which saves 4 MiB in
+ * a speaker and 3 to 8 MiB in a controller.
  */
 export const imageEnvironment: Readonly<Record<string, string>> = {
   PATH: "/usr/local/bin",

@@ -1,16 +1,16 @@
-/** The platforms that images are built for, by the names that containerd, Node, Debian and QEMU have for each. */
+/** The platforms that images are built for, with the names that containerd, Node, Debian and QEMU use for each. */
 import { join } from "node:path";
 import { imageDirectory, nativeRootFs, root } from "./names.ts";
 
 interface Processor {
-  /** As image-spec and Debian say it, after Go's GOARCH. */
+  /** The name in image-spec and Debian, which follows Go's GOARCH. */
   readonly architecture: string;
-  /** As Node says it: process.arch. */
+  /** The name in Node's process.arch. */
   readonly nodeArch: string;
   readonly triplet: string;
-  /** The C library's loader, where the ABI of this processor has it. */
+  /** The path of the dynamic loader in this architecture's ABI. */
   readonly loader: string;
-  /** The oldest model that clusters have, by QEMU's name: an image for another processor than this machine's is tried on it. */
+  /** QEMU's name for the oldest CPU model found in clusters. Cross-built images are smoke-tested on it. */
   readonly oldestCpu: string;
 }
 
@@ -27,33 +27,34 @@ const processors: readonly Processor[] = [
     nodeArch: "arm64",
     triplet: "aarch64-linux-gnu",
     loader: "/lib/ld-linux-aarch64.so.1",
-    // Raspberry Pi 3: ARMv8.0, without the atomic instructions of 8.1. QEMU's model has the AES and SHA instructions that the board lacks, so
-    // their absence is not tried: Node has them in its cryptographic libraries alone, which ask the kernel for them first.
+    // Raspberry Pi 3: ARMv8.0, without the atomic instructions of 8.1. QEMU's model has AES and SHA instructions that
+    // the board lacks, so their absence is not tested. Node uses them only in its cryptographic libraries, which first
+    // ask the kernel whether they are available.
     oldestCpu: "cortex-a53",
   },
 ];
 
-/** Where the parts of an image for one platform come from, and how its programs are started on this machine. */
+/** Where the parts of one platform's image come from, and how to run its programs on this machine. */
 export interface Platform extends Processor {
-  /** As users and image-spec write it: "linux/arm64". */
+  /** The name that users and image-spec use, such as "linux/arm64". */
   readonly name: string;
-  /** This machine's own: everything is here already. */
+  /** True for this machine's own platform, for which nothing needs to be fetched. */
   readonly native: boolean;
-  /** What other platforms need besides `node_modules`: see cross.ts. */
+  /** Holds the files fetched for a cross build (see cross.ts). */
   readonly directory: string;
   /** The root file system of the image. */
   readonly rootFs: string;
-  /** Node as its npm package has it. */
+  /** The directory of Node's npm package for this platform. */
   readonly nodeHome: string;
-  /** Where the shared libraries lie, by the paths that they have in the image. */
+  /** The root under which the shared libraries have the same paths as in the image. */
   readonly sysroot: string;
-  /** Directories with packages that have native code; the first one that has a package counts. */
+  /** The node_modules directories to search for native packages, in order. */
   readonly moduleDirectories: readonly string[];
 }
 
 /**
- * The platforms in a list such as "linux/amd64,linux/arm64", always in the same order; none named is this machine's own.
- * Undefined if one is named that no image can be built for.
+ * Parses a list such as "linux/amd64,linux/arm64" into platforms in a fixed order. An empty list means this machine's
+ * platform. Returns undefined if any platform is unsupported.
  */
 export function parsePlatforms(list: string, hostArch: string = process.arch): readonly Platform[] | undefined {
   const names = list.split(/[\s,]+/).filter((name) => name !== "");

@@ -1,24 +1,27 @@
-/** Programs of this machine that building an image for another processor takes. */
+/** Finds, installs and runs the host tools needed to build an image for another architecture. */
 import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { type Platform, parsePlatforms, platformNames } from "./platform.ts";
 
-/** Runs a program to its end; what it printed is in the error if it failed, and nowhere else. */
+/**
+ * Runs a program and returns its standard output. Nothing is printed, and on failure the output is included in the
+ * error.
+ */
 export function run(command: readonly string[], options: { cwd?: string; env?: NodeJS.ProcessEnv } = {}): string {
   const [program = "", ...args] = command;
-  // Under jest the default environment would lack what a test has set.
+  // Under Jest, the default environment would lack the variables that a test has set.
   const { env } = process;
   return execFileSync(program, args, { env, encoding: "utf8", stdio: "pipe", maxBuffer: 64 * 1024 ** 2, ...options });
 }
 
-/** The absolute path of the first of some programs that is on the PATH. */
+/** Returns the absolute path of the first of these programs that is on the PATH. */
 function findOnPath(...names: readonly string[]): string | undefined {
   const directories = (process.env["PATH"] ?? "").split(delimiter);
   return names.flatMap((name) => directories.map((directory) => join(directory, name))).find(existsSync);
 }
 
-/** QEMU's program for a processor; the package has it under either name, by its version. */
+/** Finds QEMU for the platform. The binary has one of two names, depending on the package version. */
 const findQemu = ({ triplet }: Platform): string | undefined => {
   const [processor] = triplet.split("-");
   return findOnPath(`qemu-${processor}-static`, `qemu-${processor}`);
@@ -32,7 +35,7 @@ export function emulatorPrefix(platform: Platform, sysroot: string): readonly st
   return platform.native ? [] : [findQemu(platform) ?? "qemu", "-cpu", platform.oldestCpu, "-L", sysroot];
 }
 
-/** Debian's packages of the tools that some platforms take and this machine lacks. */
+/** Returns the Debian packages that these platforms need and this machine lacks. */
 export function missingTools(platforms: readonly Platform[]): string[] {
   return platforms
     .filter(({ native }) => !native)
@@ -42,7 +45,10 @@ export function missingTools(platforms: readonly Platform[]): string[] {
     ]);
 }
 
-/** The platforms in a list, once their tools are there; else what is wrong, and the way out. */
+/**
+ * Parses the platform list and makes sure that the tools are installed. Returns the platforms, or an error message with
+ * a remedy.
+ */
 export function preparePlatforms(list: string): readonly Platform[] | string {
   const platforms = parsePlatforms(list);
   if (platforms === undefined) {
@@ -51,7 +57,10 @@ export function preparePlatforms(list: string): readonly Platform[] | string {
   return ensureTools(platforms) ?? platforms;
 }
 
-/** Installs what is missing, as root. Otherwise says what is missing and the way out; undefined if all is there. */
+/**
+ * Installs missing tools if running as root. Returns an error message with a remedy if it cannot, or undefined if all
+ * tools are present.
+ */
 export function ensureTools(platforms: readonly Platform[]): string | undefined {
   const missing = missingTools(platforms);
   if (missing.length === 0) return undefined;

@@ -1,4 +1,4 @@
-/** The root tree of an image, for one platform. */
+/** Builds the root file system of the image for one platform. */
 import { mkdirSync, rmSync } from "node:fs";
 import { installApp, nativeAddonPaths, smokeTestPrograms } from "./app.ts";
 import { installBase } from "./base.ts";
@@ -8,8 +8,9 @@ import { normaliseDirectoryModes } from "./files.ts";
 import type { Platform } from "./platform.ts";
 
 /**
- * Lays the tree anew and starts the programs in it. Resolves with the directories of the npm packages that it holds.
- * @param version what the programs say to --version; the one of package.json if it is not given
+ * Rebuilds the root file system and smoke-tests its programs. Resolves with the directories of the npm packages that it
+ * includes.
+ * @param version The version that the programs print for --version. Defaults to the one in package.json.
  */
 export async function buildRootFs(platform: Platform, version?: string): Promise<readonly string[]> {
   prepareCrossBuild(platform);

@@ -1,18 +1,17 @@
 /**
- * What npm links as a command of the package: starts the bundle for this machine's processor. It runs on any Node, since the one at hand may be
- * too old for the bundles, and says what is missing where they do not load.
+ * The launcher that npm links as a command. It starts the bundle for this machine's architecture. It runs on old
+ * versions of Node too, so that it can explain the problem if Node is too old or the bundle does not load.
  */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 
-/** Both are put in by lay.ts, for each command. */
+/** Both are defined at build time, separately for each command. */
 declare const PROGRAM: "controller" | "speaker";
 declare const NODE_BUILT_WITH: string;
 
 const currentPlatform = `${process.platform}-${process.arch}`;
 const majorVersion = (version: string): number => Number.parseInt(version, 10);
 
-/** Ends the process: what is wrong, then the way out. */
 function exitWithError(problem: string, remedy: string): never {
   console.error(`berth-${PROGRAM}: ${problem}\n${remedy}`);
   process.exit(1);
@@ -27,7 +26,7 @@ if (majorVersion(process.versions.node) < majorVersion(NODE_BUILT_WITH)) {
 try {
   require(join(__dirname, currentPlatform, "app", `${PROGRAM}.js`));
 } catch (thrown) {
-  // Node adds lines on who asked for the file.
+  // Drop the require stack that Node appends to the message.
   const [reason] = (thrown instanceof Error ? thrown.message : String(thrown)).split("\n");
   const builtPlatforms = readdirSync(__dirname).filter((name) => name.startsWith("linux-"));
   exitWithError(

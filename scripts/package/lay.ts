@@ -1,4 +1,7 @@
-/** The part of the npm package that is built: what the image has of ours, for each platform, and the commands that start it. */
+/**
+ * Builds the generated part of the npm package: the bundled programs for each platform, and the launchers that start
+ * them.
+ */
 import { chmodSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -10,10 +13,10 @@ import type { Platform } from "../image/platform.ts";
 
 const launcherPath = fileURLToPath(new URL("./command.ts", import.meta.url));
 
-/** The commands of the package, by what "bin" in package.json calls them. */
+/** The programs that have a `berth-NAME` command under "bin" in package.json. */
 const programs = ["controller", "speaker"] as const;
 
-/** Writes the directory anew. */
+/** Replaces any existing contents of the directory. */
 export async function buildPackage(directory: string, platforms: readonly Platform[], version?: string): Promise<void> {
   rmSync(directory, { recursive: true, force: true });
   for (const platform of platforms) {

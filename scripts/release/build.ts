@@ -1,4 +1,7 @@
-/** Everything that a release hands out, in one folder. Equal commits give equal bytes, with equal versions of the C library and the compiler. */
+/**
+ * Builds all release artefacts into one directory. The same commit gives the same bytes, given the same C library and
+ * compiler versions.
+ */
 import { createHash } from "node:crypto";
 import {
   copyFileSync,
@@ -26,7 +29,7 @@ import type { ReleaseOptions } from "./wanted.ts";
 
 const workDirectory = join(root, "build/release");
 
-/** @param directory is written anew */
+/** @param directory The output directory. Any existing contents are removed. */
 export async function buildRelease(
   release: ReleaseOptions,
   platforms: readonly Platform[],
@@ -57,7 +60,10 @@ export async function buildRelease(
   write("SHA256SUMS", checksums(directory));
 }
 
-/** The npm package, for all platforms and with the release's version; `npm pack` alone makes it for this machine's. */
+/**
+ * Packs the npm package for all platforms, with the release's version. A plain `npm pack` covers only this machine's
+ * platform.
+ */
 async function packPackage(
   { version }: ReleaseOptions,
   platforms: readonly Platform[],
@@ -69,11 +75,11 @@ async function packPackage(
   writeFileSync(join(packageDirectory, "package.json"), `${JSON.stringify({ ...fields, version }, null, 2)}\n`);
   for (const file of ["LICENSE", "README.md"]) copyFileSync(join(root, file), join(packageDirectory, file));
   run(["npm", "pack", "--ignore-scripts", "--pack-destination", directory], { cwd: packageDirectory });
-  // Helm's name for a chart is the same.
+  // Rename it, because the Helm chart's archive has the same name.
   renameSync(join(directory, `berth-${version}.tgz`), join(directory, `berth-npm-${version}.tgz`));
 }
 
-/** As sha256sum(1) writes and checks them. */
+/** Returns the checksums in the format of sha256sum(1). */
 function checksums(directory: string): string {
   return readdirSync(directory)
     .sort()

@@ -1,4 +1,4 @@
-/** The Helm chart of a release, as `helm package` would write it, with the release's version and image in it. */
+/** Packs the Helm chart as `helm package` would, with the release's version and image filled in. */
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { gzipSync } from "node:zlib";
@@ -6,7 +6,7 @@ import { createTar } from "../image/archive.ts";
 import { imageName } from "../image/names.ts";
 import type { ReleaseOptions } from "./wanted.ts";
 
-/** Replaces what must be there. */
+/** Applies the replacements to the file. Throws if a pattern does not match. */
 function replaceInFile(path: string, changes: readonly (readonly [RegExp, string])[]): void {
   const text = changes.reduce(
     (before, [pattern, line]) => {

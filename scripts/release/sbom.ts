@@ -1,15 +1,15 @@
-/** What the image of a release holds, as CycloneDX 1.6 (ECMA-424) in JSON. */
+/** Builds the software bill of materials for a release image, as CycloneDX 1.6 (ECMA-424) JSON. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ReleaseOptions } from "./wanted.ts";
 
-/** One platform's share. */
+/** The contents of one platform's image. */
 export interface ImageContents {
-  /** As image-spec says it. */
+  /** The architecture name used by image-spec. */
   readonly architecture: string;
   /** Directories of npm packages. */
   readonly packages: readonly string[];
-  /** Debian's packages: what `librariesOf` gives. */
+  /** The Debian packages, as returned by `listLibraryPackages`. */
   readonly libraries: string;
 }
 
@@ -17,13 +17,13 @@ interface Component {
   readonly type: "library" | "platform";
   readonly name: string;
   readonly version: string;
-  /** Package URL, which also serves as its reference. */
+  /** The package URL, which is also used as the `bom-ref`. */
   readonly purl: string;
   readonly cpe?: string;
   readonly licenses?: readonly { readonly expression: string }[];
 }
 
-/** @param osRelease text of /etc/os-release: whose packages the libraries are */
+/** @param osRelease The text of /etc/os-release, which identifies the distribution of the libraries. */
 export function buildSbom(
   { version, image }: ReleaseOptions,
   { digest, createdAt }: { readonly digest: string; readonly createdAt: Date },

@@ -1,4 +1,4 @@
-/** What `make release` is asked for: a version, and the name under which a registry has the image. */
+/** Validates the arguments of `make release`: the version, and the image's name in a registry. */
 
 export interface ReleaseOptions {
   /** Without a leading v. */
@@ -7,16 +7,22 @@ export interface ReleaseOptions {
   readonly image: string;
 }
 
-/** Semantic versioning 2.0.0 without build metadata: the version is the image's tag too, which has no "+". */
+/**
+ * Semantic Versioning 2.0.0 without build metadata, because the version is also the image tag, which cannot contain
+ * "+".
+ */
 const versionPattern =
   /^(0|[1-9]\d*)(\.(0|[1-9]\d*)){2}(-(0|[1-9]\d*|\d*[a-z-][\da-z-]*)(\.(0|[1-9]\d*|\d*[a-z-][\da-z-]*))*)?$/i;
-/** A node takes a first part without a dot or a port for a path on a public registry: the name in the manifest would be another one's. */
+/**
+ * A container runtime treats a first segment without a dot or port as a path on a public registry, so the manifest
+ * would refer to a third party's image.
+ */
 const hostPattern = /^(localhost|[a-z\d-]+(\.[a-z\d-]+)+|[a-z\d.-]+:\d{1,5})$/;
-/** As the distribution specification has names of repositories. */
+/** Repository names as defined by the OCI distribution specification. */
 const pathPattern = /^[a-z\d]+((\.|_|__|-+)[a-z\d]+)*(\/[a-z\d]+((\.|_|__|-+)[a-z\d]+)*)*$/;
 const example = "make release VERSION=1.2.3 IMAGE=registry.example.com/berth";
 
-/** Checks both; else what is wrong, and the way out. */
+/** Returns the validated options, or an error message with an example. */
 export function parseReleaseOptions(version: string, image: string): ReleaseOptions | string {
   if (!versionPattern.test(version) || version.length > 128) {
     return `VERSION="${version}" is invalid: must be a version such as 1.2.3 or 1.2.3-rc.1, without a leading v. Example: ${example}`;

@@ -1,11 +1,11 @@
 /**
- * Unit tests in a few files. Jest starts itself and loads the program anew for each file, which took longer than most tests; so a
- * run of all of them imports them into a few. One test file alone is run as it is.
+ * Combines the unit tests into a few files. Jest sets up and reloads the program for every test file, which took longer
+ * than most tests, so a full run imports them into a few group files. A single test file is still run directly.
  */
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 
-/** The files dealt out one after the other, so that neighbours, which often take equally long, part. Pure. */
+/** Distributes the files round-robin, which separates adjacent files because they often take a similar time. */
 export function distributeRoundRobin(files: readonly string[], groupCount: number): readonly (readonly string[])[] {
   const groups = Array.from({ length: groupCount }, (_, group) =>
     files.filter((_file, index) => index % groupCount === group),
@@ -13,7 +13,7 @@ export function distributeRoundRobin(files: readonly string[], groupCount: numbe
   return groups.filter((group) => group.length > 0);
 }
 
-/** Writes a file for each group of the test files, into a directory of its own; their names. */
+/** Writes one file per group into build/test/unit, and returns their paths. */
 export function writeGroups(root: string, files: readonly string[], groupCount: number): readonly string[] {
   const directory = "build/test/unit";
   rmSync(join(root, directory), { recursive: true, force: true });

@@ -3,7 +3,9 @@ import { globSync, lstatSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
 export interface HostState {
-  /** Values by path. Only those present both times are compared, since a module brings its own when it loads. */
+  /**
+   * Values by path. Only paths present in both snapshots are compared, because loading a kernel module adds new ones.
+   */
   readonly settings: ReadonlyMap<string, string>;
   /** Packages, modules and files that must neither appear nor disappear. */
   readonly inventory: ReadonlySet<string>;

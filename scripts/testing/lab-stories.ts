@@ -1,13 +1,13 @@
 /**
- * Which story of the lab runs when, and about how many seconds it takes on two slow cores with other work to do. A story is a file of
- * test/e2e, or a row of the fault matrix (test/e2e/matrix.e2e.ts); another prefix runs a file in a lab of its own: `iptables/` with
- * kube-proxy in that mode, `flannel/` with that pod network, `1.31/` with that version of Kubernetes.
- * A new one gets its line here.
+ * Lists which end-to-end tests run when, with each one's approximate duration in seconds on two slow, busy cores. They
+ * run in the lab, the test cluster in test/lab. A name is a file in test/e2e, or `matrix/ROW` for a row of the fault
+ * matrix (test/e2e/matrix.e2e.ts). Other prefixes run the test in a separate lab: `iptables/` with kube-proxy in that
+ * mode, `flannel/` with that pod network, and `1.31/` with that Kubernetes version. Every new test must be added here.
  *
- * `tests/FOLDER` is no story of the lab, but the tests of a folder that are as long: `make test` leaves them out as well.
+ * `tests/FOLDER` is not a lab test, but a folder of tests that are similarly slow. `make test` leaves those out too.
  */
 
-/** With every `make test`: seven minutes altogether. What comes in must go somewhere else in its place. */
+/** Run by every `make test`, in seven minutes altogether. To add a test here, move another one out. */
 export const DEFAULT_TESTS: Readonly<Record<string, number>> = {
   "first-light": 90,
   crds: 30,
@@ -19,8 +19,8 @@ export const DEFAULT_TESTS: Readonly<Record<string, number>> = {
 };
 
 /**
- * With `make test-all`, and in CI some at a time (slices.ts). Measured are failover, nothing-moves, pools and uplink; the other numbers are
- * estimates from how long the stories wait.
+ * Run by `make test-all`, and in CI one slice at a time (slices.ts). The durations of failover, nothing-moves, pools
+ * and uplink were measured. The others are estimated from how long the tests wait.
  */
 export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   admission: 60,
@@ -29,7 +29,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   cli: 90,
   examples: 75,
   failover: 125,
-  /** Without the minutes in which Helm and the released image are built, where that has not been done on the machine. */
+  /** Excludes the minutes needed to build Helm and the released image, if this machine has not built them yet. */
   helm: 330,
   interfaces: 60,
   lab: 90,
@@ -38,7 +38,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "nothing-moves": 590,
   pools: 240,
   "raw-socket": 5,
-  /** Half of it builds the release. */
+  /** Half of this time is spent building the release. */
   release: 240,
   "safe-pools": 90,
   ui: 90,
@@ -46,7 +46,10 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   /** Includes a minute to build both released images. */
   update: 570,
   uplink: 120,
-  /** Programs with a rule that is broken on purpose, each of which a test must find; and controllers that crash at every write. */
+  /**
+   * Mutation tests, which break a rule on purpose and expect a test to notice, and controllers that crash at every
+   * write.
+   */
   "tests/controller/crash": 80,
   "tests/controller/sabotage": 65,
   "tests/controller/wild": 65,
@@ -55,7 +58,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "tests/guest": 360,
   /** The chart as Helm renders it. */
   "tests/deploy/chart": 25,
-  /** What is handed out: packages, and images for two processors. */
+  /** The release artefacts: packages, and images for two architectures. */
   "tests/scripts/release": 160,
   watch: 90,
   "iptables/first-light": 90,
@@ -80,9 +83,9 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
 };
 
 /**
- * With `make test-all` alone: 500 addresses are too much for two slow cores; and the lowest and the newest version that Berth is for, since to
- * compile one takes two cores ten minutes. Traefik, for ingress, takes them seven; MetalLB, for migration, three;
- * flannel, two.
+ * Run only by `make test-all`. 500 addresses are too many for two slow cores, and the other tests first have to compile
+ * something. On two cores that takes ten minutes for each of the oldest and newest supported Kubernetes versions, seven
+ * for Traefik (ingress), three for MetalLB (migration) and two for flannel.
  */
 export const RELEASE_TESTS = [
   "matrix/mass-500",

@@ -1,11 +1,14 @@
-/** The lab stories that `make test` leaves out, parted into slices; CI runs one of them beside it, another one after each commit. Pure. */
+/**
+ * Divides the end-to-end tests that `make test` leaves out into slices. CI runs one slice in addition to `make test`,
+ * and a different one for each commit.
+ */
 
-/** CI has 45 minutes for all, also where a machine takes twice the usual time. */
+/** A whole CI run must fit in 45 minutes, even on a machine that takes twice the usual time. */
 export const MAX_SLICE_SECONDS = 600;
 
 /**
- * As few slices as keep to `secondsMax`, about equally long: the longest story first, each into the slice that has least. A story
- * that is longer by itself has a slice of its own.
+ * As few slices as keep to `secondsMax`, about equally long: the longest story first, each into the slice that has
+ * least. A story that is longer by itself has a slice of its own.
  * @param durations usual seconds by name
  */
 export function splitIntoSlices(
@@ -31,7 +34,7 @@ export interface Slice {
   readonly description: string;
 }
 
-/** The slice that a number chooses, so that numbers that follow each other go through all of them. */
+/** Selects a slice by number, so that consecutive numbers cycle through all slices. */
 export function selectSlice(durations: Readonly<Record<string, number>>, number: number): Slice {
   const slices = splitIntoSlices(durations, MAX_SLICE_SECONDS);
   const index = number % slices.length;

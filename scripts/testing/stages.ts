@@ -1,4 +1,4 @@
-/** The stages of a test run, in order: the cheap ones first, each a command of its own. */
+/** Defines the stages of a test run, cheapest first. Each stage is a separate command. */
 import { globSync } from "node:fs";
 import { join, relative } from "node:path";
 import { writeGroups } from "./groups.ts";
@@ -10,19 +10,19 @@ const bin = join(root, "node_modules/.bin");
 export interface Stage {
   readonly name: string;
   readonly command: readonly string[];
-  /** Where jest writes its report; absent for a stage that counts as one test. */
+  /** The path of Jest's report. Absent for a stage that counts as a single test. */
   readonly report?: string;
-  /** The test files that need root, relative to the repository; named and counted as skipped without it. */
+  /** The test files that need root, relative to the repository. Without root they are listed and counted as skipped. */
   readonly rootFiles?: readonly string[];
-  /** Later stages in which nothing can pass if this one failed. */
+  /** The name of an earlier stage that must have passed for this one to run. */
   readonly needs?: string;
-  /** A stage that runs longer is ended and counts as failed: CI has nobody who would notice that it hangs. */
+  /** A stage that runs longer is killed and counts as failed, so that a hang cannot block CI. */
   readonly limitMinutes: number;
 }
 
 /**
- * Simulations that `make check` leaves to `make test`: they go through one fault after the other, take more time than all other tests together,
- * and seldom find what the stories (test/sim/stories, test/controller/scenarios) do not.
+ * Simulations that `make test` runs but `make check` does not. They try faults exhaustively, take longer than all other
+ * tests together, and rarely find anything that the scenario tests miss.
  */
 const SLOW_SIMULATIONS = [
   "test/sim/{choice,detector,paths,random,sabotage}/**",
@@ -37,14 +37,15 @@ export function checkStages(
   simulation: "part" | "full" = "part",
   excludedFolders: readonly string[] = [],
 ): readonly Stage[] {
-  // Enough groups for two workers to end at about the same time; each takes seconds to load the program.
+  // Use enough groups for two workers to finish at about the same time, but not more, because each takes seconds to
+  // load the program.
   const { exclude, groups } =
     simulation === "full"
       ? { exclude: folderGlobs(excludedFolders), groups: 8 }
       : { exclude: SLOW_SIMULATIONS, groups: 4 };
   const files = globSync("test/**/*.test.ts", { cwd: root, exclude }).sort();
   const unit = jestStage("unit", writeGroups(root, files, groups), ["--maxWorkers=2"], 30);
-  // The second run looks only at what has changed since, by the contents of the files and the version of tsc.
+  // Later runs only check what has changed, based on the file contents and the tsc version.
   const incremental = ["--incremental", "--tsBuildInfoFile", join(root, "build/test/types.tsbuildinfo")];
   return [
     { name: "types", command: [join(bin, "tsc"), "-p", root, ...incremental], limitMinutes: 5 },
@@ -53,13 +54,19 @@ export function checkStages(
   ];
 }
 
-/** Most tests on the wire wait for it, so two go at a time, each in namespaces of its own. The others take the whole machine. */
+/**
+ * Most network tests spend their time waiting, so two run at once, each in its own namespaces. The other tests need the
+ * whole machine.
+ */
 const isMostlyIdle = (file: string): boolean =>
   file.startsWith("test/speaker/wire/") && !file.endsWith("-flood.e2e.ts");
 
 const folderGlobs = (folders: readonly string[]): string[] => folders.map((folder) => `test/${folder}/**`);
 
-/** What `make test` runs before the lab: all of the simulations, and every `*.e2e.ts` that makes its own network namespaces. */
+/**
+ * Returns the stages that `make test` runs before the lab: all simulations, and every `*.e2e.ts` that creates its own
+ * network namespaces.
+ */
 function localStages(excludedFolders: readonly string[]): readonly Stage[] {
   const files = globSync("test/!(e2e|guest)/**/*.e2e.ts", { cwd: root, exclude: folderGlobs(excludedFolders) }).sort();
   const [idle = [], busy = []] = [true, false].map((isIdle) => files.filter((file) => isMostlyIdle(file) === isIdle));
@@ -76,7 +83,7 @@ function localStages(excludedFolders: readonly string[]): readonly Stage[] {
   ];
 }
 
-/** Stories with such a prefix have a lab of their own, which is another one in this; the others share one. */
+/** Tests with one of these prefixes run in a separate lab with the given setting. All other tests share one lab. */
 const LAB_VARIANTS: Readonly<Record<string, string>> = {
   iptables: "BERTH_LAB_PROXY=iptables",
   flannel: "BERTH_LAB_NETWORK=flannel",
@@ -88,7 +95,7 @@ const FOLDER_PREFIX = "tests/";
 const TIMEOUT_OPTION = "--testTimeout=120000";
 const serialOptions = ["--runInBand", TIMEOUT_OPTION];
 
-/** Folders below test/ whose tests wait for their turn, unless they are among the stories. */
+/** Returns the slow folders below test/ that are not among the selected tests. */
 export function unselectedFolders(tests: readonly string[]): readonly string[] {
   const folders = Object.keys(EXTENDED_TESTS).filter((test) => test.startsWith(FOLDER_PREFIX) && !tests.includes(test));
   return folders.map((test) => test.slice(FOLDER_PREFIX.length));

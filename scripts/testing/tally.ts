@@ -1,13 +1,11 @@
-/**
- * The numbers of a test run. Pure: a stage's outcome in, a tally out; tallies add up to the summary line.
- */
+/** Counts the results of a test run. Each stage produces a tally, and their sum gives the summary line. */
 
-/** What one stage, or several together, came to. */
+/** The test counts of one or more stages. */
 export interface Tally {
   readonly passed: number;
   readonly failed: number;
   readonly skipped: number;
-  /** What failed, each with its message, printed again at the end of the run. */
+  /** The message of each failure, printed again at the end of the run. */
   readonly failures: readonly string[];
 }
 
@@ -26,12 +24,12 @@ export function failureTally(message: string): Tally {
   return { ...emptyTally, failed: 1, failures: [message] };
 }
 
-/** A stage that is one yes or no, such as the type check. */
+/** Counts a stage that passes or fails as a whole, such as the type check. */
 export function tallyExitCode(stage: string, exitCode: number | null): Tally {
   return exitCode === 0 ? { ...emptyTally, passed: 1 } : failureTally(`${stage}: ${describeExit(exitCode)}`);
 }
 
-/** The line that closes a run; CI reads it, so it stands alone and last. */
+/** The last line of a run. CI parses it, so it must be on a line of its own. */
 export function summaryLine(tally: Tally): string {
   return `${tally.passed} passed, ${tally.failed} failed, ${tally.skipped} skipped`;
 }
@@ -51,9 +49,9 @@ interface JestReport {
 }
 
 /**
- * Counts a jest run. A file that did not load, a run that ended badly without naming a failure, a missing report and a
- * run without a single test are failures: none of them may look like success.
- * @param reportText the JSON report, undefined when jest wrote none
+ * Counts the results of a Jest run. A file that did not load, a non-zero exit without a failed test, a missing report
+ * and a run without tests all count as failures, so that none of them looks like success.
+ * @param reportText The JSON report, or undefined if Jest wrote none.
  */
 export function tallyJestRun(stage: string, reportText: string | undefined, exitCode: number | null): Tally {
   const report = reportText === undefined ? undefined : readReport(reportText);

@@ -1,19 +1,25 @@
 import type { Family } from "../../lib/address/ip.ts";
 import type { EndpointSlice } from "../../lib/model/endpoint-slice.ts";
 
-/** Endpoints of one Service and family: an IPv6 address is only ever translated to IPv6 endpoints. */
+/**
+ * The endpoints of one Service in one IP family. Families are kept apart because kube-proxy forwards an address only to
+ * endpoints of its own family.
+ */
 export interface FamilyEndpoints {
-  /** Some endpoint takes traffic: ready, or terminating and still serving. */
+  /** At least one endpoint accepts traffic: it is ready, or terminating but still serving. */
   readonly hasAny: boolean;
   /** Nodes with an endpoint that is ready and not terminating. */
   readonly ready: ReadonlySet<string>;
-  /** Nodes with an endpoint that takes traffic. */
+  /** Nodes with an endpoint that accepts traffic. */
   readonly serving: ReadonlySet<string>;
 }
 
 export type ServiceEndpoints = Readonly<Record<Family, FamilyEndpoints>>;
 
-/** What is kept of a slice: a cluster has thousands, and hardly any of them belongs to an address of ours. */
+/**
+ * The little that is cached per EndpointSlice. A cluster has thousands, and few of them belong to a Service with a
+ * virtual IP.
+ */
 export interface SliceSummary {
   /** `namespace/name`. */
   readonly service: string;
@@ -37,10 +43,10 @@ export function summariseSlice(slice: EndpointSlice): SliceSummary {
   };
 }
 
-/** An empty set takes 200 bytes, and nearly every Service of a cluster has two. */
+/** Shared to save memory: an empty set takes 200 bytes, and nearly every Service would need two. */
 const NO_ENDPOINTS: FamilyEndpoints = { hasAny: false, ready: new Set(), serving: new Set() };
 
-/** Sums up the slices of one Service. */
+/** Merges the slices of one Service. */
 export function mergeServiceSlices(slices: readonly SliceSummary[]): ServiceEndpoints {
   const mergeFamily = (type: SliceSummary["addressType"]): FamilyEndpoints => {
     const familySlices = slices.filter((slice) => slice.addressType === type);

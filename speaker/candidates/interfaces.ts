@@ -1,13 +1,14 @@
 /**
- * Which interfaces of a node can carry announcements, and which one carries an address (election.md section 3). The same facts
- * are published in the speaker's Lease, so that others know where this node would answer and with which MAC.
+ * Decides which interfaces of a node can announce addresses, and which of them suit a given address. The same interface
+ * info is published in the speaker's Lease, so that other nodes know on which interface and with which MAC this node
+ * would announce.
  */
 import { formatIp, type Ip, parseIp } from "../../lib/address/ip.ts";
 import { cidrRange, type IpRange, parseCidr, rangeContains } from "../../lib/address/range.ts";
 import { ALT_NAMES_MAX, BOND_MACS_MAX, OWN_ADDRESSES_MAX, type ProxyArpScope } from "../../lib/model/speaker-lease.ts";
 import type { Link, LinkAddress } from "./link.ts";
 
-/** One interface, best first in its list: lowest metric, then lowest index. */
+/** One usable interface. Lists of these are ordered best first: by lowest route metric, then by lowest index. */
 export interface InterfaceInfo {
   readonly name: string;
   /** See SpeakerInterface. */
@@ -22,15 +23,18 @@ export interface InterfaceInfo {
   /** Connected networks, `network/length`, without link-local ones; sorted. */
   readonly subnets: readonly string[];
   readonly carrier: boolean;
-  /** The node's own IPv6 link-local address there, "" without one. */
+  /** The node's own IPv6 link-local address on the interface; "" if there is none. */
   readonly linkLocal: string;
-  /** The node's own IPv4 address there, which its kernel answers for; "" without one. */
+  /** The node's own IPv4 address on the interface, for which the kernel replies to ARP; "" if there is none. */
   readonly address4: string;
-  /** All of the node's own addresses there that last, without link-local ones; sorted. */
+  /** The node's own addresses on the interface, sorted. Excludes temporary and link-local addresses. */
   readonly addresses: readonly string[];
 }
 
-/** The facts with their networks read once: 1,000 addresses × 100 nodes ask for them at each change. */
+/**
+ * An interface with its subnets already parsed. With 1,000 addresses and 100 nodes, parsing them on every change would
+ * be too slow.
+ */
 export interface NodeInterface extends InterfaceInfo {
   readonly networks: readonly IpRange[];
 }
@@ -39,8 +43,8 @@ const LINK_LOCAL_4: IpRange = parseRangeOrThrow("169.254.0.0/16");
 const LINK_LOCAL_6: IpRange = parseRangeOrThrow("fe80::/10");
 
 /**
- * The usable links of this node: broadcast Ethernet that no other device owns (a bridge or bond is used itself, its ports
- * are not). Sorted by the lowest metric of its addresses, then by index.
+ * The usable interfaces of this node: broadcast Ethernet links that are not part of another device (a bridge or bond is
+ * used, its ports are not). Sorted by the lowest route metric of their addresses, then by index.
  */
 export function usableInterfaces(links: readonly Link[]): readonly InterfaceInfo[] {
   return links
@@ -50,7 +54,10 @@ export function usableInterfaces(links: readonly Link[]): readonly InterfaceInfo
     .map(({ link }) => toInterfaceInfo(link));
 }
 
-/** Link-local addresses have no say: the kernel gives them no metric, so every interface with IPv6 would have the lowest. */
+/**
+ * Link-local addresses are ignored. The kernel gives them no metric, so every interface with IPv6 would tie for the
+ * lowest.
+ */
 function lowestRouteMetric(link: Link): number {
   return Math.min(
     ...link.addresses.filter(definesSubnet).map((linkAddress) => linkAddress.metric),
@@ -59,8 +66,9 @@ function lowestRouteMetric(link: Link): number {
 }
 
 /**
- * The node's end of a pod's cable (Calico, Cilium, ptp): a veth or netkit device without a network. A node has hundreds, and they come and go with
- * the pods: published, each pod would cost a write here and a look at every address on every node.
+ * Whether the link is the host side of a pod's interface (Calico, Cilium, ptp): a veth or netkit device without a
+ * subnet. A node has hundreds, and they come and go with the pods. If they were published, each pod would cost a Lease
+ * write and make every node re-evaluate every address.
  */
 function isPodInterface(link: Link): boolean {
   return (
@@ -76,9 +84,10 @@ function definesSubnet({ address, prefixLength }: LinkAddress): boolean {
 }
 
 /**
- * Told as the node's own is what is configured, whether or not the kernel uses it just now: duplicate address detection runs again
- * with each carrier, and a deprecated address is answered for like any other (keepalived adds its IPv6 ones so). Only temporary ones
- * are left out: they change by themselves, and each change would be a write here and news for every node.
+ * Includes every configured address, whether or not the kernel is using it at the moment. Duplicate address detection
+ * reruns whenever carrier returns, and the kernel replies for a deprecated address like any other (keepalived adds its
+ * IPv6 addresses as deprecated). Only temporary addresses are left out: they rotate by themselves, and each change
+ * would cost a Lease write and an update on every node.
  */
 function toInterfaceInfo(link: Link): InterfaceInfo {
   const subnets = new Set<string>();
@@ -114,14 +123,14 @@ function toInterfaceInfo(link: Link): InterfaceInfo {
   };
 }
 
-/** The interfaces that may carry the address, best first, whatever their carrier. */
+/** The interfaces on which the address may be announced, best first, with or without carrier. */
 export function interfacesForAddress(
   interfaces: readonly NodeInterface[],
   globs: readonly string[],
   address: Ip,
 ): readonly NodeInterface[] {
   if (globs.length === 0) return interfaces.filter((iface) => isInConnectedSubnet(iface, address));
-  // An explicit list may name a segment on which the node has no address of its own; where it has one, that goes first.
+  // An explicit list may name an interface that has no subnet containing the address. Those that have one come first.
   const isNamed = (name: string): boolean => globs.some((glob) => matchesGlob(glob, name));
   const named = interfaces.filter((iface) => allNames(iface).some(isNamed));
   return [
@@ -130,7 +139,7 @@ export function interfacesForAddress(
   ];
 }
 
-/** A pool may name an interface by any of them. */
+/** A pool may refer to an interface by its name or by any alternative name. */
 function allNames({ name, altNames = [] }: InterfaceInfo): readonly string[] {
   return [name, ...altNames];
 }
@@ -139,7 +148,7 @@ export function isInConnectedSubnet(iface: NodeInterface, address: Ip): boolean 
   return iface.networks.some((network) => rangeContains(network, address));
 }
 
-/** A subnet that cannot be read (another version's Lease) is left out. */
+/** Parses the subnets of each interface. Invalid ones, which could come from another version's Lease, are skipped. */
 export function withParsedSubnets(interfaces: readonly InterfaceInfo[]): readonly NodeInterface[] {
   return interfaces.map((iface) => ({
     ...iface,
@@ -150,7 +159,7 @@ export function withParsedSubnets(interfaces: readonly InterfaceInfo[]): readonl
   }));
 }
 
-/** `*` stands for any run of characters, `?` for one; everything else for itself. */
+/** `*` matches any run of characters and `?` matches one. All other characters are literal. */
 export function matchesGlob(glob: string, name: string): boolean {
   const pattern = glob
     .replace(/[.+^${}()|[\]\\]/g, "\\$&")
@@ -172,14 +181,16 @@ function parseRangeOrThrow(text: string): IpRange {
   return cidrRange(cidr.value);
 }
 
-/** Whether the cable of the interface of that name is in. */
+/** Whether the named interface has carrier. */
 export function hasCarrier(interfaces: readonly InterfaceInfo[], name: string): boolean {
   return interfaces.some((iface) => iface.carrier && iface.name === name);
 }
 
 /**
- * By their networks. Where neither has one, a pool names the interfaces, and nodes are cabled alike: by that name (E6). Where such nodes name them
- * differently only the holders are known there, and every node watches each of them.
+ * Whether an interface of this node and an interface of a peer are on the same L2 segment, going by their subnets. If
+ * neither has a subnet, the pool must list interfaces by name, so we assume that the nodes are cabled alike and compare
+ * names. If such nodes name their interfaces differently, only the holders are known on that segment, and every node
+ * probes each of them instead of sharing the work.
  */
 export function sharesSegment(own: NodeInterface, peer: NodeInterface): boolean {
   if (own.subnets.some((subnet) => peer.subnets.includes(subnet))) return true;
@@ -188,7 +199,7 @@ export function sharesSegment(own: NodeInterface, peer: NodeInterface): boolean 
   return allNames(own).some((name) => names.includes(name));
 }
 
-/** An address of its own alone (/32, /128) is no network. */
+/** A host address (/32 or /128) does not count as a subnet. */
 function hasSubnet(iface: NodeInterface): boolean {
   return iface.networks.some((network) => network.first !== network.last);
 }

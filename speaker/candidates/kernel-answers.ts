@@ -1,6 +1,6 @@
 /**
- * Which addresses the kernel of this node answers for by itself (election.md section 3, E12): it has them as its own. Then every
- * node that has them answers, and no election decides who gets the traffic.
+ * Finds the virtual IPs for which this node's kernel replies to ARP or NDP by itself, because it has them as local
+ * addresses. Every node that has such an address replies, so the election cannot control where its traffic goes.
  */
 import { parseIp } from "../../lib/address/ip.ts";
 import { type IpRange, parseRange, rangeContains } from "../../lib/address/range.ts";
@@ -8,20 +8,23 @@ import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { interfacesForAddress, type NodeInterface } from "./interfaces.ts";
 import type { Link } from "./link.ts";
 
-/** Every node has it, and no pool. */
+/** Every node has this local route, and no pool contains it. */
 const LOOPBACK = "127.0.0.0/8";
 
 export interface KernelNetworkState {
   readonly interfaces: readonly NodeInterface[];
-  /** The links that have an address as their own, by address. */
+  /** For each local address, the names of the links that have it. */
   readonly local: ReadonlyMap<string, readonly string[]>;
-  /** IPv4 networks that are the node's own by a route alone. */
+  /** IPv4 networks that are local only through a route, without being assigned to a link. */
   readonly localRoutes: readonly IpRange[];
-  /** By interface: the larger one of `all` and its own, as the kernel takes it. Unknown counts as 0, the kernel's default. */
+  /**
+   * The effective arp_ignore by interface: the larger of `all` and the interface's own value. If unknown it counts as
+   * 0, the kernel's default.
+   */
   readonly arpIgnore: ReadonlyMap<string, number>;
 }
 
-/** Addresses as text, each with the links that have it. */
+/** Maps each address of this node to the names of the links that have it. */
 export function localAddresses(links: readonly Link[]): ReadonlyMap<string, readonly string[]> {
   const local = new Map<string, readonly string[]>();
   for (const link of links) {
@@ -31,9 +34,10 @@ export function localAddresses(links: readonly Link[]): ReadonlyMap<string, read
 }
 
 /**
- * What the kernel takes as its own by a route (`ip route add local`), though no link has it as an address; `network/length`. Of the tables that
- * count for everybody: others have a local default route, for the packets that a transparent proxy (Cilium, Istio) has marked.
- * @param trie /proc/net/fib_trie: by table and network, a line for each route
+ * The networks that are local through a route (`ip route add local`) although no link has the address, as
+ * `network/length`. Only the main and local tables count, since they apply to all packets. Other tables can have a
+ * local default route for packets marked by a transparent proxy (Cilium, Istio).
+ * @param trie the contents of /proc/net/fib_trie: one line per route, grouped by table and network
  */
 export function parseLocalRoutes(trie: string, local: KernelNetworkState["local"]): readonly string[] {
   const routes = new Set<string>();
@@ -47,14 +51,15 @@ export function parseLocalRoutes(trie: string, local: KernelNetworkState["local"
   return [...routes].sort();
 }
 
-/** Texts that are no network are left out. */
+/** Parses networks into ranges, skipping invalid ones. */
 export function parseNetworkRanges(networks: readonly string[]): readonly IpRange[] {
   return networks.map(parseRange).flatMap((range) => (range.ok ? [range.value] : []));
 }
 
 /**
- * Sorted. An address on the very interface that would announce it is answered whatever the settings; one on another device
- * (kube-ipvs0), or by a local route, is answered for ARP unless arp_ignore is 1 or more (Linux, ip-sysctl), and never for ND.
+ * Returns the addresses for which the kernel replies, sorted. It always replies for an address that is assigned to the
+ * interface that would announce it. For an address on another device (such as kube-ipvs0) or covered by a local route,
+ * it replies to ARP unless arp_ignore is 1 or more (Linux, ip-sysctl), and never to NDP.
  */
 export function findKernelAnsweredAddresses(vips: readonly VirtualIP[], kernel: KernelNetworkState): readonly string[] {
   return vips
@@ -68,7 +73,7 @@ function isAnsweredByKernel(
   { interfaces, local, localRoutes, arpIgnore }: KernelNetworkState,
 ): boolean {
   const owners = local.get(vip.address) ?? [];
-  // Nearly always; thousands of addresses are asked for with each piece of news.
+  // Fast path for the usual case. This runs for thousands of addresses on every update.
   if (owners.length === 0 && localRoutes.length === 0) return false;
   const ip = parseIp(vip.address);
   if (!ip.ok || (owners.length === 0 && !localRoutes.some((route) => rangeContains(route, ip.value)))) return false;

@@ -1,6 +1,6 @@
 import type { ProxyArpScope } from "../../lib/model/speaker-lease.ts";
 
-/** One usable link of this node, as rtnetlink tells it (netlink(7), RTM_NEWLINK and RTM_NEWADDR). */
+/** One network link of this node, as reported by rtnetlink (netlink(7), RTM_NEWLINK and RTM_NEWADDR). */
 export interface Link {
   readonly index: number;
   readonly name: string;
@@ -9,29 +9,38 @@ export interface Link {
   readonly mac: string;
   /** See SpeakerInterface. */
   readonly bondMacs?: readonly string[] | undefined;
-  /** See SpeakerInterface; not from rtnetlink, but from proxy-arp.ts. */
+  /** See SpeakerInterface. Derived from sysctls and routes, not from rtnetlink. */
   readonly proxyArp?: readonly ProxyArpScope[] | undefined;
   /** See SpeakerInterface; read from the routing table. */
   readonly gateways?: readonly string[] | undefined;
-  /** IFF_UP and IFF_LOWER_UP: the cable is in. */
+  /** Both IFF_UP and IFF_LOWER_UP are set. */
   readonly carrier: boolean;
-  /** Not empty when another device owns this one (bridge port, bond slave, but no member of a VRF): such a link is never used itself. */
+  /**
+   * The bridge or bond that this link is a port of; "" if there is none. A VRF does not count. A link with a master is
+   * never used directly.
+   */
   readonly master: string;
   /** IFLA_INFO_KIND: "veth", "netkit", "bridge", "macvlan", "" for a physical device. */
   readonly kind: string;
-  /** Ethernet (ARPHRD_ETHER), broadcast, not loopback, not point-to-point, not without ARP (IFF_NOARP). */
+  /** An Ethernet link (ARPHRD_ETHER) that supports broadcast and is not loopback, point-to-point or IFF_NOARP. */
   readonly broadcast: boolean;
   readonly addresses: readonly LinkAddress[];
 }
 
 export interface LinkAddress {
-  /** Canonical text of the node's own address. */
+  /** The node's own address, in canonical form. */
   readonly address: string;
   readonly prefixLength: number;
-  /** Metric of the connected route: IFA_RT_PRIORITY, 0 when the kernel gives none; then that of the table of routes (route-metrics.ts). */
+  /**
+   * The metric of the connected route. It comes from IFA_RT_PRIORITY. If the kernel reports none it is 0, until
+   * withRouteMetrics fills it in from the routing table.
+   */
   readonly metric: number;
-  /** Duplicate address detection is not over, or has failed: not to be used as a source (RFC 4862 section 2). Absent otherwise. */
+  /**
+   * Set if duplicate address detection is still running or has failed. The address must not be used as a source (RFC
+   * 4862 section 2).
+   */
   readonly tentative?: true;
-  /** An IPv6 address for privacy: the kernel replaces it within days (RFC 8981). Absent otherwise. */
+  /** Set for an IPv6 privacy address, which the kernel replaces within days (RFC 8981). */
   readonly temporary?: true;
 }

@@ -1,10 +1,15 @@
 /**
- * Who may hold an address, and in which order (election.md section 3). Pure: the same facts give the same list on every node.
+ * Decides which nodes may hold (announce) an address, and ranks these candidates. The functions are pure, so the same
+ * input gives the same order on every node.
  *
- * The order knows no load, and nothing is rebalanced. A load is made of all other records, some of them under way, so each node would see
- * another one, and a take-over on the wire needs one order without a word. A node that came back holds little until others fail: that costs
- * bandwidth, and a move costs every open connection. Whoever wants a node used says so by `l2.preferred`. Nor is there a load for the first holder
- * alone: the second in line acts a second later, and would have to know why the first did not.
+ * The order ignores load, and addresses are never rebalanced. Load depends on all the other holder records, some of
+ * which are being written, so each node would see a different load. A fast failover needs all nodes to agree on the
+ * order without communicating. A node that comes back therefore holds few addresses until others fail. That only costs
+ * bandwidth, whereas a move breaks every open connection. Users who want a particular node to be used can set
+ * `l2.preferred`.
+ *
+ * Load is ignored even for an address's first holder: the second candidate acts one second later, and would have to
+ * know why the first did not.
  */
 import type { Ip } from "../../lib/address/ip.ts";
 import type { Labels } from "../../lib/model/meta.ts";
@@ -13,12 +18,12 @@ import type { ExclusionReason, FaultReason } from "../reasons.ts";
 import { interfacesForAddress, type NodeInterface } from "./interfaces.ts";
 import { rendezvousWeight } from "./rendezvous.ts";
 
-/** One node: its Node object and its speaker's Lease, as this observer judges them. */
+/** One node as this speaker sees it: its Node object and the state of its speaker's Lease. */
 export interface ClusterNode {
   readonly name: string;
-  /** undefined: there is no Node object. */
+  /** undefined if there is no Node object. */
   readonly node: NodeObjectInfo | undefined;
-  /** undefined: there is no Lease. */
+  /** undefined if there is no Lease. */
   readonly speaker: SpeakerStatus | undefined;
 }
 
@@ -33,34 +38,49 @@ export interface NodeObjectInfo {
 
 export interface SpeakerStatus {
   readonly instance: string;
-  /** Not renewed for too long, by the observer's own clock. */
+  /** The Lease has not been renewed in time, by the observer's own clock. */
   readonly expired: boolean;
   readonly leaving: boolean;
   readonly interfaces: readonly NodeInterface[];
-  /** kube-proxy there translates, or there is none (E14). */
+  /** kube-proxy on the node is healthy, or is not installed. */
   readonly proxyReady: boolean;
-  /** What its own kernel answers for, speaker or not (kernel-answers.ts). */
+  /** Addresses for which the node's kernel replies by itself, with or without a speaker. */
   readonly kernelAnswers: ReadonlySet<string>;
-  /** Its interfaces whose gateway does not answer it any more (uplink.ts). */
+  /** Interfaces whose gateway has stopped replying. */
   readonly uplinkLost: ReadonlySet<string>;
-  /** By interface, whether it hears anybody there (hearing.ts). */
+  /** By interface, whether any other host replies to the node there. */
   readonly connectivity: Readonly<Record<string, boolean>>;
-  /** Whether it answers where nobody else may while its Node has the exclude label. Each tells it of itself, or two nodes whose flags differ would compute two orders. */
+  /**
+   * Whether the node may announce as a last resort while it has the exclude label. Each node publishes its own setting.
+   * Otherwise two nodes with different flags would compute different orders.
+   */
   readonly answersExcluded: boolean;
 }
 
-/** Where the endpoints of the address's Services are; a shared address needs every one of its Local Services on the node. */
+/**
+ * Where the endpoints of an address's Services are. To hold a shared address, a node needs an endpoint of each of its
+ * Services with externalTrafficPolicy Local.
+ */
 export interface AddressEndpoints {
   readonly hasServices: boolean;
-  /** A ready or serving endpoint of one of its Services at least exists somewhere: one that has none must not silence the others. */
+  /**
+   * At least one of the Services has a ready or serving endpoint somewhere. A Service without endpoints must not take
+   * down the others that share the address.
+   */
   readonly hasAny: boolean;
-  /** externalTrafficPolicy Local: nodes with a ready endpoint. undefined: Cluster, any node does. */
+  /**
+   * With externalTrafficPolicy Local, the nodes that have a ready endpoint. undefined with Cluster, where any node will
+   * do.
+   */
   readonly readyNodes: ReadonlySet<string> | undefined;
-  /** externalTrafficPolicy Local: nodes with an endpoint that still carries traffic, ready or not. */
+  /** With externalTrafficPolicy Local, the nodes that have an endpoint that still serves traffic, ready or not. */
   readonly servingNodes: ReadonlySet<string> | undefined;
 }
 
-/** 0: a plain node; 1: it has the exclude label; 2: it is drained. Two ranks, since all nodes have the label where all are control planes. */
+/**
+ * 0 for a normal node, 1 if it has the exclude label, 2 if it is drained. The last two differ because every node has
+ * the label in a cluster that consists only of control plane nodes.
+ */
 export type LastResortRank = 0 | 1 | 2;
 
 export interface Candidate {
@@ -68,26 +88,36 @@ export interface Candidate {
   readonly instance: string;
   readonly interface: string;
   readonly mac: string;
-  /** Whether it hears anybody on that interface; undefined: nobody has answered its process yet, as on a segment of its own, where it is sound. */
+  /**
+   * Whether other hosts reply to the node on that interface. undefined if none has replied to its process yet, which is
+   * normal for a node that is alone on its segment.
+   */
   readonly hasConnectivity: boolean | undefined;
   /**
-   * It hears nobody any more, while another candidate does: it comes last, and takes nothing (E1). Where nobody hears anybody, nobody is. Not
-   * ruled out: when the switch between the nodes is off none of them hears another, and hosts may still reach one.
+   * The node has lost connectivity while another candidate still has it. It ranks last and takes nothing over, since
+   * all peers look dead from a dead port. If no candidate has connectivity, none counts as isolated. An isolated node
+   * stays a candidate: when the switch between the nodes is off they cannot reach each other, but clients may still
+   * reach one of them.
    */
   readonly isolated: boolean;
   /**
-   * Its Node has the exclude label, or is drained of addresses: comes after all of a lower rank, whatever is wrong with those, and answers only where none of them may. It stands
-   * in the same line: a dead node is a candidate until its Lease has run out, and who joined the line only then would take over ten seconds late.
+   * Non-zero if the Node has the exclude label or is drained. It then comes after all nodes with a lower value, even
+   * demoted ones, and announces only if none of them can. It is still listed as a candidate: a dead node remains one
+   * until its Lease expires, so a node that was added only then would take over ten seconds late.
    */
   readonly lastResort: LastResortRank;
   /**
-   * Passed the hard rules but not the soft ones: comes after all others, is never silenced. An address that must leave goes to a node that will
-   * translate in some seconds rather than to nobody.
+   * The node is eligible but unhealthy, for example not Ready or without a working kube-proxy. It comes after the
+   * healthy candidates but is never made to stop announcing. An address that has to move is better off on a node that
+   * will forward traffic in a few seconds than on none.
    */
   readonly demoted: boolean;
-  /** What the pool says about who should: the larger one comes first (`l2.preferred`). */
+  /** The node's score from the pool's `l2.preferred`. Higher scores come first. */
   readonly preference: number;
-  /** Why a holder there should hand over to one that has no such fault; of what demotes only that which breaks its traffic. */
+  /**
+   * Why a holder on this node should hand over to a node without a fault. Covers only those causes of demotion that
+   * break traffic.
+   */
   readonly fault: FaultReason | undefined;
 }
 
@@ -99,7 +129,7 @@ export interface ExcludedNode {
 export interface Candidates {
   /** Best first. */
   readonly ordered: readonly Candidate[];
-  /** By node name, each with the first rule that it breaks. */
+  /** The nodes that may not hold the address, sorted by name, each with the first rule that it fails. */
   readonly excluded: readonly ExcludedNode[];
 }
 
@@ -110,7 +140,14 @@ export interface AddressInfo {
   readonly endpoints: AddressEndpoints;
 }
 
-/** Orders the nodes that may hold the address: who hears nobody last, before it the drained, those with the exclude label, soft rules, then the pool's preference, then rendezvous hashing of (address, node name). */
+/**
+ * Ranks the nodes that may hold the address. The criteria, most significant first:
+ * - isolated nodes come last;
+ * - before them come drained nodes, and before those nodes with the exclude label;
+ * - demoted nodes come after healthy ones;
+ * - the pool's preference;
+ * - rendezvous hashing of the address and the node name.
+ */
 export function rankCandidates(address: AddressInfo, nodes: readonly ClusterNode[]): Candidates {
   const ordered: (Candidate & { readonly weight: number })[] = [];
   const excluded: ExcludedNode[] = [];
@@ -136,7 +173,7 @@ export function rankCandidates(address: AddressInfo, nodes: readonly ClusterNode
   return { ordered: ranked.map(({ weight: _, ...candidate }) => candidate), excluded };
 }
 
-/** The rules in the order in which they are told to the user: what the user configured before what merely is so. */
+/** Checks the rules in the order in which they are reported to the user: configuration first, then runtime state. */
 function evaluateNode(address: AddressInfo, clusterNode: ClusterNode): Candidate | ExclusionReason {
   const exclusion = nodeExclusion(address, clusterNode) ?? endpointExclusion(address.endpoints, clusterNode.name);
   if (exclusion !== undefined) return exclusion;
@@ -175,29 +212,32 @@ function lastResortRank(node: NodeObjectInfo | undefined): LastResortRank {
   return node?.excluded === true ? 1 : 0;
 }
 
-/** What breaks the traffic of an address that is answered on that interface. Not Ready and a silent kube-proxy are none: they come and go while it flows. */
+/**
+ * The fault, if any, that breaks traffic for an address announced on this interface. A NotReady Node and an
+ * unresponsive kube-proxy are not faults, because both come and go while traffic still flows.
+ */
 export function trafficFault(
   node: NodeObjectInfo | undefined,
   uplinkLost: ReadonlySet<string>,
   name: string,
 ): FaultReason | undefined {
-  // What was asked for and not answered says more than what a network plugin wrote.
+  // A failed gateway probe is stronger evidence than a condition written by the network plugin.
   if (uplinkLost.has(name)) return "hand-over-uplink-lost";
   return node?.networkUnavailable === true ? "hand-over-network-unavailable" : undefined;
 }
 
-/** Why none of the interfaces that may carry the address does. */
+/** Why none of the node's interfaces can announce the address. */
 function interfaceExclusion(l2: L2Rules, usable: readonly NodeInterface[]): ExclusionReason {
   if (usable.length > 0) return "no-carrier";
   return l2.interfaces.length > 0 ? "no-such-interface" : "no-interface";
 }
 
-/** What the user or the cluster's operator has decided about the node. */
+/** Why configuration by the user or the cluster operator excludes the node, if it does. */
 export function nodeExclusion(address: AddressInfo, clusterNode: ClusterNode): ExclusionReason | undefined {
   if (!address.endpoints.hasServices) return "no-service";
   if (clusterNode.node === undefined) return "node-unknown";
   if (clusterNode.node.outOfService) return "out-of-service";
-  // Without a speaker, that is what is missing.
+  // If the node has no speaker, a later rule reports that instead.
   if (clusterNode.node.excluded && clusterNode.speaker?.answersExcluded === false) return "exclude-label";
   if (!matchesSelector(address.l2.nodeSelector, clusterNode.node.labels)) return "node-selector";
   return undefined;
@@ -209,7 +249,10 @@ export function endpointExclusion(endpoints: AddressEndpoints, node: string): Ex
   return endpoints.servingNodes?.has(node) === true ? "local-endpoint-terminating" : "no-local-endpoint";
 }
 
-/** A kernel that has the address answers with the node's MAC whoever holds it: this node can neither take it nor give it up (E12). */
+/**
+ * A kernel that has the address as its own replies with the node's MAC whichever node is the holder. Such a node can
+ * neither take the address over nor give it up.
+ */
 export function kernelExclusion(kernelAnswers: ReadonlySet<string>, address: string): ExclusionReason | undefined {
   return kernelAnswers.has(address) ? "answered-by-kernel" : undefined;
 }

@@ -1,6 +1,6 @@
 /**
- * From what the API server and the kernel show to what each address wants to know: who may hold it, whether this node may,
- * and where. A snapshot in, a plain value out; what changed since is nobody's business here.
+ * Computes the placement of an address from a snapshot of the API objects and the kernel's state: which nodes may hold
+ * (announce) it, whether this node may, and on which interfaces. The functions are pure, and the caller tracks changes.
  */
 import { type Family, parseIp } from "../../lib/address/ip.ts";
 import { isDrained, isExcluded, isOutOfService, type Node } from "../../lib/model/node.ts";
@@ -27,54 +27,62 @@ import { rendezvousOrder } from "./rendezvous.ts";
 import type { ReversePathDrop } from "./reverse-path.ts";
 import { groupBySegment, type SameSegmentPairs } from "./segments.ts";
 
-/** What this node knows of the cluster. BOUNDED by the objects of the API server. */
+/** What this node knows about the cluster. Bounded by the number of API objects. */
 export interface ClusterSnapshot {
   readonly node: string;
   readonly instance: string;
   /** Node objects by name. */
   readonly nodes: ReadonlyMap<string, NodeObjectInfo>;
-  /** Interfaces of this node, out of rtnetlink, best first. */
+  /** This node's interfaces, from rtnetlink, best first. */
   readonly interfaces: readonly NodeInterface[];
-  /** Which of them were found to be on one segment. */
+  /** The pairs of this node's interfaces that were found to be on the same L2 segment. */
   readonly sameSegmentPairs: SameSegmentPairs;
-  /** kube-proxy of this node translates, or there is none. */
+  /** kube-proxy on this node is healthy, or is not installed. */
   readonly proxyReady: boolean;
-  /** Addresses that the kernel of this node answers for by itself. */
+  /** Addresses for which this node's kernel replies by itself. */
   readonly kernelAnswers: ReadonlySet<string>;
-  /** Interfaces of this node whose gateway does not answer any more. */
+  /** Interfaces of this node whose gateway has stopped replying. */
   readonly uplinkLost: ReadonlySet<string>;
-  /** Whose packets the kernel of this node drops, by interface. */
+  /** By interface, the clients whose packets this node's reverse path filter drops. */
   readonly reversePathDrops: Readonly<Record<string, ReversePathDrop>>;
-  /** Interfaces of this node, and whether it hears anybody there. */
+  /** By interface of this node, whether any other host replies there. */
   readonly connectivity: Readonly<Record<string, boolean>>;
-  /** Whether this node answers where nobody else may while it has the exclude label. */
+  /** Whether this node may announce as a last resort while it has the exclude label. */
   readonly answersExcluded: boolean;
   /** Endpoints by `namespace/name` of the Service. */
   readonly endpoints: ReadonlyMap<string, ServiceEndpoints>;
 }
 
-/** One interface of this node, and what would break the traffic of an address there. */
+/**
+ * An interface of this node that can announce an address, with any problems that would break the address's traffic
+ * there.
+ */
 export interface UsableInterface {
   readonly interface: string;
   readonly mac: string;
   readonly fault?: FaultReason | undefined;
-  /** Whose packets for the address the kernel drops there, although it is answered. */
+  /**
+   * The clients whose packets the reverse path filter drops on this interface, even though the address is announced.
+   */
   readonly reversePathDrop?: ReversePathDrop | undefined;
 }
 
-/** Where this node stands with an address. */
+/** Whether, and on which interfaces, this node may hold an address. */
 export interface Eligibility {
-  /** The rule of node, endpoints or kernel that keeps this node from the address. */
+  /** The node, endpoint or kernel rule that excludes this node, if any. */
   readonly exclusion: ExclusionReason | undefined;
-  /** Interfaces with carrier that may carry the address, best first. */
+  /** The interfaces that have carrier and may announce the address, best first. */
   readonly usable: readonly UsableInterface[];
-  /** Their names by segment, best first; an address is answered on one of each. */
+  /**
+   * The names of those interfaces, grouped by L2 segment, best first. The address is announced on one interface per
+   * segment.
+   */
   readonly segments: readonly (readonly string[])[];
-  /** A node can carry traffic to its own endpoints only (externalTrafficPolicy Local). */
+  /** externalTrafficPolicy is Local, so a node can forward traffic only to its own endpoints. */
   readonly isLocal: boolean;
-  /** Its Node is Ready, as far as the API server shows one. */
+  /** The Node is Ready. Also true if there is no Node object. */
   readonly isReady: boolean;
-  /** Somebody drains it of addresses. */
+  /** The Node has the drained annotation. */
   readonly isDrained: boolean;
   /** Why `usable` is empty. */
   readonly unusable: "no-interface" | "no-carrier" | undefined;
@@ -82,15 +90,18 @@ export interface Eligibility {
 
 export interface Placement extends Candidates {
   readonly eligibility: Eligibility;
-  /** Nobody can hold the address and this node is the one to say so. */
+  /** No node can hold the address, and this node is responsible for reporting that. */
   readonly isReporter: boolean;
-  /** Nodes whose kernel has the address as its own, even if `excluded` gives another reason for them. */
+  /** Nodes whose kernel has the address as its own, even if `excluded` lists another reason for them. */
   readonly kernelAnsweringNodes?: readonly string[];
-  /** Another node whose kernel answers for it by proxy ARP. */
+  /** Another node whose kernel replies for the address by proxy ARP. */
   readonly arpProxy?: ArpProxy | undefined;
 }
 
-/** Every node that has a Node object or a speaker, by name; this node with what it sees itself. Once per change of the cluster. */
+/**
+ * Lists every node that has a Node object or a speaker, sorted by name. This node's entry comes from its local state.
+ * Called once per change of the cluster.
+ */
 export function listClusterNodes(cluster: ClusterSnapshot, others: Iterable<ClusterNode>): readonly ClusterNode[] {
   const known = [...others].filter((peer) => peer.node !== undefined || peer.speaker !== undefined);
   return [ownClusterNode(cluster), ...known].sort((left, right) => (left.name < right.name ? -1 : 1));
@@ -111,7 +122,7 @@ function ownClusterNode(cluster: ClusterSnapshot): ClusterNode {
   return { name: cluster.node, node: cluster.nodes.get(cluster.node), speaker };
 }
 
-/** undefined for an address that cannot be read; nobody announces that. */
+/** Returns undefined if the address is invalid. No node announces such an address. */
 export function computePlacement(
   vip: VirtualIP,
   cluster: ClusterSnapshot,
@@ -134,9 +145,10 @@ export function computePlacement(
 }
 
 /**
- * Without a candidate somebody must tell the user why, and hear whether a foreign host uses the address: the first living speaker of the
- * rendezvous order, candidate or not, and if there are any one of those that stand where it would be announced. Two observers that disagree
- * on who lives write the same text, so nothing worse than a needless write comes of it.
+ * When an address has no candidate, one speaker must report why, and probe whether a foreign host uses it. That is the
+ * first live speaker in rendezvous order, chosen from the nodes that match the pool's selector and interfaces if there
+ * are any, and otherwise from all nodes. Two speakers that disagree about which nodes are alive write the same message,
+ * so the worst outcome is a redundant write.
  */
 function isReportingNode({ address, ip, l2 }: AddressInfo, node: string, nodes: readonly ClusterNode[]): boolean {
   const liveNodes = nodes.filter(({ speaker }) => speaker !== undefined && !speaker.expired && !speaker.leaving);
@@ -182,7 +194,10 @@ function ownEligibility(addressInfo: AddressInfo, cluster: ClusterSnapshot): Eli
   };
 }
 
-/** Services that share an address must each find what they need: a node counts when it serves all of the Local ones. */
+/**
+ * Combines the endpoints of the Services that share an address. A node qualifies only if it has endpoints for all of
+ * those with externalTrafficPolicy Local.
+ */
 export function addressEndpoints(
   vip: VirtualIP,
   family: Family,

@@ -1,7 +1,10 @@
 /**
- * With proxy_arp a kernel that forwards, as every node's does, answers on an interface for what it routes through another one (Linux, arp_fwd_proxy).
- * It draws clients away from the holder, and with externalTrafficPolicy Local drops them. It is told, and rules no node out: only the main table
- * of routes is read, and a wrong guess must not silence an address.
+ * Detects nodes that reply for a virtual IP by proxy ARP. With proxy_arp set, a forwarding kernel (which every node
+ * has) replies on one interface for the addresses that it routes through another (Linux, arp_fwd_proxy). That draws
+ * clients away from the holder, and with externalTrafficPolicy Local their traffic is dropped.
+ *
+ * This is only reported and never excludes a node. We read only the main routing table, and a wrong guess must not stop
+ * an address from being announced.
  */
 import type { Ip } from "../../lib/address/ip.ts";
 import type { ProxyArpScope } from "../../lib/model/speaker-lease.ts";
@@ -17,9 +20,10 @@ export interface ArpProxy {
 }
 
 /**
- * By the routes of the link's subnets and the default one. Others come and go with pods, and each change would be a write to the Lease.
- * @param routes4 /proc/net/route
- * @param settings what proxy_arp amounts to, by interface
+ * Sets `proxyArp` on each link, going by the routes for the link's subnets and the default route. Other routes come and
+ * go with pods, and each change would cost a Lease write.
+ * @param routes4 the contents of /proc/net/route
+ * @param settings the effective proxy_arp value by interface
  */
 export function withProxyArp(
   links: readonly Link[],
@@ -33,7 +37,7 @@ export function withProxyArp(
     if ((settings.get(link.name) ?? 0) === 0) return link;
     const isRoutedElsewhere = (network: string): boolean => (best.get(network)?.interface ?? link.name) !== link.name;
     const subnets = link.addresses.map(procRouteNetwork).filter((network) => best.has(network));
-    // A further route through the link may be that of the pool.
+    // Any other route through this link could be the route to the pool.
     const hasNoOtherRoutes = routes.every(
       (route) => route.interface !== link.name || route.network === DEFAULT_NETWORK || subnets.includes(route.network),
     );
@@ -44,7 +48,10 @@ export function withProxyArp(
   });
 }
 
-/** The first of the other nodes that answers for the address so, candidate or not. The holder's own answers lead to the right node. */
+/**
+ * Finds the first other node, candidate or not, that replies for the address by proxy ARP. This node is skipped: as the
+ * holder, its own replies lead to the right node.
+ */
 export function findArpProxy(
   ip: Ip,
   globs: readonly string[],
@@ -63,7 +70,7 @@ export function findArpProxy(
   return undefined;
 }
 
-/** With the way out. The key has slashes, since the name of a VLAN has a dot. */
+/** The message for the user, including the remedy. The sysctl key uses slashes because a VLAN's name contains a dot. */
 export function arpProxyMessage(proxy: ArpProxy): string {
   const command = `sysctl -w net/ipv4/conf/${proxy.interface}/proxy_arp=0 net/ipv4/conf/all/proxy_arp=0`;
   return `the kernel on node ${proxy.node} also replies for this address on ${proxy.interface} (proxy ARP) and diverts client traffic. On that node, run ${command}, and persist it in /etc/sysctl.d`;

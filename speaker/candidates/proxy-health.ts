@@ -1,46 +1,56 @@
 /**
- * Whether kube-proxy of this node translates what arrives (election.md section 3, E14): a node that is up before it gives traffic
- * back to the wire. Pure; shell/host/proxy-monitor.ts asks. That kube-proxy already knows a new address this does not say; the sync time in its metrics
- * (127.0.0.1:10249) would.
+ * Decides from health checks whether this node's kube-proxy is ready. A node that announces an address before
+ * kube-proxy runs sends its traffic back out to the network. The functions are pure; the proxy monitor makes the
+ * requests.
+ *
+ * A healthy kube-proxy may not have rules for a new address yet. The sync time in its metrics (127.0.0.1:10249) would
+ * show that, but we do not read it.
  */
 
-/** Every 5 s, each answer within 1 s. */
+/** How often kube-proxy is checked, and how long each check may take. */
 export const PROXY_POLL_MS = 5_000;
 export const PROXY_TIMEOUT_MS = 1_000;
-/** kube-proxy's `healthzBindAddress`, by default on every address of the node. */
+/** The port of kube-proxy's `healthzBindAddress`, which by default listens on every address of the node. */
 export const PROXY_PORT = 10_256;
 /**
- * Refused for so long from the start of the speaker: there is no kube-proxy here (Cilium and others do without). On a new node the speaker's image
- * may be there long before kube-proxy's; where none ever comes all nodes are demoted alike, which costs nothing.
+ * If connections are refused for this long after the speaker starts, assume that the node has no kube-proxy (Cilium and
+ * others replace it). On a new node the speaker's image may arrive long before kube-proxy's. In a cluster without
+ * kube-proxy all nodes are demoted alike in the meantime, which does no harm.
  */
 const ABSENT_AFTER_MS = 60_000;
-/** Refused for so long after it was there: it was taken away. One that crashes again and again is started every five minutes at least. */
+/**
+ * If connections are refused for this long after kube-proxy was seen, assume that it was uninstalled. One that is
+ * crash-looping is restarted at least every five minutes.
+ */
 const REMOVED_AFTER_MS = 600_000;
 
-/** The status, "refused" when nothing listens there, "failed" for no answer in time or one that cannot be read. */
+/** The HTTP status, "refused" if nothing listens on the port, or "failed" after a timeout or an invalid response. */
 export type ProxyCheckResult = number | "refused" | "failed";
 
 export interface ProxyHealth {
-  /** Somebody listens there. */
+  /** Something is listening on the port. */
   readonly present: boolean;
-  /** When somebody last did; before that, when this process began to ask. */
+  /** When something was last listening, or when checks began if nothing ever was. */
   readonly sinceMs: number;
-  /** Refused for so long since then, there is none. */
+  /** If connections are refused for this long after `sinceMs`, kube-proxy counts as not installed. */
   readonly absentAfterMs: number;
   readonly ready: boolean;
 }
 
-/** Not ready before the first answer. */
+/** kube-proxy counts as not ready until the first result. */
 export function initialProxyHealth(now: number): ProxyHealth {
   return { present: false, sinceMs: now, absentAfterMs: ABSENT_AFTER_MS, ready: false };
 }
 
-/** The speaker before this one has just said that the node was ready: a port that refuses now refused that one, too, or is being restarted. */
+/**
+ * Applies when the previous speaker reported kube-proxy as ready a moment ago. If the port refuses connections now,
+ * kube-proxy is either not installed or restarting, so there is no need to wait.
+ */
 export function assumeProxyReady(state: ProxyHealth): ProxyHealth {
   return state.present ? state : { ...state, absentAfterMs: 0, ready: true };
 }
 
-/** One round: the answers of the addresses that were asked. It may listen on one of them only. */
+/** Applies one round of checks, with one result per address tried. kube-proxy may listen on only one of them. */
 export function stepProxyHealth(state: ProxyHealth, results: readonly ProxyCheckResult[], now: number): ProxyHealth {
   if (results.every((result) => result === "refused"))
     return { ...state, present: false, ready: now - state.sinceMs >= state.absentAfterMs };

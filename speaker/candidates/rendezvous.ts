@@ -1,9 +1,12 @@
 /**
- * Rendezvous hashing (highest random weight; Thaler and Ravishankar 1998): every observer orders the nodes of an address the same
- * way without talking, and a node that comes or goes moves only its own addresses.
+ * Rendezvous hashing (highest random weight; Thaler and Ravishankar 1998). Every speaker computes the same order of
+ * nodes for an address without communicating, and adding or removing a node affects only that node's addresses.
  */
 
-/** FNV-1a over the UTF-16 units of the text, then the finalizer of MurmurHash3: cheap, and even enough to spread addresses. */
+/**
+ * FNV-1a over the UTF-16 code units, followed by the MurmurHash3 finaliser. It is cheap, and uniform enough to spread
+ * addresses.
+ */
 export function rendezvousWeight(address: string, node: string): number {
   let hash = 0x811c9dc5;
   for (const text of [address, "\u0000", node]) {
@@ -14,7 +17,7 @@ export function rendezvousWeight(address: string, node: string): number {
   return (hash ^ (hash >>> 16)) >>> 0;
 }
 
-/** The nodes by falling weight; equal weights by name. */
+/** Sorts the nodes by descending weight, breaking ties by name. */
 export function rendezvousOrder(address: string, nodes: readonly string[]): readonly string[] {
   return nodes
     .map((node) => ({ node, weight: rendezvousWeight(address, node) }))

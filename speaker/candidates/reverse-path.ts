@@ -1,20 +1,24 @@
 /**
- * Which clients' packets the kernel of this node drops on an interface although it is answered for addresses there: with strict reverse path
- * filtering (rp_filter 1, the default of the RHEL family; RFC 3704) whoever would be answered through another interface is not heard.
+ * Finds the clients whose packets this node's kernel drops on an interface, even though addresses are announced there.
+ * With strict reverse path filtering (rp_filter 1, the default in the RHEL family; RFC 3704), a packet is dropped if
+ * the route back to its sender uses another interface.
  *
- * On an unnumbered interface (one without any IPv4 address) loose mode, rp_filter 2, drops the same packets as strict
+ * On an unnumbered interface (one without any IPv4 address), loose mode (rp_filter 2) drops the same packets as strict
  * mode: see `no_addr` in Linux's __fib_validate_source.
  */
 import type { Link } from "./link.ts";
 
-/** Those of the interface's own network as well, or only those behind a router. */
+/**
+ * Which clients are affected: all of them, including those in the interface's own subnet, or only those behind a
+ * router.
+ */
 type DroppedClients = "everybody" | "routed";
 /** An unnumbered interface needs a different remedy. */
 export type ReversePathDrop = DroppedClients | `${DroppedClients}-unnumbered`;
 
 interface Route {
   readonly interface: string;
-  /** Network and mask, as the kernel writes them. */
+  /** The network and mask, as /proc/net/route prints them. */
   readonly network: string;
   readonly metric: number;
 }
@@ -24,8 +28,9 @@ const RP_FILTER_STRICT = 1;
 export const DEFAULT_NETWORK = "00000000 00000000";
 
 /**
- * @param routes4 /proc/net/route
- * @param filters what rp_filter amounts to, by interface
+ * Returns the affected clients by interface.
+ * @param routes4 the contents of /proc/net/route
+ * @param filters the effective rp_filter value by interface
  */
 export function findReversePathDrops(
   routes4: string,
@@ -55,7 +60,10 @@ export function parseRoutes(routes4: string): readonly Route[] {
   return routes4.split("\n").slice(1).flatMap(parseRoute);
 }
 
-/** By network. The lowest metric wins, and of equal ones the first that the kernel lists. A node has a route for each other one with some plugins. */
+/**
+ * The best route for each network: the one with the lowest metric, or on a tie the first that the kernel lists. With
+ * some network plugins a node has a route for every other node.
+ */
 export function bestRoutes(routes: readonly Route[]): ReadonlyMap<string, Route> {
   const byNetwork = new Map<string, Route>();
   for (const route of routes) {
@@ -71,13 +79,13 @@ function parseRoute(line: string): readonly Route[] {
   return isUp && mask !== "" ? [{ interface: name, network: `${destination} ${mask}`, metric: Number(metric) }] : [];
 }
 
-/** What the user of the address is told, with the way out. */
+/** The message for the user, including the remedy. */
 export function reversePathDropMessage(
   drop: ReversePathDrop,
   location: { readonly node: string; readonly interface: string },
 ): string {
   const clients = drop.startsWith("everybody") ? "all clients" : "clients behind a router";
-  // A dot in a name, as in eth0.7, is a slash to sysctl.
+  // sysctl writes a dot in an interface name, as in eth0.7, as a slash.
   const setting = `net.ipv4.conf.${location.interface.replaceAll(".", "/")}.rp_filter`;
   if (drop.endsWith("-unnumbered")) {
     // The kernel uses the larger of the two values, so both have to be 0.

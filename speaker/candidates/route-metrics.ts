@@ -1,21 +1,23 @@
 /**
- * The metric of the route to each of a node's own networks. The kernel tells it with the address where it was asked to make that route with
- * one (IFA_RT_PRIORITY). NetworkManager and systemd-networkd make the route themselves, and then only the table of routes has it.
+ * Finds the metric of the route to each of the node's connected subnets. The kernel reports it with the address
+ * (IFA_RT_PRIORITY) only if it was asked to create the route with a metric. NetworkManager and systemd-networkd add the
+ * route themselves, and then the metric is only in the routing table.
  */
 import { ipToBytes } from "../../lib/address/ip.ts";
 import { cidrRange, parseCidr } from "../../lib/address/range.ts";
 import type { Link, LinkAddress } from "./link.ts";
 
-/** RTF_UP and RTF_GATEWAY (route(8)): a connected network has the first alone. */
+/** RTF_UP and RTF_GATEWAY (route(8)). A connected route has only the first. */
 const RTF_UP = 0x1;
 const RTF_GATEWAY = 0x2;
 const ALL_ONES_4 = 0xffff_ffffn;
 
 /**
- * The links, with the metric of its route for each address that has none. Without such a route it is the highest: who makes routes by hand
- * makes them after the address, and an interface must not be the best one for just that moment.
- * @param routes4 /proc/net/route
- * @param routes6 /proc/net/ipv6_route
+ * Returns the links with the route metric filled in for each address that has none. An address without a route gets the
+ * highest metric. Tools that add routes themselves do so after adding the address, and the interface must not rank
+ * first during that moment.
+ * @param routes4 the contents of /proc/net/route
+ * @param routes6 the contents of /proc/net/ipv6_route
  */
 export function withRouteMetrics(links: readonly Link[], routes4: string, routes6: string): readonly Link[] {
   const metrics = new Map<string, number>();
@@ -34,7 +36,7 @@ export function withRouteMetrics(links: readonly Link[], routes4: string, routes
   const metricOf = (name: string, linkAddress: LinkAddress): number =>
     linkAddress.metric || (metrics.get(`${name} ${procRouteNetwork(linkAddress)}`) ?? Number.MAX_SAFE_INTEGER);
   return links.map((link) => {
-    // No other one is ever chosen; kube-ipvs0 has thousands of addresses.
+    // Other links are never used, and kube-ipvs0 has thousands of addresses.
     if (!link.broadcast) return link;
     return {
       ...link,
@@ -43,7 +45,10 @@ export function withRouteMetrics(links: readonly Link[], routes4: string, routes
   });
 }
 
-/** The network of an address as the kernel writes it: IPv4 with its mask, both in the byte order of the machine, IPv6 with its length. */
+/**
+ * The network of an address as the route files in /proc/net print it: IPv4 with its mask, both in host byte order, and
+ * IPv6 with its prefix length.
+ */
 export function procRouteNetwork({ address, prefixLength }: LinkAddress): string {
   const cidr = parseCidr(`${address}/${prefixLength}`);
   if (!cidr.ok) return "";

@@ -1,10 +1,13 @@
 /**
- * Which interfaces of this node stand on one segment (election.md section 3, W3): on each segment one of them answers for an address, and
- * no more, or its clients are told two MACs.
+ * Groups this node's interfaces by L2 segment. Only one interface per segment may announce an address, or clients would
+ * learn two MACs for it.
  */
 import type { Ip } from "../../lib/address/ip.ts";
 import { type InterfaceInfo, isInConnectedSubnet, type NodeInterface } from "./interfaces.ts";
-/** Pairs `FIRST SECOND` of interfaces, in order, one of which has heard what the other sent. */
+/**
+ * Pairs of interface names, as sorted `FIRST SECOND` strings, in which one interface has received a frame sent by the
+ * other.
+ */
 export type SameSegmentPairs = ReadonlySet<string>;
 
 export const NO_SAME_SEGMENT_PAIRS: SameSegmentPairs = new Set();
@@ -17,7 +20,10 @@ export function addSameSegmentPair(
   return pairs.has(pair) ? pairs : new Set([...pairs, pair]);
 }
 
-/** What was heard holds as long as both are there, under their MACs and with carrier: a cable that was out may be in another switch. */
+/**
+ * Keeps a pair only while both interfaces exist, keep their MACs and have carrier. A cable that was unplugged may now
+ * lead to another switch.
+ */
 export function retainValidPairs(
   pairs: SameSegmentPairs,
   before: readonly InterfaceInfo[],
@@ -31,7 +37,10 @@ export function retainValidPairs(
   return kept.length === pairs.size ? pairs : new Set(kept);
 }
 
-/** The interfaces that may carry the address, by segment; the first of each is the one to answer there. Best first, as they came. */
+/**
+ * Groups the usable interfaces by segment, keeping them best first. The first of each group announces the address on
+ * that segment.
+ */
 export function groupBySegment(
   usable: readonly NodeInterface[],
   address: Ip,
@@ -43,7 +52,7 @@ export function groupBySegment(
       members.some((member) => isSameSegment(member, iface, address, pairs)),
     );
     const merged = [...connected.flat(), iface];
-    // In the place of the first that it belongs to.
+    // The merged group takes the position of the first group that it absorbs.
     const index = connected[0] === undefined ? segments.length : segments.indexOf(connected[0]);
     const before = segments.slice(0, index);
     segments = [...before, merged, ...segments.slice(index).filter((members) => !connected.includes(members))];
@@ -51,7 +60,9 @@ export function groupBySegment(
   return segments.map((members) => members.map((iface) => iface.name));
 }
 
-/** Interfaces in one subnet are meant to be on one segment, and so are all that are connected to the address. */
+/**
+ * Interfaces are assumed to share a segment if they share a subnet, or if both have a subnet that contains the address.
+ */
 function isSameSegment(left: NodeInterface, right: NodeInterface, address: Ip, pairs: SameSegmentPairs): boolean {
   if (isInConnectedSubnet(left, address) && isInConnectedSubnet(right, address)) return true;
   if (left.subnets.some((subnet) => right.subnets.includes(subnet))) return true;

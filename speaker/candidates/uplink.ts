@@ -1,39 +1,47 @@
 /**
- * Whether a node's way beyond the segment is whole: nobody else can see it, so the node asks its default gateways.
+ * Decides whether a node's uplink (its path beyond the local segment) works. No other node can see that, so each node
+ * pings its own default gateways.
  *
- * By ICMP echo and not by ARP: a switch or a second router answers ARP from a table, and a router that hangs often answers it while it
- * forwards nothing. Through the interface itself, so that no other route answers for a broken one. The gateway is in the node's routes; a
- * target of one's own would test more, and take a field, a default and other rules for each node.
+ * It uses ICMP echo and not ARP: a switch or a second router may reply to ARP from a table, and a hung router often
+ * still replies to ARP while it forwards nothing. The ping is bound to the interface, so that another route cannot hide
+ * a broken one. The gateway comes from the node's routes. A configurable target would test more, but would need a
+ * field, a default and per-node rules.
  *
- * A lost uplink demotes the node and silences nothing. So a holder that reaches the API server by that gateway alone, and cannot hand over, goes
- * on until its Node is NotReady, some 45 s: the fault may be everybody's, and then clients on the segment would lose the address for nothing.
+ * A lost uplink demotes the node but never stops it from announcing. So a holder that reaches the API server only
+ * through that gateway, and cannot hand over, carries on until its Node is NotReady, about 45 s later. The fault may
+ * affect every node, and then clients on the segment would lose the address for nothing.
  */
 
-/** One question a second, each answered within less. */
+/** One ping per second, with a shorter timeout. */
 export const UPLINK_PERIOD_MS = 1_000;
 export const UPLINK_TIMEOUT_MS = 900;
-/** So many questions in a row change the judgement, in either direction: a router may answer echoes slowly, or drop some. */
+/**
+ * This many consecutive results change the state, in either direction. A router may reply to pings slowly or drop some.
+ */
 const STATE_CHANGE_THRESHOLD = 4;
-/** BOUNDED: a node announces on a handful of interfaces. */
+/** A node announces on only a few interfaces. */
 const TARGETS_MAX = 16;
 
 export interface UplinkTarget {
   readonly interface: string;
-  /** IPv4 where the gateway has it, else its IPv6 link-local address. */
+  /** The gateway's IPv4 address if it has one, otherwise its IPv6 link-local address. */
   readonly gateway: string;
 }
 
 export interface Uplink {
-  /** "" until it is asked: the process before this one found the uplink lost. */
+  /** "" if the lost state was inherited from the previous process and no gateway has been pinged yet. */
   readonly gateway: string;
-  /** It has answered this process at least once: many a router does not answer echoes at all, and is not judged by them. */
+  /**
+   * The gateway has replied at least once. Many routers never reply to pings, and such an uplink is never declared
+   * lost.
+   */
   readonly hasReplied: boolean;
   readonly isLost: boolean;
-  /** Outcomes in a row that speak against the judgement. */
+  /** The number of consecutive results that contradict `isLost`. */
   readonly contraryResults: number;
 }
 
-/** What is to be asked: the gateways of the interfaces that addresses may stand on. */
+/** The gateways to ping: those of the interfaces on which addresses may be announced. */
 export function uplinkTargets(
   interfaces: readonly string[],
   gateways: ReadonlyMap<string, Gateway>,
@@ -45,17 +53,23 @@ export function uplinkTargets(
   return targets.filter((target) => target.gateway !== "").slice(0, TARGETS_MAX);
 }
 
-/** Not known yet, and not blamed. */
+/** An uplink whose gateway has not replied yet. It does not count as lost. */
 export function initialUplink(gateway: string): Uplink {
   return { gateway, hasReplied: false, isLost: false, contraryResults: 0 };
 }
 
-/** What the Lease of this node says was lost, is lost until the gateway answers: a restart makes no uplink whole. */
+/**
+ * Uplinks that this node's Lease lists as lost stay lost until the gateway replies. Restarting the speaker does not
+ * repair them.
+ */
 export function inheritedLostUplinks(lost: readonly string[]): ReadonlyMap<string, Uplink> {
   return new Map(lost.map((name) => [name, { gateway: "", hasReplied: true, isLost: true, contraryResults: 0 }]));
 }
 
-/** What cannot be asked, since its gateway left the routes, stays lost as long as the interface is there. */
+/**
+ * A lost uplink that cannot be pinged, because its gateway has left the routing table, stays lost for as long as the
+ * interface exists.
+ */
 export function lostWithoutTarget(
   before: ReadonlyMap<string, Uplink>,
   targets: readonly UplinkTarget[],
@@ -66,7 +80,7 @@ export function lostWithoutTarget(
   return new Map(kept.map(([name, uplink]) => [name, { ...uplink, contraryResults: 0 }]));
 }
 
-/** After one question. Another gateway than before begins anew. */
+/** Applies the result of one ping. The state is reset if the gateway has changed. */
 export function stepUplink(before: Uplink | undefined, gateway: string, gotReply: boolean): Uplink {
   const isSameGateway = before !== undefined && (before.gateway === gateway || before.gateway === "");
   const state = isSameGateway ? { ...before, gateway } : initialUplink(gateway);
@@ -78,7 +92,7 @@ export function stepUplink(before: Uplink | undefined, gateway: string, gotReply
     : { gateway, hasReplied, isLost: !state.isLost, contraryResults: 0 };
 }
 
-/** A router of the segment; "" for an address that it does not have. */
+/** A router on the segment. An address that it does not have is "". */
 export interface Gateway {
   readonly address4: string;
   readonly linkLocal: string;

@@ -1,4 +1,8 @@
-/** The burst of questions after a miss or an alarm, and who is asked beside (election.md section 4). */
+/**
+ * Probe bursts. After a lost probe or a peer's alarm (a broadcast probe), the detector probes the target every 10 ms.
+ * It also probes the target's node address and witnesses: other hosts whose replies show that this node is still
+ * connected.
+ */
 import {
   ALARM_PROBE_NUMBER,
   BURST_INTERVAL_MS,
@@ -18,18 +22,19 @@ import { selectWitnesses } from "./witnesses.ts";
 export interface TargetContext {
   readonly target: MutableTarget;
   readonly now: number;
-  /** This step came later than it was asked for: what it finds may have waited. */
+  /** This step ran later than scheduled, so replies may have waited in the receive queue. */
   readonly isLate: boolean;
   readonly effects: DetectorEffect[];
-  /** All stations, as they were before this step. */
+  /** All targets, as they were before this step. */
   readonly targets: ReadonlyMap<string, Target>;
-  /** Witnesses that are to be asked for their own address. */
+  /** Keys of the targets, usually witnesses, whose node address is to be probed after this step. */
   readonly nodesToProbe: string[];
 }
 
 /**
- * The witnesses are asked in so many parts, one with each question of the burst from the alarm on: each of them three times until the
- * last question, unless it has answered. Before the alarm most bursts have ended by an answer, and nobody needs a witness (E6).
+ * The witnesses are split into this many groups. From the alarm on, one group is probed with each probe of the burst,
+ * so each witness is probed up to three times. Most bursts end with a reply before the alarm, and so cause no witness
+ * traffic.
  */
 const WITNESS_GROUPS = 4;
 
@@ -58,7 +63,7 @@ export function startBurst(context: TargetContext, suspect: string, startedByAla
   target.lastBurstMs = now;
 }
 
-/** The next question of the burst, if it is time and not all are out. */
+/** Sends the next probe of the burst, if one is due and not all have been sent. */
 export function advanceBurst(context: TargetContext, before: Burst): void {
   const { target, now } = context;
   let burst = before;
@@ -85,25 +90,31 @@ export function advanceBurst(context: TargetContext, before: Burst): void {
 }
 
 /**
- * Everybody hears what is asked of everybody, so only the watchers ask so, who are three; all others may run a burst at once (E6). Theirs
- * is no less sure: a station that lives answers the watchers, and by that every switch learns anew where it is. If all asked so, one death among 300
- * nodes would have each of them receive 1,200 broadcasts in a second.
+ * Only the target's three watchers may broadcast, because all other nodes may run a burst at the same time. If all of
+ * them broadcast, one failure among 300 nodes would send each node 1,200 broadcasts in a second. A unicast burst is
+ * just as reliable: a live target replies to the watchers, and every switch relearns its port from those replies.
  */
 function mayBroadcast(target: Target): boolean {
   return target.plan.watched;
 }
 
-/** The rotation goes through different addresses by itself; only right after the miss it must not begin with the same one. */
+/**
+ * Keeps the probe right after the first loss from using the same address. After that the rotation varies the address.
+ */
 function repeatsLostProbe(target: Target, address: string): boolean {
   return target.burst?.sent === 1 && address === target.burst.suspect;
 }
 
-/** Its losses do not count, and its answers come with the questions of every 100 ms. */
+/**
+ * The burst skips a VIP that is already declared failed: its losses do not count, and it is probed every 100 ms anyway.
+ */
 function isDeclaredFailed(target: Target, address: string): boolean {
   return target.verdict?.addresses.includes(address) === true;
 }
 
-/** Beside the addresses: the station's own address four times, the last time everybody, and the witnesses. */
+/**
+ * Probes the witnesses and, four times per burst, the target's node address. A watcher broadcasts the last of the four.
+ */
 function probeNodeAndWitnesses(context: TargetContext, before: Burst, position: number): Burst {
   const nodeIp = nodeAddress(context.target);
   const burst = probeWitnesses(context, before, position);
@@ -130,12 +141,12 @@ export function applyReplyToBurst(target: MutableTarget, kind: "vip" | "node", a
   if (kind === "node") target.burst = { ...burst, nodeReplied: true };
   else if (address === burst.suspect) target.burst = undefined;
   else if (!burst.isSuspectOnly) {
-    // Its speaker lives. Losses of other addresses do not count against the one that is followed from here on.
+    // The speaker is alive. Track only the suspect address from now on, and do not count other addresses' losses.
     target.burst = { ...burst, isSuspectOnly: true, lost: 1, sent: Math.max(burst.sent, ALARM_PROBE_NUMBER) };
   }
 }
 
-/** All questions of the burst are out: only their answers or their losses matter. */
+/** When the next probe is due. Infinity once all have been sent and only their replies or timeouts remain. */
 export function burstWakeAt(target: Target, burst: Burst): number {
   const inFlight = target.pending.filter((probe) => probe.kind === "vip" && !probe.isLost).length;
   return burst.lost + inFlight >= LOSSES_FOR_VERDICT ? Number.POSITIVE_INFINITY : burst.dueAt;

@@ -1,8 +1,10 @@
 /**
- * The detector of one node: watches other nodes on the wire and says which of them are silent (election.md section 4).
+ * The failure detector. It probes targets (peer nodes and the gateway) with ARP and NDP and reports a verdict on those
+ * that are unresponsive. A VIP is a Service address that a target announces.
  *
- * What comes of a verdict is decided by the election, on the main thread. A plan in the worker ("if X dies, these are mine") would save a
- * millisecond, and be a second election that can disagree with the first. A main thread that stands still delays a take-over by so long.
+ * The election on the main thread decides what to do about a verdict. A failover plan in the worker ("if X dies, take
+ * these addresses") would save a millisecond, but would be a second election that could disagree with the first. The
+ * cost is that a stalled main thread delays a takeover for as long as it stalls.
  */
 import { assertNever } from "../../lib/runtime/errors.ts";
 import { rendezvousWeight } from "../candidates/rendezvous.ts";
@@ -45,29 +47,33 @@ import type {
 import { keepaliveDelayMs, onReply, targetWakeAt, tickTarget } from "./watch.ts";
 
 export interface DetectorState {
-  /** By interface, node and MAC. BOUNDED by the plan. */
+  /** Keyed by interface, node and MAC. Bounded by the plan. */
   readonly targets: ReadonlyMap<string, Target>;
   readonly connectivity: ConnectivityMap;
-  /** When the last step asked to be called again. */
+  /** The wake-up time that the last step requested. */
   readonly dueMs: number;
 }
 
 export interface DetectorStep {
   readonly state: DetectorState;
-  /** In this order. */
+  /** To be executed in order. */
   readonly effects: readonly DetectorEffect[];
   /** Monotonic milliseconds; undefined when nothing is watched. */
   readonly wakeAt: number | undefined;
 }
 
-/** Whom it does not know yet this node asks in no more than so many questions a second: a large segment is not flooded at each start. */
+/** The average spacing of the first probes to new targets, so that a start-up does not flood a large segment. */
 const FIRST_PROBE_SPACING_MS = 30;
-/** A step that comes so late was kept from running: that time does not count against pending probes (E5). */
+/**
+ * A step that is this late was stalled. The delay does not count against pending probes, or load would move addresses.
+ */
 export const STALL_THRESHOLD_MS = 20;
 
-/** One step: what all its parts work on. */
+/** The working state of one step. */
 interface StepContext {
-  /** As they are now: the state's own map until the first of them changes, for most steps concern one of hundreds. */
+  /**
+   * The current targets. The map is copied on the first change, since most steps concern one target out of hundreds.
+   */
   targets: ReadonlyMap<string, Target>;
   modifiedCopy: Map<string, Target> | undefined;
   connectivity: ConnectivityMap;
@@ -80,7 +86,9 @@ export function createDetector(): DetectorState {
   return { targets: new Map(), connectivity: new Map(), dueMs: Number.POSITIVE_INFINITY };
 }
 
-/** `now` in monotonic milliseconds. Of one turn: `heard` with all that has arrived, and then `tick`. */
+/**
+ * `now` is in monotonic milliseconds. In each loop iteration, pass all received frames as `heard` before the `tick`.
+ */
 export function stepDetector(state: DetectorState, input: DetectorInput, now: number): DetectorStep {
   const effects: DetectorEffect[] = [];
   const isLate = now - state.dueMs > STALL_THRESHOLD_MS;
@@ -131,7 +139,7 @@ function finishStep({ targets, connectivity, effects }: StepContext): DetectorSt
   };
 }
 
-/** What was learned of a station stays; a verdict on one that holds nothing any more ends by itself. */
+/** Keeps what was learned about each target. A verdict on a target that no longer holds any VIP expires by itself. */
 function applyPlan(state: DetectorState, plan: WatchPlan, now: number): ReadonlyMap<string, Target> {
   const targets = new Map<string, Target>();
   const targetCount = plan.segments.reduce((sum, segment) => sum + segment.targets.length, 0);
@@ -150,7 +158,7 @@ function applyPlan(state: DetectorState, plan: WatchPlan, now: number): Readonly
 }
 
 function createTarget(key: string, segment: SegmentPlan, plan: TargetPlan, targetCount: number, now: number): Target {
-  // Three watchers of one station must not ask in step; the own address makes their phases differ.
+  // A target's three watchers must not probe in lockstep. Hashing this node's address gives each a different phase.
   const phase = rendezvousWeight(key, `${segment.address4} ${segment.linkLocal}`) / 2 ** 32;
   const target: MutableTarget = {
     key,
@@ -194,16 +202,18 @@ function updateTarget(before: Target, segment: SegmentPlan, plan: TargetPlan, no
     keepaliveAt: plan.reportedUsGone && !before.plan.reportedUsGone ? now : before.keepaliveAt,
   };
   if (!isProbedContinuously(target)) {
-    // A verdict that is told once is forgotten by time; nothing else is under way.
+    // A verdict that was reported only once still has to expire. Nothing else is scheduled.
     return target.verdict === undefined ? { ...target, dueAt: Number.POSITIVE_INFINITY } : target;
   }
   return target.dueAt > now + STEADY_INTERVAL_MS ? { ...target, dueAt: now } : target;
 }
 
 /**
- * An address that it holds no more is not silent there; should it come back to the station, it must be missed anew. So must one that was
- * given to it again just now, which no plan has until it is announced. And a speaker that was silent may be back without a word: what it holds by
- * now has not been asked for.
+ * What remains of a verdict after the plan has changed.
+ * - A VIP that the target no longer holds is dropped, and must fail again if it returns to the target. This includes a
+ *   VIP that was just reassigned to the same target, since it is not in any plan until it is announced.
+ * - A `silent` verdict ends if the target holds new VIPs. Its speaker may have recovered unnoticed, and those VIPs have
+ *   not been probed.
  */
 function remainingVerdict(
   verdict: ActiveVerdict | undefined,
@@ -212,9 +222,10 @@ function remainingVerdict(
 ): ActiveVerdict | undefined {
   if (verdict === undefined || verdict.kind === "gone") return verdict;
   if (verdict.kind === "silent") {
-    // It is told no more, and forgotten with the next tick; an answer that is under way still ends it.
+    // It is not reported again and is dropped on the next tick. A reply that is in flight can still end it.
     if (vips.length === 0) return verdict;
-    // Whoever only looked for itself would not miss anything by itself: it asks once more before its time.
+    // A node that is not a watcher would not detect the failure again, so it keeps the verdict and rechecks it before
+    // it expires.
     if (watched && vips.some((address) => !verdict.addresses.includes(address))) return undefined;
   }
   const addresses = verdict.addresses.filter((address) => vips.includes(address));
@@ -250,7 +261,10 @@ function probeNodeAddress(step: StepContext, key: string): void {
   storeTarget(step, updated);
 }
 
-/** An answer counts with the MAC of the station that was asked (E12); whoever answers for the gateway is the gateway. */
+/**
+ * A reply only counts if it comes from the target's MAC, since a switch or another kernel may reply for a dead holder.
+ * Any host that replies for the gateway's address is taken to be the gateway.
+ */
 function onLivenessReply(step: StepContext, reply: LivenessReply): void {
   let [isFromPeer, isForSuspectTarget] = [false, false];
   for (const target of step.targets.values()) {
@@ -267,13 +281,13 @@ function onLivenessReply(step: StepContext, reply: LivenessReply): void {
       onReply(context, reply.address);
     });
   }
-  // What goes to everybody another node has answered: it has taken the address from the one that is missed here.
+  // A different node replied to a broadcast probe, so it has taken the VIP over from the unresponsive target.
   if (isFromPeer && isForSuspectTarget) step.effects.push({ type: "heard", how: "instead", ...reply });
 }
 
 /**
- * Somebody else misses the holder of this address: every candidate looks for itself, once a second at most (E6). On a segment of hundreds of nodes that
- * loses a fifth of all frames everywhere the alarms grow with the nodes.
+ * A peer's probes for this VIP are being lost, so every candidate runs a burst of its own, at most once a second. On a
+ * segment of hundreds of nodes that loses a fifth of all frames, the number of alarms grows with the number of nodes.
  */
 function onAlarm(step: StepContext, alarm: Alarm): void {
   const { targets, now } = step;
@@ -319,7 +333,7 @@ function discardAllPendingProbes(step: StepContext): void {
 function tickAll(step: StepContext): void {
   const { targets, now } = step;
   for (const key of targets.keys()) {
-    // It may have been asked as a witness of one before it.
+    // Read it again: it may have been probed as a witness for an earlier target in this loop.
     const target = step.targets.get(key);
     if (target === undefined || targetWakeAt(target) > now) continue;
     modifyTarget(step, target, (context) => {
@@ -329,13 +343,13 @@ function tickAll(step: StepContext): void {
   }
 }
 
-/** Asks for its own address now and then, so that it has been heard before it is to be judged, or to bear witness. */
+/** Probes the target periodically. It must have replied before it can be declared failed or serve as a witness. */
 function sendKeepalive(context: TargetContext, targetCount: number): void {
   const { target, now, nodesToProbe } = context;
   const needsSpeakerReply = target.lastReplyMs !== undefined && !target.hasSpeakerReplied && target.vips.length > 0;
   const isKnown = target.lastReplyMs !== undefined && target.lossStreak.count === 0 && !needsSpeakerReply;
   target.keepaliveAt = now + keepaliveDelayMs(isKnown ? KEEPALIVE_INTERVAL_MS : REPEAT_INTERVAL_MS, targetCount);
-  // A gateway that moved to another MAC is looked for anew.
+  // Forget the MAC of an unresponsive gateway, in case it has changed. The next probe is then broadcast.
   if (
     target.plan.node === "" &&
     target.lastReplyMs !== undefined &&

@@ -1,42 +1,52 @@
 /**
- * Whether this node hears anybody at all on an interface (hazard E1), verdict or not: every station is asked for its own address every
- * few seconds, by a question to it alone, so an answer proves both ways. A node that holds nothing, and that nobody judges, knows by this that
- * its port is dead.
+ * Tracks whether any host replies to this node on each interface. A node whose port is dead sees all others as dead,
+ * and must not take over their addresses.
  *
- * A stream of its own, to three stations every two seconds, would tell three seconds sooner, and be one more to bound. The gateway alone will not do:
- * many a segment has none, and many a gateway answers late. Of a port that was dead before the first process heard anybody nothing is known: that
- * node looks like a sound one on a segment of its own.
+ * The detector sends a unicast probe to every target (peer or gateway) every few seconds, so a reply proves that the
+ * path works in both directions. This lets a node notice a dead port even if it holds no address and is not being
+ * watched.
+ *
+ * Dedicated probes to three hosts every two seconds would notice three seconds sooner, but would be more traffic to
+ * limit. Probing only the gateway is not enough: many segments have none, and many gateways reply late. A port that was
+ * dead before the first speaker process got any reply is not detected, because that looks like a healthy node alone on
+ * its segment.
  */
 import { canProbeKernel, type Target } from "./station.ts";
 import type { DetectorEffect } from "./types.ts";
 import { ASSUME_OFF_AFTER_MS } from "./witnesses.ts";
 
 /**
- * So long nobody answers before a node is isolated: a switch that learns anew is no dead port. One that watches nobody knows it within 6.2 s with up
- * to some thirty stations, within 17 s with a hundred and 24 s with 300, for its questions come in a bunch.
+ * A node is isolated after this long without any reply, which gives a switch time to relearn its MAC table. A node that
+ * watches no peer sends its probes in bunches, so it notices within 6.2 s with up to about 30 targets, within 17 s with
+ * 100 and within 24 s with 300.
  */
 export const ISOLATED_AFTER_MS = 3_000;
-/** Questions in vain that it takes, of each station two at most: one station that is silent could be the broken one itself. */
+/**
+ * Lost probes needed to conclude isolation. At most two count per target, since a single target may itself be broken.
+ */
 const LOSSES_FOR_ISOLATION = 4;
 const MAX_LOSSES_PER_TARGET = 2;
 
 interface InterfaceConnectivity {
-  /** As it was told; undefined: nobody has answered yet, and so nobody can be missed (E3). */
+  /**
+   * Whether hosts reply, as last reported. Undefined until the first reply, since missing replies prove nothing before
+   * it.
+   */
   readonly hears: boolean | undefined;
-  /** Questions that were lost since anybody answered, by station. BOUNDED by the stations of the interface. */
+  /** Probes lost since the last reply from any host, by target key. Bounded by the interface's targets. */
   readonly lost: ReadonlyMap<string, number>;
-  /** When the first of them was. */
+  /** When the first of those probes was lost. */
   readonly sinceMs: number;
 }
 
-/** By interface. */
+/** Keyed by interface name. */
 export type ConnectivityMap = ReadonlyMap<string, InterfaceConnectivity>;
 
 const UNKNOWN: InterfaceConnectivity = { hears: undefined, lost: new Map(), sinceMs: 0 };
 
 /**
- * The station has answered: this node hears, and is heard. Whoever heard nobody does so again when one station has answered two questions in
- * a row: a port that lets a frame through now and then is none to hold addresses.
+ * Records a reply, which proves connectivity in both directions. An isolated interface recovers only when one target
+ * has replied to two probes in a row, because a port that passes an occasional frame is not fit to hold addresses.
  */
 export function recordReply(connectivity: ConnectivityMap, { segment, lossStreak }: Target): ConnectivityMap {
   const before = connectivity.get(segment.interface);
@@ -45,7 +55,7 @@ export function recordReply(connectivity: ConnectivityMap, { segment, lossStreak
   return new Map(connectivity).set(segment.interface, { ...UNKNOWN, hears: true });
 }
 
-/** Questions to the station were lost. */
+/** Records lost probes to a target, and marks the interface as isolated if there have been enough. */
 export function recordLosses(
   connectivity: ConnectivityMap,
   { key, segment }: Target,
@@ -62,8 +72,9 @@ export function recordLosses(
 }
 
 /**
- * Stations that count are silent which were heard until now: one that had been silent for a minute when this node last heard anybody is off.
- * Measured like that, and not against the present, it holds after a stop of this node as well.
+ * Whether enough probes were lost to targets that count for the quorum and were replying until recently. A target that
+ * had been unresponsive for a minute at the time of the last reply from any host is assumed to be switched off.
+ * Comparing with that time instead of the current time keeps this correct after this node was paused.
  */
 function hasEnoughLosses(
   lost: ReadonlyMap<string, number>,
@@ -93,24 +104,24 @@ function lastReplyOnInterfaceMs(interfaceName: string, targets: ReadonlyMap<stri
   return lastMs;
 }
 
-/** This node did not run, or lost frames: what was not answered until now says nothing. */
+/** Forgets the losses so far. They prove nothing if this node was paused or dropped frames. */
 export function resetLosses(connectivity: ConnectivityMap): ConnectivityMap {
   return new Map([...connectivity].map(([interfaceName, entry]) => [interfaceName, { ...entry, lost: UNKNOWN.lost }]));
 }
 
-/** It did not run for a moment: that time does not count. */
+/** Keeps the duration of a local stall from counting towards isolation. */
 export function discountStall(connectivity: ConnectivityMap, stallMs: number): ConnectivityMap {
   return new Map(
     [...connectivity].map(([interfaceName, entry]) => [interfaceName, { ...entry, sinceMs: entry.sinceMs + stallMs }]),
   );
 }
 
-/** What is asked nowhere is not known there. */
+/** Drops the state of interfaces that are no longer probed. */
 export function retainInterfaces(connectivity: ConnectivityMap, interfaces: readonly string[]): ConnectivityMap {
   return new Map([...connectivity].filter(([interfaceName]) => interfaces.includes(interfaceName)));
 }
 
-/** What changed on the interface. */
+/** The effect that reports a change in the interface's connectivity, if there was one. */
 export function connectivityEffects(
   before: ConnectivityMap,
   after: ConnectivityMap,

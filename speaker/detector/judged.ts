@@ -1,4 +1,8 @@
-/** A station that was judged: the verdict is told again while it lasts, and ends with the first answer. */
+/**
+ * Handles a target (a probed peer) that has been declared failed. The verdict is repeated while it lasts and ends with
+ * the first reply. The target's three watchers keep probing it. Other nodes, which only probed it after an alarm,
+ * report the verdict once.
+ */
 import { assertNever } from "../../lib/runtime/errors.ts";
 import { applyReplyToBurst, sendProbe, type TargetContext } from "./burst.ts";
 import {
@@ -15,12 +19,15 @@ import {
 import type { VerdictKind } from "./types.ts";
 import { countWitnessReplies, selectWitnesses } from "./witnesses.ts";
 
-/** The main thread goes on so long by what it was told last (weighing.ts); whom this node does not watch it knows as judged no longer. */
+/**
+ * The main thread acts on a reported verdict for this long. A verdict on a target that this node does not watch expires
+ * after the same time.
+ */
 const VERDICT_TTL_MS = 3_000;
 /**
- * A silent speaker has two seconds to come back (election.md section 5). Whoever watches it asks all that time; of the others each asks so long
- * after its verdict, and for so long, that the last answer comes before it may take: three times, for they may be hundreds (E6). Hundreds ask
- * this one station more than 300 times in a second then; its kernel takes them.
+ * An unresponsive speaker has two seconds to recover before its addresses are taken over. Its watchers probe it
+ * throughout. Other nodes may number hundreds, so each sends only three probes, timed so that the last reply arrives
+ * before it may take over. The target can then receive over 300 probes in a second, which its kernel can handle.
  */
 const RECHECK_DELAY_MS = 1_700;
 const RECHECK_DURATION_MS = 200;
@@ -37,7 +44,7 @@ export function declareFailed(
     kind,
     addresses,
     witnesses: burst.witnesses,
-    // Only what was answered since the first miss: an answer from before it may be older than the fault (E1).
+    // Only count witness replies since the first loss. An earlier reply may predate a failure of this node's own port.
     witnessesProbedMs: burst.startedMs,
     reportAt: Number.POSITIVE_INFINITY,
     untilMs: isWatcher ? Number.POSITIVE_INFINITY : now + VERDICT_TTL_MS,
@@ -50,7 +57,7 @@ export function declareFailed(
   reportVerdict(context, target.verdict);
 }
 
-/** Tells the verdict, asks the witnesses anew, and says it again in a second. */
+/** Reports the verdict. A watcher also probes the witnesses again and schedules the next report in a second. */
 export function reportVerdict(context: TargetContext, verdict: ActiveVerdict): void {
   const { target, now } = context;
   const witnessCounts = countWitnessReplies(context.targets, target, verdict.witnesses, verdict.witnessesProbedMs);
@@ -80,7 +87,10 @@ export function reportVerdict(context: TargetContext, verdict: ActiveVerdict): v
   };
 }
 
-/** An address and, where its node is in question, its own address by turns; once a second everybody is asked: later candidates hear it. */
+/**
+ * Probes the next VIP and, unless only some VIPs have failed, the node address. A watcher then also broadcasts one
+ * probe a second as an alarm, so that later candidates notice the failure too.
+ */
 export function probeFailedTarget(context: TargetContext, verdict: ActiveVerdict): void {
   const { target, now } = context;
   if (!isProbedContinuously(target) && verdict.untilMs !== Number.POSITIVE_INFINITY) {
@@ -94,7 +104,7 @@ export function probeFailedTarget(context: TargetContext, verdict: ActiveVerdict
     target.verdict = { ...target.verdict, alarmAt: now + REPEAT_INTERVAL_MS };
   if (address !== undefined) sendProbe(context, "vip", address, isAlarm);
   if (verdict.kind === "addresses") {
-    // The rotation alone may not return to a silent address before it is taken over.
+    // The rotation alone may not return to a failed VIP before it is taken over.
     const failedVip = verdict.addresses[Math.floor(now / STEADY_INTERVAL_MS) % verdict.addresses.length];
     if (failedVip !== undefined && failedVip !== address) sendProbe(context, "vip", failedVip, false);
   }
@@ -116,7 +126,7 @@ export function clearVerdict(target: MutableTarget, now: number): void {
   target.dueAt = isProbedContinuously(target) ? now + STEADY_INTERVAL_MS : Number.POSITIVE_INFINITY;
 }
 
-/** Whether this node asks for its addresses all the time. */
+/** Whether this node probes the target's VIPs continuously. */
 export function isProbedContinuously(target: Target): boolean {
   return target.vips.length > 0 && target.plan.watched;
 }
@@ -140,7 +150,7 @@ export function applyReplyToVerdict(
     case "addresses": {
       applyReplyToBurst(target, probeKind, address);
       const addresses = verdict.addresses.filter((vip) => vip !== address);
-      // It may have been told of one that is not judged here any more.
+      // Check the reported verdict, which may list a VIP that the active one no longer does.
       if (target.reported?.addresses.includes(address) !== true) return;
       target.verdict = { ...verdict, addresses, reportAt: now };
       if (addresses.length === 0) reportRecovery(context);
@@ -152,8 +162,8 @@ export function applyReplyToVerdict(
 }
 
 /**
- * A verdict that was dropped because of a new plan was not taken back: should its addresses be silent still, nothing is lost. An answer
- * that would have ended it ends it all the same.
+ * Whether a reply ends the verdict that was last reported. A verdict that is dropped because of a new plan is not
+ * retracted, since its addresses may still be unresponsive. A reply that would have ended it must still retract it.
  */
 export function endsReportedVerdict(
   { reported }: Target,

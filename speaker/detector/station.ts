@@ -1,51 +1,59 @@
-/** What the detector knows of one station, and the small steps on it. Times in monotonic milliseconds. */
+/**
+ * The failure detector's state for one target (a peer node or gateway that it probes), and basic operations on it. A
+ * VIP is a Service address that the target announces. Times are monotonic milliseconds.
+ */
 import type { LivenessProbe, ProbeKind, SegmentPlan, TargetPlan, VerdictKind } from "./types.ts";
 
 /**
- * At rest a question for one of the station's addresses, by turns: each of 600 has its turn once a minute, each of 2,000 every 200 s, and so late it
- * may be found that one of them alone is silent. More questions would break the bound of each node (E6).
+ * The probe interval while the target is healthy. Probes rotate through its VIPs, so each VIP is probed once a minute
+ * if there are 600, and every 200 s if there are 2,000. It can take that long to notice that a single VIP is
+ * unresponsive. A higher rate would exceed the limit on the probes that each node receives.
  */
 export const STEADY_INTERVAL_MS = 100;
 export const BURST_INTERVAL_MS = 10;
-/** An answer that takes longer counts as missing, until the round trips of the last minute say otherwise. */
+/** A probe is lost if no reply arrives within this time. Slow round trips in the last minute raise the timeout. */
 export const REPLY_TIMEOUT_MIN_MS = 50;
 export const REPLY_TIMEOUT_MAX_MS = 1_000;
 /**
- * Losses in a row that make a verdict: at 20 % loss each way a false one in 8 to 15 days of a stream (test/sim/detector/false-verdicts.test.ts). With
- * the times above a dead node is found after 240 to 340 ms (computed over 200 phases: p50 292 ms, p99 339 ms).
+ * Consecutive lost probes that lead to a verdict. With 20 % loss in each direction, one watcher reaches a false verdict
+ * on one target every 8 to 15 days (see the false-verdicts simulation). With the intervals above, a dead node is
+ * detected after 240 to 340 ms (computed over 200 phases: p50 292 ms, p99 339 ms).
  */
 export const LOSSES_FOR_VERDICT = 16;
-/** The fifth question of a burst goes to everybody: the alarm. */
+/** The fifth probe of a burst is broadcast. This is the alarm, which makes the other nodes probe the target too. */
 export const ALARM_PROBE_NUMBER = 5;
-/** So many of the last questions go to everybody, for different addresses. */
+/** This many probes at the end of a burst are broadcast, for different addresses. */
 export const FINAL_BROADCAST_PROBES = 3;
 export const NODE_PROBES_PER_BURST = 4;
-/** A pair has at most one burst in this time by alarm, and a verdict is told again as often. */
+/** Alarms start at most one burst per target in this interval. Verdicts are repeated at the same interval. */
 export const REPEAT_INTERVAL_MS = 1_000;
-/** Questions that found no answer are kept so long: a late one tells the round trip. */
+/** Lost probes are remembered for this long, so that a late reply still gives a round-trip time. */
 const KEEP_LOST_PROBES_MS = 1_000;
-/** Each station's own address is asked for this often, so that it has been heard before it is to be judged. */
+/** How often each target's own address is probed. A target must have replied once before it can be declared failed. */
 export const KEEPALIVE_INTERVAL_MS = 3_000;
-/** A station that was not heard for so long, and so often, was away: it may have missed what was announced (F2). */
+/**
+ * A target that was unresponsive for this long, and for this many probes, may have been paused and missed
+ * announcements.
+ */
 export const ABSENCE_MIN_MS = 1_500;
 export const ABSENCE_MIN_LOSSES = 4;
 const RTT_BUCKET_MS = 30_000;
-/** Wherever the list may grow, it ends here: 16 losses, as many late ones, witnesses' and node questions. */
+/** Enough for 16 losses, as many late replies, and the witness and node probes. */
 const MAX_PENDING_PROBES = 64;
 
 export interface PendingProbe {
   readonly address: string;
   readonly kind: ProbeKind;
   readonly sentMs: number;
-  /** Judged as missing; kept for its round trip. */
+  /** The probe has timed out. It is kept to measure the round trip of a late reply. */
   readonly isLost: boolean;
 }
 
 export interface Burst {
   readonly startedMs: number;
-  /** The address that was missed, or that the alarm was about. */
+  /** The address whose probe was lost, or that the alarm was about. */
   readonly suspect: string;
-  /** Another address was answered: only the suspect is followed. */
+  /** The target replied for another VIP, so only the suspect address is probed from now on. */
   readonly isSuspectOnly: boolean;
   readonly startedByAlarm: boolean;
   readonly lost: number;
@@ -62,16 +70,19 @@ export interface ActiveVerdict {
   readonly addresses: readonly string[];
   readonly witnesses: readonly string[];
   readonly witnessesProbedMs: number;
-  /** When the verdict is told next; Infinity: it was told once and is forgotten at `untilMs`. */
+  /** When the verdict is next reported. Infinity if it is reported only once and expires at `untilMs`. */
   readonly reportAt: number;
   readonly untilMs: number;
   readonly nodeLost: number;
   readonly alarmAt: number;
-  /** This node did not run since it asked last: the verdict is told again after one more question is lost. */
+  /** This node has stalled since its last probe. The verdict is repeated only after one more probe is lost. */
   readonly isStale: boolean;
 }
 
-/** What the main thread goes on by: the verdict as it was told last, though it may have been dropped here without an answer. */
+/**
+ * The last verdict reported to the main thread, which keeps acting on it even if the detector has since dropped it
+ * without a reply.
+ */
 export interface ReportedVerdict {
   readonly kind: VerdictKind;
   readonly addresses: readonly string[];
@@ -82,35 +93,35 @@ export interface Target {
   readonly key: string;
   readonly plan: TargetPlan;
   readonly segment: Pick<SegmentPlan, "interface" | "address4" | "linkLocal">;
-  /** Those of its addresses that this node can ask for. */
+  /** Those of the target's VIPs that this node can probe. */
   readonly vips: readonly string[];
-  /** Of the plan, or for the gateway as its answer told. */
+  /** Taken from the plan or, for the gateway, learned from its reply. */
   readonly mac: string;
-  /** The last answer to one of this node's own questions; undefined: never heard. */
+  /** When the target last replied to a probe from this node. Undefined if it never has. */
   readonly lastReplyMs: number | undefined;
   /**
-   * It has answered for an address of a Service here at least once. Else the network may let nobody hear such answers, and everybody
-   * would take from everybody: only the verdict `gone` is possible then (E3).
+   * The target has replied for a VIP at least once. Until then the network may be filtering such replies, and all nodes
+   * would take over from each other, so the only possible verdict is `gone`.
    */
   readonly hasSpeakerReplied: boolean;
-  /** Its kernel has replied for the present `nodeAddress`. */
+  /** Its kernel has replied for the current `nodeAddress`. */
   readonly hasKernelReplied: boolean;
-  /** Questions of any kind that were lost in a row, and since when. */
+  /** The number of consecutive lost probes of any kind, and when the first was lost. */
   readonly lossStreak: { readonly count: number; readonly sinceMs: number };
-  /** Place in the rotation. */
+  /** The index in `vips` of the next address to probe. */
   readonly nextVipIndex: number;
   readonly dueAt: number;
   readonly keepaliveAt: number;
-  /** In the order of sending. BOUNDED by PENDING_MAX. */
+  /** In the order of sending. Bounded by MAX_PENDING_PROBES. */
   readonly pending: readonly PendingProbe[];
   readonly burst: Burst | undefined;
   readonly lastBurstMs: number;
-  /** When it was last told that the station is back. */
+  /** When the target's recovery was last reported. */
   readonly lastRecoveryMs: number;
   readonly verdict: ActiveVerdict | undefined;
-  /** Undefined after it was told that the station is back. */
+  /** Cleared when the target's recovery is reported. */
   readonly reported: ReportedVerdict | undefined;
-  /** Worst round trip of the present half minute and of the one before. */
+  /** The worst round-trip time of the current 30 s bucket and of the previous one. */
   readonly rtt: { readonly sinceMs: number; readonly worstMs: number; readonly previousWorstMs: number };
 }
 
@@ -121,18 +132,17 @@ export function targetKey(ownInterface: string, plan: TargetPlan): string {
   return `${ownInterface} ${plan.node} ${plan.node === "" ? plan.address4 || plan.linkLocal : plan.mac}`;
 }
 
-/** Whether a frame with this MAC is from the station. */
+/** Whether a frame with this source MAC comes from the target. */
 export function isFromTarget({ mac, plan }: Target, sender: string): boolean {
   return mac === sender || plan.bondMacs?.includes(sender) === true;
 }
 
-/** How long an answer of this station may take. */
 export function replyTimeoutMs(target: Target): number {
   const worst = Math.max(target.rtt.worstMs, target.rtt.previousWorstMs);
   return Math.min(REPLY_TIMEOUT_MAX_MS, Math.max(REPLY_TIMEOUT_MIN_MS, 3 * worst));
 }
 
-/** The address that its kernel answers for, whatever becomes of its speaker; "" if this node cannot ask for one. */
+/** The address that the target's kernel replies for even if its speaker is down. "" if this node cannot probe one. */
 export function nodeAddress({ plan, segment }: Target): string {
   if (plan.address4 !== "") return plan.address4;
   return plan.linkLocal !== "" && segment.linkLocal !== "" ? plan.linkLocal : "";
@@ -143,12 +153,15 @@ export function canProbeKernel(target: Target): boolean {
   return target.plan.isBorrowed === true ? target.hasKernelReplied : nodeAddress(target) !== "";
 }
 
-/** Whether its speaker or its kernel has replied before, so that silence means something (E3). */
+/** Whether the target's speaker or kernel has replied before. Otherwise missing replies prove nothing. */
 export function canBeDeclaredFailed(target: Target): boolean {
   return target.hasSpeakerReplied || (target.lastReplyMs !== undefined && canProbeKernel(target));
 }
 
-/** IPv6 probes need link-local addresses. If that leaves none of a holder's addresses, its kernel is watched instead. */
+/**
+ * The VIPs that this node can probe. IPv6 probes need link-local addresses on both sides. If that rules out all of the
+ * target's VIPs, its node address is watched instead.
+ */
 export function probeableVips(target: Target): readonly string[] {
   const { plan, segment } = target;
   if (plan.vips.length === 0 || (plan.linkLocal !== "" && segment.linkLocal !== "")) return plan.vips;
@@ -156,7 +169,7 @@ export function probeableVips(target: Target): readonly string[] {
   return vips.length === 0 && target.hasKernelReplied ? [nodeAddress(target)] : vips;
 }
 
-/** Notes the question as under way and gives the frame to send. */
+/** Records a probe as pending and returns what to send. */
 export function startProbe(
   target: MutableTarget,
   kind: ProbeKind,
@@ -176,7 +189,7 @@ export function startProbe(
   };
 }
 
-/** Takes the questions whose time is over as lost, and forgets those that no late answer can belong to. Returns the newly lost. */
+/** Marks timed-out probes as lost and forgets those too old to get a late reply. Returns the newly lost probes. */
 export function expireProbes(target: MutableTarget, now: number): readonly PendingProbe[] {
   const first = target.pending[0];
   if (first === undefined || (now < first.sentMs + REPLY_TIMEOUT_MIN_MS && !first.isLost)) return [];
@@ -193,21 +206,23 @@ export function expireProbes(target: MutableTarget, now: number): readonly Pendi
   return lost;
 }
 
-/** Nothing that is under way proves anything any more: it is neither lost nor answered. */
+/** Discards the probes that are still in flight, so that they count as neither lost nor answered. */
 export function discardPendingProbes(target: MutableTarget): void {
   target.pending = target.pending.filter((probe) => probe.isLost);
 }
 
-/** When the first open question is lost. */
+/** When the oldest probe in flight times out. */
 export function nextTimeoutAt(target: Target): number {
   for (const probe of target.pending) if (!probe.isLost) return probe.sentMs + replyTimeoutMs(target);
   return Number.POSITIVE_INFINITY;
 }
 
 /**
- * Takes the question that this answer belongs to from the list and learns the round trip; undefined for an answer to none. Losses
- * count in a row: whatever else was asked about the same before the answer came does not count after it. ARP numbers no question, so the late
- * answer of a station with a single address may be taken for that to a newer one, and the trip for a shorter one.
+ * Removes and returns the probe that a reply belongs to, and records the round-trip time. Returns undefined if no probe
+ * matches.
+ *
+ * Only consecutive losses count, so earlier probes of the same kind are discarded too. ARP has no sequence numbers: if
+ * a target has a single address, a late reply may be matched to a newer probe, which underestimates the round trip.
  */
 export function matchReply(
   target: MutableTarget,
@@ -215,14 +230,14 @@ export function matchReply(
   now: number,
   isLate: boolean,
 ): PendingProbe | undefined {
-  // Of several the newest: the trip is no longer than it says, so that a lost frame does not stretch the window.
+  // Match the newest probe, so that a lost frame cannot inflate the round-trip time and with it the timeout.
   const found =
     target.pending.findLast((probe) => probe.address === address && !probe.isLost) ??
     target.pending.findLast((probe) => probe.address === address);
   if (found === undefined) return undefined;
   const { burst } = target;
   const shouldKeep = (probe: PendingProbe): boolean => {
-    // An address that is followed alone is judged by its own answers only.
+    // A probe for an address that is tracked on its own is only resolved by a reply for that address.
     const isForSuspect = burst?.isSuspectOnly === true && probe.address === burst.suspect && address !== burst.suspect;
     const isForFailedVip =
       target.verdict?.kind === "addresses" &&
@@ -232,7 +247,7 @@ export function matchReply(
   };
   target.pending = target.pending.filter((probe) => probe !== found && shouldKeep(probe));
   target.lastReplyMs = now;
-  // An answer that this node left waiting says nothing about the station.
+  // If this node was late in reading the reply, the delay says nothing about the target.
   if (!isLate) recordRoundTrip(target, now - found.sentMs, now);
   return found;
 }
@@ -247,7 +262,7 @@ function recordRoundTrip(target: MutableTarget, roundTripMs: number, now: number
   target.rtt = { sinceMs: now, worstMs: roundTripMs, previousWorstMs: isNextBucket ? worstMs : 0 };
 }
 
-/** The next target in the rotation that `skip` does not refuse; undefined when it refuses all. */
+/** Advances the rotation and returns the next VIP that is not skipped, or undefined if all are. */
 export function nextVip(target: MutableTarget, skip: (address: string) => boolean): string | undefined {
   const { vips } = target;
   for (let step = 0; step < vips.length; step++) {

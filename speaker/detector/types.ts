@@ -1,70 +1,88 @@
 /**
- * The detector on the wire (election.md section 4): what it is told to watch, what it sends, and what it concludes. The machine
- * (detector.ts) is `(state, input, now) → {state, effects, wakeAt}`; times are monotonic milliseconds.
+ * Types of the failure detector: what it watches, the probes that it sends and the verdicts that it reaches.
+ *
+ * A target is a host that the detector probes: another node or the gateway. A VIP is a Service address that a target
+ * announces. The detector is a pure state machine, `(state, input, now) → {state, effects, wakeAt}`. Times are
+ * monotonic milliseconds.
  */
 
-/** What this node watches, out of records and Leases; a new plan replaces the old one, and what was learned of a station stays. */
+/**
+ * What this node watches, derived from the holder records and Leases. A new plan replaces the old one, but what the
+ * detector has learned about each target is kept.
+ */
 export interface WatchPlan {
-  /** One for each own interface that carries addresses. BOUNDED by the interfaces of the node. */
+  /** One for each local interface that carries VIPs. Bounded by the node's interfaces. */
   readonly segments: readonly SegmentPlan[];
 }
 
 export interface SegmentPlan {
-  /** The own interface. */
+  /** The name of the local interface. */
   readonly interface: string;
-  /** Own addresses there, which questions are asked from; "" without one. */
+  /** This node's addresses on the interface, used as the source of probes. "" if there is none. */
   readonly address4: string;
   readonly linkLocal: string;
-  /** Every other station of the segment that is known: speakers, then the gateway. BOUNDED by the nodes of the cluster. */
+  /** All other known hosts on the segment: speakers first, then the gateway. Bounded by the number of nodes. */
   readonly targets: readonly TargetPlan[];
 }
 
 export interface TargetPlan {
-  /** Name of the node; "" for the gateway. */
+  /** The node's name, or "" for the gateway. */
   readonly node: string;
-  /** Lower case with colons; "" for the gateway, whose MAC is learned from its answer. */
+  /** Lower case with colons. "" for the gateway, whose MAC is learned from its reply. */
   readonly mac: string;
-  /** Others that it may answer with; see SpeakerInterface. */
+  /** Other MACs that the target may reply from, if its interface is a bond. */
   readonly bondMacs?: readonly string[] | undefined;
-  /** What its kernel answers for on this segment; "" without one. */
+  /** The addresses that the target's kernel replies for on this segment. "" if there is none. */
   readonly address4: string;
   readonly linkLocal: string;
   /** `address4` is on another interface of the node, so its kernel may never reply for it here. */
   readonly isBorrowed?: boolean;
-  /** Addresses of Services that it answers for; sorted. */
+  /** The Service addresses that the target announces, sorted. */
   readonly vips: readonly string[];
-  /** This node is one of the three that watch it all the time; the others wait for an alarm. */
+  /** This node is one of the three watchers that probe the target continuously. Other nodes wait for an alarm. */
   readonly watched: boolean;
-  /** Its word counts when the sides of a split are weighed: a gateway, or a node whose Lease is fresh (E16). */
+  /**
+   * The target counts when deciding which side of a network partition is the majority. True for a gateway and for a
+   * node with a fresh Lease, so that nodes that are switched off cannot block a takeover.
+   */
   readonly countsForQuorum: boolean;
-  /** It has found this node gone: it is asked at once, and its answer is told (neighbours/broken-paths.ts). */
+  /**
+   * The target has declared this node gone. It is probed at once and its reply is reported, to find out whether the
+   * path between the two is broken in one direction.
+   */
   readonly reportedUsGone: boolean;
 }
 
-/** Whether a question is about an address of a Service or about what the station's kernel answers for. */
+/**
+ * Whether a probe is for a Service address, which the speaker replies to, or for the node's own address, which its
+ * kernel replies to.
+ */
 export type ProbeKind = "vip" | "node";
 
-/** One question to send. For IPv4 an ARP request, for IPv6 a neighbour solicitation (election.md section 4, W2). */
+/** A probe to send: an ARP request for IPv4, a neighbour solicitation for IPv6. */
 export interface LivenessProbe {
   readonly interface: string;
-  /** The address asked for: a target, or the station's own address. */
+  /** The address to resolve: a VIP or the target's own address. */
   readonly address: string;
-  /** Sender: the node's own IPv4 address, or its link-local address. */
+  /** The sender address: this node's IPv4 or link-local address. */
   readonly source: string;
-  /** Destination MAC; "" for broadcast (IPv4) or ff02::1 (IPv6): the alarm, the last three, and a gateway not yet known. */
+  /**
+   * The destination MAC, or "" for broadcast (IPv4) or ff02::1 (IPv6). Broadcast is used for the alarm, for the last
+   * three probes of a burst and for a gateway whose MAC is not known yet.
+   */
   readonly mac: string;
-  /** Destination address of a solicitation: the station's link-local address, "" for ff02::1; unused for IPv4. */
+  /** The IPv6 destination: the target's link-local address, or "" for ff02::1. Unused for IPv4. */
   readonly destination: string;
 }
 
-/** Somebody answered one of this node's questions: a reply to one, a solicited advertisement. */
+/** An ARP reply or solicited neighbour advertisement received in response to one of this node's probes. */
 export interface LivenessReply {
   readonly interface: string;
   readonly address: string;
   readonly mac: string;
 }
 
-/** A known peer asks everybody for this address: its own probes were not answered (the alarm). */
+/** A broadcast probe from a known peer. It signals that the peer's unicast probes for this address got no reply. */
 export interface Alarm {
   readonly interface: string;
   readonly address: string;
@@ -73,47 +91,62 @@ export interface Alarm {
 
 export type DetectorInput =
   | { readonly type: "plan"; readonly plan: WatchPlan }
-  /** All that were read from the sockets in one turn of the loop, before `tick`. */
+  /** Everything read from the sockets in one loop iteration. Comes before `tick`. */
   | { readonly type: "heard"; readonly replies: readonly LivenessReply[]; readonly alarms: readonly Alarm[] }
-  /** The worker was fenced, or frames were dropped: what is under way proves nothing, and nobody is judged by it. */
+  /** The worker was fenced or frames were dropped. Pending probes prove nothing and must not count as lost. */
   | { readonly type: "gap" }
-  /** The time has come, and every frame that had arrived was read. */
+  /** A timer is due, and every frame that has arrived has been read. */
   | { readonly type: "tick" };
 
 export type VerdictKind =
-  /** Its addresses and its own address are silent: move at once. */
+  /** Neither the VIPs nor the node's own address get a reply. The VIPs can move at once. */
   | "gone"
-  /** Its kernel answers, its addresses do not: the speaker is silent. */
+  /** The node's kernel replies, but its speaker does not reply for the VIPs. */
   | "silent"
-  /** It answers for others of its addresses, but not for these. */
+  /** The speaker replies for some of its VIPs, but not for the listed ones. */
   | "addresses";
 
-/** What the wire says about one station; told when it is reached and every second while it lasts. */
+/**
+ * The detector's finding that a target is unresponsive. Reported when it is reached and every second while it lasts.
+ */
 export interface Verdict {
   readonly node: string;
   readonly interface: string;
   readonly kind: VerdictKind;
-  /** Its kernel cannot be probed, so `silent` may also mean that either node is cut off. */
+  /** The target's kernel cannot be probed, so `silent` may also mean that either node is cut off. */
   readonly isKernelUnknown?: boolean;
-  /** The addresses that were asked for in vain: at least three for `gone` and `silent`, or all of fewer. */
+  /** The addresses that got no reply. For `gone` and `silent` these are at least three, or all if there are fewer. */
   readonly addresses: readonly string[];
-  /** Stations that count and answered in the window, this node included; of how many, the judged one included (E1, E16). */
+  /**
+   * `seen` of the `stations` hosts that count for the quorum replied in time. Both numbers include this node, and
+   * `stations` also includes the unresponsive target. They show whether this node is itself cut off or on the minority
+   * side of a partition.
+   */
   readonly seen: number;
   readonly stations: number;
-  /** Others that answered: they prove this node's hearing, and nothing about the sides of a split. */
+  /** Hosts that replied but do not count for the quorum. They only prove that this node has connectivity. */
   readonly beside: number;
-  /** For so long nothing was heard of the station. */
+  /** The time since the target's last reply. */
   readonly quietMs: number;
 }
 
 export type DetectorEffect =
   | { readonly type: "send-probe"; readonly probe: LivenessProbe }
   | { readonly type: "verdict"; readonly verdict: Verdict }
-  /** A station answers again, after a verdict or after it was not heard for a while: it may have missed announcements. "": the router. */
+  /**
+   * A target replies again after a verdict or a long absence, so it may have missed announcements. `node` is "" for the
+   * gateway.
+   */
   | { readonly type: "back"; readonly node: string; readonly interface: string }
-  /** Another node than the one that is missed has answered for its address: it has taken it already. */
+  /** A different node replied for a VIP of the unresponsive target, so it has already taken the VIP over. */
   | ({ readonly type: "heard"; readonly how: "instead" } & LivenessReply)
-  /** Whether anybody is heard on the interface: told with the first answer, and when it is another; `quietMs`: for so long nobody has answered (E1). */
+  /**
+   * Whether any host replies on the interface. Reported on the first reply and on each change. `quietMs` is the time
+   * since the last reply.
+   */
   | { readonly type: "hearing"; readonly interface: string; readonly hears: boolean; readonly quietMs: number }
-  /** Another node has answered for the first time, or one that is doubted: both are on one segment (E3), and its path carries both ways. */
+  /**
+   * A peer replied for the first time, or replied after declaring this node gone. This proves that both are on the same
+   * segment and that the path works in both directions.
+   */
   | { readonly type: "met"; readonly node: string; readonly interface: string };

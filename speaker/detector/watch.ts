@@ -1,6 +1,7 @@
 /**
- * One station under watch: at rest a question every 100 ms; after a miss a burst; after sixteen losses in a row a verdict, which is
- * told again while it lasts (election.md section 4). Every function works on a draft of the station and adds what is to be done.
+ * Monitors one target (a probed peer or gateway). A healthy target is probed every 100 ms. A lost probe starts a burst
+ * of rapid probes, and sixteen consecutive losses lead to a verdict, which is repeated while it lasts. The functions
+ * modify a copy of the target and append effects to the context.
  */
 import { advanceBurst, applyReplyToBurst, burstWakeAt, sendProbe, startBurst, type TargetContext } from "./burst.ts";
 import {
@@ -34,19 +35,19 @@ import {
   type Target,
 } from "./station.ts";
 
-/** A router's return is told once in this time. */
+/** A gateway's recovery is reported at most once in this interval. */
 const GATEWAY_RECOVERY_INTERVAL_MS = 30_000;
-/** Own addresses asked for, whatever the number of stations: ten a second at most. */
+/** Limits keepalive probes to ten a second in total, however many targets there are. */
 const KEEPALIVE_SPACING_MS = 100;
 /** A node that has been gone for longer is assumed to be switched off. */
 const PAUSE_MAX_MS = 600_000;
 
-/** How long until a station is asked for its own address again. */
+/** The time until a target's next keepalive probe, which is for its node address. */
 export function keepaliveDelayMs(intervalMs: number, targetCount: number): number {
   return Math.max(intervalMs, targetCount * KEEPALIVE_SPACING_MS);
 }
 
-/** What has come due: losses first, then questions. */
+/** Handles timed-out probes, then sends the probes that are due. */
 export function tickTarget(context: TargetContext): void {
   const { target, now } = context;
   for (const lost of expireProbes(target, now)) onLoss(context, lost.kind, lost.address);
@@ -61,7 +62,7 @@ export function tickTarget(context: TargetContext): void {
 
 /**
  * A paused machine resumes announcing the addresses that it lost, so its return must be noticed within a second on a
- * segment of any size (F2).
+ * segment of any size.
  */
 function mayBePaused({ reported, lossStreak }: Target, now: number): boolean {
   return reported?.kind === "gone" && lossStreak.count > 0 && now < lossStreak.sinceMs + PAUSE_MAX_MS;
@@ -70,7 +71,7 @@ function mayBePaused({ reported, lossStreak }: Target, now: number): boolean {
 function tickSteady(context: TargetContext): void {
   const { target, now } = context;
   const address = nextVip(target, () => false);
-  // In step with its own phase, unless this thread fell behind.
+  // Keep the target's phase, unless this thread has fallen behind.
   target.dueAt = target.dueAt + STEADY_INTERVAL_MS > now ? target.dueAt + STEADY_INTERVAL_MS : now + STEADY_INTERVAL_MS;
   if (address !== undefined) sendProbe(context, "vip", address, false);
 }
@@ -93,7 +94,7 @@ function onLoss(context: TargetContext, kind: "vip" | "node", address: string): 
     return;
   }
   if (!target.vips.includes(address) || !canBeDeclaredFailed(target)) return;
-  // The network may filter the replies of a speaker that was never heard, so its kernel must stop replying too (E3).
+  // If the speaker has never replied, the network may be filtering its replies, so its kernel must stop replying too.
   if (target.hasSpeakerReplied || target.lossStreak.count >= LOSSES_FOR_VERDICT) startBurst(context, address, false);
   else context.nodesToProbe.push(target.key);
 }
@@ -113,7 +114,7 @@ function concludeBurst(context: TargetContext, burst: Burst): void {
     declareFailed(context, haveAllFailed ? "silent" : "addresses", [...failedVips].sort(), burst);
     return;
   }
-  // Without an address of its own to ask for, its node is taken to live: the slower of the two verdicts.
+  // If its kernel cannot be probed, assume that the node is alive. That gives the verdict with the slower takeover.
   const isGone = canProbeKernel(target) && !burst.nodeReplied;
   if (isGone || target.hasSpeakerReplied) declareFailed(context, isGone ? "gone" : "silent", target.vips, burst);
 }
@@ -124,7 +125,7 @@ function tickFailedTarget(context: TargetContext, before: ActiveVerdict): void {
     clearVerdict(target, now);
     return;
   }
-  // Another of its addresses is missed while some are judged: that one is followed beside.
+  // While some VIPs are declared failed, a burst may be running for another one.
   if (target.burst !== undefined) tickBurst(context, target.burst);
   if (target.verdict?.isStale === true) recheckAfterStall(target, target.verdict, now);
   let verdict = target.verdict;
@@ -137,13 +138,16 @@ function tickFailedTarget(context: TargetContext, before: ActiveVerdict): void {
   probeFailedTarget(context, target.verdict ?? verdict);
 }
 
-/** It may have come back while this node did not run: whoever is told before it was asked may act on that. */
+/**
+ * The target may have recovered while this node was stalled. Probe it before repeating a verdict that could start a
+ * takeover.
+ */
 function recheckAfterStall(target: MutableTarget, verdict: ActiveVerdict, now: number): void {
   target.verdict = { ...verdict, isStale: false, reportAt: Math.max(verdict.reportAt, now + REPLY_TIMEOUT_MIN_MS) };
   if (isProbedContinuously(target)) target.dueAt = now;
 }
 
-/** An answer with this station's MAC. */
+/** Handles a reply from the target's MAC. */
 export function onReply(context: TargetContext, address: string): void {
   const { target, now } = context;
   const isFirst = target.lastReplyMs === undefined;
@@ -175,14 +179,14 @@ function noteKernelReply(target: MutableTarget, now: number): void {
 }
 
 /**
- * A router that is heard again stands for all who came with it: the hosts on its side of a split have heard no announcement since
- * (F3). One that answers now and then only must not make every holder announce without end.
+ * A gateway's recovery stands for all hosts on its side of a healed partition, which have missed the announcements
+ * since the split. Reports are rate-limited so that a flapping gateway cannot make every holder announce endlessly.
  */
 function mayReportGatewayRecovery(target: Target, now: number): boolean {
   return now >= target.lastRecoveryMs + GATEWAY_RECOVERY_INTERVAL_MS;
 }
 
-/** When this station wants to be looked at next. */
+/** When the target next needs a tick. */
 export function targetWakeAt(target: Target): number {
   let earliest = Math.min(nextTimeoutAt(target), target.keepaliveAt);
   if (target.verdict !== undefined)

@@ -1,32 +1,43 @@
 /**
- * Proof of one's own hearing, and which side of a split this is (hazards E1, E16): other stations of the segment that answer this node
- * while the judged one does not.
+ * Witnesses are other hosts on the segment that reply to this node while a suspect target does not. They prove that
+ * this node's own port works, and show whether it is on the majority side of a network partition.
  *
- * A node counts by its Lease, which both sides see. By its answers each side would forget the other, and be the greater part of what is left.
- * Both sides see more than half only if at least two stations count for one of them alone and answer it. For let the sides count the stations U₁
- * and U₂ and hear S₁ and S₂ of them, more than half: 2(|S₁| + |S₂|) ≥ |U₁| + |U₂| + 2. A station that both count is heard by one at most, and adds
- * no more to the left than to the right; one that a single side counts adds one more at most. So a gateway, which has no Lease, may count or not.
- * Not covered: routers that differ from node to node, and two that answer for one address.
+ * A node counts for the quorum if its Lease is fresh, which both sides can see. If it counted by its replies, each side
+ * would forget the other and be the majority of what is left.
+ *
+ * Both sides can see a majority only if at least two hosts count for just one side and reply to it. Proof: let the
+ * sides count the sets of hosts U₁ and U₂ and get replies from majorities S₁ and S₂, so that 2(|S₁| + |S₂|) ≥ |U₁| +
+ * |U₂| + 2. A host that both sides count replies to at most one, so it adds no more to the left than to the right. A
+ * host that only one side counts adds at most one more. It is therefore safe whether or not a gateway, which has no
+ * Lease, counts. This does not cover gateways that differ between nodes, or two routers that reply for one address.
  */
 import { rendezvousOrder, rendezvousWeight } from "../candidates/rendezvous.ts";
 import { canProbeKernel, type Target } from "./station.ts";
 import type { Verdict } from "./types.ts";
 
 /**
- * Of a larger segment a sample is asked, which depends on the judged node. So the smaller side of a split may find itself the greater one. Computed
- * for 300 nodes, the chance is 0.4 % where it has 30 % of them, 25 % where it has 40 %, 65 % where it has 45 %.
+ * On a larger segment only a sample is probed, chosen by the suspect node. The minority side of a partition may then
+ * mistake itself for the majority. With 300 nodes the computed chance is 0.4 % if it has 30 % of them, 25 % if it has
+ * 40 % and 65 % if it has 45 %.
  */
 export const MAX_WITNESSES = 45;
 /**
- * A witness is asked by so many nodes and not twice as many: of a larger segment each part has witnesses of its own (E6). Those of one part
- * agree on which side of a split they are, so there are no more parts than that takes. With a sample for each asker some asker of the smaller side
- * would nearly always find itself on the greater one.
+ * Limits the load on a witness. A large segment is split into groups of at least this many nodes and fewer than twice
+ * as many, each with its own witnesses. The nodes of a group agree on which side is the majority, so there are as few
+ * groups as possible. With a separate sample per node, some node on the minority side would nearly always see a
+ * majority.
  */
 const NODES_PER_GROUP = 60;
-/** A gateway that had been silent for so long when the judged station was last heard is off, and no sign of a split. */
+/**
+ * A gateway that had been unresponsive for this long at the suspect's last reply is switched off, not partitioned away.
+ */
 export const ASSUME_OFF_AFTER_MS = 60_000;
 
-/** The gateways, those that count, then others, in the order of a hash; only who has answered before can be missed now (E3). */
+/**
+ * Returns the keys of the witnesses: gateways, then nodes that count for the quorum, then other nodes. A sample is
+ * taken in hash order. Only hosts that have replied before qualify, since a missing reply from any other proves
+ * nothing.
+ */
 export function selectWitnesses(targets: ReadonlyMap<string, Target>, suspect: Target): readonly string[] {
   const others: Target[] = [];
   for (const target of targets.values()) {
@@ -55,13 +66,16 @@ function isExpectedToReply(target: Target): boolean {
   return canProbeKernel(target) || (target.plan.watched && target.hasSpeakerReplied && target.vips.length > 0);
 }
 
-/** To which part of the nodes this one belongs, by its own address; they are so few that everybody in all their samples counts. */
+/**
+ * The group that this node belongs to, by a hash of its address. There are few enough groups that every sample consists
+ * of hosts that count for the quorum.
+ */
 function groupIndex({ key, segment }: Target, quorumNodeCount: number): number {
   const groupCount = Math.max(1, Math.floor(quorumNodeCount / NODES_PER_GROUP));
   return rendezvousWeight(key, `${segment.address4} ${segment.linkLocal}`) % groupCount;
 }
 
-/** What the witnesses have answered since then; this node and the judged one count always. */
+/** Counts the witnesses that have replied since `sinceMs`. This node and the suspect always count towards the total. */
 export function countWitnessReplies(
   targets: ReadonlyMap<string, Target>,
   suspect: Target,
@@ -78,8 +92,8 @@ export function countWitnessReplies(
 }
 
 /**
- * Measured against the judged one, not against the present: whoever is split off from both has both silent from one moment on, and must
- * not become the greater part by waiting.
+ * Compares with the suspect's last reply, not with the current time. A node that is partitioned from both loses them at
+ * the same moment, and must not become the majority just by waiting.
  */
 function wasGatewayOff(target: Target, suspect: Target): boolean {
   if (target.plan.node !== "" || target.lastReplyMs === undefined || suspect.lastReplyMs === undefined) return false;

@@ -1,7 +1,9 @@
 /**
- * Moves by choice (election.md section 5, E13): the pool prefers another node, or something is wrong with the holder's node although
- * it answers. The holder makes them, by hand-over, and they wait longer each time: what is open breaks with each of them. Nothing
- * here ever delays the answer for an address that nobody answers.
+ * Voluntary moves: the holder (the node that announces an address) hands the address over although it could keep it,
+ * because the pool prefers another node or the holder's node has a fault.
+ *
+ * Every move breaks open connections, so the delay before a voluntary move doubles each time. This backoff never delays
+ * the take-over of an address that is not being announced.
  */
 import { type Candidate, mustStayDrained } from "../candidates/order.ts";
 import { type FaultReason, isVoluntary } from "../reasons.ts";
@@ -11,10 +13,10 @@ import { type ElectionContext, isDueElseWake } from "./draft.ts";
 import { availableSuccessors, ownCandidate } from "./line.ts";
 import type { PreferredCandidate } from "./state.ts";
 
-/** Who comes and goes must not hide the next one, which stays. */
+/** Several candidates are tracked, so that a flapping one cannot hide a stable one behind it. */
 const MAX_PREFERRED_CANDIDATES = 3;
 
-/** For a holder that may hold: hands over where that is better, and the time has come. */
+/** Called for a holder that is still eligible. Hands over if there is a better node and the delay has passed. */
 export function considerVoluntaryMove(context: ElectionContext): void {
   const own = ownCandidate(context);
   if (own === undefined) return;
@@ -23,24 +25,26 @@ export function considerVoluntaryMove(context: ElectionContext): void {
     handOverTo(context, healthy[0], "hand-over-node-not-ready");
     return;
   }
-  // A node with the exclude label is no better off than one without, but where that one hears nobody.
+  // Do not move to a node that ranks lower because of the exclude label or a drain, unless this node is isolated.
   const eligible = own.isolated ? healthy : healthy.filter((candidate) => candidate.lastResort <= own.lastResort);
   handOverIfFaultPersists(context, announcingInterfaceFault(context) ?? isolationFault(context, own), eligible[0]);
   if (context.state.task.kind === "none") handOverIfOtherPreferred(context, own, eligible);
 }
 
 /**
- * The node controller writes first that the Node is not Ready, then that its pods are not: their endpoints go, and the node drops what
- * comes for them. So an address that can only use those moves now, while it is answered, or in a moment, after a gap. An outage of the API
- * server moves it too: all Nodes are NotReady after it, one for longer than the other.
+ * The node controller marks the Node as not Ready first, and its pods next. Their endpoints are then removed and the
+ * node drops their traffic. So an address with externalTrafficPolicy Local can either move now without a gap, or a
+ * moment later with one. An API server outage also causes this move: afterwards all Nodes are NotReady, some for longer
+ * than others.
  */
 function isAboutToLoseEndpoints(context: ElectionContext): boolean {
   return context.placement.eligibility.isLocal && !context.placement.eligibility.isReady;
 }
 
 /**
- * Soft rules that break traffic. If nobody else is better off the holder stays: it may be the router that died. Nor does the time run
- * then: when the router comes back, one node finds it first, and the others a moment later.
+ * Handles faults that break traffic but leave the node eligible. If no other node is healthy, the holder stays, because
+ * the router may be what failed. The timer does not run in that case either: when the router recovers, one node notices
+ * a moment before the others.
  */
 function handOverIfFaultPersists(
   context: ElectionContext,
@@ -53,23 +57,26 @@ function handOverIfFaultPersists(
     return;
   }
   if (state.fault?.reason !== fault) state.fault = { reason: fault, sinceMs: context.now };
-  // The first time at once, but for the time in which it may end or others find the same; after that as any move by choice.
+  // The first move waits only for the fault to clear or to show on other nodes too. Later moves also use the backoff.
   const { count, atMs } = recentVoluntaryMoves(context);
   const notBeforeMs = count === 0 ? 0 : atMs + voluntaryBackoffMs(count - 1);
   if (isDueElseWake(context, Math.max(state.fault.sinceMs + faultDelayMs(fault), notBeforeMs)))
     handOverTo(context, next, fault);
 }
 
-/** The address may stand on another interface than the best one, by which others judge this node. */
+/** The address may be announced on an interface other than the best one, which is the one that peers evaluate. */
 function announcingInterfaceFault(context: ElectionContext): FaultReason | undefined {
   return context.placement.eligibility.usable.find((usable) => usable.interface === context.state.announcing?.interface)
     ?.fault;
 }
 
 /**
- * Nobody has answered this node since it began to answer for the address, so nobody can have heard that it does, and the others cannot find
- * it silent (E3). Whom others have heard they judge by the wire, in a third of a second, and by the sides of a split: a record by the lone node would
- * move addresses where no side has more than half.
+ * Reports a fault if no host has replied to this node since it began announcing the address. No peer can have seen it
+ * announce, and the failure detector never declares a node failed that it has not seen.
+ *
+ * If peers have seen it announce, the decision is theirs: they detect the failure in a third of a second and apply the
+ * majority rule for partitions. A record written by the isolated node would move addresses even when no side has a
+ * majority.
  */
 function isolationFault(context: ElectionContext, own: Candidate): FaultReason | undefined {
   const { announcing } = context.state;
@@ -78,14 +85,21 @@ function isolationFault(context: ElectionContext, own: Candidate): FaultReason |
   return heardMs !== undefined && heardMs < announcing.sinceMs ? "hand-over-isolated" : undefined;
 }
 
-/** Network plugins set NetworkUnavailable at each start of their agent while traffic flows: that must not move anything. */
+/**
+ * Network plugins set NetworkUnavailable whenever their agent starts, although traffic flows. That must not cause a
+ * move.
+ */
 function faultDelayMs(fault: FaultReason): number {
   return fault === "hand-over-network-unavailable" ? TIMES.voluntaryBackoffMs : TIMES.faultSettleMs;
 }
 
 /**
- * A preferred node must have been a candidate without a gap for the whole pause, under one process. Where a person has chosen the holder, that
- * one is preferred, until the next record or a drain. The annotation outlasts a crash, but cannot tell it from a return to that node months later.
+ * Hands over to a preferred node once it has been a candidate for the whole backoff, without a gap or a speaker
+ * restart.
+ *
+ * A holder that the user chose counts as preferred until the record changes or the node is drained. Relying on the
+ * move-to annotation instead would survive a crash, but could not distinguish it from a return to that node months
+ * later.
  */
 function handOverIfOtherPreferred(context: ElectionContext, own: Candidate, candidates: readonly Candidate[]): void {
   const { state } = context;
@@ -100,12 +114,13 @@ function handOverIfOtherPreferred(context: ElectionContext, own: Candidate, cand
   const waitMs = voluntaryBackoffMs(recentVoluntaryMoves(context).count);
   const index = state.preferredCandidates.findIndex((entry) => isDueElseWake(context, entry.sinceMs + waitMs));
   const target = preferred[index];
-  // A better one that has done half of its time is waited for: two that appear together would make two moves.
+  // Wait for a better candidate that is at least halfway through its delay. Otherwise two nodes that appear together
+  // would cause two moves.
   const isBest = state.preferredCandidates.findIndex((entry) => context.now >= entry.sinceMs + waitMs / 2) === index;
   if (target !== undefined && isBest) handOverTo(context, target, "hand-over-preferred");
 }
 
-/** By drain and exclude label first, then by the pool. */
+/** Compares by drain and exclude label first, then by the pool's preference. */
 function isPreferred(candidate: Candidate, own: Candidate): boolean {
   return candidate.lastResort === own.lastResort
     ? candidate.preference > own.preference
@@ -113,8 +128,9 @@ function isPreferred(candidate: Candidate, own: Candidate): boolean {
 }
 
 /**
- * Counts the move that the record now tells of; every speaker sees every record, so whoever holds next knows too. A new process begins at none,
- * so one move may come early. A count in the record would outlast that, and say nothing to whoever reads it.
+ * Counts the move in the new record if it was voluntary. Every speaker sees every record, so the next holder has the
+ * count too. A restarted speaker starts from zero, so one move may come early. Storing the count in the record would
+ * survive restarts, but would add a field that means nothing to users.
  */
 export function countVoluntaryMove(context: ElectionContext): void {
   if (isVoluntary(context.state.record?.reason ?? ""))

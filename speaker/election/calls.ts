@@ -1,4 +1,7 @@
-/** What this node asks of the API server about an address: reads, and the compare-and-set of the record (election.md section 1). */
+/**
+ * The election's API calls for one address: reading the VirtualIP, and writing its holder record (`status.holder`) by
+ * compare-and-set.
+ */
 import type { Holder } from "../../lib/model/virtual-ip.ts";
 import type { Candidate } from "../candidates/order.ts";
 import type { MoveReason } from "../reasons.ts";
@@ -7,18 +10,22 @@ import { type ElectionContext, isDueElseWake, type LocalInterface, stopAnnouncin
 import { hasAnnounceBudget } from "./line.ts";
 import type { ReadReason } from "./state.ts";
 
-/** Asks for a GET; `was-silent` is the strictest reason and is never weakened by another, and `peer-heard` only by that. */
+/**
+ * Schedules a GET. If one is pending, the stricter reason is kept: `after-withdrawal` outranks `peer-announced`, which
+ * outranks the rest.
+ */
 export function requestRead(context: ElectionContext, reason: ReadReason): void {
   const { state } = context;
   const previous = state.pendingRead?.reason;
   if (previous === "after-withdrawal" && reason !== "after-withdrawal") return;
-  // Whatever else is to be read: clients have heard the peer last, and whoever is confirmed against it must say so (rule Y).
+  // Keep `peer-announced`: clients saw the peer's announcement last, so if the read confirms this node it must announce
+  // again.
   const strictest = previous === "peer-announced" && reason !== "after-withdrawal" ? previous : reason;
-  // A request that is under way was asked before this came up: its answer would prove nothing.
+  // Discard any request in flight. It was sent before this event, so its response would prove nothing.
   state.pendingRead = { reason: strictest, sinceMs: context.now, id: 0, failed: false };
 }
 
-/** No write or read before a pause that doubles with each failure; the first one costs nothing. */
+/** Delays the next write or read. The first failure is retried at once; after that the delay doubles each time. */
 export function backOffApiCalls(context: ElectionContext): void {
   const { state } = context;
   state.failures = Math.min(state.failures + 1, 10);
@@ -27,14 +34,17 @@ export function backOffApiCalls(context: ElectionContext): void {
   state.retryAtMs = Math.max(state.retryAtMs, context.now + pauseMs);
 }
 
-/** The next epoch for this uid: above all that were ever seen, should the API server have been rolled back. */
+/** The next epoch for this uid. It exceeds every epoch seen so far, in case etcd was restored from a backup. */
 export function nextEpoch(context: ElectionContext): number {
   return Math.max(context.state.record?.epoch ?? 0, context.state.highestEpoch) + 1;
 }
 
 type HolderFields = Pick<Holder, "node" | "instance" | "interface" | "mac" | "from">;
 
-/** Emits the compare-and-set. False when it must wait for the API or for the pause after a failure. */
+/**
+ * Emits the compare-and-set. Returns false if the API server is unavailable, a write is in flight, or the backoff is
+ * running.
+ */
 export function writeRecord(
   context: ElectionContext,
   action: "claim" | "hand-over" | "release",
@@ -58,13 +68,16 @@ export function writeRecord(
   return true;
 }
 
-/** `from`: the node that still answers, if it is known to leave. */
+/** Writes this node into the record. `from` names a previous holder that is shutting down and still announcing. */
 export function claimAddress(context: ElectionContext, iface: LocalInterface, reason: MoveReason, from = ""): boolean {
   const { node, instance } = context.view;
   return writeRecord(context, "claim", { node, instance, interface: iface.interface, mac: iface.mac, from }, reason);
 }
 
-/** Names the successor. While this node still answers the record says so (`from`), the one permitted overlap (section 8). */
+/**
+ * Writes the successor into the record. If this node is still announcing, `from` says so: this is the only intended
+ * overlap.
+ */
 export function handOverTo(context: ElectionContext, to: Candidate, reason: MoveReason): boolean {
   const from = context.state.announcing === undefined ? "" : context.view.node;
   if (from !== "" && !hasAnnounceBudget(context, to.node)) return false;
@@ -85,7 +98,10 @@ export function releaseAddress(context: ElectionContext, reason: MoveReason): bo
   );
 }
 
-/** Sends the read that is needed as soon as it can be asked, and waits for it no longer than clients can (rule Y). */
+/**
+ * Sends the pending read as soon as possible. If a peer is announcing the same address, limits how long this node keeps
+ * announcing while it waits for the response.
+ */
 export function advancePendingRead(context: ElectionContext): void {
   const { state } = context;
   const pendingRead = state.pendingRead;
@@ -105,11 +121,12 @@ export function advancePendingRead(context: ElectionContext): void {
     context.effects.push({ type: "read", name: state.name, id: state.lastRequestId });
   }
   if (pendingRead.reason !== "peer-announced" || state.announcing === undefined) return;
-  // Rule Y: without a confirmation in time the other one, whom clients hear, has it.
+  // Without a timely confirmation, leave the address to the peer, whose announcement clients have seen.
   if (context.view.hasApi && !pendingRead.failed && !isDueElseWake(context, pendingRead.sinceMs + TIMES.confirmReadMs))
     return;
   stopAnnouncing(context, "peer-heard-without-api");
-  // A server that is so slow is as good as none: this node may come back before its answer. Not if it was stopped meanwhile (S3).
+  // Treat such a slow API server as unavailable, so this node may resume before the response arrives. The exception is
+  // a process that stalled during the read: it may have lost the address in the meantime.
   const failed = pendingRead.failed || pendingRead.sinceMs > context.view.stalledMs;
   state.pendingRead = {
     ...(state.pendingRead ?? pendingRead),

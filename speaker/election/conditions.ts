@@ -1,4 +1,6 @@
-/** What the object should tell the user: conditions `Announced`, `Conflict` and `Unreachable`, posted on change only. */
+/**
+ * Computes the VirtualIP conditions `Announced`, `Conflict` and `Unreachable`, and writes them only when they change.
+ */
 import { type DesiredCondition, findCondition, isConditionUpToDate } from "../../lib/model/conditions.ts";
 import { arpProxyMessage } from "../candidates/proxy-arp.ts";
 import { reversePathDropMessage } from "../candidates/reverse-path.ts";
@@ -7,7 +9,7 @@ import { TIMES } from "../times.ts";
 import { type ElectionContext, isDueElseWake, isRecordedHolder } from "./draft.ts";
 import { ownRankForUnheldAddress } from "./line.ts";
 
-/** Excluded nodes named in a message; a cluster can have thousands. */
+/** A cluster can have thousands of nodes. */
 const MAX_NODES_PER_MESSAGE = 8;
 
 export function updateConditions(context: ElectionContext): void {
@@ -22,7 +24,8 @@ export function updateConditions(context: ElectionContext): void {
   for (const claim of claims) {
     const posted = context.state.postedConditions.find((entry) => sameClaim(entry.claim, claim));
     if (isConditionUpToDate(context.state.conditions, claim)) {
-      // Kept: if another node says otherwise at once, the two must not write against each other as fast as the API allows.
+      // Remember the last write. If another node overwrites the condition at once, the two must not fight over it as
+      // fast as the API allows.
       if (posted !== undefined) stillTracked.push(posted);
       continue;
     }
@@ -44,10 +47,10 @@ function announcedCondition(context: ElectionContext): DesiredCondition | undefi
     const message = `Node ${view.node} announces ${state.address} on ${state.announcing.interface} with MAC ${state.announcing.mac}`;
     return { type: "Announced", status: "True", reason: "Announced", message };
   }
-  // It goes in a moment, and a write would only stand in the way; or it is put aside, and says why already.
+  // The VirtualIP is either about to be deleted, which a write would only delay, or quarantined and already says why.
   if (placement.eligibility.exclusion === "no-service") return undefined;
   const noHolder = hasNoHolder(state);
-  // A holder that has nothing to carry traffic to keeps its record and says so itself.
+  // A holder without endpoints keeps its record, so it reports the condition itself.
   const idle =
     isRecordedHolder(context) && placement.ordered.length === 0 && placement.eligibility.exclusion !== undefined;
   if ((noHolder && placement.isReporter) || idle) {
@@ -85,7 +88,10 @@ function noCandidateMessage(context: ElectionContext): string {
   return `No node can announce ${context.state.address}. ${texts.join("; ")}${more}`;
 }
 
-/** Who else answers. Only who answers, or is about to, or asks since nobody can, knows of a foreign host. */
+/**
+ * Reports other hosts that reply for the address. Only a node that announces it, is about to, or probes it because
+ * there is no candidate can know about a foreign host.
+ */
 function conflictCondition(context: ElectionContext): DesiredCondition | undefined {
   const { state } = context;
   const hasProbed = state.announcing !== undefined || state.foreignHostCheck?.lastProbedMs !== undefined;
@@ -100,13 +106,16 @@ function conflictCondition(context: ElectionContext): DesiredCondition | undefin
     const message = `${rivals.slice(0, MAX_NODES_PER_MESSAGE).join(", ")} also replies for ${state.address}: ${exclusionText("answered-by-kernel")}`;
     return { type: "Conflict", status: "True", reason: "AnsweredByKernel", message };
   }
-  // A first use that has not been probed yet knows nothing, and so clears nothing.
+  // Before the first probe nothing is known, so do not clear the condition.
   if (!hasProbed || findCondition(state.conditions, "Conflict")?.status !== "True") return undefined;
   const message = `No other host has replied for ${state.address} in the last minute`;
   return { type: "Conflict", status: "False", reason: "NoConflict", message };
 }
 
-/** Answered, and all the same not to be reached by some: the kernel of the holder's node drops what they send, or that of another draws them away. */
+/**
+ * The address is announced, but some clients cannot reach it: either the holder's kernel drops their packets (reverse
+ * path filter), or another node's kernel attracts them (proxy ARP).
+ */
 function unreachableCondition(context: ElectionContext): DesiredCondition | undefined {
   const { announcing, address, conditions } = context.state;
   if (announcing === undefined || !isRecordedHolder(context)) return undefined;
@@ -118,7 +127,7 @@ function unreachableCondition(context: ElectionContext): DesiredCondition | unde
     const message = `${address}: ${reversePathDropMessage(droppedSources, { node: context.view.node, interface: announcing.interface })}`;
     return { type, status: "True", reason: "ReversePathFilter", message };
   }
-  // No Conflict: while that is true only the first candidate takes a released address.
+  // Not reported as Conflict, because while Conflict is true only the first candidate may claim a released address.
   if (context.placement.arpProxy !== undefined)
     return {
       type,
@@ -135,7 +144,7 @@ function unreachableCondition(context: ElectionContext): DesiredCondition | unde
   };
 }
 
-/** What the last holder found ends with its answers. */
+/** What the last holder reported no longer applies once the address is not announced. */
 function clearUnreachableCondition({ state }: ElectionContext): DesiredCondition | undefined {
   const type = "Unreachable";
   if (findCondition(state.conditions, type)?.status !== "True") return undefined;

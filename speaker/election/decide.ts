@@ -1,15 +1,17 @@
 /**
- * Who answers for an address, and why: the one decision of a step. What this node does follows from the role that it has just now.
+ * Decides what this node does about one address. The action depends on the node's role, which follows from the holder
+ * record (`VirtualIP.status.holder`) and from whether the node is announcing the address:
  *
- *   role          the record names          this node   what it does
- *   holder        this node                 answers     goes on, or hands over where another one should have it    roles/holder.ts
- *   named         this node                 is silent   begins, comes back, or hands on                            roles/named.ts
- *   handing over  its successor             answers     until it hears the successor, a second at most             hand-over.ts
- *   taker         one that is lost, leaves  answers     has itself recorded                                        unrecorded.ts
- *   in line       another node, or nobody   is silent   takes what is lost when its turn comes                     roles/in-line.ts
+ * - holder (roles/holder.ts): the record names this node and it is announcing. It continues, or hands over.
+ * - named (roles/named.ts): the record names this node but it is not announcing. It starts, resumes or declines.
+ * - handing-over (hand-over.ts): the record names a successor. This node keeps announcing until it sees the successor's
+ *   announcement, for one second at most.
+ * - unrecorded-holder (take-over.ts): this node is announcing, but the record still names a node that failed or is
+ *   shutting down. It writes itself into the record.
+ * - standby (roles/standby.ts): the record names another node or none. This node takes over in its turn if needed.
  *
- * Beside these: a process that may not act for its node is silent, whoever waits for the outcome of a write decides nothing, and what is
- * deleted is given up.
+ * Three cases take precedence: a process that does not hold its node's Lease announces nothing, no decision is made
+ * while a write is in flight, and an address that is being deleted is released.
  */
 import { assertNever } from "../../lib/runtime/errors.ts";
 import type { ExclusionReason, WithdrawalReason } from "../reasons.ts";
@@ -79,7 +81,7 @@ export function decide(context: ElectionContext): void {
   }
 }
 
-/** The first that holds. */
+/** The first matching role wins. */
 function currentRole(context: ElectionContext): Role {
   const { state, view } = context;
   if (!view.acting) return "not-acting";
@@ -90,7 +92,10 @@ function currentRole(context: ElectionContext): Role {
   return state.unrecorded !== undefined && state.announcing !== undefined ? "unrecorded-holder" : "standby";
 }
 
-/** Another instance acts for this node, or none yet: nothing is answered, and nothing is believed afterwards without a read. */
+/**
+ * This process does not act for the node: another one does, or none yet. Stop announcing, and read the record before
+ * resuming.
+ */
 function deactivate(context: ElectionContext): void {
   const { state } = context;
   if (state.announcing !== undefined) stopAnnouncing(context, "lease-lost");
@@ -101,7 +106,7 @@ function deactivate(context: ElectionContext): void {
 
 function processTimers(context: ElectionContext): void {
   const { state } = context;
-  // Whoever was passed over counts again when its time is over, also where nothing else happens: it may be the preferred one.
+  // Wake up when a skipped node becomes available again, even if nothing else happens: it may be the preferred node.
   if (state.skippedNodes.length > 0)
     state.skippedNodes = state.skippedNodes.filter((skipped) => !isDueElseWake(context, skipped.untilMs));
   if (state.task.kind === "probe" && isDueElseWake(context, state.task.sinceMs + TIMES.probeTimeoutMs))
@@ -116,7 +121,7 @@ function processTimers(context: ElectionContext): void {
   reannounceAfterTakeOverRace(context);
 }
 
-/** What ends answering at once, whoever else could do it. */
+/** Stops announcing in the cases that cannot wait for a successor. */
 function withdrawIfRequired(context: ElectionContext): void {
   const { state, placement } = context;
   if (state.announcing === undefined) return;
@@ -135,7 +140,10 @@ function withdrawalReasonFor(exclusion: ExclusionReason | undefined): Withdrawal
   return exclusion === "no-service" ? "not-candidate" : "no-endpoint";
 }
 
-/** The object is being deleted: silence first, then the record that says so; the controller then frees the address (A1). */
+/**
+ * The VirtualIP is being deleted. Release the record only after the withdrawal is confirmed, because the controller may
+ * then assign the address to another Service.
+ */
 function releaseDeletedAddress(context: ElectionContext): void {
   const { state } = context;
   if (state.task.kind !== "none") state.task = { kind: "none" };

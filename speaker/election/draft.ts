@@ -1,6 +1,6 @@
 /**
- * The state of one address while a step works on it, and how it begins to answer and falls silent. A draft never leaves the step: what goes in
- * and comes out is plain and frozen by type.
+ * The mutable working state of one address during one election step, and the helpers that start and stop announcing it.
+ * The context never leaves the step, whose inputs and outputs are read-only values.
  */
 import type { Holder } from "../../lib/model/virtual-ip.ts";
 import type { Placement } from "../candidates/place.ts";
@@ -19,7 +19,7 @@ export interface ElectionContext {
   wakeAt: number;
 }
 
-/** Where this node answers, or would. */
+/** The interface on which this node announces the address, or would. */
 export interface LocalInterface {
   readonly interface: string;
   readonly mac: string;
@@ -29,7 +29,7 @@ export function scheduleWake(context: ElectionContext, atMs: number): void {
   if (atMs < context.wakeAt) context.wakeAt = atMs;
 }
 
-/** Whether `atMs` has come; asks for a tick at that time if not. */
+/** Returns whether `atMs` has been reached. If not, schedules a tick for that time. */
 export function isDueElseWake(context: ElectionContext, atMs: number): boolean {
   if (context.now >= atMs) return true;
   scheduleWake(context, atMs);
@@ -37,8 +37,11 @@ export function isDueElseWake(context: ElectionContext, atMs: number): boolean {
 }
 
 /**
- * Whether the record makes this process the holder: its instance is named, or it was given the place of the one that is. Given it, the names are
- * not compared: records keep the instance that has won them, which after some updates is not the one before, so that an update writes nothing.
+ * Whether the holder record (`VirtualIP.status.holder`) makes this process the holder: it names this instance, or this
+ * process inherited the node's Lease in a rolling update.
+ *
+ * In the second case instance IDs are not compared. A rolling update does not rewrite records, so after several updates
+ * a record can name an instance older than the direct predecessor.
  */
 export function isRecordedHolder(context: ElectionContext): boolean {
   const { record } = context.state;
@@ -49,12 +52,12 @@ export function isRecordedHolder(context: ElectionContext): boolean {
   );
 }
 
-/** Starts to answer: the record names this node. */
+/** Starts announcing an address whose record names this node. */
 export function announceAsHolder(context: ElectionContext, iface: LocalInterface): void {
   startAnnouncing(context, iface, recordedMoveReason(context.state.record), context.state.record?.epoch ?? 0);
 }
 
-/** The record is still the one that the address was taken under. */
+/** Whether this node took over ahead of the record, and the record has not changed since. */
 export function isTakeOverUnrecorded(context: ElectionContext): boolean {
   return context.state.unrecorded !== undefined && context.state.unrecorded.epoch === context.state.record?.epoch;
 }
@@ -93,7 +96,7 @@ export function stopAnnouncing(context: ElectionContext, reason: WithdrawalReaso
   context.effects.push({ type: "yielded", name: state.name, reason, epoch: state.record?.epoch ?? 0 });
 }
 
-/** The worker has confirmed that no frame leaves for the address any more (S5). */
+/** Whether the frame worker has confirmed that it sends no more frames for the address. */
 export function isWithdrawalConfirmed(context: ElectionContext): boolean {
   return context.state.announcing === undefined && context.view.appliedGeneration >= context.state.withdrawnGeneration;
 }

@@ -1,7 +1,10 @@
 /**
- * Planned moves (election.md section 8): the record names the successor, and the one before answers until it hears it. A node that leaves says so
- * in its Lease, one write for all its addresses (F5): each is announced at once by the first in line, the leaver falls silent as it hears that,
- * and the records follow. With a slow API server a record for each would come too late for most.
+ * Planned moves (hand-overs). The holder record names the successor, and the previous holder keeps announcing until it
+ * sees the successor's announcement.
+ *
+ * A node that is shutting down instead marks its Lease as leaving, which is one write for all its addresses. The first
+ * candidate for each address announces it at once, the leaving node withdraws when it sees that, and the records are
+ * written afterwards. With a slow API server, writing each record first would be too late for most addresses.
  */
 import type { Placement } from "../candidates/place.ts";
 import { type ExclusionReason, lacksEndpoint, type MoveReason } from "../reasons.ts";
@@ -20,8 +23,10 @@ import type { AddressState } from "./state.ts";
 import { announceBeforeRecord, recordTakeOver } from "./unrecorded.ts";
 
 /**
- * Begins to answer what the record's holder is about to leave. False when that is not this node's to do. Where the first in line has a fresh Lease and no
- * process that runs, the address is silent for 30 to 60 ms, until the next record stands.
+ * Starts announcing an address whose holder is shutting down. Returns false if this node is not the one to do so.
+ *
+ * If the first candidate has a fresh Lease but no running process, the address is unannounced for 30 to 60 ms, until
+ * the next record is written.
  */
 export function takeOverFromLeavingNode(context: ElectionContext, iface: LocalInterface): boolean {
   const { state, view } = context;
@@ -38,11 +43,12 @@ export function takeOverFromLeavingNode(context: ElectionContext, iface: LocalIn
     ownRankWithout(context, record.node) !== 0
   )
     return false;
-  // Somebody else has it already, and the record will say so; if it does not, that one has given up or gone.
+  // Another node has already taken over and should appear in the record soon. If it does not, it has given up or
+  // failed.
   const isTaken =
     lastAnnouncer !== undefined && lastAnnouncer.node !== record.node && lastAnnouncer.atMs >= state.recordSeenMs;
   if (isTaken && !isDueElseWake(context, lastAnnouncer.atMs + TIMES.trustAnnouncementMs)) return false;
-  // Who was stopped sees a backlog: the node may have left, and come back, long ago.
+  // After a stall the watch delivers old events: the holder may have left and returned long ago.
   if (
     !isDueElseWake(context, view.stalledMs + TIMES.stallBacklogMs) ||
     state.task.kind === "write" ||
@@ -55,8 +61,11 @@ export function takeOverFromLeavingNode(context: ElectionContext, iface: LocalIn
 }
 
 /**
- * The node that was said to leave announces, or answers a question: for a moment that was under way. One that announces after that goes on, and its
- * Lease speaks of the past, as in a store that was put back. False when this says nothing of it: somebody else was heard, or a late answer.
+ * Handles an announcement or probe reply from the leaving node that this node took over from. At first such frames may
+ * still have been in flight, and are ignored. A later announcement means that the node is staying and its Lease is out
+ * of date, for example after etcd was restored, so this node withdraws.
+ *
+ * Returns false if the frame was not handled: it came from another node, or is a late reply.
  */
 export function handleFrameFromLeavingNode(
   context: ElectionContext,
@@ -72,7 +81,10 @@ export function handleFrameFromLeavingNode(
   return true;
 }
 
-/** This process ends, and a candidate was heard to announce the address: it has it, whatever the record says yet. */
+/**
+ * Whether this process is shutting down and `owner`, which announced the address, is a candidate. If so, `owner` has
+ * the address even if the record does not say so yet.
+ */
 export function isTakenOverDuringShutdown(context: ElectionContext, owner: string): boolean {
   const { view, placement, state } = context;
   const isHandingToAnother =
@@ -85,7 +97,9 @@ export function isTakenOverDuringShutdown(context: ElectionContext, owner: strin
   );
 }
 
-/** Whoever announced it when this process ended writes the record; a write of this one would only stand in its way. */
+/**
+ * The node that took over during this shutdown writes the record. A write from this node would only conflict with it.
+ */
 export function shouldLetNewHolderWrite(context: ElectionContext): boolean {
   const { lastAnnouncer, recordSeenMs, announcing } = context.state;
   if (
@@ -98,7 +112,10 @@ export function shouldLetNewHolderWrite(context: ElectionContext): boolean {
   return lastAnnouncer.atMs >= recordSeenMs && !isDueElseWake(context, lastAnnouncer.atMs + TIMES.trustAnnouncementMs);
 }
 
-/** The record names the successor, this node answers until it hears it, or until the time is over (section 8). */
+/**
+ * The record names the successor and this node is still announcing. Handles the timeout if the successor is not seen in
+ * time.
+ */
 export function continueHandOver(context: ElectionContext): void {
   const { state } = context;
   const handOver = state.handOver;
@@ -106,17 +123,21 @@ export function continueHandOver(context: ElectionContext): void {
   stopAnnouncing(context, "hand-over-timeout");
   state.skippedNodes = [...state.skippedNodes, { node: handOver.to, untilMs: context.now + TIMES.skipNodeMs }];
   const iface = ownCandidate(context);
-  // Whoever hears nobody does not hear its successor either, which does hear others (E1).
+  // An isolated node cannot see its successor announce, so the timeout says nothing about the successor.
   if (iface?.isolated === true) return;
   const next = bestSuccessor(context);
   if (next !== undefined && (iface === undefined || context.view.handingOverAll))
     handOverTo(context, next, context.view.handingOverAll ? "hand-over-shutdown" : "hand-over-not-candidate");
-  // A leaving node without a next one has it until it ends. Not from one that has named itself: that one would again, and both answer each time.
+  // Take the address back; a leaving node with no other successor keeps it until it exits. It does not take it back
+  // from a successor that claimed it by itself, which would claim it again, with both announcing each time.
   else if (iface !== undefined && (handOver.writtenByThisNode || !context.view.handingOverAll))
     claimAddress(context, iface, "taken-back");
 }
 
-/** Holder by record, unable to hold: hands on, or says that nobody holds. A predecessor that still answers gets time to take it back. */
+/**
+ * The record names this node but it cannot hold the address: hand over, or release the record. A previous holder that
+ * is still announcing is first given time to take the address back.
+ */
 export function declineAddress(context: ElectionContext): void {
   const { state } = context;
   const from = state.record?.from ?? "";
@@ -129,7 +150,8 @@ export function declineAddress(context: ElectionContext): void {
   const { exclusion } = context.placement.eligibility;
   const reason = context.view.handingOverAll ? "hand-over-shutdown" : handOverReason(exclusion);
   if (next !== undefined) handOverTo(context, next, reason);
-  // Without an endpoint nobody could hold it. Released, it would move to the first in line whenever its only pod restarts.
+  // Keep the record if there are no endpoints, since no node could hold the address. Releasing it would move it to the
+  // first candidate whenever the Service's only pod restarts.
   else if (context.view.handingOverAll || !lacksEndpoint(exclusion)) releaseAddress(context, "holder-not-candidate");
 }
 
@@ -140,15 +162,21 @@ export function handOverReason(exclusion: ExclusionReason | undefined): MoveReas
 }
 
 /**
- * No traffic could be carried: answering would only draw it here (F12). The successor waits until it is named. If the first in line claimed as soon as
- * it saw the endpoint go, the median gap would be 30 ms instead of 51, and the longest no shorter (simulated, 20 runs). And records and endpoints
- * come by different watches: whoever is behind with endpoints would take what has just moved.
+ * Whether the node could not deliver any traffic, so that announcing would only attract packets to drop.
+ *
+ * The successor waits until the record names it. If the first candidate claimed the address as soon as it saw the
+ * endpoint go, the median gap would be 30 ms instead of 51 ms and the longest no shorter (20 simulated runs). Also,
+ * records and endpoints arrive through different watches, so a node with outdated endpoints would claim an address that
+ * has just moved.
  */
 export function requiresImmediateWithdrawal(exclusion: ExclusionReason | undefined): boolean {
   return exclusion === "no-service" || lacksEndpoint(exclusion);
 }
 
-/** Whether a leaving node is done with the address: silent by the worker's word, nothing under way, or nobody to hand it to. */
+/**
+ * Whether a node that is shutting down has finished with the address: no write or hand-over is in progress, and either
+ * the worker has confirmed the withdrawal or there is no other candidate.
+ */
 export function isReadyForShutdown(state: AddressState, placement: Placement, view: SpeakerView): boolean {
   if (state.task.kind === "write" || state.handOver !== undefined) return false;
   if (state.announcing === undefined) return view.appliedGeneration >= state.withdrawnGeneration;

@@ -1,6 +1,7 @@
 /**
- * What is heard of others about an address: of other nodes (election.md section 7, rule Y), and of hosts that are none (RFC 5227). One hears
- * announcements, and answers to one's own questions; replies between others do not pass a switch.
+ * Handles ARP and NDP frames that other hosts send about an address: peers (other nodes) and foreign hosts (RFC 5227).
+ * A node sees announcements, probes, and replies to its own probes. A switch does not forward it the replies between
+ * other hosts.
  */
 import { FRAMES_PER_SECOND } from "../frames/announcer.ts";
 import type { MoveReason } from "../reasons.ts";
@@ -14,7 +15,7 @@ import { onForeignHostSeen } from "./unheld.ts";
 
 type FrameInput = Extract<Input, { type: "heard" }>;
 
-/** Probes of others are neither conflict nor evidence of anything on the wire (section 9). */
+/** A probe from another host is not a conflict, and says nothing about who announces the address. */
 export function onFrameReceived(context: ElectionContext, mac: string, how: FrameInput["how"]): void {
   const { state, view } = context;
   const owner = view.macOwners.get(mac);
@@ -24,8 +25,10 @@ export function onFrameReceived(context: ElectionContext, mac: string, how: Fram
     return;
   }
   if (how === "instead") {
-    // A kernel that answers for the address by itself is no candidate, and has taken nothing (E12). A burst asks everybody for four addresses at most: of
-    // more that another one has taken, a node that was paused takes the rest, and yields to the next round, 1.1 s later.
+    // Another node replied to a probe for the unresponsive holder. That is a take-over only if it is a candidate;
+    // otherwise its kernel may be replying by itself. A burst broadcasts probes for at most four addresses. If the
+    // other node took more, a node resuming from a pause takes over the rest, and withdraws at the next round of
+    // announcements, 1.1 s later.
     const hasTakenOver =
       state.announcing === undefined && context.placement.ordered.some((candidate) => candidate.node === owner);
     if (hasTakenOver && owner !== undefined) noteReplyFromNewHolder(context, owner);
@@ -52,7 +55,7 @@ export function onFrameReceived(context: ElectionContext, mac: string, how: Fram
     stopAnnouncing(context, "successor-heard");
     return;
   }
-  // The record that is being written may have reached the successor before its answer reached this node (F10).
+  // The successor may see the new record before this node gets the response to its write.
   if (state.task.kind === "write" && state.task.action === "hand-over") state.seenDuringWrite = owner;
   if (isLateFromPredecessor) return;
   if (handleFrameFromLeavingNode(context, owner, how)) return;
@@ -61,8 +64,8 @@ export function onFrameReceived(context: ElectionContext, mac: string, how: Fram
 }
 
 /**
- * Replies prolong the belief only in a node that was heard to announce. Any other is probed when the belief ends, which
- * makes it announce (onAsked).
+ * Replies extend the trust in a new holder only if it was also seen announcing. Otherwise it is probed when the trust
+ * expires, which makes it announce (see onPeerProbe).
  */
 function noteReplyFromNewHolder({ state, now }: ElectionContext, node: string): void {
   const known = state.lastAnnouncer;
@@ -72,17 +75,19 @@ function noteReplyFromNewHolder({ state, now }: ElectionContext, node: string): 
 }
 
 /**
- * Rounds of the predecessor may be under way when it has named this node, and say nothing. The record keeps its name for good: whoever
- * begins to answer again under a record of before hears it as anybody else, or both would go on (rule Y).
+ * Just after a hand-over, the previous holder's announcements may still be in flight and are ignored. This needs a time
+ * limit because the record keeps `from` indefinitely: a node that resumes under an old record must treat that peer like
+ * any other, or both would keep announcing.
  */
 function isJustAfterHandOver(context: ElectionContext, { sinceMs }: Announcing): boolean {
   return context.now < Math.min(context.state.recordSeenMs, sinceMs) + TIMES.declineDelayMs;
 }
 
 /**
- * Two answer for what a third has lost, since the second in line began before it could hear the first: no record can tell yet. The one
- * that comes later yields at once, and the other lets it; both would, if they waited for a slow API server (E7). Where they do not
- * agree on who comes first they hear each other again in the next round.
+ * Two nodes took over from the same failed holder, because the second candidate started before it saw the first. No
+ * record can decide yet. The lower-ranked node withdraws at once, and the higher-ranked one ignores its announcement
+ * for a grace period. If both waited for a slow API server, both would withdraw. If they disagree on the order, they
+ * see each other again in the next round. Returns whether the announcement was handled.
  */
 function resolveTakeOverRace(context: ElectionContext, owner: string): boolean {
   const { state, placement, view } = context;
@@ -100,14 +105,18 @@ function resolveTakeOverRace(context: ElectionContext, owner: string): boolean {
   return true;
 }
 
-/** For so long another one that has begun as well may not have heard this node: its announcements of all that it has taken leave at their pace, two of each. */
+/**
+ * How long a competing node may not yet have seen this node's announcement. Announcements are rate-limited, and each
+ * address that was taken over needs two frames.
+ */
 function takeOverGraceMs({ view }: ElectionContext): number {
   return Math.min(TIMES.handOverTimeoutMs, TIMES.inFlightGraceMs + (view.unrecordedCount * 2_000) / FRAMES_PER_SECOND);
 }
 
 /**
- * Whoever was let goes on if a record names it that this node could not read, and all that the two have said may have come within that time. What
- * this node says now is answered, and the answer is not let any more (rule Y); one that only missed it yields.
+ * We ignored a lower-ranked node's announcement. It may own a record that we could not read, and both nodes may have
+ * sent all their announcements within the grace period. So announce again afterwards. If that node owns the record, it
+ * announces in response and is no longer ignored. If it only missed our announcement, it withdraws.
  */
 export function reannounceAfterTakeOverRace(context: ElectionContext): void {
   const { state } = context;
@@ -128,8 +137,9 @@ export function reannounceAfterTakeOverRace(context: ElectionContext): void {
 }
 
 /**
- * A peer that asks before it takes finds no record that names this node. Usually this node has lost its way to the API server; but a
- * store that was put back by less than a renewal shows itself in no resourceVersion, and then only a read does (F6).
+ * A peer is probing before a take-over, so it sees no valid record for this node. Usually this node has lost its API
+ * connection. But if etcd was restored to a state less than one Lease renewal old, no resourceVersion reveals that, and
+ * only a read does.
  */
 function onPeerProbe(context: ElectionContext): void {
   const { state, now } = context;
@@ -154,8 +164,8 @@ function onPeerProbe(context: ElectionContext): void {
 }
 
 /**
- * Whoever was away may have been on another side of a split segment, or stopped without a trace in any clock, and answer on for what
- * it has lost: it must hear at once who answers now (F2).
+ * A peer is replying again. It may have been across a partition, or in a paused VM whose clocks show no gap, and may
+ * still be announcing addresses that it has lost. Announce at once so that it learns who holds this one.
  */
 export function onPeerReturned(context: ElectionContext): void {
   const { state } = context;
@@ -168,17 +178,21 @@ export function onPeerReturned(context: ElectionContext): void {
   });
 }
 
-/** The worker has dropped the address by itself; a read decides whether it is still this node's. */
+/** The worker withdrew the address by itself. A read decides whether this node still holds it. */
 export function onDroppedByWorker(context: ElectionContext): void {
   if (context.state.announcing === undefined) return;
   stopAnnouncing(context, "peer-announced-in-gap");
   requestRead(context, "after-withdrawal");
 }
 
-/** RFC 5227 section 2.4 (c): one announcement in ten seconds, never cease. An unknown MAC silences nobody (A4). */
+/**
+ * Defends the address against a foreign host as in RFC 5227 section 2.4 (c): at most one announcement in ten seconds,
+ * and never withdraw. Otherwise two forged frames could take an address down.
+ */
 function defendAddress(context: ElectionContext, mac: string): void {
   const { state } = context;
-  // The first one is named until it is quiet: strangers that take turns must not cost a write of the condition each time.
+  // Keep reporting the first host until it goes quiet, so that alternating hosts do not cause a condition write each
+  // time.
   const previous = state.foreignHost;
   if (previous === undefined || previous.mac === mac || context.now >= previous.sinceMs + TIMES.conflictExpiryMs)
     state.foreignHost = { mac, sinceMs: context.now };
@@ -187,9 +201,12 @@ function defendAddress(context: ElectionContext, mac: string): void {
 }
 
 /**
- * The announcement that is owed, once ten seconds are over since the last, and the host has had the time to say all it says when it comes
- * up. There is only one, and the last word stands in every neighbour cache until that gives up on it, which takes a minute. Sent at once, it
- * is outdone by the host's next one, and clients are without an answer for 8 to 10 s; a second one would break the rule.
+ * Sends the pending defence once ten seconds have passed since the last one, and the foreign host has had time to
+ * finish its start-up announcements.
+ *
+ * Only one defence is allowed, and the last announcement stays in neighbour caches until the entry expires, which takes
+ * a minute. If it were sent at once, the host's next announcement would override it and clients would be cut off for 8
+ * to 10 s. A second defence would violate the RFC.
  */
 export function sendDefenceIfDue(context: ElectionContext): void {
   const { state } = context;

@@ -1,4 +1,4 @@
-/** What the election of one address is told, what it sees of the node around it, and what it wants done. */
+/** The inputs and effects of the election for one address, and its view of the speaker that it runs in. */
 import type { DesiredCondition } from "../../lib/model/conditions.ts";
 import type { Condition } from "../../lib/model/meta.ts";
 import type { Holder, VirtualIP } from "../../lib/model/virtual-ip.ts";
@@ -14,13 +14,13 @@ export type Input =
   | { readonly type: "written"; readonly epoch: number; readonly result: WriteResult }
   | { readonly type: "probed"; readonly id: number; readonly replies: readonly string[]; readonly sent: boolean }
   | { readonly type: "heard"; readonly mac: string; readonly how: "announcement" | "answer" | "probe" | "instead" }
-  /** After a gap the worker dropped the address because this MAC announced it meanwhile. */
+  /** After a stall the worker withdrew the address, because this MAC announced it in the meantime. */
   | { readonly type: "lost"; readonly mac: string }
-  /** A node answers on the wire again that was not heard for a while. */
+  /** A node that was unresponsive for a while is replying again. */
   | { readonly type: "back" }
-  /** The worker answers nothing until it is told to resume. */
+  /** The worker fenced itself after a stall: it sends no replies until it is resumed. */
   | { readonly type: "fenced" }
-  /** Something in the world or the place is another now, or it is time. */
+  /** The view or the placement changed, or a timer is due. */
   | { readonly type: "tick" };
 
 export type ReadResult =
@@ -30,12 +30,12 @@ export type ReadResult =
 
 export type WriteResult =
   | { readonly kind: "ok"; readonly vip: VirtualIP }
-  /** The server said no: somebody else was faster, or the object is another. */
+  /** The API server rejected the write: another node was faster, or the object was replaced. */
   | { readonly kind: "refused" }
-  /** No answer: it may have been written or not. */
+  /** No response, so the write may or may not have been applied. */
   | { readonly kind: "unknown" };
 
-/** The record to write; the shell adds `since`, which is for people. */
+/** The holder record to write. The shell adds `since`, which is informational. */
 export type HolderIntent = Omit<Holder, "since">;
 
 export type Effect =
@@ -45,9 +45,9 @@ export type Effect =
       readonly uid: string;
       /** The epoch that the server must still have; undefined when the object has no record yet. */
       readonly fromEpoch: number | undefined;
-      /** For the first record alone, where there is no epoch to test. */
+      /** Used only for the first record, when there is no epoch to test. */
       readonly resourceVersion: string;
-      /** The object has no status to add to. */
+      /** The object has no status yet, so the patch must create it. */
       readonly hasNoStatus: boolean;
       readonly holder: HolderIntent;
     }
@@ -58,7 +58,7 @@ export type Effect =
       readonly address: string;
       readonly interface: string;
       readonly reason: MoveReason;
-      /** One round alone: a defence (A4). */
+      /** Send a single round, as when defending the address against a foreign host. */
       readonly once?: boolean;
     }
   | {
@@ -68,9 +68,9 @@ export type Effect =
       readonly claim: DesiredCondition;
       readonly conditions: readonly Condition[];
     }
-  /** This node runs, and a peer that found it gone, behind this interface of it, has taken what it held. */
+  /** The peer `by` declared this running node unreachable and took over an address that it held on `interface`. */
   | { readonly type: "declared-unreachable"; readonly by: string; readonly interface: string }
-  /** This node became the one that answers; once per epoch. */
+  /** This node started announcing the address. Emitted once per epoch. */
   | {
       readonly type: "moved";
       readonly name: string;
@@ -83,33 +83,40 @@ export type Effect =
 export interface SpeakerView {
   readonly node: string;
   readonly instance: string;
-  /** The node's Lease names this instance: only then may it act for the node. */
+  /** The node's Lease names this instance and the initial state has loaded. Only then may it act for the node. */
   readonly acting: boolean;
   readonly actingSinceMs: number;
-  /** The Lease was handed over by the former instance of this node: its records are ours as they stand. */
+  /** The previous speaker on this node handed over its Lease, so this process inherits its records unchanged. */
   readonly adopted: boolean;
-  /** The API server answers, and this process has a say there: not any more once the Lease names the next one. */
+  /** The API server is reachable and this process may use it. False once the Lease names the next instance. */
   readonly hasApi: boolean;
-  /** When this process last found that it had been stopped: what the watch shows right after is a backlog, not the present. */
+  /**
+   * When this process last detected that it had stalled. Watch events that arrive just afterwards may be out of date.
+   */
   readonly stalledMs: number;
-  /** This process was told to end, whichever way: it takes nothing, and whoever announces what it answers for takes it over. */
+  /**
+   * Shutdown has begun, by either route. This process stops taking over, and withdraws when a candidate announces one
+   * of its addresses.
+   */
   readonly shutdownRequested: boolean;
-  /** It is on its way out: it hands over and takes nothing. */
+  /** Shutting down with no replacement process on this node, so all addresses are handed over to other nodes. */
   readonly handingOverAll: boolean;
-  /** When the node's Lease was written to say that it leaves; -Infinity as long as it does not. */
+  /** When the node's Lease was marked as leaving; -Infinity if it has not been. */
   readonly leavingPublishedMs: number;
   readonly peers: Peers;
-  /** The segments that the interfaces of this node stand on, as its Lease names them. */
+  /** The L2 segment name of each interface of this node, as published in its Lease. */
   readonly segments: Readonly<Record<string, string>>;
   readonly connectivity: Connectivity;
-  /** Which node a MAC belongs to, out of all Leases of the last hour. A MAC that is not here is foreign. */
+  /** The node that owns each MAC, from all Leases of the last hour. Any other MAC belongs to a foreign host. */
   readonly macOwners: ReadonlyMap<string, string>;
   readonly verdicts: Verdicts;
-  /** By successor: addresses that are on their way to it, as they stand at the turn of each address. BOUNDED by the nodes of the cluster. */
+  /**
+   * The number of addresses being handed to each successor, updated after each address. Bounded by the number of nodes.
+   */
   readonly handOversInFlight: ReadonlyMap<string, number>;
-  /** Addresses that this node answers on the evidence of the wire, without a record. */
+  /** The number of addresses that this node announces ahead of their records. */
   readonly unrecordedCount: number;
-  /** The generation that the next table will have, and the last one the worker confirmed. */
+  /** The generation of the next address table sent to the worker, and the last generation that the worker confirmed. */
   readonly nextGeneration: number;
   readonly appliedGeneration: number;
 }

@@ -1,4 +1,4 @@
-/** The line of candidates for an address as it stands now: who comes next, and which place this node has in it. */
+/** Queries on the current candidate order of an address: which node is next, and where this node ranks. */
 import type { Candidate } from "../candidates/order.ts";
 import { FRAMES_PER_SECOND } from "../frames/announcer.ts";
 import { pathKey } from "../neighbours/path.ts";
@@ -6,12 +6,12 @@ import { TIMES } from "../times.ts";
 import { type ElectionContext, scheduleWake } from "./draft.ts";
 import type { AddressState } from "./state.ts";
 
-/** Who comes next: the best candidate that is another node and was not skipped. */
+/** The best candidate that is another node and is not being skipped. */
 export function bestSuccessor(context: ElectionContext): Candidate | undefined {
   return availableSuccessors(context)[0];
 }
 
-/** Every other candidate that is not passed over, best first. */
+/** All other responsive candidates that are not being skipped, best first. */
 export function availableSuccessors(context: ElectionContext): readonly Candidate[] {
   const skipped = context.state.skippedNodes
     .filter((entry) => entry.untilMs > context.now)
@@ -19,10 +19,11 @@ export function availableSuccessors(context: ElectionContext): readonly Candidat
   return responsiveCandidates(context, context.view.node).filter((candidate) => !skipped.includes(candidate.node));
 }
 
-/** The candidates without a node, and without those that the wire finds silent (E7). */
+/** The candidates other than `exceptNode` and those that the failure detector has declared failed. */
 export function responsiveCandidates(context: ElectionContext, exceptNode: string): readonly Candidate[] {
   const { ordered, eligibility } = context.placement;
-  // A node that has to give the address up is no candidate any more, and still knows from where it answers, or would, who is dead there.
+  // A node that must give up the address is no longer a candidate, but still has verdicts for the interface that it
+  // uses or would use.
   const interfaceName =
     ownCandidate(context)?.interface ?? context.state.announcing?.interface ?? eligibility.usable[0]?.interface;
   if (context.view.verdicts.size === 0 || interfaceName === undefined)
@@ -39,21 +40,27 @@ export function ownCandidate(context: ElectionContext): Candidate | undefined {
 }
 
 /**
- * This node hears nobody where it would answer, and another candidate does: whatever nobody has is for that one to take (E1). So hosts are answered within
- * 10 s, whenever the port broke, on a segment of up to some thirty stations and as long as the API server is there.
+ * Whether this node gets no replies on its interface while another candidate does. It then leaves unheld addresses to
+ * that candidate. This restores service within 10 s, whenever the port broke, on a segment of up to about thirty hosts
+ * and provided that the API server is available.
  */
 export function isIsolated(context: ElectionContext): boolean {
   return ownCandidate(context)?.isolated === true;
 }
 
-/** Place in the queue among the living candidates other than `without`; -1 for a node that is none. */
+/**
+ * This node's zero-based position among the responsive candidates other than `exceptNode`; -1 if it is not one of them.
+ */
 export function ownRankWithout(context: ElectionContext, exceptNode: string): number {
   return responsiveCandidates(context, exceptNode).findIndex((candidate) => candidate.node === context.view.node);
 }
 
 /**
- * The same for an address that nobody has had yet: while anybody hears, whoever has heard nobody stands in no line (E1). All have just begun to
- * listen with the first address of all, and who hears somebody first must not come first: the others' Leases say so a moment later.
+ * This node's rank for an address without a holder. If any candidate has connectivity, those without it are left out.
+ *
+ * Candidates whose connectivity is still unknown are included at first. All nodes start listening when the first
+ * address is created, and the first to get a reply must not jump the order: the other Leases report connectivity a
+ * moment later.
  */
 export function ownRankForUnheldAddress(context: ElectionContext): number {
   const all = responsiveCandidates(context, "");
@@ -66,7 +73,7 @@ export function ownRankForUnheldAddress(context: ElectionContext): number {
   return (connected.length > 0 ? connected : all).findIndex((candidate) => candidate.node === context.view.node);
 }
 
-/** Whether the node can announce one more in time; asks for a tick a little later if not. */
+/** Whether `node` can announce one more address in time. If not, schedules a retry. */
 export function hasAnnounceBudget(context: ElectionContext, node: string): boolean {
   if ((context.view.handOversInFlight.get(node) ?? 0) < (TIMES.announceBudgetMs * FRAMES_PER_SECOND) / 1_000)
     return true;
@@ -75,8 +82,8 @@ export function hasAnnounceBudget(context: ElectionContext, node: string): boole
 }
 
 /**
- * The node that the address is on its way to: the one that it is being handed to while this one still answers, or `own` while it announces
- * what another one hands over; undefined when it is not.
+ * The node whose announce budget this address is using: the successor while this node is handing over, or `ownNode`
+ * just after it received the address from another node. Undefined if no hand-over is in progress.
  */
 export function handOverTarget(
   { announcing, handOver, task, unrecorded, record }: AddressState,

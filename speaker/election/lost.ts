@@ -1,4 +1,7 @@
-/** Why the holder counts as lost: what the detector says of it, and for whatever the wire cannot judge its Lease (election.md sections 4 and 5). */
+/**
+ * Decides whether the holder of an address has failed: by the failure detector's verdict or, where probing cannot tell,
+ * by the holder's Lease.
+ */
 import type { Holder } from "../../lib/model/virtual-ip.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
 import { pathKey } from "../neighbours/path.ts";
@@ -10,13 +13,18 @@ import { ownCandidate, ownRankWithout, responsiveCandidates } from "./line.ts";
 
 export interface DetectedFailure {
   readonly reason: MoveReason;
-  /** Before this time the ones that come first have their chance, or the speaker its time to come back. */
+  /** Until this time, higher-ranked candidates may take over or the holder's speaker may restart. */
   readonly notBeforeMs: number;
-  /** Somebody was heard to announce it meanwhile, or this node fell silent for another: ask again first. */
+  /**
+   * Probe before taking over, because another node has announced the address or this node withdrew in favour of one.
+   */
   readonly probeFirst: boolean;
 }
 
-/** Why the wire makes this node the one that should answer; undefined while it says nothing or this node may not conclude it. */
+/**
+ * Why and when this node should take over according to the failure detector. Undefined if there is no verdict that it
+ * may act on.
+ */
 export function detectedHolderFailure(context: ElectionContext, iface: LocalInterface): DetectedFailure | undefined {
   const { state, view } = context;
   const { record, lastAnnouncer, pendingRead } = state;
@@ -31,10 +39,10 @@ export function detectedHolderFailure(context: ElectionContext, iface: LocalInte
   const verdict = view.verdicts.get(pathKey(record.node, iface.interface));
   if (verdict === undefined || !verdict.actionable || ownRankWithout(context, record.node) < 0) return undefined;
   if (shouldDeferOnBrokenPath(context, iface, record.node, verdict)) return undefined;
-  // Of a node that lives only what was asked for is silent: it may have been given others since.
+  // If the node is alive, the verdict covers only the addresses that were probed. It may have acquired others since.
   if (!isUnreachable(verdict) && !verdict.addresses.has(state.address)) return undefined;
-  // The holder was named, or was heard, after the detector last spoke: it may be another process that came back. A verdict that is told in the
-  // millisecond before the new plan reaches the worker counts for up to a second.
+  // Ignore a verdict that predates the record or the holder's last announcement: its speaker may have restarted. A
+  // verdict reported just before the new watch plan reaches the worker can still count for up to a second.
   const holderAnnouncedMs = lastAnnouncer?.node === record.node ? lastAnnouncer.atMs : Number.NEGATIVE_INFINITY;
   if (verdict.reportedMs <= Math.max(state.recordSeenMs, holderAnnouncedMs)) return undefined;
   const failedAtMs = verdict.sinceMs + (verdict.kind === "gone" ? 0 : TIMES.speakerRestartGraceMs);
@@ -50,7 +58,7 @@ export function detectedHolderFailure(context: ElectionContext, iface: LocalInte
     };
   }
   if (pendingRead !== undefined) {
-    // With the API the record decides. Without it this node comes back by rank, asking first (rule Y).
+    // If the API server is available, the record decides. Otherwise resume after a delay by rank, and probe first.
     if (view.hasApi && !pendingRead.failed) return undefined;
     const resumeMs =
       pendingRead.sinceMs + (ownRankWithout(context, record.node) + 1) * TIMES.resumeRankDelayMs + jitterMs(context);
@@ -61,9 +69,12 @@ export function detectedHolderFailure(context: ElectionContext, iface: LocalInte
 }
 
 /**
- * Two nodes whose path is broken find each other gone, and would take from each other without end. Whoever was found gone leaves it to the
- * others to find that peer gone, who hear it; where there are none the peer is left alone for a while, as long as its Lease is renewed. Where the
- * only other candidate hears nobody and does not know it, nobody takes from that peer: three faults at once.
+ * Two nodes with a broken path between them each declare the other gone, and would take over from each other forever.
+ * So a node that was declared gone leaves that peer to the other candidates, which can reach it. If there are none, it
+ * waits for a while, as long as the peer renews its Lease.
+ *
+ * If the only other candidate is isolated and does not know it, no node takes over from that peer. That takes three
+ * simultaneous faults.
  */
 function shouldDeferOnBrokenPath(
   context: ElectionContext,
@@ -78,7 +89,7 @@ function shouldDeferOnBrokenPath(
   );
 }
 
-/** Another candidate on this segment, which this node does not find silent, and which hears others. */
+/** Whether this segment has another candidate that is responsive and not isolated. */
 function hasOtherCandidateOnSegment(context: ElectionContext, iface: LocalInterface, node: string): boolean {
   const ownSegment = context.view.segments[iface.interface];
   return responsiveCandidates(context, node).some((candidate) => {
@@ -104,12 +115,18 @@ function moveReasonForVerdict({ kind }: EvaluatedVerdict): MoveReason {
   }
 }
 
-/** Two that yielded to each other must not come back in step. Where a read is under way this does nearly all, and the pause by rank next to nothing. */
+/**
+ * Keeps two nodes that withdrew for each other from resuming together. While a read is pending, this matters far more
+ * than the delay by rank.
+ */
 function jitterMs(context: ElectionContext): number {
   return (context.state.lastRequestId * 37) % 50;
 }
 
-/** What the Lease says, for whatever the wire cannot judge, whichever process renews it: which one of a node has its records only that node judges. */
+/**
+ * Why the holder counts as failed according to its Lease and Node, if it does. It does not matter which process renews
+ * the Lease: only the node itself decides which of its processes owns its records.
+ */
 export function holderFailureByLease(context: ElectionContext, node: string): MoveReason | undefined {
   const peer = context.view.peers.get(node);
   if (peer === undefined || peer.lease === "none" || peer.node === undefined) return "holder-node-gone";
@@ -118,9 +135,9 @@ export function holderFailureByLease(context: ElectionContext, node: string): Mo
 }
 
 /**
- * A candidate on another segment than the holder's cannot hear whether it still answers there, and asking on its own wire proves nothing:
- * it waits until the Leases of all candidates that could have heard have run out too (E3); who hears nobody could not. Without names of segments, as from an
- * older speaker, all are taken to hear each other.
+ * A candidate on a different segment from the holder cannot tell whether the holder is still announcing, and probing
+ * its own segment proves nothing. It waits until the Leases of all non-isolated candidates on the holder's segment have
+ * expired too. If segment names are missing, as with older speakers, all nodes are assumed to share a segment.
  */
 export function shouldDeferToHolderSegment(context: ElectionContext, record: Holder): boolean {
   const { peers, segments } = context.view;

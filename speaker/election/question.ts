@@ -1,4 +1,4 @@
-/** The question on the wire before an address is taken that somebody may still answer for, and what its answers mean (election.md section 7). */
+/** Probes an address before taking it over, in case another host still announces it, and acts on the replies. */
 import type { MoveReason } from "../reasons.ts";
 import { TIMES } from "../times.ts";
 import { claimAddress, releaseAddress, requestRead } from "./calls.ts";
@@ -37,10 +37,11 @@ export function onProbeResult(context: ElectionContext, result: ProbeResult): vo
   }
   const holderMac = findHolderReply(context, result.replies);
   if (holderMac !== undefined) {
-    // Its speaker lives and is cut off from the API only: nothing moves until its Node is not ready either (E10).
+    // The holder's speaker is alive and has only lost the API server. Do not move the address while its Node is Ready.
     const peer = context.view.peers.get(state.record?.node ?? "");
     if (peer?.node?.ready === true) {
-      // Or a switch answers in its name what is asked of everybody, as EVPN and access points do; what is for its MAC alone they pass on (E12).
+      // A switch may reply to broadcasts on the holder's behalf, as EVPN fabrics and access points do. They forward
+      // unicast, so confirm with a probe to the holder's MAC.
       if (task.to === undefined) startProbe(context, task.reason, holderMac);
       else retryAfter(context, TIMES.cutOffRetryMs);
       return;
@@ -60,7 +61,7 @@ export function onProbeResult(context: ElectionContext, result: ProbeResult): vo
   takeOverAfterProbe(context, task.reason);
 }
 
-/** The MAC by which the node that the record names has answered: the recorded one, or another of its interfaces. */
+/** The MAC with which the recorded holder replied: the one in the record, or that of another of its interfaces. */
 function findHolderReply(context: ElectionContext, replies: readonly string[]): string | undefined {
   const { record } = context.state;
   if (record === undefined || record.node === "" || record.node === context.view.node) return undefined;
@@ -68,15 +69,18 @@ function findHolderReply(context: ElectionContext, replies: readonly string[]): 
 }
 
 /**
- * Whoever is cut off from the API on a node that is not ready cannot read who holds now, and yields to an announcement (E10, rule
- * Y): waiting for its silence would be waiting for ever.
+ * A peer with an expired Lease on a Node that is not Ready does not count. It cannot read the record and withdraws only
+ * when it sees an announcement, so waiting for it to stop would never end.
  */
 function couldBeHolder(context: ElectionContext, mac: string): boolean {
   const peer = context.view.peers.get(context.view.macOwners.get(mac) ?? "");
   return peer !== undefined && (peer.lease === "fresh" || peer.node?.ready === true);
 }
 
-/** Without the API: nobody else answers, so the former holder goes on, and reads as soon as it can. */
+/**
+ * The API server is unavailable. If no peer replied, the recorded holder resumes announcing and reads the record as
+ * soon as it can.
+ */
 function onResumeProbeResult(context: ElectionContext, peerMacs: readonly string[]): void {
   const iface = ownCandidate(context);
   if (peerMacs.length > 0 || iface === undefined || !isRecordedHolder(context)) {
@@ -89,8 +93,8 @@ function onResumeProbeResult(context: ElectionContext, peerMacs: readonly string
 }
 
 /**
- * Nobody could answer for the address for a while. Whoever has taken it meanwhile keeps it until it gives it up: released, the address has no
- * holder whose silence the others would take for his end.
+ * The address was unannounced for a while for lack of endpoints. A foreign host that took it in the meantime keeps it.
+ * The record is then released, so that peers do not mistake the missing replies for a failed holder.
  */
 function onIdleProbeResult(context: ElectionContext, peerMacs: readonly string[], mac: string | undefined): void {
   const { state } = context;
@@ -104,7 +108,10 @@ function onIdleProbeResult(context: ElectionContext, peerMacs: readonly string[]
   if (mac !== undefined && !releaseAddress(context, "address-in-use")) retryAfter(context, TIMES.peerRetryMs);
 }
 
-/** What the wire has found it proves by itself, and what this node had is its own. */
+/**
+ * An isolated node must not claim an address for these reasons. The others rest on a detector verdict or on the node's
+ * own earlier record.
+ */
 const REASONS_NEEDING_CONNECTIVITY: ReadonlySet<ProbeReason> = new Set([
   "first-holder",
   "holder-lease-expired",
@@ -113,9 +120,9 @@ const REASONS_NEEDING_CONNECTIVITY: ReadonlySet<ProbeReason> = new Set([
 
 function takeOverAfterProbe(context: ElectionContext, reason: MoveReason): void {
   const iface = ownCandidate(context);
-  // Whoever hears nobody has not heard an answer either (E1).
+  // An isolated node would not have received a reply, so its probe proves nothing.
   if (iface === undefined || (iface.isolated && REASONS_NEEDING_CONNECTIVITY.has(reason))) return;
-  // Without the API the wire alone lets this node answer, as long as it says so.
+  // Without the API server, take over only while the failure detector still reports the holder as failed.
   if (context.view.hasApi) claimAddress(context, iface, reason);
   else if (detectedHolderFailure(context, iface) !== undefined) takeOverNow(context, iface, reason);
 }
@@ -125,8 +132,8 @@ function retryAfter(context: ElectionContext, delayMs: number): void {
 }
 
 /**
- * Asks the wire who answers for the address, where this node would answer itself; not before the pause after a failure. With `to` only
- * that MAC.
+ * Probes the address on the interface where this node would announce it, once any retry delay has passed. With `to`,
+ * the probe is sent to that MAC only.
  */
 export function startProbe(context: ElectionContext, reason: ProbeReason, to?: string): void {
   const { state } = context;

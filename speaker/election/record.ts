@@ -1,4 +1,7 @@
-/** What the record says, as this node has learned it: by events, by reads, by the outcome of its own writes (election.md section 1). */
+/**
+ * Keeps this node's copy of the holder record (`VirtualIP.status.holder`) up to date from watch events, reads and the
+ * results of its own writes.
+ */
 import { requestedMoveTarget, type VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
 import { TIMES } from "../times.ts";
@@ -9,7 +12,10 @@ import type { ReadResult, WriteResult } from "./inputs.ts";
 import type { AddressState } from "./state.ts";
 import { initialAddressState } from "./state.ts";
 
-/** An event of the watch. One that goes back behind a known epoch is not acted on: a read decides (F6). */
+/**
+ * Handles a watch event or write response. A lower epoch may come from a lagging server or a restored etcd, so it only
+ * triggers a read.
+ */
 export function onVirtualIPObserved(
   context: ElectionContext,
   vip: VirtualIP,
@@ -47,7 +53,7 @@ export function onReadResult(context: ElectionContext, id: number, result: ReadR
         return;
       }
       if (epochOf(result.vip) < (state.record?.epoch ?? 0) && state.recordSeenMs >= pendingRead.sinceMs) {
-        // The higher epoch was learned after the question was asked, so the answer is merely older.
+        // The higher epoch arrived after the read was sent, so the response is merely out of date. Read again.
         state.pendingRead = { ...pendingRead, id: 0, sinceMs: context.now };
         return;
       }
@@ -67,14 +73,14 @@ export function onWriteResult(context: ElectionContext, epoch: number, result: W
     case "ok":
       state.failures = 0;
       state.retryAtMs = Math.min(state.retryAtMs, context.now);
-      // A late answer about the object that was there before this one: its record is nobody's any more (A1).
+      // A late response about an earlier object with the same name. Its record no longer applies.
       if (result.vip.meta.uid !== state.uid) return;
       onVirtualIPObserved(context, result.vip, "answer");
       if (state.handOver?.epoch === epoch) state.handOver = { ...state.handOver, writtenByThisNode: true };
       return;
     case "refused":
     case "unknown":
-      // The intent is dropped; what to do now is decided from a fresh read (F4).
+      // Drop the intended write, and decide again after a fresh read.
       backOffApiCalls(context);
       requestRead(context, "write-outcome");
       return;
@@ -83,7 +89,7 @@ export function onWriteResult(context: ElectionContext, epoch: number, result: W
   }
 }
 
-/** Takes over what the object says, the record included, also a lower one that a read has confirmed. */
+/** Copies the object into the state, including a record with a lower epoch that a read has confirmed. */
 function applyVirtualIP(context: ElectionContext, vip: VirtualIP, source: AddressState["recordSource"]): void {
   const { state } = context;
   const previous = state.record;
@@ -97,10 +103,10 @@ function applyVirtualIP(context: ElectionContext, vip: VirtualIP, source: Addres
   if (previous?.epoch === vip.holder?.epoch) return;
   state.recordSource = source;
   state.recordSeenMs = context.now;
-  // Refusals of the past were about the past: an address that nobody answers must not wait for them (E13).
+  // Earlier failures concerned the old record, and must not delay the take-over of an unannounced address.
   state.failures = 0;
   state.handOver = undefined;
-  // Recorded only after its announcements ended: another node may have drawn clients meanwhile, unheard by this one.
+  // The record arrived after this node's announcements ended. Another node may have attracted clients since, unnoticed.
   if (state.unrecorded !== undefined && context.now >= state.unrecorded.sinceMs + TIMES.trustAnnouncementMs)
     announceAgain(context);
   state.unrecorded = undefined;
@@ -108,7 +114,7 @@ function applyVirtualIP(context: ElectionContext, vip: VirtualIP, source: Addres
   state.fault = undefined;
   countVoluntaryMove(context);
   reportIfDeclaredUnreachable(context, previous);
-  // The record has come to the epoch of the write under way, by us or by another: its answer would tell nothing new.
+  // The record has reached the epoch of the pending write, whichever node wrote it, so the response no longer matters.
   if (state.task.kind === "write" && epochOf(vip) >= state.task.epoch) state.task = { kind: "none" };
   if (
     state.announcing === undefined ||
@@ -126,7 +132,10 @@ function applyVirtualIP(context: ElectionContext, vip: VirtualIP, source: Addres
   if (state.seenDuringWrite === vip.holder.node) stopAnnouncing(context, "successor-heard");
 }
 
-/** A peer has found this node gone, and it runs. Whoever was stopped was gone indeed. */
+/**
+ * Reports that a peer declared this node unreachable although it was running. After a stall the peer was right, so
+ * nothing is reported.
+ */
 function reportIfDeclaredUnreachable(context: ElectionContext, previous: AddressState["record"]): void {
   const { record } = context.state;
   if (
@@ -142,7 +151,7 @@ function reportIfDeclaredUnreachable(context: ElectionContext, previous: Address
   context.effects.push({ type: "declared-unreachable", by: record.node, interface: previous.interface });
 }
 
-/** The same address for somebody else: nothing known of the former object holds, and nothing is answered (A1). */
+/** The VirtualIP was recreated, possibly for another Service. Stop announcing and discard the old object's state. */
 function resetForRecreatedObject(context: ElectionContext, vip: VirtualIP): void {
   stopAnnouncing(context, "uid-changed");
   const { withdrawnGeneration } = context.state;
@@ -152,14 +161,14 @@ function resetForRecreatedObject(context: ElectionContext, vip: VirtualIP): void
   });
 }
 
-/** The object is gone; the watch will say so too and end this machine. */
+/** The VirtualIP no longer exists. The watch will report that too, which removes this address's state. */
 function onObjectGone(context: ElectionContext): void {
   stopAnnouncing(context, "deleted");
   context.state.record = undefined;
   context.state.deleting = true;
 }
 
-/** The record confirmed this node against a peer that announced: say it once again (rule Y). */
+/** The record confirms this node as the holder. Announce again, in case clients have learned a peer's MAC. */
 function announceAgain(context: ElectionContext): void {
   const { state } = context;
   if (state.announcing === undefined || !isRecordedHolder(context) || state.record === undefined) return;

@@ -1,54 +1,66 @@
-/** What the election of one address knows, as one value: in parts, each with the files that write it. */
+/**
+ * The election state of one address, as one immutable value. "The record" is the holder record,
+ * `VirtualIP.status.holder`.
+ */
 import type { DesiredCondition } from "../../lib/model/conditions.ts";
 import type { Condition } from "../../lib/model/meta.ts";
 import { type Holder, requestedMoveTarget, type VirtualIP } from "../../lib/model/virtual-ip.ts";
 import type { LastResortRank } from "../candidates/order.ts";
 import type { FaultReason, MoveReason } from "../reasons.ts";
 
-/** What this node answers for, as it was last told to the worker. */
+/** How this node announces the address, as last sent to the frame worker. */
 export interface Announcing {
   readonly interface: string;
   readonly mac: string;
   readonly sinceMs: number;
-  /** The generation of the table that first holds it. */
+  /** The generation of the first worker table that contains the address. */
   readonly generation: number;
-  /** Above 0 it answers although its Node has the exclude label or is drained: nobody better could when it began, or when that came. */
+  /**
+   * Above 0 if the Node has the exclude label or is drained, and there was no better candidate when announcing began or
+   * the mark was set.
+   */
   readonly lastResort: LastResortRank;
 }
 
-/** Answered on the evidence of the wire, or because its holder leaves: the record still names that one, at this epoch. */
+/** A take-over from a holder that failed or is shutting down. The record still names that holder, at `epoch`. */
 interface UnrecordedTakeOver {
   readonly epoch: number;
-  /** The node that leaves, and answers until it hears this one; "" for one that is lost. */
+  /** The node that is shutting down and announces until it sees this node; "" if the holder failed. */
   readonly from: string;
   readonly reason: MoveReason;
   readonly sinceMs: number;
-  /** One that comes later in the order was heard to announce it as well, and was let: it is told once more. */
+  /** A lower-ranked node also announced the address and was ignored, so one more announcement is due. */
   readonly contested?: boolean;
 }
 
-/** The hand-over under way: the record names the successor, this node still answers. */
+/** A hand-over in progress: the record names the successor and this node is still announcing. */
 interface HandOver {
   readonly to: string;
   readonly epoch: number;
   readonly untilMs: number;
-  /** The server has said that this node named it. One that has named itself, by the mark in the Lease, runs, whether it is heard here or not. */
+  /**
+   * The API server confirmed this node's write. Otherwise the successor may have claimed the address after seeing the
+   * leaving mark, which proves that it is running even if its announcement is not seen here.
+   */
   readonly writtenByThisNode: boolean;
 }
 
-/** A process that could hold the address instead. */
+/** A speaker that is preferred over the current holder. */
 export interface PreferredCandidate {
   readonly node: string;
   readonly instance: string;
   readonly sinceMs: number;
 }
 
-/** The one thing in progress. */
+/** The operation in progress. There is at most one. */
 export type Task =
   | { readonly kind: "none" }
-  /** Others come first: this node tries itself `rank` seconds later. */
+  /** Waiting for higher-ranked candidates, one second per rank. */
   | { readonly kind: "wait"; readonly reason: ProbeReason; readonly sinceMs: number }
-  /** With `to` only that MAC is asked: it has answered a question to everybody, or somebody has in its name (E12). */
+  /**
+   * With `to`, the probe is unicast, to check that a reply to a broadcast came from that MAC and not from a switch on
+   * its behalf.
+   */
   | {
       readonly kind: "probe";
       readonly reason: ProbeReason;
@@ -56,11 +68,11 @@ export type Task =
       readonly sinceMs: number;
       readonly to?: string | undefined;
     }
-  /** A compare-and-set is under way. */
+  /** A compare-and-set is in flight. */
   | {
       readonly kind: "write";
       readonly action: "claim" | "hand-over" | "release";
-      /** The node that it names; "" for none. */
+      /** The node being written into the record; "" for a release. */
       readonly to: string;
       readonly epoch: number;
       readonly reason: MoveReason;
@@ -69,28 +81,28 @@ export type Task =
 export type ProbeReason = MoveReason | "resume-without-api" | "after-idle";
 
 export type ReadReason =
-  /** An event went back behind what was seen; the server decides (election.md section 1, F6). */
+  /** An event had a lower epoch than one already seen: a lagging server, or a restored etcd. */
   | "lower-epoch"
   /** A write was refused, or its outcome is unknown. */
   | "write-outcome"
-  /** A known peer announces what this node answers for (rule Y). */
+  /** A peer announced an address that this node is announcing. */
   | "peer-announced"
-  /** A known peer asks whether anybody answers for what this node answers for: it has read another record (F6). */
+  /** A peer probed an address that this node is announcing, so it may have read a different record. */
   | "peer-probed"
-  /** This node fell silent and may have missed a change: carrier came back, the worker was fenced, a gap. */
+  /** This node stopped announcing and may have missed a change, for example after carrier loss, fencing or a stall. */
   | "after-withdrawal";
 
-/** A GET without resourceVersion that is needed before more is decided. */
+/** A consistent GET (without resourceVersion) that must complete before further decisions. */
 export interface PendingRead {
   readonly reason: ReadReason;
   readonly sinceMs: number;
-  /** Of the request under way; 0 when none is. */
+  /** The ID of the request in flight; 0 if there is none. */
   readonly id: number;
-  /** The server could not be asked at least once, or has not answered within the time of rule Y. */
+  /** At least one attempt failed, or the response took longer than `TIMES.confirmReadMs`. */
   readonly failed: boolean;
 }
 
-/** The VirtualIP as this node has last seen it: record.ts. */
+/** The VirtualIP as this node last saw it. Maintained by record.ts. */
 interface ObservedVirtualIP {
   readonly name: string;
   readonly address: string;
@@ -99,42 +111,50 @@ interface ObservedVirtualIP {
   readonly deleting: boolean;
   readonly conditions: readonly Condition[];
   readonly record: Holder | undefined;
-  /** What this process found first, what it has seen since in the watch only, which may lag, or what was told by the server in answer to this process. */
+  /**
+   * Where the record came from: the initial state, the watch (which may lag), or the response to a request of this
+   * process.
+   */
   readonly recordSource: "start" | "watch" | "answer";
   /** When this process first saw the record's epoch. */
   readonly recordSeenMs: number;
-  /** The node that somebody wants to have it from here on; "" for none. */
+  /** The node that the user asked to move the address to; "" if none. */
   readonly moveTo: string;
   /** The highest epoch ever seen for this uid. */
   readonly highestEpoch: number;
 }
 
-/** Whether this node answers, and by what right: draft.ts, unrecorded.ts, hand-over.ts. With neither of the last two it is the record. */
+/** Whether this node is announcing, and on what basis: the record, unless `unrecorded` or `handOver` is set. */
 interface AnnounceState {
   readonly announcing: Announcing | undefined;
-  /** The first generation without the address; a silence is confirmed when the worker has applied it. */
+  /**
+   * The first worker table generation without the address. The withdrawal is confirmed once the worker has applied it.
+   */
   readonly withdrawnGeneration: number;
-  /** The last epoch whose move was told. */
+  /** The last epoch for which a move was reported. */
   readonly reportedEpoch: number;
   readonly unrecorded: UnrecordedTakeOver | undefined;
   readonly handOver: HandOver | undefined;
-  /** Successors that were not heard, or a holder that was said to leave and goes on, and until when they are passed over. BOUNDED: pruned when over, one a second at most. */
+  /**
+   * Nodes to ignore for a while: successors that never announced, and holders that stayed although marked as leaving.
+   * Bounded, because entries expire and at most one is added per second.
+   */
   readonly skippedNodes: readonly { readonly node: string; readonly untilMs: number }[];
 }
 
-/** What is under way, one thing of each kind at a time: calls.ts, question.ts. */
+/** Operations in progress, at most one of each kind. */
 interface PendingOperations {
   readonly task: Task;
   readonly pendingRead: PendingRead | undefined;
   readonly retryAtMs: number;
   readonly failures: number;
-  /** Numbers probes and reads, so that a late answer is not taken for a new one. */
+  /** Numbers probes and reads, so that a late result is not mistaken for a current one. */
   readonly lastRequestId: number;
 }
 
-/** What was heard of other nodes: heard.ts. */
+/** What this node has seen peers send. Maintained by received-frames.ts. */
 interface PeerObservations {
-  /** The known peer that was last heard to announce the address. */
+  /** The peer that was last seen announcing the address. */
   readonly lastAnnouncer:
     | {
         readonly node: string;
@@ -143,35 +163,44 @@ interface PeerObservations {
         readonly holderPrompted?: boolean;
       }
     | undefined;
-  /** Announced while a write of this node was under way: the successor may see the record before the write is answered. */
+  /**
+   * The peer seen announcing during this node's hand-over write. The successor may see the record before the write
+   * returns.
+   */
   readonly seenDuringWrite: string;
-  /** When a peer's question last made this node read. */
+  /** When a peer's probe last triggered a read. */
   readonly lastPeerProbeMs: number;
 }
 
-/** Hosts that are no nodes: heard.ts. */
+/** Conflicts with hosts outside the cluster. */
 interface ForeignHostState {
   readonly foreignHost: { readonly mac: string; readonly sinceMs: number } | undefined;
   readonly defendedMs: number;
-  /** Since when nobody could hold the address, for want of endpoints. */
+  /** Since when no node could hold the address for lack of endpoints. */
   readonly idleSinceMs: number | undefined;
-  /** When that ended, if it was so for long enough that a foreign host may have taken it, and nobody was heard to answer since. */
+  /**
+   * When the idle period ended, if it was long enough for a foreign host to take the address. Cleared by a probe
+   * without replies, or when a node announces the address.
+   */
   readonly idleEndedMs: number | undefined;
-  /** This node asks for them, since nobody can hold the address (unheld.ts): the question under way, 0 for none, the last answer, and when to ask next. */
+  /**
+   * Set while this node probes for foreign hosts because the address has no candidate: the probe in flight (0 if none),
+   * the time of the last result, and when to probe next.
+   */
   readonly foreignHostCheck:
     | { readonly id: number; readonly lastProbedMs: number | undefined; readonly dueMs: number }
     | undefined;
-  /** When a foreign host first announced it after the last defence: one more is due. */
+  /** When a foreign host first announced the address after the last defence, making another defence due. */
   readonly defencePendingSinceMs: number | undefined;
 }
 
-/** Why the holder may hand over though it could stay: by-choice.ts. */
+/** Reasons for the holder to hand over although it could stay. Maintained by voluntary-moves.ts. */
 interface VoluntaryMoveState {
-  /** Candidates that come before this holder by choice, and since when without a gap. BOUNDED: the first three. */
+  /** Candidates preferred over this holder, and since when without a gap. At most the first three. */
   readonly preferredCandidates: readonly PreferredCandidate[];
-  /** What is wrong with this holder's node, and since when without a gap while somebody is better off. */
+  /** The fault of the holder's node, and since when it has lasted while a healthy candidate was available. */
   readonly fault: { readonly reason: FaultReason; readonly sinceMs: number } | undefined;
-  /** Moves by choice of late, whoever made them, and when the last one was seen. */
+  /** The number of recent voluntary moves by any node, and when the last one was seen. */
   readonly voluntaryMoves: { readonly count: number; readonly atMs: number };
 }
 
@@ -182,11 +211,13 @@ export interface AddressState
     PeerObservations,
     ForeignHostState,
     VoluntaryMoveState {
-  /** Claims as last posted (conditions.ts), so that none is posted twice within a while, shown or not. BOUNDED: three types. */
+  /**
+   * The conditions last written, so that none is rewritten too soon, whether or not it shows on the object. At most
+   * three.
+   */
   readonly postedConditions: readonly { readonly claim: DesiredCondition; readonly atMs: number }[];
 }
 
-/** What is known of an address when it is first seen. */
 export function initialAddressState(vip: VirtualIP, now: number): AddressState {
   return {
     name: vip.meta.name,

@@ -1,6 +1,6 @@
 /**
- * The election of one address as a pure machine. First the input becomes knowledge (record.ts, hear.ts), then one decision is
- * taken from all that is known (decide.ts), whatever the input was: a lost or repeated input can delay a decision, never bend it.
+ * The election for one address, as a pure state machine. Each step applies the input to the state and then decides from
+ * the whole state, whatever the input was. So a lost or repeated input can delay a decision but not change it.
  */
 import { assertNever } from "../../lib/runtime/errors.ts";
 import type { Placement } from "../candidates/place.ts";
@@ -22,7 +22,7 @@ export interface ElectionStep {
   readonly wakeAt: number;
 }
 
-/** `place` is where the nodes stand with this address now; `now` is monotonic milliseconds. */
+/** `placement` holds the current candidates for the address. `now` is in monotonic milliseconds. */
 export function stepElection(
   state: AddressState,
   input: Input,
@@ -45,8 +45,9 @@ export function stepElection(
 }
 
 /**
- * What a batch says of others' announcements is known before anything in it is decided: after a stop it is a backlog, in which the verdict on a
- * holder stands before the word of who has taken the address since. What this node answers for is left as it is: there it is an event.
+ * Applies the frames in a batch before any decision is made. After a stall the batch is a backlog, in which the verdict
+ * on a holder comes before the announcement of the node that has since taken over. Addresses that this node announces
+ * are left alone, because for them a frame is an event to act on.
  */
 export function applyFramesFirst(
   state: AddressState,
@@ -102,10 +103,11 @@ function applyInput(context: ElectionContext, input: Input): void {
 }
 
 /**
- * Whoever was stopped may have lost everything meanwhile: nothing is answered before the record was read again (S3).
+ * After a stall this node may have lost the address, so it stops announcing until it has read the record again.
  *
- * The read is enough. To ask the wire too, and come back under a new epoch only, would cost every harmless stop 300 ms, 3 s with 500 addresses,
- * and a write for each. In the simulation one of 2,700 addresses that others had taken went back, for 2.2 s, before its taker had recorded it.
+ * The read is enough. Probing as well, and resuming only under a new epoch, would add 300 ms to every harmless stall (3
+ * s with 500 addresses) and a write per address. In the simulation, one of 2,700 addresses that other nodes had taken
+ * over moved back, for 2.2 s, before its new holder had written the record.
  */
 function onFenced(context: ElectionContext): void {
   if (context.state.announcing !== undefined || context.state.pendingRead !== undefined)

@@ -1,6 +1,7 @@
 /**
- * An address that nobody can hold, as of a Service without endpoints, has no holder who would hear that a foreign host uses it. The speaker
- * that tells the user why nobody holds it asks in his place: at first, now and then, and when such a host speaks (election.md section 10).
+ * An address without candidates, such as that of a Service without endpoints, has no holder to notice a foreign host
+ * using it. The speaker that reports the missing candidates probes it instead: at first, periodically, and whenever a
+ * foreign host announces it.
  */
 import { lacksEndpoint } from "../reasons.ts";
 import { TIMES } from "../times.ts";
@@ -8,8 +9,9 @@ import { type ElectionContext, isDueElseWake } from "./draft.ts";
 import type { Input } from "./inputs.ts";
 
 /**
- * Whoever answers again after such a time asks first. A pod that is only restarted costs no question. The question takes some 300 ms, with hundreds of
- * addresses at once up to a second for each 160; the others judge that silence after 4 s at the earliest.
+ * Tracks how long the address had no endpoints. After a long gap the holder probes before it announces again; a quick
+ * pod restart needs no probe. The probe takes about 300 ms, or up to a second per 160 addresses when there are
+ * hundreds. Peers declare the holder failed after 4 s at the earliest.
  */
 export function trackIdleTime({ state, placement, now }: ElectionContext): void {
   if (placement.ordered.length === 0 && lacksEndpoint(placement.eligibility.exclusion)) {
@@ -34,7 +36,8 @@ export function probeForForeignHost(context: ElectionContext): void {
     state.foreignHostCheck = undefined;
     return;
   }
-  // Endpoints often come a moment after the address; and what was answered until now nobody else can have taken yet.
+  // Endpoints often appear just after a new address. An address that was announced until now cannot have been taken
+  // yet.
   const afterMs = state.record === undefined ? TIMES.leaseRankDelayMs : TIMES.conflictRetryMaxMs;
   state.foreignHostCheck ??= { id: 0, lastProbedMs: undefined, dueMs: context.now + afterMs };
   if (state.task.kind === "write" || !isDueElseWake(context, state.foreignHostCheck.dueMs)) return;
@@ -47,7 +50,7 @@ export function probeForForeignHost(context: ElectionContext): void {
   context.effects.push({ type: "probe", id: state.lastRequestId, address: state.address, interface: iface.interface });
 }
 
-/** False when the answers are to another question. */
+/** Returns false if the result belongs to a different probe. */
 export function handleForeignHostProbeResult(
   context: ElectionContext,
   { id, sent, replies }: Extract<Input, { type: "probed" }>,
@@ -69,7 +72,7 @@ export function handleForeignHostProbeResult(
   return true;
 }
 
-/** What a host says of itself may be a mistake, or be forged: what it answers counts. */
+/** An announcement may be a mistake or forged, so it only brings the next probe forward. */
 export function onForeignHostSeen(context: ElectionContext): void {
   const { state } = context;
   if (state.foreignHostCheck === undefined || state.foreignHostCheck.id !== 0 || state.foreignHost !== undefined)

@@ -1,4 +1,7 @@
-/** Answering before a record says so: of a node that is lost, or leaves. The record follows, and whoever it names in the end has the address. */
+/**
+ * Takes over an address from a node that failed or is shutting down by announcing first and writing the holder record
+ * afterwards. The node that the record finally names keeps the address.
+ */
 import type { MoveReason } from "../reasons.ts";
 import { TIMES } from "../times.ts";
 import { claimAddress, nextEpoch, requestRead } from "./calls.ts";
@@ -6,8 +9,8 @@ import type { ElectionContext, LocalInterface } from "./draft.ts";
 import { startAnnouncing, stopAnnouncing } from "./draft.ts";
 
 /**
- * Starts to answer what the wire says is lost, before any record says so (election.md section 5): the record follows, and whoever
- * it names in the end has it. `from` names a holder that is shutting down and announces until it hears this node.
+ * Starts announcing before the record names this node. `from` names a holder that is shutting down and announces until
+ * it sees this node.
  */
 export function announceBeforeRecord(
   context: ElectionContext,
@@ -21,13 +24,16 @@ export function announceBeforeRecord(
   startAnnouncing(context, iface, reason, nextEpoch(context));
 }
 
-/** A lost node's addresses are answered at once and recorded afterwards; a single address has the time to be recorded first. */
+/**
+ * A failed node's addresses are announced first and recorded afterwards. For a single unresponsive address there is
+ * time to write the record first.
+ */
 export function takeOverNow(context: ElectionContext, iface: LocalInterface, reason: MoveReason): void {
   if (reason === "holder-address-silent" && context.view.hasApi) {
     claimAddress(context, iface, reason);
     return;
   }
-  // What was to be read was about a silence that has ended; the record is read when the API server answers again.
+  // The pending read concerned a withdrawal that ends now. Still read the record once the API server responds.
   if (context.state.pendingRead !== undefined) {
     context.state.pendingRead = undefined;
     requestRead(context, "write-outcome");
@@ -36,7 +42,10 @@ export function takeOverNow(context: ElectionContext, iface: LocalInterface, rea
   recordTakeOver(context);
 }
 
-/** Answered without a record: the record follows as soon as the API server takes it, by compare-and-set like any other. */
+/**
+ * Writes the record for an address that this node already announces, with the usual compare-and-set, as soon as the API
+ * server allows.
+ */
 export function recordTakeOver(context: ElectionContext): void {
   const { state } = context;
   const { unrecorded, announcing, record, lastAnnouncer } = state;
@@ -47,7 +56,7 @@ export function recordTakeOver(context: ElectionContext): void {
     state.task.kind === "write"
   )
     return;
-  // It is alive after all, and it has the record: an unrecorded holder loses to any (rule Y).
+  // The recorded holder is alive after all, and it wins against a holder without a record.
   const holderAliveAfterMs = unrecorded.from === "" ? unrecorded.sinceMs : unrecorded.sinceMs + TIMES.inFlightGraceMs;
   if (lastAnnouncer !== undefined && lastAnnouncer.node === record?.node && lastAnnouncer.atMs >= holderAliveAfterMs) {
     stopAnnouncing(context, "record-names-other");

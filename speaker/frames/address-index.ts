@@ -1,4 +1,7 @@
-/** The addresses that a frame is looked up in: what this node answers for, and what it only listens for. */
+/**
+ * The index in which the addresses of received frames are looked up. It holds the addresses that this node announces
+ * and those that it only listens for.
+ */
 import { ipToBytes, parseIp } from "../../lib/address/ip.ts";
 import { read32, sameBytes } from "../packet/bytes.ts";
 import { createMacSet, type MacSet } from "./mac-set.ts";
@@ -7,20 +10,26 @@ import type { TableEntry } from "./messages.ts";
 export interface IndexedAddress {
   readonly address: string;
   readonly bytes: Uint8Array;
-  /** The interfaces on which this node answers for it; empty when it only listens. */
+  /** The interfaces on which this node announces the address. Empty if it only listens for it. */
   readonly interfaces: readonly string[];
-  /** The main thread wants to hear who else announces it (false: only a probe of our own is under way). */
+  /** Whether other hosts' announcements are reported to the main thread. False if the address is only being probed. */
   readonly reportAnnouncements: boolean;
 }
 
-/** Keys are signed 32-bit integers, which V8 looks up without an allocation. BOUNDED by the addresses of the last messages. */
+/**
+ * The keys are signed 32-bit integers, which V8 looks up without allocating. Bounded by the addresses in the main
+ * thread's latest messages.
+ */
 export interface AddressIndex {
   readonly v4: ReadonlyMap<number, IndexedAddress>;
-  /** Addresses by a hash of their four words; the buckets have one or two members. */
+  /** Keyed by a hash of the address's four words. A bucket has one or two entries. */
   readonly v6: ReadonlyMap<number, readonly IndexedAddress[]>;
-  /** The bytes of each text, so that the next index need not read the texts again. */
+  /** The parsed bytes of each address string, so that the next index does not have to parse it again. */
   readonly bytes: ReadonlyMap<string, Uint8Array>;
-  /** The nodes of the cluster, whose kernels must not learn who holds an IPv6 address: they would tell clients of it when it is another one (redirects.ts). */
+  /**
+   * The MACs of the other nodes. Their kernels must not learn who holds an IPv6 address, or they would redirect clients
+   * to that node after the address has moved.
+   */
   readonly peers: MacSet;
 }
 
@@ -28,14 +37,14 @@ export interface IndexInput {
   readonly entries: readonly TableEntry[];
   readonly listened: readonly string[];
   readonly probed: readonly string[];
-  /** Addresses of the table that are not answered for the time being (announced by others during a gap). */
+  /** Addresses in the table that are suspended because a peer announced them during a stall. */
   readonly lost: ReadonlySet<string>;
   readonly peers?: MacSet;
 }
 
 export const EMPTY_INDEX: AddressIndex = { v4: new Map(), v6: new Map(), bytes: new Map(), peers: createMacSet([]) };
 
-/** Builds the index; texts that are no address are named in `invalid` and left out. */
+/** Builds the index. Strings that are not IP addresses are left out and returned in `invalid`. */
 export function buildIndex(
   input: IndexInput,
   previous: AddressIndex = EMPTY_INDEX,
@@ -80,18 +89,18 @@ function interfacesByAddress(input: IndexInput): ReadonlyMap<string, readonly st
   return interfaces;
 }
 
-/** undefined for a text that is no address. */
+/** Returns undefined if the string is not an IP address. */
 export function parseAddressBytes(address: string): Uint8Array | undefined {
   const ip = parseIp(address);
   return ip.ok ? ipToBytes(ip.value) : undefined;
 }
 
-/** The known address of the 4 bytes at `at`. Allocates nothing. */
+/** Looks up the IPv4 address at `offset`. Does not allocate. */
 export function findV4(index: AddressIndex, bytes: Uint8Array, offset: number): IndexedAddress | undefined {
   return index.v4.get(read32(bytes, offset));
 }
 
-/** The known address of the 16 bytes at `at`. Allocates nothing. */
+/** Looks up the IPv6 address at `offset`. Does not allocate. */
 export function findV6(index: AddressIndex, bytes: Uint8Array, offset: number): IndexedAddress | undefined {
   const bucket = index.v6.get(hashIpv6(bytes, offset));
   if (bucket === undefined) return undefined;

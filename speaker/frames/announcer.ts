@@ -1,7 +1,8 @@
 /**
- * The announcer: five rounds of announcements of an address, 1.1 s apart, at most so many frames a second on each
- * interface. Under pressure the earlier round and the request form go first, so that after a take-over every address
- * is told once before any is told twice. IPv4 has two forms in each round (frames/unasked.ts), IPv6 one.
+ * Schedules announcements (gratuitous ARP and unsolicited NA): five rounds per address, 1.1 s apart, rate-limited per
+ * interface. An IPv4 round is an ARP request followed by an ARP reply, and an IPv6 round is one advertisement. When
+ * there is a backlog, earlier rounds and the request form go first, so that after a takeover every address is announced
+ * once before any is announced twice.
  */
 import { assertNever } from "../../lib/runtime/errors.ts";
 import { createTokenBucket, refill, spendTokens, type TokenBucket, tokensAvailableAt } from "./pacer.ts";
@@ -9,7 +10,7 @@ import type { AnnouncementForm } from "./unasked.ts";
 
 export const ROUNDS = 5;
 export const ROUND_MS = 1100;
-/** What the smallest configurable storm control lets pass with room to spare. */
+/** Comfortably below the lowest storm control threshold that switches can be configured with. */
 export const FRAMES_PER_SECOND = 1000;
 const BURST_FRAMES = 10;
 
@@ -17,11 +18,14 @@ export interface AnnounceRequest {
   readonly address: string;
   readonly family: 4 | 6;
   readonly interface: string;
-  /** A defence (RFC 5227 section 2.4 (c)): one round, and none while rounds of the address are under way. */
+  /**
+   * Send a single round, and none if rounds are already in progress. Used to defend an address (RFC 5227 section 2.4
+   * (c)).
+   */
   readonly once?: boolean;
 }
 
-/** Frames of one round and form that wait for their time; follow-ups are made as they leave. */
+/** Frames of the same round and form that are waiting to be sent. Their follow-ups are scheduled as they are sent. */
 interface PlannedRound {
   readonly dueAt: number;
   readonly round: number;
@@ -31,22 +35,22 @@ interface PlannedRound {
 
 interface InterfaceQueue {
   readonly bucket: TokenBucket;
-  /** BOUNDED: an address is in at most two batches (its reply form and its next round). */
+  /** Bounded: an address is in at most two batches, its reply form and its next round. */
   readonly batches: readonly PlannedRound[];
 }
 
 export interface AnnouncerState {
   readonly framesPerSecond: number;
-  /** By interface name; a lane ends with its last batch. */
+  /** Keyed by interface name. A queue is removed once it is idle. */
   readonly queues: ReadonlyMap<string, InterfaceQueue>;
 }
 
 export type AnnouncerInput =
-  /** Plans the rounds, from the first one even if some are under way. */
+  /** Schedules the rounds. Addresses whose rounds are in progress start again from the first. */
   | { readonly type: "plan"; readonly entries: readonly AnnounceRequest[] }
-  /** The table changed: rounds of addresses that are no longer held end at once. */
+  /** The table of held addresses changed. Cancels the rounds of those that are no longer held. */
   | { readonly type: "keep"; readonly held: (entry: AnnounceRequest) => boolean }
-  /** The worker was fenced: nothing that was planned before it may leave. */
+  /** The worker was fenced. Nothing scheduled before that may be sent. */
   | { readonly type: "clear" }
   | { readonly type: "tick" };
 
@@ -67,7 +71,7 @@ export function createAnnouncer(framesPerSecond = FRAMES_PER_SECOND): AnnouncerS
   return { framesPerSecond, queues: new Map() };
 }
 
-/** Plans, or with `tick` sends what is due. `now` in monotonic milliseconds. */
+/** Updates the schedule or, on `tick`, sends what is due. `now` is in monotonic milliseconds. */
 export function stepAnnouncer(state: AnnouncerState, input: AnnouncerInput, now: number): AnnouncerStep {
   switch (input.type) {
     case "plan":
@@ -90,7 +94,7 @@ function sendDueFrames(state: AnnouncerState, now: number): AnnouncerStep {
   for (const [name, before] of state.queues) {
     const { queue, sent } = drainQueue(before, now);
     effects.push(...sent);
-    // A lane that rests is kept until its bucket is full again: else a new one would start with a second burst.
+    // Keep an idle queue until its token bucket is full again, or a new queue would start with a second burst.
     if (queue.batches.length === 0 && queue.bucket.tokens >= queue.bucket.burst) continue;
     queues.set(name, queue);
     const next = nextWakeAt(queue, now);
@@ -139,7 +143,10 @@ function entryKey(entry: AnnounceRequest): string {
   return `${entry.interface} ${entry.address}`;
 }
 
-/** Sends what is due as far as the tokens reach. Bounded by the burst: each turn spends at least one token. */
+/**
+ * Sends the due frames that the tokens allow. Bounded by the burst size, since each iteration spends at least one
+ * token.
+ */
 function drainQueue(
   before: InterfaceQueue,
   now: number,
@@ -168,7 +175,7 @@ function mostUrgentDueBatch(batches: readonly PlannedRound[], now: number): Plan
   return first;
 }
 
-/** Lower goes first; equal ones in the order in which they came. */
+/** Lower values are sent first. Equal ones are sent in the order of arrival. */
 function sendPriority(batch: PlannedRound): number {
   return batch.round * 2 + (batch.isReplyForm ? 1 : 0);
 }
@@ -189,7 +196,7 @@ function followUpBatches(batch: PlannedRound, sent: readonly AnnounceRequest[], 
   return next;
 }
 
-/** When frames are due but tokens are not: when there is a burst of them, or as many as are needed. */
+/** If frames are due but tokens are short, wakes when there are enough tokens for all of them or for a full burst. */
 function nextWakeAt(queue: InterfaceQueue, now: number): number {
   if (queue.batches.length === 0) return tokensAvailableAt(queue.bucket, queue.bucket.burst);
   const due = queue.batches.filter((batch) => batch.dueAt <= now);

@@ -1,48 +1,48 @@
-/** What happened to the frames, by name. The names are a closed list, so the labels of the metric are too. */
+/** Counts frames by outcome. The names are metric label values, so they form a fixed list. */
 import type { MldDrop } from "../packet/mld.ts";
 import type { FrameOutcome } from "./responder.ts";
 
 export type CounterName =
   | FrameOutcome
   | "announcements-sent"
-  /** Clients told again after the kernel's redirect, and interfaces whose redirects could not be read. */
+  /** Advertisements sent to clients after a kernel redirect, and interfaces whose redirects could not be captured. */
   | "corrections-sent"
   | "redirects-unseen"
   | "probes-sent"
   | "replies-sent"
-  /** Questions of the detector, answers to them, and what it concluded from those that are missing. */
+  /** The failure detector's probes, the replies and alarms that it received, and its conclusions. */
   | "liveness-sent"
   | "liveness-answered"
   | "alarms-heard"
   | "verdicts"
   | "back"
-  /** The kernel did not take a frame: interface down or queue full. */
+  /** The kernel rejected a frame because the interface is down or its queue is full. */
   | "send-failed"
-  /** A batch that waited in a frozen process is not sent. */
+  /** Replies that were discarded because the process stalled before it could send them. */
   | "late"
   | "fenced"
   | "too-long"
   | "own-frame"
   | "heard"
   | "heard-not-told"
-  /** Frames that found the receive queue full (PACKET_STATISTICS). */
+  /** Frames dropped because the receive queue was full (PACKET_STATISTICS). */
   | "receive-dropped"
-  /** The loop was late by more than 150 ms; frames read after such a gap. */
+  /** Loop stalls of more than 150 ms, and the frames that queued up during them. */
   | "gaps"
   | "evidence"
   | "announce-not-held"
   | "announce-fenced"
   | "group-join-refused"
-  /** Multicast listener discovery: queries of routers and switches by what became of them, and reports to them. */
+  /** Multicast listener discovery: queries from routers and switches by outcome, and the reports sent to them. */
   | "mld-query"
   | MldDrop
   | "mld-reports-sent";
 
 const REPORT_INTERVAL_MS = 10_000;
 
-/** Counts since the start of the worker. */
+/** Running totals since the worker started. */
 export class Counters {
-  /** One object for each name, so that counting is one look-up. BOUNDED by the names. */
+  /** One object per name, so that an increment takes one lookup. Bounded by the list of names. */
   readonly #counts = new Map<CounterName, { value: number }>();
   #changed = false;
   #reportedAt = Number.NEGATIVE_INFINITY;
@@ -54,7 +54,7 @@ export class Counters {
     this.#changed = true;
   }
 
-  /** All counts, if there is something new and the last time is 10 s ago. */
+  /** Returns all totals if any has changed and the last report was at least 10 s ago. */
   takeReport(now: number): Readonly<Record<string, number>> | undefined {
     if (!this.#changed || now - this.#reportedAt < REPORT_INTERVAL_MS) return undefined;
     this.#changed = false;

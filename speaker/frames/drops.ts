@@ -1,8 +1,11 @@
-/** Which reasons to drop a frame say that something on the segment is broken or hostile, and when the log says so. */
+/** Decides which drop reasons point to a broken or hostile host on the segment, and when to log them. */
 import type { MldDrop } from "../packet/mld.ts";
 import type { ResponderDrop } from "./responder.ts";
 
-/** No well-behaved station sends such frames. The rest is everyday traffic: other people's addresses, answers, announcements. */
+/**
+ * No well-behaved host sends such frames. Other drops are normal traffic: requests for other addresses, replies and
+ * announcements.
+ */
 const MALFORMED: ReadonlySet<string> = new Set<ResponderDrop | MldDrop | "too-long">([
   "ethernet-short",
   "ethernet-source",
@@ -46,24 +49,24 @@ export function isMalformed(outcome: string): boolean {
   return MALFORMED.has(outcome);
 }
 
-/** Not malformed, but nobody who answers should ever see it: more frames came than could be read. */
+/** Also logged, though the frames are not malformed: more arrived than could be read, which should never happen. */
 const OVERFLOW = "receive-dropped";
 
-/** At most one line in this time, whatever is sent. */
+/** At most one line is logged in this interval, however many frames are dropped. */
 export const LOG_INTERVAL_MS = 60_000;
 
 export interface DropLogState {
   readonly loggedMs: number;
-  /** The worker's running totals when the last line was written. BOUNDED by the closed list of reasons. */
+  /** The worker's running totals when the last line was logged. Bounded by the fixed list of reasons. */
   readonly loggedTotals: Readonly<Record<string, number>>;
 }
 
 export const initialDropLog: DropLogState = { loggedMs: Number.NEGATIVE_INFINITY, loggedTotals: {} };
 
-/** What a line says: how many frames since the last line, by reason. */
+/** The content of a log line: the frames dropped since the previous line, by reason. */
 export type DropLine = Readonly<Record<string, number>>;
 
-/** The totals of the worker have come. A line is due when a count rose and the last line is old enough. */
+/** Handles new totals from the worker. Returns a line if a count has increased and the last line is old enough. */
 export function stepDropLog(
   state: DropLogState,
   totals: Readonly<Record<string, number>>,

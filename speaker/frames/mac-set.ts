@@ -1,13 +1,15 @@
-/** A set of MAC addresses that is asked for every frame. */
+/** A set of MAC addresses that is fast enough to be checked for every frame. */
 import { MAC_BYTES, parseMac } from "../../lib/address/mac.ts";
 import { read32, sameBytes } from "../packet/bytes.ts";
 
-/** By the last four bytes, which tell most interfaces apart, as the small integers that V8 looks up without an allocation. */
+/**
+ * Keyed by the last four bytes, which distinguish most interfaces. V8 looks up such small integers without allocating.
+ */
 export type MacSet = ReadonlyMap<number, readonly Uint8Array[]>;
 
 const KEY_OFFSET = MAC_BYTES - 4;
 
-/** Texts that are no MAC address are left out: nothing on the wire can be from them. */
+/** Strings that are not MAC addresses are left out, since no frame can come from them. */
 export function createMacSet(macs: Iterable<string>): MacSet {
   const set = new Map<number, Uint8Array[]>();
   for (const text of new Set(macs)) {
@@ -19,7 +21,7 @@ export function createMacSet(macs: Iterable<string>): MacSet {
   return set;
 }
 
-/** Whether the six bytes at `at` are in the set. Allocates nothing. */
+/** Whether the six bytes at `offset` are in the set. Does not allocate. */
 export function hasMac(set: MacSet, bytes: Uint8Array, offset: number): boolean {
   const bucket = set.get(read32(bytes, offset + KEY_OFFSET));
   if (bucket === undefined) return false;

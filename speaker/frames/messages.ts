@@ -1,58 +1,72 @@
 /**
- * What the main thread and the frame worker say to each other. The main thread decides by the records of the API
- * server; the worker owns every socket, answers, announces, probes, hears, and fences itself.
+ * The messages between the main thread and the frame worker. The main thread makes decisions from the holder records in
+ * the API server. The worker owns all sockets: it replies, announces, probes and listens. It also fences itself (stops
+ * replying) after a stall. The "table" is the set of addresses that this node announces.
  */
 import type { Link } from "../candidates/link.ts";
 import type { Verdict, WatchPlan } from "../detector/types.ts";
 import type { MoveReason } from "../reasons.ts";
 import type { ProbeRequest } from "./prober.ts";
 
-/** An address this node answers for. */
+/** An address that this node announces. */
 export interface TableEntry {
   readonly address: string;
   readonly interface: string;
 }
 
 export type ToWorker =
-  /** The whole set of addresses to answer for, under one generation; confirmed by `applied`. */
+  /** The complete set of addresses to announce. The worker confirms the generation with `applied`. */
   | {
       readonly type: "table";
       readonly generation: number;
       readonly entries: readonly TableEntry[];
-      /** The last `lost` that the main thread had read when it made this table; FramePort fills it in. */
+      /**
+       * The number of the last `lost` message that the main thread had read when it built this table. Set by FramePort.
+       */
       readonly lossSeen?: number;
     }
-  /** Start the rounds of announcements of an address in the table (at once, then every 1.1 s, five rounds). */
+  /** Starts announcing an address in the table: five rounds, the first at once and then every 1.1 s. */
   | {
       readonly type: "announce";
       readonly address: string;
       readonly interface: string;
       readonly reason: MoveReason;
-      /** One round alone, and none while rounds are under way: a defence against a foreign host, or for equipment that forgets. */
+      /**
+       * Send a single round, and none if rounds are in progress. Used to defend against a foreign host, and to refresh
+       * equipment that forgets its entries.
+       */
       readonly once?: boolean;
     }
-  /** Ask three times, 100 ms apart, whether anybody answers for the address; with `to` six times, only that MAC. Ends in one `probed`. */
+  /**
+   * Checks whether any host replies for the address, with three probes 100 ms apart, or six unicast probes if `to` is
+   * set. Results in one `probed`.
+   */
   | ({ readonly type: "probe" } & ProbeRequest)
-  /** Interfaces to keep a socket on and addresses whose announcements by others the main thread wants to hear of. */
+  /** The interfaces to keep sockets on, and the addresses for which other hosts' announcements are to be reported. */
   | { readonly type: "listen"; readonly interfaces: readonly string[]; readonly addresses: readonly string[] }
-  /** What the detector watches; a plan replaces the one before. */
+  /** Replaces the plan of what the failure detector watches. */
   | { readonly type: "watch"; readonly plan: WatchPlan }
-  /** The main thread is alive: without one of these for 3 s the worker stops answering. Also the answer to `heard`. */
+  /** The main thread is alive. The worker stops replying after 3 s without one. Also acknowledges `heard`. */
   | { readonly type: "main-alive" }
-  /** After `fenced`: the main thread has read the records again; answer the current table. */
+  /**
+   * Follows `fenced`: the main thread has reread the holder records, so the worker may reply for the current table
+   * again.
+   */
   | { readonly type: "resume"; readonly fence: number }
   | { readonly type: "stop" };
 
 export type FromWorker =
-  /** The loop runs. `wakeFd` is an eventfd by which FramePort ends a poll early; it is for FramePort alone. */
+  /** The loop has started. `wakeFd` is an eventfd that only FramePort uses, to interrupt the worker's poll. */
   | { readonly type: "ready"; readonly wakeFd: number }
-  /** The loop turns, once a second: for FramePort alone. */
+  /** Sent once a second to show that the loop is running. Consumed by FramePort. */
   | { readonly type: "worker-alive" }
-  /** All links, on each change (a rtnetlink event, never a poll). */
+  /** All links, sent on every change. Driven by rtnetlink events, not by polling. */
   | { readonly type: "links"; readonly links: readonly Link[] }
-  /** From here on no frame leaves for an address that is not in this generation. */
+  /** From now on no frame is sent for an address that is not in this generation of the table. */
   | { readonly type: "applied"; readonly generation: number }
-  /** Who answered the probe: their MACs, in order, without repeats; own MACs never. */
+  /**
+   * The result of a probe. `answers` lists the MACs that replied, in order and without duplicates or this node's own.
+   */
   | {
       readonly type: "probed";
       readonly id: number;
@@ -60,7 +74,10 @@ export type FromWorker =
       readonly answers: readonly string[];
       readonly sent: boolean;
     }
-  /** An announcement (or the answer to a probe) by somebody else, for a table or listened address; at most 10/s each address. */
+  /**
+   * Another host announced, replied for or probed an address in the table or the listen set. At most 10 a second per
+   * address.
+   */
   | {
       readonly type: "heard";
       readonly address: string;
@@ -68,19 +85,27 @@ export type FromWorker =
       readonly mac: string;
       readonly how: ClaimKind;
     }
-  /** Addresses that others have announced and that this node does not answer for; a repeat by the same MAC once a second. */
+  /**
+   * Other hosts announced addresses that this node does not hold. Repeats from the same MAC are reported once a second.
+   */
   | { readonly type: "announced"; readonly entries: readonly Announcement[] }
-  /** What the detector concludes; again every second while it lasts. */
+  /** A verdict of the failure detector, repeated every second while it lasts. */
   | ({ readonly type: "verdict" } & Verdict)
-  /** A station answers again, after a verdict or after it was not heard for a while. */
+  /** A peer or gateway replies again after a verdict or a long absence. */
   | { readonly type: "back"; readonly node: string; readonly interface: string }
-  /** Whether anybody is heard on the interface: with the first answer, and on each change; for so long nobody has answered (E1). */
+  /**
+   * Whether any host replies on the interface. Sent on the first reply and on each change. `quietMs` is the time since
+   * the last reply.
+   */
   | { readonly type: "hearing"; readonly interface: string; readonly hears: boolean; readonly quietMs: number }
-  /** Another node has answered a question here for the first time. */
+  /** A peer has replied to a probe on this interface for the first time. */
   | { readonly type: "met"; readonly node: string; readonly interface: string }
-  /** What one of these interfaces sent was heard on the other: they stand on one segment (W3). In order; again after a change of links. */
+  /**
+   * A frame sent on one of these interfaces arrived on the other, so they are on the same segment. The names are
+   * sorted. Sent again after the links change.
+   */
   | { readonly type: "one-segment"; readonly interfaces: readonly [string, string] }
-  /** The loop did not run for too long or the main thread did not sign: nothing is answered until `resume`. */
+  /** The loop stalled for too long or the main thread was unresponsive. The worker sends no replies until `resume`. */
   | {
       readonly type: "fenced";
       readonly fence: number;
@@ -88,23 +113,28 @@ export type FromWorker =
       readonly gapMs: number;
     }
   /**
-   * These addresses were announced by others, in a short gap after which answers went on by themselves, or while the main thread did
-   * not answer: they are dropped until a table comes that was made in the knowledge of this loss.
+   * Peers announced these addresses, either during a short stall after which the worker resumed by itself, or while the
+   * main thread was unresponsive. They are suspended until a table arrives that was built after this message was read.
    */
   | {
       readonly type: "lost";
       readonly loss: number;
       readonly addresses: readonly { readonly address: string; readonly mac: string }[];
     }
-  /** Running totals, at most every 10 s; and the MAC that sent the last frame of each malformed kind. */
+  /**
+   * Running totals, at most every 10 s. `senders` has the source MAC of the last malformed frame for each drop reason.
+   */
   | {
       readonly type: "counters";
       readonly counters: Readonly<Record<string, number>>;
       readonly senders: Readonly<Record<string, string>>;
     }
-  /** `fatal`: the worker has ended and answers nothing any more. Else an interface has no sockets; the worker tries again. */
+  /**
+   * If `fatal`, the worker has exited and no longer replies. Otherwise an interface has no sockets and the worker will
+   * retry.
+   */
   | { readonly type: "failed"; readonly message: string; readonly fatal: boolean }
-  /** Every interface has its sockets again. */
+  /** All interfaces have their sockets again. */
   | { readonly type: "recovered" };
 
 export interface Announcement {
@@ -113,5 +143,5 @@ export interface Announcement {
   readonly mac: string;
 }
 
-/** "instead": it has answered what was asked of another node, which was silent. */
+/** How another host claimed an address. "instead" means that it replied to a probe meant for an unresponsive node. */
 export type ClaimKind = "announcement" | "answer" | "probe" | "instead";

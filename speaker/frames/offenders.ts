@@ -1,11 +1,14 @@
-/** Who sent what could not be read: the Ethernet source of the last such frame, by reason. */
+/** Remembers the source MAC of the last malformed frame for each drop reason. */
 import { copyBytes, macText } from "../packet/bytes.ts";
 import { ETHERNET_HEADER_BYTES, ETHERNET_SOURCE_OFFSET } from "../packet/ethernet.ts";
 
 const MAC_BYTES = 6;
 
 export class MalformedSenders {
-  /** BOUNDED by the closed list of reasons; made once for each, since a flood comes through here. */
+  /**
+   * Bounded by the fixed list of reasons. Each buffer is allocated once, because this code runs for every frame of a
+   * flood.
+   */
   readonly #lastMacByReason = new Map<string, Uint8Array>();
 
   record(reason: string, bytes: Uint8Array, offset: number, end: number): void {

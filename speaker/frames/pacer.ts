@@ -1,7 +1,9 @@
-/** A token bucket as a plain value: how many frames may leave now, and when the next may. */
+/** An immutable token bucket that limits the rate at which frames are sent. */
 export interface TokenBucket {
   readonly framesPerSecond: number;
-  /** Frames that may leave at once after a rest; small, so that a round never looks like a storm to a switch. */
+  /**
+   * Frames that may be sent at once after an idle period. Kept small, so that a switch never sees a broadcast storm.
+   */
   readonly burst: number;
   readonly tokens: number;
   readonly refilledMs: number;
@@ -11,7 +13,7 @@ export function createTokenBucket(framesPerSecond: number, burst: number, now: n
   return { framesPerSecond, burst, tokens: burst, refilledMs: now };
 }
 
-/** The same bucket at `now`. A clock that went back adds nothing. */
+/** Adds the tokens earned up to `now`. Adds none if the clock went backwards. */
 export function refill(bucket: TokenBucket, now: number): TokenBucket {
   const gained = (Math.max(0, now - bucket.refilledMs) * bucket.framesPerSecond) / 1000;
   return { ...bucket, tokens: Math.min(bucket.burst, bucket.tokens + gained), refilledMs: now };
@@ -21,7 +23,10 @@ export function spendTokens(bucket: TokenBucket, frames: number): TokenBucket {
   return { ...bucket, tokens: bucket.tokens - frames };
 }
 
-/** When `frames` tokens (at most a burst) will be there, in the time of `atMs`. */
+/**
+ * When the bucket will hold enough tokens for `frames`, or for a full burst if that is less. Same clock as
+ * `refilledMs`.
+ */
 export function tokensAvailableAt(bucket: TokenBucket, frames: number): number {
   const missing = Math.min(frames, bucket.burst) - bucket.tokens;
   return missing <= 0 ? bucket.refilledMs : bucket.refilledMs + (missing * 1000) / bucket.framesPerSecond;

@@ -1,20 +1,22 @@
 /**
- * The prober: does anybody answer for this address, or one station? Three questions 100 ms apart, to one station six, and the MACs that answered, 100 ms
- * after the last one or as soon as somebody has answered (a documented departure from the timers of RFC 5227 section
- * 1.1, which would take 4 to 7 s). A question of somebody else is not an answer: in an election all candidates ask.
+ * Checks whether any host, or one particular host, replies for an address. It sends three probes 100 ms apart, or six
+ * to a particular host. It reports the MACs that replied as soon as there is a reply, or 100 ms after the last probe.
+ * This is a documented departure from the timers of RFC 5227 section 1.1, which would take 4 to 7 s.
+ *
+ * Another host's probe does not count as a reply, because all candidates probe during an election.
  */
 import { assertNever } from "../../lib/runtime/errors.ts";
 import { createTokenBucket, refill, spendTokens, type TokenBucket, tokensAvailableAt } from "./pacer.ts";
 
 export const BROADCAST_PROBES = 3;
-/** To one station alone: it has answered a moment ago, and is not to be thought dead because some frames were lost. */
+/** A particular host gets more probes. It replied a moment ago, and a few lost frames must not make it look dead. */
 export const UNICAST_PROBES = 6;
 export const PROBE_INTERVAL_MS = 100;
 export const PROBE_FRAMES_PER_SECOND = 500;
 const BURST_FRAMES = 10;
-/** More questions at once than the addresses of the largest node; the next ones are refused, not queued. */
+/** More concurrent probes than the largest node has addresses. Further requests are refused, not queued. */
 export const MAX_CONCURRENT_PROBES = 16_384;
-/** Answers kept of one address; a segment on which more than these fight is broken anyway. */
+/** MACs kept per address. A segment on which more hosts than this claim one address is broken anyway. */
 const MAX_REPLIES = 16;
 
 interface Probe {
@@ -24,15 +26,15 @@ interface Probe {
   readonly to: string | undefined;
   readonly from: string | undefined;
   readonly sentCount: number;
-  /** When the next question is due, or after the last one, when the probe ends. */
+  /** When the next frame is due or, after the last one, when the probe ends. */
   readonly dueAt: number;
   readonly answers: readonly string[];
 }
 
 export interface ProberState {
-  /** By id, oldest first. BOUNDED by PROBES_MAX. */
+  /** Keyed by id, oldest first. Bounded by MAX_CONCURRENT_PROBES. */
   readonly probes: ReadonlyMap<number, Probe>;
-  /** By interface name. BOUNDED by the interfaces with a probe under way. */
+  /** Keyed by interface name. Bounded by the interfaces with a probe in progress. */
   readonly buckets: ReadonlyMap<string, TokenBucket>;
 }
 
@@ -40,29 +42,33 @@ export interface ProbeRequest {
   readonly id: number;
   readonly address: string;
   readonly interface: string;
-  /** The MAC that alone is asked; absent: everybody. */
+  /** The MAC to send the probe to. If absent, the probe is broadcast. */
   readonly to?: string | undefined;
   /**
-   * This node's own address, from which is asked as any neighbour asks. Absent: as one who wants the address for itself, and a host that is just
-   * coming up with it would give it up (RFC 5227 section 2.1.1, RFC 4862 section 5.4.3).
+   * A local address to use as the sender, which makes this an ordinary ARP request or solicitation. If absent, the
+   * probe is duplicate address detection, and a host that is just configuring the address would give it up (RFC 5227
+   * section 2.1.1, RFC 4862 section 5.4.3).
    */
   readonly from?: string | undefined;
 }
 
-/** Somebody else, with this MAC, spoke as the owner of the address on that interface. */
+/** Another host, with this MAC, claimed the address on this interface. */
 export interface ProbeReply {
   readonly address: string;
   readonly interface: string;
   readonly mac: string;
-  /** It answers a question of the detector, which asks everybody now and then: no sign of the one that alone was probed. */
+  /** The frame replies to the failure detector, which sometimes broadcasts. It does not count for a unicast probe. */
   readonly isLivenessReply: boolean;
 }
 
-/** Requests and answers come as they were gathered in one turn of the loop, so that a step costs one pass. */
+/** Requests and replies are batched per loop iteration, so that a step makes one pass over the probes. */
 export type ProberInput =
   | { readonly type: "probe"; readonly requests: readonly ProbeRequest[] }
   | { readonly type: "answers"; readonly answers: readonly ProbeReply[] }
-  /** Questions could not be sent there (or, without a name, frames were lost everywhere): those probes were not made. */
+  /**
+   * Sending failed on this interface or, if it is undefined, frames were lost on all. The affected probes end as not
+   * sent.
+   */
   | { readonly type: "failed"; readonly interface: string | undefined }
   | { readonly type: "tick" };
 
@@ -86,7 +92,7 @@ export function createProber(): ProberState {
   return { probes: new Map(), buckets: new Map() };
 }
 
-/** `now` in monotonic milliseconds. */
+/** `now` is in monotonic milliseconds. */
 export function stepProber(state: ProberState, input: ProberInput, now: number): ProberStep {
   switch (input.type) {
     case "probe":
@@ -124,7 +130,7 @@ function applyReplies(state: ProberState, answers: readonly ProbeReply[], now: n
   return advanceProbes({ ...state, probes }, now, []);
 }
 
-/** By interface and address. */
+/** Groups the replying MACs by interface and address. */
 function groupMacs(answers: readonly ProbeReply[]): ReadonlyMap<string, ReadonlySet<string>> {
   const macs = new Map<string, Set<string>>();
   for (const reply of answers) {
@@ -171,7 +177,7 @@ function advanceProbes(state: ProberState, now: number, earlierEffects: readonly
   return { state: { probes, buckets }, effects, wakeAt };
 }
 
-/** The probe after this moment, or undefined when it has ended; what is to be done is added to `effects`. */
+/** Returns the updated probe, or undefined if it has ended. Appends to `effects`. */
 function advanceProbe(probe: Probe, hasToken: boolean, now: number, effects: ProberEffect[]): Probe | undefined {
   const { id, address, to, from } = probe;
   const hasTimedOut = probe.sentCount === (to === undefined ? BROADCAST_PROBES : UNICAST_PROBES) && probe.dueAt <= now;

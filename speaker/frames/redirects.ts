@@ -1,12 +1,15 @@
 /**
- * Sets right what the node's own kernel says of the addresses that it holds. The kernel forwards a packet that belongs to no connection
- * it knows, and tells the client that the address is on the link (RFC 4861 section 8.2), with the MAC that its own neighbour table
- * has: the former holder's. The client turns there until the next announcement. When a holder's cable was pulled, that left it without an answer
- * for a second instead of a third of one, in 7 of 155 runs. So the redirects that leave an interface are read, for a while after an announcement,
- * and the client is told again.
+ * Corrects the ICMPv6 redirects that this node's kernel sends for addresses that the node holds.
  *
- * Only a socket of all protocols is shown what leaves, and it costs the kernel a copy of each such frame's head; hence the limit in time.
- * Linux cannot be told to send none for IPv6, and a netfilter rule or a deleted neighbour entry would take NET_ADMIN. Redirects of IPv4 carry no MAC.
+ * When the kernel forwards a packet that belongs to no known connection, it sends the client a redirect saying that the
+ * address is on-link (RFC 4861 section 8.2). The redirect carries the MAC from the kernel's neighbour cache, which is
+ * the previous holder's, and the client uses it until the next announcement. When a holder's cable was pulled, this
+ * extended the outage from a third of a second to a second in 7 of 155 runs. So outgoing redirects are captured for a
+ * while after an announcement, and the client is sent a new advertisement.
+ *
+ * Capturing is limited in time because only an ETH_P_ALL socket sees outgoing frames, and the kernel must copy each
+ * frame's header for it. Linux has no setting to disable IPv6 redirects, and a netfilter rule or deleting the neighbour
+ * entry would need NET_ADMIN. IPv4 redirects carry no MAC.
  */
 import { redirectFilter } from "../packet/bpf.ts";
 import { readRedirect } from "../packet/redirect.ts";
@@ -19,7 +22,10 @@ import type { TableEntry } from "./messages.ts";
 import { writeAdvertisementTo } from "./unasked.ts";
 import type { InterfaceSockets, OutgoingFrame } from "./wire.ts";
 
-/** A client's last segments are sent again for about so long after its connection was lost; then the kernel has asked in vain, and knows no MAC. */
+/**
+ * A client retransmits for about this long after losing its connection. By then the kernel's own solicitations have
+ * failed, so it has no MAC to put in a redirect.
+ */
 const CAPTURE_MS = 120_000;
 const SLOT_BYTES = 256;
 const ETHER_TYPE_ALL = 3;
@@ -34,7 +40,7 @@ export class RedirectCorrector {
   readonly #sockets: InterfaceSockets;
   readonly #counters: Counters;
   readonly #received = new FrameBatch(SLOT_BYTES);
-  /** By interface. BOUNDED by the interfaces of the wire. */
+  /** Keyed by interface name. Bounded by the interfaces in use. */
   readonly #captures = new Map<string, Capture>();
 
   constructor(sockets: InterfaceSockets, counters: Counters) {
@@ -46,7 +52,10 @@ export class RedirectCorrector {
     return [...this.#captures.values()].map(({ socket }) => socket.fd);
   }
 
-  /** These are announced from now on; true when there are other sockets than before. */
+  /**
+   * Starts or extends the capture on the interfaces of these newly announced addresses. Returns true if the set of
+   * sockets changed.
+   */
   startCapturing(entries: readonly TableEntry[], now: number): boolean {
     let changed = false;
     const names = new Set(entries.flatMap((entry) => (entry.address.includes(":") ? [entry.interface] : [])));
@@ -67,7 +76,7 @@ export class RedirectCorrector {
     return changed;
   }
 
-  /** Without it the next announcement sets the clients right, a second later. */
+  /** Failure is tolerable: the next announcement corrects the clients a second later. */
   #open(index: number): PacketSocket | undefined {
     try {
       return new PacketSocket(ETHER_TYPE_ALL, index, redirectFilter(index));
@@ -78,8 +87,8 @@ export class RedirectCorrector {
   }
 
   /**
-   * Tells every client again whom the kernel has sent elsewhere. Without an index, while nothing may be said, what was sent is read all the
-   * same: a socket that is left full ends each poll at once, and the loop would turn without a rest.
+   * Sends an advertisement to every client that the kernel has redirected. `index` is undefined while the worker must
+   * not send. The sockets are drained even then, or every poll would return at once and the loop would spin.
    */
   correctRedirects(index: AddressIndex | undefined, poller: Poller): void {
     if (this.#captures.size === 0) return;
@@ -108,7 +117,7 @@ export class RedirectCorrector {
     return { interface: name, family: 6, write };
   }
 
-  /** Closes what is over; true when a socket was. */
+  /** Closes the captures that have expired or whose interface is gone. Returns true if any was closed. */
   closeExpired(now: number): boolean {
     let changed = false;
     for (const [name, { socket, untilMs, index }] of this.#captures) {

@@ -1,10 +1,10 @@
 /**
- * The responder: one received frame and the table in, the reply or a named drop reason out. It writes the reply where
- * it is told and allocates nothing, because it runs for every frame.
+ * Decides how to respond to a received frame, and returns the kind of reply or a drop reason. It runs for every frame,
+ * so it writes the reply into the caller's buffer and does not allocate.
  *
- *     request for an address of the table, on its interface  → reply
- *     anything else                                          → drop, with its reason
- *     whoever else speaks as an owner of a known address     → besides, heard (`hear`)
+ *     request for a held address, on its interface  → reply
+ *     anything else                                 → drop, with a reason
+ *     another host claims an indexed address        → also reported by `detectClaim`
  */
 import {
   ARP_FRAME_BYTES,
@@ -54,23 +54,28 @@ export type ResponderDrop =
   | NdDrop
   | "ethernet-type"
   | "ethernet-source"
-  /** Nobody asked: an ARP reply or an advertisement. `hear` says whether it matters. */
+  /** An ARP reply or a neighbour advertisement. `detectClaim` decides whether it matters. */
   | "not-a-request"
-  /** A request in which the sender claims the very address it asks for (RFC 5227 section 2.3). */
+  /** A gratuitous ARP request: the sender and target addresses are the same (RFC 5227 section 2.3). */
   | "announcement"
   | "unknown-address"
-  /** Known, but not answered here: listened for, lost, or held on another interface. */
+  /**
+   * The address is indexed but not announced here: it is only listened for, suspended, or held on another interface.
+   */
   | "not-held-here"
   /**
-   * The kernel of another node of the cluster wants to know who holds the IPv6 address, and must not (redirects.ts). Processes there reach the
-   * address all the same where kube-proxy, or what replaces it, translates; `ndisc6` gets no answer.
+   * Another node's kernel is resolving the IPv6 address. It gets no reply, or it could later redirect clients to a
+   * previous holder. Processes on that node still reach the address through kube-proxy or its replacement, but `ndisc6`
+   * gets no reply there.
    */
   | "peer-kernel";
 
-/** "na-reply-bare": without the link-layer address, for the speaker of another node, whose kernel hears it too (RFC 4861 section 4.4 allows it). */
+/**
+ * "na-reply-bare" is an advertisement without the link-layer address (RFC 4861 section 4.4 allows that). It is sent to
+ * another node's speaker, because that node's kernel receives it too.
+ */
 export type FrameOutcome = "arp-reply" | "na-reply" | "na-reply-bare" | ResponderDrop;
 
-/** The most that a reply needs. */
 export const MAX_REPLY_BYTES = Math.max(ARP_FRAME_BYTES, NA_FRAME_BYTES);
 
 export interface ReceivingInterface {
@@ -78,14 +83,14 @@ export interface ReceivingInterface {
   readonly mac: Uint8Array;
 }
 
-/** The length of the frame that this outcome has written; 0 for a drop. */
+/** The length of the reply written for this outcome, or 0 for a drop. */
 export function replyBytes(outcome: FrameOutcome): number {
   if (outcome === "arp-reply") return ARP_FRAME_BYTES;
   if (outcome === "na-reply") return NA_FRAME_BYTES;
   return outcome === "na-reply-bare" ? NA_BARE_FRAME_BYTES : 0;
 }
 
-/** Looks at the frame in `bytes` from `at` up to `end` and writes the reply, if there is one, to `out` at `outAt`. */
+/** Examines the frame from `offset` to `end` in `bytes` and writes the reply, if any, to `out` at `outOffset`. */
 export function respond(
   index: AddressIndex,
   receiver: ReceivingInterface,
@@ -147,12 +152,15 @@ function respondNd(
 }
 
 /**
- * Whether a kernel resolves the address, as that of another node does when it forwards a packet that belongs to no connection it
- * knows. It would keep the answer, and as the next holder send it to clients in a redirect (RFC 4861 section 8.1), who would then
- * turn to the holder before it. A kernel asks the solicited-node group, or the address itself to confirm what it has (sections
- * 7.2.2, 7.3.3); the questions of speakers go to a link-local address or to all nodes, and a probe has no source.
+ * Whether the solicitation comes from a kernel. Another node's kernel resolves the address when it forwards a packet
+ * that belongs to no known connection. It would cache the reply and, once that node became the holder, redirect clients
+ * to the previous holder (RFC 4861 section 8.1).
  *
- * The answer to a speaker reaches its kernel too: it has no link-layer option, so that a kernel which is just asking learns nothing.
+ * A kernel sends to the solicited-node group, or to the address itself to confirm a cache entry (sections 7.2.2 and
+ * 7.3.3). Speakers send to a link-local address or to all nodes, and duplicate address detection has no source address.
+ *
+ * A reply to a speaker also reaches its kernel. It has no link-layer option, so a kernel that is resolving the address
+ * learns nothing from it.
  */
 function isKernelSolicitation(bytes: Uint8Array, offset: number): boolean {
   const destinationOffset = offset + IPV6_DESTINATION_OFFSET;
@@ -164,13 +172,16 @@ export interface AddressClaim {
   readonly indexed: IndexedAddress;
   readonly mac: string;
   readonly how: ClaimKind;
-  /** It answers who has told an address of its own, as the detector does; a probe tells none (RFC 5227 section 2.1.1, RFC 4862 section 5.4.2). */
+  /**
+   * The frame replies to a request with a sender address, such as the failure detector's. Duplicate address probes have
+   * none (RFC 5227 section 2.1.1, RFC 4862 section 5.4.2).
+   */
   readonly isLivenessReply: boolean;
 }
 
 /**
- * Who else speaks for a known address in this frame, if anybody (RFC 5227 sections 2.1.1 and 2.4, RFC 4862 5.4.3 and
- * 5.4.4). Malformed frames tell nothing. Costs one look-up for the usual frame that tells nothing.
+ * Detects another host claiming or probing an indexed address (RFC 5227 sections 2.1.1 and 2.4, RFC 4862 sections 5.4.3
+ * and 5.4.4). Malformed frames are ignored. A typical frame, which claims nothing, costs one lookup.
  */
 export function detectClaim(
   index: AddressIndex,
@@ -191,11 +202,11 @@ function detectArpClaim(index: AddressIndex, bytes: Uint8Array, offset: number, 
   const indexed = findV4(index, bytes, offset + (isProbe ? ARP_TARGET_IP_OFFSET : ARP_SENDER_IP_OFFSET));
   if (indexed === undefined) return undefined;
   const isUnicast = ((bytes[offset - ETHERNET_HEADER_BYTES] as number) & 1) === 0;
-  // Who probes asks everybody. A node without an IPv4 address asks one station whether it lives: that is about the station.
+  // Duplicate address probes are broadcast. A unicast one is a liveness check from a node without an IPv4 address.
   if (isProbe && isUnicast) return undefined;
   const mac = macText(bytes, offset + ARP_SENDER_MAC_OFFSET);
   if (isProbe) return { indexed, mac, how: "probe", isLivenessReply: false };
-  // A reply to one station answers a question; every other use of the sender field claims the address before all.
+  // A unicast reply responds to a request. Any other use of the sender field announces the address.
   const isReply = read16(bytes, offset + ARP_OPERATION_OFFSET) === ARP_REPLY && isUnicast;
   const isLivenessReply = isReply && !isZero(bytes, offset + ARP_TARGET_IP_OFFSET, 4);
   return { indexed, mac, how: isReply ? "answer" : "announcement", isLivenessReply };
@@ -216,15 +227,16 @@ function detectNdClaim(index: AddressIndex, bytes: Uint8Array, offset: number, e
   return { indexed, mac, how: solicited ? "answer" : "announcement", isLivenessReply: solicited };
 }
 
-/** Somebody asks everybody for a known address. */
+/** A broadcast or multicast request for an indexed address. */
 export interface BroadcastRequest {
   readonly address: string;
   readonly mac: string;
 }
 
 /**
- * Who asks everybody for a known address that is not answered here (election.md section 4: the alarm). The frame is one that
- * `respond` has checked and found `not-held-here`; a probe without a sender address (RFC 5227) is nobody's alarm.
+ * Detects a possible alarm: a broadcast request for an address that this node does not hold, which is how a peer
+ * signals that the holder has stopped replying. `respond` must already have validated the frame and returned
+ * `not-held-here`. A probe without a sender address (RFC 5227) is never an alarm.
  */
 export function detectAlarm(
   index: AddressIndex,

@@ -3,16 +3,21 @@ import { writeProbe } from "./unasked.ts";
 import type { InterfaceSockets, OutgoingFrame } from "./wire.ts";
 
 /**
- * Tells of each pair once, and again after the links have changed: they may be on other segments then. One frame with the other's MAC may
- * be forged, and a pair that is told stays joined: what it claims is asked by a frame of the own from the interface that heard it. Only
- * when the other one hears that in turn, both are on one segment; whoever forges would have to stand on both.
+ * Detects pairs of local interfaces that are on the same L2 segment. Each pair is reported once, and again after the
+ * links change, since they may then be on different segments.
+ *
+ * A single frame with the other interface's MAC could be forged, and a reported pair stays joined. So the receiving
+ * interface sends a frame of its own, and the pair is reported only if the other interface receives that. An attacker
+ * would have to be on both segments.
  */
 export class SameSegmentDetector {
   readonly #post: (message: FromWorker) => void;
   readonly #sockets: Pick<InterfaceSockets, "send">;
-  /** BOUNDED by the pairs of the interfaces in use. */
+  /** Bounded by the pairs of interfaces in use. */
   readonly #reportedPairs = new Set<string>();
-  /** "ON FROM", and when the last frame was heard that made this node ask. BOUNDED by twice the pairs. */
+  /**
+   * When a frame last triggered a confirmation probe, keyed by "RECEIVER SENDER". Bounded by twice the number of pairs.
+   */
   readonly #receivedAt = new Map<string, number>();
 
   constructor(sockets: Pick<InterfaceSockets, "send">, post: (message: FromWorker) => void) {
@@ -20,7 +25,7 @@ export class SameSegmentDetector {
     this.#post = post;
   }
 
-  /** `on` has heard a frame with the MAC of `from`; `now` in monotonic milliseconds. */
+  /** Interface `receiver` got a frame with the MAC of interface `sender`. `now` is in monotonic milliseconds. */
   onSiblingFrame(receiver: string, sender: string, now: number): void {
     const interfaces = receiver < sender ? ([receiver, sender] as const) : ([sender, receiver] as const);
     const pair = interfaces.join(" ");
@@ -30,7 +35,7 @@ export class SameSegmentDetector {
       this.#post({ type: "one-segment", interfaces });
       return;
     }
-    // At most once in the time that an answer counts: a flood of forged frames must not become one of questions.
+    // Send at most one probe per timeout, so that a flood of forged frames does not cause a flood of probes.
     if (this.#wasReceivedRecently(`${receiver} ${sender}`, now)) return;
     this.#receivedAt.set(`${receiver} ${sender}`, now);
     this.#sockets.send([confirmationProbe(receiver)], "probes-sent");
@@ -46,10 +51,10 @@ export class SameSegmentDetector {
   }
 }
 
-/** To everybody there, about nothing: an ARP probe (RFC 5227 section 2.1.1) for the address that is nobody's. */
+/** A harmless broadcast: an ARP probe (RFC 5227 section 2.1.1) for 0.0.0.0, which no host owns. */
 function confirmationProbe(interfaceName: string): OutgoingFrame {
   return { interface: interfaceName, family: 4, write: (mac, out, offset) => writeProbe("0.0.0.0", mac, out, offset) };
 }
 
-/** A frame that was heard so long ago bears no witness any more: the answer to it comes within milliseconds. */
+/** How long a received frame counts as evidence. The confirmation normally arrives within milliseconds. */
 const CONFIRMATION_TIMEOUT_MS = 1_000;

@@ -1,4 +1,4 @@
-/** What leaves unasked: runs the announcer and the prober and writes their frames to the wire. */
+/** Runs the announcer and the prober, and sends their frames. */
 import { type AnnounceRequest, createAnnouncer, stepAnnouncer } from "./announcer.ts";
 import {
   createProber,
@@ -15,11 +15,10 @@ export type ProbeResult = Extract<ProberEffect, { type: "probed" }>;
 
 export class FrameSender {
   readonly #sockets: InterfaceSockets;
-  /** Called for each probe that has ended. */
   readonly #onProbeResult: (result: ProbeResult) => void;
   #announcer = createAnnouncer();
   #prober = createProber();
-  /** When the next step is due; until then a turn of the loop costs nothing here. */
+  /** When the next step is due. Until then `tick` does nothing. */
   #wakeAt = Number.POSITIVE_INFINITY;
 
   constructor(sockets: InterfaceSockets, onProbeResult: (probed: ProbeResult) => void) {
@@ -31,12 +30,11 @@ export class FrameSender {
     this.#updateAnnouncer({ type: "plan", entries }, now);
   }
 
-  /** Ends the rounds of everything that is no longer held. */
+  /** Cancels the announcements of addresses that are no longer held. */
   cancelUnheldAnnouncements(held: (entry: AnnounceRequest) => boolean, now: number): void {
     this.#updateAnnouncer({ type: "keep", held }, now);
   }
 
-  /** Ends all rounds. */
   cancelAllAnnouncements(now: number): void {
     this.#updateAnnouncer({ type: "clear" }, now);
   }
@@ -54,12 +52,14 @@ export class FrameSender {
     this.#stepProber({ type: "answers", answers }, now);
   }
 
-  /** Frames were lost on every interface: no probe under way can be trusted. */
+  /**
+   * Fails all probes in progress. Called when frames were lost on every interface, so that no result can be trusted.
+   */
   failProbes(now: number): void {
     this.#stepProber({ type: "failed", interface: undefined }, now);
   }
 
-  /** Sends what is due and returns when to come again. */
+  /** Sends the frames that are due and returns when to call again. */
   tick(now: number): number {
     if (now < this.#wakeAt) return this.#wakeAt;
     this.#wakeAt = Number.POSITIVE_INFINITY;
@@ -78,7 +78,7 @@ export class FrameSender {
     return this.#wakeAt;
   }
 
-  /** Bounded: each failure ends the probes of an interface, and there are finitely many of those. */
+  /** The loop is bounded: each failure ends all probes on one interface, and the interfaces are finite. */
   #stepProber(first: ProberInput, now: number): void {
     const inputs: ProberInput[] = [first];
     for (let input = inputs.shift(); input !== undefined; input = inputs.shift()) {

@@ -1,15 +1,16 @@
 /**
- * Two interfaces of this node on one segment (election.md section 3, W3): what one of them sends is heard on the other. The filters let
- * such frames through between interfaces that are both in use; they are evidence, and never answered.
+ * Recognises frames sent by a sibling, which is another interface of this node. Receiving one means that both
+ * interfaces are on the same L2 segment. The BPF filters pass such frames between interfaces that are in use. They are
+ * never replied to.
  */
 import { macBytes, read16, read32 } from "../packet/bytes.ts";
 import { ETHERNET_SOURCE_OFFSET } from "../packet/ethernet.ts";
 
-/** Another interface that addresses may stand on, by its MAC as a frame has it. */
+/** Another local interface that is in use, with its MAC in a form that can be compared with a frame's. */
 export interface Sibling {
   readonly name: string;
   readonly mac: string;
-  /** The first two and the last four bytes, compared without an allocation. */
+  /** The first two and the last four bytes of the MAC, for comparison without allocating. */
   readonly high: number;
   readonly low: number;
 }
@@ -20,8 +21,9 @@ interface NamedMac {
 }
 
 /**
- * An interface with the same MAC (a VLAN of this one) cannot be told from it, so it is no sibling; nor are two others with one MAC: a
- * frame says nothing about which of them is on this segment.
+ * Leaves out interfaces with the same MAC as `own`, such as its VLANs, whose frames cannot be told apart from its own.
+ * Also leaves out interfaces that share a MAC with each other, since a frame would not show which of them is on this
+ * segment.
  */
 export function findSiblings(own: NamedMac, used: readonly NamedMac[]): readonly Sibling[] {
   const isUnique = (mac: string): boolean => used.filter((other) => other.mac === mac).length === 1;
@@ -33,7 +35,10 @@ export function findSiblings(own: NamedMac, used: readonly NamedMac[]): readonly
     });
 }
 
-/** The sibling that the frame at `at` came from. Allocates nothing: it runs for every frame of a node with siblings. */
+/**
+ * The sibling that sent the frame at `offset`. Does not allocate, because it runs for every frame on a node with
+ * siblings.
+ */
 export function findSendingSibling(
   siblings: readonly Sibling[],
   bytes: Uint8Array,

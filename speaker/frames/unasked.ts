@@ -1,4 +1,4 @@
-/** The whole frames that Berth sends unasked: announcements and probes. */
+/** Builds the frames that Berth sends on its own initiative: announcements and probes. */
 import { formatIp, parseIp } from "../../lib/address/ip.ts";
 import { formatMac } from "../../lib/address/mac.ts";
 import { multicastMac, solicitedNodeGroup } from "../../lib/address/ndp.ts";
@@ -15,8 +15,9 @@ const ALL_NODES_MAC = "33:33:00:00:00:01";
 export type AnnouncementForm = "request" | "reply" | "advertisement";
 
 /**
- * Writes an announcement and returns where it ends. ARP: RFC 5227 section 2.3 (THA 0) and the reply form with
- * THA = SHA, without which Linux waits for its lock time of 1 s. ND: RFC 4861 section 7.2.6 with S = 0 and O = 1.
+ * Writes an announcement and returns its end offset. ARP has the request form of RFC 5227 section 2.3 (target MAC zero)
+ * and a reply form. The reply's target MAC equals its sender MAC, or Linux would ignore it during its lock time of 1 s.
+ * NDP follows RFC 4861 section 7.2.6, with the solicited flag clear and the override flag set.
  */
 export function writeAnnouncement(
   form: AnnouncementForm,
@@ -33,7 +34,10 @@ export function writeAnnouncement(
   return encodeArp(packet, out, arpOffset);
 }
 
-/** Writes the unsolicited advertisement of `address` at `mac` to one station or group, and returns where it ends (RFC 4861 section 7.2.6). */
+/**
+ * Writes an unsolicited advertisement that maps `address` to `mac`, addressed to one host or group (RFC 4861 section
+ * 7.2.6). Returns its end offset.
+ */
 export function writeAdvertisementTo(
   to: { readonly mac: string; readonly address: string },
   address: string,
@@ -48,10 +52,12 @@ export function writeAdvertisementTo(
 }
 
 /**
- * Writes the question whether anybody has the address and returns where it ends: an ARP probe (RFC 5227 section 2.1.1)
- * or the solicitation of duplicate address detection (RFC 4862 section 5.4.2). With `to` only the station with that MAC gets it; the
- * IPv6 destination stays the group, since a kernel would forward what comes for the address itself (W2). With `from`, an own address, it
- * is the question of a neighbour (RFC 826, RFC 4861 section 7.2.2), which claims nothing.
+ * Writes a probe that checks whether an address is in use, and returns its end offset. It is an ARP probe (RFC 5227
+ * section 2.1.1) or a solicitation for duplicate address detection (RFC 4862 section 5.4.2).
+ *
+ * With `to`, the frame is sent only to that MAC. The IPv6 destination remains the multicast group, because the holder's
+ * kernel would forward a packet sent to the address itself. With `from`, a local address, the frame is an ordinary
+ * request (RFC 826, RFC 4861 section 7.2.2) that does not claim the address.
  */
 export function writeProbe(
   address: string,
@@ -90,9 +96,10 @@ export function writeProbe(
 }
 
 /**
- * Writes a question of the detector and returns where it ends. ARP: a request from the node's own address, unicast or to all
- * (RFC 826). ND: a solicitation with a source link-layer option (RFC 4861 section 4.3), to the station's link-local address or to
- * all nodes, never to the address that is asked for: the holder's kernel would forward it (hazard W2).
+ * Writes a probe of the failure detector and returns its end offset. For IPv4 it is a unicast or broadcast ARP request
+ * from this node's address (RFC 826). For IPv6 it is a solicitation with a source link-layer option (RFC 4861 section
+ * 4.3), sent to the target's link-local address or to all nodes. It is never sent to the probed address, because the
+ * holder's kernel would forward it.
  */
 export function writeLivenessProbe(probe: LivenessProbe, mac: string, out: Uint8Array, offset: number): number {
   const { address, source } = probe;

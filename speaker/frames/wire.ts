@@ -1,6 +1,6 @@
 /**
- * The packet sockets of all interfaces: opens and closes them as the links say, reads and answers in batches, sends
- * what the machines have decided. What to answer is in responder.ts; this is the shell around it.
+ * Manages the packet sockets of all interfaces. It opens and closes them as links change, reads and replies in batches,
+ * and sends frames for the state machines. The responder decides what to reply, and this file does the I/O.
  */
 import { parseMac } from "../../lib/address/mac.ts";
 import { interfaceMacs } from "../../lib/model/speaker-lease.ts";
@@ -28,12 +28,15 @@ import {
 } from "./responder.ts";
 import { findSendingSibling, findSiblings, type Sibling } from "./siblings.ts";
 
-/** An Ethernet frame of the usual size; neighbour messages are far shorter. */
+/** Fits a standard Ethernet frame. ARP and NDP messages are much shorter. */
 const RECEIVE_SLOT_BYTES = 1536;
 const SEND_SLOT_BYTES = 128;
-/** Batches of one socket in one turn, so that a flood on one interface starves neither the others nor the timers. */
+/**
+ * Batches read from one socket per loop iteration, so that a flood on one interface starves neither the others nor the
+ * timers.
+ */
 const BATCHES_PER_ITERATION = 8;
-/** Batches read after a gap; the default receive buffer holds four. */
+/** Batches read from one socket after a stall. The default receive buffer holds four. */
 const MAX_BACKLOG_BATCHES = 256;
 
 export interface OpenInterface extends ReceivingInterface {
@@ -44,32 +47,32 @@ export interface OpenInterface extends ReceivingInterface {
   readonly siblings: readonly Sibling[];
 }
 
-/** What the loop knows while frames are read. */
+/** The state and callbacks that the frame loop provides while frames are read. */
 export interface FrameHandler {
-  /** Asked once for each batch: nothing of one batch is answered under two of them. */
+  /** Called once per batch, so that all replies in a batch use the same index. */
   index(): AddressIndex;
   mayReply(): boolean;
-  /** Whether a batch read in this turn may still leave. */
+  /** Whether replies to a batch read in this loop iteration may still be sent. */
   isInTime(): boolean;
   onClaim(iface: OpenInterface, heard: AddressClaim): void;
   onAlarm(iface: OpenInterface, request: BroadcastRequest): void;
-  /** A frame at `at` that the filter takes for a query of multicast listener discovery. */
+  /** Called for a frame that the BPF filter passed as an MLD query. */
   onMldQuery(iface: OpenInterface, bytes: Uint8Array, offset: number, end: number): void;
-  /** A frame of this node's own other interface: both are on one segment. */
+  /** Called for a frame sent by another interface of this node, which suggests that both are on the same segment. */
   onSiblingFrame(iface: OpenInterface, from: string): void;
 }
 
 export interface ReconcileResult {
-  /** What has no sockets, and why; the caller tries again. */
+  /** The interfaces whose sockets could not be opened, and why. The caller retries. */
   readonly failures: readonly { readonly name: string; readonly message: string }[];
-  /** Stations whose interface was made anew under its old name and index. */
+  /** Interfaces that were recreated with the same name and index. */
   readonly recreated: readonly OpenInterface[];
 }
 
-/** What a frame that leaves unasked is counted as. */
+/** The counters for frames that are not replies. */
 export type SentCounter = "announcements-sent" | "corrections-sent" | "probes-sent" | "liveness-sent";
 
-/** Writes one frame at `at` and returns where it ends. */
+/** Writes one frame at `offset` and returns its end offset. */
 export type WriteFrame = (mac: string, out: Uint8Array, offset: number) => number;
 export interface OutgoingFrame {
   readonly interface: string;
@@ -83,14 +86,14 @@ export class InterfaceSockets {
   readonly #received = new FrameBatch(RECEIVE_SLOT_BYTES);
   readonly #replies = new FrameBatch(SEND_SLOT_BYTES);
   #interfaces: ReadonlyMap<string, OpenInterface> = new Map();
-  /** The same ones, to be gone through for every frame without an iterator. */
+  /** The same interfaces as an array, so that the hot path needs no map iterator. */
   #interfaceList: readonly OpenInterface[] = [];
   #ownMacs: ReadonlySet<string> = new Set();
   #filterKey = "";
 
   readonly #isWireless: (name: string) => boolean;
 
-  /** `isRadio`: a test has no radio. */
+  /** `isWirelessInterface` can be replaced by tests, which have no wireless hardware. */
   constructor(counters: Counters, isWirelessInterface: (name: string) => boolean = isWireless) {
     this.#counters = counters;
     this.#isWireless = isWirelessInterface;
@@ -109,14 +112,14 @@ export class InterfaceSockets {
   }
 
   /**
-   * Opens, re-opens and closes sockets so that each wanted link that exists has its two. A link that is down keeps its sockets:
-   * the kernel revives them.
+   * Opens, reopens and closes sockets so that every wanted link that exists has an ARP and an NDP socket. A link that
+   * is down keeps its sockets, which work again when it comes up.
    */
   reconcile(links: readonly Link[], wanted: ReadonlySet<string>): ReconcileResult {
     const usable = links.filter((link) => link.mac !== "" && link.broadcast);
-    // A port of a bridge or bond is given up at once; the main thread may learn of it later.
+    // Stop using a link as soon as it becomes a port of a bridge or bond. The main thread may only notice later.
     const used = usable.filter((link) => wanted.has(link.name) && link.master === "");
-    // Those in use first, because a filter has room for a limited number.
+    // Links in use come first, because a filter only has room for a limited number of MACs.
     const macs = [...new Set([...used, ...usable].flatMap(interfaceMacs))];
     this.#ownMacs = new Set(macs);
     const filterKey = `${macs.join()} ${used.map((link) => `${link.name}=${link.mac}`).join()}`;
@@ -172,7 +175,7 @@ export class InterfaceSockets {
     }
   }
 
-  /** Reads and answers what waits on the socket. True when there may be more. */
+  /** Reads the frames queued on the socket and replies to them. Returns true if more may be queued. */
   readAndReply(iface: OpenInterface, socket: PacketSocket, handler: FrameHandler): boolean {
     for (let batch = 0; batch < BATCHES_PER_ITERATION; batch++) {
       const count = socket.receive(this.#received);
@@ -182,7 +185,7 @@ export class InterfaceSockets {
     return true;
   }
 
-  /** One batch is looked up and sent under one index: nothing else runs in between. */
+  /** Runs synchronously, so the whole batch is looked up and replied to with the same index. */
   #replyToBatch(iface: OpenInterface, socket: PacketSocket, handler: FrameHandler, count: number): void {
     const { frames, slotBytes } = this.#received;
     const replies = this.#replies;
@@ -225,7 +228,9 @@ export class InterfaceSockets {
     else this.#counters.add("late", replyCount);
   }
 
-  /** Reads everything that was queued during a gap without answering any of it. */
+  /**
+   * Reads everything that queued up during a stall. Claims and MLD queries are processed, but no request gets a reply.
+   */
   readBacklog(handler: FrameHandler): void {
     const { frames, slotBytes } = this.#received;
     const index = handler.index();
@@ -248,7 +253,7 @@ export class InterfaceSockets {
     }
   }
 
-  /** Frames that found a full queue since the last call. */
+  /** The number of frames dropped because of a full receive queue since the last call. */
   takeDrops(): number {
     let drops = 0;
     for (const iface of this.#interfaces.values()) drops += iface.arp.takeDrops() + iface.nd.takeDrops();
@@ -256,7 +261,7 @@ export class InterfaceSockets {
     return drops;
   }
 
-  /** Sends the frames in their order, in batches of one socket. Returns the interfaces on which a frame was not sent. */
+  /** Sends the frames in order, batched per socket. Returns the interfaces on which a frame could not be sent. */
   send(frames: readonly OutgoingFrame[], counter: SentCounter): ReadonlySet<string> {
     const failed = new Set<string>();
     const groups = Map.groupBy(frames, (frame) => `${frame.family} ${frame.interface}`);
@@ -296,7 +301,7 @@ export class InterfaceSockets {
   }
 }
 
-/** Of what the filter of neighbour discovery lets through, only queries have an extension header. */
+/** Of the packets that pass the NDP filter, only MLD queries have an extension header. */
 function hasHopByHopHeader(frame: Uint8Array, offset: number): boolean {
   return frame[offset + ETHERNET_HEADER_BYTES + IPV6_NEXT_HEADER_OFFSET] === NEXT_HEADER_HOP_BY_HOP;
 }

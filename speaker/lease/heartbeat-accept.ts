@@ -1,4 +1,7 @@
-/** What a Lease that was seen means for the process that sees it. Pure, like all of the heartbeat. */
+/**
+ * The heartbeat's role transitions: how a process reacts to a new version of its node's Lease. Pure, like the rest of
+ * the heartbeat state machine.
+ */
 import { compareResourceVersions, higherResourceVersion } from "../../lib/kube/resource-version.ts";
 import { isRenewed, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
@@ -9,7 +12,7 @@ export interface Transition {
   readonly effects: readonly HeartbeatEffect[];
 }
 
-/** What the success of a call means beside the Lease that it shows. */
+/** Applies what a successful call implies, apart from the Lease that it returned. */
 export function applyCallSuccess(state: HeartbeatState, call: string | undefined, lease: SpeakerLease): Transition {
   if (call === "release" || call === "unqueue")
     return { state: { ...state, role: { type: "ended" } }, effects: [{ type: "ended" }] };
@@ -21,11 +24,14 @@ export function applyCallSuccess(state: HeartbeatState, call: string | undefined
   return { state, effects: [] };
 }
 
-/** Takes in a Lease that is newer than what was known, or the truth after a rollback, and what it means for the role. */
+/**
+ * Stores a Lease that is newer than the known one, or that was read after etcd was restored from a backup, and updates
+ * the role.
+ */
 export function applyLease(state: HeartbeatState, lease: SpeakerLease, rolledBack: boolean, now: number): Transition {
   const version = lease.meta.resourceVersion;
   const isOlder = !rolledBack && compareResourceVersions(version, state.lease?.meta.resourceVersion ?? "") === "lower";
-  // The watch has shown a later state while this answer was under way.
+  // The watch delivered a newer version while this response was in flight.
   if (isOlder) return { state, effects: [] };
   const wasRenewed = state.lease === undefined || isRenewed(state.lease, lease);
   const highestVersion = rolledBack ? version : higherResourceVersion(state.highestVersion, version);
@@ -45,15 +51,17 @@ function updateRole(state: HeartbeatState, lease: SpeakerLease, rolledBack: bool
   switch (state.role.type) {
     case "waiting":
       if (!isOwn) return { state, effects: [] };
-      // Renewed at once: the one that handed over waits to see it, and the facts may differ.
+      // Renew at once: the previous process is waiting to see a renewal, and the node info may differ.
       return {
         state: { ...state, role: { type: "acting" }, dueMs: now },
         effects: [{ type: "acting", adopt: lease.previousInstance }],
       };
     case "acting":
-      // An older state of the store names an older process of this node, which is dead: no take-over.
+      // After an etcd restore the Lease names an earlier process of this node. That process is dead and has not taken
+      // over.
       if (isOwn || lease.instance === "" || rolledBack) return { state, effects: [] };
-      // Known from the Lease itself: the watch may show the own hand-over before its answer comes, or instead of it.
+      // Detect the hand-over from the Lease itself. The watch may deliver it before the response arrives, and the
+      // response may be lost.
       if (lease.previousInstance === state.instance) {
         const to = lease.instance;
         const role = { type: "handed", to, atRenewTime: lease.renewTime } as const;

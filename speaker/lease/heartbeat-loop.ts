@@ -1,4 +1,7 @@
-/** The shell of the heartbeat: sends its requests, and tells the program what they mean. */
+/**
+ * Runs the heartbeat state machine: sends its requests for this node's Lease to the API server and reports the
+ * resulting events to the speaker.
+ */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { isNoResponse, KubeError } from "../../lib/kube/errors.ts";
 import type { Json } from "../../lib/model/decode.ts";
@@ -20,7 +23,10 @@ const leaseCalls = counter("berth_lease_calls_total", "API requests for this nod
 ]);
 const renewSeconds = histogram("berth_lease_renew_seconds", "Duration of this node's Lease renewals.");
 
-/** What the program hears of; requests are sent here, and `pulse-lost` has closed the connections already. */
+/**
+ * The effects that are passed on to the speaker. Requests are sent here. By the time `pulse-lost` is reported, the API
+ * connections are already closed.
+ */
 export type HeartbeatEvent = Exclude<HeartbeatEffect, { type: "request" }>;
 
 export interface HeartbeatOptions {
@@ -37,13 +43,13 @@ export interface HeartbeatOptions {
 
 export interface Heartbeat {
   start(): void;
-  /** The own node's Lease as the informer of the Leases shows it; undefined: deleted. */
+  /** Passes on this node's Lease from the informer; undefined if it was deleted. */
   observeLease(lease: SpeakerLease | undefined): void;
   setNodeInfo(nodeInfo: SpeakerNodeInfo): void;
   shutdown(): void;
   release(): void;
   readonly role: HeartbeatRole["type"];
-  /** Whether the last request was answered. */
+  /** Whether the API server responded to the last request. */
   readonly apiStatus: HeartbeatState["apiStatus"];
   /** The Lease as last seen. */
   readonly lease: SpeakerLease | undefined;

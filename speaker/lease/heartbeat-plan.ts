@@ -1,4 +1,4 @@
-/** What a heartbeat asks of the API server next, from its state alone. */
+/** Chooses the heartbeat's next API call for this node's Lease, from the state alone. */
 import {
   isSamePod,
   nodeInfoAnnotations,
@@ -8,7 +8,7 @@ import {
 import { assertNever } from "../../lib/runtime/errors.ts";
 import type { HeartbeatState, LeaseCall } from "./heartbeat-types.ts";
 
-/** A waiting process takes a Lease that was not renewed for this long before its own eyes. */
+/** A waiting process takes over a Lease once it has seen no renewal for this long. */
 export const TAKE_OVER_MS = 10_000;
 /**
  * `next-instance` is removed after this time, or the Lease could be handed to a process that crashed while it waited.
@@ -16,7 +16,7 @@ export const TAKE_OVER_MS = 10_000;
  */
 const NEXT_EXPIRY_MS = 30_000;
 
-/** The next call; "end" when a process that never acted is told to go and has left no trace. */
+/** Returns the next call, or "end" if the process has nothing left to do for the Lease. */
 export function nextCall(state: HeartbeatState, now: number): LeaseCall | "end" {
   switch (state.role.type) {
     case "waiting":
@@ -33,7 +33,7 @@ export function nextCall(state: HeartbeatState, now: number): LeaseCall | "end" 
   }
 }
 
-/** The facts to write; undefined when the Lease has them, or when they are not known yet. */
+/** The node info to write; undefined if the Lease already has it, or if it is not known yet. */
 export function nodeInfoToWrite(state: HeartbeatState): SpeakerNodeInfo | undefined {
   if (state.nodeInfo === undefined) return undefined;
   const { nodeInfo, lease } = state;
@@ -44,8 +44,9 @@ export function nodeInfoToWrite(state: HeartbeatState): SpeakerNodeInfo | undefi
 }
 
 /**
- * Whether others must know it before the next renewal. Where a node hears somebody no more, or again, it protects itself until then, and a
- * port that flaps must cost no writes; but that it hears at all others wait for (election.md section 5).
+ * Whether changed node info must be published before the next regular renewal. Losing or regaining connectivity can
+ * wait: the node acts on that by itself in the meantime, and a flapping port must not cause extra writes. The first
+ * report of connectivity on an interface is urgent, because other nodes wait for it.
  */
 export function hasUrgentNodeInfo(state: HeartbeatState): boolean {
   const { nodeInfo, lease } = state;
@@ -59,9 +60,9 @@ export function hasUrgentNodeInfo(state: HeartbeatState): boolean {
 }
 
 /**
- * Whether this process is to name itself as the next instance: once over whoever stands there, because the newest
- * process is the one that a rolling update wants and an older entry may be dead; after that only where nobody stands,
- * so that two waiting processes do not write against each other for ever.
+ * Whether this process should register as the next instance. The first time it overwrites any existing entry, because a
+ * rolling update wants the newest process and the older entry may be dead. After that it registers only if the entry is
+ * empty, so that two waiting processes do not overwrite each other for ever.
  */
 export function shouldQueue(state: HeartbeatState, lease: SpeakerLease): boolean {
   if (state.nodeInfo === undefined || state.shutdown !== "no" || lease.nextInstance === state.instance) return false;
@@ -70,7 +71,7 @@ export function shouldQueue(state: HeartbeatState, lease: SpeakerLease): boolean
 
 function nextCallWhileWaiting(state: HeartbeatState, now: number): LeaseCall {
   const { lease, nodeInfo } = state;
-  // Without facts the others would see a node that can announce nothing.
+  // Without node info, other nodes would see a node that cannot announce anything.
   if (!state.isLeaseKnown || state.mustRead || nodeInfo === undefined) return { type: "read" };
   if (lease === undefined) return { type: "create", nodeInfo };
   const isFree = lease.instance === "" || isSamePod(lease.instance, state.instance);
@@ -95,7 +96,7 @@ function nextCallWhileActing(state: HeartbeatState, now: number): LeaseCall | "e
     answersExcluded: false,
   };
   if (state.mustRead) return { type: "read" };
-  // A release whose answer was lost: it took effect, and taking the Lease again would undo it.
+  // The release took effect but its response was lost. Taking the Lease again would undo it.
   if (state.shutdown === "release" && lease?.instance !== state.instance) return "end";
   if (lease === undefined) return { type: "create", nodeInfo };
   if (lease.instance !== state.instance) return { type: "take", from: lease, nodeInfo };

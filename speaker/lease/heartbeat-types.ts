@@ -1,34 +1,41 @@
-/** States, inputs and effects of the speaker's heartbeat; speaker/lease/heartbeat.ts holds the rules. */
+/**
+ * The state, inputs and effects of the heartbeat state machine, which acquires and renews this node's Lease. An
+ * "instance" is one speaker process. The one named in the Lease "acts" for the node, which means that it may announce
+ * addresses.
+ */
 import type { SpeakerLease, SpeakerNodeInfo } from "../../lib/model/speaker-lease.ts";
 
 export type HeartbeatRole =
-  /** Holds nothing: just started, or another process acts for the node. */
+  /** Does not hold the Lease: the process has just started, or another one acts for the node. */
   | { readonly type: "waiting" }
-  /** The instance that the Lease names: this process acts for its node. */
+  /** The Lease names this process, so it acts for the node. */
   | { readonly type: "acting" }
-  /** The Lease was given to the next instance; ends when that one is seen to renew. */
+  /** The Lease was handed over to the next instance. The role ends when that instance is seen to renew it. */
   | { readonly type: "handed"; readonly to: string; readonly atRenewTime: string }
-  /** Another instance was found in the Lease: this process must be silent and leave. For good. */
+  /** Another instance has taken the Lease. This process must stop announcing and exit, and never acts again. */
   | { readonly type: "lost"; readonly by: string }
   | { readonly type: "ended" };
 
-/** What is asked of the API server; speaker/lease/heartbeat-write.ts turns it into requests. */
+/** An operation on the Lease. `buildLeaseRequest` turns it into an API request. */
 export type LeaseCall =
   | { readonly type: "read" }
   | { readonly type: "create"; readonly nodeInfo: SpeakerNodeInfo }
-  /** Becomes the instance, whoever was; refused if the Lease changed since it was seen. */
+  /**
+   * Makes this process the holder of the Lease, whichever process held it. Rejected if the Lease has changed since it
+   * was read.
+   */
   | { readonly type: "take"; readonly from: SpeakerLease; readonly nodeInfo: SpeakerNodeInfo }
-  /** The heartbeat; with it whatever is to be written. Refused when another instance is named. */
+  /** The regular renewal, which also carries any pending changes. Rejected if the Lease names another instance. */
   | {
       readonly type: "renew";
       readonly from: SpeakerLease;
-      /** undefined when they stand there already. */
+      /** undefined if the Lease already has the current node info. */
       readonly nodeInfo: SpeakerNodeInfo | undefined;
       readonly leaving: boolean;
       /** Removes `next-instance`, if it is still the one in `from`. */
       readonly removesNextInstance: boolean;
     }
-  /** Says that this process waits to take over. */
+  /** Registers this process as waiting to take over. */
   | { readonly type: "queue"; readonly from: SpeakerLease }
   | { readonly type: "unqueue"; readonly from: SpeakerLease }
   | { readonly type: "hand-over"; readonly from: SpeakerLease; readonly to: string }
@@ -39,74 +46,80 @@ export interface HeartbeatState {
   readonly instance: string;
   readonly role: HeartbeatRole;
   readonly started: boolean;
-  /** The Lease as last seen, undefined when there is none or nothing was read yet. */
+  /** The Lease as last seen; undefined if it does not exist or has not been read yet. */
   readonly lease: SpeakerLease | undefined;
-  /** A read or a write has told what is there. */
+  /** A read or a write has shown whether the Lease exists and what it contains. */
   readonly isLeaseKnown: boolean;
-  /** When the Lease was last renewed before these eyes by whom it names, or a call last failed. */
+  /** When this process last saw the Lease's holder renew it. Also reset when a call fails. */
   readonly lastRenewalSeenMs: number;
-  /** The highest resourceVersion seen; an answer below it comes from a server that was put back. */
+  /** The highest resourceVersion seen. A response with a lower one means that etcd was restored from a backup. */
   readonly highestVersion: string;
   readonly nodeInfo: SpeakerNodeInfo | undefined;
   readonly request: number;
-  /** One request at a time. */
+  /** Only one request is in flight at a time. */
   readonly inFlight:
     | { readonly request: number; readonly call: LeaseCall; readonly sentMs: number; readonly highestVersion: string }
     | undefined;
   readonly dueMs: number;
-  /** When the last write was sent, to pace those for changed facts. */
+  /** When the last write was sent. Used to rate-limit writes of changed node info. */
   readonly lastWriteMs: number;
-  /** A refusal told that the Lease is not what was thought. */
+  /** The cached Lease may be wrong, for example after a rejected call, so it must be read again. */
   readonly mustRead: boolean;
-  /** Refused writes in a row. */
+  /** The number of rejected calls since the last successful write. */
   readonly refusals: number;
   readonly apiStatus: "unknown" | "reachable" | "lost";
   readonly shutdown: "no" | "requested" | "release";
-  /** The effect `leaving` was given. */
+  /** The `leaving` effect has been emitted. */
   readonly leavingEmitted: boolean;
-  /** This process has named itself as the next instance once, over whoever stood there. */
+  /** This process has already registered as the next instance once, overwriting any earlier entry. */
   readonly queuedOnce: boolean;
-  /** Since when the Lease has named its present next instance. */
+  /** When the Lease's current next instance was first seen. */
   readonly nextInstanceSinceMs: number;
   readonly random: number;
 }
 
 export type HeartbeatInput =
   | { readonly type: "start" }
-  /** The own node's Lease as the watch shows it; undefined: deleted. */
+  /** This node's Lease from the watch; undefined if it was deleted. */
   | { readonly type: "observed"; readonly lease: SpeakerLease | undefined }
-  /** The object after the call; undefined when a read found none. */
+  /** The call succeeded. `lease` is the resulting object, or undefined if a read found none. */
   | { readonly type: "answered"; readonly request: number; readonly lease: SpeakerLease | undefined }
-  /** The API server said no: 404, 409, 422 (a JSON patch whose test failed), or anything else. */
+  /** The API server rejected the call: 404, 409, 422 (a failed test in a JSON patch) or any other error status. */
   | { readonly type: "refused"; readonly request: number; readonly retryAfterMs: number | undefined }
-  /** Nothing was answered. Whether it took effect is not known. */
+  /** There was no response, so it is not known whether the call took effect. */
   | { readonly type: "failed"; readonly request: number }
   | { readonly type: "facts"; readonly nodeInfo: SpeakerNodeInfo }
   /** SIGTERM: hand the Lease to the next instance, or mark the node as leaving. */
   | { readonly type: "shutdown" }
-  /** Everything held was handed over to other nodes: give the Lease up. */
+  /** All addresses have been handed over to other nodes: release the Lease. */
   | { readonly type: "release" }
   | { readonly type: "tick" };
 
 export type HeartbeatEffect =
   | { readonly type: "request"; readonly request: number; readonly call: LeaseCall; readonly timeoutMs: number }
-  /** This process acts for the node from now on. `adopt`: the instance whose records it may go on with; "" for none. */
+  /**
+   * This process acts for the node from now on. `adopt` is the instance whose holder records it may adopt, or "" if
+   * there is none.
+   */
   | { readonly type: "acting"; readonly adopt: string }
-  /** Silence everything and exit: `by` acts for the node. */
+  /** Instance `by` now acts for the node: stop announcing everything and exit. */
   | { readonly type: "lost"; readonly by: string }
-  /** This process waits for `behind`. */
+  /** This process is waiting for instance `behind` to hand over. */
   | { readonly type: "queued"; readonly behind: string }
-  /** The API server answered. `restored`: it did not before; end the back-offs of the informers. */
+  /**
+   * The API server responded. `restored` means that the previous call got no response, so the informers should end
+   * their back-off.
+   */
   | { readonly type: "api-responded"; readonly restored: boolean }
-  /** The API server did not answer: close every connection and watch again. */
+  /** The API server did not respond: close every connection and restart the watches. */
   | { readonly type: "pulse-lost" }
-  /** The own Lease was written; for speaker/lease/peers.ts, which waits to see it in the watch. */
+  /** This node's Lease was renewed. The tracker of peer Leases expects to see this version in the watch. */
   | { readonly type: "renewed"; readonly resourceVersion: string }
-  /** The API server's store went back: relist everything without a resourceVersion. */
+  /** etcd was restored from a backup: relist everything without a resourceVersion. */
   | { readonly type: "rollback" }
-  /** `leaving` stands in the Lease: hand over address by address, then give `release`. */
+  /** The Lease now has the `leaving` annotation: hand over every address, then send the `release` input. */
   | { readonly type: "leaving" }
-  /** The Lease names the next instance; go on answering until `successor-acting`, and then for a second. */
+  /** The Lease now names the next instance. Keep announcing until one second after `successor-acting`. */
   | { readonly type: "handed-over"; readonly to: string }
   | { readonly type: "successor-acting" }
   /** Nothing more to do for the Lease; the process may exit. */

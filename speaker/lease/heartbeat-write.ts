@@ -1,7 +1,7 @@
 /**
- * The calls of a heartbeat as requests. Writes are JSON patches (RFC 6902) that test what they rely on, and touch
- * nothing else: an annotation that another process writes survives every renewal. The API server answers 422 to a
- * patch whose test fails.
+ * Turns the heartbeat's calls into API requests. Writes are JSON patches (RFC 6902) that test the fields they rely on
+ * and touch nothing else, so an annotation written by another process survives every renewal. The API server returns
+ * 422 if a test fails.
  */
 import { apiPath, pointerSegment } from "../../lib/kube/path.ts";
 import type { Json } from "../../lib/model/decode.ts";
@@ -30,13 +30,13 @@ export interface LeaseContext {
   readonly namespace: string;
   readonly node: string;
   readonly instance: string;
-  /** For renewTime, which people read. */
+  /** The wall-clock time to write as renewTime. */
   readonly wallMs: number;
 }
 
 const LEASE_API_VERSION = "coordination.k8s.io/v1";
 
-/** One operation of a JSON patch. A type, not an interface: only such a one counts as Json. */
+/** One operation of a JSON patch. It is a type alias because an interface would not be assignable to Json. */
 type PatchOperation = { readonly op: "test" | "add" | "remove"; readonly path: string; readonly value?: Json };
 
 export function buildLeaseRequest(call: LeaseCall, context: LeaseContext): LeaseRequest {
@@ -70,7 +70,7 @@ export function buildLeaseRequest(call: LeaseCall, context: LeaseContext): Lease
     case "hand-over":
       return patch(handOverPatch(call, context));
     case "release":
-      // An empty holderIdentity is written as none, as client-go does.
+      // A released Lease has no holderIdentity, which client-go treats like an empty one.
       return patch([...testHolderIdentity(context), { op: "remove", path: "/spec/holderIdentity" }]);
     default:
       return assertNever(call);
@@ -102,7 +102,10 @@ function newLease(nodeInfo: SpeakerLease["nodeInfo"], context: LeaseContext): Js
   });
 }
 
-/** A new instance that adopts nothing: every mark of the old one goes, `fenced-by` too, for it holds nothing anyway. */
+/**
+ * Takes the Lease for a new instance that adopts no holder records. All lifecycle annotations of the old instance are
+ * removed, including `fenced-by`, since the new one holds nothing anyway.
+ */
 function takeOverPatch(call: Extract<LeaseCall, { type: "take" }>, context: LeaseContext): readonly PatchOperation[] {
   const { meta, transitions } = call.from;
   const lifecycleKeys = new Set([
@@ -153,7 +156,10 @@ function renewalPatch(call: Extract<LeaseCall, { type: "renew" }>, context: Leas
   return operations;
 }
 
-/** `previous-instance` lets the next one go on with the records of this one: same node, same MAC, no move. */
+/**
+ * `previous-instance` lets the next process adopt this one's holder records. The node and MAC stay the same, so no
+ * address moves.
+ */
 function handOverPatch(
   call: Extract<LeaseCall, { type: "hand-over" }>,
   context: LeaseContext,
@@ -177,7 +183,7 @@ function testHolderIdentity(context: LeaseContext): readonly PatchOperation[] {
   return [{ op: "test", path: "/spec/holderIdentity", value: context.instance }];
 }
 
-/** `add` of one key fails where there is no map at all. */
+/** Adding a single annotation fails if the object has no annotations map. */
 function ensureAnnotationsMap(lease: SpeakerLease): readonly PatchOperation[] {
   return Object.keys(lease.meta.annotations).length > 0
     ? []

@@ -1,12 +1,13 @@
 /**
- * The heartbeat of a speaker (election.md section 2; hazards F5, F7, F8, F9): which of the processes of a node acts for
- * it, and whether the API server is there. A pure machine; speaker/lease/heartbeat-loop.ts executes its effects.
+ * The speaker's heartbeat: a pure state machine that acquires and renews this node's Lease. It decides which speaker
+ * process acts for the node (may announce addresses), and detects whether the API server is reachable.
+ * heartbeat-loop.ts executes its effects.
  *
  *     waiting ──absent, released, not renewed for 10 s, own pod's dead process, or handed over──▶ acting
  *     acting ──another instance in the Lease──▶ lost        acting ──SIGTERM and a next instance──▶ handed ──▶ ended
  *                                                           acting ──SIGTERM, leaving, release──▶ ended
  *
- * Losing the API server changes no role: the holder goes on (rule S4).
+ * Losing the API server never changes the role, so the node keeps announcing its addresses.
  */
 import { compareResourceVersions, indicatesEtcdRestore } from "../../lib/kube/resource-version.ts";
 import { isSamePod, type SpeakerLease, type SpeakerNodeInfo } from "../../lib/model/speaker-lease.ts";
@@ -17,19 +18,24 @@ import { hasUrgentNodeInfo, nextCall, shouldQueue, TAKE_OVER_MS } from "./heartb
 import type { HeartbeatEffect, HeartbeatInput, HeartbeatState, HeartbeatStep } from "./heartbeat-types.ts";
 
 export const RENEW_MS = 3_000;
-/** Renewals are spread by ± 20 %, so that the speakers of a cluster do not fall into step. */
+/** Renewal times vary by ±20%, so that the speakers of a cluster do not synchronise. */
 const RENEW_JITTER = 0.2;
 export const REQUEST_TIMEOUT_MS = 2_000;
-/** A request without any outcome for this long counts as failed, whatever became of it below. */
+/** A request with no outcome after this long counts as failed, even if the HTTP client never reports back. */
 const REQUEST_LOST_MS = 3_000;
-/** After a failure the API server is asked again this soon: L1 counts from its first answer. */
+/**
+ * The retry delay after a failure. It is short because recovery cannot begin until the API server has responded once.
+ */
 const RETRY_MS = 1_000;
 const REFUSED_MIN_MS = 100;
-/** BOUNDED: changed facts (a link that flaps) cost at most one write in this time. */
+/** Changes to the node info, such as a flapping link, cause at most one write per interval. */
 const MIN_WRITE_INTERVAL_MS = 200;
-/** How often one that waits looks, in case the watch does not show it the hand-over. Lasts for one rolling update. */
+/**
+ * How often a waiting process reads the Lease, in case the watch misses the hand-over. This only lasts for a rolling
+ * update.
+ */
 const WAIT_POLL_MS = 1_000;
-/** How often the one that handed over looks whether the next one renews. */
+/** How often a process that has handed over checks whether its successor renews the Lease. */
 const HANDED_POLL_MS = 500;
 
 type AnsweredInput = Extract<HeartbeatInput, { type: "answered" }>;
@@ -90,7 +96,7 @@ export function stepHeartbeat(state: HeartbeatState, input: HeartbeatInput, now:
   }
 }
 
-/** What the watch shows counts only forward: it may lag behind what a read or an own write has told. */
+/** Only newer versions from the watch are applied, because it may lag behind this process's own reads and writes. */
 function onObserved(state: HeartbeatState, lease: SpeakerLease | undefined, now: number): HeartbeatStep {
   if (lease === undefined) {
     if (!state.isLeaseKnown || state.lease === undefined) return sendDueCall(state, [], now);
@@ -108,7 +114,7 @@ function onAnswered(state: HeartbeatState, input: AnsweredInput, now: number): H
   const effects: HeartbeatEffect[] = [{ type: "api-responded", restored: state.apiStatus === "lost" }];
   const answered: HeartbeatState = { ...state, inFlight: undefined, apiStatus: "reachable" };
   if (input.lease === undefined) {
-    // A read that found nothing: whoever waits or acts makes the Lease anew, once there is something to say in it.
+    // The read found no Lease. A waiting or acting process creates it, as soon as there is node info to publish.
     const canCreate = state.role.type === "acting" || (state.role.type === "waiting" && state.nodeInfo !== undefined);
     const absent = scheduleNextCall({ ...answered, lease: undefined, isLeaseKnown: true, mustRead: false }, now);
     return sendDueCall(canCreate ? { ...absent, dueMs: now } : absent, effects, now);
@@ -116,7 +122,7 @@ function onAnswered(state: HeartbeatState, input: AnsweredInput, now: number): H
   const version = input.lease.meta.resourceVersion;
   const isWrite = sent !== undefined && sent.call.type !== "read";
   const isRenewal = isWrite && sent.call.type !== "queue" && sent.call.type !== "unqueue";
-  // Each renewal has a version of its own.
+  // A renewal always produces a new resourceVersion, so even an unchanged one means that etcd was restored.
   const rolledBack = indicatesEtcdRestore(version, sent?.highestVersion ?? "", isRenewal);
   if (rolledBack) effects.push({ type: "rollback" });
   if (isRenewal) effects.push({ type: "renewed", resourceVersion: version });
@@ -135,8 +141,8 @@ function onAnswered(state: HeartbeatState, input: AnsweredInput, now: number): H
 }
 
 /**
- * The Lease is not what was thought, or the call is not allowed. A read tells; slower and slower, because a refusal
- * that does not depend on the Lease (RBAC, admission) comes again.
+ * The Lease differs from the cached one, or the call is not allowed. Read the Lease again, with exponential back-off,
+ * because a rejection that does not depend on the Lease (RBAC, admission) will recur.
  */
 function onRefused(state: HeartbeatState, retryAfterMs: number | undefined, now: number): HeartbeatStep {
   const effects: HeartbeatEffect[] = [{ type: "api-responded", restored: state.apiStatus === "lost" }];
@@ -148,7 +154,8 @@ function onRefused(state: HeartbeatState, retryAfterMs: number | undefined, now:
     inFlight: undefined,
     apiStatus: "reachable",
     mustRead: true,
-    // Without an answer nothing is known of the Lease: its age counts anew (E4), or a living process would lose it after an outage.
+    // The Lease's state is unknown, so restart its age. Otherwise a live process could lose the Lease after an API
+    // outage.
     lastRenewalSeenMs: now,
     refusals: state.refusals + 1,
     dueMs: now + Math.max(backoff, retryAfterMs ?? 0),
@@ -172,7 +179,7 @@ function onFailed(state: HeartbeatState, now: number): HeartbeatStep {
   return sendDueCall(next, effects, now);
 }
 
-/** When to ask again after an answer: at once if there is something to do, else at the next beat. */
+/** Schedules the next call after a response: at once if work is pending, otherwise after the regular interval. */
 function scheduleNextCall(state: HeartbeatState, now: number): HeartbeatState {
   const drawn = drawRandom(state.random);
   const interval = callIntervalMs(state);
@@ -195,7 +202,7 @@ function advanceIfWorkPending(state: HeartbeatState, now: number): HeartbeatStat
     return dueBy(isFree || shouldQueue(state, lease) ? now : state.lastRenewalSeenMs + TAKE_OVER_MS);
   }
   if (state.role.type !== "acting") return state;
-  // The role has just been won, or something waits to be written.
+  // The Lease must be retaken, or a change is waiting to be written.
   const canHandOver = state.shutdown !== "no" && lease.nextInstance !== "" && lease.nextInstance !== state.instance;
   if (lease.instance !== state.instance || canHandOver) return dueBy(now);
   if (state.shutdown === "requested" && !lease.leaving) return dueBy(now);
@@ -214,7 +221,7 @@ function advanceForNodeInfo(state: HeartbeatState, now: number): HeartbeatState 
   return { ...state, dueMs: Math.min(state.dueMs, Math.max(now, state.lastWriteMs + MIN_WRITE_INTERVAL_MS)) };
 }
 
-/** Sends what is due, if nothing is under way. */
+/** Sends the next call if it is due and no request is in flight. */
 function sendDueCall(state: HeartbeatState, effects: readonly HeartbeatEffect[], now: number): HeartbeatStep {
   if (!state.started) return { state, effects, wakeAt: undefined };
   if (state.role.type === "ended" || state.role.type === "lost") {

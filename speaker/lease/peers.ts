@@ -1,67 +1,72 @@
 /**
- * What this speaker knows about the others from their Leases (election.md section 2, hazards E4, E8 and F7).
+ * Tracks the Leases of all speakers, to decide which are alive and which node each MAC belongs to.
  *
- * A Lease is expired when the process that it names has not renewed it for 10 s of this observer's monotonic clock; what others
- * write in it is no sign of life. The count is only worth something while the watch delivers, and the proof of that is this node's own Lease: it is in the same
- * watch and renewed every 3 s. So after an outage, a freeze or a dead watch the count of every Lease starts again when
- * the own renewal is seen, and while it is not seen nothing is judged.
+ * A Lease has expired when the process that it names has not renewed it for 10 s on this observer's monotonic clock.
+ * Writes by other processes are no sign of life. That age is meaningful only while the watch delivers events. This
+ * node's own Lease is the proof, since it comes through the same watch and is renewed every 3 s. While our own renewals
+ * are not seen, no Lease is declared expired. After an API outage, a freeze or a dead watch, the age of every Lease
+ * restarts when our next renewal is seen. Otherwise all nodes would look dead.
  */
 import { interfaceMacs, isRenewed, LEASE_EXPIRY_MS, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
 
-/** Not renewed for this long: at least one renewal is missing (3 s + 20 %, and a second for the way). */
+/** After this long without a renewal, at least one was missed (3 s plus 20% jitter, plus a second for delivery). */
 export const LEASE_MISSED_MS = 4_600;
-/** The own renewal not seen for this long (one late renewal and its time-out): the watch proves nothing any more. */
+/**
+ * If our own renewal has not been seen for this long (one late renewal plus its timeout), the watch can no longer be
+ * trusted.
+ */
 export const OUTAGE_MS = 6_000;
-/** A renewal that succeeded but did not come through the watch within this time: the watch is dead. */
+/** If a successful renewal does not come through the watch within this time, the watch is dead. */
 export const WATCH_LAG_MAX_MS = 3_000;
-/** A MAC found in a Lease is a known peer for this long after it was last there. */
+/** A MAC still counts as a peer's for this long after it was last listed in a Lease. */
 export const KNOWN_MAC_MS = 3_600_000;
 
 export interface PeerLease {
-  /** The last one seen; kept when the object is gone, as long as its MACs are known. */
+  /** The last version seen. It is kept after deletion for as long as its MACs are remembered. */
   readonly lease: SpeakerLease;
-  /** When it was last seen to be renewed, or the object to come or go. Monotonic milliseconds. */
+  /** When the Lease was last seen to be renewed, created or deleted, in monotonic milliseconds. */
   readonly changedMs: number;
   readonly present: boolean;
 }
 
 export interface KnownMac {
   readonly node: string;
-  /** When it was last in a Lease; undefined while it is. */
+  /** When the MAC was last listed in a Lease; undefined while it still is. */
   readonly lastSeenMs: number | undefined;
 }
 
 export interface PeersState {
-  /** This node: its Lease is the proof that the watch delivers. */
+  /** This node's name. Its Lease proves that the watch delivers events. */
   readonly self: string;
-  /** By node. BOUNDED by the Leases there are, and those that went in the last hour. */
+  /** By node name. Bounded by the Leases that exist or were deleted in the last hour. */
   readonly peers: ReadonlyMap<string, PeerLease>;
-  /** By MAC, own ones included. BOUNDED by 64 interfaces per Lease, and forgotten after an hour. */
+  /** By MAC, including this node's own. Bounded by 64 interfaces per Lease; a MAC is forgotten after an hour. */
   readonly macs: ReadonlyMap<string, KnownMac>;
-  /** When the own Lease last came through the watch, changed. */
+  /** When a new version of this node's Lease last came through the watch. */
   readonly selfSeenMs: number | undefined;
-  /** Ages are counted from here at the earliest. */
+  /** Lease ages are counted from this time at the earliest. */
   readonly countFromMs: number;
-  /** The last own renewal that the watch has not shown yet. */
+  /** The oldest of our own renewals that the watch has not delivered yet. */
   readonly pendingRenewal: { readonly resourceVersion: string; readonly sinceMs: number } | undefined;
 }
 
 export type PeersInput =
-  /** A Lease from the informer (itself included), or what a relist found. */
+  /** A Lease from the informer's watch or list, including this node's own. */
   | { readonly type: "lease"; readonly lease: SpeakerLease }
   | { readonly type: "gone"; readonly node: string }
-  /** The own renewal was confirmed by the API server. */
+  /** The API server confirmed our own renewal. */
   | { readonly type: "renewed"; readonly resourceVersion: string }
-  /** The own renewal failed: whatever the watch says from here on may be late. */
+  /** Our own renewal got no response, so watch events may be late from now on. */
   | { readonly type: "pulse-lost" }
   | { readonly type: "tick" };
 
 export type PeersEffect =
   /**
-   * Renewals succeed but do not arrive (a half-open connection, or a watch above the server's revision, or a server that is late):
-   * list the Leases, and now and then the rest, for the other watches have no such sign and may have been hit by the same. A server that is late
-   * has every node ask for that list within one renewal period.
+   * Renewals succeed but do not come through the watch. The connection may be half-open, the watch may be ahead of the
+   * server's revision, or the server may be lagging. Relist the Leases, and occasionally the other resources, whose
+   * watches have no such check and may have the same problem. Note that a lagging server makes every node relist within
+   * one renewal period.
    */
   { readonly type: "watch-dead" };
 
@@ -72,15 +77,15 @@ export interface PeersStep {
 }
 
 export type LeaseStatus =
-  /** Renewed within the last 10 s of counted time. */
+  /** Renewed within the last 10 s. */
   | "fresh"
-  /** Not renewed for 10 s of counted time, or gone for that long. */
+  /** Not renewed, or deleted, for 10 s during which the watch was working. */
   | "expired"
-  /** The last process on that node gave it up in order (holderIdentity is empty). */
+  /** The node's last process released it on shutdown (holderIdentity is empty). */
   | "released"
   /** No Lease of that node was seen in the last hour. */
   | "absent"
-  /** The observer itself is in an outage, or has not seen long enough: no judgement. */
+  /** The observer's own watch is not working, or has not been working for long enough to decide. */
   | "unknown";
 
 export function initialPeers(self: string, now: number): PeersState {
@@ -112,8 +117,8 @@ export function stepPeers(state: PeersState, input: PeersInput, now: number): Pe
 }
 
 /**
- * Milliseconds for which the Lease of a node is known not to have been renewed; undefined while this observer is in an
- * outage or for a node without a Lease. Age of what was seen, never a comparison of clocks.
+ * How long a node's Lease is known not to have been renewed. Returns undefined while our watch is not working, or if
+ * the node has no Lease. The time is measured locally, so the clocks of different nodes are never compared.
  */
 export function msSinceRenewal(state: PeersState, node: string, now: number): number | undefined {
   const peer = state.peers.get(node);
@@ -128,18 +133,19 @@ export function getLeaseStatus(state: PeersState, node: string, now: number): Le
   const age = msSinceRenewal(state, node, now);
   if (age === undefined) return "unknown";
   if (age >= LEASE_EXPIRY_MS) return "expired";
-  // Counting began anew after the last change: it may be alive or dead, and only time tells.
+  // If the age was restarted after the last renewal, the node may be alive or dead, and we have to wait.
   return peer.present && now - peer.changedMs < LEASE_EXPIRY_MS ? "fresh" : "unknown";
 }
 
-/** At least one renewal of that node is missing; false when this observer cannot tell. */
+/** Whether the node has missed at least one renewal. False if this observer cannot know. */
 export function hasMissedRenewal(state: PeersState, node: string, now: number): boolean {
   return (msSinceRenewal(state, node, now) ?? 0) >= LEASE_MISSED_MS;
 }
 
 /**
- * The node a MAC belongs to, if it was in a Lease within the last hour; a MAC unknown here is a foreign host. A Lease that nobody renews
- * for an hour says nothing any more: its machine may have left the cluster, and be used elsewhere.
+ * The node that a MAC belongs to, if a Lease listed it within the last hour. Any other MAC belongs to a foreign host
+ * (one outside the cluster). A Lease that has not been renewed for an hour does not count: its machine may have left
+ * the cluster and been reused.
  */
 export function findMacOwner(state: PeersState, mac: string, now: number): string | undefined {
   const known = state.macs.get(mac);
@@ -149,7 +155,7 @@ export function findMacOwner(state: PeersState, mac: string, now: number): strin
   return unseenMs < KNOWN_MAC_MS ? known.node : undefined;
 }
 
-/** True while the own renewal has not come through the watch for OUTAGE_MS, or never has. */
+/** True if our own renewal has not come through the watch for OUTAGE_MS, or never has. */
 export function isWatchOutage(state: PeersState, now: number): boolean {
   return state.selfSeenMs === undefined || now - state.selfSeenMs > OUTAGE_MS;
 }
@@ -166,10 +172,13 @@ function onLease(state: PeersState, lease: SpeakerLease, now: number): PeersStat
   return lease.node === state.self ? onOwnLeaseSeen(next, now) : next;
 }
 
-/** The watch delivers. After an outage all ages start here: the changes made meanwhile may still be on their way. */
+/**
+ * The watch is working. After an outage all ages restart now, because renewals made in the meantime may still be on
+ * their way.
+ */
 function onOwnLeaseSeen(state: PeersState, now: number): PeersState {
   const countFromMs = isWatchOutage(state, now) ? now : state.countFromMs;
-  // Here too: while everybody renews in time there is nothing to wake for, and those who went would be kept for ever.
+  // Prune here as well. While all nodes renew on time there are no ticks, so removed nodes would be kept for ever.
   return { ...pruneStale(state, now), selfSeenMs: now, countFromMs, pendingRenewal: undefined };
 }
 
@@ -182,7 +191,7 @@ function onGone(state: PeersState, node: string, now: number): PeersState {
 
 function onRenewed(state: PeersState, resourceVersion: string, now: number): PeersState {
   const isDelivered = state.peers.get(state.self)?.lease.meta.resourceVersion === resourceVersion;
-  // The oldest renewal that is missing counts: a newer one must not push the deadline away.
+  // Track the oldest undelivered renewal, so that a newer one does not postpone the deadline.
   if (isDelivered || state.pendingRenewal !== undefined) return state;
   return { ...state, pendingRenewal: { resourceVersion, sinceMs: now } };
 }
@@ -194,7 +203,7 @@ function onTick(state: PeersState, now: number): PeersStep {
   return finishStep(next, now, isWatchDead ? [{ type: "watch-dead" }] : []);
 }
 
-/** Marks the MACs of this Lease as present, and those of this node that are no longer in it as last seen now. */
+/** Marks the MACs in this Lease as present, and those that the Lease's node no longer lists as last seen now. */
 function updateMacs(
   macs: PeersState["macs"],
   before: PeerLease | undefined,
@@ -208,7 +217,7 @@ function updateMacs(
   return updated;
 }
 
-/** A renewal names the same MACs as before, nearly always. */
+/** Fast path: a renewal nearly always lists the same MACs as before. */
 function areMacsUpToDate(macs: PeersState["macs"], before: SpeakerLease, lease: SpeakerLease): boolean {
   const leaseMacs = lease.nodeInfo.interfaces.flatMap(interfaceMacs);
   const isKnown = (mac: string): boolean => {
@@ -234,7 +243,7 @@ function pruneStale(state: PeersState, now: number): PeersState {
   return { ...state, macs, peers };
 }
 
-/** Wakes for what changes by time alone: a verdict, the end of an own outage's grace, a watch that must be dead. */
+/** Computes the next wake-up: when a Lease would expire, or when the watch would count as dead. */
 function finishStep(state: PeersState, now: number, effects: readonly PeersEffect[] = []): PeersStep {
   const watchAt = state.pendingRenewal === undefined ? 0 : state.pendingRenewal.sinceMs + WATCH_LAG_MAX_MS;
   let wakeAt = watchAt > now ? watchAt : Number.POSITIVE_INFINITY;

@@ -1,7 +1,7 @@
-/** Which groups to join and leave, and on which socket. */
+/** Plans which solicited-node multicast groups to join and leave, and on which socket. */
 import type { GroupBits } from "../packet/mld.ts";
 
-/** A socket keeps its memberships in a list and goes through it for each join: 10 µs with 200, 60 µs with 10,000. */
+/** The kernel scans a socket's list of memberships on every join, which takes 10 µs with 200 and 60 µs with 10,000. */
 export const GROUPS_PER_SOCKET = 200;
 export const MEMBERSHIP_BYTES = 16;
 const PACKET_MR_MULTICAST = 0;
@@ -14,12 +14,12 @@ export interface GroupChange {
 export interface GroupPlan {
   readonly leave: readonly GroupChange[];
   readonly join: readonly GroupChange[];
-  /** The limit cut the plan short. */
+  /** More changes remain because the limit was reached. */
   readonly hasMore: boolean;
 }
 
 /**
- * A group on an interface as one number: the index of the interface and the 24 bits in which solicited-node groups
+ * Encodes a group on an interface as one number: the interface index and the 24 bits in which solicited-node groups
  * differ (RFC 4291 section 2.7.1). Several addresses may share a group.
  */
 export function groupKey(interfaceIndex: number, address: Uint8Array): number {
@@ -39,7 +39,9 @@ export function groupBitsOfKey(key: number): GroupBits {
   return key % 0x100_0000;
 }
 
-/** Writes the struct packet_mreq (packet(7)) of the group: index of the interface, type, length of a MAC, 33:33:ff:XX:XX:XX. */
+/**
+ * Writes the group's struct packet_mreq (packet(7)): interface index, type, MAC length and the MAC 33:33:ff:XX:XX:XX.
+ */
 export function writeMembership(key: number, out: Uint8Array): void {
   const view = new DataView(out.buffer, out.byteOffset);
   view.setInt32(0, interfaceIndexOfKey(key), true);
@@ -48,7 +50,10 @@ export function writeMembership(key: number, out: Uint8Array): void {
   out.set([0x33, 0x33, 0xff, (key >>> 16) & 0xff, (key >>> 8) & 0xff, key & 0xff, 0, 0], 8);
 }
 
-/** At most `limit` changes, joins first, since a probe may wait for one; a join goes to the first socket with room. */
+/**
+ * Plans at most `limit` changes. Joins come first, since a probe may be waiting for one. Each join uses the first
+ * socket with room.
+ */
 export function planGroups(joined: ReadonlyMap<number, number>, wanted: ReadonlySet<number>, limit: number): GroupPlan {
   const memberCounts: number[] = [];
   for (const socket of joined.values()) memberCounts[socket] = (memberCounts[socket] ?? 0) + 1;
@@ -65,8 +70,8 @@ export function planGroups(joined: ReadonlyMap<number, number>, wanted: Readonly
 }
 
 /**
- * The solicited-node groups that devices let through by now, as keys: the lines of /proc/net/dev_mcast, which are index, name, users,
- * global users and MAC. Other lines are other groups'.
+ * Parses /proc/net/dev_mcast and returns the keys of the solicited-node groups that devices currently accept. The
+ * columns are index, name, users, global users and MAC. Lines for other groups are ignored.
  */
 export function parseDeviceGroups(text: string): ReadonlySet<number> {
   const keys = new Set<number>();
@@ -75,7 +80,9 @@ export function parseDeviceGroups(text: string): ReadonlySet<number> {
   return keys;
 }
 
-/** Of these groups of the interface those that no device membership is left of, by the text of /proc/net/dev_mcast. */
+/**
+ * Returns those of `groups` that the interface is no longer a member of, according to the text of /proc/net/dev_mcast.
+ */
 export function unusedGroups(
   interfaceIndex: number,
   groups: readonly GroupBits[],

@@ -1,10 +1,12 @@
 /**
- * Membership in the solicited-node groups of the held IPv6 addresses. The device is told what to let through, and listening.ts
- * tells the switches. Sockets that receive nothing hold the memberships; NET_RAW is enough. A device that is made anew forgets.
+ * Joins the solicited-node multicast groups of the IPv6 addresses that this node holds. This file programs the device's
+ * multicast filter, and the MLD listeners inform the switches. The memberships belong to packet sockets that receive
+ * nothing, so NET_RAW is enough. A recreated device loses its memberships.
  *
- * IPV6_JOIN_GROUP would do both, without a listener of our own. But then the kernel goes through the list of groups for every multicast frame
- * of the node: with 1,000 addresses that was more than half of the time of an answer, with 10,000 nineteen twentieths. So `ip maddr` shows the
- * groups as link-layer addresses, 33:33:ff:…, and /proc/net/igmp6 does not.
+ * IPV6_JOIN_GROUP would do both without a custom MLD listener, but the kernel would then scan the group list for every
+ * multicast frame that the node receives. That took more than half of the reply time with 1,000 addresses, and 95 %
+ * with 10,000. As a result, the groups appear in `ip maddr` as link-layer addresses (33:33:ff:…) but not in
+ * /proc/net/igmp6.
  */
 import type { Link } from "../candidates/link.ts";
 import type { Counters } from "../frames/counters.ts";
@@ -23,19 +25,21 @@ import {
 import { groupBitsOfKey, interfaceIndexOfKey, MEMBERSHIP_BYTES, planGroups, writeMembership } from "./group-plan.ts";
 import { MldListeners } from "./listening.ts";
 
-/** As many as one report tells of; the rest waits for the next turn of the loop. */
+/** As many as fit in one MLD report. The rest wait for the next loop iteration. */
 const CHANGES_PER_ITERATION = RECORDS_PER_REPORT;
 const RETRY_MS = 1000;
 
 export class GroupMembership {
   readonly #counters: Counters;
   readonly #listeners: MldListeners;
-  /** By socket number, made as needed. BOUNDED by the addresses of the table over GROUPS_PER_SOCKET. */
+  /**
+   * File descriptors by socket number, opened on demand. Bounded by the held addresses divided by GROUPS_PER_SOCKET.
+   */
   readonly #sockets = new Map<number, number>();
   readonly #joined = new Map<number, number>();
   #wanted: ReadonlySet<number> = new Set();
   #changeAt = Number.POSITIVE_INFINITY;
-  /** The earlier of `#changeAt` and the listeners', kept here because it is asked for in every turn. */
+  /** The earlier of `#changeAt` and the listeners' due time. Cached because it is read in every loop iteration. */
   #dueAt = Number.POSITIVE_INFINITY;
 
   constructor(interfaceSockets: InterfaceSockets, counters: Counters) {
@@ -43,14 +47,14 @@ export class GroupMembership {
     this.#listeners = new MldListeners(interfaceSockets, counters);
   }
 
-  /** The keys are those of `groupKey`, the most urgent first. */
+  /** Sets the groups to be in. The keys come from `groupKey`, most urgent first. */
   setWantedGroups(keys: ReadonlySet<number>, now: number): void {
     this.#wanted = keys;
     this.#changeAt = now;
     this.#updateDueAt();
   }
 
-  /** The links have changed, or the stations of the wire. */
+  /** Called when the links or the open interfaces have changed. */
   updateLinks(links: readonly Link[], rejoins: ReadonlyMap<number, number>, now: number): void {
     const joined = [...this.#joined.keys()];
     for (const index of this.#listeners.updateLinks(links, rejoins, now)) {
@@ -60,19 +64,22 @@ export class GroupMembership {
     this.#updateDueAt();
   }
 
-  /** What the filter let through as a query. */
+  /** Handles a frame that the BPF filter passed as an MLD query. */
   onMldQuery(iface: OpenInterface, bytes: Uint8Array, offset: number, end: number, now: number): void {
     this.#listeners.onMldQuery(iface, bytes, offset, end, now);
     this.#updateDueAt();
   }
 
-  /** Frames were lost, perhaps queries. */
+  /** Called when frames were lost, since they may have included queries. */
   onFramesLost(now: number): void {
     this.#listeners.onFramesLost(now);
     this.#updateDueAt();
   }
 
-  /** The interface was made anew under its old index: the socket remembers groups that the kernel has forgotten. */
+  /**
+   * Rejoins the groups of an interface that was recreated with the same index. The sockets still list memberships that
+   * the device has lost.
+   */
   rejoinGroups(interfaceIndex: number, now: number): void {
     for (const [key, socket] of this.#joined) {
       if (interfaceIndexOfKey(key) !== interfaceIndex) continue;
@@ -83,7 +90,7 @@ export class GroupMembership {
     this.#updateDueAt();
   }
 
-  /** When `step` has something to do. Asked in every turn of the loop, so it makes nothing. */
+  /** When `step` next has work to do. Read in every loop iteration, so it does not allocate. */
   get dueAt(): number {
     return this.#dueAt;
   }
@@ -92,7 +99,7 @@ export class GroupMembership {
     this.#dueAt = Math.min(this.#changeAt, this.#listeners.dueAt);
   }
 
-  /** Joins and leaves a few groups, `urgent` of them or more, and sends the reports that are due. */
+  /** Joins and leaves a limited number of groups, and sends the reports that are due. `minChanges` raises the limit. */
   step(now: number, minChanges = 0): void {
     if (now >= this.#changeAt) this.#reconcile(now, Math.max(minChanges, CHANGES_PER_ITERATION));
     this.#listeners.tick(now);
@@ -108,7 +115,7 @@ export class GroupMembership {
       joined.push(key);
     }
     for (const { key, socket } of plan.leave) {
-      // A failure means that the interface is gone, and the membership with it.
+      // A failure means that the interface is gone, and its memberships with it.
       this.#setMembership(PACKET_DROP_MEMBERSHIP, key, socket);
       this.#joined.delete(key);
     }
@@ -129,7 +136,7 @@ export class GroupMembership {
     return libc.setsockopt(this.#getOrOpenSocket(socket), SOL_PACKET, option, request, request.length);
   }
 
-  /** Of protocol 0: it is never shown a frame. */
+  /** The socket uses protocol 0, so it never receives a frame. */
   #getOrOpenSocket(socketNumber: number): number {
     const existing = this.#sockets.get(socketNumber);
     if (existing !== undefined) return existing;
@@ -138,7 +145,7 @@ export class GroupMembership {
     return fd;
   }
 
-  /** Leaves all groups; the wire must be there still, to tell of it. */
+  /** Leaves all groups. The interface sockets must still be open, so that the leave reports can be sent. */
   close(now: number): void {
     for (const fd of this.#sockets.values()) libc.close(fd);
     this.#sockets.clear();

@@ -1,61 +1,66 @@
 /**
- * The multicast listener of one interface (RFC 3810 section 6): tells of the groups that are joined and left, and answers
- * the querier, so that snooping switches let solicitations through. Where a querier of version 1 is heard it speaks that version
- * (section 8.2.1). Only solicited-node groups, always with all sources: a group is listened to, or it is not.
+ * The MLD listener state machine for one interface (RFC 3810 section 6). It reports joined and left groups and responds
+ * to queries, so that snooping switches forward neighbour solicitations. It falls back to MLDv1 when it receives an
+ * MLDv1 query (section 8.2.1). It only handles solicited-node groups, without source filters.
  *
- *     joined       → told at once, and again robustness - 1 times, each within a second
- *     left         → likewise, but gathered for a moment first: nobody waits for it
- *     query        → all groups, or the one, at a random time within the maximum response delay
- *     link         → everything told anew, when it came back or has another address or the kernel told its switch anew
+ *     join         → reported at once, then robustness - 1 more times, each within a second
+ *     leave        → the same, but batched briefly first, since nothing waits for it
+ *     query        → all groups, or the queried one, at a random time within the maximum response delay
+ *     link change  → all groups again, if the link came up, changed its address or the kernel rejoined its own groups
  *
- * Changes are told before queries are answered, at most FRAMES_PER_SECOND in all.
+ * Changes are sent before query responses, at no more than FRAMES_PER_SECOND in total.
  */
 import { assertNever } from "../../lib/runtime/errors.ts";
 import { drawRandom } from "../../lib/runtime/random.ts";
 import { createTokenBucket, refill, spendTokens, type TokenBucket, tokensAvailableAt } from "../frames/pacer.ts";
 import { type GroupBits, type MldQuery, type MldRecord, RECORDS_PER_REPORT } from "../packet/mld.ts";
 
-/** RFC 3810 sections 9.1 (and 2 at least, even if the querier has less), 9.2, 9.3 and 9.11. */
+/** Defaults from RFC 3810 sections 9.1, 9.2, 9.3 and 9.11. Robustness is at least 2, even if the querier's is lower. */
 const ROBUSTNESS = 2;
 const QUERY_INTERVAL_MS = 125_000;
 const QUERY_RESPONSE_MS = 10_000;
 const UNSOLICITED_REPORT_INTERVAL_MS = 1000;
-/** As for announcements: what the smallest configurable storm control lets pass. A report has up to RECORDS_PER_REPORT groups, or one in version 1. */
+/**
+ * Below the lowest configurable storm control threshold, as for announcements. A report holds up to RECORDS_PER_REPORT
+ * groups, or one in MLDv1.
+ */
 export const FRAMES_PER_SECOND = 1000;
-/** Frames of one step at most; when there is more to tell it comes every 20 ms. */
+/** The most frames sent in one step. With a backlog, a step runs every 20 ms. */
 export const BURST_FRAMES = 20;
 const LEAVE_BATCH_MS = 100;
-/** Questions about single groups that wait for their answer; beyond this all groups are told at once. */
+/** The limit on pending group-specific queries. Beyond it, all groups are reported together. */
 export const MAX_SPECIFIC_QUERIES = 256;
 
 export interface ListenerLink {
-  /** It has carrier. */
+  /** The link has carrier. */
   readonly up: boolean;
-  /** The link-local address of the interface, "::" while there is none. */
+  /** The interface's link-local address, or "::" while it has none. */
   readonly source: string;
-  /** Goes up when switches have to be told anew though nothing else has changed. */
+  /** Increases when the groups must be reported again although nothing else has changed. */
   readonly rejoins: number;
 }
 
 export interface ListenerState {
   readonly random: number;
   readonly link: ListenerLink;
-  /** BOUNDED by the addresses of the table, as are the collections below unless they say otherwise. */
+  /** Bounded by the held addresses, as are the collections below unless stated otherwise. */
   readonly joined: ReadonlySet<GroupBits>;
   readonly robustness: number;
   readonly queryIntervalMs: number;
-  /** Until when a querier of version 1 is taken to be there. */
+  /** Until when an MLDv1 querier is assumed to be present. */
   readonly v1QuerierUntil: number;
-  /** How often each change is to be told again. BOUNDED by what was joined and left within the last few seconds. */
+  /**
+   * How many more times each change is to be reported. Bounded by the groups joined and left in the last few seconds.
+   */
   readonly retransmissions: ReadonlyMap<GroupBits, number>;
   readonly retransmitAt: number;
-  /** Changes to be told now. */
+  /** Changes to report now. */
   readonly changes: readonly GroupBits[];
-  /** When all groups are told to a querier. */
+  /** When the response to a general query is due. */
   readonly generalResponseAt: number;
-  /** When single ones are. BOUNDED by SPECIFIC_MAX. */
+  /** When the responses to group-specific queries are due. Bounded by MAX_SPECIFIC_QUERIES. */
   readonly specificResponseAt: ReadonlyMap<GroupBits, number>;
-  /** Answers to be given now. BOUNDED by the groups joined and SPECIFIC_MAX. */
+  /** Groups to report now in response to queries. Bounded by the joined groups and MAX_SPECIFIC_QUERIES. */
   readonly responses: readonly GroupBits[];
   readonly bucket: TokenBucket;
 }
@@ -64,13 +69,13 @@ export type ListenerInput =
   | ({ readonly type: "link" } & ListenerLink)
   | { readonly type: "change"; readonly join: readonly GroupBits[]; readonly leave: readonly GroupBits[] }
   | { readonly type: "query"; readonly query: MldQuery }
-  /** Frames were lost; there may have been a query among them. */
+  /** Frames were lost, and may have included a query. */
   | { readonly type: "missed" }
-  /** The process ends: as many leaves as fit into one step are told, the rest times out at the querier. */
+  /** The process is exiting. Reports as many leaves as fit in one step. The other groups time out at the querier. */
   | { readonly type: "end" }
   | { readonly type: "tick" };
 
-/** One frame; in version 1 it has one record. */
+/** One frame to send. In MLDv1 it has a single record. */
 export interface ListenerEffect {
   readonly version: 1 | 2;
   readonly source: string;
@@ -83,7 +88,7 @@ export interface ListenerStep {
   readonly wakeAt: number;
 }
 
-/** A listener whose link is down. `random` is a state of drawRandom. */
+/** Creates a listener whose link is down. `random` is the generator state for `drawRandom`. */
 export function createListener(random: number, now: number): ListenerState {
   return {
     random,
@@ -106,7 +111,7 @@ const NOTHING_DUE = {
   responses: [],
 } as const;
 
-/** `now` in monotonic milliseconds. */
+/** `now` is in monotonic milliseconds. */
 export function stepListener(state: ListenerState, input: ListenerInput, now: number): ListenerStep {
   const next = applyInput(state, input, now);
   if (!next.link.up) return { state: { ...next, ...NOTHING_DUE }, effects: [], wakeAt: Number.POSITIVE_INFINITY };
@@ -140,7 +145,7 @@ function applyInput(state: ListenerState, input: ListenerInput, now: number): Li
   }
 }
 
-/** These groups are told of now, and again later. */
+/** Queues these groups to be reported now and retransmitted later. */
 function queueChanges(state: ListenerState, groups: readonly GroupBits[]): ListenerState {
   if (groups.length === 0) return state;
   const waiting = new Set(state.changes);
@@ -152,7 +157,7 @@ function queueChanges(state: ListenerState, groups: readonly GroupBits[]): Liste
   };
 }
 
-/** These are told of with the next repetition, which comes soon. */
+/** Queues these groups for the next retransmission, which is brought forward. */
 function batchLeaves(state: ListenerState, groups: readonly GroupBits[], now: number): ListenerState {
   if (groups.length === 0) return state;
   const retransmissions = withRetransmissions(state.retransmissions, groups, state.robustness);
@@ -172,7 +177,7 @@ function withRetransmissions(
 function onQuery(state: ListenerState, query: MldQuery, now: number): ListenerState {
   const robustness = Math.max(ROBUSTNESS, query.robustness ?? ROBUSTNESS);
   const queryIntervalMs = query.queryIntervalMs ?? QUERY_INTERVAL_MS;
-  // RFC 3810 section 9.12: an older querier is there as long as one of its queries may have been lost.
+  // RFC 3810 section 9.12: assume that an MLDv1 querier is present for as long as its queries may just have been lost.
   const next: ListenerState =
     query.version === 2
       ? { ...state, robustness, queryIntervalMs }
@@ -180,7 +185,9 @@ function onQuery(state: ListenerState, query: MldQuery, now: number): ListenerSt
   return scheduleResponse(next, query.group, query.maxResponseMs, now);
 }
 
-/** RFC 3810 section 6.2: an answer that is due sooner stands. */
+/**
+ * Schedules a response at a random time within `maxMs`. One that is already due sooner is kept (RFC 3810 section 6.2).
+ */
 function scheduleResponse(state: ListenerState, group: MldQuery["group"], maxMs: number, now: number): ListenerState {
   if (state.joined.size === 0 || (group !== "all" && (group === "other" || !state.joined.has(group)))) return state;
   const { value, next: random } = drawRandom(state.random);
@@ -195,7 +202,7 @@ function scheduleResponse(state: ListenerState, group: MldQuery["group"], maxMs:
   return { ...state, random, specificResponseAt: new Map(state.specificResponseAt).set(group, dueAt) };
 }
 
-/** Moves what is due to what is told now. What is being told is told to its end first. */
+/** Moves due retransmissions and responses into the send queues. A queue is refilled only once it is empty. */
 function queueDueReports(state: ListenerState, now: number): ListenerState {
   let next = state;
   if (next.changes.length === 0 && next.retransmitAt <= now) {
@@ -225,7 +232,9 @@ function queueDueReports(state: ListenerState, now: number): ListenerState {
   };
 }
 
-/** As many frames as may leave now. What is not told yet is copied once for a step, since there may be very much of it. */
+/**
+ * Emits as many frames as the rate limit allows. The queues may be very long, so they are copied only once per step.
+ */
 function sendReports(state: ListenerState, now: number): ListenerStep {
   const bucket = refill(state.bucket, now);
   const frames = Math.floor(bucket.tokens);
@@ -258,7 +267,7 @@ function splitIntoFrames(records: readonly MldRecord[], perFrame: number): reado
   );
 }
 
-/** When to come again; and the time of the next repetition, once everything was told. */
+/** Computes the next wake-up time. Once all changes have been sent, also schedules the next retransmission. */
 function scheduleNextStep(
   state: ListenerState,
   now: number,

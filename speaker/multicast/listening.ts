@@ -1,10 +1,12 @@
 /**
- * The multicast listeners of all interfaces (listener.ts): gives them queries and changes, and sends their reports. No leave is told
- * of a group that the device goes on letting through: the kernel is in it for an address of its own, or a successor of this
- * process has joined it, and a switch that believes the leave at once would cut them off.
+ * Runs the MLD listeners of all interfaces: passes them queries and group changes, and sends their reports.
  *
- * The kernel does not know of these groups. When it leaves one of them for an address of its own, with the same last 24 bits, a switch asks who is
- * left, and is answered here. One that believes the leave at once does not ask: the group is cut off there until the next query, 125 s at most.
+ * No leave is reported for a group that the device still accepts. Either the kernel is a member for one of its own
+ * addresses, or the speaker process that replaces this one has joined it. A switch with fast leave would cut them off.
+ *
+ * The kernel does not know about Berth's groups. If it leaves one of them for an address of its own with the same last
+ * 24 bits, the switch queries for remaining members and gets a response from here. A switch with fast leave does not
+ * query, so it blocks the group until the next general query, for at most 125 s.
  */
 import { readFileSync } from "node:fs";
 import { randomSeed, systemRandom } from "../../lib/runtime/random.ts";
@@ -40,7 +42,7 @@ interface ListenerEntry {
 export class MldListeners {
   readonly #sockets: InterfaceSockets;
   readonly #counters: Counters;
-  /** By index of the interface. BOUNDED by the stations of the wire. */
+  /** Keyed by interface index. Bounded by the open interfaces. */
   readonly #listeners = new Map<number, ListenerEntry>();
   readonly #frames = new FrameBatch(MAX_MLD_FRAME_BYTES);
   #dueAt = Number.POSITIVE_INFINITY;
@@ -55,8 +57,8 @@ export class MldListeners {
   }
 
   /**
-   * One listener for each station, with what is now known of its link; `rejoins` as rtnetlink counts them. Returns the indexes of those
-   * that are new, and know of no group.
+   * Keeps one listener per open interface and updates its link state. `rejoins` has rtnetlink's rejoin count for each
+   * link. Returns the interface indexes of new listeners, which have no groups yet.
    */
   updateLinks(links: readonly Link[], rejoins: ReadonlyMap<number, number>, now: number): readonly number[] {
     const added: number[] = [];
@@ -79,13 +81,13 @@ export class MldListeners {
     return added;
   }
 
-  /** The device lets these groups through from now on, and those no more. */
+  /** Reports groups that the device has started or stopped accepting. */
   changeGroups(index: number, join: readonly GroupBits[], leave: readonly GroupBits[], now: number): void {
     const iface = this.#findInterface(index);
     if (iface !== undefined) this.#step(iface, { type: "change", join, leave }, now);
   }
 
-  /** The frame at `at` is one that the filter takes for a query. */
+  /** Handles a frame that the BPF filter passed as an MLD query. */
   onMldQuery(iface: OpenInterface, bytes: Uint8Array, offset: number, end: number, now: number): void {
     const query = decodeMldQuery(bytes, offset + ETHERNET_HEADER_BYTES, end);
     this.#counters.add(query.ok ? "mld-query" : query.reason);
@@ -128,7 +130,7 @@ export class MldListeners {
     for (const { wakeAt } of this.#listeners.values()) if (wakeAt < this.#dueAt) this.#dueAt = wakeAt;
   }
 
-  /** One batch, since a step makes fewer frames than it holds. */
+  /** A single batch is enough, since a step emits fewer frames than a batch holds. */
   #send(iface: OpenInterface, effects: readonly ListenerEffect[]): void {
     const reportableLeaves = findReportableLeaves(iface.index, effects);
     const { frames, slotBytes } = this.#frames;
@@ -149,7 +151,7 @@ export class MldListeners {
     if (sent < count) this.#counters.add("send-failed", count - sent);
   }
 
-  /** Tells that the groups are left, as many as may be told at once. */
+  /** Reports leaving all groups, as far as one burst allows. */
   close(now: number): void {
     for (const iface of this.#sockets.interfaces()) this.#step(iface, { type: "end" }, now);
     this.#listeners.clear();
@@ -157,13 +159,18 @@ export class MldListeners {
   }
 }
 
-/** The first that is usable, or `::`, which switches take (RFC 3810 section 5.2.13, RFC 3590 section 4). */
+/**
+ * The first usable link-local address, or `::`, which switches accept (RFC 3810 section 5.2.13, RFC 3590 section 4).
+ */
 function reportSourceAddress(link: Link): string {
   const usable = link.addresses.find(({ address, tentative }) => /^fe[89ab]/.test(address) && tentative !== true);
   return usable?.address ?? "::";
 }
 
-/** The groups whose leaving may be told. Where the kernel does not say what its devices let through, none: they time out at the switches. */
+/**
+ * The groups for which a leave may be reported. None if the devices' groups cannot be read: they then time out at the
+ * switches.
+ */
 function findReportableLeaves(index: number, effects: readonly ListenerEffect[]): ReadonlySet<GroupBits> {
   const leaves = effects.flatMap(({ records }) =>
     records.filter((record) => record.kind === "left").map((one) => one.group),

@@ -1,16 +1,19 @@
 /**
- * Paths between this node and another one that are broken (election.md section 5), as by a bad member of a link aggregation: each finds the other
- * gone, while everybody else hears both. That a peer has taken addresses from this node, which runs, and does not answer it since, is what tells
- * it from a peer that died. Without this rule three addresses on three nodes moved some 50 times in 30 s.
+ * Tracks broken paths between this node and a peer, caused for example by a bad member of a link aggregation. Each of
+ * the two declares the other gone, while all other nodes reach both. The sign that distinguishes this from a dead peer
+ * is that the peer took over addresses from this running node and has not replied since. Without this rule, three
+ * addresses on three nodes moved about 50 times in 30 s.
  *
- * Other ways, and what speaks against them:
- * - A veto of those who hear the holder: it would take a frame of its own, and every death would wait for it. That a node is heard asking does not
- *   speak for it either: one that is deaf asks as well.
- * - A pause alone: it delays the death of the peer, or moves again at its end.
- * - To wait for the detector instead of asking the peer at once: for ten minutes after a cable was out each death is found 100 ms later.
+ * Rejected alternatives:
+ * - A veto by nodes that can reach the holder. It needs an extra frame, and every failover would wait for it. Seeing
+ *   the holder's probes is no substitute, because a node that receives nothing still sends them.
+ * - A delay alone. It either slows the failover when the peer dies, or the address moves again when it ends.
+ * - Waiting for the detector instead of probing the peer at once. For ten minutes after a cable was unplugged, every
+ *   failure would be detected 100 ms later.
  *
- * The price: if the peer dies while the path is broken, the others take 100 ms later where this node would have been the first; of two nodes with a
- * gateway the other one takes up to 7 s. A path that is broken for one family alone still moves addresses to and fro, since a verdict is about addresses.
+ * The cost: if the peer dies while the path is broken, failover takes 100 ms longer where this node would have been
+ * first, and up to 7 s with two nodes and a gateway. A path that is broken for only one IP family still moves addresses
+ * back and forth, because that verdict is about addresses and not the node.
  */
 import { type NodeInterface, sharesSegment } from "../candidates/interfaces.ts";
 import { hasMissedRenewal, type PeersState } from "../lease/peers.ts";
@@ -19,21 +22,21 @@ import { kernelAddresses } from "./kernel-address.ts";
 import { type Peers, peerInstance } from "./neighbours.ts";
 import { parsePathKey } from "./path.ts";
 
-/** A peer has found this node gone, and has not answered a question of this node since it is known. */
+/** A peer declared this node gone and has not replied to a probe since. */
 export interface BrokenPath {
-  /** The process of the peer: another one has found nobody gone. */
+  /** The peer's speaker process. The entry does not apply to a later process. */
   readonly instance: string;
-  /** Since when, without an answer. */
+  /** When the path was first suspected. */
   readonly sinceMs: number;
-  /** Where nobody else could take from that peer, this node leaves it alone until then. */
+  /** If no other node could take over from the peer, this node does not do so before this time. */
   readonly untilMs: number;
-  /** How often that was in vain: the peer has found this node gone again afterwards. */
+  /** How many times the peer declared this node gone again after that delay. */
   readonly count: number;
-  /** It has lasted so long that an operator is told. */
+  /** The path has been broken for long enough to report it to the operator. */
   readonly isReported: boolean;
 }
 
-/** By pathKey. BOUNDED by the nodes that have a Lease and the interfaces of this one. */
+/** Keyed by pathKey. Bounded by the nodes with a Lease times the local interfaces. */
 export type BrokenPaths = ReadonlyMap<string, BrokenPath>;
 
 interface PathState {
@@ -44,7 +47,10 @@ interface PathState {
   readonly listening: { readonly interfaces: readonly string[] };
 }
 
-/** Peers have taken what this node held: many addresses at once are one loss. Each is asked at once (watch-plan.ts). */
+/**
+ * Records that peers took over addresses from this node. Many addresses at once count as one event. The watch plan then
+ * has each of these peers probed at once.
+ */
 export function onDeclaredUnreachable(state: PathState, keys: ReadonlySet<string>, now: number): BrokenPaths {
   const probeable = [...keys].filter((key) => canProbePath(state, key));
   if (probeable.length === 0) return state.brokenPaths;
@@ -60,7 +66,7 @@ function extendBrokenPath(known: BrokenPath | undefined, instance: string, now: 
   return { instance, sinceMs: now, isReported: false, ...known, untilMs: now + delayMs, count };
 }
 
-/** What time and the Leases make of it. */
+/** Drops paths that no longer apply, and marks long-lasting ones for reporting. */
 export function refreshBrokenPaths(state: PathState & { readonly peerLeases: PeersState }, now: number): BrokenPaths {
   const { brokenPaths, peerLeases } = state;
   if (brokenPaths.size === 0) return brokenPaths;
@@ -77,7 +83,7 @@ export function refreshBrokenPaths(state: PathState & { readonly peerLeases: Pee
   return changed ? kept : brokenPaths;
 }
 
-/** The map without one path: that peer is heard, or nothing is said of it any more. */
+/** Returns the map without `key`, or the same map if the key is absent. */
 export function withoutPath<T>(paths: ReadonlyMap<string, T>, key: string): ReadonlyMap<string, T> {
   if (!paths.has(key)) return paths;
   const kept = new Map(paths);
@@ -85,7 +91,10 @@ export function withoutPath<T>(paths: ReadonlyMap<string, T>, key: string): Read
   return kept;
 }
 
-/** Whether an answer must come if the path carries both ways: cables are in, the Lease is fresh, and both have an address to ask for. */
+/**
+ * Whether a working path would produce a reply: both ends have carrier, the peer's Lease is fresh, and there is an
+ * address to probe.
+ */
 function canProbePath(
   { peers, interfaces, listening, arpIgnore }: Omit<PathState, "brokenPaths">,
   key: string,
@@ -107,7 +116,7 @@ function peerInstanceOnPath({ peers }: Pick<PathState, "peers">, key: string): s
   return peerInstance(peers, parsePathKey(key).node);
 }
 
-/** Peers that find this node gone while it runs, and that do not answer it, by pathKey; not where this node hears nobody. */
+/** The keys of the broken paths to report, except on interfaces where this node is isolated. */
 export function reportedBrokenPaths(brokenPaths: BrokenPaths, isolatedNames: readonly string[]): readonly string[] {
   const reported = [...brokenPaths].filter(([, path]) => path.isReported).map(([key]) => key);
   return reported.filter((key) => !isolatedNames.includes(parsePathKey(key).ownInterface)).sort();

@@ -1,25 +1,25 @@
 /**
- * On which interfaces this node hears anybody (election.md section 4, E1), as its worker tells it; what the Lease says of it; and what that
- * makes of this node as a candidate.
+ * Tracks on which interfaces this node gets replies from other hosts, as reported by the frame worker. The result is
+ * published in the node's Lease and affects the candidate order: a node with a dead port is isolated and must not take
+ * over addresses.
  */
 import type { PeersState } from "../lease/peers.ts";
 
 const NEVER = Number.NEGATIVE_INFINITY;
 
-/** Whether this node hears anybody on an interface. */
 export interface InterfaceConnectivity {
-  /** undefined: nobody has answered yet. */
+  /** Whether any host replies on the interface; undefined until that is known. */
   readonly connected: boolean | undefined;
-  /** Others are asked there since then. */
+  /** When probing began on the interface. */
   readonly sinceMs: number;
-  /** When anybody last answered, once nobody does; -Infinity: never. */
+  /** When the last reply arrived; meaningful once `connected` is false. -Infinity if there never was one. */
   readonly lastReplyMs: number;
 }
 
-/** The interfaces that are listened to. BOUNDED by those of this node. */
+/** Has an entry for each local interface that the worker listens on. */
 export type Connectivity = ReadonlyMap<string, InterfaceConnectivity>;
 
-/** By interface, whether anybody is heard there. */
+/** By interface name, whether any host replies there. */
 type ConnectivityFlags = Readonly<Record<string, boolean>>;
 
 export interface ConnectivityState {
@@ -27,14 +27,13 @@ export interface ConnectivityState {
   readonly peerLeases: PeersState;
 }
 
-/** An interface on which nothing was listened to until now is asked from now on. What was known of the others stays. */
+/** Sets the tracked interfaces. New ones start as unknown, and existing ones keep their state. */
 export function trackInterfaces(before: Connectivity, interfaces: readonly string[], now: number): Connectivity {
   return new Map(
     interfaces.map((name) => [name, before.get(name) ?? { connected: undefined, sinceMs: now, lastReplyMs: NEVER }]),
   );
 }
 
-/** `heardMs`: when anybody last answered. */
 export function onConnectivityChanged(
   before: Connectivity,
   name: string,
@@ -42,14 +41,14 @@ export function onConnectivityChanged(
   lastReplyMs: number,
 ): Connectivity {
   const known = before.get(name);
-  // Told before the worker knew that nothing is asked there any more.
+  // The worker may report on an interface before it learns that it is no longer tracked.
   if (known === undefined || known.connected === connected) return before;
   return new Map(before).set(name, { ...known, connected, lastReplyMs });
 }
 
 /**
- * For the Lease. A process that has heard nobody yet goes on with what its predecessor, or itself before the cable was out, has found out:
- * no restart mends a port. That somebody was heard it must find out itself.
+ * The flags for the Lease. While connectivity is unknown, an isolated state published by the previous process or before
+ * a carrier loss is kept, because a restart does not fix a port. A connected state is never inherited.
  */
 export function connectivityToPublish(state: ConnectivityState): ConnectivityFlags {
   const published = publishedConnectivity(state.peerLeases);
@@ -57,8 +56,8 @@ export function connectivityToPublish(state: ConnectivityState): ConnectivityFla
 }
 
 /**
- * For the order of candidates: this node is isolated as soon as it knows it, and until the others can know that it is no longer, or it would
- * find itself first in a line that ends with it for them.
+ * The flags for the candidate order. This node counts as isolated as soon as it knows, and until its Lease says
+ * otherwise. If not, it could rank itself first while its peers rank it last.
  */
 export function connectivityForElection(state: ConnectivityState): ConnectivityFlags {
   const published = publishedConnectivity(state.peerLeases);
@@ -81,7 +80,7 @@ function falseIfPublishedIsolated(published: ConnectivityFlags, name: string): f
   return published[name] === false ? false : undefined;
 }
 
-/** What the Lease of this node says, as all see it. */
+/** The flags in this node's Lease, as its peers see them. */
 function publishedConnectivity(peerLeases: PeersState): ConnectivityFlags {
   return peerLeases.peers.get(peerLeases.self)?.lease.nodeInfo.hearing ?? {};
 }

@@ -1,12 +1,17 @@
-/** Whom this node has ever heard where, and the names that segments have by it (E3). By pathKey. */
+/**
+ * Names L2 segments after the peers that have replied on each interface. `reachedPaths` holds the pathKey of each such
+ * peer and interface.
+ */
 import { hasCarrier, type InterfaceInfo } from "../candidates/interfaces.ts";
 import { parsePathKey } from "./path.ts";
 
 /**
- * The name of the segment of each interface, as the Lease tells it: the first by name of the nodes that were heard there and
- * still have a Lease, this one included. Those who all hear each other have one name; who hears nobody has its own. Subnets do not tell: two
- * sites may have the same, and a private VLAN would wait for itself. A list of who hears whom would grow with the square of the nodes. Where
- * frames get lost at a start one segment may have two names; its nodes then wait for each other's Leases.
+ * The segment name of each interface, for the Lease: the alphabetically first of this node and the peers that replied
+ * there and still have a Lease. Nodes that all reach each other get the same name, and an isolated node gets its own.
+ *
+ * Subnets cannot be used instead: two sites may share one, and nodes in a private VLAN would wait for each other. A
+ * full list of which node reaches which would grow quadratically. If frames are lost at start-up, one segment may get
+ * two names, and its nodes then wait for each other's Leases.
  */
 export function segmentNames(
   node: string,
@@ -24,7 +29,7 @@ export function segmentNames(
   return names;
 }
 
-/** Who was heard there is forgotten with the carrier: the cable may be in another switch. */
+/** Forgets the peers on interfaces without carrier, because the cable may be moved to another switch. */
 export function reachedPathsWithCarrier(
   reachedPaths: ReadonlySet<string>,
   interfaces: readonly InterfaceInfo[],
@@ -33,7 +38,7 @@ export function reachedPathsWithCarrier(
   return kept.length === reachedPaths.size ? reachedPaths : new Set(kept);
 }
 
-/** Who has had no Lease for an hour is no speaker any more; should it come again, it is heard anew. */
+/** Forgets nodes that have had no Lease for an hour. If one returns, it must reply again. */
 export function reachedPathsWithSpeaker(
   reachedPaths: ReadonlySet<string>,
   speakers: { readonly has: (node: string) => boolean },

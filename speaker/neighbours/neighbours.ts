@@ -1,36 +1,37 @@
-/** What this node knows of each other one: its Node object, and its speaker by the Lease, judged by this node's own clock. */
+/** What this node knows about each peer (other node): its Node object, and its speaker as described by its Lease. */
 import { interfaceMacs, isRenewed, nodeInfoAnnotations, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
 import { type NodeInterface, withParsedSubnets } from "../candidates/interfaces.ts";
 import type { ClusterNode, NodeObjectInfo, SpeakerStatus } from "../candidates/order.ts";
 import { findMacOwner, getLeaseStatus, type PeersState } from "../lease/peers.ts";
 
-/** `speaker` is there while its Lease is fresh or has run out: one that was given up or is gone speaks for no process. */
+/** `speaker` is set while the Lease is fresh or expired. A released or missing Lease describes no process. */
 export interface Peer extends ClusterNode {
-  /** Its Lease, judged by its age on our own clock. */
+  /** The state of the peer's Lease, with its age measured on this node's clock. */
   readonly lease: "fresh" | "expired" | "released" | "none";
   /**
-   * Its Lease is fresh, so it has a say in who may take, and watches others. One that had run out before this observer lost the API
-   * server says nothing new until it is renewed, though it may not be called run out meanwhile (E16).
+   * The Lease is fresh, so the peer counts towards the majority in a partition and monitors other nodes. A Lease that
+   * expired before this node lost the API server is treated as fresh during the outage, but does not count until it is
+   * renewed.
    */
   readonly countsForQuorum: boolean;
-  /** The segments that its interfaces stand on; one that is not in it is not known. */
+  /** The L2 segment name of each of its interfaces, where known. */
   readonly segments: Readonly<Record<string, string>>;
-  /** What its Lease says, as one text: most renewals say nothing new. */
+  /** The Lease's content as one string, to detect cheaply that a renewal changed nothing. */
   readonly leaseFingerprint: string;
 }
 
-/** BOUNDED by the nodes of the cluster, and those that had a speaker in the last hour. By name, in that order. */
+/** Keyed and sorted by node name. Bounded by the cluster's nodes plus those that had a speaker in the last hour. */
 export type Peers = ReadonlyMap<string, Peer>;
 
 export interface PeerSources {
   readonly peerLeases: PeersState;
   readonly nodes: ReadonlyMap<string, NodeObjectInfo>;
-  /** This node's own renewals come through the watch, so the age of others' Leases says something. */
+  /** This node's own renewals are arriving through the watch, so the age of other Leases is meaningful. */
   readonly canEvaluateLeases: boolean;
   readonly peers: Peers;
 }
 
-/** The same map as before where nobody came, went, moved, or is judged otherwise. */
+/** Returns the previous map if no peer was added, removed or changed. */
 export function evaluatePeers(sources: Omit<PeerSources, "peers">, before: PeerSources, now: number): Peers {
   const { peerLeases, nodes, canEvaluateLeases } = sources;
   const names = new Set([...peerLeases.peers.keys(), ...nodes.keys()]);
@@ -49,7 +50,10 @@ export function evaluatePeers(sources: Omit<PeerSources, "peers">, before: PeerS
   return changed || peers.size !== before.peers.size ? peers : before.peers;
 }
 
-/** While this node's own renewals do not come through the watch, a Lease that is missing is one that has not arrived, not one that is gone. */
+/**
+ * While this node's own renewals are not arriving through the watch, a missing Lease may simply not have been
+ * delivered.
+ */
 function withoutLease(canEvaluateLeases: boolean): Omit<Peer, keyof ClusterNode> {
   return { lease: canEvaluateLeases ? "none" : "fresh", countsForQuorum: false, segments: {}, leaseFingerprint: "" };
 }
@@ -86,7 +90,7 @@ function evaluatePeerWithLease(
     segments: currentLease.nodeInfo.segments,
     leaseFingerprint,
   };
-  // Of hundreds of Leases that are renewed all the time nearly none says anything new.
+  // Hundreds of Leases are renewed constantly, and almost none of them change.
   if (known !== undefined && isSamePeerState(known, evaluated)) return known;
   const isPresent = lease === "fresh" || lease === "expired";
   const unchangedSpeaker = known?.leaseFingerprint === leaseFingerprint ? known.speaker : undefined;
@@ -96,7 +100,9 @@ function evaluatePeerWithLease(
   };
 }
 
-/** Who cannot be judged is left alone: an observer that is cut off itself finds nobody dead (E4). */
+/**
+ * An unknown state counts as fresh. A node that is itself cut off from the API server must not declare others failed.
+ */
 function leaseStatus(peerLeases: PeersState, node: string, now: number): Peer["lease"] {
   const verdict = getLeaseStatus(peerLeases, node, now);
   if (verdict === "absent") return "none";
@@ -107,7 +113,7 @@ function fingerprintLease(lease: SpeakerLease): string {
   return `${lease.instance} ${isLeaving(lease)} ${JSON.stringify(nodeInfoAnnotations(lease.nodeInfo))}`;
 }
 
-/** `known`: what was read of a Lease that says the same. */
+/** `known` is the result for an earlier Lease with the same content, whose parsed fields are reused. */
 export function speakerFromLease(lease: SpeakerLease, expired: boolean, known?: SpeakerStatus): SpeakerStatus {
   return {
     instance: lease.instance,
@@ -122,17 +128,20 @@ export function speakerFromLease(lease: SpeakerLease, expired: boolean, known?: 
   };
 }
 
-/** A process that another one on the node waits for gives it its place, whatever it has marked before it saw that: nothing moves (F9). */
+/**
+ * If a new process is waiting on the node, the old one gives it the Lease even if it had already marked it as leaving.
+ * No address moves.
+ */
 function isLeaving(lease: SpeakerLease): boolean {
   return lease.leaving && lease.nextInstance === "";
 }
 
-/** The process that acts for a node; "" for none. */
+/** The instance ID of the node's speaker; "" if there is none. */
 export function peerInstance(peers: Peers, node: string): string {
   return peers.get(node)?.speaker?.instance ?? "";
 }
 
-/** Which node a MAC belongs to: those of the Leases of the last hour, and those of this node as the kernel shows them. */
+/** Maps each MAC to its node, from the Leases of the last hour and this node's own interfaces. */
 export function buildMacOwners(
   peerLeases: PeersState,
   interfaces: readonly NodeInterface[],

@@ -1,12 +1,12 @@
 /**
- * A path: another node, as it is heard through one interface of this one. What the wire says is about a path, never about a node as such
- * (E11); by its key it stands in the maps of this folder.
+ * The map key of a path: a peer as reached through one local interface. Probe results always apply to a path and not to
+ * the whole node, so that one failed interface does not affect addresses on another.
  */
 export function pathKey(node: string, ownInterface: string): string {
   return `${node} ${ownInterface}`;
 }
 
-/** What `pathKey` put together: neither name has a space. */
+/** The inverse of `pathKey`. Neither name can contain a space. */
 export function parsePathKey(key: string): { readonly node: string; readonly ownInterface: string } {
   const [node = "", ownInterface = ""] = key.split(" ");
   return { node, ownInterface };

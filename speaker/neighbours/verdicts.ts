@@ -1,6 +1,6 @@
 /**
- * What the detector tells of others, kept until it has not been repeated for a while, and which of it this node may act on
- * (election.md section 4, hazard E1).
+ * Stores the failure detector's verdicts on peers until they expire, and decides which ones this node may act on. A
+ * node with a dead port sees every peer as gone, and must not take over their addresses.
  */
 import { hasCarrier, type InterfaceInfo } from "../candidates/interfaces.ts";
 import type { Verdict } from "../detector/types.ts";
@@ -10,28 +10,28 @@ import { type ConnectivityState, connectivityToPublish } from "./hearing.ts";
 import { type Peers, peerInstance } from "./neighbours.ts";
 import { parsePathKey, pathKey } from "./path.ts";
 
-/** The worker repeats a verdict every second; one that it does not repeat has ended with the plan that it was about. */
+/** The worker repeats a verdict every second. One that is not repeated belonged to an earlier watch plan. */
 export const VERDICT_TTL_MS = 3_000;
 
-/** A verdict on one node as seen through one interface, weighed against what this node may conclude. */
+/** A verdict on one peer as seen through one interface, and whether this node may act on it. */
 export interface EvaluatedVerdict extends Omit<Verdict, "addresses" | "quietMs"> {
-  /** Those that it does not answer for; of a node that is gone all, whatever stands here. */
+  /** The unresponsive addresses. If the node is gone, all its addresses are affected regardless of this set. */
   readonly addresses: ReadonlySet<string>;
-  /** The process that was judged. */
+  /** The speaker process that the verdict is about. */
   readonly instance: string;
-  /** The time of the first word counts, as long as it is the same process that is judged. */
+  /** When this kind of verdict was first reported for this process. */
   readonly sinceMs: number;
-  /** When the station was heard last, by this node's clock. */
+  /** When the peer last replied, on this node's clock. */
   readonly lastReplyMs: number;
-  /** When the detector last said so. What was written or heard after that it may not know. */
+  /** When the detector last reported the verdict. It may not reflect later records or announcements. */
   readonly reportedMs: number;
-  /** This node hears others, and enough of them (E1): only then does the verdict count. */
+  /** Enough other hosts reply to this node to rule out a local fault. Only then does the verdict count. */
   readonly actionable: boolean;
-  /** The path between the two is broken, and its silence here says little. */
+  /** Set if the path to the peer is known to be broken, so that missing replies mean little. */
   readonly brokenPath: { readonly untilMs: number; readonly isRenewingLease: boolean } | undefined;
 }
 
-/** By pathKey. BOUNDED by the stations that the detector was told to watch. */
+/** Keyed by pathKey. Bounded by the targets in the watch plan. */
 export type Verdicts = ReadonlyMap<string, EvaluatedVerdict>;
 
 interface VerdictState {
@@ -41,13 +41,13 @@ interface VerdictState {
   readonly interfaces: readonly InterfaceInfo[];
 }
 
-/** Told again every second while it lasts. */
+/** Stores a verdict. The detector repeats it every second while it applies. */
 export function onVerdict(
   { verdicts, peers, linksLoaded, interfaces }: VerdictState,
   verdict: Verdict,
   now: number,
 ): Verdicts {
-  // Told before the detector knew that the cable is out.
+  // The detector reported this before it learned of the carrier loss.
   if (linksLoaded && !hasCarrier(interfaces, verdict.interface)) return verdicts;
   const key = pathKey(verdict.node, verdict.interface);
   const instance = peerInstance(peers, verdict.node);
@@ -65,7 +65,7 @@ export function onVerdict(
   });
 }
 
-/** What was found there says nothing any more once the own cable was out: the detector forgets its stations as well. By pathKey. */
+/** Drops the entries, keyed by pathKey, of interfaces without carrier. The detector forgets its targets there too. */
 export function keepPathsWithCarrier<T>(
   byPath: ReadonlyMap<string, T>,
   interfaces: readonly InterfaceInfo[],
@@ -83,14 +83,17 @@ interface EvaluationState {
   readonly apiUp: boolean;
 }
 
-/** Forgets what is no longer told and weighs the rest. The same map where nothing has changed; cheap while there is none, which is nearly always. */
+/**
+ * Drops expired verdicts and re-evaluates the rest. Returns the same map if nothing changed. Cheap when there are no
+ * verdicts, which is almost always.
+ */
 export function evaluateVerdicts(state: EvaluationState, now: number): Verdicts {
   const { verdicts, peers, brokenPaths } = state;
   if (verdicts.size === 0) return verdicts;
   const kept = new Map<string, EvaluatedVerdict>();
   let changed = false;
   for (const [key, verdict] of verdicts) {
-    // Another process than the one that was judged holds nothing of what that one held, and must be judged itself.
+    // A verdict does not carry over to a new speaker process on the node.
     const isCurrent =
       now - verdict.reportedMs <= VERDICT_TTL_MS && peerInstance(peers, verdict.node) === verdict.instance;
     const actionable = isCurrent && isActionable(state, verdict, now);
@@ -105,7 +108,10 @@ export function evaluateVerdicts(state: EvaluationState, now: number): Verdicts 
   return changed ? kept : verdicts;
 }
 
-/** Where nobody else could take from it, it is left alone until then, as long as its Lease says that its process runs. */
+/**
+ * If no other node could take over from the peer, this node waits until `untilMs`, provided that the peer keeps
+ * renewing its Lease.
+ */
 function brokenPathDelay(
   state: EvaluationState,
   node: string,
@@ -119,17 +125,19 @@ function brokenPathDelay(
   };
 }
 
-/** Its Lease is fresh by the word of an API server that is there now. */
+/** The Lease is fresh according to an API server that is currently reachable. */
 function hasFreshLease({ canEvaluateLeases, apiUp, peers }: EvaluationState, node: string): boolean {
   return canEvaluateLeases && apiUp && peers.get(node)?.lease === "fresh";
 }
 
 /**
- * Whoever hears the judged node itself has proven its hearing. Otherwise another station must have answered. While the judged Lease is
- * fresh, so that both sides of a split act by one API server, only the side that sees more than half of the stations that count may take;
- * where no third one counts, that Lease must miss a renewal. That takes up to 7 s; judged sooner, addresses would move whenever the API server is slow
- * for a moment. More frequent renewals would shorten it, at the API server's cost. And a node that dies within 10 s after another one, where the two
- * leave no majority, is found when the first Lease has run out.
+ * If the peer itself still replies to something, this node's connectivity is proven. Otherwise another host must have
+ * replied. While the peer's Lease is fresh, both sides of a partition may reach the API server, so only the side that
+ * sees more than half of the voting hosts may take over.
+ *
+ * Without a third voting host, the Lease must miss a renewal, which takes up to 7 s. Acting sooner would move addresses
+ * whenever the API server is briefly slow, and more frequent renewals would add API load. If two nodes die within 10 s
+ * and leave no majority, the second failure is acted on when the first Lease expires.
  */
 function isActionable(state: EvaluationState, verdict: EvaluatedVerdict, now: number): boolean {
   const { node, seen, stations } = verdict;
@@ -141,22 +149,24 @@ function isActionable(state: EvaluationState, verdict: EvaluatedVerdict, now: nu
   return stations <= 2 && hasMissedRenewal(state.peerLeases, node, now);
 }
 
-/** Whether nothing at all is heard from the node: the verdict then needs witnesses, and covers all its addresses. */
+/** Whether nothing at all is received from the node. The verdict then needs witnesses, and covers all its addresses. */
 export function isUnreachable({ kind, isKernelUnknown }: EvaluatedVerdict): boolean {
   return kind === "gone" || (kind === "silent" && isKernelUnknown === true);
 }
 
-/** Nobody answers this node. */
+/** No other host replies to this node. */
 function hasNoWitness({ seen, beside }: EvaluatedVerdict): boolean {
   return seen + beside <= 1;
 }
 
-/** And somebody beside the judged one should have. */
+/** No host replies, although there is one besides the failed peer that should. */
 function isLocallyIsolated(verdict: EvaluatedVerdict): boolean {
   return hasNoWitness(verdict) && verdict.stations > 2;
 }
 
-/** Own interfaces on which this node hears nobody: verdicts that it may not act on, and what it has found without one. */
+/**
+ * The local interfaces on which no host replies, according to the connectivity check or to verdicts without witnesses.
+ */
 export function isolatedInterfaces(state: ConnectivityState & { readonly verdicts: Verdicts }): readonly string[] {
   const withoutConnectivity = Object.entries(connectivityToPublish(state)).flatMap(([name, connected]) =>
     connected ? [] : [name],

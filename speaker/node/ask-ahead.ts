@@ -4,10 +4,16 @@ import { setScanTargets, startScanBatch } from "../scan/scan.ts";
 import { selectScanTargets } from "../scan/targets.ts";
 import type { SpeakerEffect, SpeakerState } from "./state.ts";
 
-/** Who asks for an address that it is about to announce goes first: the questions of all share one pace. */
+/**
+ * All probes share one rate limit, and those for addresses about to be announced go first. The scan retries after this
+ * delay.
+ */
 const BUSY_RETRY_MS = 1_000;
 
-/** The scan of the addresses that are given next, while this process acts. */
+/**
+ * Probes the free addresses that will be allocated next, to find foreign hosts on them. Runs only while this process
+ * acts for the node.
+ */
 export function probeFreeAddresses(state: SpeakerState, now: number, effects: SpeakerEffect[]): SpeakerState {
   if (now < nextScanAt(state)) return state;
   if (state.probes.size > 0 || !state.scan.areTargetsCurrent)
@@ -23,7 +29,10 @@ export function probeFreeAddresses(state: SpeakerState, now: number, effects: Sp
   return { ...state, scan, lastProbeId: state.lastProbeId + probes.length };
 }
 
-/** What to ask for, when that is due: before the step tells its Lease, since a host that is another speaker's to find is told no more. */
+/**
+ * Recomputes which addresses this node scans, when due. Must run before the step publishes the Lease, so that hosts
+ * which another speaker now scans are no longer listed.
+ */
 export function updateScanTargets(state: SpeakerState, now: number): SpeakerState {
   const { node, interfaces, segments, peers, scan } = state;
   if (scan.areTargetsCurrent || now < nextScanAt(state) || state.probes.size > 0) return state;

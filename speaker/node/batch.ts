@@ -2,17 +2,17 @@ import type { Input } from "../election/inputs.ts";
 import type { LeaseEvent, SpeakerEffect, SpeakerState } from "./state.ts";
 
 /**
- * What one batch of inputs has brought. What it changes of the state is found by comparing (places.ts, view.ts), so nothing has to be marked
- * here; only what concerns single addresses is.
+ * The result of applying one batch of inputs. Node-wide changes are found later by comparing states, so only changes to
+ * individual addresses are tracked here.
  */
 export interface Batch {
   state: SpeakerState;
   readonly effects: SpeakerEffect[];
-  /** Inputs for single addresses, in the order in which they came. BOUNDED by the batch. */
+  /** The inputs for each VirtualIP, in arrival order. Bounded by the size of the batch. */
   readonly inputs: Map<string, Input[]>;
-  /** Addresses whose place is to be computed again. */
+  /** VirtualIPs whose placement must be recomputed. */
   readonly stalePlacements: Set<string>;
-  /** Addresses that have to look again. */
+  /** VirtualIPs whose election must run. */
   readonly due: Set<string>;
   shutdownRequested: boolean;
   readonly events: LeaseEvent[];

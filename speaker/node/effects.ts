@@ -1,4 +1,7 @@
-/** From the effects of single addresses to those of the node: on which interfaces, under which number, how often. */
+/**
+ * Converts the effects of individual elections into effects of the speaker: picks the interfaces to announce on and
+ * assigns probe IDs.
+ */
 import type { Placement } from "../candidates/place.ts";
 import type { Effect } from "../election/inputs.ts";
 import type { AddressState } from "../election/state.ts";
@@ -6,21 +9,21 @@ import { pathKey } from "../neighbours/path.ts";
 import { MAX_PENDING_PROBES, type SpeakerEffect } from "./state.ts";
 import { announcingInterfaces } from "./table.ts";
 
-/** Where the effects of the addresses go. */
+/** Collects the effects of all addresses in one step. */
 export interface EffectSink {
   readonly effects: SpeakerEffect[];
   readonly probeRegistry: ProbeRegistry;
-  /** Peers that have found this node gone, by wireKey. */
+  /** The paths (by pathKey) to peers that declared this node unreachable. */
   readonly declaredUnreachableBy: Set<string>;
 }
 
-/** What one address wants done, as the shell is told. */
+/** Converts one election effect into effects for the shell. */
 export function routeEffect(effect: Effect, current: AddressState, placement: Placement, sink: EffectSink): void {
   const { effects, probeRegistry } = sink;
   switch (effect.type) {
     case "announce":
     case "moved":
-      // Begun and ended within one batch: it was never answered, and so there is nothing to announce.
+      // Announcing started and stopped within one batch, so there is nothing to send or report.
       if (current.announcing === undefined) return;
       if (effect.type === "moved") effects.push(effect);
       else
@@ -46,7 +49,7 @@ export interface ProbeRegistry {
   readonly probes: Map<number, { readonly name: string; readonly id: number }>;
 }
 
-/** Probes of all addresses share the worker, so they get numbers of the node. */
+/** All addresses share the worker, so each probe gets a node-wide ID. */
 function registerProbe(id: number, name: string, probeRegistry: ProbeRegistry): number {
   probeRegistry.lastId += 1;
   probeRegistry.probes.set(probeRegistry.lastId, { name, id });

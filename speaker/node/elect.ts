@@ -1,4 +1,7 @@
-/** The turn of each address that something happened to, or whose time has come, and what becomes of the node's table by it. */
+/**
+ * Runs the election for each address that has new inputs or a due timer, and rebuilds the worker's address table if
+ * needed.
+ */
 import type { Placement } from "../candidates/place.ts";
 import type { Effect, Input, SpeakerView } from "../election/inputs.ts";
 import type { AddressState } from "../election/state.ts";
@@ -13,7 +16,7 @@ import { hasHolderAnnounced } from "./watch-plan.ts";
 interface ElectionsResult {
   readonly state: SpeakerState;
   readonly effects: readonly SpeakerEffect[];
-  /** What the detector watches may be another by it. */
+  /** The failure detector's watch plan may have changed. */
   readonly watchPlanStale: boolean;
 }
 
@@ -21,13 +24,13 @@ interface AddressResult {
   readonly address: AddressState;
   readonly effects: readonly Effect[];
   readonly wakeAt: number;
-  /** It began or ended to be answered, or even both. */
+  /** Announcing started, stopped, or both. */
   readonly announcingChanged: boolean;
 }
 
 /**
- * By name, so that equal inputs give equal effects. A new generation of the table whenever an address began or ended to be answered, even if
- * both: who waits for one must get it.
+ * By name, so that equal inputs give equal effects. A new generation of the table whenever an address began or ended to
+ * be answered, even if both: who waits for one must get it.
  * @param due the addresses that have to look
  * @param interfacesChanged the table is another although nobody decides anything
  */
@@ -39,7 +42,7 @@ export function runElections(
   interfacesChanged: boolean,
   now: number,
 ): ElectionsResult {
-  // A copy of everything only where something may change: most steps of a node with thousands of addresses are about none of them.
+  // Avoid copying the maps: on a node with thousands of addresses, most steps concern none of them.
   if (due.length === 0 && !interfacesChanged) return { state, effects: [], watchPlanStale: false };
   const addresses = new Map(state.addresses);
   const wakeTimes = new Map(state.wakeTimes);
@@ -91,7 +94,7 @@ export function runElections(
   return { state: announcingChanged ? rebuildTable(updated, effects) : updated, effects, watchPlanStale };
 }
 
-/** An address that is new here begins with its newest state; what was seen of it before, in the same batch, is past. */
+/** A new address is initialised from the latest object, so its earlier watch events in the same batch are dropped. */
 function inputsForAddress(inputs: readonly Input[] = [], known: AddressState | undefined): readonly Input[] {
   const fresh = known === undefined ? inputs.filter((input) => input.type !== "watch-event") : inputs;
   return fresh.length > 0 ? fresh : [{ type: "tick" }];
@@ -127,14 +130,14 @@ function rebuildTable(state: SpeakerState, effects: SpeakerEffect[]): SpeakerSta
   return { ...state, table, generation: state.generation + 1 };
 }
 
-/** How many addresses are answered without a record, and announced all at once (election.md section 5). */
+/** Counts the addresses that are announced ahead of their records. */
 function countUnrecorded(addresses: Iterable<AddressState>): number {
   let count = 0;
   for (const address of addresses) if (address.unrecorded !== undefined) count += 1;
   return count;
 }
 
-/** How many addresses are on their way to each successor (election.md section 8). */
+/** Counts the addresses being handed to each successor. */
 function countHandOversInFlight(addresses: Iterable<AddressState>, node: string, now: number): Map<string, number> {
   const count = new Map<string, number>();
   for (const address of addresses) moveCount(count, undefined, handOverTarget(address, node, now));
@@ -147,7 +150,7 @@ function moveCount(count: Map<string, number>, from: string | undefined, to: str
   if (to !== undefined) count.set(to, (count.get(to) ?? 0) + 1);
 }
 
-/** Whether the watch plan is the same after this turn of an address. */
+/** Whether the fields that the watch plan depends on are unchanged. */
 function hasSameWatchInputs(before: AddressState | undefined, after: AddressState): boolean {
   return (
     before !== undefined &&

@@ -1,4 +1,4 @@
-/** What the speaker of a node knows before anything was told to it. */
+/** The state of a speaker before its first input. */
 import { NO_SAME_SEGMENT_PAIRS } from "../candidates/segments.ts";
 import { initialPeers } from "../lease/peers.ts";
 import { INITIAL_SCAN } from "../scan/scan.ts";
@@ -21,7 +21,7 @@ export function initialSpeakerState(node: string, instance: string, now: number,
     interfaces: [],
     sameSegmentPairs: NO_SAME_SEGMENT_PAIRS,
     reachedPaths: new Set(),
-    // Until the shell has asked it knows nothing against the node.
+    // Assume that kube-proxy is healthy until the shell has checked.
     proxyReady: true,
     local: new Map(),
     localRoutes: [],

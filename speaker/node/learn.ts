@@ -1,4 +1,4 @@
-/** How each input changes what a speaker knows, and which addresses have to decide because of it. Nothing is decided here. */
+/** Applies inputs to the speaker's state and notes which addresses are affected. No decisions are made here. */
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
 import { usableInterfaces, withParsedSubnets } from "../candidates/interfaces.ts";
@@ -39,15 +39,18 @@ export function applyInputs(before: SpeakerState, inputs: readonly SpeakerInput[
     for (const vip of batch.state.vips.values())
       if (usesAnyService(vip, services)) batch.stalePlacements.add(vip.meta.name);
   }
-  // As it was: a Lease in this batch has set the next time, and what was due now is due all the same.
+  // Check the earlier wake time too: a Lease in this batch may have moved it, but a timer that was due must still fire.
   if (now >= Math.min(before.peerLeasesWakeAt, batch.state.peerLeasesWakeAt)) onLease(batch, { type: "tick" }, now);
   return batch;
 }
 
-/** What the API server lists beside Leases. */
+/** The watched API objects other than Leases. */
 type ObjectLists = Pick<SpeakerState, "vips" | "endpoints" | "nodes">;
 
-/** `own`: lists that this batch has copied already, since an object of them has changed. Most batches change none of thousands. */
+/**
+ * `copiedLists` names the maps that this batch has already copied. They are copied on first write, because they hold
+ * thousands of objects and most batches change none.
+ */
 function applyInput(batch: Batch, input: SpeakerInput, copiedLists: Set<keyof ObjectLists>, now: number): void {
   switch (input.type) {
     case "virtual-ip":
@@ -128,7 +131,7 @@ function onVirtualIP(
   if (vip !== undefined) queueInput(batch, name, { type: "watch-event", vip });
 }
 
-/** Which addresses others may announce is another set now. */
+/** The set of addresses to listen for has changed. */
 function markListenSetStale(batch: Batch): void {
   const { listening } = batch.state;
   if (!listening.isStale) batch.state = { ...batch.state, listening: { ...listening, isStale: true } };
@@ -140,7 +143,10 @@ function onLease(batch: Batch, input: PeersInput, now: number): void {
   if (effects.length > 0) requestRelist(batch, now);
 }
 
-/** One watch is dead; the others have no such sign, and may have been hit by the same. */
+/**
+ * The Lease watch is stale. The other watches have no such check and may be stale too, so they are occasionally
+ * relisted as well.
+ */
 function requestRelist(batch: Batch, now: number): void {
   const all = now - batch.state.lastFullRelistMs >= FULL_RELIST_INTERVAL_MS;
   if (all) batch.state = { ...batch.state, lastFullRelistMs: now };
@@ -151,7 +157,7 @@ function onOwnLease(batch: Batch, input: Extract<SpeakerInput, { type: "own-leas
   const { phase, adopted } = input;
   const before = batch.state.ownLease;
   if (phase === "acting") {
-    // Once this process has acted, what it holds is its own; only the first word can be an inheritance.
+    // `adopted` is taken only from the first event. After that, this process holds its addresses in its own right.
     const sinceMs = before.phase === "acting" ? before.sinceMs : now;
     batch.state = {
       ...batch.state,
@@ -194,7 +200,7 @@ function onWorkerMessage(batch: Batch, message: FromWorker, now: number): void {
     case "fenced":
       batch.fence = message.fence;
       for (const name of state.addresses.keys()) queueInput(batch, name, { type: "fenced" });
-      // What was not seen for so long is not counted against anybody.
+      // Renewals that were missed during a long stall must not count against peers.
       if (message.gapMs > 1_000) onLease(batch, { type: "pulse-lost" }, now);
       return;
     case "announced":
@@ -253,14 +259,17 @@ function onLinks(batch: Batch, message: Extract<FromWorker, { type: "links" }>):
   };
 }
 
-/** A node is heard there for the first time by this worker. */
+/** A peer replied on this path for the first time, or for the first time since the path was suspected to be broken. */
 function onPeerReached(batch: Batch, key: string): void {
   const { state } = batch;
   const reachedPaths = state.reachedPaths.has(key) ? state.reachedPaths : new Set(state.reachedPaths).add(key);
   batch.state = { ...state, reachedPaths, brokenPaths: withoutPath(state.brokenPaths, key) };
 }
 
-/** A node answers again that was missed: what was found of it is over, and it is told what this one holds. */
+/**
+ * An unresponsive peer is replying again. Clear its verdict, and announce this node's addresses so that it learns of
+ * them.
+ */
 function onPeerReturned(batch: Batch, node: string, ownInterface: string): void {
   const { state } = batch;
   const key = pathKey(node, ownInterface);
@@ -271,7 +280,10 @@ function onPeerReturned(batch: Batch, node: string, ownInterface: string): void 
   }
 }
 
-/** Which addresses the kernel answers for may change with the links, with local routes, with arp_ignore and with the VirtualIPs. */
+/**
+ * Recomputes which addresses the kernel replies for by itself. That depends on the links, local routes, arp_ignore and
+ * the VirtualIPs.
+ */
 function updateKernelAddresses(batch: Batch, before: SpeakerState): void {
   const { state } = batch;
   const isSame = (["local", "localRoutes", "arpIgnore"] as const).every((field) => state[field] === before[field]);
@@ -281,7 +293,7 @@ function updateKernelAddresses(batch: Batch, before: SpeakerState): void {
   batch.state = { ...state, kernelAnswers: new Set(addresses) };
 }
 
-/** Whoever waits for this generation may go on: an announcement to report, a silence to record. */
+/** Wakes the elections that wait for this table generation to report an announcement or record a withdrawal. */
 function onTableApplied(batch: Batch, generation: number): void {
   const before = batch.state.appliedGeneration;
   if (generation <= before) return;
@@ -312,7 +324,7 @@ function updateList<K extends keyof ObjectLists>(
 ): void {
   if (!copiedLists.has(list)) batch.state = { ...batch.state, [list]: new Map<string, unknown>(batch.state[list]) };
   copiedLists.add(list);
-  // Its own copy, by the line above.
+  // Safe to mutate, because this batch has its own copy.
   const map = batch.state[list] as Map<string, unknown>;
   if (value === undefined) map.delete(key);
   else map.set(key, value);

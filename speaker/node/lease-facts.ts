@@ -1,4 +1,4 @@
-/** What the others must know of this node, for its Lease. */
+/** Builds the node info that this speaker publishes in its Lease for its peers. */
 
 import { findCondition } from "../../lib/model/conditions.ts";
 import type { SpeakerNodeInfo } from "../../lib/model/speaker-lease.ts";
@@ -7,7 +7,7 @@ import { connectivityToPublish, sameConnectivity } from "../neighbours/hearing.t
 import { reachedPathsWithSpeaker, segmentNames } from "../neighbours/met.ts";
 import type { SpeakerState } from "./state.ts";
 
-/** Undefined as long as they are what they were before the step. */
+/** Returns undefined if nothing changed in this step, or the interfaces are not known yet. */
 export function changedNodeInfo(before: SpeakerState, state: SpeakerState): SpeakerNodeInfo | undefined {
   const connectivity = connectivityToPublish(state);
   const isSame =
@@ -47,7 +47,10 @@ export function publishedInterfaces(state: SpeakerState): readonly InterfaceInfo
   return state.interfaces.map(({ networks: _, ...info }) => info);
 }
 
-/** By whom this node hears (E3), and whom of them it still has to remember. The names stay the same object while they say the same. */
+/**
+ * Names the segments after the peers reached on them, and forgets peers that are gone. `segments` keeps its identity if
+ * it is unchanged.
+ */
 export function updateSegmentNames(before: SpeakerState, state: SpeakerState): SpeakerState {
   const { node, interfaces, peerLeases } = state;
   if (

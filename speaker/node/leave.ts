@@ -1,6 +1,9 @@
 /**
- * How a speaker goes (election.md section 8): to its own successor on the node if one waits, else by handing every address over. A successor that comes
- * to wait within some 100 ms of the mark takes back, a second later, what another node has just begun to answer: only this process heard that node.
+ * The shutdown sequence. If a new speaker process is waiting on this node, it gets the Lease and no address moves.
+ * Otherwise every address is handed over to another node.
+ *
+ * If the new process starts waiting within about 100 ms of the Lease being marked as leaving, another node may just
+ * have started announcing an address. Only this process saw that, so the new one takes the address back a second later.
  */
 import { assertNever } from "../../lib/runtime/errors.ts";
 import { isReadyForShutdown } from "../election/hand-over.ts";
@@ -34,7 +37,7 @@ export function advanceShutdown(
       if (inputs.events.includes("handed-over")) return startLeaseTransfer(state, shutdown.sinceMs, inputs, now);
       if (inputs.events.includes("ended")) return exit(state, "handed-over", effects);
       if (!inputs.events.includes("leaving") && now - shutdown.sinceMs < SHUTDOWN_MODE_TIMEOUT_MS) return state;
-      // A process that never acted holds nothing; its heartbeat may not even have begun.
+      // A process that never acted holds nothing, and may not even have started renewing the Lease.
       if (state.ownLease.phase === "waiting") return exit(state, "handed-over", effects);
       return {
         ...state,
@@ -46,7 +49,8 @@ export function advanceShutdown(
       return exitIfOverdue({ ...state, shutdown: { ...shutdown, successorActingMs } }, shutdown.sinceMs, now, effects);
     }
     case "handing-over":
-      // The next instance has come to wait after the mark: those who read of it take nothing, and this one must pass nothing on, either.
+      // A new process started waiting after the Lease was marked. Peers that see this take nothing over, so stop
+      // handing over too.
       if (inputs.events.includes("handed-over")) return startLeaseTransfer(state, shutdown.sinceMs, inputs, now);
       if (inputs.events.includes("leaving")) return { ...state, shutdown: { ...shutdown, leavingPublishedMs: now } };
       if (!allHandedOver(state)) return exitIfOverdue(state, shutdown.sinceMs, now, effects);
@@ -62,7 +66,7 @@ export function advanceShutdown(
   }
 }
 
-/** The next instance has the Lease: this one answers on until it acts. */
+/** The next process has the Lease. This one keeps announcing until that one is acting. */
 function startLeaseTransfer(state: SpeakerState, sinceMs: number, inputs: ShutdownInputs, now: number): SpeakerState {
   const successorActingMs = inputs.events.includes("successor-acting") ? now : Number.POSITIVE_INFINITY;
   return { ...state, shutdown: { kind: "transferring-lease", sinceMs, successorActingMs } };
@@ -72,7 +76,7 @@ function leavingPublishedAt(inputs: ShutdownInputs, now: number): number {
   return inputs.events.includes("leaving") ? now : Number.NEGATIVE_INFINITY;
 }
 
-/** A process that acts for nobody has nothing to hand over, but its name may stand in the Lease. */
+/** Always notify the Lease heartbeat. Even a process with nothing to hand over may be named in the Lease. */
 function beginShutdown(state: SpeakerState, now: number, effects: SpeakerEffect[]): SpeakerState {
   effects.push({ type: "heartbeat", input: "shutdown" });
   return { ...state, shutdown: { kind: "requested", sinceMs: now } };
@@ -82,7 +86,7 @@ function exitIfOverdue(state: SpeakerState, sinceMs: number, now: number, effect
   return now - sinceMs < SHUTDOWN_TIMEOUT_MS ? state : exit(state, "deadline", effects);
 }
 
-/** An address without a successor is answered until the process ends. */
+/** An address without a successor does not block the exit, and is announced until then. */
 function allHandedOver(state: SpeakerState): boolean {
   return [...state.addresses.values()].every((address) => {
     const placement = state.placements.get(address.name);

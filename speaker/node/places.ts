@@ -1,4 +1,7 @@
-/** Where each address could stand: computed again for all when anything about a node is another, else for those that the batch concerns. */
+/**
+ * Recomputes the placement (candidates and usable interfaces) of addresses: all of them when anything about a node
+ * changed, otherwise only those affected by the batch.
+ */
 import { computePlacement, listClusterNodes, type Placement } from "../candidates/place.ts";
 import { connectivityForElection, sameConnectivity, trackInterfaces } from "../neighbours/hearing.ts";
 import { invalidateScanTargets, type ScanState } from "../scan/scan.ts";
@@ -7,9 +10,9 @@ import type { SpeakerState } from "./state.ts";
 
 export interface PlacementUpdate {
   readonly state: SpeakerState;
-  /** The addresses whose place was computed again. */
+  /** The VirtualIPs whose placement was recomputed. */
   readonly names: readonly string[];
-  /** An address that this node holds is to be answered on other interfaces than before. */
+  /** An address that this node holds must now be announced on different interfaces. */
   readonly interfacesChanged: boolean;
 }
 
@@ -46,7 +49,7 @@ function retargetScan({ scan, interfaces }: SpeakerState, nextAddressesChanged: 
   return invalidateScanTargets(scan, findPoolInterfaces(scan.next, interfaces), nextAddressesChanged, now);
 }
 
-/** Everything that the order of candidates, and this node's place in it, is made of. */
+/** Whether any input of the candidate order or of this node's eligibility changed. */
 function clusterChanged(before: SpeakerState, state: SpeakerState): boolean {
   return (
     state.synced !== before.synced ||
@@ -65,12 +68,14 @@ function clusterChanged(before: SpeakerState, state: SpeakerState): boolean {
   );
 }
 
-/** Whether a held address is answered on the same interfaces. */
 function hasSameInterfaces(before: Placement | undefined, after: Placement | undefined): boolean {
   return JSON.stringify(before?.eligibility.segments) === JSON.stringify(after?.eligibility.segments);
 }
 
-/** The worker listens wherever an address may stand, or is asked for, and is told at once, before anything is announced there. */
+/**
+ * The worker listens on every interface where an address may be announced or scanned. A change is sent at once, before
+ * any announcement there.
+ */
 function updateListenInterfaces(state: SpeakerState, now: number): SpeakerState {
   const used = [...state.placements.values()].flatMap((placement) =>
     placement.eligibility.usable.map((usable) => usable.interface),

@@ -1,4 +1,7 @@
-/** Everything the speaker of one node knows, as one value, and what it is told and wants done (step.ts is the step). */
+/**
+ * The complete state of one node's speaker as an immutable value, with its inputs and effects. step.ts has the
+ * transition function.
+ */
 import type { IpRange } from "../../lib/address/range.ts";
 import type { NextAddresses } from "../../lib/model/next-addresses.ts";
 import type { SpeakerNodeInfo as LeaseFacts } from "../../lib/model/speaker-lease.ts";
@@ -20,110 +23,121 @@ import type { Peers } from "../neighbours/neighbours.ts";
 import type { Verdicts } from "../neighbours/verdicts.ts";
 import type { ScanState } from "../scan/scan.ts";
 
-/** What this process may do by its node's Lease. */
+/** This process's relation to its node's Lease, which decides whether it may act for the node. */
 export type OwnLease =
-  /** The former instance still has it (rolling update), or the first renewal is under way. */
+  /** The previous process still holds the Lease (rolling update), or the first renewal is in flight. */
   | { readonly phase: "waiting" }
-  /** `adopted`: the former instance handed it over while it lived, so its records are ours as they stand (F9). */
+  /**
+   * `adopted`: the previous process handed over the Lease while running, so this one inherits its holder records
+   * unchanged.
+   */
   | { readonly phase: "acting"; readonly sinceMs: number; readonly adopted: boolean }
   | { readonly phase: "lost" };
 
 export type ShutdownState =
-  /** The heartbeat was told; it says which of the two ways it is. */
+  /** Waiting for the Lease heartbeat to report whether a new process on this node takes over. */
   | { readonly kind: "requested"; readonly sinceMs: number }
-  /** The Lease names the next instance on this node: nothing moves, and nothing is written any more. */
+  /** The Lease names the next process on this node. No address moves, and this process writes nothing more. */
   | { readonly kind: "transferring-lease"; readonly sinceMs: number; readonly successorActingMs: number }
-  /** Every address is handed over; `markedMs` is when the Lease came to say so, -Infinity while it does not. */
+  /**
+   * Handing all addresses to other nodes. `leavingPublishedMs` is when the Lease was marked as leaving; -Infinity until
+   * then.
+   */
   | { readonly kind: "handing-over"; readonly sinceMs: number; readonly leavingPublishedMs: number }
-  /** Nothing is answered any more: the Lease is given up. */
+  /** The hand-overs are finished and the Lease is being released. */
   | { readonly kind: "releasing"; readonly sinceMs: number }
   | { readonly kind: "done" };
 
-/** What the heartbeat tells of a shutdown (speaker/lease/heartbeat-types.ts). */
+/** Shutdown progress reported by the Lease heartbeat. */
 export type LeaseEvent = "leaving" | "handed-over" | "successor-acting" | "ended";
 
 export interface SpeakerState {
   readonly node: string;
   readonly instance: string;
-  /** This node answers where nobody else may while it has the exclude label. */
+  /** Even with the exclude label, this node announces addresses that have no other candidate. */
   readonly answersExcluded: boolean;
   readonly ownLease: OwnLease;
   readonly apiUp: boolean;
-  /** Every list has arrived. */
+  /** The initial lists of all watches have arrived. */
   readonly synced: boolean;
-  /** rtnetlink has spoken. */
+  /** The first list of links has arrived from rtnetlink. */
   readonly linksLoaded: boolean;
   readonly shutdown: ShutdownState | undefined;
-  /** BOUNDED, as all maps here, by the objects of the API server. */
+  /** Bounded, like all maps here, by the number of API objects. */
   readonly vips: ReadonlyMap<string, VirtualIP>;
   readonly nodes: ReadonlyMap<string, NodeObjectInfo>;
   readonly endpoints: ReadonlyMap<string, ServiceEndpoints>;
   readonly interfaces: readonly NodeInterface[];
-  /** Which of them are on one segment, as the worker has heard. BOUNDED by the pairs of interfaces. */
+  /** Which interfaces the worker found to share an L2 segment. Bounded by the number of interface pairs. */
   readonly sameSegmentPairs: SameSegmentPairs;
-  /** Nodes that have answered there once, by pathKey. BOUNDED by `speakers` and the interfaces, once a step is over. */
+  /**
+   * The paths (by pathKey) on which a peer has ever replied. After each step, bounded by the known speakers times the
+   * interfaces.
+   */
   readonly reachedPaths: ReadonlySet<string>;
-  /** kube-proxy of this node translates, or there is none (proxy-health.ts). */
+  /** kube-proxy on this node is healthy, or the node has none. */
   readonly proxyReady: boolean;
-  /** The links that have an address as their own, by address. BOUNDED by what the kernel has. */
+  /** For each address configured on this node, the links that have it. Bounded by the kernel's address list. */
   readonly local: ReadonlyMap<string, readonly string[]>;
-  /** Networks that are this node's own by a route alone (kernel-answers.ts). */
+  /** Networks that are local to this node only through a local route. */
   readonly localRoutes: readonly IpRange[];
-  /** What the kernel's arp_ignore amounts to, by interface. */
+  /** The effective arp_ignore setting of each interface. */
   readonly arpIgnore: ReadonlyMap<string, number>;
-  /** Whose packets the kernel drops, by interface (reverse-path.ts). */
+  /** By interface, the sources whose packets the kernel's reverse path filter drops. */
   readonly reversePathDrops: Readonly<Record<string, ReversePathDrop>>;
-  /** Addresses of VirtualIPs that the kernel answers for by itself (kernel-answers.ts). */
+  /** VirtualIP addresses for which the kernel replies by itself. */
   readonly kernelAnswers: ReadonlySet<string>;
-  /** Own interfaces whose gateway does not answer any more; none without the check. */
+  /** Interfaces whose gateway has stopped replying. Empty if the uplink check is off. */
   readonly uplinkLost: ReadonlySet<string>;
   readonly peerLeases: PeersState;
   readonly peerLeasesWakeAt: number;
-  /** When a dead watch of Leases last had everything else listed, too. */
+  /** When a stale Lease watch last caused all other resources to be relisted too. */
   readonly lastFullRelistMs: number;
-  /** This node's own renewals come through the watch, so the age of others' Leases says something. */
+  /** This node's own renewals are arriving through the watch, so the age of other Leases is meaningful. */
   readonly canEvaluateLeases: boolean;
   readonly peers: Peers;
-  /** Which node a MAC belongs to, out of all Leases of the last hour. A MAC that is not here is foreign. */
+  /** The node that owns each MAC, from all Leases of the last hour. Any other MAC belongs to a foreign host. */
   readonly macOwners: ReadonlyMap<string, string>;
-  /** Whether this node hears anybody, by interface. */
+  /** By interface, whether any host replies to this node. */
   readonly connectivity: Connectivity;
-  /** The segments that the interfaces of this node stand on, as its Lease names them. */
+  /** The L2 segment name of each interface of this node, as published in its Lease. */
   readonly segments: Readonly<Record<string, string>>;
-  /** What the detector says and has repeated of late. */
+  /** The failure detector's current verdicts. */
   readonly verdicts: Verdicts;
-  /** Peers whose path to this node is broken, as their taking from it shows. */
+  /** Paths to peers that took over from this running node and have not replied since. */
   readonly brokenPaths: BrokenPaths;
-  /** Who lives on the addresses that are given next. */
+  /** The scan for foreign hosts on the addresses that will be allocated next. */
   readonly scan: ScanState;
-  /** The default gateways by interface: one more station that can prove this node's hearing. */
+  /** The default gateway of each interface, as an extra witness of this node's connectivity. */
   readonly gateways: ReadonlyMap<string, Gateway>;
-  /** The plan that the detector follows, and when it is another by time alone. */
+  /** The watch plan last sent to the failure detector, as JSON, and when it must be recomputed at the latest. */
   readonly sentWatchPlan: { readonly text: string; readonly wakeAt: number };
-  /** What the addresses saw when they decided last: whoever it concerns decides anew when it is another. */
+  /** The view used for the last elections. When it changes, all elections run again. */
   readonly view: SpeakerView;
   readonly addresses: ReadonlyMap<string, AddressState>;
   readonly placements: ReadonlyMap<string, Placement>;
   readonly wakeTimes: ReadonlyMap<string, number>;
-  /** The name of the VirtualIP of an address, for messages of the worker. */
+  /** Maps an address to the name of its VirtualIP, for routing worker messages. */
   readonly vipNames: ReadonlyMap<string, string>;
-  /** When the next step is due at the latest; one that comes much later tells of a stop. */
+  /** When the next step is due at the latest. A much later step reveals a stall. */
   readonly nextStepMs: number;
-  /** When this process last found that it had been stopped: what the watch shows right after is a backlog, not the present. */
+  /**
+   * When this process last detected that it had stalled. Watch events that arrive just afterwards may be out of date.
+   */
   readonly stalledMs: number;
   readonly generation: number;
   readonly appliedGeneration: number;
   readonly table: readonly TableEntry[];
   readonly listening: ListenSet;
   readonly lastProbeId: number;
-  /** Probes at the worker, by its id. BOUNDED: one for each address, and PROBES_MAX. */
+  /** Probes in flight at the worker, by node-wide ID. Bounded by one per address and by MAX_PENDING_PROBES. */
   readonly probes: ReadonlyMap<number, { readonly name: string; readonly id: number }>;
 }
 
-/** What the worker was last told to keep sockets on and to listen for. */
+/** The interfaces that the worker was last asked to listen on. */
 interface ListenSet {
   readonly interfaces: readonly string[];
-  /** The names of the VirtualIPs have changed since. */
+  /** The set of VirtualIPs has changed since then. */
   readonly isStale: boolean;
   readonly sentMs: number;
 }
@@ -142,7 +156,7 @@ export type SpeakerInput =
   | { readonly type: "local-routes"; readonly networks: readonly string[] }
   | { readonly type: "unheard"; readonly byInterface: Readonly<Record<string, ReversePathDrop>> }
   | { readonly type: "proxy"; readonly ready: boolean }
-  /** Interfaces whose gateway does not answer any more, sorted (uplink.ts). */
+  /** The interfaces whose gateway has stopped replying, sorted. */
   | { readonly type: "uplink"; readonly lost: readonly string[] }
   | { readonly type: "gateways"; readonly byInterface: ReadonlyMap<string, Gateway> }
   | { readonly type: "read"; readonly name: string; readonly id: number; readonly result: ReadResult }
@@ -154,41 +168,44 @@ export type SpeakerInput =
 export type SpeakerEffect =
   | Exclude<Effect, { type: "probe" | "announce" | "declared-unreachable" }>
   | { readonly type: "worker"; readonly message: ToWorker }
-  /** What others must know of this node: for its Lease. */
+  /** The node info to publish in this node's Lease. */
   | { readonly type: "facts"; readonly facts: LeaseFacts }
-  /** For the heartbeat: the process goes; everything is handed over. */
+  /** For the Lease heartbeat: shutdown has begun, or all addresses are handed over and the Lease can be released. */
   | { readonly type: "heartbeat"; readonly input: "shutdown" | "release" }
-  /** The watch of Leases does not deliver: they are to be listed again, and now and then `all`, since nothing proves that any watch does (F7). */
+  /**
+   * The Lease watch is stale, so relist Leases. With `all`, relist everything, because the other watches may be stale
+   * too.
+   */
   | { readonly type: "relist"; readonly all: boolean }
-  /** Nothing is answered any more that somebody else could answer: the process may end. */
+  /** The process may exit. */
   | { readonly type: "exit"; readonly reason: ExitReason };
 
 export type ExitReason = "lease-given" | "lease-lost" | "handed-over" | "deadline";
 
 export interface SpeakerStep {
   readonly state: SpeakerState;
-  /** In this order. */
+  /** To be executed in this order. */
   readonly effects: readonly SpeakerEffect[];
   readonly wakeAt: number;
 }
 
-/** Probes the worker may owe an answer to. */
 export const MAX_PENDING_PROBES = 10_000;
 /**
- * A watch of Leases that is dead has all the others listed again, at most so often: what it lacks may be a server that is late, on every
- * node at once, and lists of everything are what such a server can do least. A watch that is silent for good ends by itself (reflector.ts).
+ * The minimum interval between full relists caused by a stale Lease watch. The cause may be a slow API server, which
+ * every node sees at once and which full lists would slow further. A watch that stays idle times out by itself.
  */
 export const FULL_RELIST_INTERVAL_MS = 60_000;
-/** The heartbeat says within this which way it is, or addresses are handed over without its mark. */
+/**
+ * If the Lease heartbeat has not reported how to shut down by then, addresses are handed over without the leaving mark.
+ */
 export const SHUTDOWN_MODE_TIMEOUT_MS = 1_500;
-/** The next instance acts: so long both answer, with one MAC, and then this process ends. */
+/** Once the next process is acting, both reply (with the same MAC) for this long before this one exits. */
 export const LEASE_TRANSFER_OVERLAP_MS = 1_000;
-/** The Lease is given up within this, or it runs out by itself. */
+/** If the Lease is not released within this time, it is left to expire. */
 export const LEASE_RELEASE_TIMEOUT_MS = 2_000;
-/** A leaving speaker ends after this whatever is left; the kubelet kills at 30 s. */
+/** The speaker exits after this time regardless of what is left. The kubelet kills it after 30 s. */
 export const SHUTDOWN_TIMEOUT_MS = 10_000;
 
-/** What the node answers for, by name of the VirtualIP. */
 export function announcedVipNames(state: SpeakerState): readonly string[] {
   return [...state.addresses.values()]
     .filter((address) => address.announcing !== undefined)

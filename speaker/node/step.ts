@@ -48,10 +48,16 @@ export function stepSpeaker(before: SpeakerState, inputs: readonly SpeakerInput[
   return { state: { ...state, nextStepMs }, effects, wakeAt: nextStepMs };
 }
 
-/** A step that is so late was kept from running: a pause of the process, a long collection, no processor. */
+/**
+ * A step that is this late means that the process stalled: it was paused, in a long garbage collection, or starved of
+ * CPU.
+ */
 const STALL_THRESHOLD_MS = 500;
 
-/** Verdicts are weighed by what was known of the Leases when they were told; a Lease that comes with them counts from the next step on. */
+/**
+ * Verdicts are evaluated against the previous peer state. A Lease that arrives in the same batch counts from the next
+ * step on.
+ */
 function evaluatePeerState(before: SpeakerState, state: SpeakerState, now: number): SpeakerState {
   const brokenPaths = refreshBrokenPaths(state, now);
   const verdicts = evaluateVerdicts({ ...state, brokenPaths }, now);
@@ -60,7 +66,7 @@ function evaluatePeerState(before: SpeakerState, state: SpeakerState, now: numbe
     state.peerLeases !== before.peerLeases ||
     state.nodes !== before.nodes ||
     canEvaluateLeases !== before.canEvaluateLeases;
-  // A Lease that nobody renews changes by time alone.
+  // A Lease can expire without any input.
   const isDue = now >= before.peerLeasesWakeAt;
   const peers = inputsChanged || isDue ? evaluatePeers({ ...state, canEvaluateLeases }, before, now) : state.peers;
   const macsUnchanged = state.peerLeases.macs === before.peerLeases.macs && state.interfaces === before.interfaces;
@@ -82,22 +88,25 @@ function dueVipNames(
   return [...due].filter((name) => state.vips.has(name) || state.addresses.has(name)).sort();
 }
 
-/** After a fence: the table that was just sent holds only what was read again; the rest joins it address by address. */
+/**
+ * Resumes the worker after it fenced itself. The new table holds only re-confirmed addresses; the rest are added as
+ * their records are read.
+ */
 function resumeAfterFence({ fence }: Batch, effects: SpeakerEffect[]): void {
   if (fence === undefined) return;
   const tableIndex = effects.findIndex((effect) => effect.type === "worker" && effect.message.type === "table");
-  // Behind the table, in front of everything that is announced under it.
+  // After the table, and before the announcements that depend on it.
   const insertAt = tableIndex < 0 ? effects.length : tableIndex + 1;
   effects.splice(insertAt, 0, { type: "worker", message: { type: "resume", fence } });
 }
 
-/** Every address is listened for: whoever is next must know that somebody else has announced it already. */
+/** The worker listens for every address, because a standby must know if another node has already announced it. */
 function listenEffect({ vips, listening }: SpeakerState): SpeakerEffect {
   const addresses = [...vips.values()].map((vip) => vip.address).sort();
   return { type: "worker", message: { type: "listen", interfaces: listening.interfaces, addresses } };
 }
 
-/** What the detector's plan is made of, beside places and addresses. */
+/** Whether an input of the watch plan changed, other than placements and address states. */
 function watchInputsChanged(before: SpeakerState, state: SpeakerState): boolean {
   return (
     state.peers !== before.peers ||
@@ -108,7 +117,7 @@ function watchInputsChanged(before: SpeakerState, state: SpeakerState): boolean 
   );
 }
 
-/** What the worker listens for and what its detector watches, when that is something else than before. */
+/** Sends the worker its listen set and the failure detector's watch plan, if they changed. */
 function syncWorker(
   before: SpeakerState,
   watchPlanStale: boolean,
@@ -128,11 +137,13 @@ function syncWorker(
   return { ...state, sentWatchPlan: { text, wakeAt: planAt } };
 }
 
-/** Creating thousands of addresses must not cost the worker an index of all of them each. */
+/**
+ * Rate-limits updates, so that creating thousands of addresses does not make the worker rebuild its index for each one.
+ */
 const LISTEN_UPDATE_INTERVAL_MS = 200;
-/** How often a process that goes looks whether it may. */
+/** How often a process that is shutting down checks whether it may exit. */
 const SHUTDOWN_TICK_MS = 250;
-/** A process that acts steps at least this often, so that it notices when it was stopped. */
+/** An acting process steps at least this often, so that it can detect stalls. */
 const TICK_MS = 1_000;
 
 function nextWakeAt(state: SpeakerState, now: number): number {

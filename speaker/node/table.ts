@@ -1,4 +1,7 @@
-/** The table for the worker: on which interfaces each address is answered, and what is to be announced because they are others now. */
+/**
+ * Builds the frame worker's table of which addresses to announce on which interfaces, and the announcements needed when
+ * those interfaces change.
+ */
 import type { Placement } from "../candidates/place.ts";
 import type { AddressState } from "../election/state.ts";
 import type { TableEntry, ToWorker } from "../frames/messages.ts";
@@ -7,9 +10,11 @@ import type { MoveReason } from "../reasons.ts";
 type Announce = Extract<ToWorker, { type: "announce" }>;
 
 /**
- * Where a held address is answered: the recorded interface, and one for each other segment that it may stand on (W3). The others follow from the
- * same facts at each step and need no record. Nor are they asked before the first use, or watched: a foreign host there is found when it answers,
- * and silence there by clients alone.
+ * The interfaces on which a held address is announced: the recorded one, plus one on each other eligible segment. Two
+ * on one segment would give clients two MACs.
+ *
+ * The extra interfaces are derived at each step and need no record. They are neither probed before first use nor
+ * monitored, so a foreign host there is found only when it announces the address, and an outage there only by clients.
  */
 export function announcingInterfaces(state: AddressState, placement: Placement | undefined): readonly string[] {
   const { announcing } = state;
@@ -18,7 +23,7 @@ export function announcingInterfaces(state: AddressState, placement: Placement |
   return [announcing.interface, ...others.flatMap((names) => names.slice(0, 1))];
 }
 
-/** By address, the recorded interface first. */
+/** Sorted by address, with the recorded interface first. */
 export function buildTable(
   addresses: ReadonlyMap<string, AddressState>,
   placements: ReadonlyMap<string, Placement>,
@@ -35,8 +40,9 @@ export function buildTable(
 }
 
 /**
- * Announcements for addresses that were answered before and still are: on an interface that joins, so that its segment learns of them; on
- * the recorded one where another turned out to be on its segment, since clients may have that one's MAC.
+ * Announcements for addresses that stay on this node. An added interface announces so that its segment learns the
+ * address. The recorded interface announces if another one turned out to share its segment, because clients may have
+ * that one's MAC.
  */
 export function reannouncements(
   before: readonly TableEntry[],
@@ -59,7 +65,10 @@ export function reannouncements(
   });
 }
 
-/** One more round for each address that this node holds by record, where it is answered. Who hands over, or takes, says nothing beside the other one. */
+/**
+ * One more round of announcements for each address whose record names this node. Addresses in a hand-over or take-over
+ * are skipped, so as not to compete with the other node.
+ */
 export function announceHeldAddressesOnce(
   { node, table }: { readonly node: string; readonly table: readonly TableEntry[] },
   addresses: Iterable<AddressState>,

@@ -1,7 +1,7 @@
 import type { SpeakerView } from "../election/inputs.ts";
 import type { SpeakerState } from "./state.ts";
 
-/** Of a process that has only begun: it may do nothing yet. */
+/** The view of a process that has just started and may not act yet. */
 export function initialView(node: string, instance: string): SpeakerView {
   return {
     node,
@@ -26,7 +26,7 @@ export function initialView(node: string, instance: string): SpeakerView {
   };
 }
 
-/** Without what changes from one address to the next in a step: `onTheWay` and `unrecorded` (elect.ts). */
+/** `handOversInFlight` and `unrecordedCount` are left empty here. runElections fills them in. */
 export function buildView(state: SpeakerState): SpeakerView {
   const { ownLease, shutdown } = state;
   const isActing = ownLease.phase === "acting";
@@ -38,7 +38,7 @@ export function buildView(state: SpeakerState): SpeakerView {
     acting: isActing && state.synced && state.linksLoaded,
     actingSinceMs: isActing ? ownLease.sinceMs : 0,
     adopted: isActing && ownLease.adopted,
-    // Once the Lease names the next instance, this one has no say any more: it answers on and writes nothing.
+    // Once the Lease names the next process, this one keeps announcing but writes nothing.
     hasApi: state.apiUp && shutdown?.kind !== "transferring-lease" && shutdown?.kind !== "done",
     stalledMs: state.stalledMs,
     shutdownRequested: shutdown !== undefined,
@@ -56,7 +56,7 @@ export function buildView(state: SpeakerState): SpeakerView {
   };
 }
 
-/** Whether every address has to look again. What concerns single ones comes to them as an input, or at its time. */
+/** Whether every election must run again. Changes to a single address reach it as an input or a timer. */
 export function viewChanged(view: SpeakerView, before: SpeakerView): boolean {
   return (
     view.acting !== before.acting ||

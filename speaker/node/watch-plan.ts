@@ -1,10 +1,11 @@
 /**
- * Whom the detector of this node watches (election.md section 4). The speakers of a segment stand in a ring, ordered by a hash of
- * their names, and each is watched by the three that follow it: every node watches three and is watched by three, however many
- * nodes and addresses there are (E6). A node that is off watches nobody: those whose Lease is not fresh are passed over (E17).
+ * Builds the watch plan: which peers this node's failure detector probes. The speakers on a segment form a ring,
+ * ordered by a hash of their names, and each is watched by the three that follow it. So every node watches three and is
+ * watched by three, however many nodes and addresses there are. Nodes without a fresh Lease (non-voters) may be off, so
+ * they are not used as watchers.
  *
- * Three watchers for each holder, by a hash of the two, would bound what a holder answers, but not what a node asks: it could be the watcher
- * of many.
+ * Choosing three watchers per holder by hashing both names would limit the probes that a holder receives, but not those
+ * that a node sends: one node could end up watching many.
  */
 import type { NodeInterface } from "../candidates/interfaces.ts";
 import { sharesSegment } from "../candidates/interfaces.ts";
@@ -17,16 +18,19 @@ import { TIMES } from "../times.ts";
 import type { SpeakerState } from "./state.ts";
 
 export const WATCHERS_PER_NODE = 3;
-/** Of those whose Lease is not fresh a node watches no more than so many, should the API server be lost to all others (E6, E17). */
+/** Limits the watched nodes without a fresh Lease, in case all other nodes lose the API server. */
 export const MAX_WATCHED_NON_VOTERS = 3;
 
 interface TimedPlan {
   readonly plan: WatchPlan;
-  /** When the plan is another by time alone: a young record has become old enough to be judged. Infinity: never. */
+  /** When the plan must be recomputed because a new record's grace period ends; Infinity if never. */
   readonly wakeAt: number;
 }
 
-/** What a station answers for, by node and MAC. Both families are asked for by turns: one that fails alone is found as a verdict on its addresses. */
+/**
+ * The addresses that a peer announces with one MAC. Both IP families are probed in turn, so a failure of one gives a
+ * verdict on its addresses.
+ */
 interface HolderAddresses {
   readonly node: string;
   readonly mac: string;
@@ -34,7 +38,7 @@ interface HolderAddresses {
   readonly addresses: string[];
 }
 
-/** The plan out of records, Leases and interfaces as they stand; `now` in monotonic milliseconds. */
+/** Builds the plan from the current records, Leases and interfaces. `now` is in monotonic milliseconds. */
 export function buildWatchPlan(state: SpeakerState, now: number): TimedPlan {
   let wakeAt = Number.POSITIVE_INFINITY;
   const held = new Map<string, HolderAddresses>();
@@ -66,7 +70,7 @@ export function hasHolderAnnounced({ lastAnnouncer, record, recordSeenMs }: Addr
   );
 }
 
-/** Whose MAC must answer for the address, as far as this node can know; undefined when nobody's. */
+/** The peer and MAC that should reply for the address; undefined if there is none to probe. */
 function expectedHolder(
   state: SpeakerState,
   address: AddressState,
@@ -79,7 +83,7 @@ function expectedHolder(
     : { node: record.node, mac: record.mac };
 }
 
-/** A holder that has nothing to carry traffic to is silent on purpose, and one whose kernel answers cannot be judged (F12, E12). */
+/** A holder without endpoints withdraws on purpose, and probes prove nothing if its kernel replies by itself. */
 function isExemptFromProbing(state: SpeakerState, address: AddressState, node: string): boolean {
   const reason = state.placements.get(address.name)?.excluded.find((excluded) => excluded.node === node)?.reason;
   return (
@@ -109,14 +113,14 @@ function planSegment(state: SpeakerState, own: NodeInterface, held: readonly Hol
       const { mac, bondMacs, address4, linkLocal } = peerInterface;
       const kernel = kernelAddresses(own, peerInterface, interfaces, state.arpIgnore) ?? { address4, linkLocal };
       const targets = holderEntry?.addresses ?? [];
-      // Whose cable is out here neither hears nor is heard here, though its Lease is renewed by another way.
+      // A peer without carrier on this segment is no witness here, even if it renews its Lease over another network.
       const countsForQuorum = peer.countsForQuorum && peerInterface.carrier;
       const reportedUsGone = state.brokenPaths.has(pathKey(node, own.name));
       hosts.set(`${node} ${mac}`, { node, mac, bondMacs, ...kernel, vips: targets, countsForQuorum, reportedUsGone });
     }
   }
   for (const { node, mac, addresses } of holdersHere) {
-    // Its Lease is gone or names another MAC by now: what it answered with is still to be heard.
+    // The holder's Lease is gone or now lists another MAC. Keep probing the recorded one.
     if (hosts.has(`${node} ${mac}`)) continue;
     const unknown = { address4: "", linkLocal: "", countsForQuorum: false, reportedUsGone: false };
     hosts.set(`${node} ${mac}`, { node, mac, ...unknown, vips: addresses });
@@ -145,8 +149,8 @@ function gatewayPlan(gateway: { readonly address4: string; readonly linkLocal: s
 }
 
 /**
- * The nodes that `node` watches: those that it follows in the ring within three steps. `others` are the nodes that watch as well; `beside`
- * do not, and are no step: each is watched by the three watching nodes that follow it.
+ * The nodes that `node` watches: those up to three steps before it in the ring. `voters` are the other watchers.
+ * `nonVoters` do not watch and do not count as a step; each is watched by the three voters that follow it.
  */
 export function nodesWatchedBy(
   node: string,

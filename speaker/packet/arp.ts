@@ -6,7 +6,7 @@
  *     +-------------------------------+-------------------------------+
  *   0 |  hardware type = 1 (Ethernet) |  protocol type = 0x0800 (IPv4)|
  *     +---------------+---------------+-------------------------------+
- *   4 | hw length = 6 | pr length = 4 |  operation: 1 asks, 2 answers |
+ *   4 | hw length = 6 | pr length = 4 | operation: 1 request, 2 reply |
  *     +---------------+---------------+-------------------------------+
  *   8 |                  sender MAC, SHA (6 bytes)                    |
  *     +                               +-------------------------------+
@@ -39,7 +39,7 @@ export const ARP_SENDER_IP_OFFSET = 14;
 export const ARP_TARGET_MAC_OFFSET = 18;
 export const ARP_TARGET_IP_OFFSET = 24;
 
-/** Hardware type 1 and protocol type 0x0800, in one word; lengths 6 and 4. */
+/** Ethernet and IPv4, with address lengths of 6 and 4 bytes. */
 const HARDWARE_TYPE = 1;
 const PROTOCOL_TYPE = 0x0800;
 const LENGTHS = 0x0604;
@@ -60,7 +60,9 @@ export type ArpDrop =
   | "arp-operation"
   | "arp-sender-mac";
 
-/** What is wrong with the packet at `at`, or undefined. Trailing bytes are Ethernet padding. Allocates nothing. */
+/**
+ * Returns the drop reason if the packet at `offset` is invalid. Trailing bytes are Ethernet padding. Does not allocate.
+ */
 export function validateArp(bytes: Uint8Array, offset: number, end: number): ArpDrop | undefined {
   if (end - offset < ARP_BYTES) return "arp-short";
   if (read16(bytes, offset) !== HARDWARE_TYPE) return "arp-hardware-type";
@@ -72,7 +74,7 @@ export function validateArp(bytes: Uint8Array, offset: number, end: number): Arp
   return undefined;
 }
 
-/** Reads the packet at `at`; the frame ends before `end`. */
+/** Decodes the packet at `offset`. `end` is the end of the frame. */
 export function decodeArp(bytes: Uint8Array, offset: number, end: number): Result<ArpPacket, ArpDrop> {
   const problem = validateArp(bytes, offset, end);
   if (problem !== undefined) return fail(problem);
@@ -85,7 +87,7 @@ export function decodeArp(bytes: Uint8Array, offset: number, end: number): Resul
   });
 }
 
-/** Writes the packet at `at` and returns where it ends. Malformed addresses throw. */
+/** Writes the packet at `offset` and returns its end offset. Throws on malformed addresses. */
 export function encodeArp(packet: ArpPacket, out: Uint8Array, offset: number): number {
   writeArpHeader(out, offset, packet.operation === "request" ? ARP_REQUEST : ARP_REPLY);
   copyBytes(macBytes(packet.senderMac), 0, out, offset + ARP_SENDER_MAC_OFFSET, 6);
@@ -96,8 +98,9 @@ export function encodeArp(packet: ArpPacket, out: Uint8Array, offset: number): n
 }
 
 /**
- * Writes the whole frame that answers the checked request whose ARP packet begins at `requestAt`: unicast to the asker,
- * from the MAC of the receiving interface (RFC 826, packet reception; RFC 5227 2.1.1 for a sender of 0.0.0.0).
+ * Writes the complete reply frame for the validated ARP request at `requestOffset`. The reply is unicast to the
+ * requester from the receiving interface's MAC (RFC 826, "Packet Reception"; RFC 5227 section 2.1.1 for a sender of
+ * 0.0.0.0).
  */
 export function writeArpReply(
   request: Uint8Array,
@@ -117,7 +120,7 @@ export function writeArpReply(
   return offset + ARP_FRAME_BYTES;
 }
 
-/** Whether the checked packet is a probe: it asks without telling a sender address (RFC 5227 section 1.1). */
+/** Whether the validated packet is an ARP probe, which has a sender address of 0.0.0.0 (RFC 5227 section 1.1). */
 export function isArpProbe(bytes: Uint8Array, offset: number): boolean {
   return read32(bytes, offset + ARP_SENDER_IP_OFFSET) === 0;
 }

@@ -1,11 +1,13 @@
 /**
- * The two in-kernel filters of an interface as classic BPF programs (Linux Documentation/networking/filter.rst), and
- * the small assembler that resolves their labels. They drop what must never reach the responder:
- * frames for other stations, which is also what a frame tagged for another VLAN is on an untagged interface, frames
- * that leave, frames that only pass through the interface to a device on top of it (a VLAN, a macvlan, a bond: the kernel shows
- * them to the sockets of both), and frames that carry a MAC of this node as their sender.
+ * The socket filters of an interface as classic BPF programs (Linux Documentation/networking/filter.rst), and a small
+ * assembler that resolves their labels. The ARP and NDP filters drop frames that must never reach the responder:
+ * - frames for other hosts, which on an untagged interface includes frames tagged for a VLAN
+ * - outgoing frames
+ * - frames that pass through the interface to a device on top of it, such as a VLAN, macvlan or bond (the kernel
+ *   delivers them to the sockets of both)
+ * - frames whose sender is one of this node's MACs
  *
- *     struct sock_filter: | u16 code | u8 jt | u8 jf | u32 k |   in the byte order of the host
+ *     struct sock_filter: | u16 code | u8 jt | u8 jf | u32 k |   in host byte order
  */
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { ARP_OPERATION_OFFSET, ARP_REPLY, ARP_REQUEST, ARP_SENDER_MAC_OFFSET } from "./arp.ts";
@@ -31,19 +33,19 @@ import { ICMPV6_REDIRECT } from "./redirect.ts";
 /** BPF_LD | BPF_ABS with the three widths, BPF_JMP | BPF_JEQ or BPF_JGT with BPF_K, BPF_RET | BPF_K. */
 const OPCODES = { loadByte: 0x30, loadHalf: 0x28, loadWord: 0x20, jumpEqual: 0x15, jumpGreater: 0x25, return: 0x06 };
 export const INSTRUCTION_BYTES = 8;
-/** BPF_MAXINSNS of the kernel. */
+/** The kernel's BPF_MAXINSNS. */
 const MAX_INSTRUCTIONS = 4096;
-/** A node has one MAC per usable link; more than these are left to the check of the responder. */
+/** A node has one MAC per usable link. MACs beyond this limit are checked in user space instead. */
 export const MAX_OWN_MACS = 64;
 
-/** SKF_AD_OFF + SKF_AD_PKTTYPE: the packet type of packet(7) instead of a byte of the frame. */
+/** SKF_AD_OFF + SKF_AD_PKTTYPE: loads the packet type of packet(7) instead of a byte of the frame. */
 const PACKET_TYPE_OFFSET = 0xffff_f004;
-/** SKF_AD_OFF + SKF_AD_IFINDEX: the device that the kernel has given the frame to by now. */
+/** SKF_AD_OFF + SKF_AD_IFINDEX: loads the index of the device that the kernel has currently assigned the frame to. */
 const INTERFACE_INDEX_OFFSET = 0xffff_f008;
 /** PACKET_HOST 0, PACKET_BROADCAST 1 and PACKET_MULTICAST 2 pass; PACKET_OTHERHOST 3 and PACKET_OUTGOING 4 do not. */
 const PACKET_MULTICAST = 2;
 const PACKET_OUTGOING = 4;
-/** No frame of these two protocols is longer than this. */
+/** The number of bytes to accept. No ARP or NDP frame is longer. */
 const ACCEPT_BYTES = 0x4_0000;
 
 /** One line of a program. A jump without a label falls through to the next line. */
@@ -53,7 +55,10 @@ export type BpfLine =
   | { readonly op: "return"; readonly bytes: number }
   | { readonly op: "label"; readonly name: string };
 
-/** Turns the lines into `struct sock_filter[]`. Unknown, backward and too distant labels are programming errors and throw. */
+/**
+ * Turns the lines into `struct sock_filter[]`. Unknown, backward and too distant labels are programming errors and
+ * throw.
+ */
 export function assemble(lines: readonly BpfLine[]): Uint8Array<ArrayBuffer> {
   const labels = new Map<string, number>();
   const code: Exclude<BpfLine, { op: "label" }>[] = [];
@@ -98,7 +103,10 @@ function jumpDistance(labels: ReadonlyMap<string, number>, label: string | undef
   return jump;
 }
 
-/** For the ETH_P_ARP socket: IPv4 over Ethernet, requests and replies by other stations to this one or to all. */
+/**
+ * For the ETH_P_ARP socket. Accepts IPv4-over-Ethernet requests and replies from other hosts, sent to this host or
+ * broadcast.
+ */
 export function arpFilter(interfaceIndex: number, ownMacs: readonly string[]): Uint8Array<ArrayBuffer> {
   const arpOffset = ETHERNET_HEADER_BYTES;
   return assemble([
@@ -114,9 +122,9 @@ export function arpFilter(interfaceIndex: number, ownMacs: readonly string[]): U
 }
 
 /**
- * For the ETH_P_IPV6 socket: neighbour solicitations and advertisements by other stations; and queries of multicast listener
- * discovery behind the shortest hop-by-hop header, by anybody, since a bridge of this node may be the querier. A socket of their own would cost every
- * IPv6 packet of the node another filter.
+ * For the ETH_P_IPV6 socket. Accepts neighbour solicitations and advertisements from other hosts. Also accepts MLD
+ * queries with a minimal hop-by-hop header from any sender, since a bridge on this node may be the querier. A separate
+ * MLD socket would run another filter on every IPv6 packet that the node receives.
  */
 export function ndFilter(interfaceIndex: number, ownMacs: readonly string[]): Uint8Array<ArrayBuffer> {
   const ipOffset = ETHERNET_HEADER_BYTES;
@@ -139,7 +147,7 @@ export function ndFilter(interfaceIndex: number, ownMacs: readonly string[]): Ui
   ]);
 }
 
-/** For the socket of all protocols: ICMPv6 redirects that leave the interface. */
+/** For the ETH_P_ALL socket. Accepts ICMPv6 redirects that are sent from the interface. */
 export function redirectFilter(interfaceIndex: number): Uint8Array<ArrayBuffer> {
   const ipOffset = ETHERNET_HEADER_BYTES;
   return assemble([
@@ -162,7 +170,7 @@ function requireForThisHost(interfaceIndex: number): BpfLine[] {
   ];
 }
 
-/** The field has one of the values, or the frame is dropped. */
+/** Drops the frame unless the field has one of the values. */
 function requireField(offset: number, bytes: 1 | 2 | 4, values: readonly number[], name: string): BpfLine[] {
   return [
     { op: "load", bytes, offset },
@@ -172,7 +180,10 @@ function requireField(offset: number, bytes: 1 | 2 | 4, values: readonly number[
   ];
 }
 
-/** The low four bytes differ most between the MACs of a node, so they are compared first. */
+/**
+ * Drops the frame if the field is one of `ownMacs`. The low four bytes differ most between a node's MACs, so they are
+ * compared first.
+ */
 function rejectOwnMacs(ownMacs: readonly string[], offset: number, name: string): BpfLine[] {
   return [...new Set(ownMacs)].slice(0, MAX_OWN_MACS).flatMap((text, index): BpfLine[] => {
     const mac = macBytes(text);

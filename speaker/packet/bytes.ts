@@ -1,4 +1,4 @@
-/** Reading and writing of big-endian fields at an offset, without an object per field. Callers have checked the bounds. */
+/** Reads and writes big-endian fields at an offset without allocating. Callers must check the bounds. */
 import { formatIp, ipFromBytes, ipToBytes, parseIp } from "../../lib/address/ip.ts";
 import { formatMac, parseMac } from "../../lib/address/mac.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
@@ -7,7 +7,7 @@ export function read16(bytes: Uint8Array, offset: number): number {
   return ((bytes[offset] as number) << 8) | (bytes[offset + 1] as number);
 }
 
-/** As a signed 32-bit integer: V8 keeps those without an allocation, so they serve as keys on the hot path. */
+/** Returns a signed 32-bit integer. V8 stores those without allocating, so they can be map keys on the hot path. */
 export function read32(bytes: Uint8Array, offset: number): number {
   return (read16(bytes, offset) << 16) | read16(bytes, offset + 2);
 }
@@ -17,7 +17,7 @@ export function write16(out: Uint8Array, offset: number, value: number): void {
   out[offset + 1] = value & 0xff;
 }
 
-/** A loop, because `set` on a subarray costs an object and these are at most 16 bytes. */
+/** Uses a loop, because `set` on a subarray allocates an object and the copies are at most 16 bytes. */
 export function copyBytes(from: Uint8Array, fromOffset: number, out: Uint8Array, offset: number, length: number): void {
   for (let index = 0; index < length; index++) out[offset + index] = from[fromOffset + index] as number;
 }
@@ -44,7 +44,7 @@ export function isZero(bytes: Uint8Array, offset: number, length: number): boole
   return true;
 }
 
-/** The canonical text of the 4 or 16 bytes at `at`. */
+/** Formats the 4 or 16 bytes at `offset` as an IP address in canonical form. */
 export function addressText(bytes: Uint8Array, offset: number, length: 4 | 16): string {
   return formatIp(ipFromBytes(bytes.subarray(offset, offset + length)));
 }
@@ -53,7 +53,7 @@ export function macText(bytes: Uint8Array, offset: number): string {
   return formatMac(bytes, offset);
 }
 
-/** The bytes of an address that the program itself wrote down. A wrong text is a programming error and throws. */
+/** Parses an IP address from a trusted source. Invalid input is a programming error and throws. */
 export function addressBytes(text: string, length: 4 | 16): Uint8Array {
   const ip = parseIp(text);
   if (!ip.ok) throw new BerthError("internal", ip.reason);
@@ -62,7 +62,7 @@ export function addressBytes(text: string, length: 4 | 16): Uint8Array {
   return bytes;
 }
 
-/** The bytes of a MAC that the program itself wrote down. A wrong text is a programming error and throws. */
+/** Parses a MAC from a trusted source. Invalid input is a programming error and throws. */
 export function macBytes(text: string): Uint8Array {
   const mac = parseMac(text);
   if (!mac.ok) throw new BerthError("internal", mac.reason);

@@ -32,7 +32,7 @@ export interface EthernetHeader {
 
 export type EthernetDrop = "ethernet-short";
 
-/** Reads the header at `at`; the frame ends before `end`. */
+/** Decodes the header at `offset`. `end` is the end of the frame. */
 export function decodeEthernet(bytes: Uint8Array, offset: number, end: number): Result<EthernetHeader, EthernetDrop> {
   if (end - offset < ETHERNET_HEADER_BYTES) return fail("ethernet-short");
   return ok({
@@ -42,7 +42,7 @@ export function decodeEthernet(bytes: Uint8Array, offset: number, end: number): 
   });
 }
 
-/** Writes the header at `at` and returns where the payload begins. Malformed MACs throw. */
+/** Writes the header at `offset` and returns the offset of the payload. Throws on malformed MACs. */
 export function encodeEthernet(header: EthernetHeader, out: Uint8Array, offset: number): number {
   copyBytes(macBytes(header.destination), 0, out, offset, 6);
   copyBytes(macBytes(header.source), 0, out, offset + ETHERNET_SOURCE_OFFSET, 6);
@@ -50,7 +50,7 @@ export function encodeEthernet(header: EthernetHeader, out: Uint8Array, offset: 
   return offset + ETHERNET_HEADER_BYTES;
 }
 
-/** Whether one station can have this MAC: neither a group address (the I/G bit) nor all zeroes. */
+/** Whether the MAC can belong to a host: it is neither a group address (the I/G bit) nor all zeroes. */
 export function isUnicastMac(bytes: Uint8Array, offset: number): boolean {
   return ((bytes[offset] as number) & 1) === 0 && !isZero(bytes, offset, 6);
 }

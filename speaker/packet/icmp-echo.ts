@@ -1,12 +1,12 @@
 /**
- * Echo of ICMP (RFC 792) and ICMPv6 (RFC 4443 section 4), as raw sockets of Linux see it: an IPv4 packet arrives with
- * its IP header, an IPv6 packet without; the checksum of ICMPv6 is the kernel's work, that of ICMP ours.
+ * ICMP (RFC 792) and ICMPv6 (RFC 4443 section 4) echo messages, as seen by Linux raw sockets. An IPv4 packet arrives
+ * with its IP header and an IPv6 packet without. The kernel computes the ICMPv6 checksum, but not the ICMP one.
  *
  *      0                   1                   2                   3
  *      0 1 2 3 4 5 6 7 8 9 0 1 2 3 4 5 6 7 8 9 0 1 2 3 4 5 6 7 8 9 0 1
  *     +---------------+---------------+-------------------------------+
- *   0 | 8/128 asks,   |   code = 0    |           checksum            |
- *     | 0/129 answers |               |                               |
+ *   0 | 8/128 request |   code = 0    |           checksum            |
+ *     | 0/129 reply   |               |                               |
  *     +---------------+---------------+-------------------------------+
  *   4 |          identifier           |        sequence number        |
  *     +-------------------------------+-------------------------------+
@@ -33,7 +33,7 @@ export function encodeEchoRequest(echo: Echo): Uint8Array {
   return bytes;
 }
 
-/** Whether what a raw socket received is the answer to this request. */
+/** Whether a packet received on a raw socket is the reply to this echo request. */
 export function isEchoReply(bytes: Uint8Array, echo: Echo): boolean {
   const offset = echo.family === 6 ? 0 : ipv4HeaderBytes(bytes);
   if (bytes.length - offset < ECHO_BYTES) return false;
@@ -42,12 +42,12 @@ export function isEchoReply(bytes: Uint8Array, echo: Echo): boolean {
   return read16(bytes, offset + 4) === echo.identifier && read16(bytes, offset + 6) === echo.sequence;
 }
 
-/** RFC 791 section 3.1: the low four bits of the first byte count words. */
+/** RFC 791 section 3.1: the low four bits of the first byte are the header length in 32-bit words. */
 function ipv4HeaderBytes(bytes: Uint8Array): number {
   return Math.max(IPV4_HEADER_BYTES, ((bytes[0] ?? 0) & 0xf) * 4);
 }
 
-/** RFC 1071: the complemented ones' complement sum of the words from `at` to `end`. */
+/** RFC 1071: the complement of the ones' complement sum of the 16-bit words from `offset` to `end`. */
 function internetChecksum(bytes: Uint8Array, offset: number, end: number): number {
   let sum = 0;
   for (let index = offset; index < end; index += 2)

@@ -5,13 +5,15 @@ import { IPV6_HEADER_BYTES, IPV6_SOURCE_OFFSET, ipv6End, NEXT_HEADER_ICMPV6 } fr
 export const ICMPV6_CHECKSUM_OFFSET = 2;
 
 /**
- * The ones' complement sum of pseudo-header and message of the packet at `at`, complemented. With the checksum field
- * at zero it is the value to write there; over a received packet it is 0 exactly when the checksum is right. `optionsBytes` of
- * extension headers (an even number) stand before the message, and are no part of the sum.
+ * The complement of the ones' complement sum over the pseudo-header and message of the IPv6 packet at `offset`. If the
+ * checksum field is zero, the result is the value to write there. For a received packet, the result is 0 exactly when
+ * the checksum is correct. `optionsBytes` is the even length of the extension headers before the message, which are
+ * excluded from the sum.
  */
 export function icmpv6Checksum(bytes: Uint8Array, offset: number, optionsBytes = 0): number {
   const end = ipv6End(bytes, offset);
-  // The two addresses and the message are adjacent: one run of words. At most 65,575 bytes, so the sum fits 32 bits.
+  // The two addresses and the payload are contiguous, so one loop sums them. At most 65,575 bytes, so the sum fits in
+  // 32 bits.
   const optionsOffset = offset + IPV6_HEADER_BYTES;
   let sum = end - optionsOffset - optionsBytes + NEXT_HEADER_ICMPV6;
   let index = offset + IPV6_SOURCE_OFFSET;

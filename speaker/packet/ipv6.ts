@@ -1,7 +1,7 @@
 /**
- * The fixed IPv6 header (RFC 8200 section 3). Neighbour discovery travels directly behind it: a message behind an
- * extension header is dropped as `ip6-next-header` (RFC 6980 section 5 forbids fragments; no system sends others). Multicast
- * listener discovery has one, see mld.ts.
+ * The fixed IPv6 header (RFC 8200 section 3). An NDP message must follow it directly, and is dropped as
+ * `ip6-next-header` if there is an extension header (RFC 6980 section 5 forbids fragments, and no system sends other
+ * kinds). MLD messages do have an extension header, see mld.ts.
  *
  *      0                   1                   2                   3
  *      0 1 2 3 4 5 6 7 8 9 0 1 2 3 4 5 6 7 8 9 0 1 2 3 4 5 6 7 8 9 0 1
@@ -28,7 +28,10 @@ export const NEXT_HEADER_ICMPV6 = 58;
 
 export type Ipv6Drop = "ip6-short" | "ip6-version" | "ip6-length" | "ip6-next-header" | "ip6-source";
 
-/** What is wrong with the ICMPv6 packet at `at`, or undefined. Bytes after the payload are padding. Allocates nothing. */
+/**
+ * Returns the drop reason if the ICMPv6 packet at `offset` has an invalid IPv6 header. Bytes after the payload are
+ * padding. Does not allocate.
+ */
 export function validateIpv6(bytes: Uint8Array, offset: number, end: number): Ipv6Drop | undefined {
   if (end - offset < IPV6_HEADER_BYTES) return "ip6-short";
   if ((bytes[offset] as number) >> 4 !== 6) return "ip6-version";
@@ -39,12 +42,15 @@ export function validateIpv6(bytes: Uint8Array, offset: number, end: number): Ip
   return undefined;
 }
 
-/** Where the payload of the checked packet at `at` ends. */
+/** The end offset of the payload of the validated packet at `offset`. */
 export function ipv6End(bytes: Uint8Array, offset: number): number {
   return offset + IPV6_HEADER_BYTES + read16(bytes, offset + IPV6_PAYLOAD_LENGTH_OFFSET);
 }
 
-/** Writes everything but the two addresses: an ICMPv6 packet with hop limit 255, no traffic class, no flow label. */
+/**
+ * Writes the header except for the two addresses: next header ICMPv6, hop limit 255, no traffic class and no flow
+ * label.
+ */
 export function writeIpv6Header(out: Uint8Array, offset: number, payloadBytes: number): void {
   write16(out, offset, 0x6000);
   write16(out, offset + 2, 0);

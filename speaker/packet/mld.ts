@@ -1,6 +1,7 @@
 /**
- * Multicast listener discovery, version 2 (RFC 3810) and version 1 (RFC 2710), as a listener needs it: queries are read, reports
- * are written. All of them travel behind a hop-by-hop header with the router alert (RFC 2711), with hop limit 1.
+ * Multicast listener discovery, version 2 (RFC 3810) and version 1 (RFC 2710). Only the listener's side is implemented:
+ * decoding queries and writing reports. All messages have hop limit 1 and a hop-by-hop header with the router alert
+ * option (RFC 2711).
  *
  *      0                   1                   2                   3
  *      0 1 2 3 4 5 6 7 8 9 0 1 2 3 4 5 6 7 8 9 0 1 2 3 4 5 6 7 8 9 0 1
@@ -14,7 +15,7 @@
  *     +-------------------------------+-------------------------------+
  *   8 |                     group (16 bytes) …                        |
  *     +-------+-+-----+---------------+-------------------------------+
- *  24 | resv  |S| QRV |     QQIC      |     number of sources         |   a query of version 2 has these, and the sources
+ *  24 | resv |S| QRV | QQIC | number of sources | a query of version 2 has these, and the sources
  *     +-------+-+-----+---------------+-------------------------------+
  *
  *     +---------------+---------------+-------------------------------+
@@ -50,7 +51,7 @@ const MLD1_REPORT = 131;
 const MLD1_DONE = 132;
 const MLD2_REPORT = 143;
 export const HOP_BY_HOP_BYTES = 8;
-/** The header of an IPv6 packet with MLD in it. */
+/** The offset of the MLD message in its IPv6 packet. */
 export const MLD_OFFSET = IPV6_HEADER_BYTES + HOP_BY_HOP_BYTES;
 const MLD1_BYTES = 24;
 const MLD2_QUERY_BYTES = 28;
@@ -60,12 +61,12 @@ const RECORDS_OFFSET = 8;
 const RECORD_BYTES = 20;
 const PAD1 = 0;
 const ROUTER_ALERT = 5;
-/** Every IPv6 link carries packets of 1,280 bytes (RFC 8200 section 5), so nobody's MTU has to be known. */
+/** Every IPv6 link carries packets of 1,280 bytes (RFC 8200 section 5), so the actual MTU is not needed. */
 export const RECORDS_PER_REPORT = Math.floor((1280 - MLD_OFFSET - RECORDS_OFFSET) / RECORD_BYTES);
 export const MAX_MLD_FRAME_BYTES =
   ETHERNET_HEADER_BYTES + MLD_OFFSET + RECORDS_OFFSET + RECORDS_PER_REPORT * RECORD_BYTES;
 
-/** ff02::16, all routers that know version 2, and ff02::2, all routers, without their first two bytes. */
+/** ff02::16 (all MLDv2 routers) and ff02::2 (all routers), without their first two bytes. */
 const ALL_MLD2_ROUTERS = Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0x16);
 const ALL_ROUTERS = Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 2);
 
@@ -82,20 +83,23 @@ export type MldDrop =
   | "mld-destination"
   | "mld-sources";
 
-/** The low 24 bits of a solicited-node group (RFC 4291 section 2.7.1): Berth listens to no others. */
+/** The low 24 bits of a solicited-node group (RFC 4291 section 2.7.1). Berth joins no other groups. */
 export type GroupBits = number;
 
 export interface MldQuery {
   readonly version: 1 | 2;
   readonly maxResponseMs: number;
-  /** "other": about a group that is not a solicited-node one. */
+  /** "all" for a general query, "other" for a group that is not a solicited-node group. */
   readonly group: "all" | "other" | GroupBits;
-  /** Querier's robustness variable and query interval; undefined in version 1, and where the field is zero. */
+  /** The querier's robustness variable and query interval. Undefined in MLDv1 or if the field is zero. */
   readonly robustness: number | undefined;
   readonly queryIntervalMs: number | undefined;
 }
 
-/** What a record says (RFC 3810 section 5.2.12): the state as asked for, or a change of it. Sources are of no interest to ND. */
+/**
+ * The record type (RFC 3810 section 5.2.12): the current state in response to a query, or a state change. NDP needs no
+ * source filters.
+ */
 export type RecordKind = "listening" | "joined" | "left";
 const RECORD_TYPES: Readonly<Record<RecordKind, number>> = { listening: 2, joined: 4, left: 3 };
 
@@ -104,7 +108,10 @@ export interface MldRecord {
   readonly group: GroupBits;
 }
 
-/** Reads the IPv6 packet at `at`, which the filter takes for a query; the frame ends before `end` (RFC 3810 sections 5.1.14, 6.2, 8.1). */
+/**
+ * Decodes the IPv6 packet at `offset`, which the BPF filter passed as a query (RFC 3810 sections 5.1.14, 6.2 and 8.1).
+ * `end` is the end of the frame.
+ */
 export function decodeMldQuery(bytes: Uint8Array, offset: number, end: number): Result<MldQuery, MldDrop> {
   const problem = validateQuery(bytes, offset, end);
   if (problem !== undefined) return fail(problem);
@@ -133,7 +140,7 @@ function validateQuery(bytes: Uint8Array, offset: number, end: number): MldDrop 
   const payloadBytes = read16(bytes, offset + IPV6_PAYLOAD_LENGTH_OFFSET);
   if (payloadBytes > end - offset - IPV6_HEADER_BYTES) return "mld-short";
   const mldBytes = payloadBytes - HOP_BY_HOP_BYTES;
-  // 24 bytes are version 1, 28 and more version 2, all others are ignored (RFC 3810 section 8.1).
+  // A query of 24 bytes is MLDv1 and one of 28 or more is MLDv2. Other lengths are ignored (RFC 3810 section 8.1).
   if (mldBytes < MLD1_BYTES || (mldBytes > MLD1_BYTES && mldBytes < MLD2_QUERY_BYTES)) return "mld-short";
   const optionsProblem = validateHopByHop(bytes, offset);
   if (optionsProblem !== undefined) return optionsProblem;
@@ -149,7 +156,10 @@ function validateQuery(bytes: Uint8Array, offset: number, end: number): MldDrop 
   return MLD2_QUERY_BYTES + 16 * read16(bytes, mldOffset + 26) > mldBytes ? "mld-sources" : undefined;
 }
 
-/** The router alert is among the options (RFC 3810 section 6.2); the filter has seen to the header's length. */
+/**
+ * Checks that the options include the router alert (RFC 3810 section 6.2). The BPF filter has already checked the
+ * header's length.
+ */
 function validateHopByHop(bytes: Uint8Array, offset: number): MldDrop | undefined {
   const header = offset + IPV6_HEADER_BYTES;
   if (bytes[offset + IPV6_NEXT_HEADER_OFFSET] !== NEXT_HEADER_HOP_BY_HOP) return "mld-hop-by-hop";
@@ -168,7 +178,7 @@ function validateHopByHop(bytes: Uint8Array, offset: number): MldDrop | undefine
   return "mld-router-alert";
 }
 
-/** To all nodes, to the group in question, or to an address of this station (RFC 3810 section 5.1.15). */
+/** A query must be sent to all nodes, to the queried group or to a unicast address (RFC 3810 section 5.1.15). */
 function hasValidDestination(bytes: Uint8Array, offset: number, isGeneralQuery: boolean): boolean {
   const destination = offset + IPV6_DESTINATION_OFFSET;
   if (bytes[destination] !== 0xff) return true;
@@ -181,8 +191,8 @@ function hasValidDestination(bytes: Uint8Array, offset: number, isGeneralQuery: 
 }
 
 /**
- * Writes the frame that tells of the groups, at most RECORDS_PER_REPORT, and returns where it ends (RFC 3810 section 5.2): to all
- * routers that know version 2, ff02::16. `source` is the interface's link-local address, or `::` while it has none.
+ * Writes an MLDv2 report frame with at most RECORDS_PER_REPORT records, addressed to ff02::16, and returns its end
+ * offset (RFC 3810 section 5.2). `source` is the interface's link-local address, or `::` while it has none.
  */
 export function writeMld2Report(
   records: readonly MldRecord[],
@@ -205,7 +215,10 @@ export function writeMld2Report(
   return finishMldPacket(out, ipOffset);
 }
 
-/** The same of one group in the older form (RFC 2710 section 3): a report goes to the group, done to all routers, ff02::2. */
+/**
+ * Writes an MLDv1 frame for one group (RFC 2710 section 3). A report is sent to the group, a done message to all
+ * routers (ff02::2).
+ */
 export function writeMld1Message(
   record: MldRecord,
   source: string,
@@ -224,7 +237,7 @@ export function writeMld1Message(
   return finishMldPacket(out, ipOffset);
 }
 
-/** Everything but the destination and the message, whose bytes are zero from here on. Returns where the IPv6 packet begins. */
+/** Writes the headers except for the destination, and zeroes the message. Returns the offset of the IPv6 packet. */
 function writeMldHeaders(mldBytes: number, source: string, mac: string, out: Uint8Array, offset: number): number {
   const ipOffset = offset + ETHERNET_HEADER_BYTES;
   copyBytes(macBytes(mac), 0, out, offset + ETHERNET_SOURCE_OFFSET, 6);
@@ -241,7 +254,10 @@ function writeMldHeaders(mldBytes: number, source: string, mac: string, out: Uin
   return ipOffset;
 }
 
-/** The destination ff02:…, whose last 14 bytes are given, and the MAC that goes with it (RFC 2464 section 7). */
+/**
+ * Writes the IPv6 destination, which is ff02 followed by the 14 bytes of `tail`, and the matching multicast MAC (RFC
+ * 2464 section 7).
+ */
 function writeDestination(out: Uint8Array, offset: number, ipOffset: number, tail: Uint8Array): void {
   write16(out, ipOffset + IPV6_DESTINATION_OFFSET, 0xff02);
   copyBytes(tail, 0, out, ipOffset + IPV6_DESTINATION_OFFSET + 2, 14);

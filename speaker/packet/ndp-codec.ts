@@ -1,4 +1,7 @@
-/** Neighbour messages as plain values, and the advertisement that answers a solicitation. The layouts are in ndp.ts and ipv6.ts. */
+/**
+ * Encodes and decodes neighbour solicitations and advertisements, and builds the reply to a solicitation. The packet
+ * layouts are in ndp.ts and ipv6.ts.
+ */
 import { fail, ok, type Result } from "../../lib/runtime/result.ts";
 import { addressBytes, addressText, copyBytes, fillBytes, macBytes, macText, write16 } from "./bytes.ts";
 import {
@@ -29,7 +32,7 @@ import {
 } from "./ndp.ts";
 
 export const ALL_NODES = "ff02::1";
-/** Ethernet and IPv6 headers, the message, one link-layer address option. */
+/** The size of an advertisement frame without a link-layer address option ("bare") and with one. */
 export const NA_BARE_FRAME_BYTES = ETHERNET_HEADER_BYTES + IPV6_HEADER_BYTES + ND_MESSAGE_BYTES;
 export const NA_FRAME_BYTES = NA_BARE_FRAME_BYTES + LINK_LAYER_OPTION_BYTES;
 
@@ -56,7 +59,10 @@ export interface NeighborAdvertisement {
 
 export type NdMessage = NeighborSolicitation | NeighborAdvertisement;
 
-/** Reads the IPv6 packet at `at`; the frame ends before `end`. Unknown options are skipped (RFC 4861 section 4.6). */
+/**
+ * Decodes the IPv6 packet at `offset`. `end` is the end of the frame. Unknown options are skipped (RFC 4861 section
+ * 4.6).
+ */
 export function decodeNd(bytes: Uint8Array, offset: number, end: number): Result<NdMessage, NdDrop> {
   const problem = validateNd(bytes, offset, end);
   if (problem !== undefined) return fail(problem);
@@ -80,7 +86,7 @@ export function decodeNd(bytes: Uint8Array, offset: number, end: number): Result
   });
 }
 
-/** Writes the IPv6 packet at `at` and returns where it ends. Malformed addresses throw. */
+/** Writes the IPv6 packet at `offset` and returns its end offset. Throws on malformed addresses. */
 export function encodeNd(message: NdMessage, out: Uint8Array, offset: number): number {
   const isSolicitation = message.type === "solicitation";
   const icmpOffset = offset + IPV6_HEADER_BYTES;
@@ -104,10 +110,12 @@ export function encodeNd(message: NdMessage, out: Uint8Array, offset: number): n
 }
 
 /**
- * Writes the whole frame that answers the checked solicitation whose IPv6 packet begins at `requestAt`
- * (RFC 4861 section 7.2.4): R = 0, O = 1; S = 1 and unicast to a specified source, S = 0 to all nodes for `::`.
- * Without a usable source link-layer option the frame goes back to the Ethernet source. With `isBare` the link-layer option is
- * left out, as it may be in answer to a unicast question (RFC 4861 section 4.4).
+ * Writes the complete reply frame for the validated solicitation whose IPv6 packet is at `requestOffset` (RFC 4861
+ * section 7.2.4). The router flag is clear and the override flag is set. The reply is solicited and unicast, unless the
+ * request came from `::`, in which case it is unsolicited and sent to all nodes.
+ *
+ * If the request has no usable source link-layer option, the reply goes to its Ethernet source. `omitLinkLayer` leaves
+ * out the link-layer option, which is allowed in reply to a unicast solicitation (RFC 4861 section 4.4).
  */
 export function writeSolicitedAdvertisement(
   request: Uint8Array,
@@ -149,7 +157,7 @@ function requesterMacOffset(request: Uint8Array, requestOffset: number): number 
   return requestOffset - ETHERNET_HEADER_BYTES + ETHERNET_SOURCE_OFFSET;
 }
 
-/** ff02::1 and 33:33:00:00:00:01. */
+/** Sets the destination to ff02::1 and 33:33:00:00:00:01. */
 function writeAllNodesDestination(out: Uint8Array, offset: number, ipOffset: number): void {
   write16(out, offset, 0x3333);
   fillBytes(out, offset + 2, 3, 0);

@@ -52,11 +52,14 @@ export type NdDrop =
   | "nd-dad-source-option"
   | "nd-solicited-multicast";
 
-/** What is wrong with the IPv6 packet at `at` that should be a neighbour message, or undefined. Allocates nothing. */
+/**
+ * Returns the drop reason if the IPv6 packet at `offset` is not a valid solicitation or advertisement. Does not
+ * allocate.
+ */
 export function validateNd(bytes: Uint8Array, offset: number, end: number): NdDrop | undefined {
   const headerProblem = validateIpv6(bytes, offset, end);
   if (headerProblem !== undefined) return headerProblem;
-  // Every router lowers it, so 255 proves a sender on this link (RFC 4861 section 3.1).
+  // Every router decrements the hop limit, so 255 proves that the sender is on this link (RFC 4861 section 3.1).
   if (bytes[offset + IPV6_HOP_LIMIT_OFFSET] !== 255) return "nd-hop-limit";
   const icmpOffset = offset + IPV6_HEADER_BYTES;
   const icmpEnd = ipv6End(bytes, offset);
@@ -93,13 +96,15 @@ function validateSolicitation(bytes: Uint8Array, offset: number): NdDrop | undef
   return findLinkLayerOption(bytes, offset, SOURCE_LINK_LAYER) < 0 ? undefined : "nd-dad-source-option";
 }
 
-/** RFC 4861 section 7.1.2: an advertisement to a group answers nobody. */
+/** RFC 4861 section 7.1.2: a multicast advertisement must not have the solicited flag. */
 function validateAdvertisement(bytes: Uint8Array, offset: number): NdDrop | undefined {
   const solicited = ((bytes[offset + IPV6_HEADER_BYTES + ND_FLAGS_OFFSET] as number) & FLAG_SOLICITED) !== 0;
   return solicited && bytes[offset + IPV6_DESTINATION_OFFSET] === 0xff ? "nd-solicited-multicast" : undefined;
 }
 
-/** Where the six bytes of the first such option of the checked packet at `at` begin, or -1. */
+/**
+ * The offset of the MAC in the first option of this type in the validated packet at `offset`, or -1 if there is none.
+ */
 export function findLinkLayerOption(bytes: Uint8Array, offset: number, optionType: number): number {
   const icmpEnd = ipv6End(bytes, offset);
   let optionOffset = offset + IPV6_HEADER_BYTES + ND_MESSAGE_BYTES;
@@ -124,7 +129,7 @@ export function isSolicitedNodeGroup(bytes: Uint8Array, offset: number): boolean
   );
 }
 
-/** Fills in the checksum of the complete packet at `at`. */
+/** Fills in the checksum of the complete packet at `offset`. */
 export function writeChecksum(out: Uint8Array, offset: number): void {
   const field = offset + IPV6_HEADER_BYTES + ICMPV6_CHECKSUM_OFFSET;
   out[field] = 0;

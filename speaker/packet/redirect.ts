@@ -1,5 +1,6 @@
 /**
- * The ICMPv6 redirect (RFC 4861 section 4.5), as far as Berth reads it: those that the node's own kernel sends.
+ * Decodes the parts of an ICMPv6 redirect (RFC 4861 section 4.5) that Berth needs. Only redirects sent by this node's
+ * own kernel are read.
  *
  *      0                   1                   2                   3
  *      0 1 2 3 4 5 6 7 8 9 0 1 2 3 4 5 6 7 8 9 0 1 2 3 4 5 6 7 8 9 0 1
@@ -24,14 +25,17 @@ const DESTINATION_OFFSET = 24;
 const REDIRECT_BYTES = 40;
 
 export interface Redirect {
-  /** Where the address begins that is on the link by what the redirect says: it is its own next hop. */
+  /** The offset of the address that the redirect declares to be on-link, meaning that it is its own next hop. */
   readonly targetOffset: number;
-  /** Whom it was sent to. */
+  /** The client that the redirect was sent to. */
   readonly mac: string;
   readonly address: string;
 }
 
-/** What the frame from `at` to `end` says, if it is a redirect that calls its destination on-link; else undefined. */
+/**
+ * Decodes the frame from `offset` to `end` if it is a redirect that declares its destination on-link. Otherwise returns
+ * undefined.
+ */
 export function readRedirect(bytes: Uint8Array, offset: number, end: number): Redirect | undefined {
   const ipOffset = offset + ETHERNET_HEADER_BYTES;
   const icmpOffset = ipOffset + IPV6_HEADER_BYTES;

@@ -1,52 +1,60 @@
 /**
- * The scan: does a host outside the cluster live on the addresses that are given next? They are asked for before anybody gets them, so
- * that no Service waits for it, and what is found stands in the Lease of this node, where the controller reads it (election.md section 10).
- * Asked when a Service comes, each would wait 300 ms, and for ever where no speaker can ask.
+ * Scans the free addresses that the controller will allocate next, to find those used by foreign hosts (hosts outside
+ * the cluster). The results are published in this node's Lease, where the controller reads them. Probing only when a
+ * Service arrives would delay each Service by 300 ms, or indefinitely if no speaker can probe.
  *
- * What is next stands in the controllers' Lease. Speakers that read the IPPools instead would need another right and a copy of the allocator's rules,
- * and be sent every change of a pool's counts.
+ * The controller lists the next addresses in its own Lease. If speakers read the IPPools instead, they would need
+ * another permission and a copy of the allocator's rules, and would receive every change to a pool's counts.
  */
 import type { NextAddresses } from "../../lib/model/next-addresses.ts";
 import { FOREIGN_HOSTS_MAX } from "../../lib/model/speaker-lease.ts";
 import type { ScanTarget } from "./targets.ts";
 
-/** So many are asked for at once, a second after the last ones: new ones quickly, before the first Service comes, the others at leisure. */
+/**
+ * Batch sizes, with a second between batches. New addresses are probed quickly, before the first Service arrives.
+ * Rescans are slower.
+ */
 const FIRST_SCAN_BATCH_SIZE = 50;
 const RESCAN_BATCH_SIZE = 10;
 const BATCH_INTERVAL_MS = 1_000;
-/** With the time that a round takes, an answer is ten minutes old at most. */
+/** Including the time that a full scan takes, a result is at most ten minutes old. */
 const RESCAN_FREE_MS = 480_000;
-/** Whoever gives an address up for a Service that waits for it is not to wait for long. */
+/** Addresses in use are rescanned sooner, so that a pending Service gets an address soon after the user frees it. */
 const RESCAN_USED_MS = 60_000;
-/** Questions could not be sent. */
+/** The delay after a probe could not be sent. */
 const RETRY_MS = 10_000;
-/** The worker answers every probe; this is for an answer that was lost. */
+/** The worker reports a result for every probe. This timeout only covers a result that was lost. */
 const BATCH_TIMEOUT_MS = 60_000;
-/** Where every probe is answered, three addresses of one host are enough for the controller to assume proxy ARP. */
+/** If every probe gets a reply, three addresses from one host are enough for the controller to assume proxy ARP. */
 const MAX_ADDRESSES_PER_HOST = 3;
 
 interface ScanResult {
   readonly dueMs: number;
-  /** Of the foreign host that answered; "" where nobody did; undefined until a probe could be sent. */
+  /**
+   * The MAC of the foreign host that replied, or "" if none did. Undefined until a probe has been sent successfully.
+   */
   readonly mac: string | undefined;
 }
 
 export interface ScanState {
-  /** What the controller gives next, as it said last. */
+  /** The addresses that the controller will allocate next, as it last published them. */
   readonly next: readonly NextAddresses[];
-  /** What this node asks for. BOUNDED by TARGETS_MAX, as are the maps. */
+  /** The addresses that this node probes. Bounded by MAX_SCAN_TARGETS, as are the maps. */
   readonly targets: readonly ScanTarget[];
-  /** False: the pools or the cluster have changed since `targets` were worked out, which costs milliseconds and waits for the next questions. */
+  /**
+   * False if the pools or the cluster have changed since `targets` was computed. Recomputing takes milliseconds, so it
+   * waits until the next batch is due.
+   */
   readonly areTargetsCurrent: boolean;
-  /** Where the pools' addresses may stand. */
+  /** The interfaces on which the pools' addresses could be announced. */
   readonly interfaces: readonly string[];
-  /** By address. */
+  /** Keyed by address. */
   readonly results: ReadonlyMap<string, ScanResult>;
-  /** The questions under way, by the worker's number, and what is known of each: undefined while it is not answered. */
+  /** The current batch of probes, keyed by probe id. `result` is undefined until the probe has finished. */
   readonly inFlight: ReadonlyMap<number, { readonly address: string; readonly result: ScanResult | undefined }>;
-  /** Addresses that foreign hosts answer for, with their MACs. The same object while it says the same. */
+  /** The addresses that foreign hosts reply for, with their MACs. Keeps its identity while its content is unchanged. */
   readonly hosts: Readonly<Record<string, string>>;
-  /** The pools and families in which a probe went unanswered. The same array while it says the same. */
+  /** The pools and families in which a probe got no reply. Keeps its identity while its content is unchanged. */
   readonly unanswered: readonly string[];
   readonly wakeAt: number;
 }
@@ -63,7 +71,10 @@ export const INITIAL_SCAN: ScanState = {
   wakeAt: Number.POSITIVE_INFINITY,
 };
 
-/** New pools are asked for at once; after a change of the cluster a second later, when who has died is replaced. What is under way is waited for. */
+/**
+ * Marks the targets as out of date. A new pool is scanned at once. After a cluster change the scan waits a second, so
+ * that failover finishes first. A batch in flight is always completed first.
+ */
 export function invalidateScanTargets(
   scan: ScanState,
   interfaces: readonly string[],
@@ -74,14 +85,17 @@ export function invalidateScanTargets(
   return { ...scan, interfaces, areTargetsCurrent: false, wakeAt: scan.inFlight.size > 0 ? scan.wakeAt : dueMs };
 }
 
-/** What is not to be asked for any more is forgotten. */
+/** Sets the targets and forgets the results for all other addresses. */
 export function setScanTargets(scan: ScanState, targets: readonly ScanTarget[]): ScanState {
   const addresses = new Set(targets.map((target) => target.address));
   const results = new Map([...scan.results].filter(([address]) => addresses.has(address)));
   return updateForeignHosts({ ...scan, targets, areTargetsCurrent: true, results });
 }
 
-/** The next ones to ask for, if it is time. `firstId`: they are numbered from there on. `isGiven`: whether a Service has the address by now. */
+/**
+ * Starts the next batch of probes if it is due. They are numbered from `firstId`. Addresses for which `isAllocated` is
+ * true are skipped.
+ */
 export function startScanBatch(
   scan: ScanState,
   firstId: number,
@@ -106,7 +120,10 @@ export function startScanBatch(
   return { scan: { ...scan, inFlight, wakeAt: now + BATCH_TIMEOUT_MS }, probes };
 }
 
-/** The end of a question. `foreign`: the MAC of a host outside the cluster that has answered. The next ones follow when all have ended. */
+/**
+ * Records the result of a probe. `foreignMac` is the MAC of a foreign host that replied. The next batch is scheduled
+ * once the whole batch has finished.
+ */
 export function onScanProbeResult(
   scan: ScanState,
   id: number,

@@ -1,4 +1,7 @@
-/** Which of the addresses that are given next this node asks for: on each segment one speaker does, by the order of candidates. */
+/**
+ * Chooses which of the free addresses that will be allocated next this node probes for foreign hosts. On each segment,
+ * only the first candidate for a pool probes its addresses.
+ */
 import { type Family, formatIp, type Ip, parseIp, virtualIpName } from "../../lib/address/ip.ts";
 import { type IpRange, rangeContains } from "../../lib/address/range.ts";
 import type { NextAddresses } from "../../lib/model/next-addresses.ts";
@@ -13,25 +16,29 @@ export interface ScanTarget {
   /** Its `poolFamilyKey`. */
   readonly poolFamily: string;
   readonly interface: string;
-  /** Own address to ask from; undefined where this node has none beside it. */
+  /** The local address to send the probe from. Undefined if this node has none in the same network. */
   readonly from: string | undefined;
 }
 
-/** Where this node stands, and how the segments are named that it and the others stand on; undefined: not known. */
+/**
+ * This node, its interfaces, and the segment that any node's interface is on. `segmentOf` returns undefined if that is
+ * unknown.
+ */
 export interface ScanTopology {
   readonly node: string;
   readonly interfaces: readonly NodeInterface[];
   readonly segmentOf: (node: string, name: string) => string | undefined;
 }
 
-/** More than are asked for within ten minutes at the pace of `scan.ts`. */
+/** More than the scan can probe in ten minutes. */
 export const MAX_SCAN_TARGETS = 4_096;
-/** BOUNDED: a range that somebody else wrote into the Lease may be of any length. */
+/** The ranges come from the controller's Lease and could have any length, so they are truncated. */
 const MAX_RANGE_LENGTH = 1_024n;
 
 /**
- * The interfaces on which this node could answer for the pools' addresses, whoever asks for them. All listen there alike before the first
- * address of all: one that heard others sooner than the rest would take every address of the first Services (election.md section 5).
+ * The interfaces on which this node could announce the pools' addresses, whether or not it is the node that scans them.
+ * All nodes start listening there before the first address is allocated. Otherwise the first node to confirm its
+ * connectivity would take all addresses of the first Services.
  */
 export function findPoolInterfaces(
   next: readonly NextAddresses[],
@@ -46,7 +53,7 @@ export function findPoolInterfaces(
   return [...new Set(names)].sort();
 }
 
-/** No Service has the address yet, so no endpoint says who may hold it. */
+/** No Service has the address yet, so endpoints do not restrict the candidates. */
 const ANY_ENDPOINT: AddressEndpoints = {
   hasServices: true,
   hasAny: true,
@@ -54,7 +61,7 @@ const ANY_ENDPOINT: AddressEndpoints = {
   servingNodes: undefined,
 };
 
-/** In the order in which they are given. `nodes` with this one. */
+/** Returns the targets in allocation order. `nodes` includes this node. */
 export function selectScanTargets(
   next: readonly NextAddresses[],
   topology: ScanTopology,
@@ -62,13 +69,14 @@ export function selectScanTargets(
 ): readonly ScanTarget[] {
   const targets: ScanTarget[] = [];
   for (const { pool, l2, ranges } of next) {
-    /** By interface. */
+    /** Keyed by interface name. */
     const isScanner = new Map<string, boolean>();
     for (const range of ranges) {
       const ip = { family: range.family, value: range.first };
       const own = interfacesForAddress(topology.interfaces, l2.interfaces, ip).find((iface) => iface.carrier);
       if (own === undefined) continue;
-      // The name of the pool stands for all its addresses: another first one, with each that is given, must not be another speaker's.
+      // Hash the pool's name instead of an address. The first free address changes with every allocation, which would
+      // keep moving the scan to another speaker.
       const facts = { address: pool, ip, l2, endpoints: ANY_ENDPOINT };
       if (!isScanner.has(own.name))
         isScanner.set(own.name, isFirstOnSegment(rankCandidates(facts, nodes).ordered, topology));
@@ -81,7 +89,7 @@ export function selectScanTargets(
   return targets;
 }
 
-/** Two that do not know yet that they are on one segment both ask, which does no harm. */
+/** Two nodes that do not know yet that they share a segment both scan, which is harmless. */
 function isFirstOnSegment(ordered: readonly Candidate[], { node, segmentOf }: ScanTopology): boolean {
   const own = ordered.find((candidate) => candidate.node === node);
   if (own === undefined) return false;
@@ -109,7 +117,7 @@ function targetsInRange(
   });
 }
 
-/** A host answers whom it finds on its own network; a kernel may drop the question of anybody else. */
+/** Picks a source address in the same network as `ip`, since a kernel may drop requests from other networks. */
 function sourceAddressFor(ip: Ip, own: NodeInterface): string | undefined {
   if (ip.family === 6) return own.linkLocal === "" ? undefined : own.linkLocal;
   const network = own.networks.find((subnet) => rangeContains(subnet, ip));

@@ -1,23 +1,23 @@
-/** At log level debug: who may hold each address, in which order, and what keeps the others from it. */
+/** Logs at debug level the candidate nodes of each address, in order, and why the other nodes are excluded. */
 import { joinWithLimit } from "../../lib/model/text.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { Placement } from "../candidates/place.ts";
 import type { SpeakerState } from "../node/state.ts";
 
-/** A cluster can have thousands. */
+/** A cluster can have thousands of nodes. */
 const LOGGED_NODES_MAX = 16;
 
 export class CandidateLog {
   readonly #log: Logger;
   #placements: ReadonlyMap<string, Placement> = new Map();
-  /** What was told of each address. BOUNDED by the VirtualIPs; empty at other levels. */
+  /** The last text logged for each address. Bounded by the number of VirtualIPs, and empty at other log levels. */
   readonly #lastLogged = new Map<string, string>();
 
   constructor(log: Logger) {
     this.#log = log;
   }
 
-  /** All of them when the level has just changed, then those that change. */
+  /** Logs every address when debug logging has just been enabled, and after that only those that change. */
   update({ placements }: Pick<SpeakerState, "placements">): void {
     if (this.#log.level !== "debug") {
       this.#lastLogged.clear();

@@ -2,7 +2,9 @@ import type { Logger } from "../../lib/runtime/log.ts";
 import { initialDropLog, stepDropLog } from "../frames/drops.ts";
 import type { FromWorker } from "../frames/messages.ts";
 
-/** One line a minute at most about frames that no well-behaved station sends, with who sent the last one of each kind. */
+/**
+ * Logs dropped frames that no well-behaved host would send, at most once a minute, with the last sender of each kind.
+ */
 export class DropLog {
   readonly #log: Logger;
   #state = initialDropLog;

@@ -1,4 +1,7 @@
-/** Sends events within a budget. One that cannot be written is dropped: the condition and the log say the same. */
+/**
+ * Writes Kubernetes events, with a rate limit. An event that cannot be written is dropped, since the condition and the
+ * log carry the same information.
+ */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
 import type { DesiredCondition } from "../../lib/model/conditions.ts";
@@ -40,7 +43,7 @@ export class EventWriter {
     this.#write("moved", event.vip.meta.name, (stamp) => buildMoveEvents(event, stamp));
   }
 
-  /** A condition was written; what a user should act on becomes a warning. */
+  /** Called after a condition was written. Emits warnings if it needs the user's attention. */
   emitWarnings(vip: VirtualIP, condition: DesiredCondition): void {
     this.#write(condition.type, vip.meta.name, (stamp) => buildWarningEvents(vip, condition, stamp));
   }

@@ -1,4 +1,7 @@
-/** What the speaker's state is, as metrics; and what in it must not go unnoticed, in the log. */
+/**
+ * Exports the speaker's state as gauges, and logs the changes that need attention: failed peers, isolated interfaces
+ * and broken paths.
+ */
 import type { Logger } from "../../lib/runtime/log.ts";
 import { reportedBrokenPaths } from "../neighbours/broken-paths.ts";
 import { parsePathKey, pathKey } from "../neighbours/path.ts";
@@ -49,7 +52,7 @@ export class StateReporter {
     this.#isolatedOn = text;
   }
 
-  /** One on the gateway names no node. */
+  /** Logs the failure detector's new and cleared verdicts. A verdict about a gateway has an empty node name. */
   #reportVerdicts(current: Verdicts): void {
     if (current === this.#verdicts) return;
     for (const [key, { node, interface: interfaceName, kind }] of current)
@@ -74,7 +77,10 @@ export class StateReporter {
   }
 }
 
-/** How long the dead node was silent that an address has just been taken from; undefined for other moves. The record still names that node. */
+/**
+ * For an address that was just taken over from a dead node, the time since that node last replied; undefined for other
+ * moves. The holder record still names the dead node at this point.
+ */
 export function failoverDurationMs(
   { vips, verdicts }: Pick<SpeakerState, "vips" | "verdicts">,
   moved: { readonly name: string; readonly interface: string; readonly reason: MoveReason },

@@ -1,7 +1,8 @@
 /**
- * Makes this node's Lease go with its Node: an ownerReference, as the kubelet sets on its own Leases, so that the API server's
- * garbage collector removes it. A write of its own, beside the heartbeat: where it is refused (a cluster that asks for the right to
- * delete what gets an owner), the renewals go on. Without `blockOwnerDeletion`, for which a right on Nodes would be needed.
+ * Sets an ownerReference from this node's Lease to its Node, as the kubelet does on its own Leases, so that the garbage
+ * collector deletes the Lease with the Node. This is a separate write from the heartbeat, so renewals continue if it is
+ * rejected (some clusters require delete permission to set an owner). `blockOwnerDeletion` is not set, because it would
+ * need a further permission on Nodes.
  */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
@@ -11,7 +12,7 @@ import type { Clock } from "../../lib/runtime/clock.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 
-/** At most one attempt in this time. */
+/** At most one attempt is made per interval. */
 export const OWNER_ATTEMPT_INTERVAL_MS = 600_000;
 
 export interface LeaseOwnerOptions {
@@ -25,7 +26,7 @@ export interface LeaseOwnerOptions {
 
 export class LeaseOwner {
   readonly #options: LeaseOwnerOptions;
-  /** The uid of the Lease that has its owner. A Lease that was deleted and made again has another one. */
+  /** The UID of the Lease on which the owner was set. A recreated Lease has a different UID. */
   #ownedLeaseUid = "";
   #nextAttemptMs = Number.NEGATIVE_INFINITY;
 
@@ -33,7 +34,7 @@ export class LeaseOwner {
     this.#options = options;
   }
 
-  /** This node's Lease as the watch shows it; undefined: deleted. */
+  /** Takes this node's Lease from the watch; undefined if it was deleted. */
   observeLease(lease: SpeakerLease | undefined): void {
     const { instance, clock, log } = this.#options;
     const now = clock.monotonicMs();
@@ -55,7 +56,7 @@ export class LeaseOwner {
 
   async #setOwnerReference(leaseUid: string): Promise<void> {
     const { api, namespace, node } = this.#options;
-    // The uid of now: the garbage collector deletes what names one that is not there.
+    // Fetch the Node's current UID, because the garbage collector deletes an object whose owner UID does not exist.
     const uid = parseMeta(await api.get(apiPath("v1", "nodes", { name: node })))?.uid ?? "";
     if (uid === "") throw new BerthError("bad-object", `Node "${node}" has no UID`);
     const owner = { apiVersion: "v1", kind: "Node", name: node, uid };

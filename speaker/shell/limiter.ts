@@ -1,11 +1,16 @@
-/** Records that a speaker reads and writes at a time (election.md section 5): when a node dies its hundreds must not crowd out the Leases. */
+/**
+ * How many holder records a speaker reads or writes at once. When a node dies, the calls for its hundreds of addresses
+ * must not crowd out Lease renewals.
+ */
 export const CONCURRENT_RECORD_CALLS_MAX = 32;
 
-/** At most so many calls at a time; the rest wait in order. */
+/** Runs at most `max` calls at a time, and queues the rest in order. */
 export class ConcurrencyLimiter {
   readonly #max: number;
   #running = 0;
-  /** In the order in which they came. BOUNDED by the keys, which name what a call is about. */
+  /**
+   * The queued calls, in arrival order. Bounded by the number of keys, each of which identifies the subject of a call.
+   */
   readonly #waiting = new Map<string, () => Promise<void>>();
 
   constructor(max: number) {
@@ -13,8 +18,8 @@ export class ConcurrencyLimiter {
   }
 
   /**
-   * The call must not reject: whoever makes it turns its failure into an input. One that still waits under the same key is not made any
-   * more, for this one says what is so by now; it takes the other's place. A call that is under way is left alone.
+   * Queues a call, which must not reject: the caller handles its own errors. A queued call with the same key is out of
+   * date, so the new one replaces it and takes its position. A call that is already running is not affected.
    */
   run(key: string, call: () => Promise<void>): void {
     this.#waiting.set(key, call);

@@ -1,6 +1,7 @@
 /**
- * /metrics, on a port of the node that another program may have: MetalLB's speaker does, with FRR. Addresses are answered without it, so the speaker
- * goes on, says what is missing in its log and in an event on its pod, and tries again.
+ * Serves /metrics on a host port that another program may already use, as MetalLB's speaker does with FRR. Announcing
+ * does not depend on the port. So if it is taken, the speaker carries on, reports the problem in its log and in an
+ * event on its pod, and retries.
  */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
@@ -11,19 +12,19 @@ import { type Scheduler, systemScheduler } from "../../lib/runtime/scheduler.ts"
 import { buildEvent } from "./move-events.ts";
 
 const RETRY_MS = 60_000;
-/** Events live for an hour. */
+/** Events expire after an hour. */
 const WARN_INTERVAL_MS = 50 * 60_000;
 
 export interface MetricsServerOptions extends HealthOptions {
   readonly api: Pick<KubeApi, "create">;
   readonly clock: Clock;
-  /** Without a name it is no pod, and the log alone says it. */
+  /** If the name is empty, the speaker is not running in a pod and the problem is only logged. */
   readonly pod: { readonly namespace: string; readonly name: string; readonly uid: string };
   readonly scheduler?: Scheduler;
   readonly onServed?: (server: HealthServer) => void;
 }
 
-/** Tries now and every minute until it has the port. */
+/** Tries to listen now, and then every minute until it succeeds. */
 export function serveMetrics(options: MetricsServerOptions, lastWarnedMs = Number.NEGATIVE_INFINITY): void {
   const { clock, log, scheduler = systemScheduler, onServed } = options;
   startHealthServer(options).then(onServed, (thrown) => {

@@ -62,15 +62,18 @@ export const uplinksKnown = gauge(
   "Interfaces whose default gateway has replied to a ping from this process (--uplink-check). Only these are evaluated",
 );
 export const eventsDropped = counter("berth_speaker_events_dropped_total", "Events dropped by the rate limit");
-/** Counts of the worker: frames by what became of them, drops by reason. */
+/** The frame worker's counts: frames by outcome, and drops by reason. */
 export const frames = counter("berth_speaker_frames_total", "Frames handled by the frame worker, by outcome", ["what"]);
 
-/* For Prometheus a series that begins at 1 has not risen: the first event of a kind would be in no alert and no graph. */
+/*
+ * Start these series at 0. Prometheus sees no increase in a series that begins at 1, so the first event of a kind would
+ * appear in no alert or graph.
+ */
 for (const reason of MOVE_REASONS) moves.inc({ reason }, 0);
 for (const reason of FENCE_REASONS) fences.inc({ reason }, 0);
 frames.inc({ what: "receive-dropped" }, 0);
 
-/** Turns the worker's running totals into increments. BOUNDED by the worker's closed list of names. */
+/** Turns the frame worker's running totals into increments. Bounded by the worker's fixed set of counter names. */
 export class FrameCounters {
   readonly #last = new Map<string, number>();
 

@@ -1,4 +1,8 @@
-/** Tells users of moves and of what keeps an address from being announced: an event on the VirtualIP and on its Services, of a move on the first alone (events.k8s.io/v1). */
+/**
+ * Builds the Kubernetes events (events.k8s.io/v1) that report a move of an address, or a problem that keeps it from
+ * being announced. Warnings go on the VirtualIP and all its Services. A move goes on the VirtualIP and its first
+ * Service only.
+ */
 import { type DesiredCondition, isProblemCondition } from "../../lib/model/conditions.ts";
 import type { Json } from "../../lib/model/decode.ts";
 import { API_VERSION } from "../../lib/model/meta.ts";
@@ -14,7 +18,9 @@ export interface MoveEvent {
   readonly epoch: number;
 }
 
-/** A token bucket: a node that takes 500 addresses at once says so 50 times and then counts. */
+/**
+ * A token bucket for events. A node that takes over 500 addresses at once reports 50 of them, and only counts the rest.
+ */
 export interface EventBudget {
   readonly tokens: number;
   readonly atMs: number;
@@ -25,7 +31,9 @@ const BUDGET_REFILL_PER_SECOND = 1;
 
 export const initialEventBudget: EventBudget = { tokens: BUDGET_BURST, atMs: 0 };
 
-/** A token for each Service. Those of one address are told all or none, so the bucket may go into debt. */
+/**
+ * Spends one token per Service. The events of one address are sent all or not at all, so the balance may go negative.
+ */
 export function spendEventBudget(
   budget: EventBudget,
   now: number,
@@ -45,7 +53,7 @@ export interface EventSubject {
 function eventSubjects(vip: VirtualIP): readonly EventSubject[] {
   const { name, uid } = vip.meta;
   const vipReference = { kind: "VirtualIP", apiVersion: API_VERSION, name, uid };
-  // Cluster-scoped objects have their events in `default`, as in Kubernetes itself.
+  // Events of cluster-scoped objects go in the `default` namespace, as in Kubernetes itself.
   const subjects: EventSubject[] = [{ namespace: "default", regarding: vipReference }];
   for (const service of vip.services) {
     const { namespace } = service;
@@ -55,7 +63,7 @@ function eventSubjects(vip: VirtualIP): readonly EventSubject[] {
   return subjects;
 }
 
-/** When and by whom; names are made unique by the serial. */
+/** When and by which speaker an event was emitted. The serial makes its name unique. */
 export interface EventStamp {
   readonly nowText: string;
   readonly instance: string;
@@ -80,10 +88,13 @@ export function buildMoveEvents(event: MoveEvent, stamp: EventStamp): readonly E
   return buildEventsForVip(vip, { type: "Normal", reason: "Announced", action: "Announce", note }, stamp);
 }
 
-/** What every new Service is for a moment, and what scaling to zero means: the condition says it, no event. */
+/**
+ * These occur briefly for every new Service, and when a workload is scaled to zero. They appear in the condition but
+ * cause no event.
+ */
 const ROUTINE_REASONS: ReadonlySet<string> = new Set<AnnounceFailure>(["NoService", "NoEndpoint"]);
 
-/** Warnings for a condition that says what keeps the address from its clients; none for all others. */
+/** Builds warnings for a condition that reports why clients cannot reach the address. Other conditions produce none. */
 export function buildWarningEvents(
   vip: VirtualIP,
   condition: DesiredCondition,
@@ -97,7 +108,7 @@ export function buildWarningEvents(
   );
 }
 
-/** One Event for each object concerned. */
+/** Builds one event for the VirtualIP and one for each of its Services. */
 function buildEventsForVip(vip: VirtualIP, content: EventContent, stamp: EventStamp): readonly EventToWrite[] {
   return eventSubjects(vip).map((subject, index) =>
     buildEvent(`${vip.meta.name}.${stamp.serial}${index}`, subject, content, stamp),
@@ -118,7 +129,7 @@ export function buildEvent(
       metadata: { name, namespace },
       eventTime: microTime(Date.parse(stamp.nowText)),
       ...content,
-      // A message that names many nodes can be longer than what the API server takes.
+      // A message that lists many nodes can exceed the API server's limit.
       note: truncateToBytes(content.note, NOTE_MAX_BYTES),
       reportingController: "berth.dev/speaker",
       reportingInstance: stamp.instance,

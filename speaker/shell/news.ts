@@ -2,7 +2,10 @@ import { assertNever } from "../../lib/runtime/errors.ts";
 import type { HeartbeatEffect } from "../lease/heartbeat-types.ts";
 import type { SpeakerInput } from "../node/state.ts";
 
-/** What the heartbeat's news mean for the loop. The informers' part of it is the caller's. */
+/**
+ * Translates a heartbeat event into inputs for the speaker's main loop. The caller handles any consequences for the
+ * informers.
+ */
 export function heartbeatEventToInputs(event: Exclude<HeartbeatEffect, { type: "request" }>): readonly SpeakerInput[] {
   switch (event.type) {
     case "acting":

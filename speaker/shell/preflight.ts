@@ -1,4 +1,4 @@
-/** The evidence that a new speaker could take over from the one that runs on its node. */
+/** Start-up checks that show whether a new speaker could take over from the one that is running on its node. */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { isForbidden } from "../../lib/kube/errors.ts";
 import { apiPath } from "../../lib/kube/path.ts";
@@ -26,7 +26,10 @@ function requiredPermissions(namespace: string): readonly Permission[] {
   ];
 }
 
-/** What would keep this speaker from working, each with its remedy. It runs before the speaker writes its Lease. */
+/**
+ * Returns the problems that would keep this speaker from working, each with its remedy. It runs before the speaker
+ * writes its Lease.
+ */
 export async function speakerPreflight(options: PreflightOptions): Promise<readonly string[]> {
   const { api, namespace } = options;
   const problems = await Promise.all([

@@ -1,4 +1,7 @@
-/** The speaker's calls about VirtualIPs: read, compare-and-set of the holder, conditions. One request each; nothing is decided here. */
+/**
+ * The speaker's API calls for VirtualIPs: reading one, writing its holder record (`status.holder`) by compare-and-set,
+ * and writing its conditions. Each function makes one request and takes no decisions.
+ */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
 import { conditionJson, stampCondition } from "../../lib/model/conditions.ts";
@@ -11,7 +14,7 @@ import type { Effect, ReadResult, WriteResult } from "../election/inputs.ts";
 type CompareAndSet = Extract<Effect, { type: "compare-and-set" }>;
 type ConditionEffect = Extract<Effect, { type: "condition" }>;
 
-/** A GET that takes longer cannot confirm anybody; the machine has given up on it by then. */
+/** A slower read is useless for confirming a holder, because the election has stopped waiting for it by then. */
 const READ_TIMEOUT_MS = 2_000;
 const WRITE_TIMEOUT_MS = 3_000;
 
@@ -20,7 +23,7 @@ export interface RecordResponse<T> {
   readonly error: BerthError | undefined;
 }
 
-/** Reads without a resourceVersion, so that the answer is the newest there is (API concepts, "Resource versions"). */
+/** Reads without a resourceVersion, to get the most recent version (Kubernetes API concepts, "Resource versions"). */
 export async function readRecord(api: KubeApi, name: string): Promise<RecordResponse<ReadResult>> {
   try {
     const raw = await api.get(apiPath(API_VERSION, "virtualips", { name }), { timeoutMs: READ_TIMEOUT_MS });
@@ -34,10 +37,13 @@ export async function readRecord(api: KubeApi, name: string): Promise<RecordResp
 }
 
 /**
- * JSON patch (RFC 6902): the tests and the write are one step of the API server. With a record the compare is on uid and
- * epoch, so that conditions written meanwhile by others are no conflict (F4). Without one there is no epoch to test, and a
- * `test` cannot ask for absence; there the resourceVersion is tested, so that two first writers cannot both pass, and so
- * that adding a whole `status` to an object without one cannot wipe what came in between.
+ * Builds the JSON patch (RFC 6902) that writes the holder record. The API server applies the tests and the write
+ * atomically.
+ *
+ * If a record exists, the patch tests the UID and the epoch, so that concurrent writes of conditions cause no conflict.
+ * Without a record there is no epoch to test, and `test` cannot check that a field is absent, so the patch tests the
+ * resourceVersion instead. That way two first writers cannot both succeed, and adding a whole `status` cannot erase one
+ * that was written in the meantime.
  */
 export function compareAndSetPatch(effect: CompareAndSet, nowText: string): Json {
   const holder = holderJson({ ...effect.holder, since: nowText });
@@ -74,14 +80,17 @@ export async function writeRecord(
   }
 }
 
-/** Server-side apply with one manager for each type, so that nobody erases another's condition (F4). */
+/**
+ * Uses server-side apply with one field manager per condition type, so that writers do not erase each other's
+ * conditions.
+ */
 export async function writeCondition(api: KubeApi, effect: ConditionEffect, nowText: string): Promise<void> {
   const { name, uid, claim } = effect;
   const condition = stampCondition(effect.conditions, claim, { nowText, observedGeneration: undefined });
   const body = {
     apiVersion: API_VERSION,
     kind: "VirtualIP",
-    // With the uid an object of the same name that came after this one refuses it (422: a uid never changes).
+    // The UID makes the write fail on a recreated object of the same name (422, because a UID is immutable).
     metadata: { name, uid },
     status: { conditions: [conditionJson(condition)] },
   };

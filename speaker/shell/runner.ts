@@ -1,6 +1,6 @@
 /**
- * The shell of the one loop: gathers what happened, steps once per turn of the event loop, executes the effects in their order.
- * Events are recorded where they arrive and acted on here, so that a burst of them costs one step.
+ * Runs the speaker's main loop: collects inputs, calls the pure step function once per turn of the event loop, and
+ * executes its effects in order. Inputs are only queued when they arrive, so a burst of them costs a single step.
  */
 import type { Clock } from "../../lib/runtime/clock.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
@@ -9,7 +9,7 @@ import { initialSpeakerState } from "../node/initial.ts";
 import type { SpeakerEffect, SpeakerInput, SpeakerState } from "../node/state.ts";
 import { stepSpeaker } from "../node/step.ts";
 
-/** Executes one kind of effect each; what comes of it arrives as an input later. */
+/** One executor per effect type. The result of an effect comes back later as an input. */
 export type Executors = {
   readonly [K in SpeakerEffect["type"]]: (effect: Extract<SpeakerEffect, { type: K }>, state: SpeakerState) => void;
 };
@@ -28,7 +28,7 @@ export interface RunnerOptions {
 export class Runner {
   readonly #options: RunnerOptions;
   readonly #alarm: Alarm;
-  /** BOUNDED by what arrives within one turn of the event loop. */
+  /** Bounded by the inputs that arrive within one turn of the event loop. */
   #inbox: SpeakerInput[] = [];
   #state: SpeakerState;
   #scheduled = false;

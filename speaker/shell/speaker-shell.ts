@@ -1,4 +1,7 @@
-/** Puts the loop, the watches, the heartbeat and the frame worker together. What each effect means in the world is said here. */
+/**
+ * Connects the speaker's main loop to the watches, the heartbeat and the frame worker (the thread that sends and
+ * receives frames), and executes the loop's effects.
+ */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import type { SpeakerNodeInfo } from "../../lib/model/speaker-lease.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
@@ -20,13 +23,13 @@ import { FrameCounters, failoverSeconds, fences, moves, recordCalls, withdrawals
 import { readRecord, writeCondition, writeRecord } from "./records.ts";
 import { Runner } from "./runner.ts";
 
-/** The frame worker's end here: speaker/worker/frame-port.ts, or a test's. */
+/** The main thread's connection to the frame worker: a FramePort, or a fake in tests. */
 export interface FramePortLike {
   send(message: ToWorker): void;
   onMessage(callback: (message: FromWorker) => void): void;
 }
 
-/** What the loop asks of the node's Lease. */
+/** What the main loop needs from the heartbeat, which manages this node's Lease. */
 export interface HeartbeatPort {
   setNodeInfo(nodeInfo: SpeakerNodeInfo): void;
   send(input: "shutdown" | "release"): void;
@@ -35,23 +38,23 @@ export interface HeartbeatPort {
 export interface SpeakerShellOptions {
   readonly node: string;
   readonly instance: string;
-  /** Whether this node answers where nobody else may while it has the exclude label. */
+  /** Whether this node may announce as a last resort while it has the exclude label. */
   readonly answersExcluded: boolean;
   readonly podName: string;
   readonly api: KubeApi;
   readonly clock: Clock;
-  /** The system's timers unless a test says otherwise. */
+  /** Defaults to the system's timers. Tests override it. */
   readonly scheduler?: Scheduler;
   readonly log: Logger;
   readonly frames: FramePortLike;
   readonly heartbeat: HeartbeatPort;
-  /** The watch of Leases does not deliver, and perhaps none does (`all`). */
+  /** Called when the Lease watch has stopped delivering. With `all`, the other watches are relisted as well. */
   readonly relistIfStale: (all: boolean) => void;
-  /** The lists are there and the interfaces are known: from here on the Lease may be asked for. */
+  /** Called once the informers have synced and the interfaces are known. The heartbeat may then acquire the Lease. */
   readonly onReady: () => void;
 }
 
-/** Conditions and events go beside the records, fewer. */
+/** Writes of conditions and events have their own, lower concurrency limit, separate from that of holder records. */
 const CONCURRENT_OTHER_CALLS_MAX = 4;
 
 export class SpeakerShell {
@@ -68,7 +71,7 @@ export class SpeakerShell {
   readonly #candidateLog: CandidateLog;
   #ready = false;
   #workerFailure: string | undefined;
-  /** An interface that has no sockets for now; the worker goes on without it. */
+  /** Set while an interface has no sockets. The worker carries on without it. */
   #interfaceFailure: string | undefined;
   #onExit: ((reason: string) => void) | undefined;
   #onLost: () => Promise<void> = async () => {};
@@ -120,14 +123,20 @@ export class SpeakerShell {
     this.#runner.post(input);
   }
 
-  /** For equipment that forgets where an address is, though it is used. */
+  /**
+   * Sends one more gratuitous ARP or unsolicited NA for each held address, for equipment that forgets addresses that
+   * are in use.
+   */
   announceAgain(): void {
     const { state } = this.#runner;
     for (const message of announceHeldAddressesOnce(state, state.addresses.values()))
       this.#options.frames.send(message);
   }
 
-  /** Why the speaker cannot do its work; undefined when it can. A process that waits for its predecessor's Lease is ready. */
+  /**
+   * Why the speaker is not ready; undefined if it is. A process that is waiting for its predecessor's Lease counts as
+   * ready.
+   */
   notReady(): string | undefined {
     const { synced, linksLoaded } = this.#runner.state;
     const failure = this.#workerFailure ?? this.#interfaceFailure;
@@ -136,17 +145,20 @@ export class SpeakerShell {
     return linksLoaded ? undefined : "waiting for the node's network interfaces to be listed";
   }
 
-  /** Why the process must be restarted: without its worker nothing is answered. */
+  /** Why the process must be restarted; undefined if it is healthy. Without the frame worker no replies are sent. */
   notAlive(): string | undefined {
     return this.#workerFailure;
   }
 
-  /** Called when the process must end without having been told to: another one acts for this node, or it can answer no more. */
+  /**
+   * Sets the handler for when the process must exit without a shutdown request: another process acts for this node, or
+   * the frame worker has failed.
+   */
   onLost(handler: () => Promise<void>): void {
     this.#onLost = handler;
   }
 
-  /** Hands everything over; resolves when the process may end. */
+  /** Hands over all addresses. Resolves when the process may exit. */
   leave(): Promise<void> {
     this.#leaving = true;
     this.post({ type: "shutdown" });
@@ -193,12 +205,15 @@ export class SpeakerShell {
     this.post({ type: "worker", message });
   }
 
-  /** Reads again what the kernel tells nobody of. */
+  /** Polls the kernel state that has no change notifications. */
   readKernel(): void {
     this.#kernel.read();
   }
 
-  /** The Lease beats on while nobody answers: the process must end now, so that the next one, or another node, takes over. */
+  /**
+   * The Lease would still be renewed although no replies are sent. The process must exit now, so that its replacement
+   * or another node takes over.
+   */
   #onWorkerFailure(message: string): void {
     this.#workerFailure = `the frame worker failed: ${message}`;
     if (!this.#leaving) void this.#onLost();
@@ -238,7 +253,7 @@ export class SpeakerShell {
         const vip = this.state.vips.get(effect.name);
         if (vip !== undefined) this.#events.emitWarnings(vip, effect.claim);
       } catch (thrown) {
-        // It is posted again when it does not show on the object.
+        // No retry here: the main loop requests the write again if the condition does not appear on the object.
         recordCalls.inc({ call: "condition", result: "failed" });
         log.warn(
           { vip: effect.name, type: effect.claim.type, error: BerthError.from(thrown).message },

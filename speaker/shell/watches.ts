@@ -1,4 +1,7 @@
-/** The four lists that a speaker watches, narrowed as they arrive, and turned into inputs of the loop. */
+/**
+ * Watches VirtualIPs, Nodes, Leases and EndpointSlices, parses them as they arrive, and turns them into inputs for the
+ * speaker's main loop.
+ */
 import type { Informer, KubeApi } from "../../lib/kube/api.ts";
 import { createInformer, type InformerDeps } from "../../lib/kube/informer.ts";
 import { apiPath } from "../../lib/kube/path.ts";
@@ -15,24 +18,27 @@ import type { SpeakerInput } from "../node/state.ts";
 
 export interface WatchOptions {
   readonly api: KubeApi;
-  /** Where the Leases of the speakers are. */
+  /** The namespace of the speakers' Leases. */
   readonly namespace: string;
   readonly deps: InformerDeps;
   readonly post: (input: SpeakerInput) => void;
-  /** Every Lease of a speaker as it comes, this node's included; undefined when it is gone. */
+  /** Called for each change to a speaker's Lease, including this node's. `lease` is undefined if it was deleted. */
   readonly onLease: (name: string, lease: SpeakerLease | undefined) => void;
-  /** The annotation berth.dev/log-level of each Node as it comes; undefined without one. */
+  /** Called for each change to a Node, with its berth.dev/log-level annotation, or undefined if it has none. */
   readonly onLogLevel: (node: string, value: string | undefined) => void;
 }
 
 export interface Watches {
   start(): void;
   stop(): void;
-  /** Lists everything again: the API server was rolled back. */
+  /** Relists everything, after etcd was restored from a backup. */
   relist(): void;
-  /** Lists the Leases again, or `all`, but for what is being listed: a watch does not deliver. */
+  /**
+   * Relists the Leases, or everything if `all` is set, because a watch has stopped delivering. Skips informers that are
+   * already listing.
+   */
   relistIfStale(all: boolean): void;
-  /** The API answers again: pauses after failures end now. */
+  /** Ends any back-off, because the API server is responding again. */
   retryNow(): void;
 }
 
@@ -89,9 +95,12 @@ export function createWatches(options: WatchOptions): Watches {
 }
 
 function createLeaseInformer(options: WatchOptions, onSynced: () => void): Informer<SpeakerLease | string> {
-  /** The node of each Lease, for the moment when the object is gone. BOUNDED by the Leases. */
+  /** The node of each Lease, needed once the object has been deleted. Bounded by the number of Leases. */
   const nodeByLease = new Map<string, string>();
-  /** What the controller gives next; most renewals of its Lease say nothing new. */
+  /**
+   * The controller's last list of the addresses that it will allocate next. Most renewals of its Lease leave it
+   * unchanged.
+   */
   let lastNextAddresses = "";
   const leases: Informer<SpeakerLease | string> = createInformer<SpeakerLease | string>(
     options.api,
@@ -121,7 +130,7 @@ function createLeaseInformer(options: WatchOptions, onSynced: () => void): Infor
 
 function createSliceInformer(options: WatchOptions, onSynced: () => void): Informer<SliceSummary> {
   const { post } = options;
-  /** Which Service each slice was last seen with, and the slices of each Service. BOUNDED by the slices. */
+  /** The Service that each slice last belonged to, and the slices of each Service. Bounded by the number of slices. */
   const serviceBySlice = new Map<string, string>();
   const slicesByService = new Map<string, Set<string>>();
   const postEndpoints = (service: string): void => {
@@ -133,7 +142,7 @@ function createSliceInformer(options: WatchOptions, onSynced: () => void): Infor
     options.api,
     {
       path: apiPath("discovery.k8s.io/v1", "endpointslices"),
-      // Slices that belong to no Service are of no use to anybody here.
+      // Skip slices that belong to no Service.
       query: { labelSelector: SERVICE_NAME_LABEL },
       parse: (raw) => {
         const slice = parseEndpointSlice(raw);

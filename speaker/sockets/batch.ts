@@ -17,12 +17,15 @@ const MSG_IOVLEN_AT = 24;
 const MSG_FLAGS_AT = 48;
 const MSG_LEN_AT = 56;
 
-/** Up to BATCH_FRAMES frames in slots of equal size. The object must live as long as `headers` is given to the kernel. */
+/**
+ * Holds up to BATCH_FRAMES frames in slots of equal size. The object must stay alive for as long as `headers` is passed
+ * to the kernel.
+ */
 export class FrameBatch {
   readonly frames: Uint8Array;
   readonly headers: Uint8Array;
   readonly slotBytes: number;
-  // Held, because the kernel follows pointers into it from `headers`.
+  // Keeps this memory alive, because `headers` contains pointers into it.
   readonly #vectors: Uint8Array;
   readonly #headerView: DataView;
   readonly #vectorView: DataView;
@@ -45,7 +48,7 @@ export class FrameBatch {
     }
   }
 
-  /** How many bytes of the slot to send, or may be received into it. */
+  /** Sets how many bytes to send from the slot, or the most to receive into it. */
   setLength(slot: number, bytes: number): void {
     this.#vectorView.setUint32(slot * IOVEC_BYTES + 8, bytes, true);
   }

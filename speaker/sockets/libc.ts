@@ -1,10 +1,11 @@
 /**
- * The system calls of the frame worker, through koffi (libc of the host, 64-bit Linux, little endian). Node has no AF_PACKET sockets, and
- * neither has the package raw-socket, which shows no hop limit either, though RFC 4861 requires to check it: it carries echoes alone (ping.ts).
+ * The frame worker's system calls, made through the koffi FFI (the host's libc, on 64-bit little-endian Linux). Node.js
+ * has no AF_PACKET sockets, and neither has the raw-socket package. That package also hides the hop limit, which RFC
+ * 4861 requires us to check, so it is used only for ICMP echo (ping.ts).
  *
- * Koffi passes a Uint8Array as the address of its memory and keeps it alive for the call. An address that is stored
- * inside another structure (iovec, msghdr, sock_fprog) keeps nothing alive: whoever builds such a structure holds
- * references to everything it points to for as long as it is used.
+ * Koffi passes a Uint8Array as the address of its memory and keeps it alive during the call. An address stored inside
+ * another structure (iovec, msghdr, sock_fprog) keeps nothing alive. Code that builds such a structure must hold
+ * references to everything it points to for as long as it is in use.
  */
 import koffi from "koffi";
 import { BerthError } from "../../lib/runtime/errors.ts";
@@ -23,7 +24,7 @@ export const SOL_PACKET = 263;
 export const PACKET_ADD_MEMBERSHIP = 1;
 export const PACKET_DROP_MEMBERSHIP = 2;
 export const PACKET_STATISTICS = 6;
-/** A kind of membership. */
+/** A membership type for PACKET_ADD_MEMBERSHIP. */
 export const PACKET_MR_PROMISC = 1;
 export const MSG_DONTWAIT = 0x40;
 export const MSG_TRUNC = 0x20;
@@ -35,11 +36,11 @@ export const EAGAIN = 11;
 export const ENOBUFS = 105;
 export const EADDRNOTAVAIL = 99;
 
-/** CLOCK_BOOTTIME of clock_gettime(2): monotonic, and it goes on while the machine is suspended. */
+/** CLOCK_BOOTTIME of clock_gettime(2): monotonic, and keeps counting while the machine is suspended. */
 const CLOCK_BOOTTIME = 7;
 
 type Memory = Uint8Array | null;
-/** The functions take numbers and memory and return a number, -1 for an error. */
+/** The functions return -1 on error. */
 interface LibcFunctions {
   socket(domain: number, type: number, protocol: number): number;
   bind(fd: number, address: Memory, length: number): number;
@@ -58,7 +59,7 @@ interface LibcFunctions {
   _exit(code: number): void;
 }
 
-/** Loads the functions. Throws BerthError `os` on a machine whose structures have another layout. */
+/** Loads the functions. Throws BerthError `os` on a platform whose structures have a different layout. */
 function loadLibc(): LibcFunctions {
   if (process.platform !== "linux" || !["x64", "arm64"].includes(process.arch)) {
     throw new BerthError(
@@ -92,12 +93,15 @@ export function errno(): number {
   return koffi.errno();
 }
 
-/** The address of the first byte, for a structure that points to it. See the note at the head of this file. */
+/**
+ * The address of the first byte, for use as a pointer in a structure. See the note at the top of this file about
+ * keeping the memory alive.
+ */
 export function pointerTo(memory: Uint8Array): bigint {
   return koffi.address(memory);
 }
 
-/** Throws BerthError `os`, naming the call and errno, when the call failed; else returns its result. */
+/** Returns the result of a successful call. Otherwise throws BerthError `os`, naming the call and the errno. */
 export function checkSyscall(call: string, result: number): number {
   if (result >= 0) return result;
   const number = errno();
@@ -109,15 +113,18 @@ export function checkSyscall(call: string, result: number): number {
 const time = new Uint8Array(16);
 const timeView = new DataView(time.buffer);
 
-/** Milliseconds of CLOCK_BOOTTIME, with their fraction. Seconds are read as 32 bits: enough for 136 years of uptime. */
+/**
+ * CLOCK_BOOTTIME in fractional milliseconds. The seconds are read as 32 bits, which is enough for 136 years of uptime.
+ */
 export function bootMs(): number {
   libc.clock_gettime(CLOCK_BOOTTIME, time);
   return timeView.getUint32(0, true) * 1000 + timeView.getUint32(8, true) / 1e6;
 }
 
 /**
- * Ends the process at once, _exit(2): no handler runs, no thread is waited for. `process.exit` waits for the worker, for ever if that
- * hangs in a system call; and a process that is the first of its container cannot kill itself by a signal (pid_namespaces(7)).
+ * Exits at once with _exit(2), without running handlers or waiting for threads. `process.exit` waits for the worker,
+ * for ever if it is stuck in a system call, and PID 1 of a container cannot kill itself with a signal
+ * (pid_namespaces(7)).
  */
 export function exitImmediately(code: number): void {
   libc._exit(code);

@@ -1,4 +1,4 @@
-/** The links and addresses of this node, kept from the messages of rtnetlink: dumps and events in one. */
+/** A pure state machine that tracks this node's links and addresses from rtnetlink dumps and events. */
 import { assertNever } from "../../lib/runtime/errors.ts";
 import type { Link, LinkAddress } from "../candidates/link.ts";
 import type { LinkMessage, NetlinkMessage } from "./netlink.ts";
@@ -13,26 +13,32 @@ const ARPHRD_ETHER = 1;
 
 interface Entry<T> {
   readonly value: T;
-  /** The last dump that named it; what a whole dump did not name is gone. */
+  /** The number of the last dump that included the entry. Entries missing from a complete dump are removed. */
   readonly dump: number;
 }
 
 export interface LinksState {
-  /** Number of the dump under way or last finished. */
+  /** The number of the dump that is in progress or finished last. */
   readonly dump: number;
   readonly phase: "links" | "addresses" | "settled";
-  /** The sequence number of the last answer that was interrupted. It is read to its end: the kernel refuses a second dump beside it. */
+  /**
+   * The sequence number of the last interrupted dump. It is still read to its end, because the kernel refuses a second
+   * dump in parallel.
+   */
   readonly interrupted?: number;
-  /** How often a link went: one that is made anew can have everything in common with the one before, its index too. */
+  /** How many links have been removed. A recreated link can be identical to the old one, even in its index. */
   readonly removals: number;
-  /** How often each link came back, or moved to another port of a switch: switches behind it have to be told of groups anew. BOUNDED by the links. */
+  /**
+   * By link index, how often the link regained carrier or moved to another switch port. Each time, multicast group
+   * memberships must be reported to the switches again. Bounded by the number of links.
+   */
   readonly rejoins: ReadonlyMap<number, number>;
   /**
-   * How often the path to each link changed while it had carrier, as in a bond failover. Neighbours may then have a
-   * stale MAC or switch port for its addresses. BOUNDED by the links.
+   * By link index, how often the path to the link changed while it had carrier, as in a bond failover. Other hosts may
+   * then have a stale MAC or switch port for its addresses. Bounded by the number of links.
    */
   readonly failovers: ReadonlyMap<number, number>;
-  /** BOUNDED by what the kernel has: by index, and by index and address. */
+  /** Links by index, and addresses by index and address. Bounded by what the kernel has. */
   readonly links: ReadonlyMap<number, Entry<LinkMessage>>;
   readonly addresses: ReadonlyMap<string, Entry<LinkAddress & { readonly index: number }>>;
 }
@@ -46,7 +52,7 @@ export interface LinksStep {
 
 export type LinksInput =
   | NetlinkMessage
-  /** At the start, and when events were lost (ENOBUFS). */
+  /** Sent at the start, and when events were lost (ENOBUFS). */
   | { readonly type: "resync" };
 
 export function createLinks(): LinksState {
@@ -86,7 +92,7 @@ export function stepLinks(state: LinksState, input: LinksInput): LinksStep {
     case "done":
       return onDumpDone(state, input.sequence, input.interrupted);
     case "error":
-      // A refused dump request is asked for again; other errors are answers to nothing we sent.
+      // Retry a rejected dump request. Other errors do not belong to the current request.
       return input.sequence === currentSequence(state) && input.errno !== 0 ? resync(state) : { state, effects: [] };
     case "other":
       return { state, effects: [] };
@@ -95,7 +101,7 @@ export function stepLinks(state: LinksState, input: LinksInput): LinksStep {
   }
 }
 
-/** A flap that is over before anybody looks is one all the same. */
+/** Counts rejoins, so that a flap is noticed even if it is over before the state is next read. */
 function rejoinsAfter(state: LinksState, { index, flags, hasPathChanged }: LinkMessage): ReadonlyMap<number, number> {
   const before = state.links.get(index)?.value.flags;
   const regainedCarrier = before !== undefined && !hasCarrier(before) && hasCarrier(flags);
@@ -141,7 +147,10 @@ function resync(state: LinksState): LinksStep {
   return { state: next, effects: [{ type: "dump-links", sequence: currentSequence(next) }] };
 }
 
-/** Each dump asks twice; the number of an answer tells which question it belongs to. */
+/**
+ * Each dump makes two requests, for links and for addresses. The sequence number identifies the request that a response
+ * belongs to.
+ */
 function currentSequence(state: LinksState): number {
   return state.dump * 2 + (state.phase === "links" ? 0 : 1);
 }
@@ -181,7 +190,7 @@ function addressKey(message: {
   return `${message.index} ${message.address}/${message.prefixLength}`;
 }
 
-/** All links, by index, with their addresses in the order of their text; undefined while a dump is under way. */
+/** All links, sorted by index, with their addresses in string order. Returns undefined while a dump is in progress. */
 export function listLinks(state: LinksState): readonly Link[] | undefined {
   if (state.phase !== "settled" || state.dump === 0) return undefined;
   const byIndex = Map.groupBy(state.addresses.values(), (entry) => entry.value.index);
@@ -199,7 +208,10 @@ export function listLinks(state: LinksState): readonly Link[] | undefined {
     );
 }
 
-/** Of each bond the MACs of its members, those that the members came with too: the kernel gives and swaps them as members come, fail and go. */
+/**
+ * The MACs of each bond's members, including their permanent MACs. The kernel assigns and swaps them as members join,
+ * fail and leave.
+ */
 function memberMacsByBond({ links }: LinksState): readonly (readonly string[])[] {
   const members = [...links.values()].map((entry) => entry.value);
   const byBond = Map.groupBy(members, ({ master }) => (links.get(master)?.value.kind === "bond" ? master : 0));
@@ -217,7 +229,8 @@ function toLink(
 ): Link {
   const { index, name, altNames, mac, kind, flags } = link;
   const has = (flag: number) => (flags & flag) !== 0;
-  // By MAC, as the kernel decides which ARP replies it rewrites (bond_alb.c, rlb_arp_xmit): so VLANs and bridges on top of a bond count as well.
+  // Match by MAC, as the kernel does to decide which ARP replies to rewrite (bond_alb.c, rlb_arp_xmit). This also
+  // covers VLANs and bridges on top of a bond.
   const bondMacs = bonds.find((macs) => macs.includes(mac))?.filter((memberMac) => memberMac !== mac);
   return {
     index,
@@ -228,7 +241,7 @@ function toLink(
     carrier: hasCarrier(flags),
     master: masterName(state, link.master),
     kind,
-    // A dummy device (kube-ipvs0 with every ClusterIP) resolves nobody, and nobody is behind it.
+    // A dummy device, such as kube-ipvs0 with every ClusterIP, does no ARP and has no hosts behind it.
     broadcast:
       link.deviceType === ARPHRD_ETHER &&
       has(IFF_BROADCAST) &&
@@ -241,7 +254,10 @@ function toLink(
   };
 }
 
-/** A master in another namespace has no name here; it still owns the link. A VRF owns none: it is a table of routes, and its members have their own traffic. */
+/**
+ * A master in another namespace has no name here, but still owns the link. A VRF does not count as a master: it is only
+ * a routing table, and its members carry their own traffic.
+ */
 function masterName({ links }: LinksState, index: number): string {
   const master = links.get(index)?.value;
   if (index === 0 || master?.kind === "vrf") return "";

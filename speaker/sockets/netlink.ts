@@ -1,5 +1,5 @@
 /**
- * Messages of rtnetlink (netlink(7), rtnetlink(7)), in the byte order of the host.
+ * Encodes and parses rtnetlink messages (netlink(7), rtnetlink(7)), which are in host byte order.
  *
  *     struct nlmsghdr            RTM_*LINK: struct ifinfomsg     RTM_*ADDR: struct ifaddrmsg     struct rtattr
  *      0  u32 length             16  u8 family                   16  u8 family                   0  u16 length
@@ -42,13 +42,16 @@ const IFLA = {
 const IFLA_INFO_KIND = 1;
 const RTEXT_FILTER_SKIP_STATS = 8;
 const IFA = { ADDRESS: 1, LOCAL: 2, FLAGS: 8, RT_PRIORITY: 9 };
-/** Of an IPv6 address; the same bit is IFA_F_SECONDARY of an IPv4 one, which is as lasting as the first. */
+/**
+ * Applies to IPv6 only. For IPv4 the same bit is IFA_F_SECONDARY, and a secondary address is as permanent as the
+ * primary.
+ */
 const IFA_F_TEMPORARY = 0x01;
 const IFA_F_TENTATIVE = 0x40;
 const IFA_F_DADFAILED = 0x08;
 /**
- * IFLA_EVENT_BONDING_FAILOVER, IFLA_EVENT_NOTIFY_PEERS and IFLA_EVENT_IGMP_RESEND: what stands behind the link is another port of a
- * switch, which has to be told of neighbours and groups.
+ * IFLA_EVENT_BONDING_FAILOVER, IFLA_EVENT_NOTIFY_PEERS and IFLA_EVENT_IGMP_RESEND. The link now leads to another switch
+ * port, so the switch must relearn our addresses and multicast groups.
  */
 const REJOIN_EVENTS = [3, 4, 5];
 const NLA_TYPE_MASK = 0x3fff;
@@ -61,7 +64,7 @@ export interface LinkMessage {
   readonly altNames: readonly string[];
   /** "" when the device has no Ethernet address. */
   readonly mac: string;
-  /** What the hardware came with; "" when the kernel does not say. */
+  /** The hardware's permanent MAC; "" if the kernel does not report one. */
   readonly permanentMac: string;
   /** Index of the owning device, 0 for none. */
   readonly master: number;
@@ -70,7 +73,7 @@ export interface LinkMessage {
   readonly deviceType: number;
   /** IFF_*. */
   readonly flags: number;
-  /** The kernel says that switches have to be told anew, as after the failover of a bond (IFLA_EVENT). */
+  /** The kernel signals (IFLA_EVENT) that switches must be notified again, as after a bond failover. */
   readonly hasPathChanged: boolean;
 }
 
@@ -88,9 +91,12 @@ export type NetlinkMessage =
   | LinkMessage
   | { readonly type: "link-gone"; readonly index: number }
   | AddressMessage
-  /** End of a dump; `interrupted`: something changed meanwhile, and the dump must be asked for again. */
+  /** The end of a dump. `interrupted` means that something changed during the dump, so it must be requested again. */
   | { readonly type: "done"; readonly sequence: number; readonly interrupted: boolean }
-  /** The same, said in the middle of a dump: the kernel marks only the first message after the change (nl_dump_check_consistent). */
+  /**
+   * The dump was interrupted part-way. The kernel flags only the first message after the change
+   * (nl_dump_check_consistent).
+   */
   | { readonly type: "interrupted"; readonly sequence: number }
   | { readonly type: "error"; readonly sequence: number; readonly errno: number }
   | { readonly type: "other" };
@@ -110,7 +116,7 @@ export function encodeDumpRequest(
   view.setUint16(6, NLM_F_REQUEST | NLM_F_DUMP, true);
   view.setUint32(8, sequence, true);
   if (links) {
-    // Counters are most of the message and nobody here reads them.
+    // Skip the statistics, which make up most of the message and are not used.
     view.setUint16(HEADER_BYTES + IFINFO_BYTES, 8, true);
     view.setUint16(HEADER_BYTES + IFINFO_BYTES + 2, IFLA.EXT_MASK, true);
     view.setUint32(HEADER_BYTES + IFINFO_BYTES + 4, RTEXT_FILTER_SKIP_STATS, true);
@@ -118,7 +124,7 @@ export function encodeDumpRequest(
   return bytes;
 }
 
-/** Reads one datagram of the kernel: one or more messages. */
+/** Parses one datagram from the kernel, which holds one or more messages. */
 export function parseNetlink(bytes: Uint8Array): Result<readonly NetlinkMessage[], NetlinkParseError> {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const messages: NetlinkMessage[] = [];
@@ -160,12 +166,13 @@ function parseMessage(bytes: Uint8Array): Result<NetlinkMessage, NetlinkParseErr
 function parseLink(bytes: Uint8Array, view: DataView, gone: boolean): Result<NetlinkMessage, NetlinkParseError> {
   if (bytes.length < HEADER_BYTES + IFINFO_BYTES) return fail("netlink-length");
   const index = view.getInt32(20, true);
-  // AF_BRIDGE messages repeat a port's link; only AF_UNSPEC ones tell that a link appears or goes.
+  // AF_BRIDGE messages repeat the link of a bridge port. Only AF_UNSPEC messages report that a link was added or
+  // removed.
   if (bytes[HEADER_BYTES] !== 0) return ok({ type: "other" });
   if (gone) return ok({ type: "link-gone", index });
   const attributes = parseAttributes(bytes, HEADER_BYTES + IFINFO_BYTES);
   if (!attributes.ok) return attributes;
-  // News of a wireless device (a scan, an association) come as a link message that holds nothing else about the link.
+  // Wireless events (a scan, an association) arrive as link messages that carry no other link attributes.
   if (attributes.value.has(IFLA.WIRELESS)) return ok({ type: "other" });
   const info = attributes.value.get(IFLA.LINKINFO);
   const inner = info === undefined ? undefined : parseAttributes(info, 0);
@@ -191,7 +198,8 @@ function parseAddress(bytes: Uint8Array, view: DataView, gone: boolean): Result<
   if (bytes.length < HEADER_BYTES + IFADDR_BYTES) return fail("netlink-length");
   const attributes = parseAttributes(bytes, HEADER_BYTES + IFADDR_BYTES);
   if (!attributes.ok) return attributes;
-  // IFA_LOCAL is one's own address; IFA_ADDRESS is the same, or the peer's of a point-to-point link, or IPv6's only one.
+  // IFA_LOCAL is the local address. IFA_ADDRESS is the same, except on a point-to-point link, where it is the peer's.
+  // IPv6 usually has only IFA_ADDRESS.
   const localAddress = attributes.value.get(IFA.LOCAL) ?? attributes.value.get(IFA.ADDRESS);
   if (localAddress === undefined || (localAddress.length !== 4 && localAddress.length !== 16))
     return ok({ type: "other" });
@@ -215,7 +223,7 @@ function parseAttributes(
   return list.ok ? ok(new Map(list.value)) : list;
 }
 
-/** By type; one may come several times. */
+/** Lists the attributes as pairs of type and value. A type may occur more than once. */
 function listAttributes(
   bytes: Uint8Array,
   from: number,
@@ -235,7 +243,7 @@ function alignTo4(length: number): number {
   return (length + 3) & ~3;
 }
 
-/** A string that ends with a zero byte. */
+/** Decodes a NUL-terminated string. */
 function readString(bytes: Uint8Array | undefined): string {
   if (bytes === undefined) return "";
   const end = bytes.indexOf(0);

@@ -1,4 +1,4 @@
-/** One AF_PACKET socket of an interface and a protocol (packet(7)). Needs NET_RAW and nothing more. */
+/** An AF_PACKET socket for one interface and one protocol (packet(7)). It needs only the NET_RAW capability. */
 import { INSTRUCTION_BYTES } from "../packet/bpf.ts";
 import { write16 } from "../packet/bytes.ts";
 import type { FrameBatch } from "./batch.ts";
@@ -23,8 +23,8 @@ import {
 
 const SOCKADDR_LL_BYTES = 20;
 /**
- * The kernel doubles it and takes no more than net.core.rmem_max: room for some 550 frames at its default, twice of what a
- * socket has that does not ask. Larger queues would outlast what is read of them after a gap (wire.ts, EVIDENCE_BATCHES_MAX).
+ * The kernel caps this at net.core.rmem_max and doubles it. With the default cap that holds about 550 frames, twice as
+ * many as a socket's default buffer. A larger queue would hold more frames than the worker reads back after a stall.
  */
 const RECEIVE_BUFFER_BYTES = 256 * 1024;
 
@@ -41,8 +41,8 @@ export class PacketSocket {
   readonly fd: number;
 
   /**
-   * Opens the socket deaf (protocol 0), filters it, and only then binds it: not one unfiltered frame is ever queued.
-   * Throws BerthError `os` without NET_RAW or when the interface is gone.
+   * Opens the socket with protocol 0, so that it receives nothing, attaches the filter, and only then binds it. No
+   * unfiltered frame is ever queued. Throws BerthError `os` without NET_RAW or if the interface is gone.
    */
   constructor(etherType: number, interfaceIndex: number, filter: Uint8Array) {
     this.fd = openUnbound();
@@ -64,9 +64,10 @@ export class PacketSocket {
   }
 
   /**
-   * Has the interface hear everything (PACKET_MR_PROMISC), for as long as the socket is open; what is for others the filter drops. Radios that
-   * answer ARP and neighbour discovery in their firmware, as a Raspberry Pi's does, leave it to the kernel only then (brcmfmac,
-   * _brcmf_set_multicast_list): else an address is answered until its clients have forgotten the announcement.
+   * Puts the interface in promiscuous mode (PACKET_MR_PROMISC) for as long as the socket is open. The filter drops
+   * frames for other hosts. Wireless chips that handle ARP and NDP in firmware, such as the Raspberry Pi's, pass those
+   * frames to the kernel only in this mode (brcmfmac, _brcmf_set_multicast_list). Without it, an address would work
+   * only until clients forget its announcement.
    */
   enablePromiscuous(interfaceIndex: number): void {
     // struct packet_mreq { int ifindex; u16 type; u16 alen; u8 address[8]; };
@@ -80,7 +81,10 @@ export class PacketSocket {
     );
   }
 
-  /** Whether it is bound to the interface still: one that is removed and made anew leaves its sockets behind, deaf. */
+  /**
+   * Whether the socket is still bound to the interface. When an interface is removed and recreated, its old sockets
+   * receive nothing.
+   */
   isBoundTo(interfaceIndex: number): boolean {
     const address = new Uint8Array(SOCKADDR_LL_BYTES);
     const length = new Uint8Array([SOCKADDR_LL_BYTES, 0, 0, 0]);
@@ -88,7 +92,7 @@ export class PacketSocket {
     return new DataView(address.buffer).getInt32(4, true) === interfaceIndex;
   }
 
-  /** Replaces the filter at once. */
+  /** Replaces the filter atomically. */
   setFilter(program: Uint8Array): void {
     // struct sock_fprog { u16 len; struct sock_filter *filter; }; `program` is referenced until the call is over.
     const fprog = new Uint8Array(16);
@@ -98,20 +102,26 @@ export class PacketSocket {
     checkSyscall("SO_ATTACH_FILTER", libc.setsockopt(this.fd, SOL_SOCKET, SO_ATTACH_FILTER, fprog, fprog.length));
   }
 
-  /** How many frames were received into the batch: 0 when none wait, or when the interface reported an error (it is down). */
+  /**
+   * Receives into the batch and returns the number of frames. Returns 0 if none are queued, or if the interface
+   * reported an error because it is down.
+   */
   receive(batch: FrameBatch): number {
     return Math.max(0, libc.recvmmsg(this.fd, batch.headers, BATCH_FRAMES, MSG_DONTWAIT, null));
   }
 
   /**
-   * Sends the first `count` frames of the batch and returns how many the kernel took. What it does not take (the
-   * interface is down, its queue is full) is not kept: a late answer is worth less than none.
+   * Sends the first `count` frames of the batch and returns how many the kernel accepted. The rest (if the interface is
+   * down or its queue is full) are discarded, because a late reply is worse than none.
    */
   send(batch: FrameBatch, count: number): number {
     return Math.max(0, libc.sendmmsg(this.fd, batch.headers, count, MSG_DONTWAIT));
   }
 
-  /** Frames dropped for lack of room since the last call (PACKET_STATISTICS starts again at each reading). */
+  /**
+   * The number of frames dropped because the receive buffer was full, since the last call. Reading PACKET_STATISTICS
+   * resets it.
+   */
   takeDrops(): number {
     const statistics = new Uint8Array(8);
     const length = new Uint8Array([8, 0, 0, 0]);

@@ -1,4 +1,4 @@
-/** Is a host there? One ICMP or ICMPv6 echo through raw-socket, for the uplink check. Needs NET_RAW. */
+/** Sends one ICMP or ICMPv6 echo request through raw-socket, for the uplink check. Needs NET_RAW. */
 import { AddressFamily, createSocket, Protocol, type RawSocket, SocketLevel, SocketOption } from "raw-socket";
 import { formatIp, type Ip } from "../../lib/address/ip.ts";
 import { fail, ok, type Result } from "../../lib/runtime/result.ts";
@@ -10,12 +10,15 @@ export interface Pong {
   readonly roundTripMs: number;
 }
 
-/** Counts requests of this process; with the process id it tells our answers from those to other programs. */
+/**
+ * Used as the sequence number. Together with the process ID, it distinguishes our replies from those to other programs.
+ */
 let requestCount = 0;
 
 /**
- * Resolves with the round trip, or with why there is none; never rejects. Other ICMP messages are ignored. With the name of an
- * interface the echo leaves by it and is heard on it alone, which a link-local target needs, and which no route can bend.
+ * Resolves with the round-trip time or the reason for failure, and never rejects. Other ICMP messages are ignored. With
+ * an interface name, the request is sent and the reply received only on that interface, whatever the routes say. A
+ * link-local target requires this.
  */
 export function ping(target: Ip, timeoutMs: number, interfaceName = ""): Promise<Result<Pong, PingFailure>> {
   requestCount++;
@@ -31,7 +34,7 @@ export function ping(target: Ip, timeoutMs: number, interfaceName = ""): Promise
     const finish = (result: Result<Pong, PingFailure>) => {
       clearTimeout(timer);
       socket.removeAllListeners();
-      // The package emits "error" for what happens while it closes; nobody waits for that any more.
+      // The package can emit "error" while it closes. The result is already settled, so ignore it.
       socket.on("error", () => {});
       socket.close();
       resolve(result);
@@ -59,7 +62,7 @@ function openSocket(family: 4 | 6): RawSocket | undefined {
   }
 }
 
-/** False for an interface that is not there. */
+/** Returns false if the interface does not exist. */
 function bindToInterface(socket: RawSocket, interfaceName: string): boolean {
   const text = Buffer.from(`${interfaceName}\0`);
   try {

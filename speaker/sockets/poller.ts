@@ -1,8 +1,10 @@
-/** poll(2) over the sockets of the worker and the eventfd by which the main thread ends a poll early. */
+/**
+ * Wraps poll(2) over the frame worker's sockets, plus an eventfd with which the main thread can wake the worker early.
+ */
 import { checkSyscall, EINTR, errno, libc, POLLERR, POLLIN, SOCK_CLOEXEC, SOCK_NONBLOCK } from "./libc.ts";
 
 const POLLFD_BYTES = 8;
-/** Messages are looked for at least this often: before FramePort knows the eventfd, nothing else would tell of them. */
+/** Check for messages at least this often. Until the main thread knows the eventfd, it has no way to signal them. */
 const MESSAGE_CHECK_EVERY_TURNS = 16;
 
 export class Poller {
@@ -10,7 +12,7 @@ export class Poller {
   readonly #counter = new Uint8Array(new ArrayBuffer(8));
   #memory = new Uint8Array(new ArrayBuffer(POLLFD_BYTES));
   #view = new DataView(this.#memory.buffer);
-  /** Place of each descriptor in the array. */
+  /** The index of each file descriptor in the pollfd array. */
   #slots: ReadonlyMap<number, number> = new Map();
   #readyCount = 0;
   #turns = 0;
@@ -19,7 +21,7 @@ export class Poller {
     this.wakeFd = checkSyscall("eventfd", libc.eventfd(0, SOCK_NONBLOCK | SOCK_CLOEXEC));
   }
 
-  /** The descriptors to wait for from now on, beside the eventfd. Until the next `wait` none of them is ready. */
+  /** Sets the descriptors to poll, in addition to the eventfd. None of them counts as ready until the next `wait`. */
   watch(fds: readonly number[]): void {
     const all = [this.wakeFd, ...fds];
     this.#memory = new Uint8Array(new ArrayBuffer(POLLFD_BYTES * all.length));
@@ -31,7 +33,7 @@ export class Poller {
     this.#slots = new Map(all.map((fd, slot) => [fd, slot]));
   }
 
-  /** Waits until something is ready or the time is over. Throws BerthError `os`. */
+  /** Waits until a descriptor is ready or the timeout expires. Throws BerthError `os`. */
   wait(timeoutMs: number): void {
     this.#readyCount = libc.poll(this.#memory, this.#slots.size, timeoutMs);
     this.#turns++;
@@ -52,7 +54,10 @@ export class Poller {
     return (this.#view.getInt16(slot * POLLFD_BYTES + 6, true) & (POLLIN | POLLERR)) !== 0;
   }
 
-  /** Whether to look for messages: the main thread said so, nothing else happened, or it is time to look anyway. */
+  /**
+   * Whether to check for messages from the main thread: it signalled the eventfd, no descriptor is ready, or the
+   * periodic check is due. Resets the eventfd.
+   */
   shouldCheckMessages(): boolean {
     if (this.isReady(this.wakeFd)) {
       libc.read(this.wakeFd, this.#counter, this.#counter.length);

@@ -24,7 +24,7 @@ const GROUPS = 0x1 | 0x10 | 0x100;
 /** The kernel fills at most 32 KiB per datagram of a dump. */
 const BUFFER_BYTES = 65_536;
 const RECEIVE_BUFFER_BYTES = 1 << 20;
-/** Datagrams read in one turn; the rest waits for the next. */
+/** The most datagrams read in one turn. The rest wait for the next turn. */
 const DATAGRAMS_MAX = 256;
 
 export class Rtnetlink {
@@ -48,14 +48,17 @@ export class Rtnetlink {
     this.#step({ type: "resync" });
   }
 
-  /** Reads what waits; the links when they are known and have changed, or may have been made anew, since the last time. */
+  /**
+   * Reads the queued messages. Returns the links if they are known and have changed, or may have been recreated, since
+   * the last call.
+   */
   drain(): readonly Link[] | undefined {
     for (let count = 0; count < DATAGRAMS_MAX; count++) {
       const length = libc.recv(this.fd, this.#buffer, BUFFER_BYTES, MSG_DONTWAIT | MSG_TRUNC);
       if (length < 0) {
         const number = errno();
         if (number === EAGAIN) break;
-        // Events were lost: only a new dump tells what the links are now.
+        // Events were lost, so only a new dump can give the current state.
         if (number === ENOBUFS) this.#step({ type: "resync" });
         else if (number !== EINTR) checkSyscall("recv(AF_NETLINK)", length);
         continue;
@@ -64,7 +67,8 @@ export class Rtnetlink {
     }
     const links = listLinks(this.#state);
     if (links === undefined) return undefined;
-    // After a removal, and after lost events, the same links may be others: whoever has sockets on them must look.
+    // After a removal or lost events, links that look the same may have been recreated. Report them, so that the caller
+    // checks its sockets.
     const { dump, removals, rejoins, failovers } = this.#state;
     const fingerprint = JSON.stringify([dump, removals, [...rejoins], [...failovers], links]);
     if (fingerprint === this.#lastReported) return undefined;
@@ -72,7 +76,7 @@ export class Rtnetlink {
     return links;
   }
 
-  /** How often each link came back or moved, by index. */
+  /** By link index, how often the link regained carrier or moved to another switch port. */
   get rejoins(): ReadonlyMap<number, number> {
     return this.#state.rejoins;
   }
@@ -86,7 +90,7 @@ export class Rtnetlink {
 
   #handleDatagram(length: number): void {
     const parsed = length > BUFFER_BYTES ? undefined : parseNetlink(this.#buffer.subarray(0, length));
-    // What cannot be read may have been a change: ask for the whole again.
+    // The unreadable datagram may have reported a change, so request a full dump.
     if (parsed === undefined || !parsed.ok) this.#step({ type: "resync" });
     else for (const message of parsed.value) this.#step(message);
   }

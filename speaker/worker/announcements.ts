@@ -1,17 +1,23 @@
-/** Announcements by others of addresses that this node does not answer for: whoever is next in line waits for nobody twice. */
+/**
+ * Collects other hosts' announcements of addresses that this node does not hold. They show a standby node that another
+ * node has already taken an address over.
+ */
 import type { Counters } from "../frames/counters.ts";
 import type { Announcement } from "../frames/messages.ts";
 import { ANNOUNCED_LIMITS, ReportLimiter } from "./hearing-limit.ts";
 
-/** Who announced an address last, and does so again within this time, says nothing new. */
+/** A repeated announcement from the same MAC within this time is not reported again. */
 const DEDUPLICATE_MS = 1_000;
-/** Addresses remembered; a segment with more of them within a second is under attack, and then repeats are told until the limit. */
+/**
+ * A segment with more announced addresses than this in a second is under attack. Repeats are then reported, up to the
+ * rate limit.
+ */
 const MAX_REMEMBERED = 16_384;
 
 export class ObservedAnnouncements {
   readonly #counters: Counters;
   readonly #limiter = new ReportLimiter(ANNOUNCED_LIMITS);
-  /** BOUNDED by REMEMBERED_MAX. */
+  /** Bounded by MAX_REMEMBERED. */
   #lastReported = new Map<string, { readonly mac: string; readonly atMs: number }>();
   #entries: Announcement[] = [];
 
@@ -22,7 +28,8 @@ export class ObservedAnnouncements {
   add(entry: Announcement, isPeer: boolean, now: number): void {
     const key = `${entry.interface} ${entry.address}`;
     const last = this.#lastReported.get(key);
-    // Not so where another one has announced in between: who was heard last is believed, and of two that begin at once only one goes on.
+    // A repeat is reported if another MAC announced in between. The latest announcer is taken to be the holder, and if
+    // two nodes start at once only one continues.
     if (last !== undefined && last.mac === entry.mac && now - last.atMs < DEDUPLICATE_MS) return;
     if (!this.#limiter.tryAcquire(entry.address, "announcement", isPeer, now)) {
       this.#counters.add("heard-not-told");
@@ -33,7 +40,7 @@ export class ObservedAnnouncements {
     this.#entries.push(entry);
   }
 
-  /** Those of this turn. BOUNDED by the frames of one turn, and by the limit. */
+  /** Returns and clears the announcements of this loop iteration. Bounded by its frames and by the rate limit. */
   take(): readonly Announcement[] {
     const entries = this.#entries;
     if (entries.length > 0) this.#entries = [];

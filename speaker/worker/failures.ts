@@ -1,15 +1,15 @@
-/** Which interfaces have no sockets, told when that changes. */
+/** Tracks the interfaces whose sockets could not be opened, and reports changes. */
 import type { FromWorker } from "../frames/messages.ts";
 
 export class SocketFailures {
-  /** Message by interface. BOUNDED by the links of the node. */
+  /** Error messages by interface name. Bounded by the node's links. */
   #current: ReadonlyMap<string, string> = new Map();
 
   get hasFailures(): boolean {
     return this.#current.size > 0;
   }
 
-  /** What to tell the main thread now that these have failed. */
+  /** Replaces the current failures and returns the messages to send to the main thread. */
   update(failures: readonly { readonly name: string; readonly message: string }[]): readonly FromWorker[] {
     const before = this.#current;
     this.#current = new Map(failures.map(({ name, message }) => [name, message]));

@@ -1,17 +1,20 @@
 /**
- * The fence: when the worker must stop to answer by itself. Whoever was frozen cannot know what was decided meanwhile.
+ * Self-fencing: decides when the frame worker must stop replying. A process that was stalled cannot know whether
+ * another node has taken over its addresses in the meantime. A "gap" is the time between two loop iterations.
  *
- *     running ──gap > 150 ms──▶ draining ──queue read──▶ running   (what others announced meanwhile is lost)
+ *     running ──gap > 150 ms──▶ draining ──queue read──▶ running   (minus addresses that peers announced)
  *        │                         └── gap > 5 s, or frames were dropped ──▶ fenced
- *        └── main thread silent for 3 s ──────────────────────────────────▶ fenced ──resume──▶ running
+ *        └── main thread unresponsive for 3 s ─────────────────────────────▶ fenced ──resume──▶ running
  *
- * Times are milliseconds of CLOCK_BOOTTIME, which also counts while the machine sleeps.
+ * Times are milliseconds of CLOCK_BOOTTIME, which keeps counting while the machine is suspended.
  */
 import { assertNever } from "../../lib/runtime/errors.ts";
 
-/** The loop polls for at most 50 ms, so three missed turns are a gap. */
+/** The loop polls for at most 50 ms, so this is three missed iterations. */
 export const LOOP_GAP_MS = 150;
-/** After a gap as long as this the receive queue is no longer evidence: an announcement has ended long ago. */
+/**
+ * After a gap this long the receive queue is no longer reliable evidence, since a peer's announcements ended long ago.
+ */
 export const LONG_GAP_MS = 5000;
 export const MAIN_THREAD_TIMEOUT_MS = 3000;
 
@@ -19,16 +22,16 @@ export const FENCE_REASONS = ["loop-gap", "main-silent", "drops"] as const;
 export type FenceReason = (typeof FENCE_REASONS)[number];
 
 export interface FenceState {
-  /** When the loop last turned. */
+  /** When the last loop iteration began. */
   readonly loopAt: number;
-  /** When the main thread last said anything. */
+  /** When the last message from the main thread arrived. */
   readonly mainAliveAt: number;
-  /** Number of the last fence; `resume` must name it. */
+  /** The number of the latest fence. `resume` must carry the same number. */
   readonly fence: number;
   readonly fenced: boolean;
-  /** Length of the gap whose queued frames are being read, or undefined. */
+  /** The length of the gap whose queued frames are being read. Undefined when not draining. */
   readonly drainingGapMs: number | undefined;
-  /** The silence of the main thread has been reported; its next message ends it. */
+  /** The main thread has been reported as unresponsive. Its next message clears this. */
   readonly isMainUnresponsive: boolean;
 }
 
@@ -38,16 +41,16 @@ export interface LostAddress {
 }
 
 export type FenceInput =
-  /** The loop turns: the first thing in each turn. */
+  /** A loop iteration begins. This must be its first input. */
   | { readonly type: "turn" }
-  /** Everything that was queued during the gap has been read. */
+  /** All frames that queued up during the gap have been read. */
   | { readonly type: "drained"; readonly dropped: number; readonly announced: readonly LostAddress[] }
-  /** Any message of the main thread. */
+  /** Any message arrived from the main thread. */
   | { readonly type: "main-alive" }
   | { readonly type: "resume"; readonly fence: number };
 
 export type FenceEffect =
-  /** Read the receive queues as evidence without answering, then say `drained`. */
+  /** Read the receive queues without replying, to find out what peers announced. Then pass `drained`. */
   | { readonly type: "drain" }
   | { readonly type: "fenced"; readonly fence: number; readonly reason: FenceReason; readonly gapMs: number }
   | { readonly type: "lost"; readonly addresses: readonly LostAddress[] };
@@ -68,19 +71,19 @@ export function createFence(now: number): FenceState {
   };
 }
 
-/** Whether a frame may be answered or announced. */
+/** Whether the worker may send replies and announcements. */
 export function mayReply(state: FenceState): boolean {
   return !state.fenced && state.drainingGapMs === undefined;
 }
 
-/** Whether a batch received in the turn that began at `loopAt` may still leave at `now`. */
+/** Whether replies to a batch received in the iteration that began at `loopAt` may still be sent at `now`. */
 export function isInTime(loopAt: number, now: number): boolean {
   return now - loopAt <= LOOP_GAP_MS;
 }
 
 /**
- * Whether a turn at `now` changes nothing but the time of the loop, which is the last one at `loopAt`: no gap, and nothing new
- * about the main thread. Such a turn is what runs for every frame, and a caller that asks first saves it the new state.
+ * Whether an iteration at `now` would change nothing but `loopAt`: there was no gap and the main thread has not just
+ * timed out. This is the hot path, and checking first lets the caller avoid allocating a new state.
  */
 export function isUneventfulIteration(state: FenceState, loopAt: number, now: number): boolean {
   if (now - loopAt > LOOP_GAP_MS) return false;
@@ -105,7 +108,7 @@ export function stepFence(state: FenceState, input: FenceInput, now: number): Fe
 function onIteration(state: FenceState, now: number): FenceStep {
   const gapMs = now - state.loopAt;
   if (gapMs > LOOP_GAP_MS) {
-    // The main thread was frozen with the worker: its silence counts only while the worker could hear it.
+    // The main thread was probably stalled too, so the gap does not count towards its timeout.
     const mainAliveAt = state.mainAliveAt + gapMs;
     return { state: { ...state, loopAt: now, mainAliveAt, drainingGapMs: gapMs }, effects: [{ type: "drain" }] };
   }
@@ -123,7 +126,7 @@ function onDrained(state: FenceState, dropped: number, announced: readonly LostA
   return { state: step.state, effects: [...lost, ...step.effects] };
 }
 
-/** A new number each time, so that a `resume` that was decided before this moment does not count. */
+/** Each fence gets a new number, so that a `resume` sent for an earlier one is ignored. */
 function enterFence(state: FenceState, reason: FenceReason, gapMs: number): FenceStep {
   const fence = state.fence + 1;
   return { state: { ...state, fence, fenced: true }, effects: [{ type: "fenced", fence, reason, gapMs }] };

@@ -1,10 +1,11 @@
 /**
- * The loop of the frame worker. It owns the sockets and the state of the pure machines, and turns like this:
+ * The frame worker's main loop. It owns the sockets and the state machines. Each iteration runs:
  *
  *     poll (at most 50 ms) → fence → links → messages → frames → timers → send
  *
- * The fence is asked first, before anything that was queued meanwhile is looked at. The detector (watching.ts) comes between
- * frames and timers: it must see every answer that has arrived before it judges one as missing.
+ * The fence, which stops replies after a stall, is checked before anything that has queued up is processed. The failure
+ * detector runs between frames and timers, because it must see every reply that has arrived before it counts a probe as
+ * lost.
  */
 import { type MessagePort, receiveMessageOnPort } from "node:worker_threads";
 import { assertNever } from "../../lib/runtime/errors.ts";
@@ -39,7 +40,7 @@ import { AddressTable } from "./table.ts";
 import { DetectorRunner } from "./watching.ts";
 
 const MAX_POLL_MS = 50;
-/** Messages taken in one turn; more of them wait for the next. */
+/** Further messages wait for the next iteration. */
 const MESSAGES_PER_ITERATION = 4096;
 const HOUSEKEEPING_MS = 1000;
 const ITERATION_INPUT: FenceInput = { type: "turn" };
@@ -59,10 +60,10 @@ export class FrameLoop {
   readonly #table = new AddressTable();
   #knownLinks: readonly Link[] = [];
   #fence = createFence(bootMs());
-  /** The `loopAt` of the fence, kept here so that a turn in which nothing happens makes no new state. */
+  /** The fence's `loopAt`, kept here so that an uneventful iteration does not allocate a new fence state. */
   #iterationAt = this.#fence.loopAt;
   readonly #conflicts = new ConflictMonitor(this.#table, (message) => this.#post(message));
-  /** Gathered while frames are read, given to the prober in one step. BOUNDED by the frames of one turn. */
+  /** Collected while frames are read and passed to the prober in one step. Bounded by the frames of one iteration. */
   #probeReplies: ProbeReply[] = [];
   readonly #failures = new SocketFailures();
   #now = bootMs();
@@ -86,7 +87,7 @@ export class FrameLoop {
     this.#port = port;
   }
 
-  /** Runs until `stop`. Never yields to the event loop of the thread, and posting does not need it to. */
+  /** Runs until a `stop` message. It never yields to the thread's event loop, which posting messages does not need. */
   run(): void {
     this.#watchSockets();
     this.#post({ type: "ready", wakeFd: this.#poller.wakeFd });
@@ -133,7 +134,7 @@ export class FrameLoop {
       case "fenced":
         this.#sender.cancelAllAnnouncements(this.#now);
         this.#detector.discardPending(this.#now);
-        // Frames are missing, perhaps the answers to our questions too.
+        // Frames were lost, possibly including the replies to our probes.
         if (effect.reason !== "main-silent") this.#sender.failProbes(this.#now);
         this.#post(effect);
         return;
@@ -142,7 +143,10 @@ export class FrameLoop {
     }
   }
 
-  /** What was queued while the process did not run says who took our addresses meanwhile. Nothing of it is answered. */
+  /**
+   * Reads the frames that queued up during a stall, to learn which addresses peers took over. None of them gets a
+   * reply.
+   */
   #readBacklog(): void {
     this.#counters.add("gaps");
     this.#conflicts.beginBacklog();
@@ -213,7 +217,7 @@ export class FrameLoop {
     if (this.#redirects.startCapturing(entries, this.#now)) this.#watchSockets();
   }
 
-  /** After a change of links or table: sockets, groups, pending rounds. */
+  /** Updates the sockets, multicast groups and scheduled announcements after the links or the table have changed. */
   #reconcile(): void {
     const { failures, recreated } = this.#sockets.reconcile(this.#knownLinks, this.#table.interfaces());
     for (const message of this.#failures.update(failures)) this.#post(message);
@@ -226,7 +230,10 @@ export class FrameLoop {
     this.#watchSockets();
   }
 
-  /** The interface was made anew, so quickly that nothing else tells of it: switches and clients may have forgotten. */
+  /**
+   * The interface was recreated too quickly for anything else to notice. Switches and clients may have dropped their
+   * entries.
+   */
   #onInterfaceRecreated({ name, index }: OpenInterface): void {
     this.#groups.rejoinGroups(index, this.#now);
     this.#announce(this.#table.heldOn(name));
@@ -237,7 +244,7 @@ export class FrameLoop {
     this.#poller.watch([this.#links.fd, ...this.#redirects.fds, ...interfaceFds]);
   }
 
-  /** True when a socket may have more than was read in this turn. */
+  /** Returns true if a socket may still have unread frames. */
   #readFrames(): boolean {
     if (!this.#poller.anyReady()) return false;
     this.#redirects.correctRedirects(mayReply(this.#fence) ? this.#table.index : undefined, this.#poller);
@@ -270,7 +277,7 @@ export class FrameLoop {
     if (!this.#conflicts.onClaim(observed, how, isPeer, this.#now)) this.#counters.add("heard-not-told");
   }
 
-  /** What was announced is told before what the detector concludes. */
+  /** Observed announcements are reported before the failure detector's verdicts. */
   #runTimers(isDrained: boolean): void {
     const announced = this.#announcements.take();
     if (announced.length > 0) this.#post({ type: "announced", entries: announced });
@@ -289,7 +296,7 @@ export class FrameLoop {
     if (this.#now >= this.#housekeepingAt) this.#runHousekeeping();
   }
 
-  /** Once a second: what may be late. */
+  /** Runs once a second, for work that is not urgent. */
   #runHousekeeping(): void {
     this.#housekeepingAt = this.#now + HOUSEKEEPING_MS;
     this.#post({ type: "worker-alive" });

@@ -1,4 +1,7 @@
-/** The main thread's end of the frame worker. */
+/**
+ * The main thread's handle on the frame worker: starts and stops it, exchanges messages with it and checks that it is
+ * alive.
+ */
 import { closeSync, writeSync } from "node:fs";
 import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
 import { BerthError } from "../../lib/runtime/errors.ts";
@@ -8,7 +11,10 @@ import { MAX_MISSED_TICKS, WorkerWatchdog } from "./worker-watch.ts";
 const ALIVE_INTERVAL_MS = 1000;
 const EVENTFD_INCREMENT = Uint8Array.from([1, 0, 0, 0, 0, 0, 0, 0]);
 
-/** Beside this file: as source when this is source, else as the second output file of the bundler. */
+/**
+ * The worker's entry point is next to this file: TypeScript when running from source, otherwise the bundler's second
+ * output.
+ */
 export function defaultWorkerUrl(): URL {
   return new URL(import.meta.url.endsWith(".ts") ? "./frame-worker.ts" : "./frame-worker.js", import.meta.url);
 }
@@ -25,7 +31,10 @@ export class FramePort {
   #lossSeen = 0;
   #closing = false;
 
-  /** Starts the worker. What goes wrong in it arrives as `failed`; after a fatal one the worker answers nothing any more. */
+  /**
+   * Starts the worker. Its errors arrive as `failed` messages. After a fatal one the worker no longer replies to any
+   * request.
+   */
   constructor(options: { readonly workerUrl?: URL } = {}) {
     const { port1, port2 } = new MessageChannel();
     this.#port = port1;
@@ -45,20 +54,23 @@ export class FramePort {
     this.#aliveTimer = setInterval(() => this.#onAliveTimer(), ALIVE_INTERVAL_MS);
   }
 
-  /** One callback; messages come in the order in which the worker sent them. Set it before the first `await`. */
+  /**
+   * Sets the only message callback. Messages arrive in the order they were sent. Call this before the first `await`.
+   */
   onMessage(callback: (message: FromWorker) => void): void {
     this.#callback = callback;
   }
 
-  /** Hands the message over and wakes the worker. After the worker has ended nothing happens. */
+  /** Sends the message and wakes the worker. Does nothing after the worker has exited. */
   send(message: ToWorker): void {
     this.#port.postMessage(message.type === "table" ? { ...message, lossSeen: this.#lossSeen } : message);
     if (this.#wakeFd !== undefined) writeSync(this.#wakeFd, EVENTFD_INCREMENT);
   }
 
   /**
-   * Stops the worker: nothing is answered from here on. Resolves when its sockets are closed; at once if it is known to hang, for then they end with the
-   * process. One that hangs just now keeps the process until the kubelet kills it.
+   * Stops the worker, which ends all replies. Resolves when its sockets are closed, or at once if it is known to be
+   * hung, since they then close with the process. A worker that hangs during this call keeps the process alive until
+   * the kubelet kills it.
    */
   async close(): Promise<void> {
     if (this.#isHung) return;
@@ -80,12 +92,15 @@ export class FramePort {
     if (message.type === "worker-alive") return;
     if (message.type === "ready") this.#wakeFd = message.wakeFd;
     if (message.type === "lost") this.#lossSeen = message.loss;
-    // The worker acts alone where this thread does not run (held-news.ts).
+    // Acknowledge at once. If this thread seems stalled, the worker withdraws the address by itself.
     if (message.type === "heard" && message.how === "announcement") this.send({ type: "main-alive" });
     this.#callback(message);
   }
 
-  /** The worker leaves the eventfd open, so that its number cannot belong to another file before this. */
+  /**
+   * The eventfd is closed here, not by the worker, so that its number cannot be reused while this thread still writes
+   * to it.
+   */
   #onWorkerExit(): void {
     clearInterval(this.#aliveTimer);
     this.#port.close();

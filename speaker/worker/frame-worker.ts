@@ -1,6 +1,7 @@
 /**
- * Entry of the frame worker: a thread of its own, so that no long collection of the main thread delays an answer. It is a third of the
- * speaker's memory. A helper process would take less, and put a second language into the path of all traffic.
+ * The entry point of the frame worker. It runs in its own thread, so that a long garbage collection on the main thread
+ * never delays a reply. It accounts for a third of the speaker's memory. A helper process would use less, but would put
+ * a second language on the path that all traffic depends on.
  */
 import { type MessagePort, workerData } from "node:worker_threads";
 import { FrameLoop } from "./frame-loop.ts";

@@ -1,20 +1,28 @@
 import type { ClaimKind } from "../frames/messages.ts";
 
-/** What was heard is told to the main thread at most so often in a second, so that no flood of frames becomes one of messages. */
+/**
+ * How many observed frames are reported to the main thread per second, so that a flood of frames cannot become a flood
+ * of messages.
+ */
 export interface ReportLimits {
   readonly perAddress: number;
   readonly total: number;
 }
 
-/** Of addresses that this node answers for. Of two that have taken one address the limit can swallow the answer that confirms one. */
+/**
+ * For addresses that this node holds. If two nodes have taken the same address, the limit can suppress the reply that
+ * confirms one of them.
+ */
 export const HELD_LIMITS: ReportLimits = { perAddress: 10, total: 1000 };
-/** Announcements of others: two speakers that take everything from dead ones may announce at full pace. */
+/**
+ * For other hosts' announcements. Allows for two speakers that take over from dead nodes and announce at the full rate.
+ */
 export const ANNOUNCED_LIMITS: ReportLimits = { perAddress: 10, total: 2000 };
 const WINDOW_MS = 1000;
 
 /**
- * The nodes of the cluster and all others have a limit each: no stranger can talk so much that a peer is not heard. So have questions:
- * several candidates that ask at once must not hide the announcement of the one that takes over.
+ * Peers, foreign hosts and probes each have their own limit. A foreign host therefore cannot drown out a peer, and
+ * several candidates probing at once cannot hide the new holder's announcement.
  */
 export class ReportLimiter {
   readonly #peers: RateWindow;
@@ -27,7 +35,7 @@ export class ReportLimiter {
     this.#probes = new RateWindow(limits);
   }
 
-  /** Whether one more of this address may be told now; if so, it counts. */
+  /** Whether another frame for this address may be reported now. If so, it is counted against the limit. */
   tryAcquire(address: string, how: ClaimKind, isPeer: boolean, now: number): boolean {
     const window = how === "probe" ? this.#probes : isPeer ? this.#peers : this.#foreignHosts;
     return window.tryAcquire(address, now);
@@ -38,7 +46,7 @@ class RateWindow {
   readonly #limits: ReportLimits;
   #startedAt = Number.NEGATIVE_INFINITY;
   #total = 0;
-  /** How often each address was told in this window. BOUNDED by the limit in all. */
+  /** Reports per address in this window. Bounded by the total limit. */
   readonly #countByAddress = new Map<string, number>();
 
   constructor(limits: ReportLimits) {

@@ -1,7 +1,10 @@
 /**
- * What is heard about addresses that this node answers for. The main thread is told, and decides by the record (election.md section 7). Where
- * a known peer announces one of them and the main thread gives no sign of life within a moment, the worker falls silent for that one
- * by itself: clients hear the other one, and a thread that stands still would let both answer until the fence ends it, 3 s later.
+ * Handles other hosts' claims on addresses that this node holds. They are reported to the main thread, which decides
+ * from the holder record.
+ *
+ * If a known peer announces such an address and the main thread does not respond promptly, the worker withdraws the
+ * address by itself. Clients have already received the peer's announcement, and with a stalled main thread both nodes
+ * would otherwise reply until the worker fences itself 3 s later.
  */
 import type { ClaimKind, FromWorker, TableEntry } from "../frames/messages.ts";
 import type { LostAddress } from "./fence.ts";
@@ -9,11 +12,11 @@ import { HELD_LIMITS, ReportLimiter } from "./hearing-limit.ts";
 import type { AddressTable } from "./table.ts";
 
 /**
- * FramePort answers at once; a main thread that is only busy has as much time as three turns of this loop. If it takes longer just then, the
- * address is silent for the time of a read.
+ * FramePort acknowledges at once, so this only has to allow for a busy main thread. If it takes longer, the address is
+ * withdrawn for as long as it takes to read the holder record.
  */
 export const MAIN_ACK_TIMEOUT_MS = 50;
-/** An address that is so new here may still be announced by its predecessor, whose rounds were under way (election.md section 8). */
+/** For this long after a hand-over, the previous holder's remaining announcements may still arrive. */
 export const NEW_ADDRESS_GRACE_MS = 1_500;
 
 interface ObservedClaim {
@@ -26,11 +29,17 @@ export class ConflictMonitor {
   readonly #table: AddressTable;
   readonly #post: (message: FromWorker) => void;
   readonly #limiter = new ReportLimiter(HELD_LIMITS);
-  /** What the main thread was told and has not answered, and until when. BOUNDED by HELD_LIMITS: each ends after MAIN_ANSWER_MS. */
+  /**
+   * Reports that the main thread has not acknowledged yet, with their deadlines. Bounded by HELD_LIMITS, since each
+   * expires after MAIN_ACK_TIMEOUT_MS.
+   */
   readonly #unacknowledged = new Map<string, { readonly mac: string; readonly dueAt: number }>();
-  /** What peers have announced in the gap that is being read; undefined when none is. BOUNDED by the table. */
+  /**
+   * Addresses that peers announced during the stall whose backlog is being read. Undefined at other times. Bounded by
+   * the table.
+   */
   #lostDuringStall: Map<string, LostAddress> | undefined;
-  /** Since when each address of the table is in it. BOUNDED by the table. */
+  /** When each address was added to the table. Bounded by the table. */
   #heldSince: ReadonlyMap<string, number> = new Map();
 
   constructor(table: AddressTable, post: (message: FromWorker) => void) {
@@ -38,32 +47,33 @@ export class ConflictMonitor {
     this.#post = post;
   }
 
-  /** When `tick` has something to do; Infinity: nothing is open. */
+  /** When `tick` next has work to do. Infinity if nothing is unacknowledged. */
   get wakeAt(): number {
-    // In the order in which they were told.
+    // The map is in reporting order, so its first deadline is the earliest.
     for (const { dueAt } of this.#unacknowledged.values()) return dueAt;
     return Number.POSITIVE_INFINITY;
   }
 
-  /** A new table. */
   onTableChanged(entries: readonly TableEntry[], now: number): void {
     const before = this.#heldSince;
     this.#heldSince = new Map(entries.map(({ address }) => [address, before.get(address) ?? now]));
   }
 
-  /** From here on what is heard had queued up while the loop did not run. */
+  /** Marks the start of reading the frames that queued up while the loop was stalled. */
   beginBacklog(): void {
     this.#lostDuringStall = new Map();
   }
 
   /**
-   * The end of what had queued up: the addresses that were taken over meanwhile, and only peers take over. A stranger's announcement, of
-   * which the main thread is told as ever, silences nobody (A4).
+   * Marks the end of the backlog and returns the addresses that peers took over during the stall. A foreign host's
+   * announcement is reported as usual but never causes a withdrawal, or forged frames could take an address down.
    *
-   * A node that has come so lately that no plan names its MAC is a stranger here, and that is safe (election.md sections 5 and 7). To take
-   * anything it must have read the records and written its Lease. With the API its own record, under a higher epoch, silences
-   * this node. Without the API this node defends, as against any stranger; the newcomer knows this MAC from the Leases, so it
-   * asks for the record, and yields unless it is named there: then both answer until this node reaches the API again, as without a gap.
+   * A node that joined too recently for its MAC to be in the watch plan counts as a foreign host, which is safe. To
+   * take over an address it must have read the holder records and written its Lease. If this node can reach the API
+   * server, the new record's higher epoch makes it withdraw. If not, it defends the address as it would against any
+   * foreign host. The new node knows this node's MAC from the Leases, so it reads the record and yields unless the
+   * record names it. In that case both reply until this node reaches the API server again, just as they would without a
+   * stall.
    */
   endBacklog(): readonly LostAddress[] {
     const announced = [...(this.#lostDuringStall?.values() ?? [])];
@@ -71,7 +81,7 @@ export class ConflictMonitor {
     return announced;
   }
 
-  /** Tells the main thread; false when that would be more often than it may be told. */
+  /** Reports a claim to the main thread. Returns false if the rate limit suppressed it. */
   onClaim(
     { address, interface: interfaceName, mac }: ObservedClaim,
     how: ClaimKind,
@@ -88,12 +98,12 @@ export class ConflictMonitor {
     return true;
   }
 
-  /** The main thread has said something: it runs, and will decide. */
+  /** Called on any message from the main thread, which shows that it is running and will decide. */
   onMainThreadAlive(): void {
     this.#unacknowledged.clear();
   }
 
-  /** Gives up what the main thread left open; true if that was something. */
+  /** Withdraws the addresses whose reports were not acknowledged in time. Returns true if there were any. */
   tick(now: number): boolean {
     if (now < this.wakeAt) return false;
     const overdue = [...this.#unacknowledged].filter(([, { dueAt }]) => dueAt <= now);

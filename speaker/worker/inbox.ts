@@ -1,4 +1,7 @@
-/** The messages of one turn, sorted so that each kind is handled once: of tables and listen sets the last one counts. */
+/**
+ * The main thread's messages for one loop iteration, grouped so that each kind is handled once. Only the last table,
+ * listen set and watch plan count.
+ */
 import { assertNever } from "../../lib/runtime/errors.ts";
 import type { AnnounceRequest } from "../frames/announcer.ts";
 import type { ToWorker } from "../frames/messages.ts";
@@ -16,7 +19,7 @@ export class Inbox {
   readonly probes: ProbeRequest[] = [];
   readonly resumedFences: number[] = [];
 
-  /** All that wait, at most `limit` of them; undefined when there is none, which costs nothing. */
+  /** Collects up to `limit` queued messages. Returns undefined, without allocating, if there are none. */
   static gather(next: () => ToWorker | undefined, limit: number): Inbox | undefined {
     let message = next();
     if (message === undefined) return undefined;

@@ -1,4 +1,6 @@
-/** What this node answers for and listens to, and the index that frames are looked up in. */
+/**
+ * The addresses that this node announces, listens for or probes, and the index in which received frames are looked up.
+ */
 import { type AddressIndex, buildIndex, EMPTY_INDEX, parseAddressBytes } from "../frames/address-index.ts";
 import type { AnnounceRequest } from "../frames/announcer.ts";
 import { createMacSet } from "../frames/mac-set.ts";
@@ -7,7 +9,10 @@ import type { ProbeRequest } from "../frames/prober.ts";
 import { groupKey } from "../multicast/group-plan.ts";
 import type { LostAddress } from "./fence.ts";
 
-/** A probe that ends well is followed by the table with its address: so long its group is kept, not to be left and joined again. */
+/**
+ * After a successful probe the address is usually added to the table. Its multicast group is kept for this long, to
+ * avoid leaving and rejoining it.
+ */
 const KEEP_PROBED_GROUP_MS = 3_000;
 
 export class AddressTable {
@@ -16,22 +21,28 @@ export class AddressTable {
   #listened: readonly string[] = [];
   #detectorAddresses: readonly string[] = [];
   #peers = EMPTY_INDEX.peers;
-  /** Addresses under probe, by the id of the probe. BOUNDED by the prober. */
+  /** Addresses under duplicate address detection, by probe id. Bounded by the prober's limit. */
   readonly #dadProbes = new Map<number, TableEntry>();
-  /** The same where this node does not want the address for itself, and needs not be in its group. BOUNDED by the prober. */
+  /**
+   * Addresses probed with an ordinary request. This node does not want them, so it need not join their groups. Bounded
+   * by the prober's limit.
+   */
   readonly #plainProbes = new Map<number, TableEntry>();
-  /** Probes that have ended, and until when their groups are kept. BOUNDED by the probes of PROBED_GROUP_MS. */
+  /** Finished probes, and until when their groups are kept. Bounded by the probes made within KEEP_PROBED_GROUP_MS. */
   readonly #lingering = new Map<number, { readonly entry: TableEntry; readonly untilMs: number }>();
-  /** Number of the loss of each address that is lost. BOUNDED: the next table that knows of the loss ends it. */
+  /**
+   * Addresses suspended because a peer announced them, each with the number of its `lost` message. Bounded: an entry is
+   * removed by the first table built after that message was read.
+   */
   readonly #lost = new Map<string, number>();
   #lossCount = 0;
-  /** "INTERFACE ADDRESS" of what is answered. */
+  /** "INTERFACE ADDRESS" for every address that this node currently replies for. */
   #held: ReadonlySet<string> = new Set();
   #index: AddressIndex = EMPTY_INDEX;
   #stale = false;
   #invalid: readonly string[] = [];
 
-  /** Built when first needed after a change, so that a turn with many messages builds it once. */
+  /** Rebuilt on first use after a change, so that an iteration with many messages builds it only once. */
   get index(): AddressIndex {
     if (this.#stale) this.#build();
     return this.#index;
@@ -59,7 +70,10 @@ export class AddressTable {
     this.#stale = true;
   }
 
-  /** What the detector asks for, and of whom: addresses that are only to be recognised, and the MACs of the other nodes. */
+  /**
+   * Sets the addresses that the failure detector probes, which only need to be recognised in replies, and the MACs of
+   * the other nodes.
+   */
   setDetectorAddresses(addresses: readonly string[], peers: Iterable<string>): void {
     this.#detectorAddresses = addresses;
     this.#peers = createMacSet(peers);
@@ -74,7 +88,7 @@ export class AddressTable {
     this.#stale = true;
   }
 
-  /** True when the group of a probe is not needed any more. */
+  /** Drops finished probes whose groups are no longer needed. Returns true if there were any. */
   expireFinishedProbes(now: number): boolean {
     const before = this.#lingering.size;
     for (const [id, { untilMs }] of this.#lingering) if (untilMs <= now) this.#lingering.delete(id);
@@ -82,8 +96,9 @@ export class AddressTable {
   }
 
   /**
-   * The keys of the solicited-node groups to be in: of what is probed, which come first (RFC 4862 section 5.4.2: joined before the first
-   * question), and of what is held, lost addresses too, for most come back.
+   * The keys of the solicited-node groups to join. Probed addresses come first, because their groups must be joined
+   * before the first probe (RFC 4862 section 5.4.2). Held addresses follow, including suspended ones, since most of
+   * those are resumed.
    */
   groupKeys(sockets: { getInterface(name: string): { readonly index: number } | undefined }): ReadonlySet<number> {
     const keys = new Set<number>();
@@ -97,7 +112,7 @@ export class AddressTable {
     return keys;
   }
 
-  /** Stops to answer for these and returns the number of this loss. */
+  /** Stops replying for these addresses and returns the number that identifies this loss. */
   markLost(addresses: readonly LostAddress[]): number {
     this.#lossCount++;
     for (const { address } of addresses) this.#lost.set(address, this.#lossCount);
@@ -110,7 +125,7 @@ export class AddressTable {
     return this.#held.has(`${name} ${address}`);
   }
 
-  /** What is answered on this interface. */
+  /** The addresses that this node currently replies for on the interface. */
   heldOn(name: string): readonly AnnounceRequest[] {
     const entries = this.#entries.filter((entry) => entry.interface === name && this.isHeld(entry.address, name));
     return entries.map((entry) => ({ ...entry, family: entry.address.includes(":") ? 6 : 4 }));
@@ -121,7 +136,7 @@ export class AddressTable {
     return new Set([...this.#listenedInterfaces, ...this.#entries.map((entry) => entry.interface)]);
   }
 
-  /** Texts in the last messages that are no address, once. */
+  /** Returns and clears the strings from the latest messages that were not valid IP addresses. */
   takeInvalid(): readonly string[] {
     if (this.#stale) this.#build();
     const invalid = this.#invalid;

@@ -1,4 +1,8 @@
-/** The detector's place in the worker: feeds it what was heard, sends its questions, posts what it concludes. */
+/**
+ * Runs the failure detector in the frame worker: feeds it replies and alarms, sends its probes and posts its findings
+ * to the main thread. A target is a peer or gateway that it probes. An alarm is a peer's broadcast probe for an
+ * unresponsive address.
+ */
 import { interfaceMacs } from "../../lib/model/speaker-lease.ts";
 import { createDetector, STALL_THRESHOLD_MS, stepDetector } from "../detector/detector.ts";
 import type {
@@ -15,7 +19,7 @@ import { writeLivenessProbe } from "../frames/unasked.ts";
 import type { InterfaceSockets, OutgoingFrame } from "../frames/wire.ts";
 import { ANNOUNCED_LIMITS, ReportLimiter } from "./hearing-limit.ts";
 
-/** Of one turn; more alarms than these say nothing more. */
+/** Further alarms in the same loop iteration add no information. */
 const MAX_ALARMS_PER_ITERATION = 256;
 
 export class DetectorRunner {
@@ -25,10 +29,9 @@ export class DetectorRunner {
   readonly #limiter = new ReportLimiter(ANNOUNCED_LIMITS);
   #detector = createDetector();
   #wakeAt = Number.POSITIVE_INFINITY;
-  /** What the stations of the plan answer for by themselves: what this node must recognise beside the addresses of Services. */
   #addresses: readonly string[] = [];
   #peers: ReadonlySet<string> = new Set();
-  /** BOUNDED by the frames of one turn, and ALARMS_MAX. */
+  /** Bounded by the frames of one loop iteration, and by MAX_ALARMS_PER_ITERATION. */
   #replies: LivenessReply[] = [];
   #alarms: Alarm[] = [];
 
@@ -38,12 +41,12 @@ export class DetectorRunner {
     this.#post = post;
   }
 
-  /** Own addresses of the stations and what they are asked for, to be found in the index. */
+  /** The targets' node addresses and VIPs. They must be in the address index for replies to be recognised. */
   get addresses(): readonly string[] {
     return this.#addresses;
   }
 
-  /** MACs of the nodes in the plan; a gateway is no node. */
+  /** The MACs of the nodes in the plan, excluding gateways. */
   get peers(): Iterable<string> {
     return this.#peers;
   }
@@ -75,7 +78,7 @@ export class DetectorRunner {
     return now - this.#wakeAt > STALL_THRESHOLD_MS;
   }
 
-  /** The worker was fenced, or frames are missing: what is under way proves nothing. */
+  /** Discards pending probes, which prove nothing after the worker was fenced or frames were dropped. */
   discardPending(now: number): void {
     this.#replies = [];
     this.#alarms = [];
@@ -83,9 +86,9 @@ export class DetectorRunner {
   }
 
   /**
-   * Hands over what was heard and lets time judge; `isDrained` says that no frame waits unread, for only then may a missing answer
-   * count as missing. Returns when to come again; not before
-   * the next turn if it was not.
+   * Passes on the replies and alarms received, then handles timeouts. A probe may only count as lost if no frame is
+   * waiting to be read, which is what `isDrained` means. Returns when to call again, or Infinity if not drained, since
+   * the next iteration calls again anyway.
    */
   tick(now: number, isDrained: boolean): number {
     if (this.#replies.length > 0 || this.#alarms.length > 0) {
@@ -113,7 +116,7 @@ export class DetectorRunner {
 
   #report(effect: DetectorEffect, now: number): void {
     if (effect.type === "send-probe") return;
-    // Answers may be forged, as many as there are frames.
+    // Replies can be forged at any rate, so these reports are rate-limited.
     if (effect.type === "heard" && !this.#limiter.tryAcquire(effect.address, effect.how, true, now)) {
       this.#counters.add("heard-not-told");
       return;

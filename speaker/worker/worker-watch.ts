@@ -1,18 +1,23 @@
 /**
- * The main thread's eye on the frame worker. One that hangs answers nothing, while the Lease beats on and promises that it does: addresses
- * would be offered to this node, and handed to it, again and again. So the process must end, and the kubelet starts it anew.
+ * The main thread's watchdog for the frame worker. A hung worker replies to nothing while the node's Lease is still
+ * renewed, so addresses would be handed to this node again and again. The process must therefore exit, and the kubelet
+ * restarts it.
  *
- * Counted are turns of the main thread's own timer, not time: whoever was stopped and goes on finds one turn, not a minute, and on a
- * loaded machine, where both threads wait for a processor, the turns are as late as the worker.
+ * The watchdog counts ticks of the main thread's timer, not elapsed time. A process that was paused sees one tick
+ * instead of a minute. On a loaded machine, where both threads wait for a CPU, the ticks are delayed as much as the
+ * worker.
  */
 
-/** Of a second each. The worker speaks every second; its fence calls a tenth of this time a long gap, and mends that by itself. */
+/**
+ * A tick is one second, and the worker posts a message every second. The worker's fence handles shorter stalls by
+ * itself.
+ */
 export const MAX_MISSED_TICKS = 10;
 
 export class WorkerWatchdog {
   /**
-   * Turns since its last word; undefined before the first: until then the speaker is not ready, and its Lease not asked for. One that hangs before
-   * that is not started anew.
+   * Ticks since the worker's last message. Undefined before its first message: until then the speaker is not ready and
+   * has not requested its Lease. A worker that hangs before that is not restarted.
    */
   #missedTicks: number | undefined;
 
@@ -20,7 +25,7 @@ export class WorkerWatchdog {
     this.#missedTicks = 0;
   }
 
-  /** A turn of the timer is over; true once, when the worker has been silent for too many of them. */
+  /** Counts a timer tick. Returns true exactly once, when the worker has missed too many. */
   tick(): boolean {
     if (this.#missedTicks === undefined) return false;
     this.#missedTicks += 1;

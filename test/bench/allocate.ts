@@ -1,8 +1,10 @@
 /**
- * What one allocation costs where it is hard: 1,000 pools, of which one has 65,536 addresses, is nearly full and full of holes, and
- * one is an IPv6 /64. `allocate/65536`: all others are full. `allocate/refusing`: all others have free addresses of both families, come first,
- * and are for Services with another label. The time is that of the whole plan for a new dual-stack Service, its texts included,
- * and of taking its two addresses, divided by two; no API server is asked.
+ * Measures the cost of one allocation in a hard case: 1,000 pools, of which one has 65,536 addresses and is nearly full
+ * and fragmented, and one is an IPv6 /64. In `allocate/65536` all other pools are full. In `allocate/refusing` they
+ * have free addresses of both families and come first, but select Services with another label.
+ *
+ * The time covers planning a new dual-stack Service, including its messages, and assigning its two addresses, divided
+ * by two. No API server is involved.
  */
 import {
   type Allocations,
@@ -31,12 +33,12 @@ const WARM_UP = 2_000;
 interface Stage {
   readonly ledger: Allocations;
   readonly pools: Pools;
-  /** Of the large pool, in use. */
+  /** The addresses of the large pool that are in use. */
   readonly used: Ip[];
   readonly random: Random;
 }
 
-/** What the other pools are like. */
+/** The state of the other pools. */
 export type Others = "full" | "refusing";
 
 export function measureAllocation(samples: number, others: Others): Measured {
@@ -68,7 +70,7 @@ function allocate({ ledger, pools }: Stage, service: Service): readonly Ip[] {
   return given;
 }
 
-/** What was given stays; another address of the large pool, drawn at random, becomes free for it. */
+/** Keeps the assigned addresses, and releases a random other address of the large pool to make up for them. */
 function settle({ ledger, used, random }: Stage, given: readonly Ip[]): void {
   for (const ip of given) {
     setVip(ledger, virtualIpName(ip), vipOf(ip));
@@ -121,7 +123,7 @@ function vipOf(ip: Ip) {
   return parseVirtualIP({ metadata: { name, uid: name }, spec: { address, pool: "large", services: [service] } });
 }
 
-/** Labels that no selector asks for are each Service's own. */
+/** Each Service also has unique labels that no selector uses. */
 function serviceOf(at: number): Service {
   const labels = { team: "none", "app.kubernetes.io/name": `web-${at}` };
   const service = parseService({

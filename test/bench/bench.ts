@@ -1,8 +1,10 @@
 /**
- * `make bench ONLY=…`: every figure, the one of that name, or those whose names start so, one JSON object a line on standard output.
- * Progress goes to standard error. The responder and the bursts are measured first, in network namespaces of their own; the
- * other figures are taken in one lab, which is started for them and ended afterwards. A soak lasts as long as its name says, so it runs when it is
- * named and in no run of several figures.
+ * `make bench ONLY=…` measures all figures (named measurements), the one with that name, or those with that prefix. It
+ * prints one JSON object per line on standard output, and progress on standard error.
+ *
+ * The responder and the bursts are measured first, in their own network namespaces. The other figures share one lab,
+ * which is started and stopped for them. A soak test lasts as long as its name says, so it runs only when it is named
+ * exactly.
  */
 import { Berth } from "../e2e/berth.ts";
 import { startLab } from "../lab/lab.ts";
@@ -23,7 +25,7 @@ const ALLOCATIONS: readonly (readonly [string, Others])[] = [
   ["allocate/refusing", "refusing"],
 ];
 
-/** Those of the lab in the order in which they run; each needs an installed Berth. */
+/** The figures that run in the lab, in order. Each needs Berth to be installed. */
 const figures: readonly Figure[] = [...memoryFigures, deleteFigure, ...failoverFigures];
 
 const START = "lab/warm";

@@ -8,8 +8,8 @@ import { type RunResult, runRow } from "./matrix/run.ts";
 import { SERVICES, Stage } from "./matrix/stage.ts";
 
 /**
- * The row's own line is printed by the caller; those of its four Services come before it. A row counts the worst of its four
- * Services in each run: its `lost` and `cut` are the sums of these over the runs, not over the Services.
+ * Measures one row of the fault matrix and prints a line for each of its four Services; the caller prints the row's own
+ * line. Each run counts its worst Service, so the row's `lost` and `cut` are sums over runs, not over Services.
  */
 async function measure(berth: Berth, row: Row) {
   const stage = new Stage(berth);
@@ -40,7 +40,7 @@ async function measure(berth: Berth, row: Row) {
   return { samples, also: { ...also, moved, verdicts, broken, ...worstSeen(results) } };
 }
 
-/** The worst run of each figure that only this row has. */
+/** Returns the worst value over all runs of each row-specific measurement. */
 function worstSeen(results: readonly RunResult[]): Seen {
   const names = [...new Set(results.flatMap(({ seen }) => Object.keys(seen)))] as readonly (keyof Seen)[];
   const worst = (name: keyof Seen): number => Math.max(...results.map(({ seen }) => seen[name] ?? 0));

@@ -2,7 +2,7 @@ import type { Berth } from "../e2e/berth.ts";
 
 export interface Measured {
   readonly samples: readonly number[];
-  /** More about the same runs, such as `lost` or `anon`. */
+  /** Additional values from the same runs, such as `lost` or `anon`. */
   readonly also?: Readonly<Record<string, number>>;
 }
 
@@ -12,7 +12,7 @@ export interface Figure {
   measure(berth: Berth): Promise<Measured>;
 }
 
-/** What `ONLY=` asks for: the figure of that name alone, else all whose names start so. */
+/** Returns the figures that `ONLY=` selects: the one with exactly that name, or else all with that prefix. */
 export function namesFor(only: string, names: readonly string[]): readonly string[] {
   return names.includes(only) ? [only] : names.filter((name) => name.startsWith(only));
 }
@@ -23,17 +23,17 @@ export function percentile(samples: readonly number[], share: number): number {
   return sorted[Math.max(0, Math.ceil(share * sorted.length) - 1)] ?? Number.NaN;
 }
 
-/** The median over what was measured several times, nearest rank as `percentile`; NaN for nothing. */
+/** Returns the nearest-rank median, like `percentile`, or NaN without items. */
 export function medianOf<T>(items: readonly T[], of: (item: T) => number): number {
   return percentile(items.map(of), 0.5);
 }
 
-/** To one digit behind the point. */
+/** Rounds to one decimal place. */
 export function tenths(value: number): number {
   return Math.round(value * 10) / 10;
 }
 
-/** The line of one figure. `value` is the median. */
+/** Formats the output line of one figure. `value` is the median. */
 export function lineOf({
   name,
   unit,
@@ -54,7 +54,7 @@ export function lineOf({
   });
 }
 
-/** How often a figure is taken: BERTH_BENCH_RUNS, else the figure's own number. */
+/** Returns how often to measure a figure: BERTH_BENCH_RUNS, or else the figure's default. */
 export function runs(usual: number): number {
   const asked = process.env["BERTH_BENCH_RUNS"];
   if (asked === undefined) return usual;

@@ -1,7 +1,9 @@
 /**
- * `failover/mass-500`: a node with 500 addresses of both families and policies dies. When was each of them claimed by another one, and
- * what did the clients of four of them see? Runs of 1.6 to 2.1 s were a busy machine's: a tenth of a second of announcements was missing in the captures,
- * and the second round, 1.1 s later, counted as the first. A capture that loses a frame fails its run.
+ * `failover/mass-500`: a node with 500 addresses of both families and traffic policies dies. Measures when another node
+ * announced each address, and what the clients of four of them saw.
+ *
+ * A capture that drops a frame fails its run. On a busy machine, captures once missed 0.1 s of announcements, so the
+ * second round, 1.1 s later, counted as the first and gave times of 1.6 to 2.1 s.
  */
 import type { Berth } from "../e2e/berth.ts";
 import { backend, namespace, pool, service } from "../e2e/manifests.ts";
@@ -14,7 +16,7 @@ import type { RunResult } from "./matrix/run.ts";
 import { onlyOn, SERVICES, Stage, VICTIM } from "./matrix/stage.ts";
 
 const ns = "bench-mass";
-/** Beside those that have clients. */
+/** The number of addresses besides those that have clients. */
 const COUNT = 500 - SERVICES.length;
 const APPLIED_AT_ONCE = 100;
 const LISTEN_MS = 15_000;
@@ -26,7 +28,7 @@ const RANGES = ["10.99.4.0/22", "fd99:4::/112"];
 
 /** One run. Times are in milliseconds from the pull of the cable. */
 interface MassRun {
-  /** Of all 500: when another node claimed it first. */
+  /** For each of the 500 addresses, when another node first announced it. */
   readonly claimedMs: readonly number[];
   /** When the last record named another node. */
   readonly recordedMs: number;
@@ -48,7 +50,10 @@ function massService(index: number): object {
   });
 }
 
-/** An address for each Service, all on the victim. Their networks are nobody's subnets: the pool names the interface. */
+/**
+ * Creates the Services, with all addresses on the victim. They are in no node's subnet, so the pool names the
+ * interface.
+ */
 async function build(berth: Berth): Promise<readonly string[]> {
   await berth.apply(
     namespace(ns),
@@ -78,7 +83,7 @@ async function onVictim(berth: Berth, addresses: readonly string[]): Promise<num
   return held.filter(({ spec }) => addresses.includes(spec.address)).length;
 }
 
-/** Everything on the victim, and every other node free to take it. */
+/** Moves every address to the victim, and then makes the other nodes eligible again. */
 async function gather(berth: Berth, stage: Stage, addresses: readonly string[]): Promise<void> {
   for (let attempt = 1; ; attempt += 1) {
     await berth.apply(massPool(VICTIM));
@@ -88,7 +93,7 @@ async function gather(berth: Berth, stage: Stage, addresses: readonly string[]):
     await new Promise((resolve) => setTimeout(resolve, 8_000));
     const held = await onVictim(berth, addresses);
     if (held === addresses.length) return;
-    // A victim that has just come back may be named before it is ready, and the addresses are taken back from it.
+    // A victim that has just returned may become the holder before it is ready, and then loses the addresses again.
     if (attempt === ATTEMPTS_MAX) throw new Error(`${VICTIM} kept ${held} of ${addresses.length} addresses`);
   }
 }
@@ -120,7 +125,7 @@ async function runMass(berth: Berth, stage: Stage, addresses: readonly string[])
   return { claimedMs: addresses.map((address) => first.get(address) ?? Number.NaN), recordedMs, byService };
 }
 
-/** What a run did not keep of what docs/announcing.md promises, in words; nothing if it kept all. */
+/** Describes each guarantee from docs/announcing.md that the run missed. */
 export function missedMass({ claimedMs, byService }: Pick<MassRun, "claimedMs" | "byService">): readonly string[] {
   const times = {
     "the last address claimed by another": Math.max(...claimedMs),
@@ -153,7 +158,7 @@ export async function measureMass(berth: Berth, times: number): Promise<Measured
       await berth.kubectl("wait", "--for=condition=Ready", "nodes", "--all", "--timeout=120s");
     }
   } finally {
-    // After an error they would go on, and keep the cluster from getting rid of hundreds of Services.
+    // After an error the clients would keep running and slow down the deletion of hundreds of Services.
     await stage.finish(Date.now());
     await berth.lab.heal();
     await berth.clear(ns);

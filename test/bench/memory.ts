@@ -1,8 +1,11 @@
 /**
- * `memory/…`: what the shipped programs take in the lab. A worker thread with koffi is 9 of a speaker's 28 MiB; without it nobody would answer while the main
- * thread collects garbage. Tried for less, and left, since they save nothing or cost the speed of answers: --lite-mode, --jitless, --max-opt=0, --no-sparkplug,
- * --no-maglev, --v8-pool-size, --single-threaded-gc, --no-memory-pool, --heap-growing-percent, --flush-code-based-on-time, --initial-old-space-size, a
- * collection by hand after the start. What lies on the heap: `--heapsnapshot-signal=SIGUSR2` in the pod's command.
+ * `memory/…`: the memory use of the shipped programs in the lab. The worker thread with koffi takes 9 of a speaker's 28
+ * MiB, but without it no replies would be sent while the main thread collects garbage.
+ *
+ * These options were tried and rejected, because they save nothing or slow down replies: --lite-mode, --jitless,
+ * --max-opt=0, --no-sparkplug, --no-maglev, --v8-pool-size, --single-threaded-gc, --no-memory-pool,
+ * --heap-growing-percent, --flush-code-based-on-time, --initial-old-space-size, and a manual collection after start-up.
+ * To inspect the heap, add `--heapsnapshot-signal=SIGUSR2` to the pod's command.
  */
 import { readFileSync } from "node:fs";
 import { type Berth, berthNamespace } from "../e2e/berth.ts";
@@ -25,8 +28,8 @@ export function memoryOfProcess(pid: number): { readonly rss: number; readonly a
 }
 
 /**
- * Resident and anonymous memory of all processes of a component, in the shipped image with the manifest's flags. `value` is that of the
- * largest: of two controllers one is active, and a median would tell of the other.
+ * Measures the resident and anonymous memory of a component's processes, in the shipped image with the manifest's
+ * flags. `value` is the largest, because only one of two controllers is active and a median would describe the standby.
  */
 async function memoryOf(berth: Berth, component: "controller" | "speaker"): Promise<Measured> {
   await new Promise((resolve) => setTimeout(resolve, settleMs));
@@ -51,7 +54,7 @@ async function memoryLoaded(berth: Berth, component: "controller" | "speaker", s
 export const memoryFigures: readonly Figure[] = [
   { name: "memory/controller/idle", unit: "MiB", measure: (berth) => memoryOf(berth, "controller") },
   { name: "memory/speaker", unit: "MiB", measure: (berth) => memoryOf(berth, "speaker") },
-  // Last: the processes keep some of the memory that hundreds of addresses took.
+  // This comes last, because the processes keep some of the memory that hundreds of addresses needed.
   { name: "memory/speaker/500", unit: "MiB", measure: (berth) => memoryLoaded(berth, "speaker", 500) },
   { name: "memory/controller/1000", unit: "MiB", measure: (berth) => memoryLoaded(berth, "controller", 1_000) },
 ];

@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
 
-/** USER_HZ, which Linux has fixed for all that read /proc. */
+/** USER_HZ, which Linux keeps constant for /proc. */
 const TICKS_PER_S = 100;
 
-/** Seconds of a processor that all threads of a process have used together, proc_pid_stat(5). */
+/** Returns the CPU seconds used by all threads of a process; see proc_pid_stat(5). */
 export function processorTimeS(pid: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
   const [user, system] = stat

@@ -1,4 +1,4 @@
-/** Hundreds of Services that nobody answers for: each is the controller's work, and none of the speakers' business. */
+/** Hundreds of Services that no node announces, so that they load the controller but not the speakers. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Berth } from "../e2e/berth.ts";
 import { namespace, pool } from "../e2e/manifests.ts";
@@ -6,10 +6,10 @@ import { type Figure, percentile, runs, tenths } from "./figures.ts";
 
 const NAME = "bench-silent";
 const APPLIED_AT_ONCE = 250;
-/** The conditions and events of their creation are no part of their deletion. */
+/** Keeps the conditions and events of their creation out of the measurement of their deletion. */
 const SETTLE_MS = 5_000;
 
-/** Node ports are fewer than what a large cluster has of Services. */
+/** A large cluster has more Services than there are node ports. */
 function silentService(name: string, spec: object): object {
   const ports = [{ name: "http", port: 80, protocol: "TCP" }];
   return {
@@ -44,7 +44,7 @@ export async function createSilentServices(
   await untilGiven(berth, count);
 }
 
-/** The seconds until their namespace is gone and their addresses are free. */
+/** Returns the seconds until their namespace is gone and their addresses are released. */
 export async function deleteSilentServices(berth: Berth): Promise<number> {
   await sleep(SETTLE_MS);
   const startedAt = performance.now();
@@ -55,7 +55,7 @@ export async function deleteSilentServices(berth: Berth): Promise<number> {
   return seconds;
 }
 
-/** `ideal` is what Kubernetes takes by itself, for Services of a class that nobody serves. */
+/** `ideal` is the time that Kubernetes alone needs, for Services of a class that no controller handles. */
 export const deleteFigure: Figure = {
   name: "delete/500",
   unit: "s",

@@ -1,4 +1,4 @@
-/** What the commands that change something write, and what they tell of it. */
+/** Tests what move, drain, undrain, pin and renumber write to the cluster and print. */
 import { describe, expect, test } from "@jest/globals";
 import { drainNode, moveAddresses, pinAddresses, renumberPool, undrainNode } from "../../cli/shell/changes.ts";
 import type { Session } from "../../cli/shell/session.ts";
@@ -6,7 +6,7 @@ import type { KubeApi } from "../../lib/kube/api.ts";
 import { asObject, fields, type Json } from "../../lib/model/decode.ts";
 import { apiOf, type Lists, node, pool, type ServiceParts, service, speaker, vip, WELL } from "./cluster.ts";
 
-/** An API server on which a patch changes what its lists show; `react` is what controller and speakers make of it. */
+/** A fake API server whose lists reflect patches. `react` simulates how the controller and the speakers respond. */
 function scene(
   changes: Lists,
   react: (lists: Record<string, readonly Json[]>, path: string) => void = () => undefined,

@@ -1,4 +1,4 @@
-/** A small cluster as the API server shows it, read by the command's own reader. */
+/** Fixtures for a small cluster: raw API objects, loaded with the CLI's own reader. */
 import { readCluster, readSlices } from "../../cli/shell/cluster.ts";
 import type { Snapshot } from "../../cli/snapshot.ts";
 import { parseSubject, relatedServices } from "../../cli/subject.ts";
@@ -7,10 +7,10 @@ import type { KubeApi } from "../../lib/kube/api.ts";
 import { KubeError } from "../../lib/kube/errors.ts";
 import type { Json } from "../../lib/model/decode.ts";
 
-/** By the last part of a list's path. */
+/** Objects keyed by the last segment of their list's URL path. */
 export type Lists = Readonly<Record<string, readonly Json[]>>;
 
-/** An API server that shows these lists, and refuses what is not there. */
+/** A fake API client that serves these lists and returns an error for anything else. */
 export function apiOf(lists: Lists): KubeApi {
   const get = async (path: string): Promise<Json> => {
     const found = lists[path.slice(path.lastIndexOf("/") + 1)];
@@ -22,7 +22,7 @@ export function apiOf(lists: Lists): KubeApi {
   return { get, create: never, replace: never, patch: never, delete: never, watch, closeConnections: () => undefined };
 }
 
-/** What is read when somebody asks about `subject`, and what that is. */
+/** Resolves `subject` and reads the cluster as the CLI would for it. */
 export async function asked(lists: Lists, subject: string) {
   const api = apiOf(lists);
   const cluster = await readCluster(api);
@@ -38,10 +38,10 @@ export const pool = (name: string, addresses: readonly string[], spec: object = 
 export interface ServiceParts {
   readonly spec?: object;
   readonly ip?: string;
-  /** Who has written that address into the status. */
+  /** The field manager that wrote the address into the status. */
   readonly writer?: string;
   readonly annotations?: Readonly<Record<string, string>>;
-  /** Reason and message of the controller's condition; True unless there is no address. */
+  /** Reason and message of the controller's condition. Its status is True unless the Service has no address. */
   readonly told?: readonly [reason: string, message: string];
 }
 
@@ -104,7 +104,7 @@ export const slice = (name: string, node: string, ready = true): Json => ({
   ports: [{ port: 80 }],
 });
 
-/** Taken when a Lease is read: a test may run minutes after its tables were made. */
+/** Evaluated when a Lease is read, because a test may run minutes after its tables were built. */
 const now = (agoMs = 0): string => new Date(Date.now() - agoMs).toISOString();
 
 type Texts = Readonly<Record<string, string>>;
@@ -114,7 +114,7 @@ export const node = (name: string, labels: Texts = {}, annotations: Texts = {}):
   status: { conditions: [{ type: "Ready", status: "True" }], addresses: [] },
 });
 
-/** @param agoMs since its speaker has renewed it */
+/** @param agoMs time since the speaker last renewed the Lease */
 export function speaker(name: string, agoMs = 0, annotations: Readonly<Record<string, string>> = {}): Json {
   const facts = [{ name: "eth0", mac: "02:00:00:00:00:01", subnets: ["10.0.0.0/24"], carrier: true }];
   return {
@@ -141,7 +141,7 @@ export const controller = (agoMs = 0): Json => ({
   },
 });
 
-/** Two nodes on which all is well, and one pool. */
+/** A healthy cluster with two nodes and one pool. */
 export const WELL: Lists = {
   ippools: [pool("lan", ["10.0.0.10-10.0.0.11"])],
   virtualips: [vip("10.0.0.10", "web", { holder: "n1" })],

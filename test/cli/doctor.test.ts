@@ -1,4 +1,4 @@
-/** What `doctor` finds in a cluster, with the way out. */
+/** Tests the problems that `doctor` finds and the remedies that it suggests. */
 import { expect, test } from "@jest/globals";
 import { type ClusterEnvironment, runChecks, unreachableRemedy } from "../../cli/doctor/checks.ts";
 import { readCluster } from "../../cli/shell/cluster.ts";

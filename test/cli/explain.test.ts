@@ -1,4 +1,4 @@
-/** What `explain` says where something is broken: the link, and what to do. */
+/** Tests that `explain` names the step that fails and suggests a remedy. */
 import { describe, expect, test } from "@jest/globals";
 import { explainAddress } from "../../cli/explain/address.ts";
 import type { Chain } from "../../cli/explain/chain.ts";

@@ -1,14 +1,14 @@
-/** What people get wrong: each is told in one message with the way out, and by the exit code. */
+/** Tests common user errors. Each must produce one message with a remedy, and the right exit code. */
 import { mkdirSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect } from "@jest/globals";
 import { longTest } from "../long-test.ts";
 import { service, speaker, WELL } from "./cluster.ts";
 import { Program } from "./program.ts";
 
-/** As a controller's pod has it. */
+/** The user name of a controller pod. */
 const POD = "system:serviceaccount:berth-system:berth-controller";
 
-/** In which no Lease runs out while the tests do. */
+/** A cluster whose speaker Leases do not expire during the tests. */
 const lasting = { ...WELL, leases: [speaker("n1", -3_600_000), speaker("n2", -3_600_000)] };
 
 type Case = readonly [args: string, code: 1 | 2, said: string];
@@ -40,7 +40,7 @@ describe("mistakes", () => {
   }, 60_000);
   afterAll(() => program.remove());
 
-  /** The message is one line, and the only thing that is printed. */
+  /** Checks that each case prints a one-line message and nothing else. */
   async function expectAll(cases: readonly Case[]): Promise<void> {
     const ends = await program.runAll(cases.map(([args]) => args));
     const told = ends.map(({ code, out, error }, at) => ({ args: cases[at]?.[0], code, out, error }));

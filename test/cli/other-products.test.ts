@@ -1,4 +1,4 @@
-/** Where `import` finds what another load balancer is configured by. */
+/** Tests where `import` finds another load balancer's configuration. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

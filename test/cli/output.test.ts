@@ -1,4 +1,4 @@
-/** What the command prints. */
+/** Tests the CLI's output. */
 import { describe, expect, test } from "@jest/globals";
 import { renderChain, renderStatus } from "../../cli/output/render.ts";
 import { formatTable, formatUsageBar } from "../../cli/output/text.ts";

@@ -1,4 +1,4 @@
-/** The program in one file, as a person starts it: what it prints where, and what it offers to a shell. */
+/** Runs the bundled CLI as a user would, and tests its output and shell completion. */
 import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, test } from "@jest/globals";
 import { longTest } from "../long-test.ts";
@@ -52,7 +52,7 @@ longTest(
       ["status -o ", ["json", "yaml", "wide"]],
       ["status -n ", ["default"]],
       ["--context f", ["fake"]],
-      // Where no context is the current one, there is the more to choose.
+      // Contexts must be completed even when the kubeconfig has no current context.
       ["--kubeconfig unchosen --context ", ["home"]],
       ["import pure", ["purelb"]],
       ["import metallb a.yaml ", [], ":0"],

@@ -1,4 +1,4 @@
-/** The program in one file, as a person starts it, and a cluster that it looks at. */
+/** Runs the bundled CLI against a fake API server. */
 import { spawn } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -17,19 +17,19 @@ export interface Ended {
 }
 
 export interface Behaviour {
-  /** Whom it takes the program for. */
+  /** The user that the API server authenticates the CLI as. */
   readonly user?: string;
-  /** What that account may not do, as methods of HTTP. */
+  /** HTTP methods that this user may not use. */
   readonly refused?: readonly string[];
-  /** How long it thinks about each answer. */
+  /** Delay before each response. */
   readonly delayMs?: number;
 }
 
 export class Program {
-  /** Has the program, and whatever a test puts there. */
+  /** Holds the bundled CLI and any files that a test writes. */
   readonly directory = mkdtempSync(join(tmpdir(), "berth-cli-"));
   readonly path = join(this.directory, "kubectl-berth");
-  /** BOUNDED by the clusters of a test. */
+  /** Bounded by the number of clusters that a test starts. */
   readonly #servers: FakeServer[] = [];
 
   static async lay(): Promise<Program> {
@@ -38,7 +38,7 @@ export class Program {
     return program;
   }
 
-  /** Writes a kubeconfig of that name for an API server that has these lists. */
+  /** Starts a fake API server with these lists and writes a kubeconfig called `name` for it. */
   async cluster(name: string, lists: Lists, behaviour: Behaviour = {}): Promise<FakeServer> {
     const { user = "eve", refused = [], delayMs = 0 } = behaviour;
     const server = await startFakeServer(async ({ url, method }, response) => {
@@ -56,14 +56,14 @@ export class Program {
     return server;
   }
 
-  /** The path of a file in the directory, with that content. */
+  /** Writes a file into the directory and returns its path. */
   write(name: string, content: string | Buffer): string {
     const path = join(this.directory, name);
     writeFileSync(path, content);
     return path;
   }
 
-  /** Runs in the directory; KUBECONFIG names the file `kubeconfig` there unless `env` says otherwise. */
+  /** Runs the CLI in the directory. KUBECONFIG points to the file `kubeconfig` there unless `env` overrides it. */
   async run(args: readonly string[], env: Readonly<Record<string, string>> = {}): Promise<Ended> {
     const own = { HOME: this.directory, KUBECONFIG: join(this.directory, "kubeconfig"), ...env };
     const child = spawn(process.execPath, [this.path, ...args], { cwd: this.directory, env: own });
@@ -73,7 +73,7 @@ export class Program {
     return { code: await ended, out, error };
   }
 
-  /** The same for many lines, as many at a time as machines have cores at least. Words are parted by one blank; `''` is an empty one. */
+  /** Runs many command lines, a few at a time. Arguments are separated by one space, and `''` is an empty argument. */
   async runAll(lines: readonly string[]): Promise<readonly Ended[]> {
     const ends: Ended[] = [];
     const rest = lines.entries();

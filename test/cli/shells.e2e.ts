@@ -1,4 +1,7 @@
-/** The command in a terminal: completion in the shells themselves, and what is shown while somebody waits. Needs root to run the shells from the cache. */
+/**
+ * Tests the CLI in a terminal: completion in real shells, and the progress display. Needs root to run the shells from
+ * the cache.
+ */
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
 import { ensurePackages } from "../lab/packages.ts";
@@ -18,10 +21,10 @@ beforeAll(async () => {
 }, 600_000);
 afterAll(() => program.remove());
 
-/** Runs a shell that writes the line, completed, between < and >. */
+/** Runs a shell that prints the completed line between < and >. */
 type Shell = (line: string) => Promise<string>;
 
-/** Key presses: the line's start and its end. */
+/** The keys that move the cursor to the start and the end of the line. */
 const [START, END] = ["\u0001", "\u0005"];
 
 function shell(argv: readonly string[], input = ""): Promise<string> {
@@ -30,7 +33,7 @@ function shell(argv: readonly string[], input = ""): Promise<string> {
   return must(argv, { env, cwd: directory, input, timeoutMs: 60_000 });
 }
 
-/** In a terminal of its own, where it is somebody's. */
+/** Types the lines into the command, which runs interactively in its own pseudo-terminal. */
 function typedInto(command: string, lines: readonly string[]): Promise<string> {
   return shell(["script", "--quiet", "--return", "--command", command, "/dev/null"], `${lines.join("\n")}\n`);
 }
@@ -48,7 +51,7 @@ const SHELLS: Readonly<Record<string, Shell>> = {
     ]),
   zsh: (line) =>
     typedInto("zsh -f -i", [
-      // A pasted tab is text to zsh, unless it is told otherwise.
+      // By default zsh inserts a pasted tab as text instead of completing.
       `PS1= PATH=${path(":")}; unsetopt zle_bracketed_paste; bindkey -e; zstyle ':completion:*' insert-tab false`,
       "source <(kubectl-berth completion zsh)",
       `${line}\t${START}print -r -- "<${END}>"`,

@@ -1,4 +1,4 @@
-/** `kubectl berth ui` as a person starts it, with an API server that forwards ports as a kubelet does. */
+/** Runs `kubectl berth ui` against a fake API server that forwards ports as a kubelet does. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type IncomingMessage, type Server } from "node:http";
@@ -23,15 +23,15 @@ interface Socket {
 interface Sockets {
   handleUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer, done: (socket: Socket) => void): void;
 }
-/** Without types of its own. */
+/** The `ws` package has no type declarations. */
 const { WebSocketServer } = createRequire(import.meta.url)("ws") as {
   readonly WebSocketServer: new (options: { readonly noServer: true }) => Sockets;
 };
 
-/** What is behind the port of a pod: one of this machine, nobody, or an API server that does not allow it. */
+/** What a port-forward to a pod reaches: a local port, no listener, or an API server that forbids it. */
 type Behind = number | "nobody" | "forbidden";
 
-/** By name, the youngest last. */
+/** Pods by name, newest last. */
 let pods: Readonly<Record<string, Behind>> = {};
 const opened: { readonly pod: string; readonly socket: Socket }[] = [];
 const sockets = new WebSocketServer({ noServer: true });
@@ -71,7 +71,10 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 });
 
-/** Data has the channel 0 and errors 1; the first message of each names the port (k8s.io/kubelet, cri/streaming/portforward). */
+/**
+ * Channel 0 carries data and channel 1 errors. The first message on each names the port (k8s.io/kubelet,
+ * cri/streaming/portforward).
+ */
 function forward(pod: string, behind: number | "nobody", socket: Socket): void {
   opened.push({ pod, socket });
   for (const channel of [0, 1]) socket.send(Buffer.from([channel, 7474 & 255, 7474 >> 8]));
@@ -114,7 +117,7 @@ test("it says where the page is, and goes on when another controller takes over"
   expect(await pools()).toMatchObject([{ name: "lan" }]);
   pods = { second: page };
   for (const { socket } of opened) socket.close();
-  // The connection of before may be tried once more.
+  // The first request may still use the previous connection.
   expect(await pools().catch(pools)).toMatchObject([{ name: "lan" }]);
   expect(new Set(opened.map(({ pod }) => pod))).toEqual(new Set(["first", "second"]));
   const ended = new Promise((resolve) => child.once("exit", (_, signal) => resolve(signal)));

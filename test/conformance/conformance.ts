@@ -1,4 +1,7 @@
-/** `make conformance ONLY=words`: Kubernetes' own end-to-end specs for load balancers, unchanged, against Berth in a lab of their own. */
+/**
+ * `make conformance ONLY=words`: Kubernetes' own end-to-end specs for load balancers, unchanged, against Berth in a lab
+ * of their own.
+ */
 import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { root } from "../../scripts/image/names.ts";
@@ -9,14 +12,17 @@ import { defaultOptions, planLab } from "../lab/plan.ts";
 import { must } from "../lab/run.ts";
 import { preparePrograms } from "./programs.ts";
 
-/** It asks for a finalizer on the Service, which would make an uninstall hang. */
+/** This spec requires a finalizer on the Service, which would make an uninstall hang. */
 const FAILS_BY_DECISION = "should handle load balancer cleanup finalizer for service";
-/** It wants answers of several pods. At layer 2 one node takes all traffic, and with policy Local only its own pods answer: so all run on one. */
+/**
+ * This spec needs replies from several pods. In L2 mode one node gets all traffic, and with policy Local only its own
+ * pods reply, so all pods must run on one node.
+ */
 const ON_ONE_NODE = "switch session affinity for LoadBalancer service with Local traffic policy";
-/** They wait most of their time, the two of rolling updates for ten minutes. */
+/** The specs mostly wait; the two rolling update specs take ten minutes. */
 const AT_ONCE = 4;
 const ADDRESSES = "10.99.0.192/27";
-/** The specs take a source in the nodes' /16 for a translated one. */
+/** The specs treat a source address in the nodes' /16 as masqueraded. */
 const CLIENT = "192.0.2.1";
 const directory = join(root, "build/conformance");
 
@@ -27,7 +33,7 @@ interface SpecReport {
   readonly State: string;
 }
 
-/** The names of the specs that have passed, by Ginkgo's report: its exit code is 0 for one that has skipped itself as well. */
+/** Reads the passed specs from Ginkgo's report, because its exit code is also 0 for a spec that skipped itself. */
 async function passedIn(report: string): Promise<readonly string[]> {
   const suites = JSON.parse(await readFile(report, "utf8")) as { SpecReports: readonly SpecReport[] }[];
   return suites
@@ -42,7 +48,7 @@ async function listSpecs(specs: string): Promise<readonly string[]> {
   return (await passedIn(report)).toSorted();
 }
 
-/** c1 becomes a client from another network. */
+/** Makes c1 a client from another subnet. */
 async function moveClientOutside(lab: Lab): Promise<void> {
   const ip = (station: string, line: string) => must(["ip", "-n", lab.namespaceOf(station), ...line.split(" ")]);
   await ip("c1", `address add ${CLIENT}/32 dev lo`);
@@ -53,7 +59,7 @@ async function moveClientOutside(lab: Lab): Promise<void> {
   }
 }
 
-/** It ends with the lab. */
+/** The DNS server stops with the lab. */
 async function startDns(lab: Lab, program: string): Promise<void> {
   const corefile = join(directory, "Corefile");
   await writeFile(corefile, `. {\n  kubernetes cluster.local {\n    kubeconfig ${lab.kubeconfigPath}\n  }\n}\n`);
@@ -61,7 +67,7 @@ async function startDns(lab: Lab, program: string): Promise<void> {
   await dns.until("CoreDNS to serve", ({ lines }) => lines.some((line) => line.startsWith("CoreDNS-")), 60_000);
 }
 
-/** Runs one spec in a process of its own, and prints how it went. */
+/** Runs one spec in its own process and prints the result. */
 async function passes(lab: Lab, specs: string, name: string, number: number): Promise<boolean> {
   const report = join(directory, `${number}.json`);
   const isDecided = name.includes(FAILS_BY_DECISION);
@@ -89,7 +95,7 @@ async function main(only: string): Promise<void> {
   const names = all.filter((name) => name.includes(only));
   if (names.length === 0) throw new Error(`no spec has "${only}" in its name; there are:\n${all.join("\n")}`);
   const clusterDns = [planLab(defaultOptions).controlPlane.ipv4];
-  // One spec asks every address of a node for the health-check port, which kube-proxy serves in the Service's family alone.
+  // One spec tries the health check port on every node address, but kube-proxy serves it only in the Service's family.
   const lab = await startLab({ dualStackNodes: false, clusterDns });
   const failed: string[] = [];
   try {

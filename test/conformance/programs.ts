@@ -1,4 +1,4 @@
-/** What the specs take beside the lab, from Go modules and Debian's packages. */
+/** Builds what the conformance specs need besides the lab, from Go modules and Debian packages. */
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { parseLdd } from "../../scripts/image/base.ts";
@@ -10,18 +10,21 @@ import { goProgram, type Say } from "../lab/toolchain.ts";
 export interface Programs {
   readonly specs: string;
   readonly dns: string;
-  /** An archive with the image of the specs' pods, under the name that they ask for. */
+  /** An archive with the image for the specs' pods, under the name that they expect. */
   readonly image: string;
 }
 
-/** What Busybox is good for. Its nc and wget lack flags that the specs use, and its shell prefers them to any others. */
+/**
+ * The commands taken from Busybox. Its nc and wget lack flags that the specs use, and its shell prefers them to any
+ * others.
+ */
 const APPLETS = ["nslookup", "grep", "sleep", "timeout"];
 
 async function executable(path: string, source: string): Promise<ArchiveFile> {
   return { path, content: await readFile(source), mode: 0o755 };
 }
 
-/** The libraries and the loader of some programs, at the places that they have on this machine. */
+/** Returns the programs' shared libraries and loader, at their paths on this machine. */
 async function librariesOf(programs: readonly string[]): Promise<readonly ArchiveFile[]> {
   const listed = await must(["ldd", ...programs]);
   const loaders = listed.match(/(?<=^\s+)\/\S+(?= \(0x)/gm) ?? [];
@@ -38,13 +41,13 @@ async function writeImage(path: string, name: string, agnhost: string): Promise<
     ...Object.entries(linked).map(([command, source]) => executable(`bin/${command}`, source)),
     ...APPLETS.map((applet) => executable(`bin/${applet}`, busybox)),
   ]);
-  // A spec that expects no answer does not wait for twenty tries.
+  // Keeps a spec that expects no response from waiting for twenty retries.
   const wgetrc = { path: "etc/wgetrc", content: Buffer.from("tries = 1\n") };
   const files = [...programs, wgetrc, ...(await librariesOf(Object.values(linked)))];
   await writeFile(path, dockerArchive(files, [{ name, entrypoint: ["/agnhost"], args: ["pause"] }]));
 }
 
-/** Compiles for minutes where that has not been done. The image is written into `directory`. */
+/** Compiles for minutes unless the result is cached. Writes the image into `directory`. */
 export async function preparePrograms(directory: string, say: Say): Promise<Programs> {
   await ensurePackages(say);
   const specs = await goProgram(import.meta.dirname, "specs", say, "./specs");

@@ -1,4 +1,4 @@
-/** Objects as the API server has them, for the tables of the controller's tests. */
+/** Builders for the API objects used in the controller's table tests. */
 import { parseIp, virtualIpName } from "../../lib/address/ip.ts";
 import { type IPPool, parseIPPool } from "../../lib/model/ip-pool.ts";
 import { parseService, type Service } from "../../lib/model/service.ts";
@@ -14,7 +14,7 @@ export interface PoolOptions {
   readonly autoAssign?: boolean;
   readonly avoidBuggyIPs?: boolean;
   readonly interfaces?: readonly string[];
-  /** Labels of preferred nodes, with the weight 10. */
+  /** Labels of preferred nodes, with weight 10. */
   readonly preferred?: Readonly<Record<string, string>>;
   readonly generation?: number;
   readonly uid?: string;
@@ -115,7 +115,7 @@ export interface VipOptions {
   readonly uid?: string;
 }
 
-/** The VirtualIP of an address, for a Service made by `serviceOf` (or for nobody). */
+/** Builds the VirtualIP of an address, for a Service from `serviceOf` or for no Service. */
 export function vipOf(address: string, service: Service | undefined, options: VipOptions = {}): VirtualIP {
   const ip = parseIp(address);
   if (!ip.ok) throw new Error(ip.reason);
@@ -152,10 +152,10 @@ export function vipOf(address: string, service: Service | undefined, options: Vi
   );
 }
 
-/** Lists that a test of the shells has no need of. */
+/** An empty cache, for resources that a test does not need. */
 export const noCache = { get: () => undefined, list: () => [] };
 
-/** Berth's condition as it stands after an assignment. */
+/** Builds Berth's Service condition as it is after an assignment. */
 export function assigned(message: string, reason = "Assigned", status = "True"): { readonly [field: string]: string } {
   return { type: "berth.dev/AddressAssigned", status, reason, message, lastTransitionTime: "2026-01-01T00:00:00Z" };
 }

@@ -1,7 +1,7 @@
 /**
- * An API server in memory with what the controller relies on: unique names, uid and resourceVersion preconditions,
- * finalizers, status subresources, merge and JSON patches. It keeps every event, so that each cache of a simulation can
- * lag behind as it likes. Tried against a real API server where they could differ (test/e2e).
+ * An in-memory API server with the features that the controller relies on: unique names, uid and resourceVersion
+ * preconditions, finalizers, status subresources, and merge and JSON patches. It keeps every event, so each simulated
+ * cache can lag by any amount. test/e2e checks the behaviour against a real API server where the two could differ.
  */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { KubeError } from "../../lib/kube/errors.ts";
@@ -11,12 +11,12 @@ import { asInteger, asText, fields, items } from "../../lib/model/decode.ts";
 export interface StoredEvent {
   readonly resource: string;
   readonly key: string;
-  /** undefined: gone. */
+  /** Undefined if the object was deleted. */
   readonly object: Json | undefined;
 }
 
 export interface Snapshot {
-  /** Everything in the store, by `resource|key`. */
+  /** All stored objects, by `resource|key`. */
   readonly objects: ReadonlyMap<string, JsonObject>;
   readonly version: number;
 }
@@ -28,13 +28,13 @@ const AGE_START = Date.UTC(2026, 0, 1);
 export class ScriptedApi {
   readonly events: StoredEvent[] = [];
   readonly #objects = new Map<string, JsonObject>();
-  /** What is listed again and again between two events, and of which of them it is. */
+  /** Cached list results, and the event count at which they are valid. */
   readonly #lists = new Map<string, readonly JsonObject[]>();
   #listedAt = 0;
   #version = 100;
   #born = 0;
 
-  /** One request; throws a KubeError as the client would. */
+  /** Handles one request. Throws a KubeError as the real client would. */
   call({ verb, path, body, patch }: Call): Json {
     const where = parsePath(path);
     switch (verb) {
@@ -52,7 +52,7 @@ export class ScriptedApi {
   }
 
   list(resource: string): readonly JsonObject[] {
-    // Whatever changes an object is an event.
+    // Every change adds an event, so the event count shows whether the cached lists are stale.
     if (this.#listedAt !== this.events.length) this.#lists.clear();
     this.#listedAt = this.events.length;
     const known = this.#lists.get(resource) ?? this.#sorted(resource);
@@ -74,9 +74,9 @@ export class ScriptedApi {
   }
 
   /**
-   * The store as it was. Versions go on from here, as after a restore with a bumped revision, and caches learn what differs; or
-   * they go back, so that one is given a second time to something else, and caches take every object for new, as lib/kube does
-   * when it reads a list that is older than what it knows.
+   * Restores a snapshot. With "go on", resource versions keep increasing, as after a restore with a bumped revision,
+   * and caches see only the differences. With "go back", versions are reused for different content, and caches treat
+   * every object as new, as lib/kube does when a list is older than its cache.
    */
   restore({ objects, version }: Snapshot, versions: "go on" | "go back"): void {
     const before = new Map(this.#objects);
@@ -137,7 +137,7 @@ export class ScriptedApi {
     }
     const merged = patch === "apply" ? applied(object, body) : fields(mergePatch(object, body));
     const metadata = { ...fields(merged["metadata"]), uid: meta["uid"] };
-    // The status subresource takes finalizers and status; the main resource everything but status.
+    // The status subresource accepts finalizers and status. The main resource accepts everything except status.
     return subresource === "status"
       ? { ...object, metadata, status: merged["status"] }
       : { ...merged, metadata, status: object["status"] };
@@ -192,8 +192,8 @@ function keyOf(meta: JsonObject): string {
 }
 
 /**
- * A server-side apply on the status. That of a pool has one manager: what it leaves out is gone. The conditions of VirtualIPs
- * have one each: the others stay.
+ * Performs a server-side apply on the status. A pool's status has a single field manager, so omitted fields are
+ * removed. Each VirtualIP condition has its own manager, so the other conditions are kept.
  */
 function applied(object: JsonObject, body: Json): JsonObject {
   const { kind, status } = fields(body);
@@ -205,7 +205,7 @@ function applied(object: JsonObject, body: Json): JsonObject {
   return { ...object, status: merged };
 }
 
-/** RFC 7396. */
+/** Applies a JSON merge patch (RFC 7396). */
 function mergePatch(target: Json | undefined, patch: Json | undefined): Json {
   if (typeof patch !== "object" || patch === null || Array.isArray(patch)) return patch ?? null;
   const result: { [key: string]: Json | undefined } = { ...fields(target) };
@@ -216,7 +216,10 @@ function mergePatch(target: Json | undefined, patch: Json | undefined): Json {
   return result;
 }
 
-/** RFC 6902, the two operations that the controller uses, on paths of one or two steps. */
+/**
+ * Applies a JSON patch (RFC 6902). Supports only the two operations that the controller uses, on paths of one or two
+ * segments.
+ */
 function applyJsonPatch(object: JsonObject, operations: readonly Json[]): JsonObject {
   let result = object;
   for (const operation of operations) {
@@ -229,7 +232,7 @@ function applyJsonPatch(object: JsonObject, operations: readonly Json[]): JsonOb
   return result;
 }
 
-/** The client that hands every call to `send`; nothing is watched. */
+/** Returns a client that passes every call to `send`. It does not support watches. */
 export function clientOf(send: (verb: string, path: string, body?: Json, patch?: string) => Promise<Json>): KubeApi {
   return {
     get: (path) => send("get", path),

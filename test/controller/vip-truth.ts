@@ -1,6 +1,6 @@
 /**
- * What the VirtualIPs of a cluster at rest have to say, by what its Services and pools say: found by other means than by the code
- * that is on trial. A wake-up that is lost leaves one behind that a new controller would write otherwise.
+ * Computes what the VirtualIPs of a settled cluster should contain from its Services and pools, independently of the
+ * code under test. This detects a lost wake-up, which leaves a VirtualIP that a restarted controller would rewrite.
  */
 import { formatIp, parseIp } from "../../lib/address/ip.ts";
 import { parseRange, rangeContains } from "../../lib/address/range.ts";
@@ -10,10 +10,10 @@ import { parseVirtualIP, usedByText, type VirtualIP, type VirtualIPService } fro
 import { must } from "./objects.ts";
 import type { ScriptedApi } from "./scripted-api.ts";
 
-/** Berth's record of one address in the condition of its Service. */
+/** Matches Berth's record of one address in a Service's condition. */
 const RECORD = /^(\S+) from IPPool (\S+)(?: \(renumber (\S+)\))?(?: \(shared\))?$/;
 
-/** The pool that gives an address out, of all that have it in their spec: by the order of docs/pools.md. */
+/** Sorts pools by their precedence for overlapping addresses, as defined in docs/pools.md. */
 export function inOrder(all: readonly IPPool[]): readonly IPPool[] {
   const open = all.filter(({ autoAssign, meta }) => autoAssign && meta.deletionTimestamp === undefined);
   const nested = all.filter((pool) => !pool.autoAssign && open.some((outer) => liesInside(pool, outer)));
@@ -33,7 +33,7 @@ export function inOrder(all: readonly IPPool[]): readonly IPPool[] {
   });
 }
 
-/** The pool that the address belongs to: what a pool leaves out by its spec is not its own. */
+/** Returns the pool that owns the address. A pool does not own addresses that its spec excludes. */
 export function homeOf(all: readonly IPPool[], address: string): IPPool | undefined {
   return inOrder(all).find((pool) => hasAddress(pool, address));
 }
@@ -43,14 +43,17 @@ function hasAddress(pool: IPPool, address: string): boolean {
   return !isBuggy && isIn(pool.addresses, address) && !isIn(pool.excluded, address);
 }
 
-/** Whether the outer pool has all addresses of the inner one, and more. Two pools differ at or beside a range's end. */
+/**
+ * True if the outer pool is a strict superset of the inner one. Two pools can differ only at or next to the end of a
+ * range.
+ */
 function liesInside(inner: IPPool, outer: IPPool): boolean {
   const ends = [inner, outer].flatMap(({ addresses, excluded }) => [...addresses, ...excluded]).flatMap(endsOf);
   const different = ends.filter((address) => hasAddress(inner, address) !== hasAddress(outer, address));
   return different.length > 0 && different.every((address) => hasAddress(outer, address));
 }
 
-/** BOUNDED by the texts of the tests. */
+/** Bounded by the range strings that the tests use. */
 const knownEnds = new Map<string, readonly string[]>();
 
 function endsOf(text: string): readonly string[] {
@@ -65,7 +68,7 @@ function endsOf(text: string): readonly string[] {
   return knownEnds.get(text) ?? [];
 }
 
-/** BOUNDED by the texts of the tests. */
+/** Bounded by the range and address strings that the tests use. */
 const known = new Map<string, boolean>();
 
 function isIn(ranges: readonly string[], address: string): boolean {
@@ -78,7 +81,7 @@ function isIn(ranges: readonly string[], address: string): boolean {
   });
 }
 
-/** Every line is something that a VirtualIP says and should not; none in a cluster at rest. */
+/** Returns one line for each incorrect value in a VirtualIP. A settled cluster has none. */
 export function untruths(api: ScriptedApi): readonly string[] {
   const pools = api.list("ippools").map((raw) => must(parseIPPool(raw)));
   const services = new Map(
@@ -95,7 +98,7 @@ export function untruths(api: ScriptedApi): readonly string[] {
   });
 }
 
-/** What the VirtualIP copies from the Services. */
+/** Checks the fields that the VirtualIP copies from its Services. */
 function entries(vip: VirtualIP, users: readonly Service[]): readonly string[] {
   const line = (one: Pick<VirtualIPService, "ports" | "externalTrafficPolicy">, name: string, uid: string) =>
     JSON.stringify([
@@ -112,7 +115,7 @@ function entries(vip: VirtualIP, users: readonly Service[]): readonly string[] {
   ];
 }
 
-/** What it copies from its pool, and whether that is the pool it belongs to. */
+/** Checks that the VirtualIP names the right pool, and the fields that it copies from it. */
 function ofPool(vip: VirtualIP, users: readonly Service[], pools: readonly IPPool[]): readonly string[] {
   const named = pools.find(({ meta }) => meta.name === vip.pool);
   const home = homeOf(pools, vip.address);
@@ -123,7 +126,7 @@ function ofPool(vip: VirtualIP, users: readonly Service[], pools: readonly IPPoo
   const reason =
     named === undefined ? "PoolNotFound" : isLeaving(named) ? "PoolDeleting" : isHome ? "InPool" : "OutsideSpec";
   const says = vip.conditions.find(({ type }) => type === "InPool");
-  // One that has always been in its pool does not say so; nobody reads it of one that is put aside.
+  // The condition is absent if the address has always been in its pool, and irrelevant if it is quarantined.
   const isSilent = says === undefined && (isHome || vip.quarantine !== undefined);
   return [
     ...differs("pool", vip.pool, mayMove ? home.meta.name : vip.pool),
@@ -137,7 +140,7 @@ function poolsNamedBy({ meta }: Service): readonly string[] {
   return names.flatMap((name) => (meta.annotations[name] ?? "").split(",").map((one) => one.trim()));
 }
 
-/** The two records of a given address say the same. */
+/** Checks that the Service and the VirtualIP record the same assignment. */
 function marks(vip: VirtualIP, users: readonly Service[]): readonly string[] {
   return users.flatMap((service) => {
     const says = service.conditions.find(({ type }) => type === "berth.dev/AddressAssigned");
@@ -151,14 +154,17 @@ function marks(vip: VirtualIP, users: readonly Service[]): readonly string[] {
   });
 }
 
-/** Who is alone decides about the key; several that have the same one have met under it, or have all changed to it. */
+/**
+ * Checks the sharing key. A sole Service determines it. Several Services with the same key either joined under it or
+ * all changed to it.
+ */
 function key(vip: VirtualIP, users: readonly Service[]): readonly string[] {
   const [first, ...more] = users.map(keyOf);
   if (first === undefined || more.some((one) => one !== first) || (first === "" && more.length > 0)) return [];
   return differs("sharingKey", vip.sharingKey ?? "", first);
 }
 
-/** Undefined for two that contradict each other. */
+/** Returns the sharing key, or undefined if two annotations disagree. */
 function keyOf({ meta }: Service): string | undefined {
   const names = ["berth.dev/sharing-key", "metallb.io/allow-shared-ip", "metallb.universe.tf/allow-shared-ip"];
   const [one = "", ...others] = names.flatMap((name) => meta.annotations[name] ?? []);

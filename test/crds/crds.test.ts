@@ -24,10 +24,12 @@ function rulesOf(schema: Schema): readonly string[] {
   return [...(schema["x-kubernetes-validations"] ?? []).map(({ rule }) => rule), ...children.flatMap(rulesOf)];
 }
 
-/** Whether an IP or CIDR itself, and not what one of its methods says of it, stands beside == or !=. */
+/**
+ * Whether a CEL rule applies == or != to an IP or CIDR value itself, rather than to the result of one of its methods.
+ */
 function comparesAddresses(rule: string): boolean {
   let text = rule;
-  // The arguments of calls go, the innermost first.
+  // Remove the arguments of calls, innermost first.
   for (let before = ""; before !== text; ) {
     before = text;
     text = text.replace(/(\w)\([^()]*\)/g, "$1");

@@ -1,4 +1,7 @@
-/** Just enough of structural schemas to compare them with the model and to judge the examples. CEL is judged by a real API server (test/e2e/crds.cases.ts). */
+/**
+ * A minimal implementation of structural schemas, to compare the CRDs with the model and validate the examples. CEL
+ * rules are tested against a real API server (test/e2e/crds.cases.ts).
+ */
 import { readFileSync } from "node:fs";
 import { load, loadAll } from "js-yaml";
 import type { Json } from "../../lib/model/decode.ts";
@@ -74,7 +77,7 @@ function childPaths(schema: Schema, path: string): readonly string[] {
 export function fullSample(schema: Schema): Json {
   switch (schema.type) {
     case "object":
-      // Any object; that it is read at all is seen by a text in its place.
+      // Any value is allowed here. A string is enough to see whether the parser reads it.
       if (schema["x-kubernetes-preserve-unknown-fields"] === true) return "text";
       return schema.additionalProperties === undefined
         ? Object.fromEntries(Object.entries(schema.properties ?? {}).map(([name, child]) => [name, fullSample(child)]))
@@ -90,7 +93,9 @@ export function fullSample(schema: Schema): Json {
   }
 }
 
-/** What is wrong with the value, each with its path: types, required and unknown fields, enumerations, bounds. */
+/**
+ * Returns the value's schema violations with their paths: types, required and unknown fields, enumerations and bounds.
+ */
 export function violations(schema: Schema, value: Json | undefined, path = ""): readonly string[] {
   if (value === undefined || value === null) return [`${path}: missing`];
   if (schema.type === "array") return arrayViolations(schema, value, path);
@@ -128,7 +133,7 @@ function objectViolations(schema: Schema, value: Json, path: string): readonly s
   return [...missing, ...inside];
 }
 
-/** Runs the parser on the sample and tells which fields it read, as paths like those of `schemaPaths`. */
+/** Runs the parser on the sample and returns the fields that it read, as paths like those of `schemaPaths`. */
 export function pathsRead(sample: Json, parse: (raw: Json) => unknown): readonly string[] {
   const read = new Set<string>();
   const wrap = (value: unknown, path: string): unknown => {

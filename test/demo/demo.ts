@@ -1,6 +1,6 @@
 /**
- * `make demo`: a Service gets its address, an outside client uses it, the node that answers is cut off, the address lives
- * on. Everything shown is real output of a real cluster, which stays up afterwards.
+ * `make demo`: a Service gets an address, an outside client uses it, the announcing node is disconnected, and the
+ * address fails over. All output comes from a real cluster, which keeps running afterwards.
  */
 import { Berth, target } from "../e2e/berth.ts";
 import { attach, type Lab, startLab } from "../lab/lab.ts";
@@ -39,7 +39,7 @@ async function lab(): Promise<Lab> {
   return startLab({ keep: true, say });
 }
 
-/** Pods elsewhere, so that what is seen is the way of the address and not a pod that died with its node. */
+/** Runs the pods on other nodes, so that the demo shows the address moving and not a pod dying with its node. */
 async function podsBeside(berth: Berth, node: string): Promise<void> {
   await berth.kubectl("cordon", node);
   const here = ["-l", "app=hello", "--field-selector", `spec.nodeName=${node}`];

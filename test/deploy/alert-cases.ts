@@ -1,20 +1,20 @@
 /**
- * What happens in a cluster of two controllers and three speakers, minute by minute, and which alert that gives. Values are written as promtool
- * reads them: `1+0x90` is 1 and ninety times the same, `_` is missing.
+ * The metrics of a cluster with two controllers and three speakers, minute by minute, and the alert that each case
+ * triggers. Values use promtool's notation: `1+0x90` is 1 repeated ninety more times, and `_` is a missing sample.
  */
 type Metrics = Readonly<Record<string, string>>;
 
 export interface AlertCase {
   readonly alert: string;
-  /** What the alert tells beside its name and severity. */
+  /** The alert's labels other than its name and severity. */
   readonly labels: Readonly<Record<string, string>>;
-  /** In the place of what a healthy cluster shows, or beside it. */
+  /** Series that replace or add to those of a healthy cluster. */
   readonly metrics: Metrics;
 }
 
 const calm = "0+0x90";
 const one = "1+0x90";
-/** From the thirtieth minute on. */
+/** A counter that rises from the thirtieth minute on. */
 const rises = "0x30 1+0x60";
 const ends = "1x30 _x60";
 
@@ -25,13 +25,13 @@ const controllers: readonly Metrics[] = ["c1", "c2"].map((instance, index) => ({
   // Both watch the Leases.
   [`berth_informer_objects{instance="${instance}", resource="leases"}`]: "3+0x90",
   [`berth_api_requests_total{instance="${instance}", verb="get", result="ok"}`]: "0+30x90",
-  // The one that is not active finds the other's Lease taken.
+  // The standby controller gets conflicts on the leader's Lease.
   [`berth_api_requests_total{instance="${instance}", verb="replace", result="409"}`]: "0+30x90",
 }));
 
 const speakers: readonly Metrics[] = ["n1", "n2", "n3"].map((instance) => ({
   [`berth_speaker_acting{instance="${instance}"}`]: one,
-  // With the Lease of the controllers.
+  // Includes the controllers' Lease.
   [`berth_informer_objects{instance="${instance}", resource="leases"}`]: "4+0x90",
   [`berth_speaker_addresses_contested{instance="${instance}"}`]: calm,
   [`berth_speaker_broken_paths{instance="${instance}"}`]: calm,

@@ -1,4 +1,7 @@
-/** Alerts and dashboard with Debian's promtool and Prometheus, against the metrics that both programs make. */
+/**
+ * Tests the alerts and the dashboard with Debian's promtool and Prometheus, against the metrics that both programs
+ * export.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:http";
 import { tmpdir } from "node:os";
@@ -28,7 +31,7 @@ describe("the alerts", () => {
 
   afterAll(() => rmSync(directory, { recursive: true }));
 
-  /** After an hour and a quarter exactly these alerts fire. */
+  /** Checks that exactly these alerts fire after 75 minutes. */
   async function expectFiring(metrics: Readonly<Record<string, string>>, firing: readonly string[]): Promise<void> {
     const story = {
       interval: "1m",
@@ -118,20 +121,20 @@ interface Metric {
   readonly kind: string;
 }
 
-/** The rows of docs/reference.md, which is made of the code. */
+/** Reads the metrics from a section of docs/reference.md, which is generated from the code. */
 function metricsIn(section: string): readonly Metric[] {
   const rows = section.matchAll(/^\| `(\w+)(?:\{([^}]+)\})?` \| (\w+) \|/gm);
   return [...rows].map(([, name = "", labels, kind = ""]) => ({ name, kind, labels: labels?.split(", ") ?? [] }));
 }
 
-/** Values of labels that panels ask for; all others have any. */
+/** The label values that panels select. Other labels get an arbitrary value. */
 const asked: Readonly<Record<string, readonly string[]>> = {
   what: ["arp-reply", "unknown-address"],
   reason: ["holder-unreachable"],
   resource: ["leases"],
 };
 
-/** Lets a metric rise, or be 1. Those of the process look after themselves. */
+/** Increments a metric or sets it to 1. The process metrics update themselves. */
 function happen({ name, labels, kind }: Metric): void {
   if (name.startsWith("berth_process_")) return;
   const most = Math.max(1, ...labels.map((label) => asked[label]?.length ?? 1));

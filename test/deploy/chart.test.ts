@@ -1,4 +1,4 @@
-/** What can be said of the chart without Helm; what it renders is in chart/chart.e2e.ts. */
+/** Checks of the chart that need no Helm. chart/chart.e2e.ts tests what it renders. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "@jest/globals";
 import { load } from "js-yaml";

@@ -1,4 +1,4 @@
-/** What Flux and Argo CD make of pools and Services in all their states. */
+/** Tests how Flux and Argo CD assess pools and Services in each of their states. */
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "@jest/globals";
 import { load } from "js-yaml";
@@ -8,7 +8,7 @@ import { argoHealth, changedFields, fluxStatus } from "./gitops.ts";
 
 const crd = load(readFileSync(new URL("../../crds/ippool.yaml", import.meta.url), "utf8")) as Json;
 
-/** As the API server has it: with its kind, and the default that the schema gives for a status that nobody has written. */
+/** Returns the pool as the API server stores it: with its kind, and the schema's default for an unwritten status. */
 function poolIn(scene: Scene, name = "first"): Json {
   const [version] = items(fields(fields(crd)["spec"])["versions"]);
   const root = fields(fields(fields(fields(version)["schema"])["openAPIV3Schema"])["properties"]);

@@ -1,4 +1,4 @@
-/** How the common GitOps controllers judge an object: their rules for the kinds that Berth installs or serves. */
+/** The health rules of the common GitOps controllers, for the kinds that Berth installs or manages. */
 import { asInteger, asText, fields, items, type Json } from "../../lib/model/decode.ts";
 
 type FluxStatus = "Current" | "InProgress" | "Failed" | "Terminating";
@@ -21,7 +21,10 @@ export function fluxStatus(object: Json): FluxStatus {
   return (conditions.get("Ready") ?? "True") === "True" ? "Current" : "InProgress";
 }
 
-/** Argo CD shows an application as good as its worst object; one of a kind that it has no rule for does not count (argoproj/gitops-engine, pkg/health). */
+/**
+ * Argo CD gives an application the health of its worst object, ignoring kinds that it has no rule for
+ * (argoproj/gitops-engine, pkg/health).
+ */
 export function argoHealth(object: Json): ArgoHealth {
   const { metadata, status, kind, spec } = fields(object);
   if (fields(metadata)["deletionTimestamp"] !== undefined) return "Progressing";
@@ -31,8 +34,8 @@ export function argoHealth(object: Json): ArgoHealth {
 }
 
 /**
- * The fields that the API server stores otherwise than they were written: Argo CD would call the object out of sync for ever. What it adds
- * does not count, neither to an object nor to one in a list.
+ * Returns the fields that the API server stores differently from how they were written, which Argo CD would report as
+ * out of sync for ever. Added fields do not count, even inside list items.
  */
 export function changedFields(written: Json | undefined, stored: Json | undefined, path = ""): readonly string[] {
   if (Array.isArray(written) && Array.isArray(stored) && written.length === stored.length) {

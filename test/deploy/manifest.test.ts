@@ -1,4 +1,4 @@
-/** deploy/berth.yaml as a cluster would read it: current, and with no more rights than it says. */
+/** Checks that deploy/berth.yaml is up to date and grants no more permissions than intended. */
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "@jest/globals";
 import { loadAll } from "js-yaml";
@@ -76,7 +76,7 @@ test("it holds these objects, the namespace and the CRDs before what lives in th
 
 describe.each([
   ["Deployment", "berth-controller", { port: 7472 }],
-  // The speaker has the ports of its node: MetalLB's speaker may have those of the metrics there.
+  // The speaker uses the host network, where MetalLB's speaker may occupy the usual metrics port.
   ["DaemonSet", "berth-speaker", { host: "127.0.0.1", port: 17473 }],
 ])("%s %s", (kind, name, at) => {
   const [container] = podOf(kind, name).containers;
@@ -174,7 +174,10 @@ describe("rights", () => {
   });
 });
 
-/** Kubernetes' own FlowSchema for service accounts; a higher number is asked after it, and never matches. */
+/**
+ * The precedence of Kubernetes' own FlowSchema for service accounts. A higher number is evaluated later and would never
+ * match.
+ */
 const SERVICE_ACCOUNTS_PRECEDENCE = 9_000;
 
 test.each([

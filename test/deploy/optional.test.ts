@@ -1,4 +1,7 @@
-/** deploy/optional against what it is about: a policy for names that nobody has protects nothing. What it lets through is judged by a real API server (test/e2e/admission.e2e.ts). */
+/**
+ * Checks that the policies in deploy/optional use names that really exist, since otherwise they protect nothing.
+ * test/e2e/admission.e2e.ts tests what they admit against a real API server.
+ */
 import { readFileSync } from "node:fs";
 import { expect, test } from "@jest/globals";
 import { loadAll } from "js-yaml";

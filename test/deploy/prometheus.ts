@@ -20,7 +20,7 @@ export interface Scraped {
 }
 
 export interface PrometheusOptions {
-  /** ADDRESS:PORT on which it answers, reached from here and from where it runs. */
+  /** The ADDRESS:PORT to listen on, which must be reachable from the test and from where Prometheus runs. */
   readonly listen: string;
   readonly scraped: readonly Scraped[];
   readonly rules: Rules;
@@ -33,7 +33,7 @@ interface Series {
   readonly values: readonly (readonly [number, string])[];
 }
 
-/** A running Prometheus that asks every second. */
+/** A running Prometheus that scrapes every second. */
 export class Prometheus {
   readonly #process: Spawned;
   readonly #directory: string;
@@ -45,7 +45,7 @@ export class Prometheus {
     this.#url = url;
   }
 
-  /** Returns when it answers. */
+  /** Starts Prometheus and waits until it responds. */
   static async start({ listen, scraped, rules, spawn }: PrometheusOptions): Promise<Prometheus> {
     const programs = await prometheusPrograms();
     const directory = mkdtempSync(join(tmpdir(), "berth-prometheus-"));
@@ -79,7 +79,9 @@ export class Prometheus {
     return prometheus;
   }
 
-  /** What a panel of Grafana shows of the last so many seconds. Throws what Prometheus says of a query that it cannot answer. */
+  /**
+   * Runs a range query over the last `seconds`, like a Grafana panel. Throws Prometheus' error for an invalid query.
+   */
   async range(query: string, seconds: number): Promise<readonly Series[]> {
     const end = Date.now() / 1_000;
     const asked = new URLSearchParams({ query, start: `${end - seconds}`, end: `${end}`, step: "1" });
@@ -108,7 +110,7 @@ export class Prometheus {
   }
 }
 
-/** Whether a graph would show anything: quantiles and shares of nothing are no numbers. */
+/** Whether a graph would show anything. Quantiles and ratios without samples are NaN. */
 export function hasData(found: readonly Series[]): boolean {
   return found.some(({ values }) => values.some(([, value]) => Number.isFinite(Number(value))));
 }

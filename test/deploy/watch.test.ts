@@ -1,4 +1,7 @@
-/** Alerts and dashboard speak of metrics that exist, and each alert leads to what to do about it. That they work is tried with a real Prometheus (alerts.e2e.ts). */
+/**
+ * Checks that the alerts and the dashboard use metrics that exist, and that each alert links to a remedy. alerts.e2e.ts
+ * runs them in a real Prometheus.
+ */
 import { expect, test } from "@jest/globals";
 import { renderMetrics } from "../../lib/runtime/metrics.ts";
 import { MOVE_REASONS } from "../../speaker/reasons.ts";

@@ -1,4 +1,4 @@
-/** The alerts and the dashboard of deploy/optional, as tests need them. */
+/** Loads the alerts and the dashboard from deploy/optional for the tests. */
 import { readFileSync } from "node:fs";
 import { load } from "js-yaml";
 
@@ -9,7 +9,7 @@ export interface Alert {
   readonly annotations: Readonly<Record<string, string>>;
 }
 
-/** The whole of a rules file for Prometheus: what stands under `spec`. */
+/** A Prometheus rules file, which is the `spec` of the PrometheusRule. */
 export interface Rules {
   readonly groups: readonly { readonly name: string; readonly rules: readonly Alert[] }[];
 }
@@ -39,7 +39,10 @@ export const queries: readonly PanelQuery[] = panels
   .filter(({ type }) => type !== "row")
   .flatMap(({ title, targets = [] }) => targets.map(({ expr }) => ({ title, expr })));
 
-/** A query as Grafana sends it. @param range such as "30s": over how much of the past rates and increases are taken */
+/**
+ * Substitutes the variables of a query, as Grafana does.
+ * @param range the window for rates and increases, such as "30s"
+ */
 export function filledIn(expr: string, range: string): string {
   return expr.replaceAll("$__rate_interval", range).replaceAll("$__range", range);
 }

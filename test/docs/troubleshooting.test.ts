@@ -12,7 +12,9 @@ const sources = globSync("{controller,speaker}/**/*.ts", { cwd: root, exclude: [
   readFileSync(`${root}${path}`, "utf8"),
 );
 
-/** Words that look like a reason: kinds, values of fields, types of conditions, actions of events, names of programs. */
+/**
+ * Words that look like a reason: kinds, values of fields, types of conditions, actions of events, names of programs.
+ */
 const OTHERS: ReadonlySet<string> = new Set(
   `Service VirtualIP Pod Node Lease Event DeleteOptions LoadBalancer Local RequireDualStack AcrossNamespaces True False
   Ready Retained Quarantined Conflict Unreachable Normal Warning AssignAddress ReadPool Announce Listen Main Cilium Calico`.split(

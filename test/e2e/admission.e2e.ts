@@ -6,7 +6,10 @@ import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, berthNamespace, type VipObject } from "./berth.ts";
 import { backend, namespace, pool, service } from "./manifests.ts";
 
-/** A7: with the optional policy a speaker's token writes about its own node alone, and the real speakers do not notice. */
+/**
+ * With the optional admission policy, a speaker's token can write only about its own node, and the real speakers are
+ * unaffected.
+ */
 
 const ns = "admission";
 const annotations = { "berth.dev/pool": ns };
@@ -41,7 +44,7 @@ describe("the optional admission policy", () => {
     address = await berth.address("web", ns);
     name = (await berth.vip(address)).metadata.name;
     await berth.holder(address);
-    // The API server takes a moment to know of a new policy.
+    // The API server takes a moment to load a new policy.
     const inForce = async () => ((await write("n1", "lease", "n2", renewal())).status === 200 ? undefined : true);
     await lab.waitFor("the policy to be in force", inForce, { timeoutMs: 30_000 });
   }, 600_000);
@@ -55,8 +58,8 @@ describe("the optional admission policy", () => {
   }, 240_000);
 
   /**
-   * A write with the token of a node's speaker as the kubelet gives it to the pod; without a node, with one that is bound to nothing. A
-   * dry run passes through admission and changes nothing.
+   * Sends a patch with the token that the kubelet gives to a node's speaker pod or, without a node, with an unbound
+   * token. It is a dry run, which passes through admission and changes nothing.
    */
   async function write(as: string, what: "lease" | "vip", whose: string, patch: object): Promise<ApiAnswer> {
     const bound = as === "" ? [] : ["--bound-object-kind=Pod", `--bound-object-name=${await berth.speakerOn(as)}`];

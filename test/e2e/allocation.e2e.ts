@@ -5,7 +5,10 @@ import { Berth, target } from "./berth.ts";
 import { pool } from "./manifests.ts";
 import { named, Tenant } from "./tenant.ts";
 
-/** docs/pools.md on a real API server, as a user would try it. Every rule has its scenario in test/controller/scenarios besides. */
+/**
+ * Tests docs/pools.md against a real API server, as a user would. Each rule also has a scenario in
+ * test/controller/scenarios.
+ */
 
 const ns = "allocation";
 const KEY = { "berth.dev/sharing-key": "edge" };
@@ -51,7 +54,7 @@ describe("which address a Service gets", () => {
     await lab.waitFor("an event", told);
     expect(await berth.kubectl("-n", ns, "describe", "service", "three")).toContain(collision);
 
-    // MetalLB takes the address away from one of them then.
+    // In this case MetalLB takes the address away from one of the Services.
     await tenant.patch("service", "two", { spec: { externalTrafficPolicy: "Local" } });
     expect(await tenant.said("two", "SharingConflict")).toContain(
       `${ns}/one, which has externalTrafficPolicy Cluster while this Service has Local`,
@@ -161,7 +164,7 @@ describe("which address a Service gets", () => {
     expect(await tenant.address("labelled")).toBe("10.99.0.64");
     await tenant.serves("10.99.0.64");
     await berth.kubectl("-n", ns, "label", "service", "labelled", `${EDGE}-`);
-    // Created after that, so when it is judged the controller has seen the label go.
+    // Created afterwards, so the controller has seen the label removed by the time it reconciles this Service.
     await berth.apply(tenant.wish("barred", "shown"));
     expect(await tenant.said("barred", "PoolNotAllowed")).toContain("serviceSelector");
     expect(await tenant.address("labelled")).toBe("10.99.0.64");
@@ -182,7 +185,7 @@ describe("which address a Service gets", () => {
     expect(await lab.waitFor("an event", event)).toContain(mac);
     expect(await berth.answerers("10.99.0.60")).toEqual([mac]);
     await tenant.remove("moved-on");
-    // The address that is put aside keeps no pool.
+    // The quarantined address does not block the deletion of the pool.
     await berth.kubectl("delete", "ippool", "taken", "--timeout=20s");
   });
 });

@@ -5,7 +5,7 @@ import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, target } from "./berth.ts";
 import { backend, namespace, pool, service } from "./manifests.ts";
 
-/** docs/announcing.md on a real cluster: who should announce, and what is said when nobody can. */
+/** Tests docs/announcing.md on a real cluster: which node announces, and what is reported when none can. */
 
 const ns = "announcing";
 const annotations = { "berth.dev/pool": ns };
@@ -41,7 +41,7 @@ describe("a pool's l2 block, edited while its address is in use", () => {
     await shared.release();
   }, 240_000);
 
-  /** Questions about addresses of Services in so long, by what a node sends and what it is sent, as its cable carries them (E6). */
+  /** Counts the probes for Service addresses that a node sends and receives within `ms`, as captured on its link. */
   async function questions(node: LabNode, ms: number): Promise<{ readonly sent: number; readonly asked: number }> {
     const stations = [...lab.nodes, ...lab.clients, lab.controlPlane];
     const own = new Set(stations.flatMap(({ ipv4, ipv6 }) => [ipv4, ipv6]));
@@ -51,7 +51,7 @@ describe("a pool's l2 block, edited while its address is in use", () => {
     await capture.stop();
     const asking = capture.views.filter(({ arp, nd, timeMs }) => {
       if (timeMs < fromMs || timeMs >= fromMs + ms) return false;
-      // An announcement asks nothing, nor does a probe before first use count, which comes from no address.
+      // Gratuitous ARP does not count, nor do the probes before first use, which have no sender address.
       if (arp?.operation === "request")
         return arp.senderIp !== arp.targetIp && arp.senderIp !== "0.0.0.0" && !own.has(arp.targetIp);
       return nd?.kind === "solicitation" && !nd.target.startsWith("fe80:") && !own.has(nd.target);
@@ -63,16 +63,16 @@ describe("a pool's l2 block, edited while its address is in use", () => {
   }
 
   test("E6: at rest a node sends thirty questions of the detector a second at most, and is sent no more", async () => {
-    // Whoever was just handed an address is still getting to know it.
+    // Let the failure detectors settle after the recent hand-over.
     await new Promise((resolve) => setTimeout(resolve, 5_000));
     const seconds = 10;
     const counts = await Promise.all(lab.nodes.map((node) => questions(node, seconds * 1_000)));
-    // One second's worth more: where the time begins and ends is not exact.
+    // Allow one extra second of probes, because the start and end of the capture are not exact.
     for (const { sent, asked } of counts) {
       expect(sent).toBeLessThanOrEqual(30 * (seconds + 1));
       expect(asked).toBeLessThanOrEqual(30 * (seconds + 1));
     }
-    // The holder is watched by both others, ten times a second each; on a loaded machine less often.
+    // Both other nodes probe the holder ten times per second, or less often on a loaded machine.
     expect(counts.reduce((sum, { sent }) => sum + sent, 0)).toBeGreaterThan(50);
     const holder = await berth.holder(address);
     expect(counts[lab.nodes.findIndex(({ name }) => name === holder)]?.asked).toBeGreaterThan(50);
@@ -111,7 +111,7 @@ describe("a pool's l2 block, edited while its address is in use", () => {
     await edit({ preferred: [{ weight: 10, selector: { matchLabels: { [LABEL]: "yes" } } }] });
     const editedMs = Date.now();
     await berth.holder(address, (node) => node === preferred, 90_000);
-    // Not before its time; how long after is the machine's affair.
+    // Only the lower bound is checked. The upper bound depends on the machine's load.
     expect(Date.now() - editedMs).toBeGreaterThan(25_000);
     await client.untilOk(30);
     expect(await client.finish()).toMatchObject({ failed: 0, errors: {} });

@@ -1,4 +1,4 @@
-/** Berth in the lab as its users see it: installed from the manifest and the image, observed through the API. */
+/** Installs Berth in the lab from the manifest and the image, and observes it through the API, as a user would. */
 import { parseIp, virtualIpName } from "../../lib/address/ip.ts";
 import type { Json } from "../../lib/model/decode.ts";
 import { parseSpeakerLease, type SpeakerLease, speakerLeaseName } from "../../lib/model/speaker-lease.ts";
@@ -71,14 +71,14 @@ export class Berth {
     this.lab = lab;
   }
 
-  /** kubectl that must succeed; its standard output. */
+  /** Runs kubectl, which must succeed, and returns its standard output. */
   async kubectl(...args: readonly string[]): Promise<string> {
     const output = await this.lab.kubectl(args, { timeoutMs: 200_000 });
     if (output.code !== 0) throw new Error(`kubectl ${args.join(" ")}: ${output.stderr}`);
     return output.stdout;
   }
 
-  /** Loads the image, applies the manifest and waits until every program is ready; fine when that was done already. */
+  /** Loads the image, applies the manifest and waits until every pod is ready. Idempotent. */
   async install(): Promise<void> {
     await this.lab.loadImage(archivePath);
     await this.lab.apply(manifestPath);
@@ -93,7 +93,10 @@ export class Berth {
     await this.#oneSpeakerEach();
   }
 
-  /** A rollout counts as done while the last old speaker still runs beside the new one. A node with two moves nothing when one of them is stopped. */
+  /**
+   * A rollout counts as complete while the last old speaker still runs next to the new one. Wait for it to exit: on a
+   * node with two speakers, stopping one moves no address.
+   */
   async #oneSpeakerEach(): Promise<void> {
     const isAlone = async () => {
       const pods = (await this.pods("speaker")).filter(({ metadata }) => metadata.deletionTimestamp === undefined);
@@ -107,8 +110,8 @@ export class Berth {
   }
 
   /**
-   * Deletes a namespace, and returns when its addresses are free. Its pods and the namespace itself take ten seconds longer, for which no other
-   * story has to wait.
+   * Deletes a namespace and returns once its addresses are released. The pods and the namespace itself take ten seconds
+   * longer, which the next test need not wait for.
    */
   async leave(namespace: string): Promise<void> {
     const isIts = ({ spec }: VipObject) => spec.services.some((one) => one.namespace === namespace);
@@ -119,7 +122,9 @@ export class Berth {
     await this.kubectl("delete", "namespace", namespace, "--wait=false");
   }
 
-  /** Deletes a namespace with hundreds of Services, and returns when all of it is gone: the API server takes them one by one. */
+  /**
+   * Deletes a namespace with hundreds of Services and waits until it is gone. The API server deletes them one by one.
+   */
   async clear(namespace: string): Promise<void> {
     const output = await this.lab.kubectl(["delete", "namespace", namespace], { timeoutMs: 480_000 });
     if (output.code !== 0) throw new Error(`the namespace ${namespace} is not gone: ${output.stderr}`);
@@ -137,7 +142,7 @@ export class Berth {
     return (await this.service(name, namespace)).status.loadBalancer?.ingress ?? [];
   }
 
-  /** Waits until the Service has exactly so many addresses; these, IPv4 first as its families say. */
+  /** Waits until the Service has exactly `count` addresses, and returns them in the order of its IP families. */
   async addresses(name: string, count: number, namespace = "default", timeoutMs = 30_000): Promise<readonly string[]> {
     const probe = async (): Promise<readonly string[] | undefined> => {
       const found = (await this.ingress(name, namespace)).map(({ ip }) => ip);
@@ -160,7 +165,10 @@ export class Berth {
     return (await this.lab.get<{ items: readonly VipObject[] }>("/apis/berth.dev/v1alpha1/virtualips")).items;
   }
 
-  /** Waits until the record names a holder that `accept` takes and its condition Announced is True; that holder's node. */
+  /**
+   * Waits until the VirtualIP has a holder that `accept` approves and its Announced condition is True. Returns the
+   * holder's node.
+   */
   async holder(address: string, accept: (node: string) => boolean = () => true, timeoutMs = 30_000): Promise<string> {
     const probe = async (): Promise<string | undefined> => {
       const { status } = await this.vip(address);
@@ -171,7 +179,7 @@ export class Berth {
     return this.lab.waitFor(`a holder of ${address}`, probe, { timeoutMs });
   }
 
-  /** What must not change when nothing moves: every address with its Services, holder and epoch. */
+  /** Returns every address with its Services, holder and epoch, so that a test can check that nothing moved. */
   async picture(): Promise<unknown> {
     const vips = await this.vips();
     return vips
@@ -195,7 +203,7 @@ export class Berth {
     return (await this.#speakerPod(node)).metadata.name;
   }
 
-  /** What the speaker of a node says of itself; undefined: its Lease cannot be read as one. */
+  /** Returns the parsed Lease of a node's speaker, or undefined if it cannot be parsed. */
   async speakerLease(node: string): Promise<SpeakerLease | undefined> {
     const path = `/apis/coordination.k8s.io/v1/namespaces/${berthNamespace}/leases/${speakerLeaseName(node)}`;
     return parseSpeakerLease(await this.lab.get<Json>(path));
@@ -210,8 +218,8 @@ export class Berth {
   }
 
   /**
-   * A container that was killed once is back at once, the second time after 10 s, and each time twice as long after that, up to five minutes:
-   * from the second on a new pod takes the speaker's place.
+   * Replaces the speaker's pod to avoid the kubelet's restart back-off. A killed container restarts at once the first
+   * time, after 10 s the second time, and then after twice as long each time, up to five minutes.
    */
   async refreshSpeaker(node: string): Promise<void> {
     const { metadata, status } = await this.#speakerPod(node);
@@ -229,9 +237,9 @@ export class Berth {
   }
 
   /**
-   * Waits for the first answer: kube-proxy takes a second to learn of an address, which is not Berth's to measure. A SYN that came before
-   * is in the node's connection tracking as a connection that nobody translates, for two minutes: a later client that gets the same port
-   * would be lost in it, and a test would take that for a lost connection.
+   * Waits for the first successful request. kube-proxy takes a second to learn of an address, which should not count
+   * against Berth. An earlier SYN leaves an untranslated conntrack entry on the node for two minutes. A later client
+   * with the same source port would hit that entry, and the test would count a lost connection.
    */
   async reached(client: string, where: string, mode: "http" | "tcp" | "udp" = "http"): Promise<void> {
     const first = this.lab.connect(client, where, { mode, everyMs: 50 });
@@ -243,7 +251,10 @@ export class Berth {
     await Promise.all(this.lab.nodes.map(({ name }) => this.lab.exec(name, [...forget, ...unanswered])));
   }
 
-  /** The MACs that answer for an address when an outside client asks `count` times by broadcast or multicast, sorted. */
+  /**
+   * Sends `count` ARP requests or neighbour solicitations from an outside client, and returns the sorted MACs that
+   * reply.
+   */
   async answerers(address: string, client = "c1", count = 3, device = "eth0"): Promise<readonly string[]> {
     const v6 = address.includes(":");
     const capture = await this.lab.capture(`${client}%${device}`, v6 ? "icmp6" : "arp");

@@ -1,4 +1,4 @@
-/** `kubectl berth` on a real cluster: what it says of a healthy one, and of six faults that people meet. */
+/** Tests the output of `kubectl berth` on a real cluster, both healthy and with six common faults. */
 import { execFileSync } from "node:child_process";
 import { appendFileSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
@@ -18,7 +18,7 @@ const program = `${sourceDir}../../cli/main.ts`;
 /** The commands of the last run with what they printed, for people to read. */
 const transcript = `${sourceDir}../../build/cli-transcript.txt`;
 
-/** Named as k3s names them; no node runs it. */
+/** Named like a k3s ServiceLB DaemonSet. No node runs it. */
 const SERVICE_LB = {
   apiVersion: "apps/v1",
   kind: "DaemonSet",
@@ -53,7 +53,10 @@ afterAll(async () => {
   await shared.release();
 }, 240_000);
 
-/** What it prints; its exit code, where that is not 0, stands first. It runs beside the API server: the machine itself is not on the nodes' network. */
+/**
+ * Returns the command's output, preceded by the exit code if that is not 0. It runs in the control plane's namespace,
+ * because the host is not on the nodes' network.
+ */
 async function run(...args: readonly string[]): Promise<string> {
   const argv = [process.execPath, program, "--kubeconfig", lab.kubeconfigPath, "-n", ns, ...args];
   const { code, stdout, stderr } = await lab.exec("cp", argv);
@@ -62,7 +65,7 @@ async function run(...args: readonly string[]): Promise<string> {
   return `${code === 0 ? "" : code}${stdout}${stderr}`;
 }
 
-/** The sentence that says what to do. */
+/** Returns the remedy that `explain` suggests. */
 const advice = async (subject: string): Promise<string> => (await run("explain", subject)).split("\n→ ")[1] ?? "";
 
 test("a Service without any pool, with a full one, and with a request that no pool has", async () => {

@@ -1,17 +1,17 @@
 /**
- * What the API server itself must take and refuse, with the words a user reads. Plain data: the runner applies each
- * object (`kubectl create --dry-run=server -f -` is enough where there are no steps) and compares.
+ * Objects that the API server must accept or reject, with the messages that the user sees. The runner applies each
+ * object and compares the result. For cases without steps, `kubectl create --dry-run=server -f -` is enough.
  */
 import type { Json } from "../../lib/model/decode.ts";
 
 export interface CrdCase {
   readonly name: string;
   readonly object: { readonly [key: string]: Json };
-  /** undefined: accepted. Otherwise every text must occur in the refusal. */
+  /** Undefined if the object is accepted. Otherwise every string must occur in the error message. */
   readonly refusal: readonly string[] | undefined;
 }
 
-/** A merge patch after the creation; on the subresource status unless it says otherwise. */
+/** A merge patch applied after creation, by default to the status subresource. */
 export interface CrdStep {
   readonly patch: { readonly [key: string]: Json };
   readonly subresource: "" | "status";
@@ -58,7 +58,7 @@ const refusedRanges: readonly (readonly [string, readonly string[]])[] = [
   ["fe80::1%eth0-fe80::2%eth0", ["zones are not allowed"]],
 ];
 
-/** As people type them: test/lib/address/typed.test.ts has what the controller makes of each. */
+/** Ranges as users type them. The tests in test/lib/address check how the controller parses each. */
 const typedRanges = [
   "10.0.0.5",
   "fd99::5",
@@ -245,7 +245,9 @@ const epochRefusal = ["status.holder can only change with a higher epoch"];
 const inUseRefusal = ["inUseBefore cannot be added or changed"];
 const removalRefusal = ["status.holder cannot be removed"];
 
-/** The nodes named in the stories are none of the lab: its speakers act on records that name them. */
+/**
+ * The scenarios use node names that the lab does not have, because its speakers would act on records that name them.
+ */
 function holder(node: string, epoch: number): CrdStep["patch"] {
   return {
     status: { holder: { node, epoch, since, instance: `${node}-1`, interface: "eth0", mac: "02:00:00:00:00:01" } },
@@ -280,7 +282,7 @@ export const stories: readonly CrdStory[] = [
     steps: [
       { patch: { spec: { address: "10.99.0.203" } }, subresource: "", refusal: ["is immutable (was 10.99.0.202)"] },
       { patch: { spec: { pool: "other" } }, subresource: "", refusal: undefined },
-      // status is not writable here, so this changes nothing and is no way around the rule.
+      // The status is not writable on the main resource, so this changes nothing and cannot bypass the rule.
       { patch: { status: null }, subresource: "", refusal: undefined },
     ],
   },

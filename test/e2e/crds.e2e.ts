@@ -9,8 +9,8 @@ import { Berth, berthNamespace } from "./berth.ts";
 import { type CrdCase, poolCases, stories, virtualIpCases } from "./crds.cases.ts";
 
 /**
- * What a user reads when an object is wrong: the API server refuses it at once, with the field, the value and the way out. It is asked as
- * kubectl does it, since a kubectl for each of a hundred cases takes a minute.
+ * The API server must reject an invalid object at once, naming the field, the value and the remedy. The tests send
+ * kubectl's requests directly, because running kubectl for each of a hundred cases takes a minute.
  */
 const resources: Readonly<Record<string, string>> = { IPPool: "ippools", VirtualIP: "virtualips" };
 const strictly = { fieldManager: "kubectl-create", fieldValidation: "Strict" };
@@ -27,7 +27,7 @@ describe("the API server", () => {
     berth = new Berth(lab);
     api = createKubeApi({ config: loadKubeConfig(lab.kubeconfigPath), userAgent: "berth-test/0" });
     await berth.install();
-    // The controller would take VirtualIPs without a Service for left-overs and collect them.
+    // The controller would garbage-collect VirtualIPs that have no Service.
     await berth.kubectl("-n", berthNamespace, "scale", "deployment/berth-controller", "--replicas=0");
     const gone = async () => ((await berth.pods("controller")).length === 0 ? true : undefined);
     await lab.waitFor("the controllers to be gone", gone, { timeoutMs: 60_000 });
@@ -40,7 +40,7 @@ describe("the API server", () => {
     await shared.release();
   }, 120_000);
 
-  /** undefined: taken. */
+  /** Returns the error message, or undefined if the request was accepted. */
   async function refusalOf(call: Promise<unknown>): Promise<string | undefined> {
     try {
       await call;

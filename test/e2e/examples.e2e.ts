@@ -1,4 +1,4 @@
-/** The files in examples/, applied as they are: what their comments say is so. */
+/** Applies the files in examples/ unchanged and checks what their comments claim. */
 import { readdirSync, readFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, test } from "@jest/globals";
 import { type SharedLab, withLab } from "../lab/shared.ts";
@@ -34,7 +34,7 @@ afterAll(async () => {
   await shared.release();
 }, 240_000);
 
-/** The nodes whose pods answer there. */
+/** Returns the nodes whose pods reply at this address. */
 async function nodesAt(where: string, mode: "http" | "tcp" | "udp" = "http") {
   await berth.reached("c1", where, mode);
   const client = berth.lab.connect("c1", where, { mode });

@@ -5,7 +5,10 @@ import { failuresOf } from "../lab/spawned.ts";
 import { Berth, berthNamespace, target } from "./berth.ts";
 import { backend, namespace, pool, service } from "./manifests.ts";
 
-/** The holder goes, in three ways; and a node that must not become one. The bounds are generous; how fast it is stands in docs/announcing.md. */
+/**
+ * Tests three ways of losing the holder, and a node that must not become one. The time limits are generous;
+ * docs/announcing.md has the real timings.
+ */
 
 const ns = "failover";
 const annotations = { "berth.dev/pool": "failover" };
@@ -48,7 +51,10 @@ describe("when the holder goes", () => {
     await shared.release();
   }, 180_000);
 
-  /** Endpoints everywhere but on that node: what is measured is the way to the address, not a pod that died with its node. */
+  /**
+   * Runs endpoints on every other node, so that the test measures the path to the address and not a pod that died with
+   * its node.
+   */
   async function backendsBeside(node: string): Promise<void> {
     await berth.apply(
       backend(
@@ -76,7 +82,7 @@ describe("when the holder goes", () => {
     expect(status?.holder?.reason).toBe("holder-unreachable");
     expect(await berth.answerers(address)).toEqual([lab.node(after).mac]);
 
-    // At the node itself: nothing may even leave it.
+    // Capture on the node itself, which must not even send a frame.
     const capture = await lab.capture(before, "arp");
     await lab.plugCable(before);
     await new Promise((resolve) => setTimeout(resolve, 8_000));
@@ -122,13 +128,13 @@ describe("when the holder goes", () => {
       await client.untilOk(200);
       const summary = await client.finish();
       const streamCut = ((await stream.finish()).connections ?? 1) - 1;
-      // A connection that is open at the very moment of the move is reset, or stalls, as any stream does; none may fail to open.
+      // A connection that is open at the moment of the move is reset or stalls, like any stream. None may fail to open.
       const { cut, lost } = failuresOf(summary);
       expect(lost).toEqual({});
       expect(cut).toBeLessThan(10);
       expect((await berth.vip(address)).status?.holder?.reason).toBe("hand-over-shutdown");
       expect(await berth.answerers(address)).toEqual([lab.node(after).mac]);
-      // An open stream does not survive a change of node: its translation lives in the old node's connection tracking.
+      // An open stream does not survive a move, because its NAT state is in the old node's conntrack table.
       console.log(
         `hand-over of ${address} from ${before} to ${after}: ${summary.attempts} new connections, 0 lost, ${cut} cut; ${streamCut} stream cut`,
       );
@@ -136,12 +142,15 @@ describe("when the holder goes", () => {
     }
   }, 180_000);
 
-  /** By the Lease of its speaker. */
+  /** Whether the node has L2 connectivity, according to its speaker's Lease. */
   async function hears(node: string): Promise<boolean | undefined> {
     return (await berth.speakerLease(node))?.nodeInfo.hearing["eth0"];
   }
 
-  /** Its connections go on: what is under way confirms the neighbours of both ends. */
+  /**
+   * Drops the node's address resolution traffic. Existing connections continue, because their traffic confirms the
+   * neighbour entries at both ends.
+   */
   async function deafen(node: string): Promise<void> {
     const matches = ["ether type arp", "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert }"];
     const both = (match: string) => [
@@ -161,7 +170,7 @@ describe("when the holder goes", () => {
     const silent = async (): Promise<true | undefined> => ((await hears(deaf)) === false ? true : undefined);
     await lab.waitFor("n3 to say that it hears nobody", silent, { timeoutMs: 30_000 });
     await berth.apply(
-      // Of these four n3 is the first in line for two.
+      // n3 is the first candidate for two of these four addresses.
       pool("deaf", ["10.99.0.216/30"], { autoAssign: false }),
       ...names.map((name) => service(name, { namespace: ns, annotations: own, app: "web" })),
     );

@@ -9,8 +9,8 @@ import { Berth, berthNamespace, manifestPath, target } from "./berth.ts";
 import { backend, namespace, pool, service } from "./manifests.ts";
 
 /**
- * The first story: a Service gets an address that a client outside the cluster reaches. `make test-all` runs this file twice,
- * with kube-proxy in nftables mode and in iptables mode (BERTH_LAB_PROXY).
+ * The basic end-to-end test: a Service gets an address that a client outside the cluster can reach. `make test-all`
+ * runs this file with kube-proxy in both nftables and iptables mode (BERTH_LAB_PROXY).
  */
 
 const ns = "first-light";

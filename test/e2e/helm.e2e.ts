@@ -11,7 +11,7 @@ import { Berth, berthNamespace, manifestPath, target } from "./berth.ts";
 import { backend, namespace, pool, service } from "./manifests.ts";
 import { undisturbed } from "./undisturbed.ts";
 
-/** The life of an installation by the chart, with the commands of its README. */
+/** Installs, upgrades and uninstalls the Helm chart with the commands from its README. */
 
 const [BEFORE_THE_CHART] = RELEASED_COMMITS;
 const ns = "helm";
@@ -27,7 +27,7 @@ describe("the chart", () => {
   let readme: string;
   let released: Release;
 
-  /** Runs a command of the README, which must succeed; what it says. */
+  /** Runs a command from the README, which must succeed, and returns its output. */
   async function documented(command: string, ...more: readonly string[]): Promise<string> {
     expect(readme).toContain(`\n    ${command}\n`);
     const [, ...args] = command.replace("charts/berth", chartPath).split(" ");
@@ -41,7 +41,7 @@ describe("the chart", () => {
     await undisturbed({ berth, ns, annotations, addresses }, name, async () => void (await change()));
   };
 
-  /** What there is of all that the manifest installs. */
+  /** Lists the manifest's objects that exist in the cluster. */
   const installed = (): Promise<string> => berth.kubectl("get", "-f", manifestPath, "--ignore-not-found", "-o", "name");
 
   beforeAll(async () => {
@@ -51,7 +51,7 @@ describe("the chart", () => {
     lab = shared.lab;
     helm = await prepareHelm(lab.kubeconfigPath);
     berth = new Berth(lab);
-    // What another story has left installed.
+    // Remove what an earlier test left installed.
     await berth.kubectl("delete", "-f", manifestPath, "--ignore-not-found", "--timeout=60s");
     await lab.loadImage(archivePath);
     await berth.apply(namespace(ns), backend("web", ["n2", "n3"], ns));
@@ -71,7 +71,7 @@ describe("the chart", () => {
     await berth.ready();
     const labels = await berth.kubectl("get", "namespace", berthNamespace, "-o", "jsonpath={.metadata.labels}");
     expect(JSON.parse(labels)).toMatchObject({ "pod-security.kubernetes.io/enforce": "privileged" });
-    // Nothing that the API server has added or changed: Argo CD would call it all in sync.
+    // The API server has added or changed nothing, so Argo CD would report everything as in sync.
     expect(await lab.kubectl(["diff", "-f", manifestPath])).toMatchObject({ code: 0, stdout: "" });
     await berth.apply(POOL, service("web", { namespace: ns, annotations, families: "RequireDualStack" }));
     for (const address of await berth.addresses("web", 2, ns)) {
@@ -128,7 +128,7 @@ describe("the chart", () => {
     }
     const move = "helm install berth charts/berth --take-ownership --server-side=false";
     await during("moved", () => documented(move, "--set=controller.replicas=1", "--wait"));
-    // What kubectl has written and the move has not touched is still in kubectl's name.
+    // kubectl is still the field manager of the fields that the migration did not touch.
     const changed = "--set=controller.resources.requests.cpu=21m,speaker.resources.requests.cpu=51m";
     await during("after", () => documented("helm upgrade berth charts/berth", changed, "--wait"));
   }, 600_000);

@@ -1,4 +1,7 @@
-/** Web sites behind one address, as docs/examples.md has them: Traefik leads the paths of a name to their Services. */
+/**
+ * Tests the web sites behind one address from docs/examples.md. Traefik routes the paths of a host name to their
+ * Services.
+ */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -19,7 +22,7 @@ let directory: string;
 let certificate: string;
 let address: string;
 
-/** A certificate that nobody but the client's --cacert trusts. */
+/** Creates a certificate that only the client's --cacert trusts. */
 async function createCertificate(): Promise<void> {
   directory = await mkdtemp(join(tmpdir(), "berth-ingress-"));
   certificate = join(directory, "shop.crt");
@@ -61,7 +64,10 @@ afterAll(async () => {
   await shared.release();
 }, 240_000);
 
-/** What a client gets that knows the address by its name and checks the certificate: the node that answered, and whom its pod saw. */
+/**
+ * Requests the URL by host name, verifying the certificate. Returns the node that replied and the client address that
+ * its pod saw.
+ */
 async function get(url: string): Promise<{ readonly node: string; readonly forwarded: string } | undefined> {
   const names = [80, 443].flatMap((port) => ["--resolve", `${HOST}:${port}:${address}`]);
   const curl = ["curl", "--silent", "--fail", "--max-time", "5", "--cacert", certificate, ...names, url];
@@ -69,7 +75,7 @@ async function get(url: string): Promise<{ readonly node: string; readonly forwa
   return code === 0 ? JSON.parse(stdout) : undefined;
 }
 
-/** Each path leads to its Service, by both protocols, and the pods are told who asks. */
+/** Checks that each path leads to its Service over HTTP and HTTPS, and that the pods learn the client's address. */
 async function expectSites(): Promise<void> {
   const forwarded = shared.lab.station("c1").ipv4;
   for (const site of [`https://${HOST}`, `http://${HOST}`]) {
@@ -79,7 +85,7 @@ async function expectSites(): Promise<void> {
   }
 }
 
-/** Waits until the object says that it is reached at the one address. */
+/** Waits until the object's status has the shared address. */
 async function published(kind: string, jsonPath: string): Promise<void> {
   const wait = [`--for=jsonpath={${jsonPath}}=${address}`, "--timeout=30s"];
   await berth.kubectl("wait", `${kind}/shop`, ...wait);

@@ -5,7 +5,7 @@ import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, target } from "./berth.ts";
 import { backend, namespace, pool, service } from "./manifests.ts";
 
-/** docs/announcing.md, `interfaces`: nodes with two interfaces, and a client on both segments. The numbers are those of test/docs/checklist.md. */
+/** Tests `interfaces` (docs/announcing.md) with nodes that have two interfaces and a client on both segments. */
 
 const ns = "interfaces";
 const FIRST = "eth0";
@@ -22,11 +22,11 @@ describe("nodes with two interfaces", () => {
     lab = shared.lab;
     berth = new Berth(lab);
     await berth.install();
-    // While Berth runs: a cable that is plugged into a new card.
+    // Added while Berth is running, like a cable plugged into a new NIC.
     await lab.addSecondSegment();
     await berth.apply(
       namespace(ns),
-      // In nobody's subnet, so that the pool alone says where.
+      // The addresses are in no node's subnet, so only the pool decides the interface.
       pool(ns, ["10.97.0.10/32", "fd97::10/128"], { autoAssign: false, l2: { interfaces: [FIRST] } }),
       pool("by-subnet", ["10.98.0.200/32", "fd98::200/128"], { autoAssign: false }),
       backend("web", ["n2", "n3"], ns),
@@ -56,7 +56,7 @@ describe("nodes with two interfaces", () => {
     await berth.kubectl("patch", "ippool", ns, "--type=merge", "-p", JSON.stringify({ spec: { l2 } }));
   }
 
-  /** Runs the command of the condition Unreachable on that node, and waits until the condition is taken back. */
+  /** Runs the command that the Unreachable condition suggests on that node, and waits until the condition clears. */
   async function mendAsTold(address: string, node: string): Promise<void> {
     const told = (status: string) => async (): Promise<string | undefined> => {
       const conditions = (await berth.vip(address)).status?.conditions ?? [];
@@ -73,7 +73,7 @@ describe("nodes with two interfaces", () => {
     return device === FIRST ? lab.node(node).mac : secondEnd(lab.node(node)).mac;
   }
 
-  /** Waits until the record names this interface, and perhaps node; the node. */
+  /** Waits until the holder record names this interface, and the node if one is given. Returns the node. */
   async function recorded(address: string, device: string, node?: string): Promise<string> {
     const probe = async (): Promise<string | undefined> => {
       const holder = (await berth.vip(address)).status?.holder;
@@ -90,7 +90,9 @@ describe("nodes with two interfaces", () => {
     expect(answers).toEqual(DEVICES.map((device) => (devices.includes(device) ? [macOf(node, device)] : [])));
   }
 
-  /** Only these devices are answered on, each with its own MAC, and the client reaches the Service over each of them. */
+  /**
+   * Checks that exactly these devices reply, each with its own MAC, and that the client reaches the Service over each.
+   */
   async function reachedOver(address: string, node: string, devices: readonly string[]): Promise<void> {
     await answeredOn(address, node, devices);
     for (const device of devices) {
@@ -179,7 +181,7 @@ describe("nodes with two interfaces", () => {
     const before = await recorded(address, FIRST);
     await lab.exec("c1", ["ip", "route", "replace", address, "dev", FIRST]);
     await berth.reached("c1", target(address));
-    // The others must have heard it answer there.
+    // The other nodes must first have seen it reply on that segment.
     await new Promise((resolve) => setTimeout(resolve, 3_000));
     await lab.pullCable(before);
     const after = await berth.holder(address, (node) => node !== before);

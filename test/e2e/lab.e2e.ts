@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
 import type { Lab } from "../lab/lab.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
 
-/** The lab's own promises, on a running cluster: what every other e2e test takes for granted. */
+/** Tests the lab itself on a running cluster: the behaviour that every other end-to-end test relies on. */
 
 const namespace = "lab-self-test";
 
@@ -221,13 +221,13 @@ describe("the lab", () => {
 
   test("a cable loses the share of frames it is told to", async () => {
     const flood = ["ping", "-c", "300", "-i", "0.005", "-W", "1", "-q", lab.node("n1").ipv4];
-    // First without a loss: both then know each other's MAC, which a lost question would cost a second.
+    // Run without loss first, so that both hosts know each other's MAC. A lost ARP request would cost a second.
     const none = await lab.exec("c2", flood);
     await lab.lose("c2", 50);
     const some = await lab.exec("c2", flood);
     await lab.lose("c2", 0);
     const received = (text: string): number => Number(/(\d+) received/.exec(text)?.[1]);
-    // Both ways lose a half, so a quarter comes back: 75 of 300; the bounds are eight standard deviations away.
+    // Each direction loses half, so a quarter comes back: 75 of 300. The bounds are eight standard deviations away.
     expect(received(some.stdout)).toBeGreaterThan(15);
     expect(received(some.stdout)).toBeLessThan(135);
     expect(received(none.stdout)).toBe(300);

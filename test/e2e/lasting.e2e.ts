@@ -7,7 +7,10 @@ import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, berthNamespace, target } from "./berth.ts";
 import { named, Tenant } from "./tenant.ts";
 
-/** docs/pools.md, "What a Service keeps", on a real API server; and what the controller reads from its answers. */
+/**
+ * Tests against a real API server that Services keep their addresses (docs/pools.md), and that the controller
+ * understands the server's responses.
+ */
 
 const ns = "lasting";
 
@@ -44,7 +47,7 @@ describe("what an address survives", () => {
     for (let restart = 1; restart <= 5; restart += 1) {
       const pods = (await berth.pods("controller")).map((pod) => pod.metadata.name);
       await berth.kubectl("-n", berthNamespace, "delete", "pod", ...pods, "--wait=true", "--timeout=60s");
-      // Who undoes this is the new process.
+      // Only the new process can correct this.
       await tenant.patch("ippool", "two", { status: { assignedIPv4: 7, availableIPv4: 7 } }, "--subresource=status");
       const undone = async () => {
         const { assignedIPv4, availableIPv4 } = (await tenant.poolObject("two")).status ?? {};
@@ -71,7 +74,7 @@ describe("what an address survives", () => {
     const inPool = async () =>
       (await berth.vip(kept)).status?.conditions?.find(({ type }) => type === "InPool")?.status;
     expect(await lab.waitFor("InPool", inPool)).toBe("False");
-    // A condition that is left out of the next apply is gone.
+    // A condition that the next server-side apply omits is removed.
     await tenant.remove("kept");
     await tenant.poolSays("lot", "Retained", undefined);
     await berth.kubectl("delete", "ippool", "lot", "--timeout=20s");
@@ -101,7 +104,7 @@ describe("what an address survives", () => {
     await berth.ready();
     await berth.apply(tenant.wish("after", "typo"));
     expect([before, await tenant.address("after")].sort()).toEqual(["10.99.0.44", "10.99.0.45"]);
-    // A second apply of the same leaves the rest of the status with it.
+    // The new leader has applied the status again, which must not drop its other fields.
     await tenant.poolSays("typo", "Ready", "the last valid addresses remain in effect: 10.99.0.44-10.99.0.45");
     expect(await kept()).toMatchObject({ addresses, autoAssign: false });
     await tenant.patch("ippool", "typo", { spec: { addresses } });
@@ -182,7 +185,8 @@ describe("what an address survives", () => {
   });
 
   test("the controller has every right that it uses", async () => {
-    // Its processes are those of the last restart above: what others were refused in a namespace that was going is not theirs.
+    // These pods date from the last restart above, so their logs lack the errors that earlier pods got in a terminating
+    // namespace.
     for (const { metadata, spec } of await berth.pods("controller")) {
       const path = `/api/v1/namespaces/${berthNamespace}/pods/${metadata.name}`;
       const { status } = await lab.get<{ status: { podIP: string } }>(path);

@@ -7,9 +7,9 @@ export interface ServiceOptions {
   readonly ipFamilies?: readonly ("IPv4" | "IPv6")[];
   readonly annotations?: Readonly<Record<string, string>>;
   readonly type?: "LoadBalancer" | "ClusterIP";
-  /** Which backend answers; default: the Service's own name. */
+  /** The backend to select. Defaults to the Service's name. */
   readonly app?: string;
-  /** Ports of HTTP instead of those below. */
+  /** HTTP ports to use instead of the default ports. */
   readonly ports?: readonly number[];
   readonly labels?: Readonly<Record<string, string>>;
   /** Further fields of the spec. */
@@ -39,13 +39,16 @@ export function service(name: string, options: ServiceOptions = {}): object {
   };
 }
 
-/** Seconds that a lingering backend serves on after it was told to end: time enough for every node to learn of it. */
+/**
+ * How long a lingering backend keeps serving after SIGTERM, in seconds. This is enough for every node to learn of its
+ * deletion.
+ */
 const LINGER_S = 5;
 
 export interface BackendOptions {
-  /** It serves on for a while when its pod is deleted, as a server with a preStop hook does. */
+  /** Keep serving for a while after the pod is deleted, like a server with a preStop hook. */
   readonly lingers?: boolean;
-  /** Its share of a busy processor, such as "250m". Without one the least busy loop on the node takes everything from it. */
+  /** The CPU request, such as "250m". Without one, any busy loop on the node starves the pod. */
   readonly cpu?: string;
 }
 

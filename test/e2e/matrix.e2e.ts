@@ -8,8 +8,8 @@ import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth } from "./berth.ts";
 
 /**
- * Rows of the fault matrix, once each: all, or those that BERTH_LAB_ROWS names (scripts/testing/lab-stories.ts). How fast it is stands in
- * docs/announcing.md; here only what must hold on a loaded machine.
+ * Runs each row of the fault matrix once: all rows, or those named in BERTH_LAB_ROWS. It checks only the limits that
+ * must hold on a loaded machine; docs/announcing.md has the real timings.
  */
 const asked = process.env["BERTH_LAB_ROWS"] ?? "";
 const wanted = asked === "" ? [...rows.map(({ name }) => name), MASS] : asked.split(",");

@@ -1,4 +1,4 @@
-/** From a real MetalLB to Berth, by the commands of docs/migrating.md. */
+/** Migrates from a real MetalLB to Berth with the commands from docs/migrating.md. */
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "@jest/globals";
@@ -47,7 +47,7 @@ beforeAll(async () => {
   lab = shared.lab;
   berth = new Berth(lab);
   tenant = new Tenant(berth, "migration");
-  // What another story has left installed.
+  // Remove what an earlier test left installed.
   await berth.kubectl("delete", "-f", manifestPath, "--ignore-not-found", "--timeout=60s");
   for (const image of [...metallb.images, archivePath]) await lab.loadImage(image);
   await lab.apply(metallb.manifest);
@@ -55,7 +55,7 @@ beforeAll(async () => {
   for (const program of ["deployment/controller", "daemonset/speaker"])
     await berth.kubectl("-n", THEIRS, "rollout", "status", program, "--timeout=180s");
   await lab.waitFor("MetalLB's webhook", () => berth.apply(...CONFIGURATION).then(() => true), { timeoutMs: 120_000 });
-  // It leaves a gap: who gave the addresses anew would give other ones.
+  // Deleting this Service leaves a gap in the pool, so allocating from scratch would give different addresses.
   await berth.apply(tenant.wish("gone"));
   await tenant.address("gone");
   await berth.apply(...names.map((name) => tenant.wish(name, undefined, SERVICES[name])));

@@ -6,8 +6,9 @@ import { Berth, berthNamespace, target, type VipObject } from "./berth.ts";
 import { backend, namespace, pool, service } from "./manifests.ts";
 
 /**
- * Which node announces, by MetalLB's own checklist (test/docs/checklist.md has the numbers). A move by choice waits for half a minute, so the faults
- * of all stories come first, the stories that need no wait are told meanwhile, and the returns last.
+ * Tests which node announces, following MetalLB's checklist (the item numbers are in test/docs/checklist.md). A
+ * voluntary move waits 30 s, so all faults are injected first, the tests that need no wait run meanwhile, and the moves
+ * back are checked last.
  */
 
 const ns = "nodes";
@@ -19,7 +20,7 @@ const HOST = "kubernetes.io/hostname";
 const on = (...names: readonly string[]) => ({ matchExpressions: [{ key: HOST, operator: "In", values: names }] });
 const prefer = (weight: number, ...names: readonly string[]) => ({ weight, selector: on(...names) });
 
-/** A pool of one address each, by the item that it is for. */
+/** One single-address pool for each checklist item. */
 const pools = {
   "item-5": { preferred: [prefer(10, "n2")] },
   "item-6": { preferred: [prefer(10, "n3")] },
@@ -33,7 +34,7 @@ const pools = {
 } as const;
 type Item = keyof typeof pools;
 const items = Object.keys(pools) as readonly Item[];
-/** The Services whose pods stand on one node each. */
+/** The Services whose pods each run on a single node. */
 const LOCAL: Partial<Record<Item, string>> = { "item-38": "local" };
 
 describe("which node announces", () => {
@@ -114,13 +115,15 @@ describe("which node announces", () => {
     expect(await berth.answerers(address)).toEqual([lab.node(node).mac]);
   }
 
-  /** Away from its preferred node, on the wire too. */
+  /** Waits until the address has left its preferred node, both in the record and on the network. */
   async function awayFrom(item: Item, preferred: string, timeoutMs = 30_000): Promise<void> {
     const after = await berth.holder(where(item), (node) => node !== preferred, timeoutMs);
     await onWire(where(item), after);
   }
 
-  /** Back on its preferred node, by choice, and no connection failed from the beginning until now. */
+  /**
+   * Waits until the address has moved back to its preferred node voluntarily, and checks that no connection has failed.
+   */
   async function backOn(item: Item, preferred: string): Promise<void> {
     await berth.holder(where(item), (node) => node === preferred, 110_000);
     expect(await record(item)).toMatchObject({ node: preferred, reason: "hand-over-preferred" });
@@ -128,12 +131,15 @@ describe("which node announces", () => {
     await noneLost(clients.get(item));
   }
 
-  /** No new connection failed to open. One that is open at the very moment of a move is reset or stalls, as any stream does. */
+  /**
+   * Checks that no new connection failed to open. One that is open at the moment of a move is reset or stalls, like any
+   * stream.
+   */
   async function noneLost(client: Connecting | undefined): Promise<void> {
     await client?.untilOk(10);
     const { errors = { client: 0 }, gaps = [] } = (await client?.finish()) ?? {};
     const { cut, lost } = failuresOf({ errors });
-    // With the gaps, which tell by their times which move it was.
+    // Include the gaps, whose times show which move caused the loss.
     if (Object.keys(lost).length > 0) throw new Error(`lost: ${JSON.stringify({ lost, gaps })}`);
     expect(cut).toBeLessThan(5);
   }
@@ -167,7 +173,10 @@ describe("which node announces", () => {
     await networkIs("n2", "False");
   });
 
-  /** From the beginning; where a busy machine let another one be faster, after the time that a move by choice takes. */
+  /**
+   * Waits until the preferred node holds the address. On a busy machine another node may win first, and then this takes
+   * as long as a voluntary move.
+   */
   async function preferredHolds(item: Item, preferred: string): Promise<void> {
     expect(await berth.holder(where(item), (node) => node === preferred, 60_000)).toBe(preferred);
   }
@@ -180,7 +189,10 @@ describe("which node announces", () => {
     await client.untilOk(5);
   }
 
-  /** A speaker tolerates every taint; one that should not is what the taint keeps away. `OnDelete`: the others stay as they are. */
+  /**
+   * Removes a node's speaker with a taint, by dropping the speaker's blanket toleration. `OnDelete` leaves the other
+   * pods alone.
+   */
   async function speakerAway(node: string): Promise<void> {
     const patch = [
       { op: "replace", path: "/spec/updateStrategy", value: { type: "OnDelete" } },
@@ -214,7 +226,7 @@ describe("which node announces", () => {
   });
 
   test("38: selector and Local: of the selected nodes the one with the endpoint", async () => {
-    // Pods on n1 and n3; the selector takes n2 and n3.
+    // The pods run on n1 and n3; the selector matches n2 and n3.
     expect(await berth.holder(where("item-38"))).toBe("n3");
     await onWire(where("item-38"), "n3");
     await berth.reached("c1", target(where("item-38")));

@@ -5,7 +5,7 @@ import { Berth, berthNamespace, target } from "./berth.ts";
 import { backend, namespace, pool, service } from "./manifests.ts";
 import { undisturbed } from "./undisturbed.ts";
 
-/** What a user's addresses must not notice. */
+/** Restarts, updates and outages that must not move an address or disrupt its traffic. */
 
 const ns = "nothing-moves";
 const annotations = { "berth.dev/pool": "nothing-moves" };
@@ -38,7 +38,7 @@ describe("nothing moves", () => {
   }, 600_000);
 
   afterAll(async () => {
-    // After its outages a kubelet may be slow to hear that it has a pod to end.
+    // After the outages, a kubelet may be slow to learn that it has a pod to stop.
     await berth.leave(ns);
     await berth.kubectl("delete", "ippool", "nothing-moves");
     await shared.release();
@@ -56,7 +56,7 @@ describe("nothing moves", () => {
     });
   }, 180_000);
 
-  // Before the API server is restarted: the cluster's own controllers need minutes to get over that.
+  // This runs before the API server restart, from which Kubernetes' own controllers need minutes to recover.
   test("when the speakers are updated one by one", async () => {
     await disturbed("after-rollout", async () => {
       await berth.kubectl("-n", berthNamespace, "rollout", "restart", "daemonset/berth-speaker");
@@ -84,7 +84,7 @@ describe("nothing moves", () => {
     const set = (port: string) =>
       berth.kubectl("-n", berthNamespace, "set", "env", "daemonset/berth-speaker", `BERTH_HEALTH_PORT${port}`);
     await disturbed("after-port", async () => {
-      // The kubelet's own.
+      // The kubelet's port.
       await set("=10250");
       await berth.ready();
       const events = await berth.kubectl(
@@ -108,8 +108,8 @@ describe("nothing moves", () => {
 
   test("when the control plane is away for longer than a Lease lives", async () => {
     await disturbed("after-outage", async () => {
-      // A controller manager that cannot renew its own Lease ends and is started again. One that lived on with old caches
-      // would take every node for lost, and all endpoints with them.
+      // A real controller manager exits and restarts when it cannot renew its Lease. One that kept running with stale
+      // caches would consider every node and all endpoints lost.
       await lab.stopProgram("kube-controller-manager");
       await lab.restartApiServer({ downMs: 20_000 });
       lab.startProgram("kube-controller-manager");

@@ -48,7 +48,7 @@ describe("addresses come and go", () => {
   });
 
   test("a pool edited into nonsense serves on as it was before, and says so in its condition and in an event", async () => {
-    // Of IPv4 the API server refuses this itself.
+    // For IPv4 the API server itself would reject this.
     await berth.apply(pool("small", ["10.99.0.230/31", "fd99::239-fd99::232"], { autoAssign: false }));
     const swapped = "swap the two addresses";
     const event = await lab.waitFor("an event of the pool", async () =>

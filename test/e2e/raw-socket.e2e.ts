@@ -4,7 +4,7 @@ import type { Lab } from "../lab/lab.ts";
 import { sourceDir } from "../lab/paths.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
 
-/** raw-socket as it was compiled for our Node, on a node of the lab, towards a client outside. */
+/** Tests the raw-socket addon, as compiled for our Node.js, from a lab node to an outside client. */
 describe("raw-socket", () => {
   let shared: SharedLab;
   let lab: Lab;

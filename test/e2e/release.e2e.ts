@@ -15,12 +15,12 @@ import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, berthNamespace, manifestPath, target } from "./berth.ts";
 import { backend, namespace, pool, service } from "./manifests.ts";
 
-/** What `make release` writes, installed with the commands of docs/install.md by who has a registry, and by who has none. */
+/** Installs the output of `make release` with the commands from docs/install.md, with and without a registry. */
 
 const ns = "release";
 const annotations = { "berth.dev/pool": ns };
 const VERSION = "1.2.3";
-/** What the commands of the page call the image. */
+/** The image name used in docs/install.md. */
 const EXAMPLE = "registry.example.com/berth";
 
 describe("a release", () => {
@@ -33,7 +33,7 @@ describe("a release", () => {
   let image: string;
   let digest: string;
 
-  /** The arguments of a command of the page, for this release. */
+  /** Returns the arguments of a documented command, adapted to this release. */
   function documented(command: string): readonly string[] {
     expect(page).toContain(`\n    ${command}\n`);
     return command.replaceAll("dist/", `${dist}/`).replace(EXAMPLE, image).split(" ").slice(1);
@@ -45,7 +45,7 @@ describe("a release", () => {
   const onEveryNode = (act: (node: string) => Promise<unknown>): Promise<unknown> =>
     Promise.all(lab.nodes.map(({ name }) => act(name)));
 
-  /** Takes the image from a node under each of its names, the node's own among them. */
+  /** Removes the image from a node under all of its names, including the one that the node gave it. */
   async function forget(node: string): Promise<void> {
     const names = await ctr(node, "-n", "k8s.io", "image", "list", "-q", `target.digest==${digest}`);
     await ctr(node, "-n", "k8s.io", "image", "remove", "--sync", ...names.trim().split("\n"));
@@ -66,7 +66,7 @@ describe("a release", () => {
     await buildRelease({ version: VERSION, image }, platforms, new Date(0), dist);
     digest = /sha256:\w{64}/.exec(readFileSync(join(dist, "berth-registry.yaml"), "utf8"))?.[0] ?? "";
     registry = await Registry.start(lab, "c2");
-    // What another story has left installed.
+    // Remove what an earlier test left installed.
     await uninstall(manifestPath);
     await berth.apply(namespace(ns), backend("web", ["n2", "n3"], ns));
     await berth.rollout("web", ns);
@@ -81,8 +81,8 @@ describe("a release", () => {
   }, 300_000);
 
   /**
-   * Applies one of the manifests, looks for a Service's answer, and takes everything away again.
-   * @param shownAs where the status of a pod has the name of the manifest
+   * Applies one of the manifests, checks that a Service is reachable, and uninstalls again.
+   * @param shownAs the field of the pod's status that has the manifest's image name
    */
   async function serves(command: string, shownAs: "image" | "imageID"): Promise<void> {
     const apply = documented(command);
@@ -112,7 +112,7 @@ describe("a release", () => {
   test("installs from a registry, by the digest that it serves", async () => {
     const command = `skopeo copy --all --preserve-digests oci-archive:dist/berth-image-1.2.3.tar docker://${EXAMPLE}:1.2.3`;
     expect(await registry.skopeo(...documented(command), "--dest-tls-verify=false")).toMatchObject({ code: 0 });
-    // Only of an image that was pulled a node knows the registry's digest.
+    // A node knows the registry's digest only for an image that it pulled.
     await serves("kubectl apply -f dist/berth-registry.yaml", "imageID");
   }, 400_000);
 });

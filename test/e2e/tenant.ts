@@ -1,4 +1,4 @@
-/** What a user does to Services and pools in one namespace, and what he sees of them. */
+/** Helpers that create, change and observe Services and pools in one namespace, as a user would. */
 import type { Lab } from "../lab/lab.ts";
 import { Spawned } from "../lab/spawned.ts";
 import { type Berth, type ConditionObject, target } from "./berth.ts";
@@ -15,7 +15,7 @@ export interface PoolObject {
   };
 }
 
-/** A pool that gives only to who asks for it. */
+/** A pool with autoAssign off, which only Services that name it can use. */
 export function named(name: string, addresses: readonly string[], spec: object = {}): object {
   return pool(name, addresses, { autoAssign: false, ...spec });
 }
@@ -33,14 +33,14 @@ export class Tenant {
     return this.berth.lab;
   }
 
-  /** The namespace with pods "web" on n2 and "other" on n3. */
+  /** Creates the namespace, with the pods "web" on n2 and "other" on n3. */
   async build(): Promise<void> {
     const { berth, ns } = this;
     await berth.apply(namespace(ns), backend("web", ["n2"], ns), backend("other", ["n3"], ns));
     for (const name of ["web", "other"]) await berth.rollout(name, ns);
   }
 
-  /** Everything that was made, every pool of the lab included. */
+  /** Deletes everything that was created, and every pool in the lab. */
   async clear(): Promise<void> {
     await this.berth.leave(this.ns);
     await this.berth.kubectl("delete", "ippool", "--all", "--timeout=30s");
@@ -54,7 +54,7 @@ export class Tenant {
     return this.berth.addresses(name, count, this.ns);
   }
 
-  /** Held, announced, and answered to the client. */
+  /** Waits until each address has a holder, is announced and is reachable from the client. */
   async serves(...addresses: readonly string[]): Promise<void> {
     const one = async (address: string): Promise<void> => {
       await this.berth.holder(address);
@@ -63,7 +63,7 @@ export class Tenant {
     await Promise.all(addresses.map(one));
   }
 
-  /** A Service of the pods "web" that asks for a pool, or without one for nothing. */
+  /** Returns a Service for the "web" pods that requests the pool `from`, if one is given. */
   wish(name: string, from?: string, options: ServiceOptions = {}): object {
     const annotations = { ...(from === undefined ? {} : { "berth.dev/pool": from }), ...options.annotations };
     return service(name, { app: "web", namespace: this.ns, ...options, annotations });
@@ -81,7 +81,7 @@ export class Tenant {
     await this.berth.kubectl("-n", this.ns, "delete", "service", ...names, "--wait=true", "--timeout=30s");
   }
 
-  /** Waits until the Service's condition has this reason; its message. */
+  /** Waits until the Service's condition has this reason, and returns its message. */
   async said(name: string, reason: string): Promise<string> {
     const probe = async (): Promise<string | undefined> => {
       const { conditions = [] } = (await this.berth.service(name, this.ns)).status;
@@ -94,7 +94,7 @@ export class Tenant {
     return this.#lab.get<PoolObject>(`/apis/berth.dev/v1alpha1/ippools/${name}`);
   }
 
-  /** Waits until the pool's condition says this, or is not there. */
+  /** Waits until the pool's condition contains `text` or, if that is undefined, is absent. */
   async poolSays(name: string, type: string, text: string | undefined): Promise<void> {
     const probe = async (): Promise<true | undefined> => {
       const found = (await this.poolObject(name)).status?.conditions?.find((one) => one.type === type);
@@ -110,7 +110,7 @@ export class Tenant {
     await this.#lab.waitFor(`${addresses.join(", ")} to be free`, probe);
   }
 
-  /** A line with the addresses for each state of the Service. */
+  /** Starts a watch that prints a line with the Service's addresses on every change. */
   watchAddresses(name: string): Spawned {
     const path = "{.status.loadBalancer.ingress[*].ip}{'\\n'}";
     return new Spawned([
@@ -126,7 +126,7 @@ export class Tenant {
     ]);
   }
 
-  /** The nodes whose pods answer there. */
+  /** Returns the nodes whose pods reply at this address and port. */
   async nodesBehind(address: string, port: number): Promise<readonly string[]> {
     await this.berth.reached("c1", target(address, port));
     const client = this.#lab.connect("c1", target(address, port));

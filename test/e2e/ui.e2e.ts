@@ -1,4 +1,6 @@
-/** The page of a running cluster: switched on as the command says, opened in a browser, and a move arrives in it. */
+/**
+ * Enables the web UI of a running cluster as the CLI suggests, opens it in a browser, and checks that it shows a move.
+ */
 import { execFile } from "node:child_process";
 import { afterAll, beforeAll, test } from "@jest/globals";
 import { Chromium } from "../controller/view/chromium.ts";

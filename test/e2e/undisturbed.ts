@@ -1,4 +1,4 @@
-/** Whether the users of some addresses notice that something happens to Berth. */
+/** Checks that clients do not notice an operation on Berth, such as a restart or an update. */
 import { expect } from "@jest/globals";
 import { type Berth, target } from "./berth.ts";
 import { service } from "./manifests.ts";
@@ -6,16 +6,18 @@ import { service } from "./manifests.ts";
 export interface Users {
   readonly berth: Berth;
   readonly ns: string;
-  /** Of a Service that is made to see that Berth still works; pods "web" serve it. */
+  /**
+   * Annotations for the Service that is created afterwards to check that Berth still works. It selects the "web" pods.
+   */
   readonly annotations: Readonly<Record<string, string>>;
-  /** All that Berth has given, each in use. */
+  /** All assigned addresses. Each gets traffic. */
   readonly addresses: readonly string[];
 }
 
 /**
- * Runs a fault under traffic to every address, an open stream among it; nothing may have moved, failed or been cut, and Berth must still
- * work after it.
- * @param name of the Service that is made then
+ * Runs a fault while every address gets traffic, including an open stream. No address may move, no connection may fail
+ * or be reset, and Berth must still work afterwards.
+ * @param name the name of the Service that is created afterwards
  */
 export async function undisturbed(
   { berth, ns, annotations, addresses }: Users,
@@ -34,7 +36,7 @@ export async function undisturbed(
   for (const client of clients) await client.untilOk(60);
   const summaries = await Promise.all(clients.map((client) => client.finish()));
   for (const summary of summaries) expect(summary).toMatchObject({ failed: 0, errors: {} });
-  // One connection from beginning to end: none was cut.
+  // Each stream used a single connection throughout, so none was reset.
   for (const { connections } of summaries.slice(fresh.length)) expect(connections).toBe(1);
   await berth.apply(service(name, { namespace: ns, annotations, app: "web" }));
   await berth.holder(await berth.address(name, ns, 60_000), undefined, 60_000);

@@ -7,7 +7,7 @@ import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, berthNamespace, manifestPath, target } from "./berth.ts";
 import { named, Tenant } from "./tenant.ts";
 
-/** docs/install.md, "Remove": one command, at any time. */
+/** Tests that Berth can be uninstalled with one command at any time, as docs/install.md says. */
 
 const NAMESPACES = ["leaving-shop", "leaving-blog"] as const;
 const POOL = named("leaving", ["10.99.0.72-10.99.0.79"]);
@@ -35,7 +35,7 @@ describe("removing Berth", () => {
     await shared.release();
   }, 300_000);
 
-  /** Everything of the manifest is gone when it returns; in seconds. */
+  /** Deletes the manifest's objects, waits until they are gone, and returns the seconds that took. */
   async function remove(): Promise<number> {
     const from = performance.now();
     await berth.kubectl("delete", "-f", manifestPath, "--timeout=60s");
@@ -46,7 +46,7 @@ describe("removing Berth", () => {
 
   test("removed with one command while addresses are in use and no controller runs; installed again, every Service has its address", async () => {
     for (const name of ["a", "b", "c"]) await berth.apply(shop.wish(name, "leaving"), blog.wish(name, "leaving"));
-    // The lowest address gets free when all have theirs: whoever is given one anew would get that.
+    // Free the lowest address once all Services have theirs, so that any fresh allocation would pick it.
     await Promise.all([shop, blog].flatMap((tenant) => ["a", "b", "c"].map((name) => tenant.address(name))));
     const gap = await shop.address("a");
     await shop.remove("a");

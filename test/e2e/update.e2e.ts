@@ -8,7 +8,7 @@ import { Berth, berthNamespace, manifestPath, target } from "./berth.ts";
 import { backend, namespace, pool, service } from "./manifests.ts";
 import { undisturbed } from "./undisturbed.ts";
 
-/** A cluster whose Services were given their addresses by a released version. */
+/** Updates a cluster whose Services got their addresses from a released version. */
 
 describe.each(RELEASED_COMMITS)("an update from %s", (commit) => {
   const ns = `update-${commit}`;
@@ -32,7 +32,7 @@ describe.each(RELEASED_COMMITS)("an update from %s", (commit) => {
     shared = await withLab();
     lab = shared.lab;
     berth = new Berth(lab);
-    // What another story has left installed.
+    // Remove what an earlier test left installed.
     await berth.kubectl("delete", "-f", manifestPath, "--ignore-not-found", "--timeout=60s");
     await lab.loadImage(released.archivePath);
     await installReleased();

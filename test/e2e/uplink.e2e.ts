@@ -4,11 +4,14 @@ import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, berthNamespace, target } from "./berth.ts";
 import { backend, namespace, pool, service } from "./manifests.ts";
 
-/** The uplink check with real echoes: docs/announcing.md. */
+/** Tests the uplink check (docs/announcing.md) with real ICMP echoes. */
 
 const ns = "uplink";
 const annotations = { "berth.dev/pool": ns };
-/** The router's answers are dropped on the node. The lab's nodes reach their API server through it, so nothing else of it may break. */
+/**
+ * Drops the router's echo replies on the node. The lab's nodes reach the API server through the router, so its other
+ * traffic must pass.
+ */
 const RULES = (gateway: string) =>
   `add table inet berth_test; add chain inet berth_test input { type filter hook input priority 0; }; ` +
   `add rule inet berth_test input ip saddr ${gateway} icmp type echo-reply drop`;

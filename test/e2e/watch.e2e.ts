@@ -7,7 +7,10 @@ import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, berthNamespace, target } from "./berth.ts";
 import { backend, namespace, pool, service } from "./manifests.ts";
 
-/** Who watches a cluster with deploy/optional sees a failover: a Prometheus asks every program, as in docs/operations.md. */
+/**
+ * Checks that the alerts and dashboard in deploy/optional show a failover. Prometheus scrapes every program, as in
+ * docs/operations.md.
+ */
 
 const ns = "watch";
 const nodes = ["n1", "n2", "n3"];
@@ -29,7 +32,7 @@ describe("watching", () => {
     const controllers = await berth.kubectl("-n", berthNamespace, "get", "pods", ...ofControllers, "-o", podIps);
     startedAt = Date.now();
     prometheus = await Prometheus.start({
-      // The control plane's machine reaches nodes and pods, and is reached from here.
+      // The control plane's namespace can reach nodes and pods, and the test can reach it.
       listen: `${outsideLink.controlPlane}:9090`,
       spawn: (argv) => lab.spawn(lab.controlPlane.name, argv),
       scraped: [
@@ -38,7 +41,7 @@ describe("watching", () => {
       ],
       rules,
     });
-    // What happens before the first answer of a program is no rise of its counters.
+    // Prometheus sees no increase for anything that happens before a program's first scrape.
     const programs = lab.nodes.length + controllers.split(" ").length;
     const asked = async () => ((await prometheus.range("up == 1", 2)).length === programs ? true : undefined);
     await lab.waitFor("every program to be asked", asked);
@@ -52,7 +55,10 @@ describe("watching", () => {
     await shared.release();
   }, 240_000);
 
-  /** Of all the time since Prometheus began, with rates over ten seconds, in which each speaker counts its frames once. */
+  /**
+   * Whether the query has data since Prometheus started. Rates are over ten seconds, the interval at which a speaker
+   * updates its frame counters.
+   */
   async function isAnswered(expr: string): Promise<boolean> {
     return hasData(await prometheus.range(filledIn(expr, "10s"), (Date.now() - startedAt) / 1_000));
   }
@@ -68,12 +74,12 @@ describe("watching", () => {
     const address = await berth.address("web", ns);
     const before = await berth.holder(address);
     await berth.reached("c1", target(address));
-    // Who has just begun is not judged by the wire yet.
+    // The failure detector does not evaluate a holder that has only just started.
     await new Promise((resolve) => setTimeout(resolve, 5_000));
     await lab.pullCable(before);
     const after = await berth.holder(address, (node) => node !== before);
     expect((await berth.vip(address)).status?.holder?.reason).toBe("holder-unreachable");
-    // What the old holder has answered nobody can ask it any more.
+    // The old holder's reply counters can no longer be scraped, so make the new holder reply.
     expect(await berth.answerers(address)).toEqual([lab.node(after).mac]);
 
     const told = async () => ((await prometheus.firing()).includes("BerthFailover") ? true : undefined);
@@ -83,7 +89,7 @@ describe("watching", () => {
       if (answers.flat().length > 0) throw new Error(`nothing for ${answers.flat().join("; ")}`);
       return true;
     };
-    // A speaker tells its counts of frames every ten seconds.
+    // A speaker updates its frame counters every ten seconds.
     await lab.waitFor("data in every panel", shown, { timeoutMs: 60_000, everyMs: 1_000 });
   }, 240_000);
 });

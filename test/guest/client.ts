@@ -12,7 +12,7 @@ export async function servingNode(vip: string): Promise<string> {
     .stdout;
 }
 
-/** The MACs that answer a broadcast ARP request or multicast neighbour solicitation, sorted. */
+/** The MACs that reply to a broadcast ARP request or multicast neighbour solicitation, sorted. */
 export async function answeringMacs(vip: string, segment = segmentOf(vip)): Promise<readonly string[]> {
   const ask = vip.includes(":") ? ["ndisc6", "-m", "-r", "1", vip, segment] : ["arping", "-c", "2", "-I", segment, vip];
   const { stdout } = await run(onClient(ask));

@@ -100,7 +100,7 @@ describe("a VLAN with a node address", () => {
     await pinTo("n1");
     await expectServedBy(["n1"], VIPS);
     await expectAnsweredBy(["n1"], VIPS);
-    // ndisc6 would mistake an announcement on any interface for an answer.
+    // ndisc6 would mistake an unsolicited NA on any interface for a reply.
     await announcementsOver();
     const acrossSegments = VIPS.map((vip) => answeringMacs(vip, VLAN_VIPS.includes(vip) ? "lan" : "vlan7"));
     expect(await Promise.all(acrossSegments)).toEqual(VIPS.map(() => []));

@@ -10,14 +10,19 @@ export interface ApiAnswer {
   readonly body: string;
 }
 
-/** One GET to the lab's API as its admin: cheap enough to poll with. BerthError "api-unreachable" or "api-refused". */
+/**
+ * Sends one GET to the lab's API server as the admin, cheaply enough for polling. Throws BerthError "api-unreachable"
+ * or "api-refused".
+ */
 export async function apiGet(path: string, timeoutMs = 2000): Promise<string> {
   const { status, body } = await ask({ method: "GET", path, timeout: timeoutMs, ...adminPair() });
   if (status === 200) return body;
   throw new BerthError("api-refused", `GET ${path}: ${status} ${body.slice(0, 300)}`);
 }
 
-/** One merge patch by whoever the token belongs to, which may have no right to read; the server's answer, whatever it is. */
+/**
+ * Sends one merge patch with a token that may have no read permission, and returns the response whatever its status.
+ */
 export function apiPatchAs(token: string, path: string, patch: object): Promise<ApiAnswer> {
   const headers = { authorization: `Bearer ${token}`, "content-type": "application/merge-patch+json" };
   return ask({ method: "PATCH", path, timeout: 10_000, headers }, JSON.stringify(patch));
@@ -55,7 +60,7 @@ interface NodeView {
   readonly status: { readonly conditions?: readonly { readonly type: string; readonly status: string }[] };
 }
 
-/** Names of nodes that are Ready and that the scheduler may use: their start-up taints are gone. Pure. */
+/** Returns the names of the nodes that are Ready and schedulable, meaning that their start-up taints are gone. */
 export function readyNodes(nodeList: string): string[] {
   const { items } = JSON.parse(nodeList) as { items: readonly NodeView[] };
   return items

@@ -44,14 +44,14 @@ export function tar(files: readonly ArchiveFile[]): Buffer {
 export interface ArchivedImage {
   readonly name: string;
   readonly entrypoint: readonly string[];
-  /** For a container that names none. */
+  /** The default arguments, for a container that specifies none. */
   readonly args?: readonly string[];
   readonly user?: string;
 }
 
 /**
- * A docker-archive (the format of `docker save`: manifest.json, one config per image, layers) of images that share one
- * layer. `ctr image import` takes it.
+ * Builds a docker-archive of images that share one layer, which `ctr image import` accepts. This is the format of
+ * `docker save`: manifest.json, one config per image, and the layers.
  */
 export function dockerArchive(layerFiles: readonly ArchiveFile[], images: readonly ArchivedImage[]): Buffer {
   const layer = tar(layerFiles);

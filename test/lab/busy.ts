@@ -1,4 +1,4 @@
-/** Processors that are busy for a while, in the way of the pods. */
+/** Generates CPU load that competes with the pods. */
 import { spawn } from "node:child_process";
 import { existsSync, mkdirSync } from "node:fs";
 import { cpus } from "node:os";
@@ -6,16 +6,16 @@ import { join } from "node:path";
 import { labGroup } from "./cgroups.ts";
 
 const LOOP = "while :; do :; done";
-/** The first argument is how many seconds, the others are the files that take the process into its group. */
+/** The first argument is the duration in seconds. The others are the files that move the process into its cgroups. */
 const IN_GROUP = `seconds=$1; shift; for file; do echo $$ > "$file" || exit 1; done; exec timeout "$seconds" sh -c '${LOOP}'`;
-/** Of a group that the scheduler weighs: version 1, version 2. */
+/** The CPU weight file of a cgroup, in cgroup v1 and v2. */
 const WEIGHT_FILES = ["cpu.shares", "cpu.weight"];
-/** What \`timeout\` says when it ended what it ran. */
+/** The exit code of `timeout` when it has killed its command. */
 const TIMED_OUT = 124;
 
 /**
- * So many busy processes for each processor, for so many seconds, each in a group of its own beside those of the nodes: each weighs as
- * much as all pods of a node together. Outside the lab's group they would starve the API server, and the pods hardly at all.
+ * Runs `perCore` busy loops per CPU for `seconds`. Each has its own cgroup next to those of the nodes, so it weighs as
+ * much as all pods of one node. Outside the lab's cgroup they would starve the API server and barely affect the pods.
  */
 export async function keepBusy(roots: readonly string[], perCore: number, seconds: number): Promise<void> {
   const weighed = roots

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "@jest/globals";
 import { chooseCgroups, mountsBelow } from "./cgroups.ts";
 
-/** As this project's build machines have it: version 1 hierarchies with version 2 (no controllers) beside them. */
+/** The layout of this project's build machines: cgroup v1 hierarchies, plus a v2 hierarchy without controllers. */
 const hybrid = `
 31 23 0:28 / /sys/fs/cgroup rw,relatime - tmpfs tmpfs rw,mode=755
 32 31 0:29 / /sys/fs/cgroup/cpu rw,relatime - cgroup cgroup rw,cpu
@@ -11,7 +11,7 @@ const hybrid = `
 41 31 0:38 / /sys/fs/cgroup/unified rw,relatime - cgroup2 cgroup2 rw
 `;
 
-/** As a distribution with systemd mounts it today. */
+/** The layout of a current systemd distribution. */
 const unifiedOnly = `
 24 1 259:2 / / rw,relatime shared:1 - ext4 /dev/nvme0n1p2 rw
 34 25 0:29 / /sys/fs/cgroup rw,nosuid,nodev,noexec,relatime shared:9 - cgroup2 cgroup2 rw,nsdelegate,memory_recursiveprot

@@ -1,9 +1,9 @@
 import { fail, ok, type Result } from "../../lib/runtime/result.ts";
 
-/** How this machine mounts its cgroups: version 1 (with or without version 2 beside it), or version 2 only. */
+/** How this machine mounts its cgroups: v1 (with or without v2 alongside), or v2 only. */
 export interface CgroupLayout {
   readonly version: 1 | 2;
-  /** The hierarchy in which the lab notes its own processes: who is in the lab's group there is the lab's, for certain. */
+  /** The hierarchy in which the lab tracks its processes. Any process in the lab's cgroup there belongs to the lab. */
   readonly recordRoot: string;
   /** Every hierarchy in which the container runtime may leave groups behind. */
   readonly roots: readonly string[];
@@ -11,7 +11,10 @@ export interface CgroupLayout {
 
 /** The lab's group, below the root of each hierarchy. */
 export const labGroup = "berth-lab";
-/** Where the lab's programs are; a leaf, because version 2 allows no process in a group that has controlled children. */
+/**
+ * The cgroup of the lab's programs. It is a leaf, because v2 allows no process in a cgroup whose children have
+ * controllers.
+ */
 export const programsGroup = `${labGroup}/programs`;
 
 interface Mount {
@@ -20,7 +23,7 @@ interface Mount {
   readonly options: readonly string[];
 }
 
-/** Fields of /proc/PID/mountinfo: proc_pid_mountinfo(5). Octal escapes in paths are undone. */
+/** Parses /proc/PID/mountinfo (proc_pid_mountinfo(5)), decoding the octal escapes in paths. */
 function parseMounts(mountinfo: string): Mount[] {
   return mountinfo.split("\n").flatMap((line) => {
     const [before, after] = line.split(" - ");
@@ -41,7 +44,7 @@ export function chooseCgroups(mountinfo: string): Result<CgroupLayout> {
   const unified = mounts.find((mount) => mount.type === "cgroup2");
   const legacy = mounts.filter((mount) => mount.type === "cgroup");
   const pids = legacy.find((mount) => mount.options.includes("pids"));
-  // Beside version 1 the unified hierarchy has no controllers: the kubelet and runc then work in version 1.
+  // Alongside v1, the unified hierarchy has no controllers, so the kubelet and runc use v1.
   if (legacy.some((mount) => mount.options.includes("memory"))) {
     if (pids === undefined)
       return fail("cgroup version 1 is mounted without its pids controller, which the kubelet needs");
@@ -52,7 +55,10 @@ export function chooseCgroups(mountinfo: string): Result<CgroupLayout> {
   return ok({ version: 2, recordRoot: unified.path, roots: [unified.path] });
 }
 
-/** Mount points below one of `parents`, deepest first, as they must be unmounted; from the text of mountinfo; pure. */
+/**
+ * Returns the mount points in `mountinfo` that are below one of `parents`, deepest first, which is the order for
+ * unmounting.
+ */
 export function mountsBelow(mountinfo: string, parents: readonly string[]): string[] {
   return parseMounts(mountinfo)
     .map((mount) => mount.path)

@@ -28,7 +28,7 @@ export function membersOf(group: string): number[] {
   }
 }
 
-/** Processes in the groups of the lab, which holds all it started and all they started, and nobody else. */
+/** Returns the processes in the lab's cgroups: exactly those that the lab started, and their descendants. */
 export function labProcesses(recordRoot: string, below = labGroup): number[] {
   return groupsBelow(join(recordRoot, below)).flatMap(membersOf);
 }
@@ -55,7 +55,7 @@ async function unmountAll(): Promise<void> {
     await run(["umount", "--lazy", ...mounts]);
   }
   const left = mountsBelow(mountinfo(), [runDir, dataDir]);
-  // Deleting on would delete through the mounts, into directories that are not ours.
+  // Continuing would delete through the mounts, into directories that are not ours.
   if (left.length > 0) throw new BerthError("os", `cannot unmount ${left.join(" ")}; nothing below was deleted`);
 }
 
@@ -65,7 +65,7 @@ async function removeGroups(roots: readonly string[]): Promise<void> {
       try {
         rmdirSync(group);
       } catch {
-        // Still busy: a dead process leaves its group a little later.
+        // Still busy, because a dead process leaves its cgroup with a short delay.
       }
     }
     return roots.some((root) => existsSync(join(root, labGroup))) ? undefined : true;
@@ -77,21 +77,22 @@ function filesIn(directory: string): string[] {
 }
 
 /**
- * Removes whatever a lab left in the machine, whole or cut off at any moment, logs apart: processes (those in the lab's
- * cgroup), namespaces, mounts, groups, files. Fine when there is nothing. BerthError when something cannot be removed.
+ * Removes everything that a lab left on the machine except its logs: processes in the lab's cgroup, namespaces, mounts,
+ * cgroups and files. It works however the lab was interrupted, and also if there is none. Throws BerthError if
+ * something cannot be removed.
  */
 export async function cleanUp(): Promise<void> {
   const layout = chooseCgroups(mountinfo());
   if (!layout.ok) throw new BerthError("os", layout.reason);
   const state = readState();
-  // From here on it is no longer a lab, even if this clean-up is cut off too.
+  // Mark the lab as unusable first, in case this clean-up is interrupted too.
   if (state !== undefined) writeState({ ...state, phase: "ending" });
   await endProcesses(layout.value.recordRoot);
   await unmountAll();
   await removeNetwork();
   await removeGroups(layout.value.roots);
   restoreControllers(layout.value.recordRoot, controllersBackupPath);
-  // The state goes last: while anything is left, it tells the next run that there was a lab.
+  // Remove the state last, so that the next run knows about the lab as long as anything is left.
   rmSync(dataDir, { recursive: true, force: true });
   for (const path of filesIn(runDir)) if (path !== statePath) rmSync(path, { recursive: true, force: true });
   rmSync(runDir, { recursive: true, force: true });

@@ -27,7 +27,7 @@ End it:
   make lab-down`;
 }
 
-/** A leading "--", by which a person marks where a command begins, is not part of it. */
+/** Strips the leading "--" with which the user may mark the start of a command. */
 function commandOf(words: readonly string[]): readonly string[] {
   return words[0] === "--" ? words.slice(1) : words;
 }

@@ -16,7 +16,10 @@ export interface ContainerRef {
   readonly namespace?: string;
 }
 
-/** Processes (as this machine numbers them) of a pod's containers. Asks the node's runtime, not the API. Empty when none. */
+/**
+ * Returns the processes of a pod's containers, if any, with their host PIDs. It queries the node's container runtime,
+ * not the API server.
+ */
 export async function processesOf(recordRoot: string, ref: ContainerRef): Promise<ProcessId[]> {
   const filter = [
     'labels."io.cri-containerd.kind"==container',
@@ -49,7 +52,7 @@ async function some(recordRoot: string, ref: ContainerRef): Promise<ProcessId[]>
   return found;
 }
 
-/** Stops every process of a pod's containers where it stands (SIGSTOP); returns when all are stopped. */
+/** Sends SIGSTOP to every process of a pod's containers, and waits until all have stopped. */
 export async function freezeContainers(recordRoot: string, ref: ContainerRef): Promise<void> {
   await waitFor(`pod ${ref.pod} to be frozen`, async () => {
     const processes = await some(recordRoot, ref);
@@ -58,7 +61,7 @@ export async function freezeContainers(recordRoot: string, ref: ContainerRef): P
   });
 }
 
-/** Lets a frozen pod go on (SIGCONT). */
+/** Resumes a frozen pod with SIGCONT. */
 export async function thawContainers(recordRoot: string, ref: ContainerRef): Promise<void> {
   for (const target of await some(recordRoot, ref)) signal(target, "SIGCONT");
 }
@@ -70,7 +73,7 @@ export async function killContainers(recordRoot: string, ref: ContainerRef, name
   for (const target of name === "SIGKILL" ? processes : processes.filter(first)) signal(target, name);
 }
 
-/** Field NSpid of /proc/PID/status: the last number is the one the process sees itself under. */
+/** The last number of NSpid in /proc/PID/status is the process's PID in its own namespace. */
 function isFirstInNamespace(pid: number): boolean {
   try {
     return /^NSpid:.*\t1$/m.test(readFileSync(`/proc/${pid}/status`, "utf8"));

@@ -4,7 +4,7 @@ import { type ClusterPlaces, labPlaces } from "./paths.ts";
 import { apiPort, type LabPlan, serviceCidrs } from "./plan.ts";
 import type { ProgramSpec } from "./programs.ts";
 
-/** Controllers that need a cloud, or that would give the nodes what the lab gives them. */
+/** Controllers that need a cloud provider, or whose work the lab does itself. */
 const controllersOff = ["nodeipam", "ttl", "attachdetach", "persistentvolume-binder"];
 
 function etcd({ dataDir }: ClusterPlaces): string[] {
@@ -21,12 +21,12 @@ function apiServer(plan: LabPlan, { pkiDir }: ClusterPlaces): string[] {
   const pki = (file: string): string => join(pkiDir, file);
   return [
     ...["kube-apiserver", "--etcd-servers=http://127.0.0.1:2379"],
-    // All addresses of the control plane's own namespace, never of the machine.
+    // This binds all addresses of the control plane's network namespace, not the host's.
     ...["--bind-address=::", `--secure-port=${apiPort}`, `--advertise-address=${plan.controlPlane.ipv4}`],
     ...[`--tls-cert-file=${pki("apiserver.crt")}`, `--tls-private-key-file=${pki("apiserver.key")}`],
     ...[`--client-ca-file=${pki("ca.crt")}`, "--authorization-mode=Node,RBAC"],
     ...["--enable-admission-plugins=NodeRestriction", "--allow-privileged"],
-    // No kube-proxy runs here: webhooks are called at their pods.
+    // No kube-proxy runs here, so webhooks are called at their pod IPs.
     "--enable-aggregator-routing",
     ...[`--service-cluster-ip-range=${serviceCidrs.ipv4},${serviceCidrs.ipv6}`],
     ...["--service-account-issuer=https://kubernetes.default.svc", `--service-account-key-file=${pki("accounts.pub")}`],
@@ -53,7 +53,7 @@ function scheduler(places: ClusterPlaces): string[] {
   return ["kube-scheduler", `--kubeconfig=${kubeconfig}`, "--leader-elect=false", "--secure-port=0"];
 }
 
-/** The control plane's programs: the first two start at once, the others when the API answers. */
+/** The control plane's programs. The first two start at once, the others once the API server responds. */
 export function controlPlanePrograms(
   plan: LabPlan,
   binary: string,

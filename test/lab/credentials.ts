@@ -4,7 +4,10 @@ import { type ClusterPlaces, labPlaces } from "./paths.ts";
 import { apiPort, kubernetesServiceIps, type LabPlan, outsideLink } from "./plan.ts";
 import { must } from "./run.ts";
 
-/** Who gets a certificate. The names are those that Kubernetes gives a meaning to (RBAC defaults, Node authorization). */
+/**
+ * The subject of a certificate. The names are those that Kubernetes' default RBAC rules and Node authorisation
+ * recognise.
+ */
 interface Subject {
   readonly file: string;
   readonly commonName: string;
@@ -57,7 +60,7 @@ async function issue(pkiDir: string, subject: Subject): Promise<void> {
   ]);
 }
 
-/** A kubeconfig with everything inside, so that it can be copied to where it is wanted. */
+/** Writes a self-contained kubeconfig, which can be copied anywhere. */
 async function writeKubeconfig(pkiDir: string, path: string, server: string, user: string): Promise<void> {
   const data = async (file: string): Promise<string> => (await readFile(join(pkiDir, file))).toString("base64");
   const config = {
@@ -80,7 +83,7 @@ export function kubeconfigOf(user: string, { pkiDir }: ClusterPlaces = labPlaces
   return join(pkiDir, `${user}.kubeconfig`);
 }
 
-/** Draws a new authority and new keys for everybody; nothing secret outlives a lab. */
+/** Generates a new CA and new keys for all components, so that no secret outlives a lab. */
 export async function createCredentials(plan: LabPlan, places: ClusterPlaces = labPlaces): Promise<void> {
   const { pkiDir, kubeconfigPath } = places;
   await mkdir(pkiDir, { recursive: true, mode: 0o700 });

@@ -1,17 +1,20 @@
 import { assertNever } from "../../lib/runtime/errors.ts";
 
 /**
- * One rule of the switch: which frames it loses. `from` and `to` are names of stations; a frame is lost when it came in
- * at one of `from` and would go out at one of `to` (nothing given: any).
+ * A rule that makes the lab's switch drop frames. `from` and `to` are host names. A frame is dropped if it enters from
+ * one of `from` and would leave towards one of `to`. An omitted list matches any host.
  */
 export interface Fault {
-  /** Names the rule, to take it away again. Several rules may share one label. */
+  /** Identifies the rule for removal. Several rules may share a label. */
   readonly label: string;
   readonly from?: readonly string[];
   readonly to?: readonly string[];
-  /** What frames are meant, as nftables says it in the bridge family: "arp operation request", "ether type ip6"… */
+  /**
+   * The frames to match, as an nftables expression of the bridge family, such as "arp operation request" or "ether type
+   * ip6".
+   */
   readonly match?: string;
-  /** How many of them are lost, 1 to 100; default 100. */
+  /** The percentage of matching frames to drop, 1 to 100. Defaults to 100. */
   readonly percent?: number;
 }
 
@@ -32,7 +35,7 @@ function ruleOf(fault: Fault): string {
   ].join(" ");
 }
 
-/** The whole rule set, replacing whatever was there before in one transaction (input of `nft -f -`); pure. */
+/** Renders the input for `nft -f -`, which replaces the whole rule set in one transaction. */
 export function renderFaults(faults: readonly Fault[]): string {
   const rules = faults.map((fault) => `    ${ruleOf(fault)}\n`).join("");
   const chain = `  chain forward {\n    type filter hook forward priority 0; policy accept;\n${rules}  }\n`;
@@ -44,7 +47,7 @@ export type FaultChange =
   | { readonly kind: "remove"; readonly label: string }
   | { readonly kind: "clear" };
 
-/** The rules after a change. Adding rules under a label replaces those it had; pure. */
+/** Returns the rules after a change. Added rules replace existing ones with the same label. */
 export function changeFaults(current: readonly Fault[], change: FaultChange): readonly Fault[] {
   switch (change.kind) {
     case "add": {
@@ -60,7 +63,7 @@ export function changeFaults(current: readonly Fault[], change: FaultChange): re
   }
 }
 
-/** Two groups that no longer hear each other; everybody else still hears both. */
+/** Drops all frames between two groups of hosts. Other hosts still reach both. */
 export function partitionFaults(label: string, groupA: readonly string[], groupB: readonly string[]): Fault[] {
   return [
     { label, from: groupA, to: groupB },
@@ -68,7 +71,7 @@ export function partitionFaults(label: string, groupA: readonly string[], groupB
   ];
 }
 
-/** Frames lost on one cable, in both directions. */
+/** Drops frames on one host's link, in both directions. */
 export function lossFaults(name: string, percent: number, match?: string): Fault[] {
   const common = { label: `loss ${name}`, percent, ...(match === undefined ? {} : { match }) };
   return [

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "@jest/globals";
 import { type CapturedFrame, PcapSplitter, viewFrame } from "./frames.ts";
 
-/** Captured in the lab: c2 (Linux) looks for n3 (Linux) and pings it, over both families. */
+/** Captured in the lab: c2 resolves n3 and pings it over both families. Both run Linux. */
 const recorded = {
   arpRequest: "ffffffffffff02be000001020806000108000604000102be000001020a6300660000000000000a63000d",
   arpReply: "02be0000010202be000000130806000108000604000202be000000130a63000d02be000001020a630066",

@@ -1,4 +1,4 @@
-/** A frame as the wire had it, and when: milliseconds since the Unix epoch, with the capture's microseconds. */
+/** A captured frame and its timestamp, in milliseconds since the Unix epoch with microsecond precision. */
 export interface CapturedFrame {
   readonly timeMs: number;
   readonly bytes: Uint8Array;
@@ -9,8 +9,8 @@ const recordHeaderBytes = 16;
 const frameBytesMax = 262_144;
 
 /**
- * Splits a pcap stream of any length into frames as it comes (format: draft-ietf-opsawg-pcap, little-endian microseconds,
- * which is what tcpdump writes on the machines we run on). Returns what is whole; the rest waits for the next chunk.
+ * Splits a pcap stream into frames incrementally. It returns the complete frames and keeps the rest for the next chunk.
+ * The format is draft-ietf-opsawg-pcap, little-endian with microseconds, which is what tcpdump writes on our machines.
  */
 export class PcapSplitter {
   #pending = Buffer.alloc(0);
@@ -38,7 +38,10 @@ export class PcapSplitter {
   }
 }
 
-/** What the e2e tests assert of a frame. Written apart from the speaker's codec, so that the two check each other. */
+/**
+ * The fields of a frame that the end-to-end tests check. The decoder is independent of the speaker's, so that each
+ * checks the other.
+ */
 export interface FrameView {
   readonly timeMs: number;
   readonly source: string;
@@ -59,7 +62,7 @@ export interface FrameView {
     readonly target: string;
     /** Router, solicited, override: RFC 4861 section 4.4. */
     readonly flags: { readonly router: boolean; readonly solicited: boolean; readonly override: boolean };
-    /** Of the first source (1) or target (2) link-layer address option. */
+    /** From the first source (1) or target (2) link-layer address option. */
     readonly linkLayerAddress?: string;
   };
 }
@@ -97,7 +100,9 @@ function arpOf(bytes: Uint8Array): FrameView["arp"] | undefined {
   };
 }
 
-/** Neighbour discovery without extension headers (RFC 4861 sections 4.3 and 4.4): Ethernet 14, IPv6 40, ICMPv6 24 bytes. */
+/**
+ * Neighbour discovery without extension headers (RFC 4861 sections 4.3 and 4.4): Ethernet 14, IPv6 40, ICMPv6 24 bytes.
+ */
 function ndOf(bytes: Uint8Array): FrameView["nd"] | undefined {
   const type = bytes[54];
   if (bytes.length < 78 || bytes[20] !== 58 || (type !== 135 && type !== 136)) return undefined;
@@ -114,7 +119,7 @@ function ndOf(bytes: Uint8Array): FrameView["nd"] | undefined {
   };
 }
 
-/** Reads a frame as far as the tests need it; pure. */
+/** Decodes as much of a frame as the tests need. */
 export function viewFrame(frame: CapturedFrame): FrameView {
   const { bytes, timeMs } = frame;
   const etherType = (bytes[12] ?? 0) * 256 + (bytes[13] ?? 0);

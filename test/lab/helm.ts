@@ -1,4 +1,4 @@
-/** Helm as a user runs it, without anything of the machine's own: neither its repositories and plugins nor its clusters. */
+/** Runs Helm as a user would, but isolated from the machine's repositories, plugins and clusters. */
 import { join } from "node:path";
 import { root } from "../../scripts/image/names.ts";
 import { cacheDir } from "./paths.ts";
@@ -7,10 +7,13 @@ import { helmProgram } from "./toolchain.ts";
 
 export const chartPath = join(root, "charts/berth");
 
-/** Runs Helm once, to its end; gives its output whatever its exit code. */
+/** Runs Helm to completion and returns its output, whatever the exit code. */
 export type Helm = (...args: readonly string[]) => Promise<Output>;
 
-/** Downloads or compiles Helm once. @param kubeconfig of the cluster to speak to; without it Helm finds none */
+/**
+ * Downloads or compiles Helm once.
+ * @param kubeconfig the cluster to use; without it Helm finds none
+ */
 export async function prepareHelm(kubeconfig = "/dev/null"): Promise<Helm> {
   const program = await helmProgram((line) => process.stderr.write(`helm: ${line}\n`));
   const home = join(cacheDir(), "helm-home");

@@ -5,10 +5,13 @@ import { kubernetesVersions } from "./plan.ts";
 import { type SharedLab, withLab } from "./shared.ts";
 import { readState, standingOf } from "./state.ts";
 
-/** Jest loads setup and teardown apart from each other, in one process; this is the way from the one to the other. */
+/** Passes the lab from setup to teardown, which Jest loads separately in the same process. */
 export const handOver = globalThis as { berthLab?: SharedLab };
 
-/** One of the values that a variable of the environment takes, so that the same stories run in several labs; undefined if unset. */
+/**
+ * Returns an environment variable that must be one of `values`, or undefined if it is unset. This lets the same tests
+ * run in different labs.
+ */
 function chosen<T extends string>(name: string, values: readonly T[]): T | undefined {
   const wanted = process.env[name];
   if (wanted === undefined) return undefined;
@@ -17,7 +20,10 @@ function chosen<T extends string>(name: string, values: readonly T[]): T | undef
   return found;
 }
 
-/** In CI nobody could end a lab that somebody has left running (`make lab-up`, `make demo`); elsewhere it may be in use. */
+/**
+ * In CI, stops a lab that `make lab-up` or `make demo` left running, since no user could. Elsewhere such a lab may be
+ * in use.
+ */
 async function endForgottenLab(): Promise<void> {
   const { CI: ci, BERTH_LAB: wanted } = process.env;
   if (ci === undefined || wanted === "keep" || standingOf(readState()) !== "kept") return;

@@ -27,7 +27,9 @@ import { type LabState, readState, standingOf, withLock } from "./state.ts";
 import type { Say } from "./toolchain.ts";
 
 export interface ConnectOptions {
-  /** "http" (port 8080 of the backend) or "tcp" (9000): a connection per attempt; "stream": one TCP; "udp": one flow. */
+  /**
+   * "http" (port 8080 of the backend) or "tcp" (9000): a connection per attempt; "stream": one TCP; "udp": one flow.
+   */
   readonly mode?: "http" | "tcp" | "stream" | "udp";
   /** Default 10. */
   readonly everyMs?: number;
@@ -35,7 +37,10 @@ export interface ConnectOptions {
   readonly timeoutMs?: number;
 }
 
-/** A running lab. Every method that names a station takes n1…, c1…, "cp" (the control plane) or "switch". */
+/**
+ * A running lab: a Kubernetes cluster in network namespaces. Methods that take a host name accept n1…, c1…, "cp" (the
+ * control plane) or "switch".
+ */
 export class Lab {
   readonly #state: LabState;
   readonly kubeconfigPath = kubeconfigPath;
@@ -67,7 +72,7 @@ export class Lab {
     return this.#state.toolchain.tools;
   }
 
-  /** BerthError "not-found" for a name the lab does not have. */
+  /** Throws BerthError "not-found" for an unknown name. */
   station(name: string): Station {
     const found = stationsOf(this.#state.plan).find((station) => station.name === name);
     if (found === undefined) throw new BerthError("not-found", `the lab has no station named ${name}`);
@@ -84,22 +89,25 @@ export class Lab {
     return name === "switch" ? switchNamespace : this.station(name).namespace;
   }
 
-  /** Runs a command to its end in a station's network namespace. */
+  /** Runs a command to completion in a host's network namespace. */
   exec(name: string, argv: readonly string[], options: RunOptions = {}): Promise<Output> {
     return run(inNamespace(this.namespaceOf(name), argv), options);
   }
 
-  /** Starts a command in a station's namespace that runs until it is stopped. */
+  /** Starts a command in a host's network namespace. It runs until it is stopped. */
   spawn(name: string, argv: readonly string[]): Spawned {
     return new Spawned(noted(this.#state.cgroups.recordRoot, inNamespace(this.namespaceOf(name), argv)));
   }
 
-  /** Runs kubectl as the cluster's admin. Gives its output whatever its exit code. */
+  /** Runs kubectl as the cluster's admin and returns its output, whatever the exit code. */
   kubectl(args: readonly string[], options: RunOptions = {}): Promise<Output> {
     return run([kubectlPath, ...args], { timeoutMs: 60_000, ...options });
   }
 
-  /** GET as the cluster's admin, parsed; BerthError "api-unreachable" or "api-refused". A busy server may take seconds for hundreds of objects. */
+  /**
+   * Sends a GET as the cluster's admin and parses the response. A busy server may take seconds for hundreds of objects.
+   * Throws BerthError "api-unreachable" or "api-refused".
+   */
   async get<T>(path: string): Promise<T> {
     return JSON.parse(await apiGet(path, 10_000)) as T;
   }
@@ -112,8 +120,8 @@ export class Lab {
   }
 
   /**
-   * Loads a docker-archive or OCI archive into all nodes; pods use it with imagePullPolicy Never. The archive that was loaded last is not
-   * loaded again as long as its file is the same: to unpack it takes every node seconds.
+   * Loads a docker-archive or OCI archive into all nodes, for pods with imagePullPolicy Never. Unpacking takes seconds
+   * on each node, so the last archive is not loaded again unless its file has changed.
    */
   async loadImage(tarPath: string): Promise<void> {
     const { size, mtimeMs } = statSync(tarPath);
@@ -123,7 +131,7 @@ export class Lab {
     writeFileSync(loadedPath, archive);
   }
 
-  /** So many busy processes for each processor, for so many seconds, each as heavy as all pods of a node together. */
+  /** Runs `perCore` busy loops per CPU for `seconds`, each with the CPU weight of all pods of one node. */
   keepBusy(perCore: number, seconds: number): Promise<void> {
     return keepBusy(this.#state.cgroups.roots, perCore, seconds);
   }
@@ -135,7 +143,7 @@ export class Lab {
     return setCable(this.station(name), true);
   }
 
-  /** A second segment for every node and client, as eth1; test/lab/second-segment.ts. */
+  /** Connects every node and client to a second L2 segment, as eth1. */
   addSecondSegment(): Promise<void> {
     return createSecondSegment([...this.nodes, ...this.clients]);
   }
@@ -146,7 +154,7 @@ export class Lab {
   processesOf(ref: ContainerRef): Promise<ProcessId[]> {
     return processesOf(this.#state.cgroups.recordRoot, ref);
   }
-  /** Stops all processes of a pod's containers where they stand; the kubelet may kill the container in time. */
+  /** Freezes all processes of a pod's containers. The kubelet may eventually kill them. */
   freeze(ref: ContainerRef): Promise<void> {
     return freezeContainers(this.#state.cgroups.recordRoot, ref);
   }
@@ -158,7 +166,7 @@ export class Lab {
     return killContainers(this.#state.cgroups.recordRoot, ref, signal);
   }
 
-  /** The rules by which the switch loses frames now. */
+  /** The switch's current drop rules. */
   faults(): readonly Fault[] {
     return existsSync(faultsPath) ? (JSON.parse(readFileSync(faultsPath, "utf8")) as Fault[]) : [];
   }
@@ -170,7 +178,7 @@ export class Lab {
     renameSync(`${faultsPath}.new`, faultsPath);
   }
 
-  /** Makes the switch lose frames; rules with the same labels are replaced. */
+  /** Adds drop rules to the switch, replacing those with the same labels. */
   addFaults(faults: readonly Fault[]): Promise<void> {
     for (const name of faults.flatMap((fault) => [...(fault.from ?? []), ...(fault.to ?? [])])) this.station(name);
     return this.#change({ kind: "add", faults });
@@ -179,7 +187,10 @@ export class Lab {
     return this.#change({ kind: "remove", label });
   }
 
-  /** Nothing but ARP passes between the node (its pods too) and the control plane; the rest of its network is whole. */
+  /**
+   * Drops everything but ARP between the node, including its pods, and the control plane. Its other traffic is
+   * unaffected.
+   */
   cutFromApi(name: string): Promise<void> {
     const match = "ether type { ip, ip6 }";
     const faults = partitionFaults(`api ${this.node(name).name}`, [name], [this.controlPlane.name]);
@@ -189,38 +200,43 @@ export class Lab {
     return this.removeFaults(`api ${this.node(name).name}`);
   }
 
-  /** The two groups no longer hear each other. Stations in neither group hear both. Replaces an earlier partition. */
+  /** Drops all frames between the two groups. Hosts in neither group reach both. Replaces an earlier partition. */
   partition(groupA: readonly string[], groupB: readonly string[]): Promise<void> {
     return this.addFaults(partitionFaults("partition", groupA, groupB));
   }
-  /** Takes all faults of the switch away (partitions, losses, cuts) and plugs every cable. */
+  /** Removes all of the switch's drop rules and plugs in every cable. */
   async heal(): Promise<void> {
     await this.#change({ kind: "clear" });
     await Promise.all(stationsOf(this.#state.plan).map((station) => setCable(station, true)));
   }
-  /** A share of all frames (or of those that match) on a station's cable is lost, each way; 0 ends it. */
+  /**
+   * Drops a percentage of all frames, or of those that match, on a host's link in each direction. 0 removes the rule.
+   */
   lose(name: string, percent: number, match?: string): Promise<void> {
     const faults = lossFaults(this.station(name).name, percent, match);
     return percent <= 0 ? this.removeFaults(`loss ${name}`) : this.addFaults(faults);
   }
 
-  /** Starts a further daemon, which has its own log and ends with the lab. */
+  /** Starts an additional daemon, which has its own log and stops with the lab. */
   addProgram(spec: ProgramSpec): void {
     startProgram(spec, this.#state.cgroups.recordRoot);
   }
-  /** Ends a program of the lab (kube-apiserver, kubelet-n1, kube-proxy-n1, containerd-n1, etcd…) and waits for its end. */
+  /**
+   * Stops a program of the lab (kube-apiserver, kubelet-n1, kube-proxy-n1, containerd-n1, etcd…) and waits for it to
+   * exit.
+   */
   stopProgram(name: string, signal: NodeJS.Signals = "SIGTERM"): Promise<void> {
     return stopProgram(name, signal);
   }
-  /** Starts a program again that was stopped, as it was. */
+  /** Restarts a stopped program with the same command. */
   startProgram(name: string): void {
     restartProgram(name, this.#state.cgroups.recordRoot);
   }
-  /** Kills a node's kubelet, kube-proxy and containerd in the same instant; its containers go on. */
+  /** Kills a node's kubelet, kube-proxy and containerd at the same time. Its containers keep running. */
   killNodePrograms(name: string): Promise<void> {
     return killNodePrograms(this.node(name).name);
   }
-  /** Starts them again, each when what it needs is there. */
+  /** Restarts a node's daemons, each once its dependencies are up. */
   restartNodePrograms(name: string): Promise<void> {
     return restartNodePrograms(this.node(name).name, this.#state.cgroups.recordRoot);
   }
@@ -243,13 +259,17 @@ export class Lab {
     await this.startApiServer();
   }
 
-  /** Starts to capture: at a station's eth0 or another device ("n1%eth1"), at the switch's end of its cable ("port:n1"), or at the whole "switch". */
+  /**
+   * Starts a capture on a host's eth0 ("n1"), another of its devices ("n1%eth1"), its switch port ("port:n1") or the
+   * whole "switch".
+   */
   async capture(where: string, filter = ""): Promise<Capture> {
     const port = /^port:(.*)$/.exec(where)?.[1];
     const [station = "", own = station === "switch" ? bridgeName : "eth0"] = where.split("%");
     const device = port === undefined ? own : this.station(port).port;
     const namespace = port === undefined ? this.namespaceOf(station) : switchNamespace;
-    // Frames that are longer than these are cut, or each takes the room of a segmented one: 32 fit (tried), and a burst of announcements is lost.
+    // Limit the snapshot length. Otherwise each frame takes the buffer space of a segmentation-offloaded one, only 32
+    // fit (measured), and a burst of announcements is lost.
     const options = "-n -U --immediate-mode -s 2048 -B 16384 -w -".split(" ");
     const tcpdump = ["tcpdump", "-i", device, ...options, ...filter.split(" ")];
     const argv = inNamespace(namespace, tcpdump.filter(Boolean));
@@ -271,15 +291,19 @@ export class Lab {
   }
 }
 
-/** Ends the machine's lab, whole or cut off; fine when there is none. BerthError "conflict" while one is being started. */
+/**
+ * Stops the machine's lab, if any, even if it was interrupted. Throws BerthError "conflict" while a lab is starting.
+ */
 export function stopLab(): Promise<void> {
   return withLock(cleanUp);
 }
 
 export interface StartLabOptions extends Partial<LabOptions> {
-  /** Default false: the lab belongs to this process, and is ended soon after this process is gone. */
+  /** Keep the lab after this process exits. By default it is stopped soon afterwards. */
   readonly keep?: boolean;
-  /** Hears a line for every step; default: standard error, with the seconds since the start. */
+  /**
+   * Receives a progress line for every step. By default they go to standard error, with the seconds since the start.
+   */
   readonly say?: Say;
 }
 

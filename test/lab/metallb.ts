@@ -1,4 +1,4 @@
-/** MetalLB for the lab's cluster, as the load balancer that somebody comes from. */
+/** MetalLB for the lab's cluster, as the load balancer to migrate from. */
 import { join } from "node:path";
 import { sourceDir } from "./paths.ts";
 import { archiveOf, goDependency, goProgram } from "./toolchain.ts";
@@ -7,12 +7,12 @@ const directory = join(sourceDir, "metallb");
 const MODULE = "go.universe.tf/metallb";
 
 export interface Metallb {
-  /** Archives for loadImage, under the names that the manifest asks for. */
+  /** Archives for loadImage, with the image names that the manifest uses. */
   readonly images: readonly string[];
   readonly manifest: string;
 }
 
-/** Builds MetalLB where that has not been done: minutes. */
+/** Builds MetalLB unless it is cached, which takes minutes. */
 export async function prepareMetallb(): Promise<Metallb> {
   const { path, version } = await goDependency(directory, MODULE);
   const say = (line: string) => process.stderr.write(`metallb: ${line}\n`);

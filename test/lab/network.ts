@@ -2,7 +2,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { bridgeName, type LabPlan, outsideLink, prefix, type Station, stationsOf, switchNamespace } from "./plan.ts";
 import { inNamespace, must, run } from "./run.ts";
 
-/** Kernel settings of a node as a distribution with systemd leaves them, plus what every Kubernetes guide asks for. */
+/** A node's sysctls: the defaults of a systemd distribution, plus those that Kubernetes requires. */
 const nodeSettings: Readonly<Record<string, string>> = {
   "ipv4/ip_forward": "1",
   "ipv6/conf/all/forwarding": "1",
@@ -13,7 +13,7 @@ const nodeSettings: Readonly<Record<string, string>> = {
   "bridge/bridge-nf-call-ip6tables": "1",
 };
 
-/** A switch does not look at what it forwards. */
+/** The switch must not filter what it forwards. */
 const switchSettings: Readonly<Record<string, string>> = {
   "bridge/bridge-nf-call-iptables": "0",
   "bridge/bridge-nf-call-ip6tables": "0",
@@ -21,7 +21,7 @@ const switchSettings: Readonly<Record<string, string>> = {
   "ipv6/conf/default/disable_ipv6": "1",
 };
 
-/** Writes below /proc/sys/net of a namespace; a setting whose module is not loaded is left out. */
+/** Sets sysctls under /proc/sys/net in a namespace, skipping those whose module is not loaded. */
 async function set(namespace: string, settings: Readonly<Record<string, string>>): Promise<void> {
   const script = Object.entries(settings)
     .map(([key, value]) => `[ ! -e /proc/sys/net/${key} ] || echo ${value} >/proc/sys/net/${key}`)
@@ -33,7 +33,10 @@ function batch(namespace: string, lines: readonly string[]): Promise<string> {
   return must(["ip", "-n", namespace, "-batch", "-"], { input: `${lines.join("\n")}\n` });
 }
 
-/** Lines for `ip -batch` in a station's own namespace; duplicate address detection is off, the addresses are planned. */
+/**
+ * Returns the `ip -batch` lines that configure a host. Duplicate address detection is off, because the addresses are
+ * known to be unique.
+ */
 export function stationLines(plan: LabPlan, station: Station): string[] {
   const gateway = plan.controlPlane;
   const isGateway = station.name === gateway.name;
@@ -43,7 +46,8 @@ export function stationLines(plan: LabPlan, station: Station): string[] {
     `addr add ${station.ipv4}/24 brd + dev eth0`,
     `addr add ${station.ipv6}/64 dev eth0 nodad`,
     "link set eth0 up",
-    // Nothing lies beyond the gateway; without a default route a Service's address would be refused before kube-proxy saw it.
+    // There is nothing behind the gateway, but without a default route a Service's address would be rejected before
+    // kube-proxy saw it.
     ...(isGateway ? [] : [`route add default via ${gateway.ipv4}`, `route add ::/0 via ${gateway.ipv6}`]),
     ...pods.flatMap((node) => [
       `route add ${node.podCidr4} via ${node.ipv4}`,
@@ -52,7 +56,7 @@ export function stationLines(plan: LabPlan, station: Station): string[] {
   ];
 }
 
-/** Makes the switch, all namespaces and cables, and the machine's own way to the API. */
+/** Creates the switch, all namespaces and links, and this machine's link to the API server. */
 export async function createNetwork(plan: LabPlan): Promise<void> {
   const stations = stationsOf(plan);
   const namespaces = [switchNamespace, ...stations.map((station) => station.namespace)];
@@ -88,10 +92,10 @@ export async function createNetwork(plan: LabPlan): Promise<void> {
   );
 }
 
-/** Namespaces of a lab of any size. Tests that make namespaces of their own use longer names behind the prefix. */
+/** Matches the namespaces of a lab of any size. Tests that create their own use longer names after the prefix. */
 const labNamespace = new RegExp(`^${prefix}(switch|cp|[nc]\\d)$`);
 
-/** Removes every namespace of a lab and the machine's end of the way to the API. Fine when there are none. */
+/** Removes the lab's namespaces and this machine's link to the API server, if they exist. */
 export async function removeNetwork(): Promise<void> {
   const directory = "/var/run/netns";
   const ours = existsSync(directory) ? readdirSync(directory).filter((name) => labNamespace.test(name)) : [];
@@ -99,7 +103,7 @@ export async function removeNetwork(): Promise<void> {
   if (existsSync(`/sys/class/net/${outsideLink.device}`)) await run(["ip", "link", "delete", outsideLink.device]);
 }
 
-/** Pulls (false) or plugs (true) a station's cable at the switch: the station sees its carrier go. */
+/** Unplugs (false) or plugs in (true) a host's cable at the switch, so that the host's carrier changes. */
 export async function setCable(station: Station, plugged: boolean): Promise<void> {
   await must(["ip", "-n", switchNamespace, "link", "set", station.port, plugged ? "up" : "down"]);
 }

@@ -41,7 +41,7 @@ disabled_plugins = ["io.containerd.internal.v1.opt", "io.containerd.snapshotter.
 
 const podNetworkName = "berth-lab";
 
-/** The pod network: a bridge on each node, routes between the nodes; no translation, so that pods see real addresses. */
+/** The pod network: a bridge on each node and routes between the nodes. There is no NAT, so pods see real addresses. */
 export function podNetwork(node: LabNode, mtu = 1500): string {
   const { dir } = nodePaths(node.name);
   return JSON.stringify({
@@ -62,8 +62,9 @@ export function podNetwork(node: LabNode, mtu = 1500): string {
           routes: [{ dst: "0.0.0.0/0" }, { dst: "::/0" }],
         },
       },
-      // Pods keep nothing in TIME_WAIT. kube-proxy masquerades to a random port, and a SYN that meets such a socket twice in a row waits a second:
-      // one of 1,200 at 330 connections a second, also on a NodePort. A test would count it as lost.
+      // Disable TIME_WAIT in pods. kube-proxy masquerades to a random port, and a SYN that hits a TIME_WAIT socket
+      // twice in a row waits a second, which a test would count as lost. At 330 connections per second that affects one
+      // in 1,200, also on a NodePort.
       { type: "tuning", dataDir: join(dir, "tuning"), sysctl: { "net.ipv4.tcp_max_tw_buckets": "0" } },
     ],
   });
@@ -86,7 +87,7 @@ export function kubeletConfig(plan: LabPlan, node: LabNode): string {
     tlsPrivateKeyFile: join(pkiDir, `${node.name}.key`),
     containerRuntimeEndpoint: `unix://${paths.socket}`,
     cgroupDriver: "cgroupfs",
-    // All containers of the node are in this group: whose they are can be read from the kernel.
+    // All of the node's containers are in this cgroup, so the kernel shows which node owns them.
     cgroupRoot: `/${labGroup}/${node.name}`,
     cgroupsPerQOS: true,
     enforceNodeAllocatable: ["pods"],
@@ -118,7 +119,7 @@ export function proxyArguments(plan: LabPlan, node: LabNode): string[] {
   return [
     ...["kube-proxy", `--kubeconfig=${kubeconfigOf("proxy")}`, `--hostname-override=${node.name}`],
     ...[`--proxy-mode=${plan.options.proxyMode}`, `--cluster-cidr=${podCidrs.ipv4},${podCidrs.ipv6}`],
-    // The connection table's limits belong to the machine and cannot be written from a namespace.
+    // The conntrack limits are global to the machine and cannot be set from a namespace.
     ...["--conntrack-max-per-core=0", "--conntrack-tcp-timeout-established=0", "--conntrack-tcp-timeout-close-wait=0"],
   ];
 }

@@ -11,7 +11,7 @@ import { fetchPrograms, sums } from "./official.ts";
 
 const names = ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kubelet", "kubectl"];
 
-/** An archive laid out as Kubernetes' own, with scripts that say their name and their arguments. */
+/** Builds an archive with the layout of a Kubernetes release, whose scripts print their name and arguments. */
 function serverArchive(work: string, programs: readonly string[], kubelet = ""): Buffer {
   const bin = join(work, "kubernetes/server/bin");
   rmSync(join(work, "kubernetes"), { recursive: true, force: true });

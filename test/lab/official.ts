@@ -27,10 +27,10 @@ export const kubernetesPrograms = [
   "kubectl",
 ];
 
-/** Runs the program beside it that the first argument names, as the compiled cluster does. */
+/** Runs the program in its directory that the first argument names, like the compiled multi-call binary. */
 export const launcher = '#!/bin/sh\nexec "$(dirname "$0")/$@"\n';
 
-/** From a server that is slower, for so long, they would take as much time as the compiler, which fetches its sources too. */
+/** From a server that stays slower than this, downloading takes as long as fetching the sources and compiling. */
 const slowBytesPerSecond = 500_000;
 const slowSecondsMax = 20;
 const fetchMsMax = 900_000;
@@ -60,8 +60,8 @@ async function fetchArchive(archive: Archive, path: string, say: Say): Promise<v
 }
 
 /**
- * Fetches an archive of Kubernetes' server programs into a directory, which appears when all is there and checked.
- * BerthError "os" says what was wrong with the server or the archive; nothing stays behind then.
+ * Downloads an archive of Kubernetes' server programs into a directory, which appears only once it is complete and
+ * verified. On failure it leaves no files and throws BerthError "os" with the cause.
  */
 export async function fetchPrograms(archive: Archive, directory: string, say: Say): Promise<void> {
   await cachedDirectory(directory, async (partial, scratch) => {
@@ -70,7 +70,7 @@ export async function fetchPrograms(archive: Archive, directory: string, say: Sa
     const members = kubernetesPrograms.map((name) => `kubernetes/server/bin/${name}`);
     await must(["tar", "-xzf", packed, "-C", partial, "--strip-components=3", ...members], { timeoutMs: 300_000 });
     await writeFile(join(partial, "cluster"), launcher, { mode: 0o755 });
-    // It alone is linked with the C library, which may be older here than the one it was built with.
+    // Only the kubelet is linked against the C library, which may be too old on this machine.
     await must([join(partial, "cluster"), "kubelet", "--version"]);
   });
 }
@@ -90,7 +90,7 @@ export async function officialCluster(server: string, release: string, say: Say)
   const directory = officialDirectory(release);
   await fetchPrograms({ url: `${server.replace(/\/+$/, "")}/${path}`, sha512 }, directory, say);
   const etcd = findProgram("etcd") ?? join(await unpackedPackages("etcd-server"), "usr/bin/etcd");
-  // Before 3.4 it has no such flag, and the lab needs it.
+  // The lab needs this flag, which etcd lacks before 3.4.
   await must([etcd, "--unsafe-no-fsync", "--version"]);
   writeScript(join(directory, "etcd"), `#!/bin/sh\nexec ${shellQuote(etcd)} "$@"\n`);
   return join(directory, "cluster");

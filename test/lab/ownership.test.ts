@@ -22,7 +22,7 @@ describe("a process", () => {
     expect(isAlive(self)).toBe(true);
     const earlier = { ...self, startTicks: self.startTicks - 1 };
     expect(isAlive(earlier)).toBe(false);
-    // Were this sent, it would end the test run.
+    // If this signal were sent, it would kill the test run.
     expect(signal(earlier, "SIGKILL")).toBe(false);
   });
 

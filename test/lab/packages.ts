@@ -8,10 +8,10 @@ import { cacheDir, launchersDir } from "./paths.ts";
 import { findProgram, must, searchPath, shellQuote, writeScript } from "./run.ts";
 import type { Say } from "./toolchain.ts";
 
-/** Packages of Debian, with a file of each, by absolute path or looked for on the PATH. */
+/** Maps Debian packages to one of their files, given as an absolute path or as a program on the PATH. */
 type NeededFiles = Readonly<Record<string, string>>;
 
-/** What the lab runs. */
+/** The programs that the lab runs. */
 const labFiles: NeededFiles = {
   containerd: "containerd",
   runc: "runc",
@@ -28,7 +28,7 @@ const labFiles: NeededFiles = {
   openssl: "openssl",
 };
 
-/** Packages of which nothing is installed; `exists` is asked for absolute paths. Pure. */
+/** Returns the packages whose file is missing. `exists` is called with absolute paths. */
 export function missingPackages(
   directories: readonly string[],
   exists: (path: string) => boolean,

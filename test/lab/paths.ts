@@ -2,7 +2,7 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
-/** One lab per machine: its directories are fixed, so that the next run finds what a cut-off one left. */
+/** There is one lab per machine. Its directories are fixed, so that the next run finds what an interrupted one left. */
 export const runDir = "/run/berth-lab";
 export const dataDir = "/var/lib/berth-lab";
 /** Kept after the lab is gone, emptied when the next one starts. */
@@ -19,12 +19,12 @@ export const pkiDir = join(runDir, "pki");
 export const kubeconfigPath = join(runDir, "kubeconfig");
 export const kubectlPath = join(runDir, "kubectl");
 
-/** Where one cluster keeps what its control plane runs on. */
+/** The directories and files of one cluster's control plane. */
 export interface ClusterPlaces {
   /** Keys, certificates and the kubeconfigs of its programs. */
   readonly pkiDir: string;
   readonly dataDir: string;
-  /** The administrator's. */
+  /** The administrator's kubeconfig. */
   readonly kubeconfigPath: string;
 }
 
@@ -38,7 +38,9 @@ export interface NodePaths {
   readonly socket: string;
   readonly cniDir: string;
   readonly kubeletDir: string;
-  /** Folders of registries with the `hosts.toml` that tells how each is reached; read at every pull. */
+  /**
+   * Has a folder for each registry, with the `hosts.toml` that says how to reach it. containerd reads it on every pull.
+   */
   readonly registriesDir: string;
 }
 

@@ -2,7 +2,7 @@ import { BerthError } from "../../lib/runtime/errors.ts";
 
 export type ProxyMode = "nftables" | "iptables";
 
-/** The versions that a lab can have, each with all of its programs; the first is the usual one. */
+/** The Kubernetes versions that a lab can run. The first is the default. */
 export const kubernetesVersions = ["1.36", "1.31", "1.37"] as const;
 export type KubernetesVersion = (typeof kubernetesVersions)[number];
 
@@ -12,7 +12,10 @@ export interface LabOptions {
   /** 1 to 9 outside clients, named c1, c2, … */
   readonly clients: number;
   readonly proxyMode: ProxyMode;
-  /** Exactly this version. Undefined accepts an older one than the usual, if only that is available prebuilt. */
+  /**
+   * Requires exactly this version. If undefined, an older version than the default is used when only that is available
+   * prebuilt.
+   */
   readonly kubernetes: KubernetesVersion | undefined;
   /** Whether n1 carries the control-plane label and its NoSchedule taint, as a real cluster's first node does. */
   readonly controlPlaneNode: boolean;
@@ -22,7 +25,7 @@ export interface LabOptions {
   readonly clusterDns: readonly string[];
 }
 
-/** Something with a network namespace of its own and one cable to the switch. */
+/** A node, a client or the control plane: a network namespace with one link to the switch. */
 export interface Station {
   readonly kind: "node" | "client" | "control-plane";
   readonly name: string;
@@ -58,12 +61,12 @@ export const defaultOptions: LabOptions = {
   clusterDns: [],
 };
 
-/** Everything the lab creates in the machine carries this prefix, and nothing without it is ever touched. */
+/** Everything that the lab creates on the machine has this prefix, and it never touches anything without it. */
 export const prefix = "berth-";
 export const switchNamespace = `${prefix}switch`;
 export const bridgeName = "br0";
 
-/** The machine's own end of the way to the API; 198.18.0.0/15 (RFC 2544) is in nobody's home network. */
+/** This machine's link to the API server. 198.18.0.0/15 (RFC 2544) does not collide with home networks. */
 export const outsideLink = { device: "berth0", machine: "198.18.99.1", controlPlane: "198.18.99.2", prefixLength: 30 };
 export const apiPort = 6443;
 export const serviceCidrs = { ipv4: "10.96.0.0/16", ipv6: "fd96::/108" };
@@ -77,7 +80,7 @@ function station(kind: Station["kind"], name: string, host: number): Station {
     namespace: prefix + name,
     port: `v-${name}`,
     ipv4: `10.99.0.${host}`,
-    // The same digits as in IPv4, so that a person recognises the station in a capture.
+    // The same digits as in IPv4, so that the host is easy to recognise in a capture.
     ipv6: `fd99::${host}`,
     mac: `02:be:00:00:${String(Math.floor(host / 100)).padStart(2, "0")}:${String(host % 100).padStart(2, "0")}`,
   };
@@ -90,7 +93,7 @@ function count(what: string, wanted: number): number {
   return wanted;
 }
 
-/** Names and addresses of everything in a lab; pure. Throws BerthError "bad-flag" for counts outside 1…9. */
+/** Computes the names and addresses of everything in a lab. Throws BerthError "bad-flag" for counts outside 1…9. */
 export function planLab(options: LabOptions): LabPlan {
   const numbers = (upTo: number): number[] => Array.from({ length: upTo }, (_, index) => index + 1);
   const node = (number: number): LabNode => ({
@@ -108,7 +111,7 @@ export function planLab(options: LabOptions): LabPlan {
   };
 }
 
-/** Every station on the switch, control plane first. */
+/** Every host on the switch, the control plane first. */
 export function stationsOf(plan: LabPlan): readonly Station[] {
   return [plan.controlPlane, ...plan.nodes, ...plan.clients];
 }

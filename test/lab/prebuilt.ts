@@ -51,7 +51,9 @@ export function condaSource(specification: string, program: string, say: Say): S
   };
 }
 
-/** The official download of `release`, then conda-forge. Each yields a launcher whose first argument names a program. */
+/**
+ * The official download of `release`, then conda-forge. Each yields a launcher whose first argument names a program.
+ */
 export function prebuiltKubernetes(requested: KubernetesVersion | undefined, release: string, say: Say): Source[] {
   const server = process.env["BERTH_KUBERNETES_URL"] || "none";
   const official: Source = {

@@ -1,13 +1,15 @@
 import { readFileSync } from "node:fs";
 
-/** A process for certain: numbers are used again, the pair of number and start time is not. */
+/** Identifies a process uniquely. PIDs are reused, but the pair of PID and start time is not. */
 export interface ProcessId {
   readonly pid: number;
   /** Clock ticks after boot: field 22 of /proc/PID/stat. */
   readonly startTicks: number;
 }
 
-/** Field 22 of a stat line; the name in field 2 may itself hold spaces and brackets, so counting starts at its end. */
+/**
+ * Returns field 22 of a stat line. The name in field 2 may contain spaces and brackets, so counting starts after it.
+ */
 export function startTicksOf(stat: string): number | undefined {
   const afterName = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   const ticks = Number(afterName[19]);
@@ -27,7 +29,7 @@ function readStat(pid: number): string | undefined {
   }
 }
 
-/** The process that has this number now, or undefined when nobody has it. */
+/** Returns the process that currently has this PID, if any. */
 export function identify(pid: number): ProcessId | undefined {
   const stat = readStat(pid);
   const startTicks = stat === undefined ? undefined : startTicksOf(stat);
@@ -40,7 +42,7 @@ export function isAlive(process: ProcessId): boolean {
   return stat !== undefined && startTicksOf(stat) === process.startTicks && stateOf(stat) !== "Z";
 }
 
-/** Whether this number stands for a stopped (frozen) process now. */
+/** Whether the process with this PID is stopped (frozen). */
 export function isStopped(pid: number): boolean {
   const stat = readStat(pid);
   return stat !== undefined && stateOf(stat) === "T";

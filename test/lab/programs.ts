@@ -19,8 +19,8 @@ interface ProgramRecord extends ProgramSpec {
 }
 
 /**
- * Wraps an argv so that the process puts itself into the lab's cgroup before it becomes the program. From then on the
- * kernel knows it and all its descendants as the lab's, whatever happens to whoever started it.
+ * Wraps an argv so that the process joins the lab's cgroup before it executes the program. The kernel then tracks it
+ * and its descendants as the lab's, even if its parent dies.
  */
 export function noted(recordRoot: string, argv: readonly string[]): string[] {
   return ["sh", "-c", 'echo 0 >"$0" && exec "$@"', join(recordRoot, programsGroup, "cgroup.procs"), ...argv];
@@ -34,7 +34,7 @@ export function logPath(name: string): string {
   return join(logDir, `${name}.log`);
 }
 
-/** Nothing of the caller's: a proxy or a KUBECONFIG of his would reach every program of the cluster. */
+/** Inherit nothing from the caller, whose proxy or KUBECONFIG would reach every program of the cluster. */
 const programEnvironment = { PATH: searchPath, HOME: "/root" };
 
 /** Starts a program in its namespace, in a session of its own, with its output appended to its log. */
@@ -73,7 +73,7 @@ export function programProcess(name: string): ProcessId | undefined {
   return isAlive(process) ? process : undefined;
 }
 
-/** Ends a program with the signal; when it has not gone after `graceMs`, with SIGKILL. Returns once it is gone. */
+/** Sends the signal, then SIGKILL after `graceMs`, and returns once the program has exited. */
 export async function stopProgram(name: string, name_: NodeJS.Signals = "SIGTERM", graceMs = 5000): Promise<void> {
   const { process } = readRecord(name);
   const gone = (): true | undefined => (isAlive(process) ? undefined : true);
@@ -86,7 +86,7 @@ export async function stopProgram(name: string, name_: NodeJS.Signals = "SIGTERM
   }
 }
 
-/** Starts a program again exactly as it was started first. No-op when it runs. */
+/** Restarts a program with its original command. Does nothing if it is running. */
 export function restartProgram(name: string, recordRoot: string): void {
   const { namespace, argv, process } = readRecord(name);
   if (!isAlive(process)) startProgram({ name, namespace, argv }, recordRoot);

@@ -1,4 +1,7 @@
-/** A registry of images in the lab, and the program that pushes to it: Debian's. It speaks plain http, as many at home do. */
+/**
+ * An image registry for the lab, and skopeo to push to it, both from Debian. It uses plain HTTP, like many home
+ * registries.
+ */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,7 +15,10 @@ const PORT = 5000;
 /** skopeo with the libraries that a machine may lack. */
 const PACKAGES = ["docker-registry", "skopeo", "libgpgme11", "libassuan0", "libgpg-error0", "libdevmapper1.02.1"];
 
-/** HOST:PORT of the registry that a client's machine has, as names of images begin with it; there is no way to it but in the lab. */
+/**
+ * Returns the HOST:PORT of the registry on a client, which is the prefix of its image names. It is reachable only
+ * inside the lab.
+ */
 export function registryHost(lab: Lab, client: string): string {
   return `${lab.station(client).ipv4}:${PORT}`;
 }
@@ -33,7 +39,7 @@ export class Registry {
     this.#process = lab.spawn(client, [join(unpacked, "usr/bin/docker-registry"), "serve", config]);
   }
 
-  /** On a client's machine, empty; every node knows how to reach it. Returns when it answers. */
+  /** Starts an empty registry on a client, configures every node to use it, and waits until it responds. */
   static async start(lab: Lab, client: string): Promise<Registry> {
     const unpacked = await unpackedPackages("registry", PACKAGES);
     const directory = mkdtempSync(join(tmpdir(), "berth-registry-"));
@@ -60,9 +66,9 @@ export class Registry {
 
   /** Runs skopeo on the registry's machine. */
   skopeo(...args: readonly string[]): Promise<Output> {
-    // Nothing of the caller's: a proxy of his would be asked for the registry.
+    // Inherit nothing from the caller, whose proxy would be used for the registry.
     const env = { LD_LIBRARY_PATH: libraryPath(this.#unpacked) };
-    // Its package's dependency has a policy, which accepts everything too.
+    // The default policy, from a package that skopeo depends on, also accepts everything.
     const program = [join(this.#unpacked, "usr/bin/skopeo"), "--insecure-policy"];
     return this.#lab.exec(this.#client, [...program, ...args], { env, timeoutMs: 120_000 });
   }

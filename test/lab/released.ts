@@ -1,4 +1,4 @@
-/** Berth as it was released, built from this repository's history: what a user's cluster runs before an update. */
+/** Builds released versions of Berth from this repository's history, to test updates from them. */
 import { existsSync } from "node:fs";
 import { mkdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -6,7 +6,7 @@ import { root } from "../../scripts/image/names.ts";
 import { cacheDir } from "./paths.ts";
 import { must } from "./run.ts";
 
-/** The commits that users have, oldest first. */
+/** The released commits, oldest first. */
 export const RELEASED_COMMITS = ["2b0f25c", "462cd09"] as const;
 
 export interface Release {
@@ -14,11 +14,14 @@ export interface Release {
   readonly manifestPath: string;
 }
 
-/** Most of it goes into the installation of the packages that the commit's lock file names. */
+/** Most of this time goes into installing the packages in the commit's lock file. */
 const BUILD_MS = 900_000;
 const NAMED = ["deploy/berth.yaml", "scripts/image/names.ts"];
 
-/** The image and the manifest of a commit, kept between labs and between clones. The image bears the commit's name, so that both can be on a node. */
+/**
+ * Returns the image and manifest of a commit, cached across labs and clones. The image is tagged with the commit, so
+ * that a node can have it next to the current one.
+ */
 export async function releasedBerth(commit: string): Promise<Release> {
   const directory = join(cacheDir(), `released-${commit}`);
   const release = { archivePath: join(directory, "berth.tar"), manifestPath: join(directory, "berth.yaml") };

@@ -5,14 +5,14 @@ import { BerthError } from "../../lib/runtime/errors.ts";
 import { launchersDir } from "./paths.ts";
 
 export interface Output {
-  /** Exit code; 128 + signal number has no meaning here, a process ended by a signal (or the time-out) gives -1. */
+  /** The exit code, or -1 (not 128 + signal number) if a signal or the time-out killed the process. */
   readonly code: number;
   readonly stdout: string;
   readonly stderr: string;
 }
 
 export interface RunOptions {
-  /** Default 30 000. The process is killed when it is over. */
+  /** Defaults to 30,000. The process is killed when it expires. */
   readonly timeoutMs?: number;
   readonly input?: string;
   readonly env?: NodeJS.ProcessEnv;
@@ -43,7 +43,10 @@ export function writeScript(path: string, text: string): void {
 
 const outputBytesMax = 64 * 1024 * 1024;
 
-/** Runs one command to its end. Never rejects: a program that cannot be started gives code -1 and the reason in stderr. */
+/**
+ * Runs a command to completion. Never rejects: if the program cannot be started, the code is -1 and stderr has the
+ * reason.
+ */
 export function run(argv: readonly string[], options: RunOptions = {}): Promise<Output> {
   const [file = "", ...rest] = argv;
   return new Promise((resolve) => {
@@ -63,13 +66,13 @@ export function run(argv: readonly string[], options: RunOptions = {}): Promise<
         resolve({ code, stdout, stderr: code === -1 ? `${stderr}${error.message}` : stderr });
       },
     );
-    // A program that ends without reading its input must not take us down with EPIPE.
+    // Ignore the EPIPE from a program that exits without reading its input.
     child.stdin?.on("error", () => {});
     child.stdin?.end(options.input ?? "");
   });
 }
 
-/** Like run, but anything other than exit code 0 is a BerthError "os" that carries what the program wrote. */
+/** Like `run`, but throws BerthError "os" with the program's output unless the exit code is 0. */
 export async function must(argv: readonly string[], options: RunOptions = {}): Promise<string> {
   const output = await run(argv, options);
   if (output.code === 0) return output.stdout;
@@ -82,7 +85,10 @@ export function inNamespace(namespace: string, argv: readonly string[]): string[
   return ["nsenter", `--net=/var/run/netns/${namespace}`, "--", ...argv];
 }
 
-/** Polls until `probe` gives something else than undefined. BerthError "api-timeout" names what was waited for. */
+/**
+ * Polls until `probe` returns a value other than undefined. On time-out, throws BerthError "api-timeout" with what it
+ * waited for.
+ */
 export async function waitFor<T>(
   what: string,
   probe: () => Promise<T | undefined> | T | undefined,

@@ -1,7 +1,9 @@
 /**
- * A second network beside the lab's own, for the stories that need one: a bridge in the switch's namespace, and a cable to it from every
- * node and client, whose end there is eth1. It comes and goes while the cluster runs, since a node that is heard on a second segment is
- * not dead when its first cable is pulled: it would change what all other stories measure. The nodes' own addresses stay on eth0.
+ * A second L2 segment for the tests that need one: a bridge in the switch's namespace, linked to eth1 of every node and
+ * client. The nodes' own addresses stay on eth0.
+ *
+ * It is added and removed while the cluster runs. A node that is reachable on a second segment does not count as failed
+ * when its first cable is pulled, so a permanent one would change what all other tests measure.
  */
 import type { Station } from "./plan.ts";
 import { switchNamespace } from "./plan.ts";
@@ -10,7 +12,7 @@ import { must, run } from "./run.ts";
 export const secondDevice = "eth1";
 export const secondBridge = "br1";
 
-/** A station on the second segment. */
+/** A host's interface on the second segment. */
 export interface SecondEnd {
   readonly port: string;
   readonly ipv4: string;
@@ -18,7 +20,7 @@ export interface SecondEnd {
   readonly mac: string;
 }
 
-/** The digits of the first segment, in networks of their own (10.98.0.0/24, fd98::/64); pure. */
+/** Uses the host numbers of the first segment in separate subnets (10.98.0.0/24, fd98::/64). */
 export function secondEnd({ name, ipv4, ipv6, mac }: Station): SecondEnd {
   return {
     port: `w-${name}`,
@@ -28,7 +30,7 @@ export function secondEnd({ name, ipv4, ipv6, mac }: Station): SecondEnd {
   };
 }
 
-/** Makes bridge and cables. BerthError "os" when they are there already. */
+/** Creates the bridge and the links. Throws BerthError "os" if they already exist. */
 export async function createSecondSegment(stations: readonly Station[]): Promise<void> {
   const switchLines = [`link add ${secondBridge} type bridge`, `link set ${secondBridge} up`];
   await must(["ip", "-n", switchNamespace, "-batch", "-"], { input: `${switchLines.join("\n")}\n` });
@@ -51,7 +53,7 @@ export async function createSecondSegment(stations: readonly Station[]): Promise
   }
 }
 
-/** Takes all of it away, routes of the stations through it included; fine when there is nothing. */
+/** Removes the segment, if it exists, and the hosts' routes through it. */
 export async function removeSecondSegment(stations: readonly Station[]): Promise<void> {
   for (const { namespace } of stations) await run(["ip", "-n", namespace, "link", "delete", secondDevice]);
   await run(["ip", "-n", switchNamespace, "link", "delete", secondBridge]);

@@ -4,11 +4,11 @@ import { readState, standingOf } from "./state.ts";
 
 export interface SharedLab {
   readonly lab: Lab;
-  /** Ends the lab if this call has started it; otherwise only heals it. */
+  /** Stops the lab if this call started it. Otherwise only removes the injected faults. */
   release(): Promise<void>;
 }
 
-/** Whether the lab that is up is one we may use: kept and offered by BERTH_LAB=keep, or started by this test run. */
+/** Whether we may use the running lab: it is kept and BERTH_LAB=keep is set, or this test run started it. */
 function usable(environment: NodeJS.ProcessEnv): boolean {
   const state = readState();
   const standing = standingOf(state);
@@ -21,8 +21,8 @@ function usable(environment: NodeJS.ProcessEnv): boolean {
 }
 
 /**
- * The lab for a test file: the one this run has started already (jest --runInBand: one process for all files; its global
- * setup may have started it), the kept one when BERTH_LAB=keep, or a new one that belongs to this process.
+ * The lab for a test file: the one this run has started already (jest --runInBand: one process for all files; its
+ * global setup may have started it), the kept one when BERTH_LAB=keep, or a new one that belongs to this process.
  */
 export async function withLab(options: StartLabOptions = {}): Promise<SharedLab> {
   if (usable(process.env)) {

@@ -4,7 +4,7 @@ import { type CapturedFrame, type FrameView, PcapSplitter, viewFrame } from "./f
 import { searchPath, waitFor } from "./run.ts";
 
 const linesMax = 1_000_000;
-/** What the wire carried before a capture was told to stop has reached it after this time, on a loaded machine too. */
+/** How long a frame may take to reach the capture, even on a loaded machine. */
 const settleMs = 500;
 
 /** How a process ended: an exit code, or the signal that ended it. */
@@ -13,7 +13,7 @@ export interface Ended {
   readonly signal: NodeJS.Signals | null;
 }
 
-/** A process that runs beside the test, in a namespace of the lab; it is the test's child and must be ended by it. */
+/** A child process that runs in one of the lab's namespaces. The test must stop it. */
 export class Spawned {
   readonly #child: ChildProcess;
   readonly #ended: Promise<Ended>;
@@ -67,7 +67,7 @@ export class Spawned {
     return this.#ended;
   }
 
-  /** Ends the process and waits for it: after `graceMs` with SIGKILL. */
+  /** Stops the process and waits for it to exit, sending SIGKILL after `graceMs`. */
   async stop(name: NodeJS.Signals = "SIGTERM", graceMs = 5000): Promise<Ended> {
     this.signal(name);
     const timer = setTimeout(() => this.signal("SIGKILL"), graceMs);
@@ -85,7 +85,7 @@ export class Spawned {
   }
 }
 
-/** What `tools connect` says at its end; see test/lab/tools/gaps.go. */
+/** The summary that `tools connect` prints when it exits; see tools/gaps.go. */
 export interface ConnectSummary {
   readonly attempts: number;
   readonly ok: number;
@@ -100,7 +100,10 @@ export interface ConnectSummary {
   readonly connections?: number;
 }
 
-/** What became of the new connections that failed: `cut` were open and were reset or had no answer; all others, by their error, never opened. */
+/**
+ * Classifies the failed connections. `cut` counts those that opened and were then reset or got no response. The others
+ * never opened and are counted by error.
+ */
 export function failuresOf({ errors }: Pick<ConnectSummary, "errors">) {
   const { "connection reset by peer": reset = 0, stalled = 0, ...lost } = errors;
   return { cut: reset + stalled, lost };
@@ -132,7 +135,7 @@ export class Connecting {
       .map((line) => JSON.parse(line) as ConnectResult);
   }
 
-  /** Waits until at least `count` attempts from now on went well. */
+  /** Waits until at least `count` more attempts have succeeded. */
   async untilOk(count: number, timeoutMs = 30_000): Promise<void> {
     const from = this.process.lines.length;
     const ok = (process: Spawned): boolean =>
@@ -140,7 +143,7 @@ export class Connecting {
     await this.process.until(`${count} answered connections`, ok, timeoutMs);
   }
 
-  /** Ends it; what it found. */
+  /** Stops the client and returns its summary. */
   async finish(): Promise<ConnectSummary> {
     await this.process.stop();
     const last = this.process.lines.at(-1);
@@ -172,14 +175,14 @@ export class Capture {
     return this.#frames;
   }
 
-  /** Frames so far, read. */
+  /** Frames so far, decoded. */
   get views(): readonly FrameView[] {
     return this.#frames.map(viewFrame);
   }
 
   /**
-   * Ends the capture and gives all frames. Waits first: tcpdump forgets what it has not read yet when it is interrupted. BerthError "os" when
-   * the kernel had no room for a frame: what is not in the capture may have been on the wire.
+   * Stops the capture and returns all frames. It waits first, because tcpdump discards unread frames when interrupted.
+   * Throws BerthError "os" if the kernel dropped a frame, since the capture is then incomplete.
    */
   async stop(): Promise<readonly FrameView[]> {
     await new Promise((resolve) => setTimeout(resolve, settleMs));
@@ -190,7 +193,7 @@ export class Capture {
   }
 }
 
-/** What tcpdump says at its end, of frames for which its ring had no place. */
+/** Parses from tcpdump's final output how many frames did not fit into its ring buffer. */
 export function droppedByKernel(said: string): number {
   return Number(/^(\d+) packets? dropped by kernel$/m.exec(said)?.[1] ?? 0);
 }

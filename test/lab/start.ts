@@ -35,12 +35,15 @@ function chooseLayout(): CgroupLayout {
 }
 
 /**
- * The pods of all nodes are in one group beside this machine's other processes, where it would weigh as much as one of them: a busy
- * neighbour would starve a whole cluster. It weighs as much as eight.
+ * The pods of all nodes share one cgroup. With the default CPU weight, a single busy process elsewhere on the machine
+ * would starve the whole cluster, so it gets eight times that.
  */
 const WEIGHTS = { "cpu.shares": "8192", "cpu.weight": "800" } as const;
 
-/** The group of the lab's programs, and one for the containers of each node in every hierarchy, as the kubelet expects. */
+/**
+ * Creates the cgroup of the lab's programs, and one for each node's containers in every hierarchy, as the kubelet
+ * expects.
+ */
 function createGroups(state: LabState): void {
   const { recordRoot, roots } = state.cgroups;
   mkdirSync(join(recordRoot, programsGroup), { recursive: true });
@@ -48,7 +51,7 @@ function createGroups(state: LabState): void {
   for (const root of roots) {
     for (const group of [labGroup, ...state.plan.nodes.map((node) => `${labGroup}/${node.name}`)]) {
       mkdirSync(join(root, group), { recursive: true });
-      // In version 1 a new cpuset group has no processor and no memory, and takes no process until it has.
+      // In v1, a new cpuset cgroup has no CPUs or memory nodes, and accepts no process until it does.
       if (!existsSync(join(root, "cpuset.cpu_exclusive"))) continue;
       for (const file of ["cpuset.cpus", "cpuset.mems"])
         writeFileSync(join(root, group, file), readFileSync(join(root, file)));
@@ -83,7 +86,7 @@ async function startContainerd(state: LabState, node: LabNode, cniPluginsDir: st
   await importImage(node, state.toolchain.images);
 }
 
-/** The kubelet ends when it cannot reach its containerd as it starts. */
+/** The kubelet exits if it cannot reach containerd at start-up. */
 async function containerdAnswers({ name }: { readonly name: string }): Promise<void> {
   const { socket } = nodePaths(name);
   await waitFor(`containerd-${name} to answer`, async () => {
@@ -92,14 +95,14 @@ async function containerdAnswers({ name }: { readonly name: string }): Promise<v
   });
 }
 
-/** What makes a node of a network namespace, in the order in which it can start. */
+/** The daemons that turn a network namespace into a node, in start order. */
 const nodeProgramNames = (node: string): readonly string[] => [
   `containerd-${node}`,
   `kube-proxy-${node}`,
   `kubelet-${node}`,
 ];
 
-/** Ends all programs of a node at once, as when the machine dies; its containers are not theirs and stay. */
+/** Kills all daemons of a node at once, as in a crash. Its containers keep running. */
 export async function killNodePrograms(node: string): Promise<void> {
   await Promise.all(nodeProgramNames(node).map((name) => stopProgram(name, "SIGKILL")));
 }
@@ -125,7 +128,7 @@ export function deadPrograms(): string[] {
   return programNames().filter((name) => programProcess(name) === undefined);
 }
 
-/** Waits, but not for what can no longer come: BerthError "os" with the end of its log when a program has died. */
+/** Like `waitFor`, but throws BerthError "os" with the end of the log as soon as a program has died. */
 async function waitAlive<T>(what: string, probe: () => Promise<T | undefined>, timeoutMs = 60_000): Promise<T> {
   const outcome = await waitFor<{ value: T } | { dead: string }>(
     what,
@@ -162,7 +165,10 @@ async function waitForNodes(state: LabState, say: Say): Promise<void> {
   });
 }
 
-/** Always the lab's cluster: a KUBECONFIG or a proxy of the caller's must not send a test's commands to another one. */
+/**
+ * The wrapper always uses the lab's cluster, so that the caller's KUBECONFIG or proxy cannot redirect a test's
+ * commands.
+ */
 function writeKubectl(toolchain: Toolchain): void {
   const environment = `KUBECONFIG=${kubeconfigPath} KUBECACHEDIR=${join(runDir, "kube-cache")} NO_PROXY='*'`;
   // Debian and Ubuntu mount /run with noexec, so only a link to the script can be there.
@@ -171,7 +177,7 @@ function writeKubectl(toolchain: Toolchain): void {
   symlinkSync(script, kubectlPath);
 }
 
-/** Like Promise.all, but a failure is thrown only when all have ended: nothing may go on behind a clean-up. */
+/** Like Promise.all, but throws only once all have settled, so that nothing is still running during clean-up. */
 async function together(work: readonly Promise<unknown>[]): Promise<void> {
   const outcomes = await Promise.allSettled(work);
   const failed = outcomes.find((outcome) => outcome.status === "rejected");
@@ -195,7 +201,7 @@ async function bringUp(state: LabState, cniPluginsDir: string, say: Say): Promis
   await together([containerds.then(() => say("containerd up on all nodes, images loaded")), api]);
   for (const node of plan.nodes) nodePrograms(state, node).forEach(start);
   await waitForNodes(state, say);
-  // The Node admission lets no kubelet give itself this label.
+  // The NodeRestriction admission plugin does not let a kubelet set this label.
   const labelled = plan.nodes.filter((node) => node.controlPlane).map((node) => node.name);
   if (labelled.length > 0)
     await must([kubectlPath, "label", "node", ...labelled, "node-role.kubernetes.io/control-plane="]);
@@ -211,12 +217,12 @@ function reportBridgeNetfilter(say: Say): void {
 }
 
 export interface StartOptions extends LabOptions {
-  /** The lab stays when this process ends; otherwise it belongs to this process, and is ended soon after it. */
+  /** Keep the lab after this process exits. Otherwise it is stopped soon afterwards. */
   readonly keep: boolean;
   readonly say: Say;
 }
 
-/** Starts the machine's lab. BerthError "conflict" when one is up; a cut-off one is cleaned away first. */
+/** Starts the machine's lab, after cleaning up an interrupted one. Throws BerthError "conflict" if one is running. */
 export function startState(options: StartOptions): Promise<LabState> {
   const { keep, say, ...labOptions } = options;
   const plan = planLab(labOptions);

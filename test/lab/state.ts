@@ -10,9 +10,9 @@ import type { Toolchain } from "./toolchain.ts";
 /** What a later process must know to use or to end the lab. */
 export interface LabState {
   readonly phase: "starting" | "up" | "ending";
-  /** /proc/sys/kernel/random/boot_id of the boot it was started in: no lab outlives that. */
+  /** /proc/sys/kernel/random/boot_id when the lab started. No lab survives a reboot. */
   readonly bootId: string;
-  /** The process the lab lives for; a lab without an owner is kept until it is taken down. */
+  /** The process that owns the lab. A lab without an owner runs until it is stopped explicitly. */
   readonly owner?: ProcessId;
   readonly plan: LabPlan;
   readonly cgroups: CgroupLayout;
@@ -21,7 +21,7 @@ export interface LabState {
 
 export function writeState(state: LabState): void {
   mkdirSync(runDir, { recursive: true });
-  // By rename, so that whoever reads finds a whole file whenever the writer is killed.
+  // Write by renaming, so that readers see a complete file even if the writer is killed.
   writeFileSync(`${statePath}.new`, JSON.stringify(state));
   renameSync(`${statePath}.new`, statePath);
 }
@@ -41,7 +41,7 @@ export function bootId(): string {
   return readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
 }
 
-/** What the standing of a lab depends on beside its state. */
+/** What a lab's ownership depends on besides its state file. */
 export interface Machine {
   readonly bootId: string;
   readonly alive: (owner: ProcessId) => boolean;
@@ -51,7 +51,10 @@ function thisMachine(): Machine {
   return { bootId: bootId(), alive: isAlive };
 }
 
-/** Whose the lab is that the state tells of; a lab that was cut off (its owner dead, half ended, rebooted) may be taken over. */
+/**
+ * Determines who owns the lab. A left-over lab (its owner died, it was partly stopped, or the machine rebooted) may be
+ * replaced.
+ */
 export function standingOf(
   state: LabState | undefined,
   machine: { readonly bootId: string; readonly alive: (owner: ProcessId) => boolean } = {
@@ -76,8 +79,8 @@ function tryLock(): Promise<Server | undefined> {
 }
 
 /**
- * Runs `work` while holding the machine's one lab lock: an abstract socket, which the kernel takes back the moment its
- * holder dies. Waits a little for whoever is ending a lab; BerthError "conflict" when the lock is held for longer.
+ * Runs `work` while holding the machine's lab lock. The lock is an abstract socket, which the kernel releases when its
+ * owner dies. Waits briefly in case a lab is being stopped, then throws BerthError "conflict".
  */
 export async function withLock<T>(work: () => Promise<T>): Promise<T> {
   let server = await tryLock();
@@ -95,7 +98,7 @@ export async function withLock<T>(work: () => Promise<T>): Promise<T> {
   }
 }
 
-/** BerthError "conflict" when a lab is up that somebody uses; it says how to end it. */
+/** Throws BerthError "conflict", with instructions for stopping the lab, if one is in use. */
 export function refuseWhenUp(state: LabState | undefined, machine: Machine = thisMachine()): void {
   const standing = standingOf(state, machine);
   if (standing === "kept") {

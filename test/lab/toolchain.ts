@@ -19,11 +19,11 @@ export const traefikImage = "lab.local/traefik:1";
 
 interface Module {
   readonly directory: string;
-  /** The file beside the sources that names its dependencies; the sums stand in the one of that name ending in .sum. */
+  /** The module file next to the sources. Its checksums are in the .sum file of the same name. */
   readonly dependencies: string;
   readonly output: string;
   readonly ldflags: string;
-  /** A package as `go build` takes it; "tool" is the one program of another module that go.mod names so. */
+  /** The package to pass to `go build`. "tool" means the program that go.mod's tool directive names. */
   readonly program: string;
 }
 
@@ -54,7 +54,7 @@ const toolsModule: Module = {
 
 const buildEnvironment = { ...process.env, CGO_ENABLED: "0", GOGC: "400", GOWORK: "off" };
 
-/** The key of a build: everything that decides what comes out of it. */
+/** The cache key of a build, which covers every input that affects its output. */
 export function buildKey(files: ReadonlyMap<string, Uint8Array>, goVersion: string, ldflags: string): string {
   const hash = createHash("sha256").update(JSON.stringify([goVersion, ldflags]));
   for (const name of [...files.keys()].sort()) {
@@ -87,7 +87,7 @@ function cachePath(module: Module, version: string): string {
   return join(cacheDir(), buildKey(sourcesOf(module), version, module.ldflags), module.output);
 }
 
-/** Builds one Go module into the cache, or finds it there; the path of the binary. */
+/** Builds a Go module unless it is cached, and returns the binary's path. */
 async function build(module: Module, version: string, say: Say): Promise<string> {
   const path = cachePath(module, version);
   if (existsSync(path)) return path;
@@ -98,13 +98,13 @@ async function build(module: Module, version: string, say: Say): Promise<string>
   return path;
 }
 
-/** What a line of `go build -v` tells: a module that is fetched, a package that is compiled, or anything else. Pure. */
+/** Classifies a line of `go build -v` output as a fetched module, a compiled package or something else. */
 export function buildStep(line: string): "fetched" | "compiled" | "other" {
   if (line.startsWith("go: downloading ")) return "fetched";
   return /^[\w.~-]+(\/[\w.~-]+)*$/.test(line) ? "compiled" : "other";
 }
 
-/** `go build -v` names each package it compiles and each module it fetches: counting them is the progress. */
+/** Reports progress by counting the packages and modules that `go build -v` prints. */
 async function compile(module: Module, output: string, say: Say): Promise<void> {
   const startedAt = performance.now();
   const seconds = (): string => `${Math.round((performance.now() - startedAt) / 1000)} s`;
@@ -157,12 +157,12 @@ async function compile(module: Module, output: string, say: Say): Promise<void> 
   say(`built ${module.output}: ${compiled} packages compiled, ${seconds()}`);
 }
 
-/** Builds a program of the Go module in a directory, or finds it in the cache; its path. */
+/** Builds a program of the Go module in a directory unless it is cached, and returns its path. */
 export async function goProgram(directory: string, output: string, say: Say, program = "."): Promise<string> {
   return build({ ...toolsModule, directory, output, program }, await goVersion(), say);
 }
 
-/** Where the files of a module are that the one in a directory depends on, and its version. */
+/** Returns the source directory and version of a dependency of the Go module in `directory`. */
 export async function goDependency(directory: string, name: string): Promise<{ path: string; version: string }> {
   const said = await must(["go", "-C", directory, "mod", "download", "-json", name], { timeoutMs: 120_000 });
   const module = JSON.parse(said) as { readonly Dir: string; readonly Version: string };
@@ -186,7 +186,7 @@ export function helmProgram(say: Say): Promise<string> {
   return thirdPartyProgram("helm", "kubernetes-helm=4.2", say);
 }
 
-/** Writes images that hold a built program into an archive beside it, or finds that there; the archive's path. */
+/** Writes an image archive next to a built program unless it exists, and returns its path. */
 export async function archiveOf(
   program: string,
   images: readonly ArchivedImage[],
@@ -224,7 +224,10 @@ export interface Toolchain {
   readonly images: string;
 }
 
-/** Builds, fetches, or finds in the cache, all that the lab runs. BerthError "os" with the compiler's words when it fails. */
+/**
+ * Builds or downloads everything that the lab runs, unless it is cached. Throws BerthError "os" with the compiler's
+ * output on failure.
+ */
 export async function prepareToolchain(say: Say, requested?: KubernetesVersion): Promise<Toolchain> {
   const version = await goVersion();
   const kubernetes = requested ?? kubernetesVersions[0];
@@ -232,7 +235,7 @@ export async function prepareToolchain(say: Say, requested?: KubernetesVersion):
     ...prebuiltKubernetes(requested, releases[kubernetes], say),
     compiledSource(clusterModule(kubernetes), version, say),
   ];
-  // The network and the compiler are busy together; neither goes on behind a failure of the other.
+  // Download and compile in parallel, and wait for both even if one fails.
   const work = [firstAvailable("Kubernetes", sources, say), build(toolsModule, version, say)] as const;
   await Promise.allSettled(work);
   const [{ path: cluster, source }, tools] = await Promise.all(work);

@@ -1,4 +1,4 @@
-/** Traefik as the Ingress provider of the lab's cluster: its image, what installs it, and the CRDs of Gateway API. */
+/** Traefik as the Ingress controller of the lab's cluster: its image, its manifest and the Gateway API CRDs. */
 import { join } from "node:path";
 import { sourceDir } from "./paths.ts";
 import { goDependency, traefikArchive } from "./toolchain.ts";

@@ -6,21 +6,21 @@ import { isAlive, type ProcessId } from "./processes.ts";
 import { logPath } from "./programs.ts";
 import { readState, withLock } from "./state.ts";
 
-/** Whether the lab that is there is still the one that this process owns. */
+/** Whether the running lab still belongs to `owner`. */
 function owns(owner: ProcessId): boolean {
   const current = readState()?.owner;
   return current?.pid === owner.pid && current.startTicks === owner.startTicks;
 }
 
 /**
- * Starts a process that ends the lab soon after its owner has died, however it died: an interrupted test run leaves no
- * cluster behind. It ends by itself when the lab is gone or has become one that is kept.
+ * Starts a process that stops the lab soon after its owner dies, so that an interrupted test run leaves no cluster
+ * behind. It exits when the lab is gone or no longer has an owner.
  */
 export function startWatchdog(owner: ProcessId): void {
   const log = openSync(logPath("watchdog"), "a");
   const script = fileURLToPath(import.meta.url);
   const argv = ["--no-warnings", script, String(owner.pid), String(owner.startTicks)];
-  // Not below jest's own flags and environment: only what runs this file.
+  // Pass only what is needed to run this file, without jest's flags.
   const child = spawn(process.execPath, argv, { detached: true, stdio: ["ignore", log, log], cwd: "/" });
   closeSync(log);
   child.on("error", () => {});

@@ -1,9 +1,12 @@
-/** Circles of imports, between files or between folders. An import of a type counts: who reads one file has to read the other. Pure. */
+/**
+ * Finds import cycles between files and between folders. Type imports count too, because the reader of one file still
+ * has to read the other.
+ */
 import { withoutCircles } from "./policy.ts";
 import { matchesAny, targetOf, type Violation } from "./rules.ts";
 import type { Source } from "./source.ts";
 
-/** One import, and the two files or folders that it ties. */
+/** One import, and the two files or folders that it connects. */
 interface Tie {
   readonly from: string;
   readonly to: string;
@@ -13,7 +16,10 @@ interface Tie {
   readonly names: readonly string[];
 }
 
-/** Of each circle the shortest way around. Folders are those right below a program or lib/; a file that lies there counts by itself. */
+/**
+ * Reports the shortest path around each cycle. Folders are those directly below a program or lib/; a file at that level
+ * counts as its own folder.
+ */
 export function importCircles(sources: readonly Source[]): Violation[] {
   const covered = sources.filter(({ path }) => matchesAny(path, withoutCircles));
   const files = circlesOf(tiesOf(covered, (path) => path));
@@ -40,7 +46,7 @@ function tiesOf(sources: readonly Source[], placeOf: (path: string) => string): 
   );
 }
 
-/** Each as the ties around it; a place that stands in one circle already begins no other. */
+/** Returns each cycle as its edges. A vertex that is already in a reported cycle does not start another. */
 function circlesOf(ties: readonly Tie[]): readonly (readonly Tie[])[] {
   const told = new Set<string>();
   return [...new Set(ties.map(({ from }) => from))].sort().flatMap((place) => {
@@ -55,10 +61,10 @@ function circlesOf(ties: readonly Tie[]): readonly (readonly Tie[])[] {
   });
 }
 
-/** The shortest way from a place to itself. */
+/** Returns the shortest path from a vertex to itself. */
 function wayBack(place: string, tiesFrom: ReadonlyMap<string, readonly Tie[]>): readonly Tie[] | undefined {
   const reached = new Set<string>();
-  // Bounded: every place is reached once.
+  // Bounded, because every vertex is visited once.
   const ways: (readonly Tie[])[] = [[]];
   for (const way of ways) {
     for (const tie of tiesFrom.get(way.at(-1)?.to ?? place) ?? []) {

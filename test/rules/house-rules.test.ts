@@ -1,4 +1,4 @@
-/** Holds the repository to its house rules (CONTRIBUTING.md). The rules have tests of their own in rules.test.ts. */
+/** Checks the repository against its coding rules (CONTRIBUTING.md). rules.test.ts tests the rules themselves. */
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -20,7 +20,7 @@ import { readSource } from "./source.ts";
 
 const root = join(import.meta.dirname, "../..");
 
-/** What git has or would take: files that are ignored are nobody's business. */
+/** Tracked and untracked files, except those that git ignores. */
 const paths = execFileSync("git", ["ls-files", "--cached", "--others", "--exclude-standard", "-z"], { cwd: root })
   .toString()
   .split("\0")
@@ -32,7 +32,7 @@ const sources = paths
   .filter((path) => /\.(ts|mjs)$/.test(path) && (path.split("/")[0] ?? "") in directions)
   .map((path) => readSource(path, textOf(path)));
 
-/** Fails with every violation in full, so that one run is enough to mend them all. */
+/** Fails with the full list of violations, so that one run is enough to fix them all. */
 function expectNone(violations: readonly Violation[]): void {
   expect(violations.map(describeViolation).join("\n\n")).toBe("");
 }

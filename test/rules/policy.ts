@@ -1,4 +1,4 @@
-/** The house rules as tables; what each is for stands beside it. The rules themselves are in rules.ts. */
+/** The configuration of the coding rules, with the reason for each entry. rules.ts implements the rules. */
 
 /** Which part of the repository may import which other. Everything not named here is forbidden. */
 export const directions: Readonly<Record<string, readonly string[]>> = {
@@ -10,7 +10,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   test: ["test", "scripts", "lib", "controller", "speaker", "cli"],
 };
 
-/** What is shipped; the other parts may use any installed package. */
+/** The top-level folders that are shipped. The others may use any installed package. */
 export const productParts: readonly string[] = ["lib", "controller", "speaker", "cli"];
 
 interface Owner {
@@ -28,7 +28,7 @@ const apiConnections: Owner = {
   reason: "connections to the API server are made and closed in one place, and nothing else is spoken to over TLS",
 };
 
-/** Which shipped file may import a package or a module of Node. A package that is not listed may be imported by none. */
+/** Which shipped files may import each package or Node.js module. No shipped file may import an unlisted package. */
 export const owners: Readonly<Record<string, Owner>> = {
   "@kubernetes/client-node": {
     files: ["lib/kube/{client,kubeconfig,port-forward}.ts"],
@@ -66,8 +66,8 @@ export const owners: Readonly<Record<string, Owner>> = {
 };
 
 /**
- * The thin shells: files that may read a clock, set a timer, touch a socket, the environment or a log. Every other
- * shipped file is pure, so that it can be simulated and replayed.
+ * The shells: thin files that may use a clock, a timer, a socket, the environment or a log. Every other shipped file is
+ * pure, so that it can be simulated and replayed.
  */
 export const shells: readonly string[] = [
   "*/{main,flags,metrics}.ts",
@@ -86,8 +86,8 @@ export const shells: readonly string[] = [
 ];
 
 /**
- * What a pure file may import besides pure files, by name where a file holds both kinds; types may come from anywhere, since
- * nothing of them runs.
+ * What a pure file may import besides other pure files. Exports are listed by name where a file has both pure and
+ * impure ones. Types may be imported from anywhere.
  */
 export const pureImports: Readonly<Record<string, readonly string[] | "all">> = {
   "lib/runtime/result.ts": "all",
@@ -97,7 +97,7 @@ export const pureImports: Readonly<Record<string, readonly string[] | "all">> = 
   "js-yaml": "all",
 };
 
-/** What a pure file may not touch; a name ending in a dot stands for all members. */
+/** Globals that a pure file may not use, each with the remedy. A name that ends in a dot matches all members. */
 export const impure: Readonly<Record<string, string>> = {
   "Date.now": "take the time as `now`",
   "new Date()": "take the time as `now`",
@@ -115,14 +115,17 @@ export const impure: Readonly<Record<string, string>> = {
   "globalThis.": "take what is needed by parameter",
 };
 
-/** Where no import may lead back to where it started, neither from file to file nor from folder to folder. */
+/** Where import cycles are forbidden, both between files and between folders. */
 export const withoutCircles: readonly string[] = ["lib/**", "controller/**", "speaker/**", "cli/**"];
 
 export const functionLinesMax = 70;
 export const fileLinesMax = 400;
 export const folderFilesMax = 17;
 
-/** What the kubelet or a person starts: a shipped file lives if one of these imports it; that a test does is not enough. */
+/**
+ * The shipped entry points. A shipped file counts as used only if one of these imports it; an import from a test is not
+ * enough.
+ */
 export const programs: readonly string[] = [
   "controller/main.ts",
   "speaker/main.ts",
@@ -131,7 +134,10 @@ export const programs: readonly string[] = [
   "cli/main.ts",
 ];
 
-/** What a person, make, npm, jest or a test starts: all other files live if one of these imports them. */
+/**
+ * Files that a user, make, npm, jest or a test starts. A file that is not shipped counts as used if one of these
+ * imports it.
+ */
 export const entryPoints: readonly string[] = [
   "scripts/*.{ts,mjs}",
   "*.config.mjs",
@@ -150,7 +156,7 @@ export const entryPoints: readonly string[] = [
   "test/**/*.{test,e2e}.ts",
 ];
 
-/** Hosts of package registries, in pieces: this file is searched too. */
+/** The host names of package registries, split up because this file is searched too. */
 export const registryHosts: readonly string[] = [
   ["registry", "npmjs", "org"],
   ["registry", "yarnpkg", "com"],

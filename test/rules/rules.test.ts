@@ -1,4 +1,4 @@
-/** The rules themselves: each must find what it is for, at its line, and leave the rest alone. */
+/** Tests the coding rules. Each must report its violations on the right line, and nothing else. */
 import { describe, expect, test } from "@jest/globals";
 import { registryHosts } from "./policy.ts";
 import {

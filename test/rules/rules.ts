@@ -1,4 +1,7 @@
-/** The house rules: each takes sources and tells what breaks it, where, why, and the way out. Pure. */
+/**
+ * The coding rules. Each is a pure function that takes source files and returns violations with their location, reason
+ * and remedy.
+ */
 import { matchesGlob, posix } from "node:path";
 import {
   directions,
@@ -37,12 +40,12 @@ export function matchesAny(path: string, globs: readonly string[]): boolean {
 
 const isShell = (path: string): boolean => matchesAny(path, shells);
 
-/** The file an import names, relative to the repository; undefined for a package or a module of Node. */
+/** Returns the imported file's path relative to the repository, or undefined for a package or a Node.js module. */
 export function targetOf(from: string, { specifier }: Import): string | undefined {
   return specifier.startsWith(".") ? posix.join(posix.dirname(from), specifier) : undefined;
 }
 
-/** Parts import one way: programs use lib, never each other; nothing shipped uses tests or scripts. */
+/** Programs may import lib but not each other, and shipped code may not import tests or scripts. */
 export function importDirections({ path, imports }: Source): Violation[] {
   const allowed = directions[partOf(path)];
   return imports.flatMap((each) => {
@@ -58,7 +61,9 @@ export function importDirections({ path, imports }: Source): Violation[] {
   });
 }
 
-/** Packages, and the modules of Node that do I/O, each have an owner among the shipped files. */
+/**
+ * Each package, and each Node.js module that does I/O, may be imported only by the shipped files listed as its owners.
+ */
 export function packageOwners({ path, imports }: Source): Violation[] {
   if (!isProduct(path)) return [];
   return imports.flatMap((each) => {
@@ -83,7 +88,9 @@ function packageOf(specifier: string): string | undefined {
   return specifier.split("/", specifier.startsWith("@") ? 2 : 1).join("/");
 }
 
-/** A shipped file that is no shell imports only pure files, and touches no clock, timer, random source or log. */
+/**
+ * A shipped file that is not a shell may import only pure files, and may not use a clock, timer, random source or log.
+ */
 export function purity({ path, imports, globals }: Source): Violation[] {
   if (!isProduct(path) || isShell(path)) return [];
   const wayOut = (how: string): string => `${how}; if this file is a shell, name it in test/rules/policy.ts`;
@@ -116,7 +123,7 @@ export function purity({ path, imports, globals }: Source): Violation[] {
   return [...fromImports, ...fromGlobals];
 }
 
-/** Functions and files of a size that is read at once. Tables do not count towards a file. */
+/** Limits the length of functions and files. Data tables do not count towards a file's length. */
 export function sizes({ path, lines, tableLines, functions }: Source): Violation[] {
   const long = functions.flatMap((each) => {
     if (each.isChapter || each.lines <= functionLinesMax) return [];
@@ -140,7 +147,7 @@ export function sizes({ path, lines, tableLines, functions }: Source): Violation
   return [...long, big];
 }
 
-/** Of what is shipped; files in a folder's own folders do not count. */
+/** Limits the number of files in a shipped folder. Files in subfolders do not count. */
 export function crowdedFolders(paths: readonly string[]): Violation[] {
   return [...Map.groupBy(paths.filter(isProduct), posix.dirname)]
     .filter(([, files]) => files.length > folderFilesMax)
@@ -153,12 +160,12 @@ export function crowdedFolders(paths: readonly string[]): Violation[] {
     }));
 }
 
-/** A file that nothing starts and nothing imports is not part of the project; one that only tests use is not shipped. */
+/** Reports files that nothing starts or imports, and shipped files that only tests use. */
 export function deadFiles(sources: readonly Source[]): Violation[] {
   const shipped = reachedFrom(programs, sources);
   const used = reachedFrom(entryPoints, sources);
   return sources.flatMap(({ path }) => {
-    // Declarations are found by the compiler, not by an import.
+    // The compiler finds declaration files without an import.
     if (path.endsWith(".d.ts")) return [];
     if (isProduct(path) ? shipped.has(path) : used.has(path)) return [];
     return {
@@ -171,11 +178,11 @@ export function deadFiles(sources: readonly Source[]): Violation[] {
   });
 }
 
-/** The files that a walk through the imports reaches from those that match the globs, themselves included. */
+/** Returns the files that match the globs, and all files that they import directly or indirectly. */
 function reachedFrom(globs: readonly string[], sources: readonly Source[]): ReadonlySet<string> {
   const byPath = new Map(sources.map((source) => [source.path, source]));
   const reached = new Set<string>();
-  // Bounded: every file is expanded once.
+  // Bounded, because every file is expanded once.
   const queue = [...byPath.keys()].filter((path) => matchesAny(path, globs));
   for (let path = queue.pop(); path !== undefined; path = queue.pop()) {
     const source = byPath.get(path);
@@ -186,7 +193,7 @@ function reachedFrom(globs: readonly string[], sources: readonly Source[]): Read
   return reached;
 }
 
-/** No registry is named: which one serves the packages is the machine's configuration. */
+/** No file may name a package registry, because that is part of the machine's configuration. */
 export function registryNames(path: string, text: string): Violation[] {
   return text.split("\n").flatMap((content, index) => {
     const host = registryHosts.find((each) => content.includes(each));

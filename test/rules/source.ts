@@ -1,17 +1,17 @@
 /**
- * A source file as the house rules see it: its imports, its functions, its use of globals, each with a line. Read by @swc/core, since
- * TypeScript 7 offers its own syntax tree only as an unstable interface.
+ * Parses a source file into what the coding rules need: its imports, functions and uses of globals, each with a line
+ * number. It uses @swc/core, because TypeScript 7's syntax tree API is unstable.
  */
 import { parseSync } from "@swc/core";
 
 export interface Import {
   readonly specifier: string;
   readonly line: number;
-  /** `import type`, or only type specifiers: nothing of it runs. */
+  /** True for `import type` and for imports with only type specifiers, which have no effect at run time. */
   readonly typeOnly: boolean;
-  /** What is taken by name besides types, as the exporting file calls it; empty where all or nothing is named. */
+  /** The named imports other than types, by their exported names. Empty for a namespace or side-effect import. */
   readonly names: readonly string[];
-  /** The same with types, and with `default` and `*`; empty where nothing is named. */
+  /** Like `names`, but including types, `default` and `*`. Empty for a side-effect import. */
   readonly taken: readonly string[];
 }
 
@@ -19,7 +19,7 @@ export interface FunctionSpan {
   readonly name: string;
   readonly line: number;
   readonly lines: number;
-  /** The callback of describe(): a chapter of tests, not a function. */
+  /** True for the callback of describe(), which groups tests and is exempt from the length limit. */
   readonly isChapter: boolean;
 }
 
@@ -32,14 +32,14 @@ export interface GlobalUse {
 export interface Source {
   readonly path: string;
   readonly lines: number;
-  /** Lines within tables: literals of data, without a function in them. */
+  /** The number of lines in tables, which are data literals that contain no function. */
   readonly tableLines: number;
   readonly imports: readonly Import[];
   readonly functions: readonly FunctionSpan[];
   readonly globals: readonly GlobalUse[];
 }
 
-/** Any node of the syntax tree; only what is looked at is named. */
+/** A syntax tree node. Only the properties used here are declared. */
 interface Node {
   readonly type: string;
   readonly span?: { readonly start: number; readonly end: number };
@@ -94,7 +94,7 @@ export function readSource(path: string, text: string): Source {
   return { path, lines: text.trimEnd().split("\n").length, tableLines: inTables.size, ...found };
 }
 
-/** Positions of the parser are bytes, counted from 1. */
+/** The parser's positions are byte offsets, starting at 1. */
 function lineCounter(text: string): (position: number) => number {
   const starts = [0];
   const bytes = Buffer.from(text);
@@ -150,7 +150,7 @@ function importOf(node: Node): Omit<Import, "line"> | undefined {
       return loads ? from(argument(node, 0), false) : undefined;
     }
     case "NewExpression": {
-      // new URL("./worker.ts", import.meta.url): how a worker thread names its program.
+      // new URL("./worker.ts", import.meta.url) is how a worker thread's entry point is referenced.
       const isUrl = (node["callee"] as Node)["value"] === "URL";
       const imported = isUrl ? from(argument(node, 0), false) : undefined;
       return imported?.specifier.endsWith(".ts") ? imported : undefined;
@@ -160,7 +160,7 @@ function importOf(node: Node): Omit<Import, "line"> | undefined {
   }
 }
 
-/** `a` of `import { a as b, type C } from`. A default or namespace import has no name that could be judged alone. */
+/** Returns `a` for `import { a as b, type C } from`. A default or namespace import has no name to check. */
 function valueNames(specifiers: unknown): string[] {
   const all = Array.isArray(specifiers) ? (specifiers as Node[]) : [];
   return all.filter((each) => each.type === "ImportSpecifier" && each["isTypeOnly"] !== true).map(exportedName);
@@ -170,7 +170,7 @@ function takenNames(specifiers: unknown): string[] {
   return Array.isArray(specifiers) ? (specifiers as Node[]).map(exportedName) : [];
 }
 
-/** Of `import { a as b }` and `export { a as b } from` that is `a`. */
+/** Returns `a` for `import { a as b }` and `export { a as b } from`. */
 function exportedName(specifier: Node): string {
   if (specifier.type === "ImportDefaultSpecifier") return "default";
   if (specifier.type === "ImportNamespaceSpecifier" || specifier.type === "ExportNamespaceSpecifier") return "*";
@@ -224,7 +224,7 @@ function globalOf(node: Node): string | undefined {
   return undefined;
 }
 
-/** A table is an array of data anywhere, or an object of data that a module's constant names. */
+/** A table is an array of data anywhere, or an object of data assigned to a module-level constant. */
 function isTable(node: Node, parents: readonly Node[]): boolean {
   const atModuleLevel = parents.every((each) => !functionTypes.has(each.type));
   const literal = node.type === "ArrayExpression" || (node.type === "ObjectExpression" && atModuleLevel);

@@ -16,7 +16,7 @@ test("no program carries a second HTTP client, or a way to log in that it refuse
   }
   expect(outputFiles).toHaveLength(2);
   for (const { text } of outputFiles ?? []) {
-    // One character beyond ASCII, and V8 keeps the whole text in two bytes for each.
+    // A single non-ASCII character makes V8 store the whole source with two bytes per character.
     expect(Buffer.byteLength(text)).toBe(text.length);
     // An ES module that imports node:http loads the HTTP client inside Node.
     expect(text).not.toMatch(/^import[ {"]/m);

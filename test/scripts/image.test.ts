@@ -106,7 +106,7 @@ describe("tools that are missing", () => {
     expect(ensureTools(parsePlatforms("arm64", "x64") ?? [])).toContain(
       "sudo apt-get install g++-aarch64-linux-gnu qemu-user-static",
     );
-    // Nothing is missing for this machine's own.
+    // This machine's own platform needs no extra tools.
     expect(ensureTools(parsePlatforms("", "x64") ?? [])).toBeUndefined();
   });
 });

@@ -12,14 +12,14 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true }));
 
-/** Puts a program for this machine where the package has it. */
+/** Writes a program for this machine's architecture to its place in the package. */
 function layProgram(text: string): void {
   const app = join(directory, `${process.platform}-${process.arch}`, "app");
   mkdirSync(app, { recursive: true });
   writeFileSync(join(app, "speaker.js"), text);
 }
 
-/** Starts the command; `before` runs ahead of it in its process. */
+/** Starts the command. `before` is code that runs first in the same process. */
 function start(before = ""): { readonly status: number | null; readonly said: string } {
   const first = join(directory, "first.cjs");
   writeFileSync(first, before);

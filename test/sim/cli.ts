@@ -1,7 +1,8 @@
 /**
- * `make sim SEED=… RUNS=… NODES=… FAULTS=… OUTAGES=…`: random runs for as long as one likes; the first failing seeds are told with
- * their story. One hash over all frames and API calls of the runs follows, which a change of the structure alone leaves as it was;
- * then what each fault costs a client, over OUTAGES seeds, and the failover between stalling speakers, over STALLS seeds.
+ * Entry point of `make sim SEED=… RUNS=… NODES=… FAULTS=… OUTAGES=…`. Runs random fault schedules and prints the first
+ * failing seeds with their faults, then one hash of all frames and API calls, which a pure refactoring must leave
+ * unchanged. It then prints the client outage caused by each fault (over OUTAGES seeds) and the failover time between
+ * stalling speakers (over STALLS seeds).
  */
 import { FAULTS } from "./random/faults.ts";
 import { figures, OUTAGE_HEAD, outageLine, outagesOf } from "./random/outages.ts";

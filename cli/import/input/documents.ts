@@ -1,21 +1,21 @@
-/** YAML and JSON as people save them, from text to values. */
+/** Parses YAML and JSON files, and repairs common copy-and-paste damage where the result is unambiguous. */
 import { boolCoreTag, FAILSAFE_SCHEMA, intJsonTag, loadAll, mergeTag, nullCoreTag, YAMLException } from "js-yaml";
 import { type Json, sortedJson } from "../../../lib/model/decode.ts";
 import { fail, ok, type Result } from "../../../lib/runtime/result.ts";
 
-/** Only what cannot be meant as text is read as something else: a pool may be called 007, 1.10 or no. */
+/** Scalars stay strings unless they are unambiguously something else, because a pool may be named 007, 1.10 or no. */
 const SCHEMA = FAILSAFE_SCHEMA.withTags(nullCoreTag, boolCoreTag, intJsonTag, mergeTag);
-/** How wide a tab may be meant. */
+/** The tab widths to try when repairing indentation. */
 const TAB_WIDTHS = [2, 4, 8];
 const SECRET_PATTERN = /passw|secret|token|key/i;
 
 export interface Documents {
   readonly values: readonly Json[];
-  /** It is no YAML as it stands, but there is one way to read it. */
+  /** The text was not valid YAML, but could be repaired in exactly one way. */
   readonly isRepaired: boolean;
 }
 
-/** Every document of the text, empty ones as null; what is wrong names the line. */
+/** Parses every document in the text. Empty documents become null. A syntax error reports its line number. */
 export function parseDocuments(text: string): Result<Documents> {
   const json = parseJson(text);
   if (json !== undefined) return ok({ values: [json], isRepaired: false });
@@ -32,7 +32,7 @@ export function parseDocuments(text: string): Result<Documents> {
   return fail("ambiguous indentation: tabs and spaces are mixed. Indent with spaces only");
 }
 
-/** Much faster than YAML for what kubectl prints of a large cluster. */
+/** Much faster than the YAML parser on kubectl's output for a large cluster. */
 function parseJson(text: string): Json | undefined {
   if (!/^\s*[{[]/.test(text)) return undefined;
   try {
@@ -62,7 +62,10 @@ function describeSyntaxError(text: string, { reason, mark }: YAMLException): str
   return `invalid YAML or JSON at line ${(mark?.line ?? 0) + 1}${excerpt}: ${reason}. Fix the line, or import from the cluster`;
 }
 
-/** Blanks where an editor or a web page has put tabs or other characters, and no fence of Markdown around it. */
+/**
+ * Replaces indentation tabs and Unicode spaces (from editors or web pages) with plain spaces, and removes Markdown code
+ * fences.
+ */
 function normaliseWhitespace(text: string, tabWidth: number): string {
   const plain = text.replace(/^```.*$/gm, "").replace(/[\u00A0\u2000-\u200B\u3000]/g, " ");
   return plain.replace(/^[ \t]+/gm, (indentation) => {
@@ -72,7 +75,7 @@ function normaliseWhitespace(text: string, tabWidth: number): string {
   });
 }
 
-/** Objects that follow each other without `---`, as several runs of kubectl leave them in one file. */
+/** Inserts `---` between objects that lack it, as when the output of several kubectl runs is appended to one file. */
 function insertDocumentSeparators(text: string): string {
   let hasObject = false;
   const lines = text.split(/\r\n|\r|\n/).map((line) => {

@@ -1,15 +1,18 @@
-/** Values as people and charts write them: "true" in quotes, a name that is a number, one item where a list is due. */
+/**
+ * Lenient readers for values as people and Helm charts write them: "true" in quotes, a numeric name, or a single item
+ * in place of a list.
+ */
 import { fields, type Json, type JsonObject } from "../../../lib/model/decode.ts";
 import { addNote, addProblem, childLocation, type InputLocation, type Report } from "./report.ts";
 
-/** A scalar as text without blanks around it; undefined for lists, objects and null. */
+/** Returns a scalar as a trimmed string, or undefined for a list, an object or null. */
 export function readString(raw: Json | undefined): string | undefined {
   return typeof raw === "string" || typeof raw === "number" || typeof raw === "boolean"
     ? String(raw).trim()
     : undefined;
 }
 
-/** The items of a list; a lone value is a list of one, and null is none. */
+/** Returns the items of a list. A single value counts as a list of one, and null as an empty list. */
 export function readList(raw: Json | undefined): readonly Json[] {
   if (raw === undefined || raw === null) return [];
   return Array.isArray(raw) ? raw : [raw as Json];
@@ -19,7 +22,7 @@ export function readStrings(raw: Json | undefined): readonly string[] {
   return readList(raw).flatMap((item) => readString(item) ?? []);
 }
 
-/** Labels and annotations with each value as text. */
+/** Reads labels or annotations, converting each value to a string. */
 export function readStringMap(raw: Json | undefined): Readonly<Record<string, string>> {
   return Object.fromEntries(
     Object.entries(fields(raw)).flatMap(([key, value]) => {
@@ -29,7 +32,7 @@ export function readStringMap(raw: Json | undefined): Readonly<Record<string, st
   );
 }
 
-/** YAML 1.1, which Kubernetes reads, has more words for true and false. */
+/** Also accepts yes, no, on and off, as does YAML 1.1, which Kubernetes uses. */
 export function readBoolean(report: Report, at: InputLocation, raw: JsonObject, field: string): boolean | undefined {
   const text = readString(raw[field]);
   if (text === undefined || text === "") return undefined;
@@ -47,14 +50,14 @@ export function readInteger(report: Report, at: InputLocation, raw: JsonObject, 
   return undefined;
 }
 
-/** The name of an object or of an item of a list; without one it could be any. */
+/** Reads the name of an object or list item. A missing name is a problem, because the pool could not be identified. */
 export function readName(report: Report, at: InputLocation, raw: Json | undefined): string {
   const name = readString(fields(raw)["name"]) ?? "";
   if (name === "") addProblem(report, childLocation(at, "name"), "", "required value. Give the pool a name");
   return name;
 }
 
-/** Fields that this import does not know; a misspelt one would otherwise be lost without a word. */
+/** Notes the fields that the import does not know. A misspelt field would otherwise be dropped silently. */
 export function noteUnknownFields(
   report: Report,
   about: string,

@@ -1,6 +1,7 @@
 /**
- * Finds what configures a load balancer, wherever it stands: objects by themselves, in lists, in the values of a chart, as YAML within
- * YAML. What a tool fills in or changes later cannot be read from a file, and is told.
+ * Searches the input for a load balancer's configuration: in standalone objects, in lists, in Helm values, and in YAML
+ * embedded in YAML. Values that a tool fills in or changes later cannot be read from a file, so they are reported as
+ * problems.
  */
 import { asObject, asText, fields, items, type Json, type JsonObject } from "../../../lib/model/decode.ts";
 import { parseDocuments } from "./documents.ts";
@@ -10,7 +11,7 @@ import { decodeText } from "./text.ts";
 
 export interface SourceFile {
   readonly name: string;
-  /** The bytes as they are, whatever their encoding; or text that came from elsewhere. */
+  /** Raw bytes in any encoding, or text that is already decoded. */
   readonly content: Uint8Array | string;
 }
 
@@ -19,15 +20,15 @@ export interface FoundObject {
   readonly at: InputLocation;
 }
 
-/** How the objects and settings of one product are known. */
+/** How to recognise the objects and settings of one product. */
 export interface ProductMatchers {
-  /** By apiVersion and kind. */
+  /** Whether an object with this apiVersion and kind belongs to the product. */
   readonly isProductObject: (apiVersion: string, kind: string) => boolean;
-  /** A map that is no object: the text of a ConfigMap, the values of a chart. */
+  /** Recognises settings that are not a Kubernetes object, such as the content of a ConfigMap or Helm values. */
   readonly isSettings: (raw: JsonObject) => boolean;
-  /** In a text that is worth reading as YAML, and in a patch that changes what is sought. */
+  /** Matches strings that are worth parsing as embedded YAML, and Kustomize patches that change the configuration. */
   readonly textPattern: RegExp;
-  /** The beginning of a setting that is handed to Helm by itself, as a parameter. */
+  /** The prefix of a setting that is passed to Helm as an individual parameter. */
   readonly helmParameterPrefix?: string;
 }
 
@@ -35,7 +36,7 @@ export interface FoundConfig {
   readonly objects: readonly FoundObject[];
   readonly settings: readonly FoundObject[];
   readonly services: readonly FoundObject[];
-  /** The kinds of all objects, to say what was there where nothing was found. */
+  /** The kinds of all objects in the input, for the error message when no configuration is found. */
   readonly kinds: ReadonlySet<string>;
 }
 
@@ -71,7 +72,7 @@ export function findConfig(files: readonly SourceFile[], matchers: ProductMatche
   return search;
 }
 
-/** Objects of the product that configure nothing here: a misspelt kind would otherwise be lost without a word. */
+/** Notes the product's objects whose kind is unknown. A misspelt kind would otherwise be dropped silently. */
 export function noteUnknownKinds(report: Report, objects: readonly FoundObject[], known: readonly string[]): void {
   for (const { raw, at } of objects) {
     if (known.includes(readString(raw["kind"]) ?? "")) continue;
@@ -80,7 +81,7 @@ export function noteUnknownKinds(report: Report, objects: readonly FoundObject[]
   }
 }
 
-/** A file, or a text within an object. */
+/** Parses and searches a whole file, or YAML embedded in a string field. */
 function searchDocuments(search: Search, at: InputLocation, text: string): void {
   const isFile = at.path === "";
   const parsed = parseDocuments(text);
@@ -129,7 +130,10 @@ function visitMap(search: Search, at: InputLocation, raw: JsonObject): void {
   }
 }
 
-/** In a list of the API server itself the items have neither apiVersion nor kind: those of a ServiceList are Services. */
+/**
+ * Items in a list from the API server have no apiVersion or kind, so these are derived from the list: the items of a
+ * ServiceList are Services.
+ */
 function itemsWithKind(raw: JsonObject, apiVersion: string | undefined, kind: string): Json {
   return items(raw["items"]).map((item) => {
     const hasKind = kind === "List" || asObject(item)?.["kind"] !== undefined;
@@ -147,7 +151,10 @@ function visitObject(search: Search, at: InputLocation, raw: JsonObject, apiVers
   else visitFields(search, found.at, raw);
 }
 
-/** `metadata` has older copies of the object (kubectl's annotation), and `status` is nobody's wish. */
+/**
+ * Skips `metadata`, where kubectl's last-applied annotation holds an older copy of the object, and `status`, which is
+ * not configuration.
+ */
 function visitFields(search: Search, at: InputLocation, raw: JsonObject): void {
   for (const [field, value] of Object.entries(raw)) {
     if (field !== "metadata" && field !== "status") visit(search, childLocation(at, field), value);
@@ -171,14 +178,14 @@ function visitText(search: Search, at: InputLocation, text: string): void {
   }
 }
 
-/** kustomize takes a file without a kind, too. */
+/** Kustomize also accepts a file without a `kind`. */
 function isKustomization(raw: JsonObject): boolean {
   return (
     ["resources", "patches", "patchesStrategicMerge", "patchesJson6902"].filter((field) => field in raw).length > 1
   );
 }
 
-/** Its patches look like objects and are parts of them. */
+/** Kustomize patches look like whole objects but are only fragments, so they cannot be imported. */
 function visitKustomization({ matchers, report }: Search, at: InputLocation, raw: JsonObject): void {
   if (!matchers.textPattern.test(JSON.stringify(raw))) return;
   const reason =

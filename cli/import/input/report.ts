@@ -1,18 +1,21 @@
-/** What an import tells besides the objects: notes on what is different in Berth, and problems that keep something from being written. */
+/**
+ * Collects what an import reports besides the objects: notes on how Berth behaves differently, and problems that
+ * prevent part of the conversion.
+ */
 
-/** Where something stands in the input. */
+/** A location in the input. */
 export interface InputLocation {
   readonly file: string;
-  /** 1 for the first document of the file, empty ones counted. */
+  /** The position of the YAML document in the file, starting at 1. Empty documents are counted. */
   readonly document: number;
-  /** Kind and name, such as "IPAddressPool main"; "" where there is none. */
+  /** The kind and name, such as "IPAddressPool main". Empty outside an object. */
   readonly object: string;
-  /** The field, such as "spec.addresses[0]"; "" for the whole object. */
+  /** The field path, such as "spec.addresses[0]". Empty for the whole object. */
   readonly path: string;
 }
 
 export interface Note {
-  /** What it is about: "IPPool main", "Service shop/web", a file; "" for the whole move. */
+  /** The subject, such as "IPPool main", "Service shop/web" or a file name. Empty for the migration as a whole. */
   readonly about: string;
   readonly text: string;
 }
@@ -21,9 +24,9 @@ export interface Problem {
   readonly file: string;
   readonly document: number;
   readonly field: string;
-  /** As it stands there; "" where it could be a secret or is no single value. */
+  /** The value as written in the input. Empty if it could be a secret or is not a single value. */
   readonly value: string;
-  /** The whole sentence: place, value, what is wrong, and the way out. */
+  /** The complete message: location, value, error and remedy. */
   readonly text: string;
 }
 
@@ -34,12 +37,12 @@ export interface Report {
 
 const MAX_VALUE_LENGTH = 60;
 
-/** Without `about` it is a whole sentence, else it goes on after that. */
+/** `text` is printed after `about`, its subject. If `about` is empty, `text` must be a complete sentence. */
 export function addNote(report: Report, about: string, text: string): void {
   report.notes.push({ about, text });
 }
 
-/** The reason goes on after the place and the value, and ends in the way out. */
+/** `reason` is printed after the location and the value, and should end with the remedy. */
 export function addProblem(report: Report, at: InputLocation, value: string, reason: string): void {
   const truncated = value.length > MAX_VALUE_LENGTH ? `${value.slice(0, MAX_VALUE_LENGTH)}…` : value;
   const location = [at.file, `document ${at.document}`, at.object, at.path].filter((part) => part !== "").join(", ");
@@ -47,12 +50,12 @@ export function addProblem(report: Report, at: InputLocation, value: string, rea
   report.problems.push({ file: at.file, document: at.document, field: at.path, value: truncated, text });
 }
 
-/** Each once, where it was said first. */
+/** Removes duplicates, keeping the first occurrence. */
 export function deduplicate<T extends Note | Problem>(entries: readonly T[]): readonly T[] {
   return [...new Map(entries.map((entry) => [JSON.stringify(entry), entry])).values()];
 }
 
-/** The place of a field or item inside another. */
+/** Returns the location of a field or list item within `at`. */
 export function childLocation(at: InputLocation, segment: string | number): InputLocation {
   const path =
     typeof segment === "number" ? `${at.path}[${segment}]` : at.path === "" ? segment : `${at.path}.${segment}`;

@@ -1,4 +1,4 @@
-/** Ranges of other load balancers, in the form that an IPPool takes. */
+/** Converts the address ranges of other load balancers into the form that an IPPool accepts. */
 import { formatIp } from "../../../lib/address/ip.ts";
 import { cidrRange, formatRange, isUsableRange, parseCidr } from "../../../lib/address/range.ts";
 import { type ParsedRange, parseRanges } from "../../../lib/address/typed.ts";
@@ -7,11 +7,14 @@ import { readList, readString } from "../input/fields.ts";
 import { addNote, addProblem, childLocation, type InputLocation, type Report } from "../input/report.ts";
 import { formatHostCidr } from "./pools.ts";
 
-/** What `10.0.0.200/24` means: all of 10.0.0.0/24, or from 10.0.0.200 to its end. */
+/**
+ * How a CIDR with host bits, such as `10.0.0.200/24`, is interpreted: as all of 10.0.0.0/24, or as 10.0.0.200 to the
+ * end of that network.
+ */
 export type HostBits = "whole-network" | "from-here";
 
 const CIDR = /[0-9a-fA-F:.]+\/\d+/g;
-/** Quotes and invisible characters that come with a text from a web page or a word processor. */
+/** Typographic quotes and invisible characters that get pasted from web pages and word processors. */
 const TYPOGRAPHY = /[\u00A0\u00AD\u200B-\u200F\u2018-\u201F\u2060\uFEFF]/g;
 
 const PLACEHOLDERS: readonly { readonly pattern: RegExp; readonly reason: string }[] = [
@@ -26,7 +29,10 @@ const PLACEHOLDERS: readonly { readonly pattern: RegExp; readonly reason: string
   },
 ];
 
-/** The ranges of one pool. What cannot be read is a problem each, and then the pool must not be written: who has an address there would lose it. */
+/**
+ * Reads the ranges of one pool, and reports each invalid range as a problem. The pool must then not be written, because
+ * Services with an address in that range would lose it.
+ */
 export function readRanges(
   report: Report,
   about: string,
@@ -79,7 +85,7 @@ function readRange(
   return parsed.value;
 }
 
-/** An IPPool refuses such a CIDR, since it is read in more than one way. */
+/** An IPPool rejects a CIDR with host bits set, because products interpret it differently. */
 function withoutHostBits(report: Report, about: string, text: string, hostBits: HostBits): string {
   const cidr = parseCidr(text);
   if (!cidr.ok) return text;

@@ -1,4 +1,4 @@
-/** IPPools from what was read of another load balancer's pools. */
+/** Builds IPPools from the pools read from another load balancer's configuration. */
 import { formatIp, type Ip } from "../../../lib/address/ip.ts";
 import { rangeContains } from "../../../lib/address/range.ts";
 import type { ParsedRange } from "../../../lib/address/typed.ts";
@@ -7,16 +7,16 @@ import { API_VERSION } from "../../../lib/model/meta.ts";
 import { type L2Rules, type LabelSelector, l2RulesJson, labelSelectorJson } from "../../../lib/model/selector.ts";
 import { addNote, addProblem, type InputLocation, type Report } from "../input/report.ts";
 
-/** A pool by the words of an IPPool, under the name that it has today. */
+/** A pool expressed in IPPool fields, still under its original name. */
 export interface PoolDraft {
   readonly at: InputLocation;
   readonly name: string;
   readonly ranges: readonly ParsedRange[];
-  /** Of the ranges, what somebody else has for good. */
+  /** Addresses within the ranges that are permanently used by something else. */
   readonly excluded?: readonly Ip[] | undefined;
   readonly autoAssign: boolean;
   readonly avoidBuggyIPs?: boolean | undefined;
-  /** The lowest first, whatever the first number is; undefined comes last. */
+  /** Lower values come first, and undefined comes last. The values may start at any number. */
   readonly priority?: number | undefined;
   readonly namespaces?: readonly string[] | undefined;
   readonly namespaceSelector?: LabelSelector | undefined;
@@ -24,12 +24,12 @@ export interface PoolDraft {
   readonly l2?: L2Rules | undefined;
 }
 
-/** The same under the name that its IPPool gets. */
+/** A draft together with the name that its IPPool will have. */
 export interface NamedPool extends PoolDraft {
   readonly newName: string;
 }
 
-/** Ready to be applied. */
+/** An IPPool manifest, ready to apply. */
 export interface PoolObject {
   readonly apiVersion: typeof API_VERSION;
   readonly kind: "IPPool";
@@ -37,14 +37,14 @@ export interface PoolObject {
   readonly spec: JsonObject;
 }
 
-/** RFC 1123 subdomain, as Kubernetes asks of names. */
+/** An RFC 1123 subdomain, which Kubernetes requires for object names. */
 const NAME_PATTERN = /^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$/;
 const MAX_NAME_LENGTH = 253;
-/** Room for the number that tells equal names apart. */
+/** Leaves room for the numeric suffix that makes a name unique. */
 const MAX_BASE_NAME_LENGTH = 240;
 const INTERFACE_PATTERN = /^[^\s/]{1,32}$/;
 
-/** As the schema of IPPools allows. */
+/** The limits of the IPPool schema. */
 export const MAX_RANGES_PER_POOL = 1024;
 const MAX_ITEMS = {
   addresses: MAX_RANGES_PER_POOL,
@@ -53,7 +53,10 @@ const MAX_ITEMS = {
   "l2.preferred": 32,
 } as const;
 
-/** What `read` gives for each, without those that it had to refuse something of: half a pool would renumber Services. */
+/**
+ * Applies `read` to each item, and drops the items for which it reported a problem. Importing part of a pool would
+ * change the addresses of some Services.
+ */
 export function readValidItems<T, U>(
   report: Report,
   items: readonly T[],
@@ -66,7 +69,10 @@ export function readValidItems<T, U>(
   });
 }
 
-/** Names that are valid stay; the others get one that nobody has. The same pool from two files counts once. */
+/**
+ * Keeps valid names, and replaces invalid ones with an unused valid name. A pool that appears in two files is kept
+ * once.
+ */
 export function namePools(report: Report, drafts: readonly PoolDraft[]): readonly NamedPool[] {
   const pools = drafts.filter((draft) => isWithinSchema(report, draft) && !isDuplicate(report, draft, drafts));
   const taken = new Set(pools.map(({ name }) => name).filter(isValidName));
@@ -76,7 +82,7 @@ export function namePools(report: Report, drafts: readonly PoolDraft[]): readonl
     const newName = uniqueValidName(name, taken);
     taken.add(newName);
     const about = `IPPool ${newName}`;
-    // What was told of the pool goes with it.
+    // Move the notes about this pool to its new name.
     for (const [index, note] of report.notes.entries()) {
       if (note.about === `IPPool ${name}`) report.notes[index] = { ...note, about };
     }
@@ -85,7 +91,7 @@ export function namePools(report: Report, drafts: readonly PoolDraft[]): readonl
   });
 }
 
-/** Whether a pool before it has the name; two that differ are a question. */
+/** Whether an earlier pool has the same name. Reports a problem if the two differ. */
 function isDuplicate(report: Report, draft: PoolDraft, drafts: readonly PoolDraft[]): boolean {
   const first = drafts.find(({ name }) => name === draft.name);
   if (first === undefined || first === draft) return false;
@@ -103,7 +109,7 @@ export function buildPoolObject(pool: NamedPool, isSharedAcrossNamespaces: boole
   return { apiVersion: API_VERSION, kind: "IPPool", metadata: { name: pool.newName }, spec };
 }
 
-/** Without what is the default anyway. */
+/** Omits fields that have their default value. */
 function buildSpec({ ranges, excluded = [], autoAssign, avoidBuggyIPs, priority, ...rest }: PoolDraft): JsonObject {
   const { namespaces = [] } = rest;
   const l2 = fields(rest.l2 && l2RulesJson(rest.l2));
@@ -120,7 +126,10 @@ function buildSpec({ ranges, excluded = [], autoAssign, avoidBuggyIPs, priority,
   };
 }
 
-/** An IPPool's priorities begin at 1; the order stays, and who has none comes last. */
+/**
+ * Shifts the priorities so that none is below 1, the minimum for an IPPool. The order is preserved, and pools without a
+ * priority still come last.
+ */
 export function normalisePriorities(drafts: readonly PoolDraft[]): readonly PoolDraft[] {
   const lowest = Math.min(...drafts.map(({ priority = 1 }) => priority));
   if (lowest >= 1) return drafts;
@@ -137,12 +146,12 @@ function isValidName(name: string): boolean {
   return name.length <= MAX_NAME_LENGTH && NAME_PATTERN.test(name);
 }
 
-/** A lone address, as an IPPool lists it. */
+/** Formats a single address as a /32 or /128 CIDR. */
 export function formatHostCidr(ip: Ip): string {
   return `${formatIp(ip)}/${ip.family === 4 ? 32 : 128}`;
 }
 
-/** Made of letters that a name may have; with a number if it is taken. */
+/** Derives a valid object name from `name`, adding a numeric suffix if that name is taken. */
 export function uniqueValidName(name: string, taken: ReadonlySet<string>): string {
   const letters = name.normalize("NFKD").replace(/\p{M}/gu, "").toLowerCase();
   const base =
@@ -151,7 +160,7 @@ export function uniqueValidName(name: string, taken: ReadonlySet<string>): strin
       .slice(0, MAX_BASE_NAME_LENGTH)
       .replace(/^-+|-+$/g, "") || "pool";
   if (!taken.has(base)) return base;
-  // Bounded: one of so many numbers is free.
+  // The loop ends because `taken` is finite.
   for (let number = 2; ; number++) if (!taken.has(`${base}-${number}`)) return `${base}-${number}`;
 }
 

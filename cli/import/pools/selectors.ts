@@ -1,4 +1,7 @@
-/** Several selectors of which one is enough, as one: an IPPool has one for each purpose, and all of it must hold. */
+/**
+ * Reads label selectors and merges alternatives. Other products accept a list of selectors of which any one may match,
+ * but an IPPool has a single selector for each purpose.
+ */
 import type { Json } from "../../../lib/model/decode.ts";
 import { fields } from "../../../lib/model/decode.ts";
 import { type LabelSelector, parseLabelSelector } from "../../../lib/model/selector.ts";
@@ -7,13 +10,13 @@ import { addProblem, childLocation, type InputLocation, type Report } from "../i
 
 type Expression = LabelSelector["matchExpressions"][number];
 
-/** A selector as it is compared: for each label the values that will do, and whatever else must hold. */
+/** A selector in a form that can be compared: the allowed values for each label, and all other expressions. */
 interface Requirements {
   readonly values: ReadonlyMap<string, ReadonlySet<string>>;
   readonly otherExpressions: ReadonlyMap<string, Expression>;
 }
 
-/** A list of label selectors; values that YAML takes for numbers or truths are text here. */
+/** Reads a list of label selectors. Values that YAML parsed as numbers or booleans are converted to strings. */
 export function readSelectors(report: Report, at: InputLocation, raw: Json | undefined): readonly LabelSelector[] {
   return readList(raw).flatMap((item, index) => readSelector(report, childLocation(at, index), item) ?? []);
 }
@@ -39,12 +42,15 @@ export function readSelector(report: Report, at: InputLocation, raw: Json): Labe
   return undefined;
 }
 
-/** What takes all that one of them takes, in as few selectors as possible: one, if they differ in a single label. */
+/**
+ * Returns the union of the selectors, merged as far as possible. Selectors that differ only in the values of one label
+ * become a single selector.
+ */
 export function mergeSelectors(selectors: readonly LabelSelector[]): readonly LabelSelector[] {
   const merged: Requirements[] = [];
   for (const selector of selectors) {
     let next = toRequirements(selector);
-    // Bounded: each turn takes one away.
+    // The loop ends because each iteration removes one entry.
     for (
       let index = merged.findIndex((existing) => union(existing, next));
       index >= 0;
@@ -58,7 +64,7 @@ export function mergeSelectors(selectors: readonly LabelSelector[]): readonly La
   return merged.map(toSelector);
 }
 
-/** For a message: `app=sip, media exists`. */
+/** Formats a selector for a message, such as `app=sip, media Exists`. */
 export function formatSelector({ matchLabels, matchExpressions }: LabelSelector): string {
   const labels = Object.entries(matchLabels).map(([key, value]) => `${key}=${value}`);
   const others = matchExpressions.map(({ key, operator, values }) => `${key} ${operator} ${values.join(",")}`.trim());
@@ -88,7 +94,7 @@ function toSelector({ values, otherExpressions }: Requirements): LabelSelector {
   };
 }
 
-/** Exactly what the two take together; undefined if no single selector does. */
+/** Returns the exact union of the two, or undefined if no single selector can express it. */
 function union(left: Requirements, right: Requirements): Requirements | undefined {
   if (covers(left, right)) return left;
   if (covers(right, left)) return right;
@@ -103,7 +109,7 @@ function union(left: Requirements, right: Requirements): Requirements | undefine
   return { ...left, values: new Map(left.values).set(key, new Set([...allowed, ...(right.values.get(key) ?? [])])) };
 }
 
-/** Whether `wide` takes whatever `narrow` takes. */
+/** Whether `wide` matches everything that `narrow` matches. */
 function covers(wide: Requirements, narrow: Requirements): boolean {
   const coversValues = [...wide.values].every(([key, allowed]) => {
     const narrowValues = narrow.values.get(key);

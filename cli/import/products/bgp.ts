@@ -1,4 +1,4 @@
-/** What is told of pools that another load balancer announces over BGP. */
+/** Notes for pools and settings that use BGP, which Berth does not support. */
 import { addNote, type Report } from "../input/report.ts";
 
 const NO_BGP_WARNING =
@@ -9,7 +9,7 @@ export function noteBgpPool(report: Report, about: string, product: string): voi
   addNote(report, about, text);
 }
 
-/** Names alone: peers have passwords. */
+/** Lists only the names, because BGP peer settings can contain passwords. */
 export function noteBgpSettings(report: Report, product: string, names: readonly string[]): void {
   if (names.length === 0) return;
   const text = `Not imported, because Berth does not support BGP: ${names.join(", ")}. Keep a copy if you uninstall ${product}`;

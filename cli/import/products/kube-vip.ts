@@ -1,4 +1,7 @@
-/** kube-vip: the ConfigMap of its cloud provider has the ranges, by namespace; the control plane's address is another matter. */
+/**
+ * Imports from kube-vip. The ConfigMap of its cloud provider holds the ranges for each namespace. The control plane's
+ * address is not imported and stays with kube-vip.
+ */
 import { formatIp, parseIp } from "../../../lib/address/ip.ts";
 import { formatRange, rangeSize } from "../../../lib/address/range.ts";
 import type { ParsedRange } from "../../../lib/address/typed.ts";
@@ -13,11 +16,11 @@ import type { ServiceRequests, ServiceRules } from "../services/movers.ts";
 
 const RANGE_KEY = /^(cidr|range)-(.+)$/;
 const OPTION_KEY = /^(search-order|skip-end-ips-in-cidr|(allow-share|interface)-.+)$/;
-/** It asks a DHCP server for the address. */
+/** The unspecified address, which makes kube-vip get an address by DHCP. */
 const DHCP_ADDRESS = /^(0\.0\.0\.0|::)(\/\d+)?$/;
 
 export const kubeVipMatchers: ProductMatchers = {
-  // Its DaemonSet or static Pod names the control plane's address.
+  // kube-vip's DaemonSet or static Pod contains the control plane's address.
   isProductObject: (_apiVersion, kind) => kind === "DaemonSet" || kind === "Pod",
   isSettings: (raw) => Object.keys(raw).some((key) => RANGE_KEY.test(key)),
   textPattern: /^\s*["']?(cidr|range)-[a-z0-9-]+["']?\s*:/m,
@@ -28,7 +31,7 @@ const KNOWN_ANNOTATIONS = "loadbalancerIPs|vipHost|active-endpoint|active-endpoi
 export const kubeVipServiceRules: ServiceRules = {
   product: "kube-vip",
   isManaged: ({ meta, loadBalancerClass, loadBalancerIP }) =>
-    // Without its provider people write the address themselves.
+    // Without the cloud provider, users set the address themselves.
     (loadBalancerClass === undefined && loadBalancerIP !== "") ||
     meta.labels["implementation"] === "kube-vip" ||
     loadBalancerClass?.startsWith("kube-vip.io/") === true ||
@@ -38,7 +41,10 @@ export const kubeVipServiceRules: ServiceRules = {
   annotations: { all: /^kube-vip\.io\//, known: new RegExp(`/(${KNOWN_ANNOTATIONS})$`) },
 };
 
-/** Its provider notes what it gave in the annotation and in spec.loadBalancerIP; who asks for an address writes one of the two. */
+/**
+ * The cloud provider writes the allocated address to both the annotation and spec.loadBalancerIP. A user who requests
+ * an address sets only one of them.
+ */
 function readRequests({ meta, loadBalancerIP }: Service): ServiceRequests {
   const ips = meta.annotations["kube-vip.io/loadbalancerIPs"];
   const hasSpecAddress = loadBalancerIP !== "" && !DHCP_ADDRESS.test(loadBalancerIP);
@@ -77,7 +83,7 @@ function controlPlaneAddresses(objects: readonly FoundObject[]): readonly string
   return [...new Set(found)];
 }
 
-/** A namespace has its `cidr-` key, else cidr-global, else its `range-` key, else range-global. */
+/** The order of precedence for a namespace is its `cidr-` key, cidr-global, its `range-` key, then range-global. */
 function readSettings(report: Report, { raw, at }: FoundObject): readonly PoolDraft[] {
   const keys = Object.keys(raw).filter((key) => RANGE_KEY.test(key));
   const isEffective = (key: string): boolean => {
@@ -132,7 +138,7 @@ function readPool(report: Report, { raw, at }: FoundObject, key: string): PoolDr
     name: namespace,
     ranges: skipsEnds ? found.map(withoutFirstAndLast) : found,
     autoAssign: true,
-    // Its provider gives out neither .0 nor .255.
+    // kube-vip's cloud provider never allocates addresses that end in .0 or .255.
     avoidBuggyIPs: found.some(containsBuggyIp),
     namespaces: isGlobal ? [] : [namespace],
     l2: name === "" ? undefined : { interfaces: [name], nodeSelector: undefined, preferred: [] },

@@ -1,4 +1,7 @@
-/** MetalLB's L2Advertisements: several for one pool add up, and an IPPool has one `l2` block. */
+/**
+ * Converts MetalLB's L2Advertisements. Several can apply to one pool, so they are merged into the single `l2` block of
+ * an IPPool.
+ */
 import { fields, type JsonObject } from "../../../lib/model/decode.ts";
 import type { Labels } from "../../../lib/model/meta.ts";
 import { type L2Rules, type LabelSelector, matchesSelector, type PreferredNodes } from "../../../lib/model/selector.ts";
@@ -7,17 +10,17 @@ import type { FoundObject } from "../input/find.ts";
 import { addNote, addProblem, childLocation, type InputLocation, type Report } from "../input/report.ts";
 import { formatSelector, mergeSelectors, readSelector, readSelectors } from "../pools/selectors.ts";
 
-/** Whether an advertisement is for the pool of this name and these labels. */
+/** Whether an advertisement applies to the pool with this name and these labels. */
 export type PoolMatcher = (pool: string, labels: Labels) => boolean;
 
 export interface Advertisement {
   readonly appliesTo: PoolMatcher;
-  /** None: every interface. */
+  /** Empty means every interface. */
   readonly interfaces: readonly string[];
-  /** None: every node. One of them is enough. */
+  /** A node must match at least one selector. Empty means every node. */
   readonly nodes: readonly LabelSelector[];
   readonly preferred: readonly PreferredNodes[];
-  /** None: every Service. */
+  /** Empty means every Service. */
   readonly services: readonly LabelSelector[];
 }
 
@@ -44,7 +47,7 @@ export function readAdvertisement(report: Report, { raw, at }: FoundObject): Adv
   };
 }
 
-/** By name or by label; with neither it takes every pool. */
+/** Matches pools by name or by label. An advertisement that has neither applies to every pool. */
 export function readPoolMatcher(report: Report, { raw, at }: FoundObject): PoolMatcher {
   const spec = fields(raw["spec"]);
   const names = readStrings(spec["ipAddressPools"]);
@@ -68,14 +71,14 @@ function readPreferred(report: Report, at: InputLocation, spec: JsonObject): rea
     if (!isValidWeight)
       addProblem(report, childLocation(location, "weight"), String(weight), "must be between 1 and 100");
     const selector = readSelector(report, childLocation(location, "preference"), entry["preference"] ?? {});
-    // To prefer every node is to prefer none.
+    // A preference that matches every node has no effect.
     return selector === undefined || matchesEverything(selector) || !isValidWeight ? [] : [{ weight, selector }];
   });
 }
 
 const MATCH_ALL: LabelSelector = { matchLabels: {}, matchExpressions: [] };
 
-/** All that the advertisements allow together, and what an IPPool cannot say. */
+/** Merges the advertisements into one set of rules, and adds notes for whatever an IPPool cannot express. */
 export function mergeAdvertisements(report: Report, about: string, advertisements: readonly Advertisement[]): L2Rules {
   const interfaces = advertisements.some((advertisement) => advertisement.interfaces.length === 0)
     ? []
@@ -113,7 +116,9 @@ function matchesEverything(selector: LabelSelector | undefined): boolean {
   return selector === undefined || formatSelector(selector) === formatSelector(MATCH_ALL);
 }
 
-/** Whether nodes and interfaces differ together from one advertisement to the next. */
+/**
+ * Whether the advertisements differ in both nodes and interfaces. An IPPool cannot tie interfaces to particular nodes.
+ */
 function hasPerNodeInterfaces(advertisements: readonly Advertisement[]): boolean {
   const differs = (keyOf: (advertisement: Advertisement) => string) => new Set(advertisements.map(keyOf)).size > 1;
   return (

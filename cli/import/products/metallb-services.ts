@@ -1,4 +1,7 @@
-/** Services of MetalLB: Berth reads their annotations, so only what the two take differently is written. */
+/**
+ * Migration rules for MetalLB's Services. Berth reads MetalLB's annotations, so a patch is needed only where the two
+ * interpret them differently.
+ */
 import { formatIp, sameIp } from "../../../lib/address/ip.ts";
 import { parseAddresses } from "../../../lib/address/typed.ts";
 import { addNote, type Report } from "../input/report.ts";
@@ -17,7 +20,7 @@ export const metallbServiceRules: ServiceRules = {
   readRequests: () => ({}),
   hasCompatibleAnnotations: true,
   fixAnnotations,
-  // Berth tells of misspelt ones by itself.
+  // Berth's controller reports misspelt MetalLB annotations itself.
   annotations: { all: /^$/, known: /^$/ },
 };
 
@@ -56,7 +59,10 @@ function updatePoolName(
   return { [annotation]: pool.newName };
 }
 
-/** Who asks for an address that Berth never gives out would have none at all. */
+/**
+ * Removes the addresses that the Service cannot keep from its request. If it requested an address that Berth never
+ * allocates, it would get no address at all.
+ */
 function removeLostAddresses({ service, lostAddresses }: ServiceMigration, annotation: string): AnnotationPatch {
   const parsed = parseAddresses(service.meta.annotations[annotation] ?? "");
   if (!parsed.ok || !parsed.value.some((ip) => lostAddresses.some((lost) => sameIp(lost, ip)))) return {};

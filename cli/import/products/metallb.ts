@@ -1,4 +1,7 @@
-/** MetalLB: IPAddressPools with their advertisements, the AddressPools before them, and the ConfigMap before those. */
+/**
+ * Imports from MetalLB: IPAddressPools with their advertisements, the older AddressPools, and the original ConfigMap
+ * format.
+ */
 import { fields, type Json, type JsonObject } from "../../../lib/model/decode.ts";
 import type { L2Rules } from "../../../lib/model/selector.ts";
 import {
@@ -35,7 +38,7 @@ export const metallbMatchers: ProductMatchers = {
 };
 
 const POOL_KINDS = ["IPAddressPool", "AddressPool"];
-/** What MetalLB writes itself. */
+/** Kinds that MetalLB writes itself. */
 const STATUS_KINDS = ["ServiceL2Status", "ServiceBGPStatus", "ConfigurationState"];
 const BGP_KINDS = ["BGPPeer", "BGPAdvertisement", "BFDProfile", "Community"];
 const POOL_FIELDS = ["addresses", "autoAssign", "avoidBuggyIPs", "serviceAllocation", "protocol", "bgpAdvertisements"];
@@ -79,7 +82,10 @@ export function readMetallbPools(report: Report, found: FoundConfig): readonly P
   return noteSubnetRequirement(report, normalisePriorities(drafts));
 }
 
-/** The input does not have the nodes' subnets, so this is said wherever it may be so. Returns the pools as they are. */
+/**
+ * The input does not include the nodes' subnets, so this note is added whenever a pool names no interface. Returns the
+ * pools unchanged.
+ */
 function noteSubnetRequirement(report: Report, pools: readonly PoolDraft[]): readonly PoolDraft[] {
   const text =
     "A pool outside the nodes' subnets needs spec.l2.interfaces, such as [eth0]. Unlike MetalLB, Berth does not announce it otherwise. To find such pools after installing Berth, run: kubectl berth doctor";
@@ -87,7 +93,10 @@ function noteSubnetRequirement(report: Report, pools: readonly PoolDraft[]): rea
   return pools;
 }
 
-/** MetalLB reads its own namespace alone: that of the pools; of several the one with advertisements. */
+/**
+ * MetalLB reads only its own namespace, which is assumed to be the one that contains the pools. If several do, it is
+ * the one with advertisements, or else metallb-system.
+ */
 function keepMetallbNamespace(report: Report, objects: readonly FoundObject[]): readonly FoundObject[] {
   const namespaceOf = ({ raw }: FoundObject): string => readString(fields(raw["metadata"])["namespace"]) ?? "";
   const isPool = ({ raw }: FoundObject): boolean => POOL_KINDS.includes(readString(raw["kind"]) ?? "");
@@ -169,7 +178,7 @@ function readL2Rules(
   return undefined;
 }
 
-/** `serviceAllocation`: one of its selectors is enough, while an IPPool has one that must hold. */
+/** Reads `serviceAllocation`. MetalLB accepts a match on any of several selectors, but an IPPool has only one. */
 function readAllocation(report: Report, { raw, at }: FoundObject, name: string): Partial<PoolDraft> {
   const allocation = fields(fields(raw["spec"])["serviceAllocation"]);
   const location = childLocation(at, "spec.serviceAllocation");
@@ -189,7 +198,7 @@ function readAllocation(report: Report, { raw, at }: FoundObject, name: string):
     return first;
   };
   return {
-    // 0 is none there.
+    // In MetalLB, priority 0 means no priority.
     priority: readInteger(report, location, allocation, "priority") || undefined,
     namespaces: readStrings(allocation["namespaces"]),
     namespaceSelector: readMergedSelector("namespaceSelectors"),
@@ -197,7 +206,7 @@ function readAllocation(report: Report, { raw, at }: FoundObject, name: string):
   };
 }
 
-/** The ConfigMap of MetalLB up to 0.12, also as `configInline` in the values of its chart. */
+/** Reads the ConfigMap format of MetalLB 0.12 and earlier, which also appears as `configInline` in Helm values. */
 function readSettings(report: Report, { raw, at }: FoundObject): readonly PoolDraft[] {
   noteUnknownFields(report, at.object || at.file, at, raw, CONFIG_MAP_FIELDS);
   const peering = CONFIG_MAP_FIELDS.slice(1).filter(

@@ -1,4 +1,4 @@
-/** OpenELB, Porter before: each Eip is one range. */
+/** Imports from OpenELB (formerly Porter). Each Eip object is a pool with one range. */
 import { asText, fields, type JsonObject } from "../../../lib/model/decode.ts";
 import type { L2Rules, LabelSelector } from "../../../lib/model/selector.ts";
 import {
@@ -70,12 +70,12 @@ export function readOpenelbPools(report: Report, { objects }: FoundConfig): read
   }
   const drafts = readValidItems(report, eips, (object) => readEip(report, object));
   const ranked = drafts.filter(({ priority }) => priority !== undefined);
-  // All at one priority is the same as none.
+  // If all pools have the same priority, it has no effect.
   const isOrdered = new Set(ranked.map(({ priority }) => priority)).size > 1;
   return isOrdered ? normalisePriorities(drafts) : drafts.map((draft) => ({ ...draft, priority: undefined }));
 }
 
-/** Only the default Eip, and those for some namespaces, give addresses unasked. */
+/** Only the default Eip and Eips for specific namespaces assign addresses automatically. */
 function readEip(report: Report, { raw, at }: FoundObject): PoolDraft {
   const spec = fields(raw["spec"]);
   const location = childLocation(at, "spec");

@@ -1,4 +1,4 @@
-/** PureLB: ServiceGroups of both versions, and the interfaces of its LBNodeAgent. */
+/** Imports from PureLB: ServiceGroups of both API versions, and the interfaces set in its LBNodeAgent. */
 import type { ParsedRange } from "../../../lib/address/typed.ts";
 import { fields, type JsonObject } from "../../../lib/model/decode.ts";
 import type { L2Rules } from "../../../lib/model/selector.ts";
@@ -73,7 +73,7 @@ export function readPurelbPools(report: Report, found: FoundConfig): readonly Po
   return readValidItems(report, ofKind("ServiceGroup"), (object) => readGroup(report, object, l2));
 }
 
-/** The values of the chart have one group. */
+/** The Helm values can define one ServiceGroup. */
 function readGroupFromHelmValues(report: Report, { raw, at }: FoundObject): readonly FoundObject[] {
   const { name, spec } = fields(raw["serviceGroup"]);
   const location = childLocation(at, "serviceGroup");
@@ -81,7 +81,9 @@ function readGroupFromHelmValues(report: Report, { raw, at }: FoundObject): read
   return [{ raw: { kind: "ServiceGroup", metadata: { name }, spec }, at: location }];
 }
 
-/** Services without an annotation draw from the group `default`, or from the one that is their namespace's. */
+/**
+ * Services without an annotation get their address from the group `default`, or from their namespace's default group.
+ */
 function readGroup(report: Report, { raw, at }: FoundObject, l2: L2Rules | undefined): PoolDraft | undefined {
   const spec = fields(raw["spec"]);
   const location = childLocation(at, "spec");
@@ -119,7 +121,10 @@ function readGroup(report: Report, { raw, at }: FoundObject, l2: L2Rules | undef
   };
 }
 
-/** A range stands in the group itself, in one entry for each family, or in lists of entries; a CIDR begins with its address. */
+/**
+ * Ranges can be in the group itself, in one entry per IP family, or in lists of entries. In PureLB, a CIDR starts at
+ * the address as written, not at the network address.
+ */
 function readGroupRanges(report: Report, about: string, at: InputLocation, body: JsonObject): readonly ParsedRange[] {
   const entries = ["v4pool", "v6pool", "v4pools", "v6pools"].flatMap((field) => {
     const isList = Array.isArray(body[field]);
@@ -149,7 +154,10 @@ function noteAllocationDifferences(report: Report, about: string, at: InputLocat
   }
 }
 
-/** `default` is the interface of the default route there; here it is the one whose subnet has the address. */
+/**
+ * In PureLB, `default` means the interface of the default route. Berth's default is the interface whose subnet contains
+ * the address.
+ */
 function readInterfaces(report: Report, agents: readonly FoundObject[]): L2Rules | undefined {
   const names = agents.flatMap(({ raw }) => {
     const spec = fields(raw["spec"]);

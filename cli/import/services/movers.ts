@@ -1,57 +1,55 @@
-/** One Service on its way to Berth: which of its addresses it can keep. */
+/** The migration of one Service to Berth: which of its addresses it can keep. */
 import { isSubnetRouterAnycast } from "../../../controller/pools/pool-config.ts";
 import { type Family, formatIp, type Ip, parseIp, sameIp } from "../../../lib/address/ip.ts";
 import { type Service, serviceKey } from "../../../lib/model/service.ts";
 import { addNote, type Report } from "../input/report.ts";
 import type { NamedPool } from "../pools/pools.ts";
 
-/** What a Service asks for by annotations that Berth does not read. */
+/** What a Service requests through annotations that Berth does not read. */
 export interface ServiceRequests {
-  /** Addresses; 0.0.0.0 stands for those that it has. */
+  /** The requested addresses. 0.0.0.0 stands for the Service's current addresses. */
   readonly ips?: string | undefined;
   readonly pool?: string | undefined;
   readonly sharingKey?: string | undefined;
 }
 
-/** How a load balancer treats Services. */
+/** How another load balancer selects Services and interprets their annotations. */
 export interface ServiceRules {
   readonly product: string;
-  /** Whether the Service says that this load balancer serves it. */
+  /** Whether the Service is marked as managed by this load balancer. */
   readonly isManaged: (service: Service) => boolean;
-  /** Whether it says that this load balancer must leave it alone. */
+  /** Whether the Service is marked to be ignored by this load balancer. */
   readonly isIgnored?: (service: Service) => boolean;
   readonly readRequests: (service: Service) => ServiceRequests;
-  /** Berth reads its annotations, so that Services which share an address go on doing so. */
+  /** True if Berth reads this product's annotations, so that Services which share an address continue to share it. */
   readonly hasCompatibleAnnotations?: boolean;
-  /** What must change in annotations that Berth reads. */
+  /** Returns the changes needed in the annotations that Berth reads. */
   readonly fixAnnotations?: (
     report: Report,
     migration: ServiceMigration,
     pools: readonly NamedPool[],
   ) => AnnotationPatch;
-  /** Annotations of the product, and of these the ones that need no word. */
+  /** `all` matches the product's annotations. `known` matches those among them that need no note. */
   readonly annotations: { readonly all: RegExp; readonly known: RegExp };
 }
 
 export type AnnotationPatch = Readonly<Record<string, string | null>>;
 
-/** A Service on its way. */
 export interface ServiceMigration {
   readonly service: Service;
   readonly about: string;
-  /** The addresses that it can keep, one of each family at most. */
+  /** The addresses that the Service can keep, at most one per IP family. */
   keptAddresses: readonly Ip[];
-  /** Those that it cannot. */
+  /** The addresses that it cannot keep. */
   readonly lostAddresses: Ip[];
   sharingKey: string | undefined;
 }
 
-/** A manifest may leave the namespace open. */
+/** Returns the subject for notes about the Service. A manifest may omit the namespace. */
 export function describeService({ meta }: Service): string {
   return `Service ${meta.namespace === "" ? meta.name : serviceKey(meta)}`;
 }
 
-/** The addresses in its status. */
 export function statusAddresses({ ingress }: Service): readonly Ip[] {
   return ingress.flatMap(({ ip }) => {
     const parsed = parseIp(ip);
@@ -90,7 +88,7 @@ export function planMigration(report: Report, service: Service, serviceRules: Se
   return migration;
 }
 
-/** Says that an address goes, and why. */
+/** Records that the Service cannot keep an address, and adds a note with the reason. */
 export function markAddressLost(
   report: Report,
   migration: ServiceMigration,

@@ -1,4 +1,6 @@
-/** What must stand in Services before Berth looks at them, so that each keeps the addresses that it has. */
+/**
+ * Computes the patches that Services need before Berth's controller starts, so that each keeps its current addresses.
+ */
 import { isUnspecified, SHARING_ANNOTATION } from "../../../controller/rules/requests.ts";
 import { formatIp, type Ip, parseIp, sameIp } from "../../../lib/address/ip.ts";
 import { LB_CLASS } from "../../../lib/model/meta.ts";
@@ -10,7 +12,10 @@ import { describeService, planMigration, type ServiceMigration, type ServiceRule
 import { resolveSharing } from "./sharing.ts";
 import { convertAddressRequest, convertPoolRequest } from "./wishes.ts";
 
-/** A merge patch (RFC 7386) with the names of the Service in it: null takes an annotation or field away. */
+/**
+ * A merge patch (RFC 7386) that also carries the Service's namespace and name. A null value removes an annotation or
+ * field.
+ */
 export interface ServicePatch {
   readonly apiVersion: "v1";
   readonly kind: "Service";
@@ -24,13 +29,13 @@ export interface ServicePatch {
 
 export interface MigrationPlan {
   readonly patches: readonly ServicePatch[];
-  /** Addresses in use that no pool has, for a pool of their own. */
+  /** Addresses that are in use but belong to no imported pool. They get a pool of their own. */
   readonly unpooledAddresses: readonly Ip[];
-  /** Addresses that Services of several namespaces share. */
+  /** Addresses shared by Services in different namespaces. */
   readonly sharedAcrossNamespaces: readonly Ip[];
 }
 
-/** RFC 1035 and 1123 labels; the names stand in commands. */
+/** An RFC 1035 or RFC 1123 label. Names are validated because they are printed in shell commands. */
 const NAME_PATTERN = /^[a-z0-9]([-a-z0-9]*[a-z0-9])?$/;
 
 export function migrateServices(
@@ -53,7 +58,9 @@ export function migrateServices(
   return { patches, unpooledAddresses: [...unpooledAddresses.values()], sharedAcrossNamespaces };
 }
 
-/** Whether the other load balancer serves it: it says so, or has an address of one of the pools. */
+/**
+ * Whether the other load balancer manages the Service: it is marked as such, or has an address from one of the pools.
+ */
 function isManagedByProduct(
   report: Report,
   service: Service,
@@ -82,7 +89,10 @@ function isManagedByProduct(
   return false;
 }
 
-/** Each once, the oldest first; of a manifest and the same Service from the cluster the one with addresses counts. */
+/**
+ * Returns each Service once, oldest first. If a Service appears both as a manifest and as read from the cluster, the
+ * copy with addresses is used.
+ */
 function parseUniqueServices(report: Report, found: readonly FoundObject[]): readonly Service[] {
   const services = new Map<string, Service>();
   for (const { raw, at } of found) {
@@ -103,7 +113,10 @@ function parseUniqueServices(report: Report, found: readonly FoundObject[]): rea
   return [...services.values()].sort((left, right) => (sortKey(left) < sortKey(right) ? -1 : 1));
 }
 
-/** Whether Berth can serve it as it is: nobody can edit a class. */
+/**
+ * Whether Berth can manage the Service without it being recreated. Kubernetes does not allow loadBalancerClass to be
+ * edited.
+ */
 function hasSupportedClass(report: Report, { about, service, keptAddresses }: ServiceMigration): boolean {
   const { loadBalancerClass } = service;
   if (loadBalancerClass === undefined || loadBalancerClass === LB_CLASS) return true;
@@ -115,7 +128,10 @@ function hasSupportedClass(report: Report, { about, service, keptAddresses }: Se
   return false;
 }
 
-/** Whether spec.loadBalancerIP must go: Berth would follow it to another address, or wait for one that it never gives. */
+/**
+ * Whether spec.loadBalancerIP must be removed. Berth would otherwise move the Service to that address, or wait for an
+ * address that it never allocates.
+ */
 function mustClearLoadBalancerIp(
   report: Report,
   { service, about, keptAddresses, lostAddresses }: ServiceMigration,

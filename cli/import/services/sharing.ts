@@ -1,10 +1,12 @@
-/** Services that have one address together today, and which of them can go on sharing it. */
+/** Works out which of the Services that currently share an address can continue to share it. */
 import { commonPort, describeIncompatibility } from "../../../controller/rules/sharing.ts";
 import { formatIp, type Ip } from "../../../lib/address/ip.ts";
 import { addNote, type Report } from "../input/report.ts";
 import { markAddressLost, type ServiceMigration, type ServiceRules } from "./movers.ts";
 
-/** Gives a key to those who share without one; returns the addresses that Services of several namespaces have. */
+/**
+ * Assigns a sharing key to Services that share an address without one. Returns the addresses shared across namespaces.
+ */
 export function resolveSharing(
   report: Report,
   migrations: readonly ServiceMigration[],
@@ -16,7 +18,7 @@ export function resolveSharing(
   });
 }
 
-/** Of the addresses that several have, each with those. */
+/** Returns each address that several Services use, together with those Services. */
 function groupBySharedAddress(
   migrations: readonly ServiceMigration[],
 ): readonly (readonly [Ip, readonly ServiceMigration[]])[] {
@@ -31,7 +33,10 @@ function groupBySharedAddress(
   return [...users.values()].filter(([, sharers]) => sharers.length > 1);
 }
 
-/** The oldest stays; each other one that gets on with all before it stays too. */
+/**
+ * The oldest Service keeps the address. Each later one keeps it too if it is compatible with all those accepted before
+ * it.
+ */
 function selectSharers(report: Report, ip: Ip, users: readonly ServiceMigration[]): readonly ServiceMigration[] {
   const key = users.find(({ sharingKey }) => sharingKey !== undefined)?.sharingKey ?? formatIp(ip);
   const sharers: ServiceMigration[] = [];
@@ -50,7 +55,7 @@ function selectSharers(report: Report, ip: Ip, users: readonly ServiceMigration[
   return sharers;
 }
 
-/** Why the two cannot have one address; undefined if they can. */
+/** Returns why the two Services cannot share an address, or undefined if they can. */
 function findSharingConflict(first: ServiceMigration, second: ServiceMigration, key: string): string | undefined {
   const port = commonPort(first.service, second.service);
   if (port !== undefined) return `${first.about} already uses port ${port.port}/${port.protocol} on that address`;

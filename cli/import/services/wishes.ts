@@ -1,4 +1,4 @@
-/** What a Service asks for by the annotations of another load balancer, by those of Berth. */
+/** Converts the address and pool requests in another load balancer's annotations into Berth's annotations. */
 import { IPS_ANNOTATION, isUnspecified, POOL_ANNOTATION } from "../../../controller/rules/requests.ts";
 import { formatIp, sameIp } from "../../../lib/address/ip.ts";
 import { parseAddresses, splitList } from "../../../lib/address/typed.ts";
@@ -6,7 +6,10 @@ import { addNote, type Report } from "../input/report.ts";
 import { findPoolContaining, type NamedPool, type PoolDraft } from "../pools/pools.ts";
 import type { AnnotationPatch, ServiceMigration, ServiceRules } from "./movers.ts";
 
-/** An address that was asked for is asked for again, as far as the Service has it: a wish for another one would renumber it. */
+/**
+ * Carries over a requested address only if the Service can keep it or has no address yet. Requesting any other address
+ * would renumber the Service.
+ */
 export function convertAddressRequest(
   report: Report,
   { service, about, keptAddresses, lostAddresses }: ServiceMigration,
@@ -62,7 +65,10 @@ export function convertPoolRequest(
   return {};
 }
 
-/** The pool of this name; one that is not there leaves a Service that is made anew without an address. */
+/**
+ * Finds the requested pool. Adds a note if it was not imported, because the Service would get no address if it were
+ * recreated.
+ */
 export function findRequestedPool<T extends PoolDraft>(
   report: Report,
   about: string,

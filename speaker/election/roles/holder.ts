@@ -1,4 +1,4 @@
-/** The record names this node, and it answers: it goes on, or hands over (election.md section 8). */
+/** The holder role: the holder record names this node and it is announcing the address. It continues, or hands over. */
 import { mustStayDrained } from "../../candidates/order.ts";
 import type { ExclusionReason } from "../../reasons.ts";
 import { TIMES } from "../../times.ts";
@@ -17,7 +17,8 @@ export function runHolderRole(context: ElectionContext): void {
     if (next !== undefined) handOverTo(context, next, handOverReason(exclusion));
     else if (shouldWithdrawWithoutSuccessor(exclusion)) stopAnnouncing(context, "not-candidate");
   } else if (context.view.handingOverAll) {
-    // Without a successor the address is answered until the process ends. All who have seen the mark in the Lease start by themselves.
+    // Peers that see the leaving mark in the Lease take over by themselves, so give them time first. Without a
+    // successor, keep announcing until the process exits.
     if (next !== undefined && isDueElseWake(context, context.view.leavingPublishedMs + TIMES.leavingGraceMs))
       handOverTo(context, next, "hand-over-shutdown");
   } else if (state.highestEpoch > state.record.epoch && state.announcing !== undefined) {
@@ -25,7 +26,7 @@ export function runHolderRole(context: ElectionContext): void {
   } else if (!handOverIfExcludedOrDrained(context) && !handOverIfRequested(context)) considerVoluntaryMove(context);
 }
 
-/** At once, as long as that node may have it. */
+/** Hands over at once to the node in the move-to annotation, if that node is eligible. */
 function handOverIfRequested(context: ElectionContext): boolean {
   const to = availableSuccessors(context).find(
     (candidate) =>
@@ -38,8 +39,9 @@ function handOverIfRequested(context: ElectionContext): boolean {
 }
 
 /**
- * The exclude label, or the mark of a drain, came while this node answered, often before maintenance: it hands over at once to whoever may answer without it. Where nobody
- * may it stays, and who comes later gets the address by choice.
+ * If the node got the exclude label or was drained while announcing, often ahead of maintenance, hands over at once to
+ * a candidate that ranks better in that respect. If there is none the address stays, and a candidate that appears later
+ * gets it by a voluntary move.
  */
 function handOverIfExcludedOrDrained(context: ElectionContext): boolean {
   const { announcing } = context.state;
@@ -59,8 +61,9 @@ function handOverIfExcludedOrDrained(context: ElectionContext): boolean {
 }
 
 /**
- * What somebody decided about the node is obeyed; what only happens to it silences nobody while traffic is carried. Where the
- * kernel answers, a silent speaker takes nothing from anybody, and the record can say that nobody announces the address.
+ * An operator's decision about the node is obeyed even without a successor. A mere fault does not stop announcements
+ * while traffic may still flow. If the kernel replies for the address by itself, withdrawing costs nothing and lets the
+ * record show that no speaker announces it.
  */
 function shouldWithdrawWithoutSuccessor(exclusion: ExclusionReason): boolean {
   return (

@@ -1,4 +1,7 @@
-/** Another node has the address by the record, or nobody: this one takes it when it is lost and its turn has come (election.md sections 5 and 10). */
+/**
+ * The standby role: the holder record names another speaker or none. This node claims the address when it has no
+ * working holder and this node's turn has come.
+ */
 import { findCondition } from "../../../lib/model/conditions.ts";
 import type { MoveReason } from "../../reasons.ts";
 import { TIMES } from "../../times.ts";
@@ -17,9 +20,9 @@ import { takeOverNow } from "../unrecorded.ts";
 
 interface ClaimPlan {
   readonly reason: MoveReason;
-  /** Before this time the ones that come first have their chance. */
+  /** Until this time, higher-ranked candidates may claim the address. */
   readonly notBeforeMs: number;
-  /** Somebody may still answer: ask the wire first. */
+  /** Probe first, because another host may still be announcing the address. */
   readonly probeFirst: boolean;
 }
 
@@ -52,8 +55,9 @@ export function runStandbyRole(context: ElectionContext): void {
 }
 
 /**
- * The recorded holder is alive, but another node announced the address last and has gone quiet. A holder that was paused
- * cannot learn that without the API server, and clients keep the other node's MAC. One probe makes it announce (onAsked).
+ * The recorded holder is alive, but another node announced the address last and has gone quiet. A holder that was
+ * paused cannot learn that without the API server, and clients keep the other node's MAC. One probe makes it announce
+ * (onAsked).
  */
 function promptResumedHolder(context: ElectionContext, iface: LocalInterface): void {
   const { state } = context;
@@ -73,14 +77,16 @@ function promptResumedHolder(context: ElectionContext, iface: LocalInterface): v
   });
 }
 
-/** Why this node would be the holder, or undefined when the address is in good hands. */
+/** Why and when this node should claim the address; undefined if it should not. */
 function planClaim(context: ElectionContext, sinceMs: number): ClaimPlan | undefined {
   const { record } = context.state;
   if (!context.view.hasApi || context.view.handingOverAll) return undefined;
-  // Released means that no node answers: the silence was confirmed before it was written. A foreign host may, as before the first use.
+  // No node announces a released address, because the withdrawal was confirmed first. A foreign host may, as before
+  // first use.
   if (record === undefined) return planUnheldClaim(context, "first-holder", sinceMs);
   if (record.node === "") return planUnheldClaim(context, "holder-released", sinceMs);
-  // A former instance of this node: its kernel still forwards and its flows live, so nobody else is as good (F8).
+  // The record names a previous speaker on this node. The kernel still forwards and connections are intact, so this
+  // node is the best choice.
   if (record.node === context.view.node) return { reason: "same-node-restart", notBeforeMs: sinceMs, probeFirst: true };
   if (isIsolated(context)) return undefined;
   const reason = holderFailureByLease(context, record.node);
@@ -92,23 +98,29 @@ function planClaim(context: ElectionContext, sinceMs: number): ClaimPlan | undef
 function planUnheldClaim(context: ElectionContext, reason: MoveReason, sinceMs: number): ClaimPlan | undefined {
   const rank = ownRankForUnheldAddress(context);
   if (rank < 0) return undefined;
-  // One candidate asks the foreign host again and again, not every candidate.
+  // During a conflict only the first candidate keeps probing the foreign host.
   if (rank > 0 && findCondition(context.state.conditions, "Conflict")?.status === "True") return undefined;
-  // The turns begin when all have settled; within that time the first to start would come before the first in line.
+  // Turns start after the settling time. Otherwise the first speaker to start would beat the first candidate.
   const notBeforeMs =
     Math.max(sinceMs, context.view.actingSinceMs + TIMES.startupSettleMs, connectivityKnownAtMs(context)) +
     rank * TIMES.leaseRankDelayMs;
   return { reason, notBeforeMs, probeFirst: true };
 }
 
-/** Before the first address ever nobody has listened; where nobody hears anybody then, all take as ever (E3). */
+/**
+ * Nodes only start listening when the first address exists, so wait for this node's connectivity to be known. If no
+ * node gets a reply by then, claims proceed as usual.
+ */
 function connectivityKnownAtMs(context: ElectionContext): number {
   const own = ownCandidate(context);
   if (own === undefined || own.hasConnectivity !== undefined || context.placement.ordered.length < 2) return 0;
   return (context.view.connectivity.get(own.interface)?.sinceMs ?? 0) + TIMES.startupSettleMs;
 }
 
-/** The record names a former instance of this node, which is no candidate any more: hand on, or say that nobody holds. */
+/**
+ * The record names a previous speaker on this node, and the node is ineligible or shutting down. Hand over, or release
+ * the record.
+ */
 function giveUpPreviousInstanceRecord(context: ElectionContext): void {
   const { state } = context;
   if (state.task.kind !== "none") state.task = { kind: "none" };

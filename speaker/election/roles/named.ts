@@ -1,4 +1,7 @@
-/** The record names this node, which is silent: just named, or silenced for a while. It begins, comes back, or hands on. */
+/**
+ * The named role: the holder record names this node but it is not announcing, because it was only just named or
+ * withdrew temporarily. It starts, resumes or declines.
+ */
 import type { Holder } from "../../../lib/model/virtual-ip.ts";
 import type { Candidate } from "../../candidates/order.ts";
 import { TIMES } from "../../times.ts";
@@ -49,26 +52,33 @@ export function runNamedRole(context: ElectionContext): void {
     startProbe(context, "after-idle");
     return;
   }
-  // Adopting the previous process's record is no move. It is announced anyway: that process may have been silent.
+  // Inheriting the previous process's record is not reported as a move. The address is announced anyway, because that
+  // process may have withdrawn it.
   if (record.instance !== context.view.instance && state.recordSource === "start")
     state.reportedEpoch = Math.max(state.reportedEpoch, record.epoch);
   announceAsHolder(context, recordedInterface);
 }
 
-/** Named by somebody who did not know yet that this node hears nobody, while the next in line does (E1). What it has answered for it goes on with. */
+/**
+ * The record's writer did not yet know that this node is isolated, and the next candidate is not. Addresses that this
+ * node has already announced are kept.
+ */
 function shouldDeclineAsIsolated(context: ElectionContext, iface: Candidate, record: Holder): boolean {
   const isNew = record.instance === context.view.instance && record.epoch > context.state.reportedEpoch;
   return isNew && iface.isolated && context.view.hasApi && bestSuccessor(context)?.isolated === false;
 }
 
-/** Named by an event that waited while this process was stopped: who knows how long ago that was (S3). */
+/** The record came from a watch event that was queued while this process was stalled, so it may be arbitrarily old. */
 function mayRecordBeStale(context: ElectionContext): boolean {
   const { recordSource, recordSeenMs } = context.state;
   const { stalledMs } = context.view;
   return recordSource !== "answer" && recordSeenMs >= stalledMs && recordSeenMs <= stalledMs + TIMES.stallBacklogMs;
 }
 
-/** Silent, and the API cannot be asked, or does not answer in time: after a pause by rank this node probes, and goes on if nobody else answers (rule Y). */
+/**
+ * This node withdrew, and the API server is unavailable or too slow. After a delay by rank it probes, and resumes if no
+ * peer replies.
+ */
 function resumeWithoutApi(context: ElectionContext): void {
   const { state } = context;
   const pendingRead = state.pendingRead;

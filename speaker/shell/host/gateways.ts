@@ -1,4 +1,7 @@
-/** The default gateways of this node, one more station that can prove its hearing. Read from /proc/net, where no message tells of changes. */
+/**
+ * Reads this node's routes and default gateways. A gateway is one more host whose replies prove that the node has
+ * connectivity. The data comes from /proc/net, which has no change notifications.
+ */
 import { readFileSync } from "node:fs";
 import { formatIp, type Ip, ipFromBytes, isUsable } from "../../../lib/address/ip.ts";
 import { GATEWAYS_MAX } from "../../../lib/model/speaker-lease.ts";
@@ -8,7 +11,10 @@ import type { Gateway } from "../../candidates/uplink.ts";
 /** RTF_UP and RTF_GATEWAY (route(8)). */
 const UP_AND_GATEWAY = 0x3;
 
-/** By interface: the gateways of the default routes of both families; the first one of each counts, as the kernel lists them. */
+/**
+ * The default gateway of each interface, in both IP families. If there are several, the first that the kernel lists is
+ * used.
+ */
 export function parseGateways(routes4: string, routes6: string): ReadonlyMap<string, Gateway> {
   const gateways = new Map<string, Gateway>();
   for (const { name, gateway } of defaultRoutes4(routes4)) {
@@ -17,7 +23,7 @@ export function parseGateways(routes4: string, routes6: string): ReadonlyMap<str
   for (const { name, gateway } of defaultRoutes6(routes6)) {
     const before = gateways.get(name);
     const linkLocal = formatIp(gateway);
-    // Only a link-local one can be asked from a link-local address.
+    // Probes are sent from a link-local address, so the gateway's address must be link-local too.
     if (!/^fe[89ab][0-9a-f]:/.test(linkLocal) || (before?.linkLocal ?? "") !== "") continue;
     gateways.set(name, { address4: before?.address4 ?? "", linkLocal });
   }
@@ -25,7 +31,7 @@ export function parseGateways(routes4: string, routes6: string): ReadonlyMap<str
 }
 
 interface DefaultRoute {
-  /** The interface. */
+  /** The interface's name. */
   readonly name: string;
   readonly gateway: Ip;
 }
@@ -34,7 +40,7 @@ function defaultRoutes4(routes: string): readonly DefaultRoute[] {
   return routes.split("\n").flatMap((line) => {
     const [name = "", destination, gateway = "", flags = "0"] = line.split(/\s+/);
     if (destination !== "00000000" || !usesGateway(flags) || !/^[0-9A-F]{8}$/i.test(gateway)) return [];
-    // In the byte order of the machine, which is the little one on everything that Berth is built for.
+    // The address is in host byte order, which is little-endian on every platform that Berth is built for.
     return [{ name, gateway: ipFromBytes(Uint8Array.fromHex(gateway).reverse()) }];
   });
 }
@@ -61,7 +67,7 @@ export function withGateways(links: readonly Link[], routes4: string, routes6: s
   });
 }
 
-/** Of the network namespace of this process. A kernel without one of the families has no such file. */
+/** Reads the routes of this process's network namespace. The file is missing if the kernel lacks that IP family. */
 export function readRoutes4(): string {
   return readFileOrEmpty("/proc/net/route");
 }

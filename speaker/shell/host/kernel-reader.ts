@@ -1,4 +1,7 @@
-/** What the kernel shows in files and tells nobody of when it changes: arp_ignore, proxy_arp, rp_filter and the routes. */
+/**
+ * Polls the kernel state that is read from files without change notifications: arp_ignore, proxy_arp, rp_filter and the
+ * routes.
+ */
 
 import { usableInterfaces } from "../../candidates/interfaces.ts";
 import { localAddresses, parseLocalRoutes } from "../../candidates/kernel-answers.ts";
@@ -10,28 +13,31 @@ import type { SpeakerInput } from "../../node/state.ts";
 import { parseGateways, readFibTrie, readRoutes4, readRoutes6, withGateways } from "./gateways.ts";
 import { readKernelSetting } from "./kernel-settings.ts";
 
-/** Local routes are looked for in each twelfth reading: with kube-proxy in ipvs mode the table has every address of the cluster, some 100 kB for 1,000. */
+/**
+ * Local routes are read only on every twelfth poll. With kube-proxy in IPVS mode the table has every Service address of
+ * the cluster, about 100 kB per 1,000.
+ */
 const READS_PER_FIB_TRIE_READ = 12;
 
 export class KernelReader {
   readonly #post: (input: SpeakerInput) => void;
   #links: readonly Link[] | undefined;
   #readCount = 0;
-  /** What was last posted, by type of input. */
+  /** The last value posted, as JSON, by input type. */
   readonly #lastPosted = new Map<string, string>();
 
   constructor(post: (input: SpeakerInput) => void) {
     this.#post = post;
   }
 
-  /** Posts the links that the worker tells, with the metrics of their routes. */
+  /** Takes new links from the frame worker, and posts them with their route metrics. */
   setLinks(links: readonly Link[]): void {
     this.#links = links;
     this.#lastPosted.delete("worker");
     this.read();
   }
 
-  /** Posts what is another than when it was last read; nothing before the links are known. */
+  /** Reads everything and posts what has changed since the last read. Does nothing until the links are known. */
   read(): void {
     if (this.#links === undefined) return;
     const interfaces = usableInterfaces(this.#links).map((iface) => iface.name);

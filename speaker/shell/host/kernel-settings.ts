@@ -3,8 +3,8 @@ import { readFileSync } from "node:fs";
 const IPV4_CONF_DIR = "/proc/sys/net/ipv4/conf";
 
 /**
- * A setting of IPv4 by interface, the larger one of `all` and its own, as the kernel takes these three (Linux, ip-sysctl). What
- * cannot be read is left out.
+ * Reads the effective value of an IPv4 sysctl for each interface. For these three settings that is the larger of `all`
+ * and the interface's own value (Linux, ip-sysctl). Interfaces whose value cannot be read are omitted.
  */
 export function readKernelSetting(
   setting: "arp_ignore" | "proxy_arp" | "rp_filter",
@@ -15,7 +15,7 @@ export function readKernelSetting(
     try {
       return Number(read(`${IPV4_CONF_DIR}/${name}/${setting}`));
     } catch {
-      // The interface went away between the kernel's message and this.
+      // The interface was removed after the kernel reported it.
       return Number.NaN;
     }
   };

@@ -1,4 +1,7 @@
-/** Asks kube-proxy of this node for its health, on and on, and tells what changes. What the answers mean is proxy-health.ts's. */
+/**
+ * Polls the health endpoint of this node's kube-proxy and reports changes in readiness. `stepProxyHealth` interprets
+ * the results.
+ */
 import type { Clock } from "../../../lib/runtime/clock.ts";
 import { probeHealth } from "../../../lib/runtime/health-probe.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
@@ -17,25 +20,25 @@ import {
 export interface ProxyMonitorOptions {
   readonly clock: Clock;
   readonly log: Logger;
-  /** The node's own addresses, for a kube-proxy that listens on one of them alone. */
+  /** The node's own addresses, in case kube-proxy listens on only one of them. */
   readonly addresses: () => readonly string[];
-  /** Once at the start, and on each change. */
+  /** Called once at the start, and then on each change. */
   readonly onReady: (ready: boolean) => void;
   readonly scheduler?: Scheduler;
   readonly checkHealth?: (host: string) => Promise<ProxyCheckResult>;
 }
 
 const LOOPBACKS: readonly string[] = ["127.0.0.1", "::1"];
-/** BOUNDED: a node has a handful of addresses that kube-proxy could be bound to. */
+/** A node has only a few addresses that kube-proxy could be bound to. */
 const ADDRESSES_MAX = 8;
 
 export interface ProxyMonitor {
-  /** What the speaker before this one said of the node a moment ago. */
+  /** Call this if the previous speaker reported kube-proxy as ready a moment ago. */
   assumeReady(): void;
   stop(): void;
 }
 
-/** Asks at once, and 5 s after each round again. */
+/** Checks at once, and again 5 s after each round ends. */
 export function startProxyMonitor(options: ProxyMonitorOptions): ProxyMonitor {
   const { clock, log, onReady, scheduler = systemScheduler } = options;
   const checkHealth = options.checkHealth ?? ((host) => probeHealth(host, PROXY_PORT, "/healthz", PROXY_TIMEOUT_MS));

@@ -1,4 +1,6 @@
-/** Asks the gateways, on and on, and tells which interfaces have lost their way out. What the answers mean is uplink.ts's. */
+/**
+ * Pings the default gateways and reports which interfaces have lost their uplink. `stepUplink` interprets the results.
+ */
 import { type Ip, parseIp } from "../../../lib/address/ip.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import type { Result } from "../../../lib/runtime/result.ts";
@@ -18,19 +20,22 @@ import { uplinkLostInterfaces, uplinksKnown } from "../metrics.ts";
 
 export interface UplinkMonitorOptions {
   readonly log: Logger;
-  /** Asked for anew each time, for they change. */
+  /** Called for each round, because the targets can change. */
   readonly targets: () => readonly UplinkTarget[];
-  /** Those that the node has, asked for or not. */
+  /** All of the node's interfaces, whether or not their gateway is pinged. */
   readonly interfaces: () => readonly string[];
-  /** What the Lease of this node says was lost when this process began. */
+  /** The interfaces that this node's Lease listed as lost when the process started. */
   readonly initiallyLost: readonly string[];
-  /** Names of interfaces, sorted; on each change, and at once if there are former ones. */
+  /**
+   * Called with the sorted names of the lost interfaces on each change, and at the start if `initiallyLost` is not
+   * empty.
+   */
   readonly onLost: (interfaces: readonly string[]) => void;
   readonly scheduler?: Scheduler;
   readonly sendPing?: (target: Ip, timeoutMs: number, name: string) => Promise<Result<Pong, PingFailure>>;
 }
 
-/** Asks at once, and a second after each round again; the returned function stops. */
+/** Pings at once, and again one second after each round ends. Returns a function that stops the monitor. */
 export function startUplinkMonitor(options: UplinkMonitorOptions): () => void {
   const { log, scheduler = systemScheduler, sendPing = ping } = options;
   let uplinks = inheritedLostUplinks(options.initiallyLost);
@@ -42,7 +47,7 @@ export function startUplinkMonitor(options: UplinkMonitorOptions): () => void {
     const ip = parseIp(gateway);
     const pong = ip.ok ? await sendPing(ip.value, UPLINK_TIMEOUT_MS, name) : undefined;
     const before = uplinks.get(name);
-    // Without the right to ask nothing is known, and nobody is blamed for it.
+    // Without permission to ping, the uplink's state is unknown and it does not count as lost.
     if (pong === undefined || (!pong.ok && pong.reason === "not-permitted")) return [name, initialUplink(gateway)];
     return [name, stepUplink(before, gateway, pong.ok)];
   };

@@ -1,6 +1,7 @@
 /**
- * Wireless interfaces are used like any other, and warned about: an access point drops frames for a MAC that it did not let in, or answers
- * ARP and ND out of a table of its own, and many send broadcasts to sleeping clients late or never.
+ * Warns about wireless interfaces, which are otherwise used like any other. An access point drops frames for a MAC that
+ * has not associated with it, or replies to ARP and NDP from its own table. Many also deliver broadcasts to sleeping
+ * clients late or never.
  */
 import { existsSync } from "node:fs";
 import type { Logger } from "../../../lib/runtime/log.ts";
@@ -10,7 +11,7 @@ import { wirelessInterfaces } from "../metrics.ts";
 export class WirelessWarning {
   readonly #log: Logger;
   readonly #exists: (path: string) => boolean;
-  /** Each is named once. BOUNDED: forgotten with its interface. */
+  /** The interfaces already warned about. An entry is removed when its interface is no longer used. */
   #warned: ReadonlySet<string> = new Set();
 
   #lastInterfaces: readonly string[] = [];
@@ -20,7 +21,7 @@ export class WirelessWarning {
     this.#exists = exists ?? existsSync;
   }
 
-  /** The interfaces on which this node answers for addresses, or would. */
+  /** Takes the interfaces on which this node announces addresses or could do so. */
   update(interfaces: readonly string[]): void {
     if (interfaces === this.#lastInterfaces) return;
     this.#lastInterfaces = interfaces;

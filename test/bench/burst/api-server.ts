@@ -1,7 +1,6 @@
 /**
- * A real API server with an empty store, in whatever network namespace this process is in: etcd and kube-apiserver of the
- * lab's build with the lab's flags, Berth's manifest applied, and nothing else of a cluster: no controller manager, no
- * scheduler, no node.
+ * Runs a real, empty API server in this process's network namespace: the lab's etcd and kube-apiserver with the lab's
+ * flags, and Berth's manifest applied. There is no controller manager, scheduler or node.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import {
@@ -42,7 +41,7 @@ const POOL = {
   spec: { addresses: ["10.128.0.0/16"] },
 };
 
-/** A line for each request of the controller's account, as it comes in (Kubernetes documentation, "Auditing"). */
+/** Logs each request of the controller's account when it is received (Kubernetes documentation, "Auditing"). */
 const AUDIT_POLICY = {
   apiVersion: "audit.k8s.io/v1",
   kind: "Policy",
@@ -51,17 +50,17 @@ const AUDIT_POLICY = {
 };
 
 const CRD_REST_MS = 3_000;
-/** Processor time of etcd and API server in a second with nothing to do. */
+/** The CPU time per second that etcd and the API server use when idle. */
 const IDLE_S = 0.25;
 
 const plan = planLab(defaultOptions);
 
-/** A command that is killed when the process that started it ends, however it ends. */
+/** Wraps a command so that it is killed when its parent exits for any reason. */
 export function mortal(argv: readonly string[]): string[] {
   return ["setpriv", "--pdeathsig", "KILL", ...argv];
 }
 
-/** The addresses that certificates and flags name, on the loopback of the network namespace that this process is in. */
+/** Adds the addresses used in certificates and flags to the loopback interface of this process's network namespace. */
 export async function prepareNamespace(): Promise<void> {
   const addresses = [plan.controlPlane.ipv4, plan.controlPlane.ipv6, outsideLink.controlPlane];
   await must(["ip", "link", "set", "lo", "up"]);
@@ -77,7 +76,7 @@ export class ApiServer {
   private constructor(cluster: string) {
     this.#cluster = cluster;
     this.#directory = mkdtempSync(join(tmpdir(), "berth-bench-"));
-    // The controller, which is somebody else than root, finds its kubeconfig here; the keys have a directory of their own.
+    // The controller does not run as root and must read its kubeconfig here. The keys are in a separate directory.
     chmodSync(this.#directory, 0o755);
     this.#places = {
       pkiDir: join(this.#directory, "pki"),
@@ -86,7 +85,7 @@ export class ApiServer {
     };
   }
 
-  /** `cluster` is the lab's binary (test/lab/toolchain.ts). Call `prepareNamespace` once before. An audit log costs time. */
+  /** `cluster` is the lab's Kubernetes binary. Call `prepareNamespace` once first. Auditing slows the server down. */
   static async start(cluster: string, { isAudited = false } = {}): Promise<ApiServer> {
     const server = new ApiServer(cluster);
     try {
@@ -98,12 +97,12 @@ export class ApiServer {
     }
   }
 
-  /** Of the administrator, whom the API server's flow control lets pass. */
+  /** The administrator is exempt from the API server's flow control. */
   get adminKubeconfig(): string {
     return this.#places.kubeconfigPath;
   }
 
-  /** With the rights that deploy/berth.yaml gives the controller, and readable for everybody. */
+  /** Has the permissions that deploy/berth.yaml gives the controller, and is world-readable. */
   get controllerKubeconfig(): string {
     return join(this.#directory, "controller.kubeconfig");
   }
@@ -113,13 +112,16 @@ export class ApiServer {
     return must(argv, { timeoutMs: 60_000, ...(input === undefined ? {} : { input }) });
   }
 
-  /** The command of the manifest's controller, as it stands in the container. */
+  /** Returns the command of the controller's container in the manifest. */
   async controllerCommand(): Promise<readonly string[]> {
     const path = "-ojsonpath={.spec.template.spec.containers[0].command}";
     return JSON.parse(await this.kubectl(["-n", NAMESPACE, "get", "deployment", "berth-controller", path]));
   }
 
-  /** A node whose speaker has found as many foreign hosts as a Lease names, spread over the first 1,024 addresses of the pool. */
+  /**
+   * Simulates a speaker that reports as many foreign hosts as a Lease can list, spread over the first 1,024 addresses
+   * of the pool.
+   */
   async findHosts(): Promise<void> {
     const macs = Object.fromEntries(
       Array.from({ length: FOREIGN_HOSTS_MAX }, (_, at) => {
@@ -144,7 +146,7 @@ export class ApiServer {
     return this.kubectl(["get", "--raw", "/metrics"]);
   }
 
-  /** What the controller's account has asked for so far; nothing unless the server is audited. */
+  /** Returns the audit log of the controller's requests so far. Empty unless auditing is on. */
   audit(): readonly string[] {
     const path = this.#auditLog;
     return existsSync(path) ? readFileSync(path, "utf8").trimEnd().split("\n") : [];
@@ -199,8 +201,9 @@ export class ApiServer {
   }
 
   /**
-   * For two seconds from the moment a CRD is established every creation of its objects sleeps for two seconds, and for some
-   * seconds more the API server is busy with its schemas: nothing that happens in the life of a cluster.
+   * Waits out the start-up effects that a running cluster does not have. For two seconds after a CRD is established,
+   * every creation of its objects sleeps for two seconds, and the API server stays busy with its schemas for some
+   * seconds more.
    */
   async #rest(): Promise<void> {
     await sleep(CRD_REST_MS);

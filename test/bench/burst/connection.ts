@@ -1,4 +1,4 @@
-/** Plain calls to the API server for the bench's own clients: as little as a client in Node can do. */
+/** A minimal API server client for the benchmark, with as little overhead as Node.js allows. */
 import { readFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import { Agent, request } from "node:https";
@@ -8,7 +8,7 @@ export class Connection {
   readonly #server: URL;
   readonly #headers: Record<string, string>;
 
-  /** By a kubeconfig as the bench writes them: JSON, with everything inside. */
+  /** Takes a kubeconfig as the benchmark writes them: self-contained JSON. */
   constructor(kubeconfig: string, connections: number) {
     const { clusters, users } = JSON.parse(readFileSync(kubeconfig, "utf8"));
     const { server, "certificate-authority-data": authority } = clusters[0].cluster;
@@ -23,7 +23,7 @@ export class Connection {
     this.#agent = new Agent({ keepAlive: true, maxSockets: connections, ca: decoded(authority), ...identity });
   }
 
-  /** Rejects unless the answer is a success; what it says is not read. */
+  /** Rejects unless the response is a success. The response body is ignored. */
   async write(method: "POST" | "PATCH", path: string, contentType: string, body: unknown): Promise<void> {
     const text = JSON.stringify(body);
     const length = String(Buffer.byteLength(text));
@@ -34,7 +34,7 @@ export class Connection {
     return promise;
   }
 
-  /** Calls back with each line of a watch from now on, for ever. Resolves when the watch is open. */
+  /** Starts a watch that never ends and calls `onLine` for each event. Resolves once the watch is open. */
   async watch(path: string, onLine: (line: string) => void): Promise<void> {
     const answer = await this.#send("GET", `${path}?watch=true`, {}, undefined);
     if (answer.statusCode !== 200) throw new Error(`watch of ${path}: ${await textOf(answer)}`);

@@ -1,4 +1,7 @@
-/** The controller as it is shipped: the built image's program and Node, the manifest's flags, user and rights. */
+/**
+ * Runs the controller as shipped: the program and Node.js from the built image, with the manifest's flags, user and
+ * permissions.
+ */
 import { type ChildProcess, spawn } from "node:child_process";
 import { join } from "node:path";
 import { imageEnvironment, nativeRootFs, userId } from "../../../scripts/image/names.ts";
@@ -8,7 +11,7 @@ import { sumOfMetric } from "./plan.ts";
 
 const METRICS = "http://127.0.0.1:7472/metrics";
 
-/** The image's Node with the manifest's flags, and the rest of the command: the program. */
+/** Splits the manifest's command into the image's Node.js with its flags, and the program. */
 export async function shippedNode(server: ApiServer): Promise<{ node: readonly string[]; program: string }> {
   const parts = (await server.controllerCommand()).map((part) =>
     part.startsWith("/") ? join(nativeRootFs, part) : part,
@@ -37,13 +40,13 @@ export class MeasuredController {
     const { node, program } = await shippedNode(server);
     const id = String(userId);
     const user = ["--reuid", id, "--regid", id, "--clear-groups", "--bounding-set=-all", "--no-new-privs"];
-    // The Node options of the caller are the profiler's, if anybody wants a profile.
+    // Extra Node.js flags, for profiling.
     const extra = (process.env["BERTH_BENCH_NODE_FLAGS"] ?? "").split(" ").filter((flag) => flag !== "");
     const argv = [...mortal(user), ...node, ...extra, program, "--kubeconfig", server.controllerKubeconfig];
     return new MeasuredController(argv);
   }
 
-  /** Throws with its last words when it has ended. */
+  /** Throws with the controller's last output if it has exited. */
   get pid(): number {
     const { pid, exitCode, signalCode } = this.#child;
     if (pid === undefined || exitCode !== null || signalCode !== null) {
@@ -52,7 +55,9 @@ export class MeasuredController {
     return pid;
   }
 
-  /** Waits until it leads, has gone over so many Services and found each with its address, and has nothing more to do. */
+  /**
+   * Waits until the controller is the leader, has reconciled this many Services, each with its address, and is idle.
+   */
   async settled(services: number): Promise<void> {
     const settled = async (): Promise<true | undefined> => {
       if (this.pid === 0) return undefined;
@@ -67,7 +72,7 @@ export class MeasuredController {
     await waitFor("the controller to have nothing to do", settled, { timeoutMs: 120_000, everyMs: 20 });
   }
 
-  /** Ends it in order: it gives its Lease back. */
+  /** Stops the controller gracefully, so that it releases its Lease. */
   async stop(): Promise<void> {
     const { exitCode, signalCode } = this.#child;
     if (exitCode !== null || signalCode !== null) return;

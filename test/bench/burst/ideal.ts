@@ -1,6 +1,6 @@
 /**
- * A program: what Berth's controller is compared with. It watches Services and makes the two writes that give an address,
- * with the same bodies, from a counter. It decides nothing, remembers nothing, and reads no answer.
+ * The baseline program that Berth's controller is compared with. It watches Services and makes the same two writes that
+ * assign an address, taking addresses from a counter. It has no logic or state and ignores the responses.
  *
  *     node ideal.ts KUBECONFIG CONCURRENCY
  */

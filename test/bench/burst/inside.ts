@@ -1,5 +1,6 @@
 /**
- * A program, started by measure.ts in a network namespace of its own: takes the wanted figures and prints their lines.
+ * The program that measure.ts starts in a separate network namespace. It measures the requested figures and prints
+ * them.
  *
  *     node inside.ts CLUSTER_BINARY NAME...
  */
@@ -30,7 +31,7 @@ async function measure(size: number, actors: readonly Actor[]): Promise<void> {
   const restarts: Restart[] = [];
   const restarting = size === RESTART_SIZE && wanted.has(RESTART);
   const times = runs(ROUNDS);
-  // A restart writes nothing, so that one burst serves all of them.
+  // A restart writes nothing, so one burst is enough for all restarts.
   const bursts = actors.some((actor) => wanted.has(burstName(actor, size))) ? times : 1;
   for (let time = 1; time <= bursts; time++) {
     for (const actor of actors) {

@@ -1,6 +1,6 @@
 /**
- * A program: 16 clients create Services of type LoadBalancer as fast as they are answered, and one watch sees when each has
- * its address. It prints what it has seen as one line and ends.
+ * The load generator. 16 clients create LoadBalancer Services as fast as the API server responds, and a watch records
+ * when each gets its address. It prints the result as one line and exits.
  *
  *     node load.ts KUBECONFIG COUNT created|addressed
  */
@@ -24,7 +24,7 @@ await connection.watch(PATH, (line) => {
   if (addressedMs.size === size) everyAddress.resolve();
 });
 
-/** Node ports are fewer than the Services of a large burst. */
+/** A large burst has more Services than there are node ports. */
 function serviceObject(name: string): object {
   return {
     apiVersion: "v1",
@@ -52,7 +52,7 @@ const startedMs = performance.now();
 await Promise.all(Array.from({ length: CLIENTS }, client));
 if (until === "addressed") await everyAddress.promise;
 const seconds = (performance.now() - startedMs) / 1_000;
-// The watch may be ahead of the answer.
+// The watch event may arrive before the response.
 const latenciesMs = [...addressedMs].map(([name, at]) => Math.max(0, at - (answeredMs.get(name) ?? at)));
-// Ten thousand latencies are more than a pipe takes at once: it ends when all of them are through.
+// Ten thousand latencies exceed the pipe's buffer, so exit only once they are flushed.
 process.stdout.write(JSON.stringify({ seconds, latenciesMs }), () => process.exit(0));

@@ -5,14 +5,14 @@ import { searchPath } from "../../lab/run.ts";
 import { prepareToolchain } from "../../lab/toolchain.ts";
 import { mortal } from "./api-server.ts";
 
-/** Takes the wanted figures; a line of each goes to standard output. */
+/** Measures the requested figures and prints a line for each. */
 export async function measureBurst(wanted: ReadonlySet<string>): Promise<void> {
   if (process.getuid?.() !== 0) throw new Error("bursts are measured as root, for a network namespace");
   const { cluster } = await prepareToolchain((line) => console.error(`bench: ${line}`));
   const inside = fileURLToPath(new URL("inside.ts", import.meta.url));
-  // A namespace without a name: it is gone with the last process in it, and each of those ends with the one that started it.
-  // All of it goes before most of what else runs on the machine, without silencing that. Where sessions share the processor
-  // (sched(7), "The autogroup feature"), it is the session that has to go first.
+  // The namespace is unnamed, so it disappears with its last process, and each process dies with its parent. The
+  // benchmark gets a higher priority than most other work on the machine, without starving it. With autogroups
+  // (sched(7), "The autogroup feature"), the priority must be set on the session.
   const first = [
     "setsid",
     "sh",

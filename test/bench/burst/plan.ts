@@ -1,15 +1,15 @@
-/** Which bursts are measured, by what names, and how rounds become a figure. */
+/** Defines which bursts of new Services are measured, their names, and how rounds are summarised. */
 import { type Measured, medianOf, percentile } from "../figures.ts";
 
 export const SIZES: readonly number[] = [1_000, 10_000];
 /**
- * Who reacts to the Services: nobody, a client that decides nothing, Berth, and Berth where the speakers have found foreign hosts in the pool.
- * Taken in turns, so that none has the quieter machine.
+ * What reacts to the Services: nothing ("bare"), a client without any logic ("ideal"), Berth, and Berth with foreign
+ * hosts reported in the pool ("asked"). They take turns, so that none benefits from a quieter machine.
  */
 export const ACTORS = ["bare", "ideal", "berth", "asked"] as const;
 export type Actor = (typeof ACTORS)[number];
 
-/** Beside the burst of the same size without them. */
+/** The size of the burst with foreign hosts, which is compared with the same burst without them. */
 const ASKED_SIZE = 1_000;
 export const RESTART_SIZE = 10_000;
 export const RESTART = `restart/${RESTART_SIZE}`;
@@ -30,7 +30,10 @@ function isMeasured(actor: Actor, size: number): boolean {
   return actor !== "asked" || size === ASKED_SIZE;
 }
 
-/** The actors whose burst of this size must run. A ratio needs its denominator; a restart needs a burst of Berth before it. */
+/**
+ * The actors whose burst of this size must run. A ratio needs its denominator; a restart needs a burst of Berth before
+ * it.
+ */
 export function actorsFor(size: number, wanted: ReadonlySet<string>): readonly Actor[] {
   const berth = wanted.has(burstName("berth", size));
   const restarts = size === RESTART_SIZE && wanted.has(RESTART);
@@ -41,7 +44,7 @@ export function actorsFor(size: number, wanted: ReadonlySet<string>): readonly A
   });
 }
 
-/** Requests that change something, as the API server has counted them, by `verb group/resource/subresource`. Leases apart. */
+/** The API server's count of write requests, by `verb group/resource/subresource`, excluding Leases. */
 export type Writes = Readonly<Record<string, number>>;
 
 const WRITING: ReadonlySet<string> = new Set(["POST", "PUT", "PATCH", "APPLY", "DELETE", "DELETECOLLECTION"]);
@@ -61,18 +64,18 @@ export function countWrites(metrics: string): Writes {
   return counts;
 }
 
-/** What was written between two countings; resources that nothing was written to are left out. */
+/** Returns the writes between two counts, omitting resources without any. */
 export function writesBetween(before: Writes, after: Writes): Writes {
   const changed = Object.entries(after).map(([key, count]) => [key, count - (before[key] ?? 0)] as const);
   return Object.fromEntries(changed.filter(([, count]) => count !== 0));
 }
 
-/** All of them together, or those whose key is accepted. */
+/** Sums all writes, or those whose key is accepted. */
 export function sumOf(writes: Writes, accept: (key: string) => boolean = () => true): number {
   return Object.entries(writes).reduce((sum, [key, count]) => sum + (accept(key) ? count : 0), 0);
 }
 
-/** Requests by `verb resource`, reads as well. */
+/** Request counts by `verb resource`, including reads. */
 export type Asked = Readonly<Record<string, number>>;
 
 /** Counts the lines of an audit log (audit.k8s.io/v1), one event each. */
@@ -89,7 +92,10 @@ export function askedOf(lines: readonly string[]): Asked {
 
 const isOfLease = (key: string): boolean => key.endsWith(" coordination.k8s.io/leases");
 
-/** All requests but those of Leases and the watches that begin anew; writes among them; Leases beside. */
+/**
+ * Counts all requests except Lease requests and restarted watches. Writes and Lease requests are also reported
+ * separately.
+ */
 export function restMeasured({ asked, seconds }: { readonly asked: Asked; readonly seconds: number }): Measured {
   const others = sumOf(asked, (key) => !isOfLease(key) && !key.startsWith("watch "));
   const writes = sumOf(asked, (key) => !isOfLease(key) && !/^(get|list|watch) /.test(key));
@@ -100,16 +106,16 @@ export function restMeasured({ asked, seconds }: { readonly asked: Asked; readon
 /** One burst. */
 export interface Round {
   readonly seconds: number;
-  /** Milliseconds from the answer to each creation until its address was seen; empty without anybody who gives addresses. */
+  /** Milliseconds from each create response until the address was seen. Empty if nothing assigns addresses. */
   readonly latenciesMs: readonly number[];
   readonly writes: Writes;
-  /** Processor time of whoever gave the addresses, in seconds. */
+  /** The CPU time of the process that assigned the addresses, in seconds. */
   readonly cpuS: number;
 }
 
 const rounded = (value: number, digits: number): number => Number(value.toFixed(digits));
 
-/** Median of the rounds' times; of their medians and 99th percentiles; and what was written for each Service. */
+/** Returns the medians of the rounds' times, p50 and p99, and the writes per Service. */
 export function burstMeasured(
   rounds: readonly Round[],
   size: number,
@@ -124,7 +130,7 @@ export function burstMeasured(
     );
   const written = (accept: (key: string) => boolean): number => medianOf(rounds, ({ writes }) => sumOf(writes, accept));
   const waits = rounds.some(({ latenciesMs }) => latenciesMs.length > 0);
-  // Goals lie 0.01 apart and less: two digits would hide which side of one a run is on.
+  // The targets differ by 0.01 or less, so two digits would hide whether a run meets one.
   const ratio = (name: string, actor: Actor): Record<string, number> => {
     const other = others[actor];
     return other === undefined ? {} : { [name]: rounded(value / other, 3) };

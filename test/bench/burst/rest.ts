@@ -1,4 +1,4 @@
-/** What the controller asks of the API server when nothing happens, by the API server's audit log. */
+/** Measures the requests of an idle controller, using the API server's audit log. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { ApiServer } from "./api-server.ts";
 import { MeasuredController } from "./controller.ts";
@@ -6,7 +6,7 @@ import { type Asked, askedOf } from "./plan.ts";
 import { load } from "./rounds.ts";
 
 const SERVICES = 100;
-/** Longer than the backlog of a start: status of the pool, old events, the sweep. */
+/** Long enough for the start-up work to finish: the pool's status, old events and the sweep. */
 const BEFORE_MS = 15_000;
 const REST_MS = 120_000;
 
@@ -15,7 +15,7 @@ export interface Rest {
   readonly asked: Asked;
 }
 
-/** A controller with so many Services that have their addresses, in a cluster in which nobody does anything. */
+/** Runs a controller in an idle cluster whose Services all have their addresses. */
 export async function restRound(cluster: string): Promise<Rest> {
   const server = await ApiServer.start(cluster, { isAudited: true });
   let controller: MeasuredController | undefined;
@@ -26,7 +26,7 @@ export async function restRound(cluster: string): Promise<Rest> {
     await sleep(BEFORE_MS);
     const before = server.audit().length;
     await sleep(REST_MS);
-    // Throws if the controller has ended: it would ask for nothing then.
+    // Throws if the controller has exited, which would also result in no requests.
     await controller.settled(SERVICES);
     return { seconds: REST_MS / 1_000, asked: askedOf(server.audit().slice(before)) };
   } finally {

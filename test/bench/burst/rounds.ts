@@ -1,6 +1,8 @@
 /**
- * One burst, and one restart, each against an API server of its own. That takes most of the time: it counts all cluster addresses for each new one, 6 ms at
- * 4,000 Services and 17 at 10,000. `BERTH_BENCH_NODE_FLAGS="--cpu-prof --cpu-prof-dir=DIR"` gives a profile of the controller; DIR must be writable for user 65532.
+ * Runs one burst or one restart, each against a fresh API server. The API server takes most of the time, because it
+ * counts all cluster IPs for each new one: 6 ms at 4,000 Services and 17 ms at 10,000.
+ *
+ * `BERTH_BENCH_NODE_FLAGS="--cpu-prof --cpu-prof-dir=DIR"` profiles the controller. DIR must be writable by user 65532.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -12,7 +14,7 @@ import { ApiServer, mortal } from "./api-server.ts";
 import { MeasuredController, shippedNode } from "./controller.ts";
 import { type Actor, countWrites, type Round, sumOf, type Writes, writesBetween } from "./plan.ts";
 
-/** What the ideal client has under way at once: more does not make it faster. */
+/** The baseline client's concurrent requests. More do not make it faster. */
 const IDEAL_CONCURRENCY = 64;
 /** The status of a pool follows within a second. */
 const AFTER_MS = 1_500;
@@ -27,7 +29,7 @@ function file(name: string): string {
   return fileURLToPath(new URL(name, import.meta.url));
 }
 
-/** Sixteen clients create so many Services; it ends when all are created, or all have their addresses. */
+/** Creates the Services with sixteen clients, and returns when all are created or all have their addresses. */
 export async function load(
   server: ApiServer,
   size: number,
@@ -37,7 +39,7 @@ export async function load(
   return JSON.parse(await must(argv, { timeoutMs: LOAD_TIMEOUT_MS }));
 }
 
-/** A burst on an empty store; `after` may go on with what it has left behind. */
+/** Runs a burst against an empty API server. `after` can then use the resulting objects. */
 export async function burstRound(
   cluster: string,
   actor: Actor,
@@ -68,7 +70,7 @@ export interface Restart {
   readonly writes: Writes;
 }
 
-/** Starts a controller, ends it, and leaves its Lease free. */
+/** Starts a controller and stops it again, which releases its Lease. */
 export async function restartRound(server: ApiServer, size: number): Promise<Restart> {
   const before = countWrites(await server.metrics());
   const startedMs = performance.now();

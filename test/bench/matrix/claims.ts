@@ -1,16 +1,16 @@
-/** What the captures of outside hosts say about who claims an address, and what a fault came to by that; pure. */
+/** Pure functions that analyse the captures of outside hosts: which MAC claimed each address, and when. */
 import type { FrameView } from "../../lab/frames.ts";
 
-/** A frame by which a station says that an address is at its MAC: an answer, or an announcement. */
+/** A frame in which a host maps an address to its MAC: a reply or an announcement. */
 export interface Claim {
   readonly address: string;
   readonly mac: string;
-  /** Since the Unix epoch, by the capture. */
+  /** The capture's timestamp, since the Unix epoch. */
   readonly timeMs: number;
   readonly form: "answer" | "request-form" | "reply-form" | "unsolicited";
 }
 
-/** In the order of the frames. A question is no claim, whatever its sender says of itself. */
+/** Returns the claims in frame order. A request is not a claim, whatever its sender address. */
 export function claimsOf(frames: readonly FrameView[]): readonly Claim[] {
   return frames.flatMap((frame): readonly Claim[] => {
     const { arp, nd, timeMs } = frame;
@@ -27,8 +27,9 @@ export function claimsOf(frames: readonly FrameView[]): readonly Claim[] {
 }
 
 /**
- * How many frames `mac` sent from `fromMs` on for addresses that somebody else had announced before: answers under its old
- * epoch. One batch may be under way at the moment it is stopped; asked ten times a second, that is a chance in thousands.
+ * Counts the frames that `mac` sent from `fromMs` on for addresses that another node had already announced, that is,
+ * under a stale epoch. One batch may be in flight when the speaker is frozen, but at ten requests per second the chance
+ * is one in thousands.
  */
 export function staleAfter(claims: readonly Claim[], mac: string, fromMs: number): number {
   const announcedMs = new Map<string, number>();
@@ -42,8 +43,8 @@ export function staleAfter(claims: readonly Claim[], mac: string, fromMs: number
 }
 
 /**
- * How long after `healedMs` an address was claimed by somebody else than the one who answers in the end, in milliseconds: the
- * longest of all addresses, 0 if none was. As exact as the questions are frequent.
+ * Returns for how many milliseconds after `healedMs` a node other than the final holder still claimed an address: the
+ * maximum over all addresses, or 0. The request interval limits the precision.
  */
 export function doubleAfterMs(claims: readonly Claim[], healedMs: number): number {
   const since = claims.filter(({ timeMs }) => timeMs >= healedMs);
@@ -53,8 +54,8 @@ export function doubleAfterMs(claims: readonly Claim[], healedMs: number): numbe
 }
 
 /**
- * The longest time between `fromMs` and `toMs` without an answer, of all `addresses`: so long may wait who resolves one anew. As exact as
- * the questions are frequent.
+ * Returns the longest time between `fromMs` and `toMs` without a reply for one of `addresses`. A client without a
+ * cached entry may wait that long. The request interval limits the precision.
  */
 export function longestSilenceMs(
   claims: readonly Claim[],
@@ -72,8 +73,8 @@ export function longestSilenceMs(
 }
 
 /**
- * The most announcements of one address by `mac` that any time of `windowMs` from `fromMs` on holds. A round of IPv4 has two forms and is
- * counted by its request.
+ * Returns the maximum number of announcements of one address by `mac` in any window of `windowMs` from `fromMs` on. An
+ * IPv4 round has two forms, of which only the request is counted.
  */
 export function mostWithin(claims: readonly Claim[], mac: string, fromMs: number, windowMs: number): number {
   const isRound = ({ form }: Claim): boolean => form === "request-form" || form === "unsolicited";

@@ -1,4 +1,7 @@
-/** The longer faults of the matrix: each breaks something of the victim's, and tells what it saw and how it is mended. */
+/**
+ * The more complex faults of the matrix. Each breaks something on the victim node, and returns its observations and how
+ * to undo the fault.
+ */
 import { berthNamespace, type VipObject } from "../../e2e/berth.ts";
 import { doubleAfterMs, longestSilenceMs, staleAfter } from "./claims.ts";
 import { listened } from "./listening.ts";
@@ -6,9 +9,9 @@ import { slowApi } from "./loads.ts";
 import type { Seen } from "./promises.ts";
 import { ns, type Stage, VICTIM } from "./stage.ts";
 
-/** What a broken row leaves behind. */
+/** The result of injecting a fault. */
 export interface Broken {
-  /** Mends it, after the clients have ended. */
+  /** Undoes the fault, after the clients have finished. */
   readonly mend?: () => Promise<void>;
   readonly seen?: Seen;
 }
@@ -20,7 +23,7 @@ export const speaker = async ({ berth }: Stage) => ({
   namespace: berthNamespace,
 });
 
-/** Its speaker stands still for so long, while everybody asks it. */
+/** Freezes the victim's speaker for `forMs`, while the clients keep resolving its addresses. */
 export async function frozen(stage: Stage, forMs: number): Promise<Broken> {
   const { lab } = stage.berth;
   const pod = await speaker(stage);
@@ -29,7 +32,7 @@ export async function frozen(stage: Stage, forMs: number): Promise<Broken> {
     await lab.freeze(pod);
     await sleep(forMs);
     const thawedMs = Date.now();
-    // The kubelet may have ended it meanwhile.
+    // The kubelet may have killed it in the meantime.
     await lab.thaw(pod).catch(() => {});
     await sleep(3_000);
     return { fromMs, thawedMs, toMs: Date.now() };
@@ -38,17 +41,20 @@ export async function frozen(stage: Stage, forMs: number): Promise<Broken> {
   return { seen: { stale, anew: longestSilenceMs(claims, stage.addresses, fromMs, toMs) } };
 }
 
-/** The process that acts for the victim, by its Lease. */
+/** Returns the speaker instance that holds the victim's Lease. */
 async function instance({ berth }: Stage): Promise<string> {
   return (await berth.speakerLease(VICTIM))?.instance ?? "";
 }
 
-/** Longer than anybody may wait who resolves an address anew, on a loaded machine too. */
+/** Longer than a client without a cached entry should ever wait, even on a loaded machine. */
 const SILENT_MS = 8_000;
-/** So long a silent speaker has to come back. */
+/** How long an unresponsive speaker has to come back. */
 const BACK_MS = 2_000;
 
-/** Its speaker is killed, while everybody asks it. The kubelet starts another at once, or later: see `refreshSpeaker`. */
+/**
+ * Kills the victim's speaker while the clients keep resolving its addresses. The kubelet restarts it at once or after a
+ * back-off; see `refreshSpeaker`.
+ */
 export async function killed(stage: Stage): Promise<Broken> {
   const { lab } = stage.berth;
   const [pod, before] = [await speaker(stage), await instance(stage)];
@@ -74,7 +80,7 @@ async function recordsOfOthers({ berth, addresses }: Stage): Promise<readonly Ho
 
 export async function dieWhole(stage: Stage): Promise<Broken> {
   const { lab } = stage.berth;
-  // Found before, killed together: whoever would be asked for them dies as well.
+  // Find the processes first and kill them together, because the container runtime that lists them dies too.
   const own = await lab.processesOf(await speaker(stage));
   for (const { pid } of own) process.kill(pid, "SIGKILL");
   await Promise.all([lab.pullCable(VICTIM), lab.killNodePrograms(VICTIM)]);
@@ -91,7 +97,7 @@ export async function away(stage: Stage): Promise<Broken> {
   await lab.pullCable(VICTIM);
   await sleep(60_000);
   await lab.startApiServer();
-  // The takers find out by their next renewal that they can write.
+  // The new holders learn at their next Lease renewal that they can write.
   const recorded = async (): Promise<true | undefined> => ((await stage.holders()).includes(VICTIM) ? undefined : true);
   await lab.waitFor("the records of what was taken meanwhile", recorded, { timeoutMs: 20_000, everyMs: 200 });
   return {};
@@ -107,11 +113,11 @@ interface NodeObject {
   };
 }
 
-/** How many addresses another node took before the victim's Node was NotReady, or although it is not; see `Seen`. */
+/** Counts the addresses that another node took over while the victim's Node was still Ready. */
 async function tookEarly(stage: Stage): Promise<number> {
   const { status } = await stage.berth.lab.get<NodeObject>(`/api/v1/nodes/${VICTIM}`);
   const ready = status.conditions.find(({ type }) => type === "Ready");
-  // In whole seconds, rounded down: who took it within the same second counts as having waited.
+  // The time is rounded down to whole seconds, so a takeover in the same second does not count as early.
   const lostMs = ready?.status === "True" ? Number.POSITIVE_INFINITY : Date.parse(ready?.lastTransitionTime ?? "");
   const taken = await recordsOfOthers(stage);
   return taken.filter((holder) => !(Date.parse(holder?.since ?? "") >= lostMs)).length;
@@ -128,7 +134,7 @@ export async function unready(stage: Stage): Promise<Broken> {
   return { seen: { early: await tookEarly(stage) }, mend: async () => berth.lab.startProgram(`kubelet-${VICTIM}`) };
 }
 
-/** Until its Node is not Ready and the others have found that. */
+/** Cuts the victim off from the API server until its Node is NotReady and the other nodes have noticed. */
 export async function cutOff(stage: Stage): Promise<Broken> {
   const { lab } = stage.berth;
   await lab.cutFromApi(VICTIM);
@@ -145,12 +151,14 @@ export async function slow({ berth: { lab } }: Stage): Promise<Broken> {
   await lab.pullCable(VICTIM);
   await sleep(5_000);
   await end();
-  // The records follow the answers: what was held is written now, or tried once more.
+  // The records lag behind the announcements, so let the delayed writes complete or be retried.
   await sleep(4_000);
   return {};
 }
 
-/** The victim alone on its side; the clients ask on the other one, and both when it is healed. */
+/**
+ * Isolates the victim. The clients resolve the addresses on the other side of the partition, and on both once it heals.
+ */
 export async function split({ berth: { lab }, addresses }: Stage): Promise<Broken> {
   const others = lab.nodes.map(({ name }) => name).filter((name) => name !== VICTIM);
   const [claims, healedMs] = await listened(lab, addresses, async () => {
@@ -164,7 +172,7 @@ export async function split({ berth: { lab }, addresses }: Stage): Promise<Broke
   return { seen: { double: doubleAfterMs(claims, healedMs) } };
 }
 
-/** A fifth of all frames that a node sends or gets, of each frame once: two cables on its way are not two chances. */
+/** Drops a fifth of the frames that a node sends or receives. A frame that crosses two links is at risk only once. */
 export async function lossy({ berth: { lab } }: Stage): Promise<Broken> {
   const nodes = lab.nodes.map(({ name }) => name);
   const outside = ["cp", ...lab.clients.map(({ name }) => name)];
@@ -178,7 +186,7 @@ export async function lossy({ berth: { lab } }: Stage): Promise<Broken> {
   return {};
 }
 
-/** The pod of the Local Services on the victim is deleted. */
+/** Deletes the victim's pod of the Services with policy Local. */
 export async function withoutEndpoint({ berth }: Stage): Promise<Broken> {
   const each = "jsonpath={range .items[*]}{.metadata.name} {.spec.nodeName}\n{end}";
   const all = await berth.kubectl("-n", ns, "get", "pods", "-l", "app=local", "-o", each);
@@ -206,7 +214,7 @@ export async function withoutAddress(stage: Stage): Promise<Broken> {
   return { mend };
 }
 
-/** The interface gets another name while it is up; its addresses and routes stay. */
+/** Renames the interface while it is up. It keeps its addresses and routes. */
 export async function renamed(stage: Stage): Promise<Broken> {
   const { lab } = stage.berth;
   const rename = async (from: string, to: string): Promise<void> => {

@@ -1,4 +1,4 @@
-/** A foreign host on the segment has the addresses as its own and says so. */
+/** The fault in which a foreign host on the segment configures the addresses and announces them. */
 import { inNamespace, must } from "../../lab/run.ts";
 import { type Claim, mostWithin } from "./claims.ts";
 import { type Broken, sleep } from "./faults.ts";
@@ -6,7 +6,7 @@ import { listened } from "./listening.ts";
 import type { Seen } from "./promises.ts";
 import { type Stage, VICTIM } from "./stage.ts";
 
-/** What is promised for ten seconds, less what a frame may be late. */
+/** The guaranteed ten seconds between defences, minus a margin for frame delay. */
 const DEFENCE_MS = 9_900;
 /** Each family is claimed by the client that has no connection of it. */
 const HOSTS = { v4: "c2", v6: "c1" } as const;
@@ -18,7 +18,10 @@ async function claim4({ berth: { lab } }: Stage, address: string): Promise<void>
   await lab.exec(HOSTS.v4, ["arping", "-c", "2", "-U", "-i", "eth0", "-S", address, address]);
 }
 
-/** Announced twice, a second apart: with `ndisc_notify` the kernel announces what it is given, if it has no detection to make first. */
+/**
+ * Announces twice, a second apart. With `ndisc_notify`, the kernel announces a new address if duplicate address
+ * detection is off.
+ */
 async function claim6(stage: Stage, address: string): Promise<void> {
   const own = [`${address}/128`, "dev", "eth0"];
   await onHost6(stage, ["ip", "addr", "add", ...own]);
@@ -50,7 +53,7 @@ async function claimAll(stage: Stage): Promise<void> {
   ]);
 }
 
-/** Fine for what it has not. */
+/** Removes the addresses from the foreign hosts, ignoring any that they do not have. */
 async function leaveAll({ berth: { lab }, addresses }: Stage): Promise<void> {
   for (const address of addresses) {
     const [host, length] = isV6(address) ? [HOSTS.v6, 128] : [HOSTS.v4, 32];
@@ -58,10 +61,10 @@ async function leaveAll({ berth: { lab }, addresses }: Stage): Promise<void> {
   }
 }
 
-/** While both clients listen: what was announced against it, and how often. */
+/** Claims the addresses while both clients capture, and counts how often the holder defends each. */
 export async function claimed(stage: Stage): Promise<Broken> {
   const { lab } = stage.berth;
-  // The rounds with which the victim announced what it was handed are no defences.
+  // Wait for the victim's announcements after the hand-over to end, so that they do not count as defences.
   await sleep(2_000);
   await notifies(stage, true);
   const [claims, fromMs] = await listened(lab, [], async () => {

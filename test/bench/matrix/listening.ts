@@ -1,12 +1,15 @@
-/** Outside hosts that hear, and ask, who has an address while a fault goes on. */
+/** Has the outside hosts resolve addresses and capture the replies while a fault runs. */
 import type { Lab } from "../../lab/lab.ts";
 import type { Capture, Spawned } from "../../lab/spawned.ts";
 import { type Claim, claimsOf } from "./claims.ts";
 
-/** Each family is asked for by the client that has no connection of that family: its answers refresh no entry that is measured. */
+/**
+ * Each family is resolved by the client that has no connections in that family, so that the replies refresh no
+ * neighbour entry under measurement.
+ */
 const ASKERS = { v4: "c2", v6: "c1" } as const;
 
-/** By ARP broadcast or multicast solicitation, some eight to ten times a second, until it is stopped. */
+/** Sends broadcast ARP requests or multicast solicitations eight to ten times per second, until it is stopped. */
 function ask(lab: Lab, address: string): Spawned {
   if (!address.includes(":")) return lab.spawn(ASKERS.v4, ["arping", "-q", "-W", "0.1", "-i", "eth0", address]);
   const once = `ndisc6 -m -q -r 1 -w 50 ${address} eth0 >/dev/null 2>&1; sleep 0.05`;
@@ -14,8 +17,8 @@ function ask(lab: Lab, address: string): Spawned {
 }
 
 /**
- * Runs a fault while both clients listen, and ask for `addresses` all the time (for none if there are none). Every claim that
- * they heard, and what the fault returned.
+ * Runs a fault while both clients capture and keep resolving `addresses`, which may be empty. Returns every captured
+ * claim and the fault's result.
  */
 export async function listened<T>(
   lab: Lab,

@@ -1,12 +1,12 @@
-/** An API server that takes up to two seconds for a call; it ends by itself. */
+/** Slows the API server down so that a call takes up to two seconds. It recovers by itself. */
 import type { Lab } from "../../lab/lab.ts";
 
 const HELD_MS = 1_950;
 const FREE_MS = 50;
-/** Whoever forgets to end it must not leave a stopped API server behind. */
+/** A limit, so that a caller that forgets to end the fault does not leave the API server stopped. */
 const ROUNDS_MAX = 60;
 
-/** Holds the API server for two seconds and lets it run for a moment, again and again: every call takes up to two seconds. */
+/** Repeatedly pauses the API server for two seconds and lets it run briefly. */
 export function slowApi(lab: Lab): () => Promise<void> {
   const { pid } = lab.programProcess("kube-apiserver") ?? {};
   if (pid === undefined) throw new Error("the API server does not run");

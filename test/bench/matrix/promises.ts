@@ -1,33 +1,39 @@
-/** What a row of the matrix promises, as data, and what of it a run broke; pure. */
+/** The guarantees of a row of the fault matrix, and pure functions that check a run against them. */
 import type { RunResult } from "./run.ts";
 import type { ServiceName } from "./stage.ts";
 
-/** Figures that only some rows have. */
+/** Measurements that only some rows have. */
 export interface Seen {
-  /** Frames that the victim sent under its old epoch when it went on, of all addresses. */
+  /** The number of frames, over all addresses, that the victim sent under its old epoch after it resumed. */
   readonly stale?: number;
-  /** Milliseconds with two answers after the healing, the longest of all addresses. */
+  /** The longest time in which two nodes replied for an address after the partition healed, in milliseconds. */
   readonly double?: number;
   /** The most announcements of one address within ten seconds, while a foreign host claims it. */
   readonly defences?: number;
-  /** How many of the addresses that it claims are announced by the victim not even once. */
+  /** How many of the addresses that the foreign host claims the victim never defended. */
   readonly undefended?: number;
-  /** How many addresses another node took before the victim's Node was NotReady. */
+  /** How many addresses another node took over before the victim's Node was NotReady. */
   readonly early?: number;
-  /** The longest time in which a host that resolves an address anew has no answer, in milliseconds, of all addresses. */
+  /** The longest time in which a client without a cached entry got no reply for an address, in milliseconds. */
   readonly anew?: number;
-  /** How many addresses another node took although the victim's speaker was back within two seconds. */
+  /** How many addresses another node took over although the victim's speaker was back within two seconds. */
   readonly hasty?: number;
 }
 
 type FigureName = keyof Seen | "outageMs" | "lost" | "cut" | "verdicts";
 
 export interface Promised {
-  /** Which addresses another node has afterwards; "local": at most those of the two Local Services. Absent: as it comes. */
+  /**
+   * Which addresses must have moved to another node. "local" means at most those of the two Services with policy Local.
+   * If absent, anything is accepted.
+   */
   readonly moved?: "all" | "none" | "local";
-  /** The least and the most of a figure. A figure that is named must be there. */
+  /** The minimum and maximum of each measurement. Every listed measurement must be present. */
   readonly within: Ranges;
-  /** What docs/announcing.md promises beside, on a machine that has nothing else to do: held against every run of the bench. */
+  /**
+   * The stricter limits that docs/announcing.md states for an otherwise idle machine. Every benchmark run is checked
+   * against them.
+   */
   readonly goal?: Ranges;
 }
 
@@ -41,7 +47,7 @@ function movedWrongly({ byService, moved }: RunResult, promised: Promised["moved
   return promised === "local" && !moved.every(isLocal);
 }
 
-/** What each of the four has to tell, one after the other. */
+/** Joins the failure details of the four Services. */
 function toldOf(byService: RunResult["byService"]): string {
   const all = Object.entries(byService).filter(([, { told }]) => told !== "");
   return all.map(([name, { told }]) => `${name} ${told}`).join("; ");
@@ -60,12 +66,12 @@ export function worstOf({ byService }: Pick<RunResult, "byService">): RunResult[
   };
 }
 
-/** What a run of the bench broke: there the goals are promises too. */
+/** Returns the violations of a benchmark run, for which the goals are binding too. */
 export function missedGoals(promised: Promised, result: RunResult): readonly string[] {
   return brokenPromises({ ...promised, within: { ...promised.within, ...promised.goal } }, result);
 }
 
-/** What a run broke, each as words for the one who reads the test's failure; nothing if it kept all. */
+/** Returns a message for each guarantee that the run violated. */
 export function brokenPromises(promised: Promised, result: RunResult): readonly string[] {
   const { told, ...worst } = worstOf(result);
   const figures: Readonly<Record<string, number | undefined>> = {

@@ -1,11 +1,11 @@
-/** The rows of the fault matrix: what happens to the node that holds every address, and what may come of it. */
+/** The rows of the fault matrix. Each is a fault of the node that holds every address, with the allowed outcome. */
 import { berthNamespace } from "../../e2e/berth.ts";
 import * as faults from "./faults.ts";
 import { claimed } from "./foreign.ts";
 import type { Promised } from "./promises.ts";
 import { type Stage, VICTIM } from "./stage.ts";
 
-/** The row that has a stage of its own (mass.ts). */
+/** The row that has its own setup (mass.ts). */
 export const MASS = "mass-500";
 
 export interface Row {
@@ -15,16 +15,19 @@ export interface Row {
   readonly break: (stage: Stage) => Promise<faults.Broken>;
 }
 
-/** What must hold on a loaded machine: a goal that is missed by far is a fault also there. */
+/** The limit that must hold on a loaded machine. Missing a goal by this much is a failure even there. */
 const soon = [0, 3_000] as const;
 const none = [0, 0] as const;
 const half = { outageMs: [0, 500] } as const;
-/** No gap, but for a connection or two that waited for a processor. */
+/** No outage, except for a connection or two that waited for a CPU. */
 const gapless = { outageMs: [0, 100] } as const;
 
 const taken: Promised = { moved: "all", within: { outageMs: soon }, goal: half };
 const handedOver: Promised = { moved: "all", within: { lost: none } };
-/** Whoever knows the address goes on while its speaker is silent, and when another takes it: the kernel still forwards. Others wait. */
+/**
+ * Clients with a cached entry see no outage while the speaker is unresponsive or another node takes over, because the
+ * kernel still forwards. Other clients wait.
+ */
 const silent: Promised = {
   within: { outageMs: soon, lost: none, anew: [0, 6_000] },
   goal: { ...gapless, anew: [0, 3_000] },
@@ -35,10 +38,10 @@ const localOnly: Promised = { moved: "local", within: { lost: none } };
 
 const exclude = "node.kubernetes.io/exclude-from-external-load-balancers";
 
-/** Rows that need no more than a command. */
+/** Rows whose fault is a single command. */
 const sudden: readonly Row[] = [
   {
-    // What the lab loses by itself: beside this the others are read.
+    // The baseline without a fault, which shows what the lab itself loses.
     name: "calm",
     runs: 20,
     promised: undisturbed,

@@ -1,15 +1,21 @@
-/** One run of a row: everything on the victim, clients on, the fault, until all is answered again and mended. */
+/**
+ * Runs one row: moves every address to the victim, starts the clients, injects the fault, waits for recovery and undoes
+ * the fault.
+ */
 import type { Seen } from "./promises.ts";
 import type { Row } from "./rows.ts";
 import { type Outcome, SERVICES, type ServiceName, type Stage, VICTIM } from "./stage.ts";
 
 export interface RunResult {
   readonly byService: Readonly<Record<ServiceName, Outcome>>;
-  /** Verdicts told meanwhile; where nothing dies each is a false one. A speaker that was started anew counts from none. */
+  /**
+   * The failure detector verdicts during the run. If no node dies, each is a false positive. A restarted speaker counts
+   * from zero.
+   */
   readonly verdicts: number;
-  /** Which of the four addresses another node has afterwards. */
+  /** Which of the four addresses moved to another node. */
   readonly moved: readonly ServiceName[];
-  /** What the row looks at beside its clients. */
+  /** The row's measurements besides those of its clients. */
   readonly seen: Seen;
 }
 

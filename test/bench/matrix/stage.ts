@@ -1,7 +1,10 @@
 /**
- * The stage of the fault matrix: four Services (IPv4 and IPv6, externalTrafficPolicy Cluster and Local) whose addresses one node
- * holds, and their clients: a new connection every 10 ms, one long TCP stream and one UDP flow each. Clients keep their kernel's neighbour settings, so
- * what they know is confirmed by their traffic: a silent speaker on a living node costs them nothing.
+ * The fixture of the fault matrix: four Services (IPv4 and IPv6, externalTrafficPolicy Cluster and Local) whose
+ * addresses one node holds, and their clients. Each Service gets a new connection every 10 ms, one long TCP stream and
+ * one UDP flow.
+ *
+ * The clients keep the kernel's default neighbour settings, so their traffic confirms their cached entries, and an
+ * unresponsive speaker on a live node does not affect them.
  */
 import { type Berth, target } from "../../e2e/berth.ts";
 import { backend, namespace, pool, service } from "../../e2e/manifests.ts";
@@ -12,7 +15,7 @@ export const ns = "bench-failover";
 export const VICTIM = "n3";
 const others = ["n1", "n2"] as const;
 const ATTEMPTS_MAX = 5;
-/** What is measured is the way to the address, not how its servers end or starve. */
+/** Keeps backend shutdown and CPU starvation from affecting the measurement of the path to the address. */
 const backendOptions = { lingers: true, cpu: "250m" };
 const annotations = { "berth.dev/pool": ns };
 
@@ -20,15 +23,23 @@ export const SERVICES = ["v4-cluster", "v4-local", "v6-cluster", "v6-local"] as 
 export type ServiceName = (typeof SERVICES)[number];
 
 export interface Outcome {
-  /** The longest time without an answered new connection. */
+  /** The longest time without a successful new connection. */
   readonly outageMs: number;
-  /** New connections without a SYN-ACK within a second, before the SYN would be sent again: so an outage that is shorter than that shows as well. */
+  /**
+   * New connections without a SYN-ACK within a second, which is before the SYN is retransmitted. This also reveals
+   * shorter outages.
+   */
   readonly lost: number;
   /** Connections that were open and were reset or stalled. */
   readonly cut: number;
-  /** The longest time without a reply in the UDP flow, from the last datagram answered before it to the first one after. */
+  /**
+   * The longest time without a reply in the UDP flow, from the last datagram answered before it to the first one after.
+   */
   readonly udpMs: number;
-  /** For who reads of a broken promise: when the longest time began, counted from the fault, and what the attempts came to. */
+  /**
+   * Details for a failure message: when the longest outage began, relative to the fault, and the results of the
+   * attempts.
+   */
   readonly told: string;
 }
 
@@ -38,7 +49,7 @@ interface Clients {
   readonly flow: Connecting;
 }
 
-/** For `l2` of a pool: that node alone may have its addresses; any node for undefined. */
+/** Returns a pool's `l2` block that allows only this node, or any node if undefined. */
 export function onlyOn(node: string | undefined): object {
   return node === undefined ? {} : { nodeSelector: { matchLabels: { "kubernetes.io/hostname": node } } };
 }
@@ -52,13 +63,13 @@ export class Stage {
     this.berth = berth;
   }
 
-  /** Once: the pool, the backends and the Services. Fine when they are there already. */
+  /** Creates the pool, the backends and the Services. Idempotent. */
   async build(): Promise<void> {
     const { berth } = this;
     await berth.apply(
       namespace(ns),
       this.#pool(VICTIM),
-      // Under Cluster no backend dies with the holder: what is measured is the way to the address.
+      // With policy Cluster no backend runs on the holder, so that only the path to the address is measured.
       backend("cluster", others, ns, backendOptions),
       backend("local", [...others, VICTIM], ns, backendOptions),
       ...SERVICES.map((name) => {
@@ -96,25 +107,27 @@ export class Stage {
     return SERVICES.map((name) => this.addressOf(name));
   }
 
-  /** Everything whole, every address on the victim, every other node free to take it. */
+  /** Removes all faults, moves every address to the victim, and then makes the other nodes eligible again. */
   async gather(): Promise<void> {
     const { berth } = this;
     await berth.lab.heal();
     await berth.kubectl("wait", "--for=condition=Ready", "nodes", "--all", "--timeout=120s");
     await Promise.all([berth.ready(), berth.rollout("cluster", ns), berth.rollout("local", ns)]);
     await berth.refreshSpeaker(VICTIM);
-    // After a fault its speaker reads everything anew. Named before that it is not heard in time, and for half a minute nobody takes from it at once.
+    // After a fault the victim's speaker lists everything again. If it became the holder before that, it would not
+    // announce in time, and the other nodes would not take over from it quickly for the next 30 s.
     await new Promise((resolve) => setTimeout(resolve, 3_000));
     for (let attempt = 1; ; attempt += 1) {
       await berth.apply(this.#pool(VICTIM));
       await Promise.all(this.addresses.map((address) => berth.holder(address, (node) => node === VICTIM, 90_000)));
       await berth.apply(this.#pool(undefined));
-      // The others must have seen that they may, and their detectors must have heard the victim answer for each address. Whoever was heard to
-      // announce meanwhile is believed for five seconds, in which a planned move waits: a new speaker on the node would come before it.
+      // The other nodes must have seen that they are eligible, and their detectors must have had a reply from the
+      // victim for each address. A node that was seen announcing is also trusted for five seconds, which would delay a
+      // planned move until after a new speaker had started on the node.
       await new Promise((resolve) => setTimeout(resolve, 6_500));
       const now = await this.holders();
       if (now.every((node) => node === VICTIM)) return;
-      // A victim that has just come back may be named before it is ready, and the address is taken back from it.
+      // A victim that has just returned may become the holder before it is ready, and then loses the address again.
       if (attempt === ATTEMPTS_MAX)
         throw new Error(`${VICTIM} did not keep the addresses: ${now.join(", ")} hold them`);
     }
@@ -136,12 +149,12 @@ export class Stage {
     await this.answered(50);
   }
 
-  /** Waits until so many more new connections of each client were answered. */
+  /** Waits until each client has made `count` more successful connections. */
   async answered(count: number, timeoutMs = 90_000): Promise<void> {
     await Promise.all(Object.values(this.#clients).map(({ fresh }) => fresh.untilOk(count, timeoutMs)));
   }
 
-  /** What the clients saw; \`faultMs\` is when the fault began, since the Unix epoch. */
+  /** Stops the clients and returns what they saw. `faultMs` is when the fault began, since the Unix epoch. */
   async finish(faultMs: number): Promise<Readonly<Record<ServiceName, Outcome>>> {
     const entries = await Promise.all(
       Object.entries(this.#clients).map(async ([name, { fresh, stream, flow }]) => {
@@ -162,7 +175,7 @@ export class Stage {
     return Object.fromEntries(entries) as Record<ServiceName, Outcome>;
   }
 
-  /** Verdicts of all speakers so far, as their metrics count them. */
+  /** Sums the failure detector verdicts in all speakers' metrics. */
   async verdicts(): Promise<number> {
     const { lab } = this.berth;
     const counts = await Promise.all(

@@ -1,8 +1,8 @@
 /**
- * In place of the API server of a cluster of two nodes, for a speaker that is measured: lists, watches, JSON patches and
- * conditions of what a speaker asks for. It plays the speaker's predecessor on the node as well, which hands the Lease over as
- * in a rolling update, and the speaker of the other node, whose Lease it renews. Whether a speaker gets on with a real API
- * server is for the lab to show; here it is only to do what it does in a cluster.
+ * A fake API server of a two-node cluster for the speaker under measurement. It supports the lists, watches, JSON
+ * patches and conditions that a speaker uses. It also plays the previous speaker on the node, which hands over the
+ * Lease as in a rolling update, and the other node's speaker, whose Lease it renews. It only has to keep the speaker
+ * working normally; the lab tests the speaker against a real API server.
  *
  *     node api.ts '{"port": …, "objects": {…}}'
  */
@@ -16,7 +16,7 @@ const RENEW_MS = 3_000;
 const BOOKMARK_MS = 30_000;
 
 const { port, ...cluster } = JSON.parse(process.argv[2] ?? "") as ClusterOptions & { readonly port: number };
-/** By the path of their collection and their name. */
+/** Objects by collection path and name. */
 const objects = new Map<string, Map<string, Tree>>();
 const watches = new Map<string, Set<ServerResponse>>();
 let version = 1;
@@ -55,7 +55,7 @@ function answer(request: IncomingMessage, response: ServerResponse, body: string
   } else send(response, 200, found);
 }
 
-/** Stores what the change makes; a `test` that fails is the patch refused. */
+/** Stores the changed object. A failed `test` operation rejects the patch. */
 function change(response: ServerResponse, collection: string, make: () => Tree): void {
   try {
     send(response, 200, store(collection, make()));
@@ -64,7 +64,7 @@ function change(response: ServerResponse, collection: string, make: () => Tree):
   }
 }
 
-/** A JSON patch, or the conditions of a server-side apply. */
+/** Applies a JSON patch, or the conditions of a server-side apply. */
 function patched(found: Tree, contentType: string, body: string): Tree {
   const object = structuredClone(found) as Tree;
   if (contentType === "application/json-patch+json") {
@@ -78,7 +78,7 @@ function patched(found: Tree, contentType: string, body: string): Tree {
   return { ...object, status: { ...status, conditions: [...kept, ...applied] } };
 }
 
-/** The predecessor gives its Lease to the one that queues for it. */
+/** The previous speaker hands its Lease to the one that is waiting for it. */
 function handedOver(object: Tree): Tree {
   const annotations = metaOf(object)["annotations"] as Tree | undefined;
   const next = annotations?.[NEXT_INSTANCE_ANNOTATION];
@@ -101,7 +101,7 @@ function list(collection: string, url: URL, response: ServerResponse): void {
   send(response, 200, { kind: "List", metadata, items: all.slice(from, to) as Json[] });
 }
 
-/** Nothing is missed: the version that is asked for is never older than the last change by much, and what came since is sent. */
+/** No event is missed: the requested version is never far behind the last change, and everything since is sent. */
 function watch(collection: string, url: URL, response: ServerResponse): void {
   const since = Number(url.searchParams.get("resourceVersion") ?? 0);
   response.writeHead(200, { "content-type": "application/json" }).flushHeaders();
@@ -144,5 +144,5 @@ const server = createServer((request, response) => {
   request.on("end", () => answer(request, response, Buffer.concat(chunks).toString()));
 });
 server.listen(port, "127.0.0.1", () => console.log("listening"));
-// It ends with the one that started it.
+// Exit when the parent process does.
 process.stdin.on("end", () => process.exit(0)).resume();

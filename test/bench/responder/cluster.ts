@@ -1,4 +1,4 @@
-/** What the API server of the measured speaker holds: two nodes, their Leases, and addresses recorded for one of them. */
+/** The objects in the fake API server: two nodes, their Leases, and addresses held by one of them. */
 import { formatIp, type Ip, parseIp, virtualIpName } from "../../../lib/address/ip.ts";
 import { conditionJson } from "../../../lib/model/conditions.ts";
 import type { Json } from "../../../lib/model/decode.ts";
@@ -32,7 +32,7 @@ export const SUBNETS = ["10.77.0.0/16", "fd77::/64"];
 const SERVICE = { namespace: "default", name: "web" };
 const BEFORE = "2026-01-01T00:00:00.000000Z";
 
-/** By the path of their collection. */
+/** Returns the objects by collection path. */
 export function clusterObjects(options: ClusterOptions): Readonly<Record<string, readonly Json[]>> {
   const { addresses, node, peer } = options;
   return {
@@ -52,7 +52,7 @@ function addressesFrom(text: string, count: number): readonly Ip[] {
   return Array.from({ length: count }, (_, index) => ({ ...first.value, value: first.value.value + BigInt(index) }));
 }
 
-/** Recorded and announced by the predecessor on the node. */
+/** A VirtualIP that the previous speaker on the node held and announced. */
 function heldAddress(ip: Ip, { mac }: Place): Json {
   const name = virtualIpName(ip);
   const address = formatIp(ip);

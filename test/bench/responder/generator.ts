@@ -5,7 +5,7 @@ import { FIRST } from "./cluster.ts";
 import type { Asked } from "./plan.ts";
 import { ASKERS, asking, KERNEL_ADDRESS, NODE_MAC } from "./world.ts";
 
-/** One line of the generator; the times are milliseconds of the machine's clock. */
+/** One output line of the generator. Times are in milliseconds of the machine's clock. */
 export interface Told {
   readonly sent: number;
   readonly replies: number;
@@ -20,13 +20,13 @@ export interface Told {
 export interface Ask {
   readonly asked: Asked;
   readonly addresses: number;
-  /** 0: frames are sent without waiting for any answer. */
+  /** If 0, frames are sent without waiting for replies. */
   readonly inFlight: number;
-  /** 0: each address is asked for once. */
+  /** If 0, each address is requested once. */
   readonly forMs: number;
 }
 
-/** The program that asks, test/bench/generator. It is built once and kept outside the clone. */
+/** Runs the request generator in test/bench/generator. It is built once and cached outside the clone. */
 export class Generator {
   readonly #path: string;
 

@@ -1,24 +1,26 @@
-/** What is promised of the responder, held against each figure; pure. */
+/** The responder's performance goals, and pure functions that check each figure against them. */
 import { type Measured, percentile } from "../figures.ts";
 import { SINGLE } from "./plan.ts";
 
 const GENERATOR_PER_SECOND = 200_000;
 const REPLIES_PER_SECOND = 150_000;
 const ABOVE_KERNEL_US = 40;
-/** The smallest thing on the heap takes as much: one for each reply, and what else the worker does meanwhile, is more. */
+/**
+ * The size of the smallest heap object. One allocation per reply, plus the worker's other activity, would exceed it.
+ */
 const HEAP_BYTES = 16;
 
 export const KERNEL_SINGLE = "responder/kernel/1";
 const FAST: readonly string[] = ["responder/arp/64", "responder/nd/64"];
 const PROMPT: readonly string[] = ["responder/arp/1", "responder/nd/1"];
 
-/** Those of `names`, and what must be measured beside them: what the generator can do, and what the kernel's latency is. */
+/** Returns `names` plus the baselines that they need: the generator's maximum rate and the kernel's latency. */
 export function withCompanions(names: ReadonlySet<string>): ReadonlySet<string> {
   const isPrompt = PROMPT.some((name) => names.has(name));
   return new Set([SINGLE.generator, ...names, ...(isPrompt ? [KERNEL_SINGLE] : [])]);
 }
 
-/** What a figure did not keep, in words; undefined for one of which nothing is promised. */
+/** Describes the goals that a figure missed. Returns undefined if it has no goals. */
 export function missedGoals(
   name: string,
   { samples, also = {} }: Measured,

@@ -1,6 +1,6 @@
 /**
- * Loaded into the measured speaker by `--import`, beside its program: tells how much its frame worker has allocated, and
- * blocks its main thread when it is asked to. Plain JavaScript, since stripping types would cost the process megabytes.
+ * Loaded into the measured speaker with `--import`. It reports how much the frame worker has allocated, and blocks the
+ * main thread on request. It is plain JavaScript, because type stripping would cost the process megabytes.
  */
 import { isMainThread } from "node:worker_threads";
 

@@ -1,4 +1,7 @@
-/** The figures of the responder: a speaker for each number of addresses, rounds of questions to it, and what else is asked of it. */
+/**
+ * Measures the responder: starts a speaker for each number of addresses, sends it rounds of requests, and measures its
+ * CPU and memory use.
+ */
 import { waitFor } from "../../lab/run.ts";
 import { lineOf, type Measured, medianOf, percentile, runs, tenths } from "../figures.ts";
 import { memoryOfProcess } from "../memory.ts";
@@ -10,21 +13,23 @@ import { buildNamespaces, MeasuredSpeaker, removeNamespaces } from "./world.ts";
 
 const ROUNDS = 5;
 const ROUND_MS = 1_000;
-/** The main thread may be silent for three seconds; then the worker stops answering, as it must. */
+/** Below the three seconds after which the worker deliberately stops replying if the main thread is unresponsive. */
 const BLOCK_MS = 2_000;
 const HEAP_REPLIES = 1_000_000;
 const WARM_ROUNDS = 8;
-/** BOUNDED: a responder that is slower than this many rounds of a million is measured over fewer. */
+/**
+ * Limits the heap measurement. A responder that needs more rounds for a million replies is measured over fewer replies.
+ */
 const HEAP_ROUNDS_MAX = 60;
 
 type Print = (name: string, unit: string, measured: Measured) => void;
 
-/** Prints the figures that are wanted, each held against what is promised of it. */
+/** Prints the requested figures and checks each against its goals. */
 function printing(wanted: ReadonlySet<string>): Print {
   let kernelP50Us: number | undefined;
   return (name, unit, measured) => {
     if (!wanted.has(name)) return;
-    // The kernel is asked first in every round.
+    // The kernel is measured first in every round.
     if (name === KERNEL_SINGLE) kernelP50Us = measured.also?.["p50Us"];
     const missed = missedGoals(name, measured, kernelP50Us);
     for (const what of missed ?? []) console.error(`bench: ${name} NOT AS PROMISED: ${what}`);
@@ -33,7 +38,7 @@ function printing(wanted: ReadonlySet<string>): Print {
   };
 }
 
-/** Takes the wanted figures, and those without which they say nothing, and prints a line for each. */
+/** Measures the requested figures and their baselines, and prints a line for each. */
 export async function measureResponder(asFor: ReadonlySet<string>): Promise<void> {
   const wanted = withCompanions(asFor);
   const print = printing(wanted);
@@ -81,7 +86,7 @@ class Session {
     this.#addresses = addresses;
   }
 
-  /** Waits until every address is answered for and the speaker has come to rest. */
+  /** Waits until every address gets a reply and the speaker is idle. */
   async settle(): Promise<void> {
     const sweep = async (asked: "arp" | "nd"): Promise<boolean> => {
       const told = await this.#ask(asked, 64, 0);
@@ -97,14 +102,14 @@ class Session {
     await waitFor("the speaker to come to rest", idle, { timeoutMs: 120_000 });
   }
 
-  /** Frames a second that the generator can send to the responder when it waits for no answer. */
+  /** Measures the frames per second that the generator can send when it does not wait for replies. */
   async blast(): Promise<Measured> {
     const samples: number[] = [];
     for (let round = 0; round < runs(ROUNDS); round += 1) samples.push((await this.#ask("arp", 0)).perSecond);
     return { samples };
   }
 
-  /** All questions once in each round. */
+  /** Runs every workload once per round. */
   async rounds(asked: Questions): Promise<ReadonlyMap<string, readonly Round[]>> {
     const taken = new Map<string, Round[]>();
     const times = runs(ROUNDS);
@@ -120,7 +125,7 @@ class Session {
     return taken;
   }
 
-  /** Milliseconds of processor time of the whole speaker for 100,000 replies at 64 in flight. */
+  /** Measures the whole speaker's CPU milliseconds per 100,000 replies, with 64 requests in flight. */
   async cpu(): Promise<Measured> {
     const per = async (asked: "arp" | "nd"): Promise<number> => {
       const { value, cpuS } = await this.#timed(() => this.#ask(asked, 64));
@@ -135,10 +140,13 @@ class Session {
     return { samples, also: { nd: tenths(percentile(nd, 0.5)) } };
   }
 
-  /** Bytes that the frame worker allocates on its heap for a reply, over a million of them; everything else that it does included. */
+  /**
+   * Measures the frame worker's heap allocation in bytes per reply, over a million replies and including its other
+   * work.
+   */
   async heap(): Promise<Measured> {
     const over = async (asked: "arp" | "nd", inFlight: number, replies: number): Promise<number> => {
-      // Code that has not run yet is not compiled, and what is not compiled allocates.
+      // Warm up first, because code allocates until it has been compiled.
       for (let round = 0; round < WARM_ROUNDS; round += 1) await this.#ask(asked, inFlight);
       const before = await this.#speaker.allocatedBytes();
       let answered = 0;
@@ -153,7 +161,7 @@ class Session {
     return { samples: [arp], also: { nd: tenths(nd), oneInFlight: tenths(single) } };
   }
 
-  /** At 64 in flight while the main thread is blocked, and beside it while it is not. */
+  /** Measures with 64 requests in flight while the main thread is blocked, and for comparison while it is not. */
   async blocked(): Promise<Measured> {
     const rounds: Round[] = [];
     const free: Round[] = [];
@@ -188,7 +196,7 @@ class Session {
     return this.#generator.ask({ asked, inFlight, forMs, addresses: this.#addresses });
   }
 
-  /** What the action gave, and the processor time of all threads of the speaker meanwhile. */
+  /** Returns the action's result and the CPU time that the speaker's threads used meanwhile. */
   async #timed<T>(action: () => Promise<T>): Promise<{ readonly value: T; readonly cpuS: number }> {
     const before = processorTimeS(this.#speaker.pid);
     const value = await action();

@@ -1,13 +1,13 @@
-/** Which figures of the responder there are, and what becomes of the rounds of one. */
+/** Defines the responder's figures, and how the rounds of each are summarised. */
 import { type Measured, medianOf, tenths } from "../figures.ts";
 
 /**
- * ARP by broadcast; solicitations to the groups of the addresses, as by who does not know them yet, or to the address itself, as
- * by who wants to know whether it is still there; ARP by broadcast for an address that a kernel has.
+ * The kind of request: broadcast ARP; a multicast solicitation, as for first resolution; a unicast solicitation, as for
+ * a reachability check; or broadcast ARP for an address that a kernel owns.
  */
 export type Asked = "arp" | "nd" | "nd-unicast" | "kernel";
 
-/** Questions of one kind, so many in flight at once, for so many addresses. */
+/** A workload: the kind of request, how many are in flight, and for how many addresses. */
 export interface Question {
   readonly name: string;
   readonly asked: Asked;
@@ -15,12 +15,12 @@ export interface Question {
   readonly addresses: number;
 }
 
-/** The usual number of addresses of each family; figures without a number of their own are taken with it. */
+/** The default number of addresses per family, for figures that name no other. */
 export const ADDRESSES = 1_000;
 const OTHER_ADDRESSES = [1, 10_000];
 const IN_FLIGHT = [1, 64, 512];
 
-/** In the order in which a round asks them, so that what is to be compared is measured within seconds of each other. */
+/** Ordered so that figures that are compared are measured within seconds of each other. */
 export const questions: readonly Question[] = [
   ...IN_FLIGHT.flatMap((inFlight) =>
     (["kernel", "arp", "nd", "nd-unicast"] as const).map((asked) => ({
@@ -42,7 +42,7 @@ export const questions: readonly Question[] = [
   ),
 ];
 
-/** The questions that are asked while the speaker has so many addresses: those for them, and the kernel's beside the usual ones. */
+/** Returns the workloads for a speaker with this many addresses. The kernel's run with the default number. */
 export function questionsWith(addresses: number, wanted: ReadonlySet<string>): readonly Question[] {
   const here = (one: Question): boolean =>
     one.asked === "kernel" ? addresses === ADDRESSES : one.addresses === addresses;
@@ -55,7 +55,7 @@ export function memoryName(addresses: number): string {
   return addresses === ADDRESSES ? "responder/memory" : `responder/memory/${addresses}`;
 }
 
-/** What is taken with the usual number of addresses alone. */
+/** The figures that are measured only with the default number of addresses. */
 export const SINGLE = {
   generator: "responder/generator",
   cpu: "responder/cpu",
@@ -69,22 +69,22 @@ export const responderNames: readonly string[] = [
   ...SIZES.map(memoryName),
 ];
 
-/** What the generator tells of one round. */
+/** The generator's result for one round. */
 export interface Round {
   readonly replies: number;
   readonly lost: number;
   readonly perSecond: number;
   readonly p50Us: number;
   readonly p99Us: number;
-  /** Processor time of the whole speaker meanwhile, in seconds; undefined where another one answered. */
+  /** The whole speaker's CPU time during the round, in seconds. Undefined if the kernel replied. */
   readonly cpuS?: number;
 }
 
 const roundedMedian = (rounds: readonly Round[], of: (round: Round) => number): number => tenths(medianOf(rounds, of));
 
 /**
- * Replies a second, and the medians over the rounds of latency and of replies for each second of processor time: the latter
- * is what one processor would answer that has nothing else to do.
+ * Returns the replies per second, and the medians of latency and of replies per CPU second. The latter is the rate that
+ * one dedicated CPU would reach.
  */
 export function summary(rounds: readonly Round[]): Measured {
   const timed = rounds.filter(({ cpuS }) => cpuS !== undefined && cpuS > 0);

@@ -1,8 +1,9 @@
 /**
- * Where the responder is measured: the shipped speaker in a network namespace, an interface to the namespace that asks, and
- * a third one whose kernel answers for an address of its own.
+ * The network in which the responder is measured: the shipped speaker in one namespace, linked to the generator's
+ * namespace, and a third namespace whose kernel replies for its own address.
  *
- *     berth-bench-node: speaker, API ── eth0 ─── eth0 ── berth-bench-ask: generator ── eth1 ─── eth0 ── berth-bench-kernel
+ *     berth-bench-node: speaker, API ── eth0 ─── eth0 ── berth-bench-ask: generator ── eth1 ─── eth0 ──
+ *     berth-bench-kernel
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -25,25 +26,25 @@ const node: Place = { mac: NODE_MAC, address4: "10.77.0.1", linkLocal: "fe80::ff
 const peer: Place = { mac: "02:00:00:00:77:02", address4: "10.77.0.2", linkLocal: "fe80::ff:fe00:7702" };
 export const KERNEL_ADDRESS = "10.78.0.1";
 const KERNEL_ASKER = "10.78.0.2";
-/** Who asks: nobody that a speaker knows, so a client among many. */
+/** The requests' source addresses. The speaker does not know them, so they are ordinary clients. */
 export const ASKERS = { arp: "10.77.0.9", nd: "fd77::9", kernel: KERNEL_ASKER } as const;
 
 /**
- * The generator has its own processor, and the speaker, all its threads together, has another one. Both go before whatever else
- * runs on the machine: the figures are to be the responder's, not its neighbours'. On a machine with nothing to do this changes nothing.
+ * The generator has one CPU, and all of the speaker's threads share another. Both get priority over other work, so that
+ * it does not affect the figures. On an idle machine this changes nothing.
  */
 function onProcessor(cpu: number): readonly string[] {
-  // Where sessions share the processor (sched(7), "The autogroup feature"), it is the session that has to go first.
+  // With autogroups (sched(7), "The autogroup feature"), the priority must be set on the session.
   const first = 'echo -20 2>/dev/null >/proc/self/autogroup; exec "$@"';
   return ["setsid", "sh", "-c", first, "sh", "nice", "--adjustment=-20", "taskset", "--cpu-list", String(cpu)];
 }
 
-/** What runs the generator where it asks. */
+/** Wraps a command to run in the generator's namespace and on its CPU. */
 export function asking(argv: readonly string[]): readonly string[] {
   return inNamespace(ASK_NS, [...onProcessor(ASK_CPU), ...argv]);
 }
 
-/** The three namespaces and the cables between them. What a run that was killed left behind goes first. */
+/** Creates the three namespaces and their links, after removing what a killed run left behind. */
 export async function buildNamespaces(): Promise<void> {
   if (process.getuid?.() !== 0) throw new Error("the responder is measured as root, for network namespaces");
   if (availableParallelism() < 2) throw new Error("the responder is measured on two processors or more");
@@ -85,7 +86,7 @@ type FromInside =
   | { readonly blockingSinceMs: number }
   | { readonly blockedFromMs: number; readonly blockedToMs: number };
 
-/** A speaker of the built image with so many addresses of each family, and the API server that it speaks to. */
+/** A speaker from the built image with a given number of addresses per family, and its fake API server. */
 export class MeasuredSpeaker {
   readonly #directory = mkdtempSync(join(tmpdir(), "berth-bench-"));
   readonly #api: ChildProcess;
@@ -131,7 +132,7 @@ export class MeasuredSpeaker {
     }
   }
 
-  /** The process. Throws with its last words when it has ended. */
+  /** Throws with the speaker's last output if it has exited. */
   get pid(): number {
     const child = this.#speaker;
     if (child?.pid === undefined || child.exitCode !== null || child.signalCode !== null) {
@@ -147,7 +148,7 @@ export class MeasuredSpeaker {
     return (await answer).allocatedBytes;
   }
 
-  /** Blocks the main thread; resolves when that has begun. `ended` tells from when to when it was. */
+  /** Blocks the main thread, and resolves once the block has begun. `ended` gives its start and end times. */
   async block(blockMs: number) {
     const ended = this.#heard("blockedToMs", blockMs + 10_000);
     const begun = this.#heard("blockingSinceMs");
@@ -182,7 +183,7 @@ export class MeasuredSpeaker {
   }
 }
 
-/** As in deploy/parts/speaker.yaml: root without any capability except NET_RAW, and the same flags of Node. */
+/** As in deploy/parts/speaker.yaml: root with no capability except NET_RAW, and the same Node.js flags. */
 function speakerCommand(kubeconfig: string): string[] {
   const inside = fileURLToPath(new URL("inside.mjs", import.meta.url));
   const flags = ["--node-name", NODE, "--namespace", NAMESPACE, "--kubeconfig", kubeconfig];

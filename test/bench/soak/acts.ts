@@ -1,4 +1,7 @@
-/** What happens in each cycle of a soak, in an order that is drawn: each act takes the Services and the cluster as it finds them. */
+/**
+ * The actions of each soak test cycle, which run in random order. Each works with whatever state the Services and the
+ * cluster are in.
+ */
 import { LEADER_LEASE } from "../../../controller/leader/leader-loop.ts";
 import { isSamePod } from "../../../lib/model/speaker-lease.ts";
 import type { Random } from "../../../lib/runtime/random.ts";
@@ -6,21 +9,23 @@ import { type Berth, berthNamespace } from "../../e2e/berth.ts";
 import { pool, service } from "../../e2e/manifests.ts";
 
 export const ns = "bench-soak";
-/** The pods that serve; no others are there. */
+/** The name of the only backend that exists. */
 export const SERVING = "web";
-/** The node whose speaker is killed; those of all other nodes live on. */
+/** The node whose speaker is killed. The other speakers keep running. */
 export const VICTIM = "n3";
 const SERVICES = 30;
 const CABLE_MS = 5_000;
 const LEADER_MS = 30_000;
-/** Nobody's subnets: the pool names the interface. */
+/** These are in no node's subnet, so the pool names the interface. */
 const RANGES = ["10.99.8.0/25", "fd99:8::/121"];
 const OTHER_RANGES = ["10.99.8.128/25", "fd99:8::80/121"];
 
 export interface Scene {
   readonly berth: Berth;
   readonly random: Random;
-  /** Of this cycle, as are the Services that ask for it: names that come again would hide what is kept of those that are gone. */
+  /**
+   * Unique to this cycle, like the Services that use it. Reused names would hide state that leaks from deleted objects.
+   */
   readonly pool: string;
 }
 
@@ -32,7 +37,10 @@ export async function begin({ berth, pool: name }: Scene): Promise<void> {
   await berth.apply(pool(name, RANGES, { autoAssign: false, l2 }));
 }
 
-/** Takes away what is left of the cycle; returns when all of its addresses are free. @param standing how many addresses stay */
+/**
+ * Deletes what is left of the cycle, and waits until its addresses are released.
+ * @param remaining how many addresses stay
+ */
 export async function end({ berth, pool: name }: Scene, standing: number): Promise<void> {
   await berth.kubectl("-n", ns, "delete", "service", "-l", "berth.dev/bench=burst", "--timeout=120s");
   const free = async () => ((await berth.vips()).length === standing ? true : undefined);
@@ -40,7 +48,7 @@ export async function end({ berth, pool: name }: Scene, standing: number): Promi
   await berth.kubectl("delete", "ippool", name, "--timeout=60s");
 }
 
-/** Every second one has no endpoint. */
+/** Every second Service has no endpoint. */
 function burst({ berth, pool: name }: Scene, policy: "Cluster" | "Local", port: number): Promise<void> {
   const one = (index: number): object =>
     service(`${name}-${index}`, {
@@ -73,7 +81,10 @@ async function pullCable({ berth, random }: Scene): Promise<void> {
   await lab.plugCable(node);
 }
 
-/** Stands still until the other controller leads, and goes on as its stand-by: a new process would hide what the old one had kept. */
+/**
+ * Freezes the leader until the other controller takes over, then resumes it as the standby. A new process would hide
+ * the old one's leaks.
+ */
 async function endLeader({ berth }: Scene): Promise<void> {
   const { lab } = berth;
   const path = `/apis/coordination.k8s.io/v1/namespaces/${berthNamespace}/leases/${LEADER_LEASE}`;
@@ -105,7 +116,7 @@ const acts: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
   leader: endLeader,
 };
 
-/** Every act once, in the order of a draw; their names with the seconds that each took. */
+/** Runs every action once in random order, and returns their names with the seconds that each took. */
 export async function perform(scene: Scene): Promise<readonly string[]> {
   const drawn = Object.entries(acts)
     .map(([name, act]) => ({ name, act, at: scene.random() }))

@@ -1,24 +1,24 @@
-/** Whether a program grows: what was read of it at each rest, from the end of the warm-up on. Pure. */
+/** Detects leaks from the readings that are taken of a program in each idle period after the warm-up. */
 import { percentile, tenths } from "../figures.ts";
 
-/** Everything that must be the same at every rest. Memory is in MiB. */
+/** The values that must be the same in every idle period. Memory is in MiB. */
 export interface Reading {
   readonly anon: number;
   readonly rss: number;
   /** Open file descriptors. */
   readonly fds: number;
   readonly threads: number;
-  /** In the program's caches of the API server's objects. */
+  /** The number of objects in the program's informer caches. */
   readonly objects: number;
-  /** In its work queues. */
+  /** The number of items in its work queues. */
   readonly queued: number;
-  /** Lines of its metrics: a series that stays behind is a leak, too. */
+  /** The number of lines in its metrics. A series that is never removed is also a leak. */
   readonly series: number;
 }
 
 /** One for each third. */
 export const READINGS_MIN = 3;
-/** Medians of memory differ by less when nothing grows. */
+/** Without a leak, memory medians differ by less than this factor. */
 const STEP = 1.03;
 
 /** The medians of the first, the second and the last third. */
@@ -28,7 +28,10 @@ function medians(values: readonly number[]): readonly [number, number, number] {
   return [median(values.slice(0, count)), median(values.slice(count, -count)), median(values.slice(-count))];
 }
 
-/** Whether the median rises from third to third, by more than 3 % each time. What rises once, as when something happens for the first time, does not grow. */
+/**
+ * Whether the median rises by more than 3 % from each third to the next. A single step, as when something happens for
+ * the first time, is not growth.
+ */
 export function isGrowing(values: readonly number[]): boolean {
   const [first, second, last] = medians(values);
   return second > first * STEP && last > second * STEP;
@@ -37,11 +40,11 @@ export function isGrowing(values: readonly number[]): boolean {
 export interface Growth {
   /** From the median of the first third to that of the last. */
   readonly by: Reading;
-  /** What grows steadily, by its name. */
+  /** The names of the values that grow steadily. */
   readonly steady: readonly (keyof Reading)[];
 }
 
-/** @param readings READINGS_MIN at the least */
+/** @param readings at least READINGS_MIN readings */
 export function growth(readings: readonly Reading[]): Growth {
   const names = Object.keys(readings[0] ?? {}) as readonly (keyof Reading)[];
   const values = (name: keyof Reading): readonly number[] => readings.map((reading) => reading[name]);

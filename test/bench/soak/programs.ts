@@ -1,4 +1,4 @@
-/** The programs that live from the beginning of a soak to its end, and what is read of each. */
+/** The programs that run throughout a soak test, and the readings taken of each. */
 import { readdirSync } from "node:fs";
 import { type Berth, berthNamespace } from "../../e2e/berth.ts";
 import { isAlive, type ProcessId } from "../../lab/processes.ts";
@@ -12,11 +12,11 @@ export interface Program {
   /** `speaker/n1`. */
   readonly name: string;
   readonly process: ProcessId;
-  /** Where the API server passes its metrics on. */
+  /** The API server's proxy path to the program's metrics. */
   readonly metricsPath: string;
 }
 
-/** Both controllers, and the speakers but for that of one node. */
+/** Returns both controllers, and the speakers of all nodes except one. */
 export async function lastingPrograms(berth: Berth, except: string): Promise<readonly Program[]> {
   const found: Program[] = [];
   for (const component of ["controller", "speaker"] as const) {
@@ -32,7 +32,7 @@ export async function lastingPrograms(berth: Berth, except: string): Promise<rea
   return found;
 }
 
-/** Throws if the program has ended: nothing that is done in a soak may cost it its life. */
+/** Throws if the program has exited, which nothing in a soak test may cause. */
 export async function readProgram(berth: Berth, { name, process, metricsPath }: Program): Promise<Reading> {
   if (!isAlive(process)) throw new Error(`the process of ${name} has ended, and should have lived through everything`);
   const metrics = await berth.kubectl("get", "--raw", metricsPath);

@@ -1,11 +1,12 @@
 /**
- * `soak/60m`: an hour, or so many minutes, of everything that happens to a cluster, and whether the programs grow by it. Each cycle ends at rest, with
- * one Service and its clients, and there everything is read that must be as it was at the last rest (growth.ts). What a leak leaves behind in a map
- * without a metric shows in the memory, or is too little for anybody to notice.
+ * `soak/60m` runs typical cluster activity for the given number of minutes and checks the programs for leaks. Each
+ * cycle ends with an idle period with one Service and its clients, in which everything that should stay constant is
+ * read (growth.ts). A leak in a map without a metric either shows in the memory or is too small to matter.
  *
- * The first fifth is the warm-up. `broken` counts what grows steadily after it: the median of each third of the readings is more than 3 % above that of
- * the third before. `lost` and `cut` are of the new connections at rest. A cycle takes a minute and a half: a run of a few minutes shows that all of this
- * works, and of growth hardly more than that of the file descriptors.
+ * The first fifth is the warm-up. `broken` counts the values that grow steadily after it, meaning that the median of
+ * each third of the readings is more than 3 % above the previous one. `lost` and `cut` count new connections in the
+ * idle periods. A cycle takes 90 s, so a run of a few minutes shows that the test works, but detects little more than
+ * file descriptor leaks.
  */
 import { seededRandom } from "../../../lib/runtime/random.ts";
 import { type Berth, target } from "../../e2e/berth.ts";
@@ -18,20 +19,20 @@ import { lastingPrograms, type Program, readProgram } from "./programs.ts";
 
 const MINUTE_MS = 60_000;
 const WARM_UP = 1 / 5;
-/** So many lines tell how far it is, if the cycles are short enough. */
+/** The number of progress lines, if the cycles are short enough. */
 const TOLD = 12;
-/** Longer than the programs keep connections that nothing uses: what is still open then is no remainder of the cycle. */
+/** Longer than the programs keep idle connections, so that none from the cycle is still open. */
 const REST_MS = 35_000;
 const SEED = 1;
 
-/** The figure of such a name; undefined for any other name. */
+/** Returns the soak figure with this name, or undefined for any other name. */
 export function soakFigure(name: string): Figure | undefined {
   const minutes = Number(/^soak\/([1-9]\d{0,3})m$/.exec(name)?.[1]);
   if (Number.isNaN(minutes)) return undefined;
   return { name, unit: "MiB", measure: (berth) => measureSoak(berth, name, minutes) };
 }
 
-/** One Service that stays, with an address of each family; these. */
+/** Creates the one permanent Service and returns its addresses, one of each family. */
 async function build(berth: Berth): Promise<readonly string[]> {
   const annotations = { "berth.dev/pool": ns };
   await berth.apply(
@@ -44,7 +45,7 @@ async function build(berth: Berth): Promise<readonly string[]> {
   return berth.addresses(SERVING, 2, ns);
 }
 
-/** Everything whole, and nothing happens but new connections; how many of them failed. */
+/** Runs an idle period with no faults and only new connections, and returns how many of them failed. */
 async function rest(berth: Berth, addresses: readonly string[]) {
   const { lab } = berth;
   await berth.kubectl("wait", "--for=condition=Ready", "nodes", "--all", "--timeout=120s");
@@ -61,7 +62,7 @@ async function rest(berth: Berth, addresses: readonly string[]) {
   return { lost: failed - cut, cut };
 }
 
-/** What was read at the end of a cycle, by the name of the program. */
+/** The readings at the end of a cycle, by program name. */
 type Rest = Readonly<Record<string, Reading>>;
 
 async function readAll(berth: Berth, programs: readonly Program[]): Promise<Rest> {
@@ -97,7 +98,10 @@ async function measureSoak(berth: Berth, name: string, minutes: number): Promise
   return summaryOf(name, warm, failed);
 }
 
-/** Prints a line for each program; all values are growth, and `value` is that of the anonymous memory, of the program that grew most. */
+/**
+ * Prints a line for each program. All values are growth; `value` is the largest growth in anonymous memory of any
+ * program.
+ */
 function summaryOf(name: string, warm: readonly Rest[], failed: Readonly<Record<"lost" | "cut", number>>): Measured {
   const samples: number[] = [];
   let broken = 0;

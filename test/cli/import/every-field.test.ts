@@ -25,7 +25,7 @@ test("every field of MetalLB is carried over or told of", () => {
     guests: { addresses: ["198.51.100.10-198.51.100.20"], l2 },
     routed: { addresses: ["203.0.113.16/28"] },
   });
-  // Berth reads their annotations as they are.
+  // Berth understands MetalLB's annotations, so the Services need no changes.
   expect(services).toEqual({});
   expect(notes).toEqual(
     [

@@ -1,4 +1,6 @@
-/** An import as its user sees it, every IPPool of it checked by the schema, the model and the controller. */
+/**
+ * Runs an import and returns its output. Every IPPool is validated against the schema, the model and the controller.
+ */
 import { expect } from "@jest/globals";
 import { loadAll } from "js-yaml";
 import { importFrom, type Product } from "../../../cli/import/import.ts";
@@ -8,11 +10,11 @@ import { parseIPPool } from "../../../lib/model/ip-pool.ts";
 import { readCrd, schemaOf, violations } from "../../crds/schema.ts";
 
 export interface Seen {
-  /** The specs by name. */
+  /** IPPool specs by name. */
   readonly pools: Readonly<Record<string, JsonObject>>;
   /** Merge patches by `namespace/name`: annotations, and the fields of the spec. */
   readonly services: Readonly<Record<string, JsonObject>>;
-  /** `about: text`, or the text alone. */
+  /** Each note is `about: text`, or only the text. */
   readonly notes: readonly string[];
   readonly problems: readonly string[];
   readonly yaml: string;
@@ -20,7 +22,7 @@ export interface Seen {
 
 const schema = schemaOf(readCrd("ippool.yaml"));
 
-/** The contents are the files 1.yaml, 2.yaml and so on. */
+/** Imports `contents` as the files 1.yaml, 2.yaml and so on. */
 export function imported(product: Product, ...contents: readonly (string | Uint8Array)[]): Seen {
   const files = contents.map((content, index) => ({ name: `${index + 1}.yaml`, content }));
   const { objects, notes, problems, yaml } = importFrom(product, files);
@@ -50,6 +52,6 @@ function expectValid(pool: Json): void {
   if (parsed === undefined) return;
   const { problems } = compilePool(parsed.meta.name, parsed);
   expect(problems.filter(({ reason }) => isFatal(reason) || reason === "Empty")).toEqual([]);
-  // What is not in the text that the user reads would be lost.
+  // Check the rendered text, since that is all that the user gets.
   expect(parsed.meta.name).toMatch(/^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$/);
 }

@@ -1,4 +1,4 @@
-/** What an import is for: the real controller, given its objects, leaves every Service the address that it has. */
+/** Feeds the imported objects to the real controller and checks that every Service keeps its address. */
 import { expect, test } from "@jest/globals";
 import { importFrom, type Product } from "../../../cli/import/import.ts";
 import { fields, type Json, texts } from "../../../lib/model/decode.ts";
@@ -8,7 +8,7 @@ import type { ServiceWish } from "../../controller/scenarios/wish.ts";
 interface Story {
   readonly product: Product;
   readonly pools: string;
-  /** By `namespace/name`: the Service, what it has, and what it has afterwards if that is something else. */
+  /** By `namespace/name`: the Service, its current addresses and, if they differ, its addresses after the import. */
   readonly services: Readonly<
     Record<string, ServiceWish & { readonly has: readonly string[]; readonly gets?: readonly string[] }>
   >;
@@ -91,7 +91,7 @@ spec: { local: { v4pools: [{ subnet: 10.0.0.0/24, pool: 10.0.0.1/27 }], v6pools:
         annotations: { "purelb.io/addresses": "10.0.0.9,fd00:b::19" },
         has: ["10.0.0.9", "fd00:b::19"],
       },
-      // The range was changed since.
+      // The range was changed after this address was allocated.
       "a/moved": { annotations: { "purelb.io/allocated-by": "PureLB" }, has: ["10.0.0.200"] },
     },
   },
@@ -166,7 +166,7 @@ test.each(stories)("$product: every Service keeps what it can", async ({ product
   const after = all.map(({ namespace, name }) => [`${namespace}/${name}`, scene.addresses(name, namespace)]);
   const wanted = Object.entries(services).map(([key, { has, gets = has }]) => [key, gets]);
   expect(Object.fromEntries(after)).toEqual(Object.fromEntries(wanted));
-  // A request that cannot be met would wait for ever.
+  // A Service whose request cannot be met would stay pending for ever.
   const reasons = all.map(({ namespace, name }) => scene.says(name, namespace).split(":")[0]);
   expect([...new Set(reasons)]).toEqual(["Assigned"]);
 });

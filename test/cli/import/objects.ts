@@ -1,10 +1,10 @@
-/** Objects for the tests of an import, each as one line of JSON, which is YAML too. */
+/** Builds input objects for the import tests. Each is one line of JSON, which is also valid YAML. */
 
 export function object(apiVersion: string, kind: string, name: string, spec: object, metadata: object = {}): string {
   return JSON.stringify({ apiVersion, kind, metadata: { name, ...metadata }, spec });
 }
 
-/** A Service of type LoadBalancer in the namespace x, with the addresses that it has. */
+/** A LoadBalancer Service in namespace `x`, with its current addresses. */
 export function service(
   name: string,
   annotations: object,

@@ -1,4 +1,4 @@
-/** Whatever stands in a field: nothing throws, and what is written is valid. */
+/** Puts unexpected values into every input field. The import must never throw, and its output must be valid. */
 import { expect, test } from "@jest/globals";
 import type { Product } from "../../../cli/import/import.ts";
 import { fields, type Json } from "../../../lib/model/decode.ts";
@@ -6,7 +6,7 @@ import { IS_FULL } from "../../scale.ts";
 import { imported } from "./imported.ts";
 import { object, service } from "./objects.ts";
 
-/** One of so many changes is tried; it has no divisor in common with the number of odd values. */
+/** Only every STEP-th variation is tried. STEP is coprime with the number of unexpected values. */
 const STEP = IS_FULL ? 1 : 17;
 
 const ODD: readonly Json[] = [
@@ -107,7 +107,7 @@ const samples: readonly { readonly product: Product; readonly texts: readonly st
   },
 ];
 
-/** The value with `odd` at each of its places in turn. */
+/** Yields copies of `value` with `odd` substituted at each position in turn. */
 function* changed(value: Json, odd: Json): Generator<Json> {
   yield odd;
   if (Array.isArray(value)) {
@@ -131,7 +131,7 @@ test.each(samples)("$product", ({ product, texts }) => {
       }
     }
   }
-  // Each says where, and ends in a way out.
+  // Each problem gives its location and ends with a remedy.
   expect([...seen].filter((problem) => !/^[1-4]\.yaml, .*document 1.*: /.test(problem))).toEqual([]);
   expect(seen.size).toBeGreaterThan(2);
 });

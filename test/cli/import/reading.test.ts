@@ -1,4 +1,4 @@
-/** The same configuration as different programs and people save it. */
+/** Tests reading the same configuration in different encodings, layouts and wrappers. */
 import { describe, expect, test } from "@jest/globals";
 import { imported } from "./imported.ts";
 
@@ -21,7 +21,7 @@ metadata:
 const SPEC = { addresses: ["192.0.2.32/28"], autoAssign: false };
 
 const utf8 = new TextEncoder();
-/** UTF-16, the low byte first or last. */
+/** Encodes text as little-endian or big-endian UTF-16. */
 function wide(text: string, order: "little" | "big"): Uint8Array {
   const units = [...text].map((letter) => letter.charCodeAt(0));
   return Uint8Array.from(

@@ -1,4 +1,7 @@
-/** One selector for several of which one is enough: it takes exactly what they take, or there are several. */
+/**
+ * Tests merging selectors that are combined with OR. They are merged only if the result matches exactly the same
+ * labels.
+ */
 import { expect, test } from "@jest/globals";
 import { mergeSelectors } from "../../../cli/import/pools/selectors.ts";
 import type { Labels } from "../../../lib/model/meta.ts";

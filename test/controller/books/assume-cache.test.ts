@@ -12,7 +12,7 @@ describe("own writes", () => {
     const believed = createAssumeCache<Thing>((key) => cache.get(key));
     believed.assume("a", thing("5"), 0);
     expect(believed.get("a")).toEqual(thing("5"));
-    // What another one wrote before.
+    // An earlier write by another client arrives.
     cache.set("a", thing("3"));
     expect(believed.get("a")).toEqual(thing("5"));
     cache.set("a", thing("6"));

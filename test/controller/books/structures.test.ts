@@ -1,4 +1,4 @@
-/** What makes a choice among thousands of pools cheap says the same as what is simple. */
+/** Compares the data structures that speed up choosing among thousands of pools with naive implementations. */
 import { describe, expect, test } from "@jest/globals";
 import { createBitSet, intersection, withBitFlipped } from "../../../controller/books/bit-set.ts";
 import { createPersistentList, entryAt, withEntry } from "../../../controller/books/persistent-list.ts";

@@ -1,4 +1,7 @@
-/** Whatever dies when: no two Services with one address, nothing moved, nothing leaked. A failing run names its seed. */
+/**
+ * Crashes controllers at random points and checks that no address is duplicated, changed or leaked. A failing run
+ * prints its seed.
+ */
 import { setImmediate as settled } from "node:timers/promises";
 import { describe, expect, test } from "@jest/globals";
 import type { Json, JsonObject } from "../../../lib/model/decode.ts";
@@ -13,26 +16,29 @@ import { below, pick } from "./draw.ts";
 import { Process } from "./world.ts";
 
 const SERVICES = 6;
-/** Fewer addresses than Services want, so that some wait for others to be released. */
+/** Fewer addresses than the Services need, so some stay pending until others are released. */
 const POOL = ["10.0.0.1-10.0.0.5", "fd99::1-fd99::4"];
 const STEPS = 700;
-/** A plan and its last write can lie this many events of the API server apart. */
+/** The most API server events that can lie between a plan and its last write. */
 const TOGGLE_EVENTS = 40;
 const SETTLE_STEPS_MAX = 20_000;
 
 interface World {
   readonly api: ScriptedApi;
   readonly random: Random;
-  /** One controller at a time, as the leader's Lease has it; else two that both believe to lead, now and then. */
+  /**
+   * True if only one controller acts at a time, as the leader Lease ensures. Otherwise two sometimes both act as
+   * leader.
+   */
   readonly isAlone: boolean;
   processes: Process[];
   now: number;
-  /** What each Service (by uid) had published when it was last seen to be Berth's, by family. */
+  /** The addresses that each Service (by uid) had published when Berth last managed it, by family. */
   readonly published: Map<string, Map<string, string>>;
   checked: number;
   /** uids of VirtualIPs that the user deleted. */
   readonly deletedByHand: Set<string>;
-  /** The last event at which a Service (by uid) was not Berth's. */
+  /** The last event at which Berth did not manage a Service (by uid). */
   readonly unwanted: Map<string, number>;
 }
 
@@ -49,7 +55,7 @@ const services = (world: World): readonly Service[] => world.api.list("services"
 const vips = (world: World): readonly VirtualIP[] =>
   world.api.list("virtualips").map((raw) => must(parseVirtualIP(raw)));
 
-/** The user creates, deletes, changes the type back and forth, and writes nonsense into a status. */
+/** Performs a random user action: creates or deletes a Service, toggles its type, or corrupts its status. */
 function userActs(world: World): void {
   const name = `s${below(world, SERVICES)}`;
   const path = `/api/v1/namespaces/default/services/${name}`;
@@ -68,7 +74,7 @@ function userActs(world: World): void {
     case 1: {
       const type = service.type === "LoadBalancer" ? "ClusterIP" : "LoadBalancer";
       patch({ spec: { type } });
-      // The API server empties the status of a Service that is no longer of the type.
+      // The API server clears the status of a Service that is no longer a LoadBalancer.
       if (type === "ClusterIP") patch({ status: { loadBalancer: { ingress: null } } }, "/status");
       return;
     }
@@ -104,10 +110,12 @@ function createService(world: World, name: string): void {
 }
 
 /**
- * Where two controllers work at once only of one that its Service has published, as every cache knows: else one may let an address
- * go that the other is about to publish. The VirtualIP decides then, and the other Service gets a new one and the event `AddressLost`. To close that: a
- * read of the VirtualIP before a publication that does not follow its own creation, and a write to the Service, which changes something that users see,
- * before an unpublished VirtualIP that was deleted by hand is let go.
+ * Deletes a VirtualIP as a user would. With overlapping controllers, it deletes only one whose address every cache
+ * knows to be published. Otherwise one controller could release an address that the other is about to publish. The
+ * VirtualIP then decides, and the losing Service gets a new address and an `AddressLost` event.
+ *
+ * Closing that race would need a read of the VirtualIP before any publication that does not directly follow its
+ * creation, and a user-visible write to the Service before releasing an unpublished VirtualIP that was deleted by hand.
  */
 function deleteVipByHand(world: World): void {
   const vip = pick(world, vips(world));
@@ -119,7 +127,10 @@ function deleteVipByHand(world: World): void {
   world.api.call({ verb: "delete", path: `/apis/berth.dev/v1alpha1/virtualips/${vip.meta.name}` });
 }
 
-/** The speaker takes what nobody holds, and writes its silence for what no Service has. */
+/**
+ * Simulates a speaker: takes over addresses without a holder, and records its withdrawal from those that no Service
+ * uses.
+ */
 function speakerActs(world: World): void {
   const vip = pick(world, vips(world));
   if (vip === undefined) return;
@@ -131,7 +142,7 @@ function speakerActs(world: World): void {
   world.api.call({ verb: "patch", path, body: { status: { holder } }, patch: "merge" });
 }
 
-/** One small step of anything. `wild`: users act and processes die or come as a second one beside the first. */
+/** Advances the simulation by one step. If `wild` is set, users also act, and controllers crash or overlap. */
 async function step(world: World, wild: boolean): Promise<void> {
   world.now += below(world, 5);
   const process = pick(world, world.processes);
@@ -171,7 +182,7 @@ function disturb(world: World): void {
   if (world.processes.length < 2) world.processes.push(new Process(world.api, () => world.now, world.random));
 }
 
-/** Reads every new event of the API server: what was true for one moment counts. */
+/** Checks every new API server event, so that even a momentary violation is caught. */
 function checkSafety(world: World): void {
   for (; world.checked < world.api.events.length; world.checked++) {
     const event = world.api.events[world.checked];
@@ -184,7 +195,7 @@ function checkSafety(world: World): void {
   expect(listed).toHaveLength(new Set(listed).size);
 }
 
-/** While a Service stays a LoadBalancer, an address that it has published never changes into another. */
+/** Checks that a published address never changes while the Service stays a LoadBalancer. */
 function checkPublished(world: World, key: string, raw: Json | undefined): void {
   const service = raw === undefined ? undefined : must(parseService(raw));
   if (service === undefined) return;
@@ -209,7 +220,9 @@ function storedBefore({ api, checked }: World, resource: string, key: string): J
   return api.events.slice(0, checked).findLast((one) => one.resource === resource && one.key === key)?.object;
 }
 
-/** A VirtualIP goes only when it names no Service that exists, and its holder has written its silence. */
+/**
+ * Checks that a VirtualIP is deleted only when it lists no existing Service and its holder has recorded its withdrawal.
+ */
 function checkRelease(world: World, { key, object }: StoredEvent): void {
   const raw = storedBefore(world, "virtualips", key);
   const before = raw === undefined ? undefined : must(parseVirtualIP(raw));
@@ -224,18 +237,23 @@ function checkRelease(world: World, { key, object }: StoredEvent): void {
   } else if (must(parseVirtualIP(object)).services.length === 0) checkUnwanted(world, before);
 }
 
-/** No controller takes a Service out of the VirtualIP of an address that it has published and still wants. */
+/**
+ * Checks that no controller removes a Service from the VirtualIP of an address that it has published and still needs.
+ */
 function checkUnwanted(world: World, before: VirtualIP): void {
   const owner = services(world).find((service) => service.meta.uid === before.services[0]?.uid);
   const wants = owner?.type === "LoadBalancer" && owner.meta.deletionTimestamp === undefined;
-  // A type that goes and comes back within a few milliseconds may cost its VirtualIP; it comes again with the same address.
+  // Toggling the type within a few milliseconds may delete the VirtualIP. It is recreated with the same address.
   const toggled =
     world.checked - (world.unwanted.get(owner?.meta.uid ?? "") ?? Number.NEGATIVE_INFINITY) < TOGGLE_EVENTS;
   const published = wants && !toggled && owner.ingress.some((entry) => entry.ip === before.address);
   expect({ vip: before.meta.name, published }).toEqual({ vip: before.meta.name, published: false });
 }
 
-/** One controller, no more disturbance: everything must come to rest. A new one looks at everything when it begins, the last that lives does not. */
+/**
+ * Runs one controller without faults until the cluster converges. A "new" controller reconciles everything at startup;
+ * the "last" survivor does not.
+ */
 async function settle(world: World, who: "new" | "last"): Promise<void> {
   const last = who === "last" ? world.processes.findLast(({ dead }) => !dead) : undefined;
   for (const process of world.processes) if (process !== last) process.die();
@@ -274,7 +292,9 @@ function checkRest(world: World): void {
   checkNobodyWaitsInVain(world, ours);
 }
 
-/** A Service lacks an address only if its pool has none left of that family (RequireDualStack: of one of the two). */
+/**
+ * Checks that a Service is pending only if its pool is exhausted for that family (either family for RequireDualStack).
+ */
 function checkNobodyWaitsInVain(world: World, ours: readonly Service[]): void {
   const used = (colon: boolean) => vips(world).filter((vip) => vip.address.includes(":") === colon).length;
   const free = { IPv4: 5 - used(false), IPv6: 4 - used(true) };
@@ -301,7 +321,7 @@ describe("controllers that die and overlap", () => {
     expect(world.published.size).toBeGreaterThan(0);
   }
 
-  // The bound is for a machine under load, not for the controller.
+  // The timeout is generous to allow for a loaded machine.
   const seeds = Array.from({ length: IS_FULL ? 100 : 8 }, (_, at) => at + 1);
   test.each(seeds)("seed %d", run, 120_000);
 });

@@ -1,4 +1,4 @@
-/** Draws of a simulation: everything that is random comes from its seed. */
+/** Random choices for simulations. All randomness comes from the seed. */
 import type { Random } from "../../../lib/runtime/random.ts";
 
 interface Drawn {

@@ -1,7 +1,7 @@
 /**
- * At every write of the controller something goes wrong: it is stopped just before or after it, another one with late caches takes
- * over in the middle of it, somebody else writes to the same object, the connection breaks, the store goes back. The end is the
- * same as without, with nothing lost, nothing leaked, nothing moved.
+ * Injects a fault at each write of the controller: it stops just before or after the write, a controller with stale
+ * caches takes over, another client writes to the same object, the connection breaks, or etcd is restored. The result
+ * must match a run without the fault, with no address lost, leaked or changed.
  */
 import { describe, expect, test } from "@jest/globals";
 import { parseService } from "../../../lib/model/service.ts";
@@ -14,7 +14,9 @@ import { CONFLICTS, CUT, type Fault, inject, OVERTAKEN, ROLLED_BACK, STOPS } fro
 
 interface Story {
   readonly name: string;
-  /** What the user does, settled in between; what stands before the first step is not interrupted. */
+  /**
+   * The user's actions. The cluster settles after each. Faults are not injected into the setup before the first step.
+   */
   readonly steps: readonly ((scene: Scene) => void)[];
 }
 
@@ -121,14 +123,17 @@ const STORIES: readonly Story[] = [
 ];
 
 interface Played {
-  /** Everything that has to be equal, without versions, times and uids of VirtualIPs that were made twice. */
+  /** The state that must match, without versions, timestamps and the uids of recreated VirtualIPs. */
   readonly end: unknown;
-  /** What holds wherever several ends are right: how many addresses each Service has, and that VirtualIPs and Services agree. */
+  /**
+   * What must match even when several outcomes are valid: each Service's address count, and that VirtualIPs and
+   * Services agree.
+   */
   readonly sound: unknown;
   readonly written: number;
 }
 
-/** Of each story what it comes to without a fault. BOUNDED by the stories. */
+/** The result of each scenario without a fault. Bounded by the number of scenarios. */
 const wholes = new Map<Story, Promise<Played>>();
 
 function playedWhole(story: Story): Promise<Played> {
@@ -160,14 +165,17 @@ function endOf(scene: Scene): unknown {
   });
   const vips = scene.vips().map((vip) => {
     const { finalizers, deletionTimestamp } = vip.meta;
-    // That it is in its pool is told only of one that was not.
+    // InPool=True is set only on an address that was once outside its pool, so compare only False.
     const inPool = vip.conditions.find((one) => one.type === "InPool" && one.status === "False")?.reason;
     return [specText(vip), finalizers, deletionTimestamp, inPool];
   });
   return { services, pools, vips };
 }
 
-/** All of it but uids and times; those who share an address stand in the order in which they came, which a fault may change. */
+/**
+ * Formats the spec without uids and timestamps. Sharing Services are listed in order of arrival, which a fault may
+ * change, so that order is ignored.
+ */
 function specText({ services, quarantine, ...vip }: VirtualIP): string {
   const sorted = services.map((one) => ({ ...one, uid: "" })).sort((left, right) => (left.name < right.name ? -1 : 1));
   const aside = quarantine && { ...quarantine, until: "" };
@@ -185,7 +193,10 @@ function soundness(scene: Scene): unknown {
 }
 
 const FAULTS = [...STOPS, ...OVERTAKEN, ...CONFLICTS, ...CUT, ...ROLLED_BACK];
-/** `make check` looks at one write of nine, at another one for each fault, except for the stops; and at one story of three. */
+/**
+ * `make check` runs every third scenario and injects at every ninth write, with a different offset per fault. Stops are
+ * injected at every write.
+ */
 const STRIDE = IS_FULL ? 1 : 9;
 
 describe.each(IS_FULL ? STORIES : STORIES.filter((_, index) => index % 3 === 0))("$name", (story) => {

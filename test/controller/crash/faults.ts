@@ -1,24 +1,24 @@
-/** What can happen at one write of a controller, so that a test can let each of it happen at each write. */
+/** Faults that a test can inject at any write of the controller. */
 import { setImmediate as settled } from "node:timers/promises";
 import type { Scene } from "../scenarios/scene.ts";
 import type { Snapshot } from "../scripted-api.ts";
 
-/** How the scene stands when the write comes. */
+/** The state of the scenario when the write is about to be sent. */
 export interface Moment {
   readonly scene: Scene;
-  /** The store before each write of the controller since the user last did something, this one included; the oldest first. */
+  /** A snapshot of etcd before each controller write since the last user action, including this write. Oldest first. */
   readonly before: readonly Snapshot[];
 }
 
 export interface Fault {
   readonly name: string;
-  /** Where several ends are right, it need not be that of a run without the fault. */
+  /** True if several outcomes are valid, so the result may differ from a run without the fault. */
   readonly isOpen?: boolean;
-  /** "done": the write has gone its way already. */
+  /** Injects the fault. Returns "done" if the fault has already dealt with the write. */
   readonly strike: (moment: Moment) => Promise<"done" | "go on">;
 }
 
-/** The process is gone: its write never reaches the API server, or does, and the answer comes to nobody. */
+/** The controller crashes, either before its write reaches the API server or before the response arrives. */
 export function stopped(when: "before" | "after"): Fault {
   return {
     name: `stopped ${when} the write`,
@@ -32,15 +32,15 @@ export function stopped(when: "before" | "after"): Fault {
 
 export const STOPS: readonly Fault[] = [stopped("before"), stopped("after")];
 
-/** What becomes of the controller that another one takes the place of, while its write is under way. */
+/** What happens to the old leader when it is replaced while its write is in flight. */
 type Fate =
   | "is gone"
-  /** Its connection was slow: the other one has acted already when the write arrives. */
+  /** Its connection was slow, so the write arrives after the new leader has acted. */
   | "writes late"
-  /** It does not know yet that it leads no more, and goes on with what it knew before the other one came. */
+  /** It does not yet know that it lost leadership, and continues with its stale caches. */
   | "goes on";
 
-/** Another controller has taken over and acts, before its watches bring it the last `missing` events. */
+/** Another controller takes over and acts before its watches deliver the last `missing` events. */
 function overtaken(missing: number, fate: Fate): Fault {
   return {
     name: `overtaken by one that misses ${missing} events, the first ${fate}`,
@@ -85,7 +85,7 @@ export const CONFLICTS: readonly Fault[] = [
   },
 ];
 
-/** The connection breaks, and the controller does not know whether its write has arrived. */
+/** The connection breaks, and the controller does not know whether its write was applied. */
 export const CUT: readonly Fault[] = ([false, true] as const).map((arrives) => ({
   name: `the connection breaks ${arrives ? "after" : "before"} the write arrives`,
   strike: async ({ scene }) => {
@@ -95,15 +95,15 @@ export const CUT: readonly Fault[] = ([false, true] as const).map((arrives) => (
   },
 }));
 
-/** Who goes on after the store went back. */
+/** Which controller continues after etcd is restored. */
 type Survivor =
   | "another controller"
-  /** As when the API server was stopped for it. */
+  /** Its connections break, as when the API server is stopped for the restore. */
   | "the same controller, cut off"
-  /** Its next write is under way meanwhile, and arrives after all. */
+  /** Its next write is in flight during the restore and still arrives. */
   | "the same controller, in the middle of a pass";
 
-/** The write is done and answered; then the store is as it was so many writes earlier, and every watch begins anew. */
+/** The write completes. Then etcd is restored to its state `writes` writes earlier, and every watch restarts. */
 function rolledBack(writes: number, versions: "go on" | "go back", who: Survivor): Fault {
   return {
     name: `rolled back by ${writes} writes, versions ${versions}, ${who}`,
@@ -136,7 +136,10 @@ export const ROLLED_BACK: readonly Fault[] = [1, 2, 3, 4].flatMap((writes) =>
   ),
 );
 
-/** Lets the fault happen at the write of this number; `acts`: the user does something, and nothing before that is lost. */
+/**
+ * Injects the fault at write number `write`. Call `acts` on each user action, so that a restore never goes back beyond
+ * it.
+ */
 export function inject(scene: Scene, write: number, { strike }: Fault): { readonly acts: () => void } {
   let before: readonly Snapshot[] = [];
   scene.atWrite = async (number) => {

@@ -1,6 +1,7 @@
 /**
- * Controllers, an API server, a user and a speaker in one process, moved one small step at a time by a seed: an event
- * reaches a cache, a worker takes a key, a call is applied or answered, a process dies between the two.
+ * Simulates controllers, an API server, a user and a speaker in one process. A seed picks one small step at a time: an
+ * event reaches a cache, a worker takes a key, a call is applied or responded to, or a controller crashes between the
+ * two.
  */
 import { setImmediate as settled } from "node:timers/promises";
 import type { Warning } from "../../../controller/plan/events.ts";
@@ -27,7 +28,7 @@ interface PendingCall {
   readonly run: () => Json;
   readonly resolve: (value: Json) => void;
   readonly reject: (thrown: unknown) => void;
-  /** Set once it was applied: then only the answer is on its way. */
+  /** Set once the call has been applied and only the response is outstanding. */
   settle: (() => void) | undefined;
 }
 
@@ -43,10 +44,10 @@ const parsers: Readonly<Record<string, (raw: Json) => unknown>> = {
   servicecidrs: parseServiceCidr,
 };
 
-/** One process: its caches as far as the watch has brought them, its queue, its calls under way. */
+/** A simulated controller process, with its possibly stale caches, its work queue and its calls in flight. */
 export class Process {
   readonly pending: PendingCall[] = [];
-  /** Told of each call as it is sent: a plan is at most as old as its calls before this one. */
+  /** Called as each call is sent. The plan behind a call is no older than the calls before it. */
   onCall: ((verb: string, path: string, body: Json | undefined) => void) | undefined;
   leader = true;
   dead = false;
@@ -56,10 +57,12 @@ export class Process {
   readonly #queue = new WorkQueue();
   readonly #caches = new Map<string, Map<string, unknown>>();
   readonly #controller: Controller;
-  /** Each watch is a connection of its own: how far it has come, by resource. */
+  /** The position of each watch, by resource. Each watch is a separate connection. */
   readonly #seen = new Map<string, number>();
 
-  /** `asOf`: its caches are from before this event of the API server and what came after it, which the watches have yet to bring. */
+  /**
+   * `asOf` is the first API server event that the caches lack. The watches have yet to deliver it and all later ones.
+   */
   constructor(
     api: ScriptedApi,
     now: () => number,
@@ -97,17 +100,17 @@ export class Process {
     this.#controller.begin();
   }
 
-  /** What it would say in its own Lease. */
+  /** The annotations that the controller would publish on the leader Lease. */
   leaseNotes(probeFreeAddresses = true): Readonly<Record<string, string>> {
     return this.#controller.leaseAnnotations(probeFreeAddresses) ?? {};
   }
 
-  /** What its cache has, which may be late. */
+  /** Returns the cached object, which may be stale. */
   cached<T>(resource: string, key: string): T | undefined {
     return this.#cache<T>(resource).get(key);
   }
 
-  /** Watches that have something to deliver, of what happened before that event of the API server. */
+  /** Counts the watches that have undelivered events older than event number `before`. */
   lag(before = Number.POSITIVE_INFINITY): number {
     return this.dead ? 0 : [...this.#seen.keys()].filter((one) => (this.#next(one) ?? before) < before).length;
   }
@@ -120,7 +123,7 @@ export class Process {
     return this.dead ? undefined : this.#queue.wakeAt();
   }
 
-  /** The next event of one watch, drawn at random, reaches its cache. */
+  /** Delivers the next event of a randomly chosen watch to its cache. */
   deliver(): void {
     const resources = [...this.#seen.keys()];
     const resource = resources[Math.floor(this.#random() * resources.length)] ?? "";
@@ -136,7 +139,7 @@ export class Process {
     this.#tell(event.resource, event.key);
   }
 
-  /** A worker takes a key; it goes on by itself until its first call. */
+  /** Starts a worker on the next key. It runs until its first API call. */
   work(): void {
     const taken = this.dead ? undefined : this.#queue.dequeue(this.#now());
     if (taken === undefined) return;
@@ -156,36 +159,39 @@ export class Process {
     );
   }
 
-  /** The first call under way. */
+  /** The oldest call in flight. */
   get next(): { readonly verb: string; readonly path: string } | undefined {
     return this.pending[0];
   }
 
-  /** The first call under way is a write that has not reached the API server yet. */
+  /** True if the oldest call in flight is a write that has not reached the API server yet. */
   get isAboutToWrite(): boolean {
     const [call] = this.pending;
     return call !== undefined && call.settle === undefined && call.verb !== "get";
   }
 
-  /** The next call under way reaches the API server, and a second time after that: its connection broke before the answer. */
+  /** Applies the next call twice, as when it is retried because the connection broke before the response. */
   sendTwice(): void {
     const [call] = this.pending;
     if (call?.settle === undefined) call?.run();
   }
 
-  /** Every connection breaks: whatever is under way does not arrive any more, and what has arrived is not answered. */
+  /** Breaks every connection. Calls in flight never arrive, and calls already applied get no response. */
   cut(): void {
     for (const call of this.pending.splice(0)) {
       call.reject(new KubeError("api-unreachable", `${call.verb} ${call.path}: the connection broke`));
     }
   }
 
-  /** The API server went back to an older state, and the process has learned it. */
+  /** Notifies the controller that etcd was restored from a backup. */
   rolledBack(): void {
     if (!this.dead) this.#controller.onEtcdRestored();
   }
 
-  /** All watches broke: what they had yet to bring never comes, a list does. It may be an older one, so every object counts as new. */
+  /**
+   * Breaks all watches and relists, dropping undelivered events. The list may be older than the cache, so every object
+   * counts as new.
+   */
   relist(): void {
     if (this.dead) return;
     for (const [resource, parse] of Object.entries(parsers)) {
@@ -198,7 +204,7 @@ export class Process {
     }
   }
 
-  /** Goes on with what it knows until it has nothing to do; the watches bring nothing meanwhile. */
+  /** Runs until idle without delivering any watch events. */
   async actDeaf(): Promise<void> {
     for (let steps = 0; this.pending.length > 0 || this.#queue.snapshot().waiting.length > 0; steps++) {
       if (steps > DEAF_STEPS_MAX) throw new Error("the controller does not come to rest without its watches");
@@ -208,7 +214,7 @@ export class Process {
     }
   }
 
-  /** One call goes one step on: to the API server, or back from it. */
+  /** Advances one call by one step: either applies it or delivers its response. */
   proceed(at: number): void {
     const call = this.pending[at];
     if (call === undefined) return;
@@ -220,20 +226,23 @@ export class Process {
     call.settle();
   }
 
-  /** Housekeeping that comes every ten seconds. `isSpeakerAlive`: one that plays no other part has just been heard of. */
+  /**
+   * Runs the housekeeping that is due every ten seconds. If `isSpeakerAlive`, an otherwise uninvolved speaker has just
+   * renewed its Lease.
+   */
   sweep(isSpeakerAlive = true): void {
     if (this.dead) return;
     if (isSpeakerAlive) this.#controller.onLease("berth-system/berth-speaker-elsewhere");
     this.#controller.sweep();
   }
 
-  /** Another one is the leader now, and this one has learned it. */
+  /** Notifies the controller that it has lost leadership. */
   resign(): void {
     this.leader = false;
     this.#controller.end();
   }
 
-  /** The process is gone: nothing of it goes on, not even what it has sent but what was not yet applied. */
+  /** Crashes the process. Calls that were sent but not yet applied are dropped too. */
   die(): void {
     this.dead = true;
     this.pending.length = 0;
@@ -255,7 +264,7 @@ export class Process {
     for (let at = this.#seen.get(resource) ?? 0; at < events.length; at++) {
       if (events[at]?.resource === resource) return at;
     }
-    // Nothing so far: the next look begins at what comes.
+    // Nothing to deliver, so the next search can start at the end.
     this.#seen.set(resource, events.length);
     return undefined;
   }
@@ -295,7 +304,7 @@ function listed(api: ScriptedApi, resource: string): ReadonlyMap<string, Json> {
   return new Map(api.list(resource).map((raw) => [keyOf(raw), raw]));
 }
 
-/** What there was before this event. */
+/** Returns the objects as they were before event number `before`. */
 function replayed(api: ScriptedApi, resource: string, before: number): ReadonlyMap<string, Json> {
   const found = new Map<string, Json>();
   for (const event of api.events.slice(0, before)) {

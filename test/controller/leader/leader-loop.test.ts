@@ -1,4 +1,4 @@
-/** The shell of the leader election against a scripted API: what it sends, and what it tells. */
+/** Tests the leader election loop against a scripted API: the calls that it makes and the events that it emits. */
 import { beforeEach, describe, expect, test } from "@jest/globals";
 import { createLeader, type LeaderEvent, type LeaderOptions } from "../../../controller/leader/leader-loop.ts";
 import { KubeError } from "../../../lib/kube/errors.ts";

@@ -38,7 +38,7 @@ function run(inputs: readonly At[]) {
   return { state, lines: effects.map(line), wakeAt };
 }
 
-/** Leads since the write that was sent at 10 and answered at 20. */
+/** Inputs that make the controller leader, with a write sent at 10 ms and acknowledged at 20 ms. */
 const leading: readonly At[] = [start, [10, answered(1)], [20, answered(2, lease("5", "me/1"))]];
 const follower: readonly At[] = [start, [10, answered(1, lease("5", "you/1"))]];
 
@@ -264,7 +264,7 @@ describe("two controllers", () => {
     (seed) => {
       const world = new LeaderWorld(seed);
       const { random } = world;
-      // Two machines' clocks agree to some 100 ppm; ten times that is tried.
+      // Real clocks agree to about 100 ppm. This uses ten times that drift.
       world.boot("a/1", { rate: 1.001 });
       world.boot("b/1", { rate: 0.999 });
       world.run(100);

@@ -1,4 +1,7 @@
-/** A store that is put back to just before the leader's last renewal gives the version of that a second time (hazard F7). */
+/**
+ * If etcd is restored to just before the leader's last renewal, the next renewal reuses that resource version. A
+ * follower could then mistake a renewed Lease for an unchanged one.
+ */
 import { expect, test } from "@jest/globals";
 import { parseLeaderLease } from "../../../controller/leader/leader-loop.ts";
 import { IS_FULL } from "../../scale.ts";
@@ -8,7 +11,10 @@ interface Story {
   readonly world: LeaderWorld;
   readonly first: Replica;
   readonly second: Replica;
-  /** The version of the last renewal, which both have seen; `world.server.restore` goes back to just before it. */
+  /**
+   * The resource version of the last renewal, which both controllers have seen. `world.server.restore` goes back to
+   * just before it.
+   */
   readonly renewed: string;
 }
 
@@ -26,7 +32,7 @@ function renew(world: LeaderWorld): void {
   runUntil(world, () => versionIn(world) !== before);
 }
 
-/** `first` leads, and `second` has seen its last renewal soon after. */
+/** Runs until `first` leads and `second` has just read its last renewal. */
 function settled(seed: number): Story {
   const world = new LeaderWorld(seed);
   const first = world.boot("a/1");
@@ -68,7 +74,7 @@ test("the other one finds out by a Lease that was gone, and is there again as it
   expect(world.leaders()).toEqual([second]);
 });
 
-/** The server is away for three seconds, comes back as it was, and hears `first` renew once while `second` stands still. */
+/** The API server is down for three seconds and is restored. `first` then renews once while `second` is frozen. */
 function renewedAgain({ world, first, second, renewed }: Story): void {
   second.frozen = true;
   first.network = CUT;
@@ -78,7 +84,7 @@ function renewedAgain({ world, first, second, renewed }: Story): void {
   renew(world);
   first.network = CUT;
   expect(versionIn(world)).toBe(renewed);
-  // It leads for up to 5 s from here, beyond the 8 s of `second`.
+  // `first` now leads for up to 5 s, which is beyond the end of the 8 s that `second` waits.
   world.run(20);
 }
 

@@ -1,4 +1,6 @@
-/** Controllers around one Lease, each with a clock of its own, behind a network that delays, drops and answers late. */
+/**
+ * Simulates controllers that compete for one Lease. Each has its own clock and a network that delays and drops calls.
+ */
 import {
   DEFAULT_TIMING,
   initialLeaderState,
@@ -16,7 +18,7 @@ import { LeaseServer, type Operation } from "../../lib/kube/lease-server.ts";
 const COLLECTION = "/apis/coordination.k8s.io/v1/namespaces/berth-system/leases";
 export const PATH = `${COLLECTION}/berth-controller`;
 
-/** How calls travel: milliseconds each way, and the share that is lost each way. */
+/** The delay in milliseconds and the loss rate, each per direction. */
 export interface Network {
   readonly delayMaxMs: number;
   readonly loss: number;
@@ -24,7 +26,7 @@ export interface Network {
 
 export interface Replica {
   state: LeaderState;
-  /** The world's time at which this one's clock showed 0, and how fast it runs. */
+  /** The simulation time at which this replica's clock read 0, and the clock's rate. */
   readonly offsetMs: number;
   readonly rate: number;
   network: Network;
@@ -46,7 +48,7 @@ export const CUT: Network = { delayMaxMs: 10, loss: 1 };
 export class LeaderWorld {
   readonly server = new LeaseServer();
   readonly replicas: Replica[] = [];
-  /** The most that ever led at once. */
+  /** The highest number of simultaneous leaders so far. */
   leadersMax = 0;
   now = 0;
   readonly random: Random;
@@ -84,7 +86,10 @@ export class LeaderWorld {
     this.#check();
   }
 
-  /** What `dice` says befalls one of them, whichever: its network, or whether it stands still. Above 0.75 it may thaw. */
+  /**
+   * Disturbs a random replica. `dice` selects the fault: below 0.65 its network changes, below 0.75 it freezes,
+   * otherwise it resumes.
+   */
   disturb(dice: number): void {
     const replica = this.replicas[Math.floor(this.random() * this.replicas.length)];
     if (replica === undefined) throw new Error("no replica");
@@ -101,7 +106,10 @@ export class LeaderWorld {
     }
   }
 
-  /** Puts the store back to `server.save()` as it is done: the server is away for longer than anybody leads without it. */
+  /**
+   * Restores etcd to `server.save()` realistically: the API server is down for longer than a leader lasts without
+   * renewing.
+   */
   putBack(): void {
     const networks = this.replicas.map(({ network }) => network);
     for (const replica of this.replicas) replica.network = CUT;
@@ -128,7 +136,7 @@ export class LeaderWorld {
   }
 
   #fire(): void {
-    // What waits for a frozen one waits until it thaws; a request on its way does not.
+    // Events for a frozen replica wait until it resumes. Requests that it has already sent do not.
     const due = this.#events.filter((event) => event.at <= this.now);
     this.#events = this.#events.filter((event) => event.at > this.now);
     for (const event of due.sort((left, right) => left.at - right.at)) event.run();
@@ -139,7 +147,7 @@ export class LeaderWorld {
 
   #wakes(replica: Replica): number {
     if (!replica.alive || replica.frozen || replica.wakeAt === undefined) return Infinity;
-    // Timers fire late, never early: rounding must not wake a machine before its time again and again.
+    // Timers fire late, never early. Otherwise rounding could wake a replica too early in an endless loop.
     return replica.offsetMs + replica.wakeAt / replica.rate + 0.01;
   }
 
@@ -168,7 +176,7 @@ export class LeaderWorld {
       return;
     }
     const isAnswerLost = this.random() < loss || there + back > effect.timeoutMs;
-    // The server does what reached it, however late, whether or not anybody still waits for it.
+    // The server applies every request that arrives, however late, even if the client has given up.
     this.#events.push({
       at: this.now + there,
       replica,

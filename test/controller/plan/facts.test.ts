@@ -6,7 +6,9 @@ import { vipOf } from "../objects.ts";
 const HOUR_MS = 3_600_000;
 const SINCE = "2026-01-01T00:00:00Z";
 
-/** After so long since the condition came: in how many minutes its fact is due, if it is one. */
+/**
+ * Returns the minutes until each reminder is due for a condition that is `ageMs` old. Empty if it needs no reminder.
+ */
 function dueInMinutes(type: string, status: Condition["status"], reason: string, ageMs: number): readonly number[] {
   const condition = { type, status, reason, message: "m", lastTransitionTime: SINCE, observedGeneration: undefined };
   const vip = { ...vipOf("10.0.0.1", undefined), conditions: [condition] };

@@ -48,7 +48,7 @@ function plan({ service, key, pools = [FIRST], vips = [], others = [], classLess
   });
 }
 
-/** Nobody has it any more, and it goes when its holder is silent. */
+/** True if no Service uses the VirtualIP. It is deleted once its holder has withdrawn. */
 function isEmptied({ services, quarantine }: VirtualIPSpec): boolean {
   return services.length === 0 && quarantine === undefined;
 }

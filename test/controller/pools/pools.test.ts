@@ -28,7 +28,7 @@ function allocatorOf(...all: readonly IPPool[]) {
   return buildAllocator(activePools(poolsOf(...all)), []);
 }
 
-/** The places of the pools that give without being asked, or of the one that is named. */
+/** Returns the indexes of the autoAssign pools, or of the named pool. */
 function orderOf(allocator: ReturnType<typeof allocatorOf>, pool?: string): PoolOrder {
   const places = allocator.pools.flatMap((one, at) =>
     (pool === undefined ? one.autoAssign : one.name === pool) ? [at] : [],
@@ -39,7 +39,7 @@ function orderOf(allocator: ReturnType<typeof allocatorOf>, pool?: string): Pool
 
 const endless = () => Number.POSITIVE_INFINITY;
 
-/** Takes `count` addresses one after the other. */
+/** Allocates `count` addresses one after the other. */
 function drain(
   allocator: ReturnType<typeof allocatorOf>,
   family: Family,

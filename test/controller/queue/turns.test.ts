@@ -1,7 +1,7 @@
 import { describe, expect, test } from "@jest/globals";
 import { VipLocks } from "../../../controller/queue/turns.ts";
 
-/** `a` writes to `x`, and the others would like to. */
+/** Returns locks in which `a` holds the lock on `x` and the others are waiting for it. */
 function queueFor(x: string, ...others: readonly string[]): VipLocks {
   const turns = new VipLocks();
   expect(turns.tryAcquire("a", [x])).toBe(true);

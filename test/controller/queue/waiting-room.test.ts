@@ -5,7 +5,7 @@ const second = (at: number): string => `2026-01-01T00:00:${String(at).padStart(2
 
 function roomOf(...kinds: readonly string[]): PendingQueue {
   const room = new PendingQueue();
-  // Backwards, so that the order is not that of arrival.
+  // Insert in reverse, so that age order differs from arrival order.
   for (const [at, kind] of [...kinds.entries()].reverse())
     room.add({ key: `ns/${at}`, createdAt: second(at), requestFingerprint: kind, requestedVips: [] });
   return room;

@@ -12,7 +12,7 @@ describe("the pools that a Service may draw from by its labels", () => {
   const NAMES = ["team", "tier", "zone"];
   const OPERATORS = ["In", "NotIn", "Exists", "DoesNotExist"];
 
-  /** Rules of every kind, and Services with labels that no rule asks for. */
+  /** Uses every kind of selector, and Services with labels that no selector refers to. */
   test("are those whose rule takes them, however many sets of labels there are", () => {
     const random = seededRandom(3);
     const pick = <T>(all: readonly T[]): T => must(all[Math.floor(random() * all.length)]);

@@ -1,10 +1,10 @@
-/** What a rule that is broken on purpose is, and who must find it. */
+/** A deliberate violation of one rule, and the test that must detect it. */
 export interface Broken {
   readonly rule: string;
-  /** Of the module in whose place the broken one comes, from the root of the repository. */
+  /** Path of the module to mutate, relative to the repository root. */
   readonly module: string;
   readonly breaks: (real: object) => object;
-  /** The test file, without `.test.ts`, from `test/controller`. */
+  /** The test file that must fail, relative to `test/controller` and without `.test.ts`. */
   readonly finder: string;
 }
 
@@ -12,7 +12,7 @@ export interface Found {
   readonly by: string;
 }
 
-/** `module` is one of controller/, unless it begins with `lib/`. */
+/** `module` is relative to controller/, unless it begins with `lib/`. */
 export function broken<M extends object>(
   rule: string,
   module: string,

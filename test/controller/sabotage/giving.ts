@@ -1,4 +1,4 @@
-/** Rules about what is given and what is kept. */
+/** Mutations of the rules for allocating and keeping addresses. */
 import { type Broken, broken } from "./broken.ts";
 
 type Allocator = typeof import("../../../controller/books/allocator.ts");

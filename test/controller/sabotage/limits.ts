@@ -1,4 +1,4 @@
-/** Rules about what a pool keeps back, whose Services are Berth's, and how often something is written. */
+/** Mutations of the rules for pool exclusions, which Services Berth manages, and write rate limits. */
 import type { IPPoolSpec } from "../../../lib/model/ip-pool.ts";
 import { type Broken, broken } from "./broken.ts";
 
@@ -8,7 +8,7 @@ type PoolConfig = typeof import("../../../controller/pools/pool-config.ts");
 type PoolStatus = typeof import("../../../controller/plan/pool-status.ts");
 type KeepTogether = typeof import("../../../controller/plan/keep-together.ts");
 
-/** Every pool is read as if this stood in its spec. */
+/** A mutation that overrides these fields in every pool's spec. */
 function read(otherwise: Partial<IPPoolSpec>): (real: PoolConfig) => Partial<PoolConfig> {
   return ({ compilePool }) => ({ compilePool: (name, spec) => compilePool(name, { ...spec, ...otherwise }) });
 }
@@ -53,7 +53,7 @@ export const LIMITS: readonly Broken[] = [
   broken<PoolStatus>(
     "the status of a pool is written once a second",
     "plan/pool-status",
-    // Its type is the number that it is.
+    // The constant has a literal type, hence the cast.
     () => ({ MIN_STATUS_INTERVAL_MS: 0 as number as 1_000 }),
     { by: "scenarios/pools/pool-life" },
   ),

@@ -1,4 +1,7 @@
-/** Rules about the two records of an address that was given, and about the pool that it belongs to by now. */
+/**
+ * Mutations of the rules for how an assignment is recorded (in the Service and in the VirtualIP), and for which pool an
+ * address belongs to.
+ */
 import type { Effect } from "../../../controller/plan/effects.ts";
 import { type Broken, broken } from "./broken.ts";
 

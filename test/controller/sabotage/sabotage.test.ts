@@ -1,6 +1,6 @@
 /**
- * Tests that cannot find a broken rule prove nothing: each rule of allocation is broken once on purpose, by another module in the
- * place of the real one, and a scenario or a random run must fail for it.
+ * Mutation tests for the controller. Each allocation rule is broken on purpose by replacing part of a module, and a
+ * scenario or random test must then fail.
  */
 import { execFile } from "node:child_process";
 import { join } from "node:path";
@@ -10,9 +10,12 @@ import type { Broken } from "./broken.ts";
 import { BROKEN } from "./table.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");
-/** A rule is broken in a process of its own, which takes a second or two; the part that runs in `make check` shows that the means work. */
+/**
+ * Each mutation runs in its own process, which takes a second or two. `make check` runs only the first, to show that
+ * the mechanism works.
+ */
 const RULES = IS_FULL ? BROKEN : BROKEN.slice(0, 1);
-/** For a machine under load. */
+/** Generous, to allow for a loaded machine. */
 const LIMIT_MS = 180_000;
 
 interface Report {
@@ -21,7 +24,7 @@ interface Report {
   readonly numRuntimeErrorTestSuites: number;
 }
 
-/** The test file of this rule, with the rule broken. */
+/** Runs the mutation's test file with the mutation applied. */
 function run({ rule, finder }: Broken): Promise<Report> {
   const setup = join(ROOT, "test/controller/sabotage/setup.ts");
   const jest = join(ROOT, "node_modules/jest/bin/jest.js");

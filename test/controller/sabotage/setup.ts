@@ -1,4 +1,4 @@
-/** Puts the broken module in the place of the real one, for everything that is imported after this. */
+/** Jest setup file that replaces the real module with the mutated one for all later imports. */
 import { join } from "node:path";
 import { jest } from "@jest/globals";
 import { BROKEN } from "./table.ts";

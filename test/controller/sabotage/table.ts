@@ -1,4 +1,4 @@
-/** Each rule of allocation, how it is broken on purpose, and the test that must find it. */
+/** All controller mutations: each allocation rule, how it is broken, and the test that must detect it. */
 import type { Broken } from "./broken.ts";
 import { GIVING, KEEPING } from "./giving.ts";
 import { LIMITS } from "./limits.ts";

@@ -1,4 +1,4 @@
-/** Rules about sharing and about hosts that use an address. */
+/** Mutations of the rules for address sharing and for conflicts with hosts outside the cluster. */
 import { type Broken, broken } from "./broken.ts";
 
 type LedgerRules = typeof import("../../../controller/books/ledger.ts");

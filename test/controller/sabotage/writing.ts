@@ -1,4 +1,4 @@
-/** Rules about the writes and their order. */
+/** Mutations of the rules for the controller's writes and their order. */
 import type { Effect } from "../../../controller/plan/effects.ts";
 import { type Broken, broken } from "./broken.ts";
 
@@ -11,7 +11,7 @@ type Turning = typeof import("../../../controller/queue/turns.ts");
 type Waits = typeof import("../../../controller/queue/waiting-room.ts");
 type Writes = typeof import("../../../controller/shell/writes.ts");
 
-/** A plan whose effects are others. */
+/** A mutation that transforms the effects of every plan. */
 function planned(change: (effects: readonly Effect[]) => readonly Effect[]): (real: Planning) => Partial<Planning> {
   return ({ planService }) => ({
     planService: (input) => {

@@ -1,15 +1,15 @@
-/** What the speakers write of hosts outside the cluster that use an address (speaker/election/conditions.ts). */
+/** Simulates the condition that speakers write when a foreign host (one outside the cluster) uses an address. */
 import type { Scene } from "./scene.ts";
 
 export const MAC = "02:aa:00:00:00:01";
 
-/** It answers for the address. */
+/** Reports that a foreign host replies for the address. */
 export function foreignHost(scene: Scene, address: string, mac = MAC, holder?: { node: string; epoch: number }): void {
   const message = `${mac}, a host outside the cluster, replies for ${address} as well. Change that host's address`;
   write(scene, address, { status: "True", reason: "ForeignHost", message }, holder);
 }
 
-/** It has fallen silent. */
+/** Reports that the foreign host no longer replies. */
 export function noForeignHost(scene: Scene, address: string): void {
   write(scene, address, { status: "False", reason: "NoConflict", message: "" });
 }

@@ -1,6 +1,6 @@
 /**
- * A cluster with one controller, for scenarios that read like the documentation: say what the user does, let it settle,
- * look at what the user sees. The controller is the real one, on an API server in memory; time is simulated.
+ * A test cluster for scenarios: perform a user's actions, let the cluster settle, and check what the user sees. It runs
+ * the real controller against an in-memory API server, with simulated time.
  */
 import { setImmediate as settled } from "node:timers/promises";
 import type { Warning } from "../../../controller/plan/events.ts";
@@ -18,29 +18,32 @@ import { type ServiceWish, serviceBody } from "./wish.ts";
 const CORE = "/api/v1";
 const BERTH = "/apis/berth.dev/v1alpha1";
 const STEPS_MAX = 20_000;
-/** As the flag `--concurrency` has it. */
+/** Matches the `--concurrency` flag. */
 const WORKERS = 32;
-/** Longer than any pause of the controller's own: status period, repair period, retries. */
+/** Longer than any of the controller's own delays: the status interval, the repair interval and retries. */
 const REST_MS = 15_000;
 
 export class Scene {
   readonly api = new ScriptedApi();
   readonly warnings: Warning[] = [];
   now = 1_000;
-  /** The flag `--class-less` of whichever controller starts next. */
+  /** The `--class-less` flag for the next controller that starts. */
   classLess = true;
-  /** False: no Lease is renewed but by `renew`. */
+  /** If false, speaker Leases are renewed only by calling `renew`. */
   isSpeakerAlive = true;
-  /** Writes of the controller so far. */
+  /** The number of writes that the controller has made. */
   written = 0;
-  /** Called before a write of the controller goes on its way, with its number; "done" if it has seen to that itself. */
+  /**
+   * Called with the write's number before each controller write is sent. Returns "done" if it has dealt with the write
+   * itself.
+   */
   atWrite: ((write: number) => Promise<"done" | "go on">) | undefined;
   readonly #random = seededRandom(1);
   #process: Process;
 
   readonly #log: Logger;
 
-  /** With a speaker that has told a subnet which matters to nobody, or without any. */
+  /** Starts with one speaker that reports an unrelated subnet, or with no speaker if `isBlind` is set. */
   constructor({ isBlind = false, log = silentLogger } = {}) {
     this.#log = log;
     if (!isBlind) this.speaker("n0", ["192.0.2.0/24"]);
@@ -51,28 +54,31 @@ export class Scene {
     return this.#process;
   }
 
-  /** The same controller as a new process. */
+  /** Restarts the controller as a new process. */
   restart(): void {
     this.#process.die();
     this.#process = this.#start();
   }
 
-  /** Another process takes over, with caches as of that event of the API server; the one before it lives on unless somebody ends it. */
+  /**
+   * Makes a new process the leader, with caches as of API server event `asOf`. The old process keeps running unless the
+   * test ends it.
+   */
   overtake(asOf: number): void {
     this.#process = this.#start(asOf);
   }
 
-  /** It is no longer the leader. */
+  /** Makes the controller lose leadership. */
   resign(): void {
     this.#process.resign();
   }
 
-  /** The watches bring what there is; the controller has not acted on it yet. */
+  /** Delivers all pending watch events without letting the controller act on them. */
   listen(): void {
     while (this.#process.lag() > 0) this.#process.deliver();
   }
 
-  /** The store goes back, and the controller learns it: its watches begin anew. */
+  /** Restores etcd to the snapshot, notifies the controller and restarts its watches. */
   rollBack(to: Snapshot, versions: "go on" | "go back"): void {
     this.api.restore(to, versions);
     this.#process.rolledBack();
@@ -112,12 +118,12 @@ export class Scene {
     this.#patch(`${path}/${name}/status`, { status });
   }
 
-  /** The Lease of its speaker stays: nobody deletes it. */
+  /** Deletes the Node but, as in a real cluster, not its speaker's Lease. */
   deleteNode(name: string): void {
     this.api.call({ verb: "delete", path: `${CORE}/nodes/${name}` });
   }
 
-  /** A speaker that tells of its subnets in its Lease, on a Node that is there or comes with it. */
+  /** Publishes a speaker's subnets in its Lease, creating the Node if necessary. */
   speaker(
     node: string,
     subnets: readonly string[],
@@ -135,7 +141,7 @@ export class Scene {
     else this.#patch(`${path}/${metadata.name}`, { metadata: annotated });
   }
 
-  /** The speaker of that node renews its Lease, and says which foreign hosts it has found: MACs by address. */
+  /** Renews the node's speaker Lease and reports the foreign hosts that it found, as MACs by address. */
   renew(node: string, macs: Readonly<Record<string, string>>, by = "pod/1", acting = "pod/1"): void {
     const hosts = Object.keys(macs).length === 0 ? {} : { instance: by, macs };
     const metadata = { annotations: { "berth.dev/foreign-hosts": JSON.stringify(hosts) } };
@@ -150,11 +156,11 @@ export class Scene {
     this.#create(`${CORE}/namespaces/${wish.namespace ?? "default"}/services`, serviceBody(name, wish));
   }
 
-  /** A merge patch of the user; `null` takes a field away. */
+  /** Applies a merge patch to a Service as the user. `null` removes a field. */
   edit(name: string, body: JsonObject, namespace = "default"): void {
     const path = `${CORE}/namespaces/${namespace}/services/${name}`;
     this.#patch(path, body);
-    // The API server empties the status of a Service that is no longer of the type.
+    // The API server clears the status of a Service that is no longer a LoadBalancer.
     const left = fields(fields(body)["spec"])["type"] === "ClusterIP";
     if (left) this.#patch(`${path}/status`, { status: { loadBalancer: null } });
   }
@@ -163,7 +169,7 @@ export class Scene {
     this.edit(name, { metadata: { annotations } }, namespace);
   }
 
-  /** Somebody else writes to the status of a Service. */
+  /** Writes to a Service's status as another client. */
   overwrite(name: string, ips: readonly string[], namespace = "default"): void {
     const status = { loadBalancer: { ingress: ips.map((ip) => ({ ip })) } };
     this.#patch(`${CORE}/namespaces/${namespace}/services/${name}/status`, { status });
@@ -173,7 +179,7 @@ export class Scene {
     this.api.call({ verb: "delete", path: `${CORE}/namespaces/${namespace}/services/${name}` });
   }
 
-  /** Somebody else writes to a VirtualIP. */
+  /** Writes to a VirtualIP as another client. */
   editVip(name: string, body: JsonObject): void {
     this.#patch(`${BERTH}/virtualips/${name}`, body);
   }
@@ -190,11 +196,11 @@ export class Scene {
     this.#patch(`${BERTH}/virtualips/${name}/status`, { status });
   }
 
-  /** Until nothing is left to do, however often something is due later. */
+  /** Runs until the controller is idle, including any work that it has scheduled for later. */
   async settle(restMs = REST_MS): Promise<void> {
     const until = this.now + restMs;
     for (let steps = 0; steps < STEPS_MAX; steps++) {
-      // What the user did in one go is known before anything is decided: the simulation in crash.test.ts draws other orders.
+      // Deliver all of the user's changes before any reconcile. crash.test.ts covers other orderings.
       this.listen();
       this.#process.work();
       await this.#proceed();
@@ -208,7 +214,10 @@ export class Scene {
     throw new Error("the controller does not come to rest");
   }
 
-  /** Turns until this is so. In each the user does something, the controller learns it, free workers begin, and every call is answered. */
+  /**
+   * Runs rounds until `isSo` holds and returns their number. In each round the user acts, the watches deliver, idle
+   * workers start, and every call completes.
+   */
   async turnsUntil(isSo: () => boolean, user: () => void = () => {}): Promise<number> {
     const { pending } = this.#process;
     for (let turns = 1; turns <= STEPS_MAX; turns++) {
@@ -234,20 +243,23 @@ export class Scene {
     return must(parseService(this.api.get("services", `${namespace}/${name}`) ?? null));
   }
 
-  /** Berth's condition: `reason: message`, without the note that nothing stood in the status before; "" without one. */
+  /**
+   * Returns Berth's condition as `reason: message`, or "" if there is none. Omits the note that the prior status was
+   * empty.
+   */
   says(name: string, namespace = "default"): string {
     const condition = this.found(name, namespace).conditions.find((one) => one.type === "berth.dev/AddressAssigned");
     return condition === undefined ? "" : `${condition.reason}: ${condition.message}`;
   }
 
-  /** A condition of a pool: `status reason: message`; "" without it. */
+  /** Returns a pool's condition as `status reason: message`, or "" if there is none. */
   poolSays(name: string, type = "Ready"): string {
     const pool = must(parseIPPool(this.api.get("ippools", name) ?? null));
     const condition = pool.conditions.find((one) => one.type === type);
     return condition === undefined ? "" : `${condition.status} ${condition.reason}: ${condition.message}`;
   }
 
-  /** A condition of a VirtualIP: `status reason: message`; "" without it. */
+  /** Returns a VirtualIP's condition as `status reason: message`, or "" if there is none. */
   vipSays(address: string, type = "InPool"): string {
     const vip = this.vips().find((one) => one.address === address);
     const condition = vip?.conditions.find((one) => one.type === type);
@@ -266,7 +278,7 @@ export class Scene {
     return this.api.list("virtualips").map((raw) => must(parseVirtualIP(raw)));
   }
 
-  /** `address of pool: namespace/name, …` of every VirtualIP. */
+  /** Returns `address of pool: namespace/name, …` for every VirtualIP. */
   table(): readonly string[] {
     return this.vips().map(({ address, pool, services }) => {
       const users = services.map((one) => `${one.namespace}/${one.name}`).join(", ");
@@ -274,7 +286,7 @@ export class Scene {
     });
   }
 
-  /** Writes of the API server to this resource since `from`, an index into `api.events`. */
+  /** Counts the writes to this resource since `from`, an index into `api.events`. */
   writes(resource: string, from = 0): number {
     return this.api.events.slice(from).filter((event) => event.resource === resource).length;
   }
@@ -301,7 +313,7 @@ export class Scene {
   }
 }
 
-/** The addresses of several Services, by name: what a scenario looks at most. */
+/** Returns the addresses of several Services, by name. */
 export function addressesOf(scene: Scene, ...names: readonly string[]): Readonly<Record<string, readonly string[]>> {
   return Object.fromEntries(names.map((name) => [name, scene.addresses(name)]));
 }

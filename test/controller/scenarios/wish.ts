@@ -1,4 +1,4 @@
-/** What a scenario says of a Service, and the object that the user would apply. */
+/** Builds a Service object from the options that a scenario specifies. */
 import type { Json } from "../../../lib/model/decode.ts";
 
 export interface ServiceWish {
@@ -16,7 +16,7 @@ export interface ServiceWish {
   readonly selector?: Readonly<Record<string, string>>;
 }
 
-/** As the API server stores it: fields that nobody set have their defaults. */
+/** Builds the Service as the API server stores it, with defaults for unset fields. */
 export function serviceBody(name: string, wish: ServiceWish): Json {
   const { namespace = "default", families = ["IPv4"], annotations = {}, labels = {} } = wish;
   const spec = {
@@ -32,7 +32,7 @@ export function serviceBody(name: string, wish: ServiceWish): Json {
     allocateLoadBalancerNodePorts: wish.allocateLoadBalancerNodePorts,
   };
   const body = { metadata: { namespace, name, annotations, labels }, spec };
-  // Without the fields that are undefined.
+  // The round trip drops undefined fields.
   return JSON.parse(JSON.stringify(body));
 }
 

@@ -1,4 +1,4 @@
-/** Which changes make which keys be looked at. */
+/** Tests which keys each change enqueues. */
 import { describe, expect, test } from "@jest/globals";
 import { beginCreation } from "../../../controller/books/ledger.ts";
 import { planPoolStatus } from "../../../controller/plan/pool-status.ts";
@@ -40,7 +40,7 @@ function stage(onEnqueue: (key: string) => void = () => {}) {
     },
     () => [],
   );
-  /** What was queued since the last call. */
+  /** Returns the keys enqueued since the last call. */
   const queued = (): readonly string[] => {
     const before = told;
     told = [];

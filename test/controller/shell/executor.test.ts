@@ -1,4 +1,4 @@
-/** Writes are made to the version that the plan was made from, or not at all. */
+/** Every write is conditional on the resource version that the plan was based on. */
 import { describe, expect, test } from "@jest/globals";
 import type { Effect } from "../../../controller/plan/effects.ts";
 import { type ExecutorDeps, executePlan, type Observation } from "../../../controller/shell/executor.ts";
@@ -38,7 +38,7 @@ function build() {
 }
 
 describe("a VirtualIP that somebody else has changed since the plan", () => {
-  /** Another worker brings a second Service to the address. */
+  /** Adds a second Service to the address, as another worker would. */
   function join(store: ScriptedApi): void {
     const joined = [...spec.services, { ...spec.services[0], name: "b", uid: "v" }];
     store.call({ verb: "patch", path: `${PATH}/${NAME}`, body: { spec: { services: joined } }, patch: "merge" });

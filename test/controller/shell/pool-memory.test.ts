@@ -1,4 +1,7 @@
-/** What a controller remembers of a pool while another one leads, and what it does with a status that was written after it had read. */
+/**
+ * Tests how a pool's last valid spec survives leader changes, and how a status written after the controller's read is
+ * handled.
+ */
 import { expect, test } from "@jest/globals";
 import { Controller } from "../../../controller/shell/controller.ts";
 import { fields } from "../../../lib/model/decode.ts";
@@ -22,7 +25,10 @@ function poolOf({ addresses, generation, status = {}, uid = "u1" }: Text): IPPoo
   return must(parseIPPool({ metadata, spec: { addresses }, status: { ...status } }));
 }
 
-/** One process: `has` is what its cache has of the pool, `status()` what it writes of it, if anything. */
+/**
+ * Builds one controller process. `has` sets the pool in its cache, and `status()` returns the status that it writes, if
+ * any.
+ */
 function build(first?: IPPool) {
   const cache = { pool: first };
   const bodies: { metadata: unknown; status: unknown }[] = [];

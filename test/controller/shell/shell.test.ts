@@ -1,4 +1,4 @@
-/** The shells: what they ask of the API server, and when. */
+/** Tests which API calls the controller's I/O layer makes, and when. */
 import { setImmediate as settled } from "node:timers/promises";
 import { describe, expect, test } from "@jest/globals";
 import { controllerCommand, readControllerFlags } from "../../../controller/flags.ts";
@@ -15,7 +15,7 @@ import { assigned, noCache, poolOf, serviceOf, vipOf } from "../objects.ts";
 
 type Answer = (verb: string, path: string, body: Json | undefined) => Json;
 
-/** Answers at once from a function, and notes every call. */
+/** A fake client that responds immediately from a function and records every call. */
 function scripted(answer: Answer): { api: KubeApi; calls: string[] } {
   const calls: string[] = [];
   const send = async (verb: string, path: string, body?: Json): Promise<Json> => {

@@ -1,4 +1,4 @@
-/** The page in a browser: what it shows, by keyboard, on a phone and on a large screen, in light and dark. */
+/** Tests the status page in a browser: content, keyboard use, small and large screens, and light and dark themes. */
 import { afterAll, afterEach, beforeAll, expect, test } from "@jest/globals";
 import { node, pool, service, speaker, vip, WELL } from "../../cli/cluster.ts";
 import { Chromium } from "./chromium.ts";
@@ -64,7 +64,7 @@ test("by keyboard: a part is gone to, an address is found", async () => {
   for (const letter of "dns") await browser.press(letter);
   const visible = "[...document.querySelectorAll('#addresses tr')].filter((row) => !row.hidden).length";
   expect(await browser.ask(visible)).toBe(1);
-  // What comes later is looked through as well.
+  // The filter also applies to addresses that arrive later.
   shown.change("virtualips", vip("10.0.0.12", "mail", { holder: "n1" }));
   await browser.until("document.querySelector('#addresses').textContent.includes('n1')");
   expect(await browser.ask(visible)).toBe(1);
@@ -78,7 +78,7 @@ test("nothing yet: it says what to do next", async () => {
   expect(await browser.ask(text("#addresses-part"))).toContain("--type=LoadBalancer");
 });
 
-/** Contrast of each text with what is behind it, by WCAG 2.2 (1.4.3): the least, and whose it is. */
+/** Finds the lowest text contrast on the page by WCAG 2.2 (1.4.3), and the text that has it. */
 const CONTRAST = `(() => {
   const light = (rgb) => rgb.map((one) => one / 255).map((one) => (one <= 0.04045 ? one / 12.92 : ((one + 0.055) / 1.055) ** 2.4))
     .reduce((sum, one, at) => sum + one * [0.2126, 0.7152, 0.0722][at], 0);

@@ -1,4 +1,4 @@
-/** A browser without a window, told what to do by the Chrome DevTools Protocol (chromedevtools.github.io/devtools-protocol). */
+/** Drives a headless browser through the Chrome DevTools Protocol (chromedevtools.github.io/devtools-protocol). */
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -28,7 +28,7 @@ export class Chromium {
   readonly #process: ChildProcess;
   readonly #directory: string;
   readonly #waiting = new Map<number, (answer: Answer) => void>();
-  /** What the page has complained of: errors of its script, and what its policy forbade. */
+  /** Script errors and Content Security Policy violations that the page reported. */
   readonly complaints: unknown[] = [];
   #count = 0;
   #session = "";
@@ -44,11 +44,11 @@ export class Chromium {
     });
   }
 
-  /** Unpacks Debian's browser into the cache where there is none. */
+  /** Starts the browser, first unpacking Debian's Chromium into the cache if it is missing. */
   static async start(): Promise<Chromium> {
     await ensurePackages(console.log, { "chromium-headless-shell": "chromium-headless-shell" });
     const directory = mkdtempSync(join(tmpdir(), "berth-chromium-"));
-    // Root may start it without its sandbox only; it sees nothing but our own page.
+    // Chromium runs as root only without its sandbox. It loads nothing but our own page.
     const flags = ["--no-sandbox", "--disable-gpu", "--hide-scrollbars", `--user-data-dir=${directory}`];
     const stdio = ["ignore", "ignore", "ignore", "pipe", "pipe"] as const;
     const env = { PATH: searchPath, HOME: directory };
@@ -91,7 +91,7 @@ export class Chromium {
     await this.send("Page.navigate", { url });
   }
 
-  /** The value of an expression in the page. */
+  /** Evaluates an expression in the page. */
   async ask<T>(expression: string): Promise<T> {
     const { result, exceptionDetails } = await this.send("Runtime.evaluate", { expression, returnByValue: true });
     if (exceptionDetails !== undefined) throw new Error(`${expression}: ${JSON.stringify(exceptionDetails)}`);
@@ -107,7 +107,7 @@ export class Chromium {
     }
   }
 
-  /** Presses a key; a letter is typed as well. */
+  /** Presses a key. A letter is also typed as text. */
   async press(key: string): Promise<void> {
     const codes: Readonly<Record<string, number>> = { Tab: 9, Enter: 13 };
     const text = key.length === 1 ? { text: key } : key === "Enter" ? { text: "\r" } : {};

@@ -1,4 +1,4 @@
-/** What the page is told, and by whom it may be asked. */
+/** Tests the data that the status page receives, and which requests the server accepts. */
 import { get } from "node:http";
 import { afterEach, expect, test } from "@jest/globals";
 import type { PageState } from "../../../controller/view/page-state.ts";
@@ -74,7 +74,7 @@ test("who asks for what", async () => {
     fetch(`${url}etc/passwd`),
   ]);
   expect(answers.map(({ status }) => status)).toEqual([200, 200, 405, 404]);
-  // Somebody else's site, whose name he has pointed to this machine.
+  // DNS rebinding: another site's name that resolves to this machine.
   const foreign = new Promise((resolve) => {
     get(`${url}state`, { headers: { host: "berth.example" } }, (response) => resolve(response.resume().statusCode));
   });

@@ -1,4 +1,4 @@
-/** The page as a controller serves it: its own watches, of an API server in memory. */
+/** Serves the status page as a controller does, with real watches on an in-memory API server. */
 import type { AddressInfo } from "node:net";
 import { startPage } from "../../../controller/shell/page.ts";
 import { createWatches } from "../../../controller/shell/watches.ts";
@@ -11,9 +11,9 @@ import { apiOf, type Lists } from "../../cli/cluster.ts";
 
 export interface Shown {
   readonly url: string;
-  /** An object of a list has changed. */
+  /** Updates an object in one of the lists. */
   change(resource: string, object: Json): void;
-  /** The API server has told nothing for so long. */
+  /** Simulates `ms` milliseconds without any update from the API server. */
   silence(ms: number): void;
   close(): void;
 }

@@ -1,4 +1,4 @@
-/** That no address of a Service becomes another one in a wild run without a reason. */
+/** Checks that no Service's address changes without a reason during a random run. */
 import { expect } from "@jest/globals";
 import type { Service } from "../../../lib/model/service.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
@@ -6,18 +6,21 @@ import { isOurs, ownIngress, RECENT_STEPS, saysOf, vips, type Wild } from "./sto
 
 export class Moves {
   readonly #wild: Wild;
-  /** What each Service (by uid) has published last, by family. */
+  /** The addresses that each Service (by uid) last published, by family. */
   readonly #published = new Map<string, Map<number, string>>();
-  /** By `uid family`. */
+  /** The number of address changes, by `uid family`. */
   readonly #count = new Map<string, number>();
-  /** `uid address`, with the last step at which a foreign host may still move the Service from it. BOUNDED by the run. */
+  /**
+   * By `uid address`: the last step at which a foreign host may still move the Service off the address. Bounded by the
+   * length of the run.
+   */
   readonly #fled = new Map<string, number>();
 
   constructor(wild: Wild) {
     this.#wild = wild;
   }
 
-  /** The store went back: a wish that was fulfilled before may be fulfilled again. */
+  /** Call when etcd is restored, since a request that was already fulfilled may be fulfilled again. */
   forget(): void {
     this.#published.clear();
     this.#count.clear();
@@ -25,8 +28,8 @@ export class Moves {
   }
 
   /**
-   * A foreign host on an address that was never announced moves its Services. Once it is announced only a pass that has not heard of that
-   * may do so.
+   * Records a conflict. A foreign host moves the Services off an address that was never announced. After the
+   * announcement, only a reconcile with a stale cache may still do so.
    */
   noteConflict(vip: VirtualIP): void {
     const isUsed = vip.conditions.some(({ type, status }) => type === "Conflict" && status === "True");
@@ -38,7 +41,10 @@ export class Moves {
     }
   }
 
-  /** While a Service stays a LoadBalancer of its families, its address becomes another one only by a wish or a foreign host. */
+  /**
+   * While a Service stays a LoadBalancer with the same families, only a request or a foreign host may change its
+   * address.
+   */
   check(service: Service): void {
     const { uid, name } = service.meta;
     const before = this.#published.get(uid) ?? new Map<number, string>();
@@ -46,7 +52,7 @@ export class Moves {
     if (!isOurs(service) || service.meta.deletionTimestamp !== undefined) before.clear();
     for (const family of before.keys())
       if (!service.ipFamilies.includes(`IPv${family === 6 ? 6 : 4}`)) before.delete(family);
-    // Both or none: what is withheld is given back.
+    // RequireDualStack releases its addresses when it cannot have both.
     if (service.ipFamilyPolicy === "RequireDualStack" && saysOf(service)?.status === "False") before.clear();
     for (const ip of ownIngress(service)) {
       const family = ip.includes(":") ? 6 : 4;

@@ -1,4 +1,6 @@
-/** What holds in a wild run when everything has come to rest, and that a controller which starts then has nothing to do. */
+/**
+ * Checks the invariants that hold once a random run has converged, and that a restarted controller has nothing to do.
+ */
 import { expect } from "@jest/globals";
 import { fields, type Json } from "../../../lib/model/decode.ts";
 import type { IPPool } from "../../../lib/model/ip-pool.ts";
@@ -11,7 +13,7 @@ import { heldIn, mayDraw } from "./rules.ts";
 import { CANDIDATES, isOurs, ownIngress, pools, saysOf, services, vips, type Wild } from "./store.ts";
 import { settle } from "./world.ts";
 
-/** Everything comes to rest with one controller, as it should be: another one that starts then finds nothing to do. */
+/** Lets one controller converge and checks the result. A controller started afterwards must find nothing to do. */
 export async function rest(wild: Wild, who: "new" | "last", onStep: () => void): Promise<void> {
   await settle(wild, who, onStep);
   checkRest(wild);
@@ -23,13 +25,16 @@ export async function rest(wild: Wild, who: "new" | "last", onStep: () => void):
   expect(done).toEqual([]);
 }
 
-/** The object as it was before this event. */
+/** Returns the object as it was before this event. */
 function before({ api }: Wild, at: number): Json | undefined {
   const { resource, key } = api.events[at] ?? {};
   return api.events.slice(0, at).findLast((one) => one.resource === resource && one.key === key)?.object;
 }
 
-/** Speakers go on; and who has no address may have been told what was true a moment ago, but of one that he asks for by name. */
+/**
+ * True for changes allowed after convergence: speakers may write, and a pending Service's message may be refreshed,
+ * except where it concerns an explicitly requested address.
+ */
 function isExcused(was: Json | undefined, { resource, object }: StoredEvent): boolean {
   if (was === undefined || object === undefined) return false;
   if (resource === "virtualips") return withoutHolder(was) === withoutHolder(object);
@@ -37,7 +42,7 @@ function isExcused(was: Json | undefined, { resource, object }: StoredEvent): bo
   return resource === "services" && !isNamed && saysTheSame(was, object);
 }
 
-/** For the message of a test that fails. */
+/** Describes a change, for a failure message. */
 function told(was: Json | undefined, { key, object }: StoredEvent): string {
   const [left, right] = [was, object].map((one) => JSON.stringify([fields(one)["spec"], fields(one)["status"]]));
   return `${key}: ${left} becomes ${right}`;
@@ -48,7 +53,10 @@ function withoutHolder(raw: Json): string {
   return JSON.stringify([rest, { ...fields(metadata), resourceVersion: "" }, { ...fields(status), holder: undefined }]);
 }
 
-/** What a Service is told of the addresses that it asks for by name is true at any time: it is woken when somebody else gets one. */
+/**
+ * Returns the message parts about explicitly requested addresses. These must always be current, because the Service is
+ * woken when another one gets the address.
+ */
 function toldByName(raw: Json): readonly string[] {
   const service = must(parseService(raw));
   const asked = (service.meta.annotations["berth.dev/ips"] ?? "").split(",").filter((ip) => ip !== "");
@@ -56,7 +64,10 @@ function toldByName(raw: Json): readonly string[] {
   return parts.filter((part) => asked.some((ip) => part.startsWith(`${ip} `)));
 }
 
-/** Whether nobody has an address before or after, and the conditions that say so are as true as they were: the words may be of a moment ago. */
+/**
+ * True if the Service has no address before or after and its conditions keep their status. Only their wording may have
+ * been stale.
+ */
 function saysTheSame(before: Json, now: Json): boolean {
   const [was, is] = [before, now].map((raw) => {
     const service = must(parseService(raw));
@@ -98,7 +109,7 @@ function checkService(wild: Wild, service: Service): void {
   checkNotInVain(wild, service);
 }
 
-/** Services on one address that do not go together say so, each of them. */
+/** Checks that each of the incompatible Services on one address reports the conflict. */
 function checkTold(wild: Wild, service: Service): void {
   const says = saysOf(service);
   for (const ip of ownIngress(service)) {
@@ -112,11 +123,11 @@ function checkTold(wild: Wild, service: Service): void {
   }
 }
 
-/** Who asks for nothing lacks an address only while no pool has one for him. */
+/** Checks that a Service without a request is pending only while no pool has an address for it. */
 function checkNotInVain(wild: Wild, service: Service): void {
   const asks = Object.keys(service.meta.annotations).some((name) => /\/(ips|pool)$/.test(name));
   const { "berth.dev/sharing-key": own, "metallb.io/allow-shared-ip": metallb } = service.meta.annotations;
-  // Two keys that differ are a request that cannot be read.
+  // Two different keys make the request invalid.
   if (own !== undefined && metallb !== undefined && own !== metallb) return;
   if (asks || !isOurs(service) || service.ipFamilyPolicy === "RequireDualStack") return;
   const has = ownIngress(service);
@@ -133,7 +144,7 @@ function checkNotInVain(wild: Wild, service: Service): void {
   const free = CANDIDATES.filter((text) => {
     const home = homeOf(pools(wild), text);
     const isFree = !vips(wild).some((vip) => vip.address === text) && !listed.includes(text);
-    // No speaker has a Lease in this world, so the likely gateway beside the Node stays held back.
+    // No speaker has a Lease in this simulation, so the likely gateway in the Node's subnet stays reserved.
     if (text === "10.0.0.1" && ofNode.includes('"10.0.0.')) return false;
     return home !== undefined && isOpen(home) && isFree && !ofNode.includes(`"${text}"`);
   });

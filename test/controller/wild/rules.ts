@@ -1,6 +1,6 @@
 /**
- * Who may draw from which pool, watched in a wild run: each call that gives an address is judged by what its controller can have
- * known when it planned it, which is late and may be of a moment ago.
+ * Checks pool access rules and quotas during a random run. Each call that assigns an address is evaluated against what
+ * its controller could have known when planning it, which may be stale.
  */
 import { asText, fields, items, type Json } from "../../../lib/model/decode.ts";
 import type { IPPool } from "../../../lib/model/ip-pool.ts";
@@ -18,31 +18,34 @@ export function mayDraw({ access }: IPPool, service: Service, namespace: Namespa
   return isNear && hasLabels(service.meta.labels, access.serviceSelector);
 }
 
-/** It gives to those who do not name it, or this one does, or asks for addresses of whatever pool; and it is not being deleted. */
+/**
+ * True if the pool is not being deleted, and it either assigns automatically or the Service requests it or specific
+ * addresses.
+ */
 function isWelcome(pool: IPPool, { meta }: Service): boolean {
   const { "berth.dev/ips": ips, "berth.dev/pool": named = "" } = meta.annotations;
   const isNamed = ips !== undefined || named.split(",").includes(pool.meta.name);
   return pool.meta.deletionTimestamp === undefined && (pool.autoAssign || isNamed);
 }
 
-/** Not by the code that is on trial. The runs have selectors with matchLabels only. */
+/** Independent of the code under test. Random runs use only matchLabels selectors. */
 function hasLabels(labels: Readonly<Record<string, string>>, selector: LabelSelector | undefined): boolean {
   return Object.entries(selector?.matchLabels ?? {}).every(([key, value]) => labels[key] === value);
 }
 
-/** How many addresses of the pool the namespace has. */
+/** Counts the pool's addresses that the namespace holds. */
 export function heldIn(wild: Wild, pool: string, namespace: string): number {
   return vips(wild).filter((vip) => vip.pool === pool && vip.services.some((one) => one.namespace === namespace))
     .length;
 }
 
-/** Facts that come and go, each with the last step at which it stood. */
+/** Tracks facts that change over time, with the last step at which each was true. */
 class Lately {
   readonly #wild: Wild;
   readonly #facts: () => Iterable<string>;
   #now: ReadonlySet<string> = new Set();
   #seen = "";
-  /** Of facts that stand no more. BOUNDED by the run. */
+  /** The last step of each fact that is no longer true. Bounded by the length of the run. */
   readonly #ended = new Map<string, number>();
 
   constructor(wild: Wild, facts: () => Iterable<string>) {
@@ -51,7 +54,7 @@ class Lately {
     this.look();
   }
 
-  /** Every step. */
+  /** Call at every step. */
   look(): void {
     const seen = `${this.#wild.api.events.length} ${this.#wild.deliveries}`;
     if (seen === this.#seen) return;
@@ -67,15 +70,20 @@ class Lately {
   }
 }
 
-/** Judges the calls of one controller that bring an address to a Service. */
+/** Checks each call by which one controller assigns an address to a Service. */
 export class Witness {
   readonly #wild: Wild;
   readonly #process: Process;
   /** `mayDraw uid pool`, `pool gives address`, `shares pool`, `has uid address`. */
   readonly #lately: Lately;
-  /** Of VirtualIPs: the cache may have one that is no more. BOUNDED by the addresses of the pools. */
+  /**
+   * The names of all VirtualIPs seen, since the cache may still hold a deleted one. Bounded by the pools' addresses.
+   */
   readonly #names = new Set<string>();
-  /** What its own calls have shown it of a Service, by `namespace/name`: it goes by that until its cache has another version. */
+  /**
+   * Service versions that the controller got from its own calls, by `namespace/name`. It uses them until its cache has
+   * another version.
+   */
   readonly #shown = new Map<string, { readonly basedOn: string | undefined; readonly versions: Set<Service> }>();
 
   constructor(wild: Wild, process: Process) {
@@ -91,7 +99,7 @@ export class Witness {
     this.#lately.look();
   }
 
-  /** While a call is under way, its answer may be what the API server has now. */
+  /** A call in flight may return whatever the API server holds now. */
   #lookAtCalls(key: string): void {
     const basedOn = this.#process.cached<Service>("services", key)?.meta.resourceVersion;
     if (this.#shown.get(key)?.basedOn !== basedOn) this.#shown.delete(key);
@@ -137,7 +145,7 @@ export class Witness {
     const { address = "", pool = "", services: named } = fields(spec);
     const entries = items(named).map((one) => fields(one));
     for (const { uid, namespace, name } of entries) {
-      // What the Service has already, by its status or a VirtualIP, is not given to it but kept.
+      // An address that the Service already has, in its status or a VirtualIP, is kept rather than allocated.
       if (this.#lately.has(`has ${uid} ${address}`)) continue;
       const what = `${verb} ${address} of ${pool} for ${namespace}/${name}`;
       if (!this.#lately.has(`mayDraw ${uid} ${pool}`)) this.#wild.faults.push(`${what}, which may not draw from it`);
@@ -162,13 +170,13 @@ function claimed(service: Service): readonly string[] {
 }
 
 /**
- * The quotas, by what the API server shows: a VirtualIP that has just been created is not beyond the largest quota that the pool had
- * lately. Only where one controller acts at a time: two count each for himself. And not just after VirtualIPs were rewritten by hand or
- * the store went back: what is set right by that comes on top.
+ * Checks quotas against the API server's state: a newly created VirtualIP must not exceed the pool's largest recent
+ * quota. This applies only with one controller at a time, since two count independently. It is also skipped just after
+ * VirtualIPs were edited by hand or etcd was restored, because repairs may exceed the quota.
  */
 export class QuotaWatch {
   readonly #wild: Wild;
-  /** `pool quota`, by the API server and by every controller; `address of pool`. */
+  /** `pool quota`, as seen by the API server and by each controller, and `address of pool`. */
   readonly #lately: Lately;
 
   constructor(wild: Wild) {
@@ -182,11 +190,11 @@ export class QuotaWatch {
 
   look(): void {
     this.#lately.look();
-    // Time runs for it when the caches know of it.
+    // The grace period starts only when all caches have seen the disruption.
     if (this.#wild.processes.some((one) => one.lag(this.#wild.upsetBefore) > 0)) this.#wild.upsetAt = this.#wild.steps;
   }
 
-  /** After the creation of this VirtualIP. */
+  /** Checks the quota after this VirtualIP was created. */
   judge(vip: VirtualIP): void {
     const [owner] = vip.services;
     if (owner === undefined || this.#wild.steps - this.#wild.upsetAt <= RECENT_STEPS) return;
@@ -203,13 +211,16 @@ export class QuotaWatch {
       );
   }
 
-  /** What a pool takes over is kept, whatever its quota says, and counts in it from that write on. */
+  /** An address that a pool takes over is kept regardless of the quota, and counts towards it from that write on. */
   #isTakenOver(vip: VirtualIP): boolean {
     return POOLS.some((pool) => pool !== vip.pool && this.#lately.has(`${vip.address} of ${pool}`));
   }
 }
 
-/** One that its Service has alone in the namespace, and will give up for a newer one of the same family. */
+/**
+ * True if the Service is the address's only user in the namespace and is about to replace it with a newer one of the
+ * same family.
+ */
 function isReplaced(vip: VirtualIP, near: readonly VirtualIP[], owner: VirtualIPService): boolean {
   const isOwn = (one: VirtualIP) =>
     one.services.every(({ namespace, uid }) => namespace !== owner.namespace || uid === owner.uid);
@@ -218,7 +229,7 @@ function isReplaced(vip: VirtualIP, near: readonly VirtualIP[], owner: VirtualIP
   return isOwn(vip) && near.some((one) => isNewer(one) && one.services.some(({ uid }) => uid === owner.uid));
 }
 
-/** The API server of the tests numbers its objects. */
+/** Returns the creation order. The test API server numbers its objects. */
 function bornAt({ meta }: VirtualIP): number {
   return Number(meta.uid.replace("uid-", ""));
 }

@@ -1,4 +1,4 @@
-/** The cluster of a wild run, and how those in it write to the API server. */
+/** The cluster state of a random run, and helpers for reading and writing its API server. */
 import type { Json, JsonObject } from "../../../lib/model/decode.ts";
 import { parseIPPool } from "../../../lib/model/ip-pool.ts";
 import { parseService, type Service } from "../../../lib/model/service.ts";
@@ -11,40 +11,42 @@ import { ScriptedApi, type Snapshot } from "../scripted-api.ts";
 export const CORE = "/api/v1";
 export const BERTH = "/apis/berth.dev/v1alpha1";
 export const NAMESPACES = ["default", "shop"];
-/** Of the Services. */
 export const KEYS = ["default/s0", "default/s1", "default/s2", "default/s3", "shop/s4", "shop/s5", "shop/s6"];
 export const QUOTAS = [1, 2, 3];
-/** Of another load balancer. */
+/** The class of another load balancer. */
 export const FOREIGN_CLASS = "other.example/lb";
-/** Of no pool. */
+/** An address in no pool. */
 export const FOREIGN_IP = "192.0.2.7";
-/** A plan and its last call lie at most so many steps apart, all but always. */
+/** A plan and its last call are almost always at most this many steps apart. */
 export const RECENT_STEPS = 100;
 export const POOLS = ["first", "second"];
 
 export interface Wild {
   readonly api: ScriptedApi;
   readonly random: Random;
-  /** One controller at a time, as the leader's Lease has it; else two that both believe to lead, now and then. */
+  /**
+   * True if only one controller acts at a time, as the leader Lease ensures. Otherwise two sometimes both act as
+   * leader.
+   */
   readonly isAlone: boolean;
   processes: Process[];
-  /** Of each process that lives. */
+  /** The allocation checker of each running controller. */
   readonly witnesses: WeakMap<Process, { look(): void }>;
   now: number;
-  /** Edits that ask for another address, by uid and family: a move needs one each. */
+  /** The number of edits that request another address, by uid and family. Each address change needs one. */
   readonly wishes: Map<string, number>;
-  /** Counts every key that a Service has had: two that share an address must have had one in common. */
+  /** Every sharing key that each Service has had. Two Services that share an address must have had one in common. */
   readonly keys: Map<string, Set<string>>;
-  /** What was done against a rule. */
+  /** The rule violations found so far. */
   readonly faults: string[];
   steps: number;
-  /** So many times a cache may have changed. */
+  /** The number of times that a cache may have changed. */
   deliveries: number;
-  /** The last step at which VirtualIPs were changed behind the controllers. */
+  /** The last step at which VirtualIPs were changed without the controllers' involvement. */
   upsetAt: number;
-  /** What caches must have seen, by number of events, to know of that. */
+  /** The number of events that a cache must have seen to know of that change. */
   upsetBefore: number;
-  /** `uid address`: a VirtualIP named this Service until the store went back, and none for this address has named it since. */
+  /** `uid address` of each VirtualIP entry that was lost in an etcd restore and has not been recreated. */
   readonly lost: Set<string>;
   snapshot: Snapshot | undefined;
   rollbacks: number;
@@ -96,12 +98,12 @@ export const services = listOf("services", parseService);
 export const vips = listOf("virtualips", parseVirtualIP);
 export const pools = listOf("ippools", parseIPPool);
 
-/** Of type LoadBalancer and of no other load balancer's class. */
+/** True for a LoadBalancer Service that does not have another load balancer's class. */
 export function isOurs({ type, loadBalancerClass }: Service): boolean {
   return type === "LoadBalancer" && loadBalancerClass !== FOREIGN_CLASS;
 }
 
-/** The addresses in the status of a Service, but for what others wrote there. */
+/** Returns the addresses in a Service's status, without those that other clients wrote. */
 export function ownIngress(service: Service): readonly string[] {
   const listed = service.ingress.map(({ ip }) => ip);
   return isOurs(service) ? listed.filter((ip) => ip !== FOREIGN_IP) : [];
@@ -111,7 +113,7 @@ export function saysOf(service: Service) {
   return service.conditions.find((one) => one.type === "berth.dev/AddressAssigned");
 }
 
-/** `uid address` of every Service that a VirtualIP names. */
+/** Returns `uid address` for every Service that a VirtualIP lists. */
 export function namedIn(wild: Wild): ReadonlySet<string> {
   return new Set(vips(wild).flatMap((vip) => vip.services.map(({ uid }) => `${uid} ${vip.address}`)));
 }
@@ -123,7 +125,7 @@ export const POOL_RANGES = [
   ["10.0.0.1-10.0.0.9", "fd99::3-fd99::6"],
 ];
 
-/** What a pool may have. */
+/** Every address that a pool can contain. */
 export const CANDIDATES = [4, 6].flatMap((family) =>
   Array.from({ length: 13 }, (_, at) => (family === 4 ? `10.0.0.${at}` : `fd99::${at.toString(16)}`)),
 );

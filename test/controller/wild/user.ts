@@ -1,4 +1,4 @@
-/** What the owners of the Services do in a wild run. */
+/** The actions of Service owners in a random run. */
 import type { JsonObject } from "../../../lib/model/decode.ts";
 import { parseService, type Service, serviceKey } from "../../../lib/model/service.ts";
 import { below, pick } from "../crash/draw.ts";
@@ -50,7 +50,7 @@ export function userActs(wild: Wild): void {
   pick(wild, changes)?.();
 }
 
-/** Another controller writes into the status: into that of a Service of its own class what it likes. */
+/** Writes to the status as another controller. It may write anything to a Service of its own class. */
 function overwrite(wild: Wild, service: Service, path: string): void {
   const isForeign = service.loadBalancerClass === FOREIGN_CLASS && service.type === "LoadBalancer";
   const ip = isForeign ? pick(wild, ["10.0.0.2", "10.0.0.4", "fd99::3"]) : FOREIGN_IP;
@@ -76,7 +76,10 @@ function createService(wild: Wild, key: string): void {
   noteKeys(wild, must(parseService(wild.api.get("services", key) ?? null)));
 }
 
-/** Who asks for other addresses or pools, or for another address than the one he has, may be moved once for it; by a key nobody is. */
+/**
+ * Annotates a Service. Requesting other addresses or pools, or renumbering, permits one address change. Changing the
+ * sharing key permits none.
+ */
 function annotate(wild: Wild, service: Service, annotations: JsonObject): void {
   const { "berth.dev/ips": ips, "berth.dev/pool": pool, "berth.dev/renumber": renumber } = annotations;
   const isOther = typeof renumber === "string" && service.meta.annotations["berth.dev/renumber"] !== renumber;

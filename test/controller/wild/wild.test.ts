@@ -1,4 +1,4 @@
-/** Every rule of allocation at once, under everything that can go wrong. A failing run names its seed. */
+/** Checks all allocation rules together under random edits and faults. A failing run prints its seed. */
 import { describe, expect, test } from "@jest/globals";
 import type { Json } from "../../../lib/model/decode.ts";
 import { parseService, type Service } from "../../../lib/model/service.ts";
@@ -12,7 +12,7 @@ import { createWild, namedIn, ownIngress, services, type Wild } from "./store.ts
 import { disturb, edit, step } from "./world.ts";
 
 const STEPS = 900;
-/** Of a cluster at rest, one after the other. */
+/** The number of single edits applied to the settled cluster, one after the other. */
 const EDITS = 40;
 const SEEDS = IS_FULL ? 40 : 2;
 
@@ -21,11 +21,11 @@ interface Watch {
   rollbacks: number;
   readonly moves: Moves;
   readonly quotas: QuotaWatch;
-  /** VirtualIPs by uid that have been seen. */
+  /** The uids of the VirtualIPs seen so far. */
   readonly created: Set<string>;
 }
 
-/** Reads every new event of the API server: what was true for one moment counts. */
+/** Checks every new API server event, so that even a momentary violation is caught. */
 function checkEvents(wild: Wild, watch: Watch): void {
   const isOther = watch.rollbacks !== wild.rollbacks || watch.checked < wild.api.events.length;
   if (watch.rollbacks !== wild.rollbacks) {
@@ -41,7 +41,7 @@ function checkEvents(wild: Wild, watch: Watch): void {
   }
   watch.quotas.look();
   if (isOther) checkSharing(wild);
-  // An expectation that holds takes longer than a step.
+  // Call expect only on failure, because even a passing expect takes longer than a step.
   if (wild.faults.length > 0) expect(wild.faults).toEqual([]);
 }
 
@@ -53,8 +53,9 @@ function checkVip(wild: Wild, { quotas, created, moves }: Watch, raw: Json): voi
 }
 
 /**
- * Two Services with one address have had a sharing key in common. Of an address whose VirtualIP was lost when the store went back, another
- * one may have been given before the write arrives that publishes it all the same: then the VirtualIP decides, and at rest one has it.
+ * Checks that two Services with the same address have had a sharing key in common. The exception is an address whose
+ * VirtualIP was lost in an etcd restore: it may be assigned to another Service before an in-flight write publishes it.
+ * The VirtualIP then decides, and only one Service has the address after convergence.
  */
 function checkSharing(wild: Wild): void {
   const users = new Map<string, Service[]>();
@@ -71,13 +72,13 @@ function checkSharing(wild: Wild): void {
   }
 }
 
-/** The two have had a sharing key in common. */
+/** True if the two Services have had a sharing key in common. */
 function haveMet(wild: Wild, first: Service | undefined, other: Service): boolean {
   const keys = wild.keys.get(first?.meta.uid ?? "");
   return [...(wild.keys.get(other.meta.uid) ?? [])].some((key) => key !== "" && keys?.has(key) === true);
 }
 
-/** At rest the VirtualIP has decided about each address that two were given. */
+/** Lets the cluster converge. By then the VirtualIP has resolved every address that was assigned twice. */
 async function comeToRest(wild: Wild, watch: Watch, who: "new" | "last"): Promise<void> {
   await rest(wild, who, () => checkEvents(wild, watch));
   wild.lost.clear();
@@ -108,7 +109,7 @@ describe("everything at once", () => {
     expect(wild.api.events.length).toBeGreaterThan(100);
   }
 
-  // The bound is for a machine under load, not for the controller.
+  // The timeout is generous to allow for a loaded machine.
   const seeds = Array.from({ length: SEEDS }, (_, at) => at + 1);
   test.each(seeds)("seed %d", run, 300_000);
 });

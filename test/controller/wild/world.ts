@@ -1,6 +1,6 @@
 /**
- * Users, speakers, nodes and an API server that do everything at once to controllers that die, overlap and see late: pools
- * are edited and deleted, Services share, ask and change their minds, hosts outside use addresses, the store is rolled back.
+ * Drives a random run. Controllers crash, overlap and have stale caches while pools are edited and deleted, Services
+ * share addresses and change their requests, foreign hosts use addresses, and etcd is restored.
  */
 import { setImmediate as settled } from "node:timers/promises";
 import type { JsonObject } from "../../../lib/model/decode.ts";
@@ -25,7 +25,7 @@ import {
 import { userActs } from "./user.ts";
 
 const SETTLE_STEPS_MAX = 60_000;
-/** Whom the pools are for; each is drawn as often as it stands here. */
+/** Access rules for pools. Repeating an entry makes it more likely to be chosen. */
 const DRAWERS = [
   { namespaceSelector: null, serviceSelector: null },
   { namespaceSelector: null, serviceSelector: null },
@@ -34,11 +34,11 @@ const DRAWERS = [
   { namespaceSelector: { matchLabels: { team: "a" } }, serviceSelector: { matchLabels: { expose: "public" } } },
 ];
 
-/** Of the ranges that a pool has, or may come to have. */
+/** Exclusions within the ranges that a pool can have. */
 const EXCLUDED = [[], [], ["10.0.0.3-10.0.0.4"], ["10.0.0.2/32", "fd99::2/128"], ["10.0.0.9/32"]];
 const INTERFACES = [[], ["eth0"], ["eth*", "bond0"]];
 
-/** Who looks after the cluster: pools, nodes, VirtualIPs. */
+/** Performs a random administrator action on pools, nodes or VirtualIPs. */
 function adminActs(wild: Wild): void {
   const name = pick(wild, POOLS) ?? "";
   const isThere = wild.api.get("ippools", name) !== undefined;
@@ -77,7 +77,7 @@ function adminActs(wild: Wild): void {
   pick(wild, changes)?.();
 }
 
-/** Somebody deletes or rewrites a VirtualIP by hand. */
+/** Deletes or rewrites a VirtualIP by hand. */
 function meddle(wild: Wild): void {
   const vip = pick(wild, vips(wild));
   if (vip === undefined) return;
@@ -86,20 +86,26 @@ function meddle(wild: Wild): void {
   const isPublished = owners.some((service) => service.ingress.some((entry) => entry.ip === vip.address));
   wild.upsetAt = wild.steps;
   const isKnown = wild.isAlone || (isPublished && wild.processes.every((process) => process.lag() === 0));
-  // Else one of two controllers at once may let an address go that the other is about to publish (crash.test.ts).
+  // Otherwise one of two overlapping controllers could release an address that the other is about to publish (see
+  // crash.test.ts).
   const draw = wild.random();
   if (draw < 0.4 && isKnown) wild.api.call({ verb: "delete", path });
   else if (draw < 0.8) patch(wild, path, { spec: { services: [], pool: "nowhere" } });
   else patch(wild, path, { spec: misled(wild, vip) });
 }
 
-/** What is for people says something else, and the marks of fulfilled wishes are such as a user may write, or none. */
+/**
+ * Returns a patch that corrupts the display fields, and sets the recorded renumber values to plausible ones or removes
+ * them.
+ */
 function misled(wild: Wild, { services: named }: VirtualIP): JsonObject {
   const marked = named.map((one) => ({ ...one, renumber: pick(wild, ["evil", "7", undefined]) }));
   return { usedBy: "nobody/else", services: JSON.parse(JSON.stringify(marked)) };
 }
 
-/** The speaker takes what nobody holds, writes its silence, and hears foreign hosts now and then. */
+/**
+ * Simulates a speaker: takes over addresses without a holder, records withdrawals, and sometimes reports foreign hosts.
+ */
 export function speakerActs(wild: Wild, hearing = true): void {
   const vip = pick(wild, vips(wild));
   if (vip === undefined) return;
@@ -122,7 +128,7 @@ function patchVipStatus(wild: Wild, vip: VirtualIP, status: JsonObject): void {
   patch(wild, `${BERTH}/virtualips/${vip.meta.name}/status`, { status });
 }
 
-/** A backup of the store is taken, or the store goes back to it: whatever happened since is as if it never had. */
+/** Takes an etcd backup, or restores it and so discards everything since. */
 function storeActs(wild: Wild): void {
   if (wild.snapshot === undefined || wild.random() < 0.7) {
     wild.snapshot = wild.api.snapshot();
@@ -136,7 +142,7 @@ function storeActs(wild: Wild): void {
   wild.upsetBefore = wild.api.events.length;
   for (const process of wild.processes) {
     process.rolledBack();
-    // What the watches had yet to bring is lost with them; or they bring it, and then what became of it.
+    // Either undelivered watch events are lost, or they are delivered and followed by the restored state.
     if (wild.random() < 0.5) process.relist();
     wild.deliveries += 1;
   }
@@ -155,7 +161,7 @@ function start(wild: Wild): Process {
   return process;
 }
 
-/** One small step of anything. */
+/** Advances the simulation by one step. */
 export async function step(wild: Wild, isWild: boolean): Promise<void> {
   wild.now += below(wild, 5);
   wild.steps += 1;
@@ -174,7 +180,7 @@ export async function step(wild: Wild, isWild: boolean): Promise<void> {
   await settled();
 }
 
-/** One thing happens to a cluster at rest; mostly such as makes room for somebody who waits, without an address that becomes free. */
+/** Makes one change to a settled cluster, usually one that unblocks a pending Service without freeing an address. */
 export function edit(wild: Wild): void {
   const draw = below(wild, 10);
   if (draw < 3) userActs(wild);
@@ -183,7 +189,7 @@ export function edit(wild: Wild): void {
   else conflictActs(wild);
 }
 
-/** Another pool comes first, and takes over what it has too; the quotas are small. */
+/** Gives another pool precedence, so that it takes over overlapping addresses. The quotas are small. */
 function reorder(wild: Wild): void {
   const name = pick(wild, POOLS) ?? "";
   if (wild.api.get("ippools", name) === undefined) return;
@@ -195,7 +201,7 @@ function reorder(wild: Wild): void {
   patch(wild, `${BERTH}/ippools/${name}`, { spec });
 }
 
-/** A foreign host uses an address, or has fallen silent. */
+/** Makes a foreign host start or stop using an address. */
 function conflictActs(wild: Wild): void {
   const vip = pick(wild, vips(wild));
   if (vip === undefined) return;
@@ -204,8 +210,8 @@ function conflictActs(wild: Wild): void {
 }
 
 /**
- * One controller, no more disturbance: everything must come to rest. A new one looks at every Service when it begins; the last one that
- * lives goes on from what it knows, so what it was not woken for stays undone.
+ * Runs one controller without faults until the cluster converges. A "new" controller reconciles every Service at
+ * startup. The "last" survivor continues from its current state, which exposes missed wake-ups.
  */
 export async function settle(wild: Wild, who: "new" | "last", onStep: () => void): Promise<void> {
   const last = who === "last" ? wild.processes.findLast(({ dead }) => !dead) : undefined;
@@ -213,7 +219,7 @@ export async function settle(wild: Wild, who: "new" | "last", onStep: () => void
   const process = last ?? start(wild);
   wild.processes = [process];
   let quiet = 0;
-  // Until the last address that was put aside is free again.
+  // Continue until the last quarantined address is free again.
   for (let steps = 0; quiet < 120 || vips(wild).some((vip) => vip.quarantine !== undefined); steps++) {
     if (steps > SETTLE_STEPS_MAX) throw new Error("the controller does not come to rest");
     const before = wild.api.events.length;

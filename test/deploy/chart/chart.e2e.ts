@@ -1,4 +1,7 @@
-/** The chart as Helm renders it: the plain manifest, and of each value its effect alone. No cluster; Helm is built from Go modules. */
+/**
+ * Renders the chart with Helm and checks that it equals the plain manifest, and that each value has only its intended
+ * effect. Needs no cluster; Helm is built from Go modules.
+ */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "@jest/globals";
@@ -10,7 +13,10 @@ import { chartPath, type Helm, prepareHelm } from "../../lab/helm.ts";
 
 type Objects = Readonly<Record<string, unknown>>;
 
-/** What each value does to the plain manifest, `gone` for what is taken out. Where both programs have it, PROGRAM stands for either. */
+/**
+ * How each value changes the plain manifest; `gone` marks a removal. PROGRAM stands for either program where both have
+ * the value.
+ */
 const EFFECTS: Readonly<Record<string, readonly string[]>> = {
   "image.repository=registry.example/berth": [
     "controller container.image: registry.example/berth:dev",
@@ -69,10 +75,10 @@ const effects = Object.entries(EFFECTS).flatMap(([set, changes]) =>
       }))
     : [{ set, changes }],
 );
-/** Values of objects that are only there when asked for; they have tests of their own. */
+/** The values of optional objects, which have their own tests. */
 const OWN = /^(networkpolicies|prometheus\.podMonitor)\./;
 
-/** Everything that is not itself made of others, as text, by its path from `path` on. Environment variables stand under their names. */
+/** Returns every scalar as text, with its path below `path`. Environment variables are keyed by name. */
 function leavesOf(value: unknown, path = ""): readonly (readonly [string, string])[] {
   if (typeof value === "string") return [[path, value]];
   if (typeof value !== "object" || value === null || Object.keys(value).length === 0)
@@ -81,7 +87,7 @@ function leavesOf(value: unknown, path = ""): readonly (readonly [string, string
   return Object.entries(value).flatMap(([key, inner]) => leavesOf(inner, path === "" ? key : `${path}.${key}`));
 }
 
-/** One line for each object that came or went, and for each leaf of the others that is another. */
+/** Returns one line for each added or removed object, and for each changed scalar in the others. */
 function differences(before: Objects, after: Objects): readonly string[] {
   const names = [...new Set([...Object.keys(before), ...Object.keys(after)])];
   const lines = names.flatMap((name) => {
@@ -120,7 +126,9 @@ interface PodMonitor {
   };
 }
 
-/** What Prometheus makes of a pod's IP: the last rule whose expression, anchored, matches has its way. */
+/**
+ * Returns the scrape address that Prometheus derives from a pod's IP. The last rule whose anchored regex matches wins.
+ */
 function addressOf(ip: string, relabelings: readonly Relabeling[] = []): string {
   const replace = (address: string, { regex, replacement = "" }: Relabeling): string => {
     if (regex === undefined) return address;

@@ -1,4 +1,4 @@
-/** Connections of the client to the API server: how many, how long, over TLS with which certificates. */
+/** The client's connections to the API server: their number, lifetime and TLS certificates. */
 import { copyFileSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import type { ServerOptions } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
@@ -130,7 +130,7 @@ describe("TLS", () => {
     const hanging = api.get("/late");
     const answerLate = await late.promise;
     copyFileSync(fixture("new-ca.pem"), caFile);
-    // A 401 makes the client read everything again.
+    // A 401 makes the client reload its credentials.
     await expect(api.get("/refused")).rejects.toMatchObject({ status: 401 });
     await expect(api.get("/a")).rejects.toMatchObject({ code: "api-unreachable" });
     await until(() => first.connections.size === 1);

@@ -1,4 +1,4 @@
-/** A small HTTP server in the place of an API server: answers what the test tells it, and remembers what it was asked. */
+/** A small fake API server that responds as the test specifies and records its requests. */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { createServer as createTlsServer, type ServerOptions } from "node:https";
 import type { AddressInfo } from "node:net";
@@ -14,14 +14,14 @@ export interface Seen {
 export interface FakeServer {
   readonly seen: Seen[];
   readonly connections: Set<unknown>;
-  /** For TLS the cluster must say whom to trust. */
+  /** With TLS, `cluster` must name the CA to trust. */
   config(user?: Record<string, unknown>, cluster?: Record<string, unknown>): KubeConfig;
   close(): Promise<void>;
 }
 
 export type Answer = (request: Seen, response: ServerResponse) => void;
 
-/** Speaks TLS when it is told with which certificate. A port of 0 lets the kernel choose. */
+/** Serves TLS if `tls` is given. Port 0 lets the kernel choose. */
 export async function startFakeServer(answer: Answer, tls?: ServerOptions, atPort = 0): Promise<FakeServer> {
   const seen: Seen[] = [];
   const connections = new Set<unknown>();

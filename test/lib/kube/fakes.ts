@@ -1,4 +1,4 @@
-/** A scripted KubeApi, and time that the test moves. */
+/** A scripted KubeApi and a manually advanced clock. */
 import type { KubeApi, PatchType, RequestOptions, WatchHandlers } from "../../../lib/kube/api.ts";
 import type { Json } from "../../../lib/model/decode.ts";
 import type { Clock } from "../../../lib/runtime/clock.ts";
@@ -22,7 +22,7 @@ export interface OpenedWatch {
   closed: boolean;
 }
 
-/** Remembers every call, and answers when the test says so. */
+/** Records every call and responds when the test decides. */
 export class FakeApi implements KubeApi {
   readonly calls: Call[] = [];
   readonly watches: OpenedWatch[] = [];
@@ -97,7 +97,7 @@ export function settle(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
-/** Monotonic and wall time in one, moved by hand; timers fire in the order of their time. */
+/** A manually advanced monotonic and wall clock. Timers fire in order of their due time. */
 export class FakeTime implements Clock, Scheduler {
   #now = 0;
   #timers: { at: number; run: () => void }[] = [];
@@ -115,7 +115,7 @@ export class FakeTime implements Clock, Scheduler {
       this.#timers = this.#timers.filter((one) => one !== timer);
     };
   }
-  /** Timers that are set. */
+  /** The number of pending timers. */
   get pending(): number {
     return this.#timers.length;
   }

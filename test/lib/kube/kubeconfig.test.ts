@@ -13,7 +13,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true }));
 
-/** A kubeconfig for one user; its path. */
+/** Writes a kubeconfig for one user and returns its path. */
 function write(user: object, server = "https://127.0.0.1:1"): string {
   const file = join(directory, "kubeconfig");
   const clusters = [{ name: "c", cluster: { server, "insecure-skip-tls-verify": true } }];
@@ -103,7 +103,7 @@ describe("loadKubeConfig", () => {
 });
 
 describe("a user's tokenFile", () => {
-  /** What a program sends, before and after the file has another token and the API server wants that one. */
+  /** The credentials sent before and after the token in the file is rotated. */
   async function loginsOf(user: object, load: (file: string) => ReturnType<typeof loadKubeConfig>) {
     let accepted = "Bearer first";
     const server = await startFakeServer(({ headers }, response) =>

@@ -1,6 +1,7 @@
 /**
- * The Leases of an API server in memory: create, read and JSON patch with `test`, resourceVersions that grow, and a
- * store that can be put back. Only what heartbeat and leader use; the lab runs them against a real one.
+ * An in-memory API server for Leases. It supports create, read, JSON patch with `test`, increasing resourceVersions,
+ * and restoring etcd from a backup. It covers only what the heartbeat and leader election use; the lab tests run them
+ * against a real server.
  */
 import { KubeError } from "../../../lib/kube/errors.ts";
 import type { Json } from "../../../lib/model/decode.ts";
@@ -41,7 +42,7 @@ export class LeaseServer {
     return this.#store(path, object);
   }
 
-  /** Somebody else's edit. */
+  /** Simulates an edit by another client. */
   edit(path: string, change: (object: Tree) => void): Json {
     const object = this.read(path) as Tree;
     change(object);
@@ -53,12 +54,12 @@ export class LeaseServer {
     this.#version++;
   }
 
-  /** Remembers the store as a backup does. */
+  /** Takes a backup. */
   save(): void {
     this.#saved = { version: this.#version, objects: new Map(this.#objects) };
   }
 
-  /** Puts the store back to the backup: the version, too. */
+  /** Restores the backup, including the resourceVersion. */
   restore(): void {
     if (this.#saved === undefined) throw new Error("nothing was saved");
     this.#version = this.#saved.version;
@@ -74,7 +75,10 @@ export class LeaseServer {
   }
 }
 
-/** One operation of a JSON patch (RFC 6902) in place; a `test` that fails throws as the API server answers. */
+/**
+ * Applies one JSON patch operation (RFC 6902) in place. A failed `test` throws the error that the API server would
+ * return.
+ */
 export function applyOperation(object: Tree, operation: Operation): void {
   const steps = operation.path
     .split("/")

@@ -1,4 +1,4 @@
-/** The level of a program follows the annotation of its Node. */
+/** A process's log level follows an annotation on its Node. */
 import { expect, test } from "@jest/globals";
 import { createLogLevelHandler } from "../../../lib/kube/log-level.ts";
 import { createLogger, type LogLevel } from "../../../lib/runtime/log.ts";

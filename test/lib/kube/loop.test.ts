@@ -6,7 +6,7 @@ import { silentLogger } from "../../../lib/runtime/log.ts";
 import { renderMetrics } from "../../../lib/runtime/metrics.ts";
 import { FakeTime, settle } from "./fakes.ts";
 
-/** A loop whose runs end when the test says so. */
+/** A loop whose runs finish when the test decides. */
 function setUp(concurrency = 2, name = "test") {
   const time = new FakeTime();
   const runs: { key: string; end: (outcome: Outcome) => Promise<void>; fail: (error: unknown) => Promise<void> }[] = [];

@@ -26,7 +26,7 @@ const listed = (request: number, resourceVersion: string, items = [a], continueT
   resourceVersion,
   continueToken,
 });
-/** Request 1 is answered with version 100, watch 2 stands. */
+/** List request 1 has returned version 100, and watch 2 is open. */
 const watching: readonly At[] = [start, [0, listed(1, "100")]];
 const event = (watch: number, resourceVersion: string, type: "ADDED" | "MODIFIED" | "DELETED" | "BOOKMARK" = "ADDED") =>
   ({ type: "event", watch, event: type, object: b, resourceVersion }) as const;

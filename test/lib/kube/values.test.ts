@@ -29,7 +29,7 @@ describe("resource versions", () => {
     ["10", "9", "higher"],
     ["10", "10", "equal"],
     ["19", "20", "lower"],
-    // Beyond what a double holds.
+    // Beyond the precision of a double.
     ["9007199254740993", "9007199254740992", "higher"],
     ["", "10", "unknown"],
     ["010", "10", "unknown"],

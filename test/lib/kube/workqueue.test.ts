@@ -108,7 +108,7 @@ describe("the work queue", () => {
 
 const KEYS = ["a", "b", "c", "d", "e"];
 
-/** What must be true of every key, kept in the simplest way. */
+/** A minimal reference model of the queue. */
 class Model {
   readonly running = new Set<string>();
   readonly owedSince = new Map<string, number>();
@@ -124,7 +124,7 @@ class Model {
       this.owe(key, at);
     }
   }
-  /** A key is there to be taken when it is owed and nobody works on it. */
+  /** A key is available when it is pending and not being processed. */
   hasWork(): boolean {
     return [...this.owedSince.keys()].some((key) => !this.running.has(key));
   }
@@ -159,10 +159,10 @@ function take(queue: WorkQueue, model: Model, now: number): void {
   model.pass(now);
   const hadWork = model.hasWork();
   const taken = queue.dequeue(now);
-  // Never lost: whatever is owed and free is given out; never invented: nothing else is.
+  // The queue returns a key if and only if one is available.
   expect(taken !== undefined).toBe(hadWork);
   if (taken === undefined) return;
-  // Never twice at once.
+  // A key is never processed twice at once.
   expect(model.running.has(taken.key)).toBe(false);
   expect(model.owedSince.has(taken.key)).toBe(true);
   model.owedSince.delete(taken.key);
@@ -178,7 +178,7 @@ test.each(Array.from({ length: 50 }, (_, seed) => seed))("against a model, seed 
     now += Math.floor(random() * 3);
     act(queue, model, random, now);
   }
-  // Everybody finishes, all delays pass: all that is owed comes out, and then nothing is left.
+  // Finish all runs and let all delays pass. Every pending key must come out, leaving the queue empty.
   now += 1_000;
   for (const key of [...model.running]) {
     model.running.delete(key);

@@ -1,4 +1,4 @@
-/** API objects as the API server sends them, and what is left of them inside. */
+/** Parsing of API objects into the internal model. */
 import { describe, expect, test } from "@jest/globals";
 import {
   findCondition,

@@ -1,4 +1,4 @@
-/** Texts that must fit into what the API server takes. */
+/** Truncation of text to the API server's size limits. */
 import { describe, expect, test } from "@jest/globals";
 import {
   conditionJson,

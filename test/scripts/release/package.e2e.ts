@@ -12,14 +12,14 @@ const repository = join(directory, "repository");
 // An install from git installs the devDependencies, in a clone that npm makes.
 const installTimeoutMs = 900_000;
 
-/** As in a shell in which Node 26 comes first. */
+/** The environment of a shell with Node 26 first on the PATH. */
 const env = { ...process.env, PATH: `${dirname(process.execPath)}${delimiter}${process.env["PATH"]}` };
 
 function run(cwd: string, program: string, ...args: readonly string[]): string {
   return execFileSync(program, args, { cwd, env, encoding: "utf8", stdio: "pipe", maxBuffer: 64 * 1024 ** 2 });
 }
 
-/** What git has or would take, with the changes of the moment. */
+/** Copies the tracked and untracked files, including uncommitted changes, to a new repository. */
 function copyToRepository(): void {
   const paths = run(root, "git", "ls-files", "--cached", "--others", "--exclude-standard", "-z").split("\0");
   for (const path of paths.filter((one) => one !== "" && existsSync(join(root, one)))) {
@@ -80,7 +80,7 @@ describe.each([
     });
 
     test("says what to do where there is no cluster", () => {
-      // In a network of its own, without interfaces: whatever it did, it would reach nobody.
+      // Run in a network namespace without interfaces, so that it cannot reach anything.
       const command = ["--net", join(bin, program), ...flags];
       const { status, stdout } = spawnSync("unshare", command, {
         env: { PATH: env.PATH, HOME: home },

@@ -1,4 +1,4 @@
-/** One archive with an image for each platform: what is in it, and whether a Raspberry Pi's processor can run it. */
+/** Checks the contents of the multi-platform image archive, and that a Raspberry Pi's CPU can run it. */
 import { execFileSync } from "node:child_process";
 import {
   closeSync,
@@ -28,7 +28,7 @@ interface Manifest {
   readonly layers: readonly Descriptor[];
 }
 
-/** The processor that an ELF file names, at byte 18 of its header. */
+/** The ELF machine type, at byte 18 of the header. */
 const machines: Readonly<Record<string, number>> = { amd64: 62, arm64: 183 };
 const buildTimeoutMs = 600_000;
 
@@ -36,7 +36,7 @@ const directory = mkdtempSync(join(tmpdir(), "berth-platforms-"));
 const layout = join(directory, "layout");
 const tree = (architecture: string): string => join(directory, architecture);
 
-/** Builds as `make image PLATFORMS=...` does; the digest that it prints. */
+/** Builds like `make image PLATFORMS=...` and returns the digest that it prints. */
 function build(platforms: string): string | undefined {
   const said = run([process.execPath, join(root, "scripts/image.ts"), platforms]);
   return /sha256:\w{64}/.exec(said)?.[0];
@@ -95,7 +95,7 @@ test.each(["amd64", "arm64"])("all native code for %s is for that processor", (a
   expect(new Set(native)).toEqual(new Set([machines[architecture]]));
 });
 
-// Raspberry Pi 4 and 3. On an arm64 machine it is that machine's processor both times.
+// Raspberry Pi 4 and 3. On an arm64 machine, both cases run on the machine's own CPU.
 describe.each(["cortex-a72", "cortex-a53"])("on a %s", (model) => {
   const [arm64] = parsePlatforms("linux/arm64") ?? [];
   const node = (...args: readonly string[]): string => {

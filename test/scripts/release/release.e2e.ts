@@ -1,4 +1,4 @@
-/** A release for this machine's processor, twice; platforms.e2e.ts has the image for both. */
+/** Builds a release for this machine's architecture twice. platforms.e2e.ts covers the multi-platform image. */
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

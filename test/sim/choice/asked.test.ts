@@ -1,4 +1,4 @@
-/** What a person wants: another holder for an address, or a node without addresses. */
+/** Moves that the user requests: moving an address to another node, and draining a node of its addresses. */
 import { describe, expect, test } from "@jest/globals";
 import { MOVE_TO_ANNOTATION } from "../../../lib/model/virtual-ip.ts";
 import { begin } from "../random/faults.ts";
@@ -6,7 +6,7 @@ import type { Cluster } from "../world/cluster.ts";
 import { endpointsOn, nodeObject, SERVICE } from "../world/objects.ts";
 import { ADDRESS, expectSound, reasons, settled } from "./settled.ts";
 
-/** The annotation as `kubectl berth move` writes it. */
+/** Sets the annotation that `kubectl berth move` writes. */
 function askFor(cluster: Cluster, node: string, epoch?: number): void {
   const vip = cluster.api.vips.get(ADDRESS);
   if (vip === undefined) throw new Error("no VirtualIP");

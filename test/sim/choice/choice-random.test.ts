@@ -1,4 +1,7 @@
-/** Preference and lost uplinks in the midst of random faults: the rules hold, and in the end everything stands where the pool wants it. */
+/**
+ * Node preference and lost uplinks combined with random faults. The invariants must hold, and the preferred node must
+ * end up with every address.
+ */
 import { expect, test } from "@jest/globals";
 import { IS_FULL } from "../../scale.ts";
 import { planFaults } from "../random/faults.ts";
@@ -6,7 +9,7 @@ import { converge } from "../random/random-run.ts";
 import { Cluster } from "../world/cluster.ts";
 import { nodeObject } from "../world/objects.ts";
 
-/** The first of them takes back what the preferred node was handed. */
+/** With this seed, a hand-over to the preferred node is taken back. */
 const FIRST_SEED = 4;
 const SEEDS = IS_FULL ? 13 : 1;
 const PREFERRED = "n2";
@@ -16,7 +19,7 @@ interface Run {
   readonly wrong: readonly string[];
 }
 
-/** n2 is preferred; uplinks come and go with the other faults. */
+/** n2 is preferred. Uplinks fail and recover among the other faults. */
 function run(seed: number): Run {
   const cluster = new Cluster({ seed, nodes: 3, addresses: 3 });
   const selector = { matchLabels: { edge: "yes" }, matchExpressions: [] };
@@ -39,11 +42,11 @@ function run(seed: number): Run {
   cluster.run(Math.max(planned.endsMs, 60_000));
   cluster.heal();
   for (const node of cluster.names) setUplink(node, []);
-  // The simulated node controller knows no labels.
+  // The simulated node controller drops labels when it updates a Node.
   label();
   converge(cluster);
   const wrong = [...cluster.invariants.violations, ...cluster.invariants.converged()];
-  // A handful of moves by choice were possible: 30 s doubled that often.
+  // Long enough for the 30 s back-off to have doubled for each of a handful of voluntary moves.
   cluster.run(1_000_000);
   for (const vip of cluster.api.vips.values()) {
     if (vip.holder?.node !== PREFERRED) wrong.push(`${vip.address} stands on ${vip.holder?.node} at last`);

@@ -1,4 +1,4 @@
-/** Moves by choice, end to end: the pool prefers a node, and what must not come of it (E13). */
+/** Voluntary moves towards a node that the pool prefers. They must not cause gaps or flapping, or delay a failover. */
 import { describe, expect, test } from "@jest/globals";
 import type { L2Rules } from "../../../lib/model/selector.ts";
 import { begin } from "../random/faults.ts";
@@ -9,7 +9,7 @@ import { ADDRESS, expectSound, reasons, settled } from "./settled.ts";
 const EDGE = { edge: "yes" };
 const SELECTOR = { matchLabels: EDGE, matchExpressions: [] };
 
-/** The user edits the pool; the controller copies its block into each VirtualIP. */
+/** Simulates a pool edit, whose L2 settings the controller copies into each VirtualIP. */
 function editPool(cluster: Cluster, changes: Partial<L2Rules>, isOf = (_address: string): boolean => true): void {
   const { api } = cluster;
   for (const vip of api.vips.values()) if (isOf(vip.address)) api.putVip({ ...vip, l2: { ...vip.l2, ...changes } });
@@ -93,7 +93,7 @@ describe("the pool prefers a node", () => {
     cluster.run(40_000);
     expect(cluster.invariants.answering(ADDRESS)).toHaveLength(1);
     expect(others).toContain(cluster.holder(ADDRESS));
-    // Neither has more weight than the other, so it does not go back and forth.
+    // The weights are equal, so the address does not move back and forth.
     const moves = cluster.moves.length;
     cluster.run(300_000);
     expect(cluster.moves).toHaveLength(moves);
@@ -113,7 +113,7 @@ describe("the pool prefers a node", () => {
     expect(cluster.invariants.longestGapMs).toBeLessThan(500);
     cluster.run(9_000);
     cluster.invariants.resetGaps();
-    // Twice 30 s, for it is the second move by choice.
+    // The back-off is 60 s, because this is the second voluntary move.
     cluster.run(58_000);
     expect(cluster.holder(ADDRESS)).not.toBe(preferred);
     cluster.run(10_000);
@@ -130,12 +130,12 @@ describe("the pool prefers a node", () => {
     editPool(cluster, PREFER_EDGE);
     cluster.api.putNode(preferred, nodeObject({ labels: EDGE }));
     cluster.run(29_500);
-    // Its worker stands still in the second of the hand-over.
+    // Its worker is frozen during the one second of the hand-over.
     for (const process of cluster.processes.get(preferred) ?? []) process.worker.freeze();
     cluster.run(2_500);
     for (const process of cluster.processes.get(preferred) ?? []) process.worker.thaw();
     expect(cluster.holder(ADDRESS)).not.toBe(preferred);
-    // Passed over for 30 s, and then twice 30 s: it is the second move by choice.
+    // It is skipped for 30 s. Then comes a back-off of 60 s, because this is the second voluntary move.
     cluster.run(95_000);
     expect(reasons(cluster, before)).toEqual(["hand-over-preferred", "taken-back", "hand-over-preferred"]);
     expect(cluster.holder(ADDRESS)).toBe(preferred);
@@ -172,7 +172,7 @@ describe("the pool prefers a node", () => {
     cluster.run(1_000);
     editPool(cluster, { ...PREFER_EDGE, nodeSelector: { matchLabels: selected, matchExpressions: [] } });
     cluster.run(60_000);
-    // Nobody inside is preferred: the plain order, and so nothing moves.
+    // No selected node is preferred, so the default order applies and nothing moves.
     expect(cluster.holder(ADDRESS)).toBe(holder);
     cluster.api.putNode(inside, nodeObject({ labels: { ...selected, ...EDGE } }));
     cluster.run(35_000);
@@ -209,7 +209,7 @@ describe("the pool prefers a node", () => {
     expect(cluster.invariants.answering(ADDRESS)).toEqual([holder]);
     cluster.unplug(holder);
     cluster.run(1_000);
-    // The order knows the preference: who takes over is the one that should have it.
+    // The candidate order includes the preference, so the preferred node takes over.
     expect(cluster.invariants.answering(ADDRESS)).toEqual([preferred]);
     expect(cluster.invariants.longestGapMs).toBeLessThan(500);
     cluster.heal();

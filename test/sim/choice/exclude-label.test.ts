@@ -1,4 +1,7 @@
-/** Nodes with the label exclude-from-external-load-balancers are the last resort: installers set it on every control plane. */
+/**
+ * Nodes with the label exclude-from-external-load-balancers are used as a last resort, because installers set it on
+ * every control plane node.
+ */
 import { describe, expect, test } from "@jest/globals";
 import type { NodeObjectInfo } from "../../../speaker/candidates/order.ts";
 import { begin } from "../random/faults.ts";

@@ -1,4 +1,4 @@
-/** Moves because of what is wrong with the holder's node, end to end: its network is not available, its uplink is lost. */
+/** Moves caused by a fault of the holder's node: the NetworkUnavailable condition, or a lost uplink. */
 import { describe, expect, test } from "@jest/globals";
 import type { Cluster } from "../world/cluster.ts";
 import { nodeObject } from "../world/objects.ts";
@@ -45,7 +45,7 @@ describe("the network of the holder's node is not available", () => {
   });
 });
 
-/** What the uplink monitor of a node says. */
+/** Simulates a report from the node's uplink monitor. */
 function setUplink(cluster: Cluster, node: string, lost: readonly string[]): void {
   for (const process of cluster.processes.get(node) ?? []) process.post({ type: "uplink", lost });
 }

@@ -1,4 +1,7 @@
-/** externalTrafficPolicy Local on a node that is not Ready: the node controller writes the Node, then its pods, then the slices follow. */
+/**
+ * externalTrafficPolicy Local on a NotReady node. The node controller updates the Node, then its pods, and the
+ * EndpointSlices follow.
+ */
 import { describe, expect, test } from "@jest/globals";
 import type { ExternalTrafficPolicy } from "../../../lib/model/virtual-ip.ts";
 import { ADDRESS, type Story, settled, unsound } from "../stories/story.ts";

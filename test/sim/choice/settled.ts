@@ -1,4 +1,4 @@
-/** A cluster that has come to rest, with one address to look at, and what is asked of it in the end. */
+/** A converged cluster to start from, and the checks that end each test. */
 import { expect } from "@jest/globals";
 import { Cluster } from "../world/cluster.ts";
 

@@ -1,21 +1,25 @@
 /**
- * Hazard E6 while something happens: a node dies, or frames are lost everywhere. What every node asks and is asked stays within a bound that
- * knows neither the number of nodes nor that of addresses. The detectors of all nodes run, with nothing else (detectors.ts); `bounds.test.ts`
- * has the same at rest and at a start.
+ * The probe rate of each node stays within a bound, independent of the number of nodes and addresses, while a node dies
+ * or frames are lost. Only the failure detectors run (see detectors.ts). probe-rate.test.ts covers the steady state and
+ * startup.
  */
 import { describe, expect, test } from "@jest/globals";
 import { IS_FULL } from "../../scale.ts";
 import { Detectors, type Options } from "./detectors.ts";
 
 /**
- * The bound: questions that a node sends, and that it is sent for itself or with everybody, in any second and in any 100 ms. The most found while a node
- * dies: 159 sent, 248 received. Where every path loses a fifth of all frames each of 30 nodes sends 114 a second, each of 300 some 440: beyond the bound.
+ * The maximum probes that a node sends or receives (unicast or broadcast) in any second and in any 100 ms. The most
+ * measured while a node dies: 159 sent, 248 received. With 20 % loss on every path, each of 30 nodes sends 114 a
+ * second, and each of 300 nodes about 440, which exceeds the bound.
  */
 const SECOND_MAX = 300;
 const TENTH_MAX = 150;
-/** Of these to everybody: three watchers with an alarm, the last three questions and the one for the node's own address; then one a second. */
+/**
+ * The maximum broadcasts: each of three watchers sends an alarm, the last three probes of its burst and one for the
+ * node's own address. After that, one a second.
+ */
 const TO_ALL_MAX = 18;
-/** The worst phase of watcher and alarm. */
+/** The detection time with the worst timing of watcher and alarm. */
 const FOUND_MS = 350;
 
 const small: readonly Options[] = [
@@ -24,7 +28,7 @@ const small: readonly Options[] = [
   { nodes: 30, addresses: 500, onOne: true },
 ];
 const large: readonly Options[] = [
-  // The most nodes that have the same witnesses.
+  // The largest number of nodes that share the same witnesses.
   { nodes: 120, addresses: 500, onOne: true },
   { nodes: 300, addresses: 600 },
   { nodes: 300, addresses: 500, onOne: true },
@@ -36,7 +40,7 @@ describe("E6: one node dies, the API server is away, and every other node looks 
     world.run(1_500);
     world.die("n1");
     const from = world.timeline.now;
-    // Long enough for the others to look anew.
+    // Long enough for the other nodes to check again.
     world.run(options.nodes > 120 ? 1_500 : 6_000);
     const most = {
       sent: world.most(["sent"], 1_000, from),
@@ -54,7 +58,7 @@ describe("E6: one node dies, the API server is away, and every other node looks 
     };
     const beyond = Object.entries(most).filter(([what, count]) => count > limits[what as keyof typeof most]);
     expect({ most, beyond }).toEqual({ most, beyond: [] });
-    // Each of them finds it as soon as the first, and has heard enough others to take.
+    // Every node detects it about as soon as the first, with enough witnesses to take over.
     const first = new Map(
       [...world.told].reverse().map(({ by, atMs, verdict }) => [by, { atMs: atMs - from, verdict }]),
     );
@@ -68,7 +72,7 @@ describe("E6: one node dies, the API server is away, and every other node looks 
 });
 
 describe("E5, E6: a fifth of all frames lost each way between all of thirty nodes, for a minute", () => {
-  /** Per node, of which thirty are the streams; the rest is bursts, half of them other nodes' alarms. */
+  /** Per node. Thirty are steady probes. The rest are bursts, half of them triggered by other nodes' alarms. */
   const MEAN_MAX = 130;
 
   test("no verdict, and no more than 130 questions a second and node", () => {

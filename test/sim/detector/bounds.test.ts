@@ -1,6 +1,7 @@
 /**
- * Hazard E6: what the detector asks and is asked is bounded for each node, whatever the number of nodes and addresses. Real detectors
- * by real rings, every question answered; counted second by second, from the first one on.
+ * The probes that each node's failure detector sends and receives are bounded, whatever the number of nodes and
+ * addresses. Real detectors run with real watch plans, and every probe gets a reply. Probes are counted per second from
+ * startup.
  */
 import { describe, expect, test } from "@jest/globals";
 import { createDetector, stepDetector } from "../../../speaker/detector/detector.ts";
@@ -12,9 +13,9 @@ import { Timeline } from "../world/timeline.ts";
 import { type HeldBy, ON, planOf, spread } from "./rings.ts";
 
 interface Counts {
-  /** The most questions about addresses of Services in any second: what the speakers have to answer. */
+  /** The most probes for Service addresses in any second. Speakers reply to these. */
   services: number;
-  /** The same about the nodes' own addresses, which their kernels answer. */
+  /** The most probes for node addresses in any second. Kernels reply to these. */
   nodes: number;
 }
 
@@ -23,7 +24,7 @@ class Segment {
   readonly #names: readonly string[];
   readonly #ofMac: ReadonlyMap<string, string>;
   readonly #heldBy: HeldBy;
-  /** Questions by what is counted, node and second. */
+  /** Probe counts by category, node and second. */
   readonly #counted = new Map<string, number>();
 
   constructor(nodes: number, addresses: number) {
@@ -44,7 +45,7 @@ class Segment {
     return worst;
   }
 
-  /** Of the last full second. */
+  /** The counts of the last full second. */
   lastSecond(direction: "sent" | "asked"): Counts {
     const last = String(Math.floor(this.timeline.now / 1_000) - 1);
     const worst: Counts = { services: 0, nodes: 0 };
@@ -73,7 +74,7 @@ class Segment {
         if (own === serial) step({ type: "tick" });
       });
     };
-    // They do not start in step.
+    // Stagger the starts.
     this.timeline.quietly((this.#names.indexOf(name) * 37) % 1_000, () =>
       step({ type: "plan", plan: { segments: [planOf(name, this.#names, this.#heldBy)] } }),
     );
@@ -98,8 +99,8 @@ function heard({ address }: LivenessProbe, mac: string): DetectorInput {
 }
 
 /**
- * Of a large segment a part runs, and the others only answer: one node, the three that watch it, and some more. What the first is
- * asked about addresses of Services comes from its watchers alone.
+ * On a large segment only some detectors run: one node, its three watchers and a few more. The other nodes only reply.
+ * All probes for the first node's Service addresses come from its watchers.
  */
 function running(names: readonly string[], first: string): readonly string[] {
   const isWatcher = (name: string): boolean => {
@@ -110,11 +111,14 @@ function running(names: readonly string[], first: string): readonly string[] {
 }
 
 const RUNNING_MAX = 12;
-/** About addresses of Services: ten a second to each of the three that a node watches. */
+/** Probes for Service addresses: ten a second to each of the three watched nodes. */
 const AT_REST_MAX = 30;
-/** At a start, once for each speaker that it gets to know as well: no more than thirty a second of each family. */
+/** At startup, each newly discovered speaker is probed once as well, at most thirty a second per family. */
 const SERVICES_MAX = 60;
-/** About the nodes' own addresses: whom it does not know yet at 33 a second, spread by a hash; then everybody in turns, ten a second. */
+/**
+ * Probes for node addresses: unknown nodes at 33 a second, spread by a hash, and then all nodes in rotation at ten a
+ * second.
+ */
 const NODES_MAX = 55;
 
 describe("questions of a node in any second, both families together", () => {
@@ -130,7 +134,7 @@ describe("questions of a node in any second, both families together", () => {
           within: true,
         });
       }
-      // At rest a node asks those three and nobody else about addresses of Services, and three ask it.
+      // In the steady state a node probes only those three for Service addresses, and three nodes probe it.
       expect(segment.lastSecond("sent").services).toBeLessThanOrEqual(AT_REST_MAX);
       expect(segment.lastSecond("asked").services).toBeLessThanOrEqual(AT_REST_MAX);
       expect(segment.lastSecond("asked").services).toBeGreaterThan(0);

@@ -1,6 +1,7 @@
 /**
- * The detectors of all nodes of a segment, and nothing else: real rings, a wire that loses frames, nodes that die. What each node asks and
- * is asked is noted with its time. It begins as a segment stands after a minute, when everybody has heard everybody.
+ * Runs only the failure detectors of all nodes on a segment, with real watch plans, frame loss and node deaths. Records
+ * the time of every probe that a node sends or receives. Starts in the steady state, in which every node has had a
+ * reply from every other.
  */
 import { type Random, seededRandom } from "../../../lib/runtime/random.ts";
 import { createDetector, type DetectorState, stepDetector } from "../../../speaker/detector/detector.ts";
@@ -16,19 +17,19 @@ import { addressOf, linkLocalOf, macOf } from "../world/objects.ts";
 import { Timeline } from "../world/timeline.ts";
 import { type HeldBy, ON, planOf, spread } from "./rings.ts";
 
-/** A node reads what has come so long after the first of it. */
+/** A node reads its frames this long after the first one arrives. */
 const TURN_MS = 0.4;
 
 export interface Options {
   readonly nodes: number;
   readonly addresses: number;
-  /** All addresses are held by the first node, instead of by all nodes by turns. */
+  /** The first node holds all addresses. Otherwise they are spread round-robin. */
   readonly onOne?: boolean;
-  /** Chance of each frame, and of each receiver of a broadcast, to be lost. */
+  /** The probability that a frame is lost, independently for each receiver of a broadcast. */
   readonly loss?: number;
 }
 
-/** Times of frames of one node. `sent`: questions; `asked`: questions for it alone; `toAll`: broadcasts of others. */
+/** The kinds of probe counted per node: `sent`, `asked` (unicast received) and `toAll` (broadcast received). */
 export type Kind = "sent" | "asked" | "toAll";
 
 export interface Told {
@@ -79,7 +80,7 @@ export class Detectors {
     this.timeline.runUntil(this.timeline.now + forMs, () => {});
   }
 
-  /** The most frames of these kinds that any living node had within any `withinMs`, from `sinceMs` on. */
+  /** The most frames of these kinds at any live node in any window of `withinMs` since `sinceMs`. */
   most(kinds: readonly Kind[], withinMs: number, sinceMs: number): number {
     let most = 0;
     for (const { times, isDead } of this.#stations.values()) {
@@ -93,7 +94,7 @@ export class Detectors {
     return most;
   }
 
-  /** Questions sent by all, and how many of them to everybody. */
+  /** The number of probes of one kind, summed over all nodes. */
   count(kind: Kind, sinceMs: number): number {
     const counts = [...this.#stations.values()].map(({ times }) => times[kind].filter((at) => at >= sinceMs).length);
     return counts.reduce((sum, count) => sum + count, 0);
@@ -103,7 +104,7 @@ export class Detectors {
     return this.#stations.get(name) as Station;
   }
 
-  /** Everybody is known to it, and is asked for its own address in turns. */
+  /** Initialises a node's detector as if it already knew every peer, probing their node addresses in rotation. */
   #begin(one: Station): void {
     const plan = { segments: [this.#planOf(one.name)] };
     const { state } = stepDetector(one.detector, { type: "plan", plan }, 0);

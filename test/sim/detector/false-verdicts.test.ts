@@ -1,6 +1,7 @@
 /**
- * How often the wire is wrong about a station that lives (E5): one stream, every question and every answer lost by itself with the same
- * chance. The rate is counted where it can be, and compared with the arithmetic below, which then says the rest.
+ * How often the failure detector declares a live host failed, for one probe stream in which each probe and reply is
+ * lost independently with the same probability. Where the rate is high enough to measure, it is compared with the
+ * formula below, which then predicts the lower rates.
  */
 import { describe, expect, test } from "@jest/globals";
 import type { VerdictKind } from "../../../speaker/detector/types.ts";
@@ -8,20 +9,21 @@ import { IS_FULL } from "../../scale.ts";
 import { GATEWAY, station, TARGETS, world } from "../../speaker/detector/world.ts";
 
 const HOUR_S = 3_600;
-/** A question without an answer starts a burst; so many more in a row make a verdict. */
+/** A lost probe starts a burst. This many further losses in a row produce a verdict. */
 const MORE_LOSSES = 15;
 const NODE_QUESTIONS = 4;
 
 interface Rates {
-  /** Of all kinds, in an hour of one stream. */
+  /** Verdicts of all kinds, per hour and stream. */
   readonly all: number;
-  /** Of those that move at once; the others end by the first answer within two seconds, and move nothing. */
+  /** Verdicts that move an address at once. The others end at the first reply within two seconds and move nothing. */
   readonly gone: number;
 }
 
 /**
- * A burst begins with each missing answer, so one in 100 ms / q, and lasts until the first answer. Sixteen in a row: q^15 after the first. Where
- * another address is answered first, the one that was missed is followed alone, and may miss as many again.
+ * With q the probability of losing a round trip, a burst starts every 100 ms / q and lasts until the first reply. After
+ * the first loss, sixteen in a row have probability q^15. If another address replies first, the missed one is probed
+ * alone and may be lost as many times again.
  */
 function arithmetic(lossEachWay: number, addresses: number): Rates {
   const q = 1 - (1 - lossEachWay) ** 2;
@@ -67,7 +69,7 @@ describe("E5: false verdicts in hours of one stream, as many as the arithmetic s
     const rates = arithmetic(loss, addresses);
     for (const kind of ["all", "gone"] as const) {
       const expected = rates[kind] * hours;
-      // A tenth for what the arithmetic leaves out, and four times the spread of such a count.
+      // 10 % for what the formula ignores, plus four standard deviations.
       const spread = 0.1 * expected + 4 * Math.sqrt(expected) + 1;
       const line = `${found[kind]} verdicts (${kind}) in ${hours} stream-hours, ${expected.toFixed(4)} expected`;
       expect([line, Math.abs(found[kind] - expected) <= spread]).toEqual([line, true]);

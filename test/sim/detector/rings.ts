@@ -1,4 +1,7 @@
-/** A segment for detectors alone: who holds which address, and what each node is to ask by the real rings. */
+/**
+ * Fixtures for running only the failure detectors: which node holds which address, and each node's watch plan, built
+ * with the real watcher ring.
+ */
 import type { SegmentPlan } from "../../../speaker/detector/types.ts";
 import { nodesWatchedBy } from "../../../speaker/node/watch-plan.ts";
 import { addressOf, linkLocalOf, macOf, serviceAddress } from "../world/objects.ts";
@@ -7,7 +10,7 @@ export const ON = "eth0";
 
 export type HeldBy = ReadonlyMap<string, readonly string[]>;
 
-/** Addresses of both families, by turns on all of these nodes. */
+/** Spreads addresses of both families round-robin over the given nodes. */
 export function spread(holders: readonly string[], addresses: number): HeldBy {
   const heldBy = new Map<string, string[]>();
   for (let index = 0; index < addresses; index++) {

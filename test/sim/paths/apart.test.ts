@@ -1,9 +1,12 @@
-/** Two sites with one subnet, and networks in which nobody hears anybody (E3): who may conclude what about a holder that it cannot hear. */
+/**
+ * Two disconnected sites that share a subnet, and networks in which no node can reach another: what a node may conclude
+ * about a holder that it has never reached.
+ */
 import { describe, expect, test } from "@jest/globals";
 import { ADDRESS } from "../stories/story.ts";
 import { Cluster } from "../world/cluster.ts";
 
-/** Nodes on their sides of the switch from the start; the holder is the first one named. */
+/** A cluster that is partitioned from the start into the given sides. */
 function sites(sides: Readonly<Record<string, number>>, seed: number): Cluster {
   const cluster = new Cluster({ seed, nodes: Object.keys(sides).length, addresses: 1, gateway: false });
   for (const [node, side] of Object.entries(sides)) cluster.wire.sides.set(node, side);
@@ -11,7 +14,7 @@ function sites(sides: Readonly<Record<string, number>>, seed: number): Cluster {
   return cluster;
 }
 
-/** The first seed with which this node is the holder. */
+/** The cluster from the first seed that makes this node the holder. */
 function heldBy(node: string, sides: Readonly<Record<string, number>>): Cluster {
   for (let seed = 1; seed < 40; seed++) {
     const cluster = sites(sides, seed);
@@ -36,13 +39,13 @@ describe("E3", () => {
     const all = ["n1", "n2", "n3", "n4"];
     const { holder } = holderOf({ n1: 0, n2: 0, n3: 0, n4: 0 });
     const beside = all.find((node) => node !== holder) ?? "";
-    // The two others stand on another site.
+    // The two other nodes are at another site.
     const sides = Object.fromEntries(all.map((node) => [node, node === holder || node === beside ? 0 : 1]));
     const cluster = heldBy(holder, sides);
     cluster.setReach(holder, false);
     cluster.run(35_000);
     expect(cluster.holder(ADDRESS)).toBe(holder);
-    // Its Node is not Ready: now the neighbour takes it, and the holder hears so.
+    // Once its Node is NotReady, the peer at its site takes over, and the holder sees the announcement.
     cluster.run(25_000);
     expect(cluster.holder(ADDRESS)).toBe(beside);
     expect(cluster.invariants.answering(ADDRESS)).toEqual([beside]);
@@ -79,7 +82,7 @@ test("in a private VLAN, where no node hears another, a dead holder is replaced 
   cluster.run(5_000);
   const holder = cluster.holder(ADDRESS) ?? "";
   cluster.kill(holder);
-  // It was renewed 3.6 s before at most, and runs out after 10 s.
+  // The Lease was renewed at most 3.6 s earlier, and expires after 10 s.
   cluster.run(6_000);
   expect(cluster.holder(ADDRESS)).toBe(holder);
   cluster.run(9_000);

@@ -1,6 +1,6 @@
 /**
- * A node that hears nobody, or whom nobody hears, though its cable is in and it reaches the API server, and that has never answered for an
- * address, so that no wire judges it: hosts get their answers from the others (election.md section 4, E1).
+ * An isolated node has a carrier and API access, but cannot send or cannot receive on the segment. It has never
+ * announced an address, so no peer's failure detector evaluates it. Clients must be served by the other nodes.
  */
 import { describe, expect, test } from "@jest/globals";
 import { rendezvousOrder } from "../../../speaker/candidates/rendezvous.ts";
@@ -61,7 +61,7 @@ test("named by a holder that cannot know yet, it declines", () => {
 });
 
 describe("where nobody is better off all is as ever", () => {
-  /** Node to node nothing passes any more, as in a private VLAN that was switched on, and there is no router: nobody hears anybody. */
+  /** Isolates all nodes from each other, as when a private VLAN is switched on. There is no router. */
   function allIsolated() {
     const story = settled({ gateway: false, addresses: 3 });
     story.cluster.wire.isolated = true;
@@ -100,7 +100,7 @@ describe("where nobody is better off all is as ever", () => {
     cluster.api.putVip(virtualIP(serviceAddress(0), 0));
     cluster.run(3_000);
     expect(unsound(cluster)).toEqual([]);
-    // From then on it is known that nobody is heard, and nobody waits for anything.
+    // From now on the nodes know that they are isolated, so they do not wait.
     cluster.api.putVip(virtualIP(serviceAddress(1), 0));
     cluster.run(600);
     expect(unsound(cluster)).toEqual([]);

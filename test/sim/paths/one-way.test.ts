@@ -1,6 +1,6 @@
 /**
- * A path between two nodes that carries one way: a bad member of a link aggregation between two switches. Each finds the other gone, and
- * everybody else hears both (election.md section 5).
+ * A path between two nodes that works in one direction only, such as a bad member of a link aggregation between
+ * switches. Each end declares the other failed, while all other nodes reach both.
  */
 import { describe, expect, test } from "@jest/globals";
 import { rendezvousOrder } from "../../../speaker/candidates/rendezvous.ts";
@@ -15,13 +15,13 @@ import { nodeObject, serviceAddress } from "../world/objects.ts";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
-/** As of a holder that dies in a cluster without a fault (election.md promises half a second). */
+/** The failover time in a healthy cluster (election.md guarantees half a second). */
 const DEAD_MS = 500;
 const SEEDS = IS_FULL ? [1, 2, 3] : [1];
 
 interface Broken {
   readonly cluster: Cluster;
-  /** The two ends of the path. What the first sends does not arrive at the second. */
+  /** The two ends of the path. Frames from the first do not reach the second. */
   readonly ends: readonly [string, string];
   readonly third: string;
 }
@@ -37,12 +37,12 @@ function heldBy(cluster: Cluster, node: string): number {
   return [0, 1, 2].filter((index) => cluster.holder(serviceAddress(index)) === node).length;
 }
 
-/** The end that has taken from the other one: it has addresses to lose. */
+/** The end that took over from the other, and so has addresses to lose. */
 function taker({ cluster, ends }: Broken): string {
   return ends.find((node) => cluster.moves.some((move) => move.node === node)) ?? "";
 }
 
-/** How often the address that moved most did. */
+/** The highest number of moves of any address. */
 function mostMoves(cluster: Cluster): number {
   const counts = cluster.moves.map(({ name }) => cluster.moves.filter((other) => other.name === name).length);
   return Math.max(0, ...counts);
@@ -117,7 +117,7 @@ describe("others hear both ends", () => {
   });
 });
 
-/** What the nodes' metric and log say: "n1: n2 eth0". */
+/** The broken paths in the nodes' metrics and logs, as "n1: n2 eth0". */
 function toldBroken(cluster: Cluster): readonly string[] {
   const all = [...cluster.processes].flatMap(([node, running]) => running.map(({ state }) => ({ node, state })));
   return all
@@ -170,7 +170,7 @@ test.each(SEEDS)(
   "the one that has taken dies, and the only other candidate hears nobody: who was taken from takes again (seed %i)",
   (seed) => {
     const { cluster } = settled({ seed, nodes: 6, addresses: 2 });
-    // They bear witness, and are no candidates.
+    // These nodes are witnesses, but not candidates.
     for (const node of ["n4", "n5", "n6"]) cluster.api.putNode(node, nodeObject({ outOfService: true }));
     cluster.run(20_000);
     const address = serviceAddress(0);
@@ -186,7 +186,7 @@ test.each(SEEDS)(
     begin(cluster, "dead-port", third, FOR_LONG_MS);
     cluster.run(15_000);
     cluster.resetOutages();
-    // Its Lease is renewed by another way.
+    // It still renews its Lease over another path.
     begin(cluster, "dead-port", other, FOR_LONG_MS);
     cluster.run(60_000);
     expect(cluster.holder(address)).toBe(holder);

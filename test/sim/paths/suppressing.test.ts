@@ -1,4 +1,4 @@
-/** E12: a switch or an access point that answers what is asked of everybody, in the name of who had the address last (EVPN, proxy ARP). */
+/** A switch or access point that replies to broadcast requests on behalf of the last announcer (EVPN, proxy ARP). */
 import { describe, expect, test } from "@jest/globals";
 import { ADDRESS, expectSound } from "../choice/settled.ts";
 import { begin } from "../random/faults.ts";
@@ -30,7 +30,7 @@ describe("E12: a switch answers in the name of the holder", () => {
     const { cluster, holder } = settled(seed);
     cluster.kill(holder);
     cluster.run(6_000);
-    // The Lease names another pod, whose process it cannot know to be dead: it writes its name beside that.
+    // The Lease names another pod, which the new process cannot know to be dead, so it registers as the next instance.
     cluster.start(holder);
     cluster.run(14_000);
     expect(cluster.invariants.longestGapMs).toBeLessThan(13_000);

@@ -1,11 +1,11 @@
-/** Nodes that are off for good are neither witnesses nor watchers (hazards E16 and E17 of docs/election.md). */
+/** Nodes that are permanently off count neither as witnesses of a failure nor as watchers of a holder. */
 import { describe, expect, test } from "@jest/globals";
 import { IS_FULL } from "../../scale.ts";
 import { begin } from "../random/faults.ts";
 import { ADDRESS, FOR_LONG_MS, settled, unsound } from "../stories/story.ts";
 import type { Cluster } from "../world/cluster.ts";
 
-/** Long enough for the Lease of a node that died to run out, and for more. */
+/** Well beyond the expiry of a dead node's Lease. */
 const LONG_AGO_MS = 30_000;
 
 function dieLongAgo(cluster: Cluster, nodes: readonly (string | undefined)[]): void {
@@ -120,7 +120,7 @@ describe("a gateway that is off", () => {
 
   test("since the holder is: it may be where the holder lives, and waiting proves nothing else", () => {
     const { cluster, others } = settled();
-    // The hosts that wait for answers stand on the holder's side, with the router.
+    // The clients and the router are on the holder's side.
     for (const node of others) cluster.wire.sides.set(node, 1);
     cluster.run(90_000);
     expect(cluster.moves).toEqual([]);
@@ -131,7 +131,10 @@ describe("a gateway that is off", () => {
 });
 
 describe("split in two with one API, some nodes being off: never do both sides take (E1)", () => {
-  /** Every way to put four nodes on two sides; the gateway is on the first. Without one the sides are alike. */
+  /**
+   * Every way to split four nodes into two sides, with the gateway on the first. Without a gateway the sides are
+   * symmetric.
+   */
   const SPLITS = Array.from({ length: 14 }, (_, index) => index + 1);
   const HALF = SPLITS.slice(0, 7);
 

@@ -1,36 +1,43 @@
-/** Within which time an address that has a candidate is answered after a healing (L1), by what the record names then, in the words of docs/election.md. */
+/**
+ * How soon after all faults are cleared an address that has a candidate must be announced again. The bound depends on
+ * the state of the recorded holder, and is quoted from docs/election.md.
+ */
 import { BELIEVED_MS, type Bound, type Case, caseOf } from "./bound.ts";
 
 export interface Healing {
-  /** The process that the record names runs, and acts for its node. */
+  /** The process that the holder record names is running and acts for its node. */
   readonly isThere: boolean;
-  /** Another process that has been there for a while has heard the holder's node answer for an address. */
+  /**
+   * Another process, which has been running for a while, has received a reply from the holder's node for some address.
+   */
   readonly isWatched: boolean;
-  /** And has heard yet another node announce this one, so lately that it believes it. */
+  /**
+   * That process also saw a third node announce this address, recently enough that it still trusts the announcement.
+   */
   readonly wasAnnounced: boolean;
-  /** So many candidates have their turn before the last one. */
+  /** The number of candidates that rank before the last one. */
   readonly turns: number;
-  /** The store went back so lately that the Leases are judged anew. */
+  /** etcd was restored from a backup so recently that the Leases are being evaluated again. */
   readonly isPutBack: boolean;
 }
 
-// Promises, so they do not come from the code that must keep them.
+// These are documented guarantees, so they are deliberately not imported from the code under test.
 
-/** A Lease has run out when nobody has renewed it for so long, counted from one's own renewal. */
+/** A Lease expires when it has not been renewed for this long, counted from the observer's own renewal. */
 const LEASE_MS = 10_000;
-/** A call of before the outage is given up after this, and only then the own Lease is renewed. */
+/** An API call made before the outage times out after this. Only then does the speaker renew its own Lease. */
 const CALL_MS = 2_000;
-/** Renewals are so far apart: the next one shows that the store was put back. */
+/** The interval between Lease renewals. The next renewal reveals that etcd was restored. */
 const RENEWAL_MS = 3_000;
-/** Three questions on the wire, before anything is taken. */
+/** The time for the three probes that precede a claim. */
 const ASK_MS = 300;
-/** Who was answered by a peer asks again after this. */
+/** A speaker whose probe got a reply from a peer probes again after this. */
 const AGAIN_MS = 2_000;
-/** Candidates take their turns so far apart. */
+/** The delay between one candidate's turn and the next. */
 const TURN_MS = 1_000;
-/** A silent speaker has so long to come back. */
+/** The time that an unresponsive speaker is given to come back. */
 const SILENT_MS = 2_000;
-/** The wire finds within this that it is silent. */
+/** The failure detector finds an unresponsive speaker within this time. */
 const FOUND_MS = 1_000;
 
 const CASES: readonly Case<Healing>[] = [
@@ -43,7 +50,7 @@ const CASES: readonly Case<Healing>[] = [
   {
     name: "the recorded process runs",
     holds: ({ isThere }) => isThere,
-    // It yielded to whoever answered its question, and asks again.
+    // It withdrew because another node replied to its probe, and now probes again.
     ms: AGAIN_MS + ASK_MS,
     says: "the recorded process runs | 2.3 s",
   },

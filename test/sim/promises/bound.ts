@@ -1,9 +1,12 @@
-/** What double-bound.ts and answer-bound.ts have in common: a promise of docs/election.md, and the case in which it is the one that counts. */
+/**
+ * Types shared by the overlap bounds and the recovery bounds: a time guaranteed in docs/election.md, and the situation
+ * in which it applies.
+ */
 
 export interface Bound {
   readonly name: string;
   readonly ms: number;
-  /** Where docs/election.md says so. */
+  /** The text in docs/election.md that states the bound. */
   readonly says: string;
 }
 
@@ -11,17 +14,17 @@ export interface Case<Situation> extends Bound {
   readonly holds: (situation: Situation) => boolean;
 }
 
-/** So long a node that was heard announcing is believed (election.md section 5). */
+/** How long a speaker trusts an announcement that it received from another node. */
 export const BELIEVED_MS = 5_000;
-/** How much slower the clock of a node may be. */
+/** The factor by which a node's clock may run slow. */
 export const DRIFT = 1.03;
 
-/** The first that holds counts; the last one always does. */
+/** Returns the first case that applies. The last case must always apply. */
 export function caseOf<Situation>(cases: readonly Case<Situation>[], situation: Situation): Case<Situation> {
   return cases.find(({ holds }) => holds(situation)) as Case<Situation>;
 }
 
-/** Keeps the longest time of each name, in milliseconds. */
+/** Keeps the longest time per name, in milliseconds. */
 export function noteLongest(longest: Map<string, number>, name: string, ms: number): void {
   if (ms > (longest.get(name) ?? -1)) longest.set(name, ms);
 }

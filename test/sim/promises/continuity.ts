@@ -1,15 +1,19 @@
 /**
- * S4 at every step: whoever answers for an address goes on. Losing the API server, a slow or lagging one, clocks that jump, a rolling
- * update and a planned move leave no instant without an answer, for as long as the process that owes it is able to give one.
+ * Checks at every step that a holder which is able to announce an address does so without a gap. An unreachable, slow
+ * or lagging API server, clock jumps, a rolling update and a planned move must not interrupt it.
  *
- * Owed by the process that has answered under the record that stands, and was the last to answer; in a hand-over by the one that hands over, until its second is
- * over (S5 ends it there). Able: it runs and acts for its node, its fence lets it answer, no mark in its Lease forbids it (F5), its
- * cable is in, and all that has been so for a moment. Not promised, and why:
- * - after a time without endpoints whoever begins again asks first whether a foreign host has taken the address;
- * - a store that was put back: the record wins, and the one that it does not name yields (F6);
- * - where nodes hear each other one way, with losses or not at all, two take the same address now and then: whoever hears the other
- *   announce it and gets no record in time is silent, and comes back as a candidate that asks first (rule Y);
- * - the same of two that answer, for whatever reason, while the server takes longer than rule Y has for a read: both are silent then.
+ * The responsible process is the one that announced under the current holder record and was the last to announce. In a
+ * hand-over it is the previous holder, until its one second of overlap is over. A process is able if it runs, acts for
+ * its node, is not fenced, has no mark in its Lease that forbids announcing and has a carrier, and if all of that has
+ * been true for a short while.
+ *
+ * Gaps are allowed in these cases:
+ * - After a period without endpoints, the speaker first probes whether a foreign host has taken the address.
+ * - After etcd is restored from a backup, the restored record wins and a node that it does not name withdraws.
+ * - On a one-way, lossy or split network, two nodes sometimes take over the same address. A node that sees the other's
+ *   announcement and cannot read the record in time withdraws, and probes before it resumes.
+ * - If two nodes announce, for any reason, while the API server is too slow to confirm the record in time, both
+ *   withdraw.
  */
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { requiresImmediateWithdrawal } from "../../../speaker/election/hand-over.ts";
@@ -17,22 +21,28 @@ import { TIMES } from "../../../speaker/times.ts";
 import type { SimProcess } from "../world/process.ts";
 import type { SimWire } from "../world/wire.ts";
 
-/** What happens within the time of a frame is one moment. */
+/** Events within one frame's travel time count as simultaneous. */
 const MOMENT_MS = 1;
-/** A process that has just become able reads first what it has missed, and is given two seconds by the others before they take. */
+/** A process that has just become able first reads what it missed. Its peers wait two seconds before they take over. */
 const ABLE_MS = 2_500;
-/** A wire that was whole for so long has nobody left who took what he could not hear. */
+/** After the network has been healthy for this long, no take-over caused by lost connectivity is still unresolved. */
 const WHOLE_MS = 5_000;
-/** A read that is answered late or fails after its two seconds, the turn of the last of few candidates with its jitter, and three questions. */
+/**
+ * The gap allowed while a conflict is resolved: a read that is late or times out after two seconds, the rank delay and
+ * jitter of the last of a few candidates, and three probes.
+ */
 const RULE_Y_MS = 4_000;
-/** After a time without endpoints the questions of hundreds of addresses are asked one after the other. */
+/** After a period without endpoints, hundreds of addresses may be probed one after another. */
 const ASKING_MS = 4_000;
-/** The store's older records may be found by the next renewal, and the age of Leases counts anew after it (F6, E4). */
+/**
+ * After an etcd restore, the older records may be noticed only at the next renewal, and Lease ages then start again
+ * from zero.
+ */
 const PUT_BACK_MS = 60_000;
 
 const NEVER = Number.NEGATIVE_INFINITY;
 
-/** A second by a clock that runs fast, counted from the record, which is before its confirmation. */
+/** One second on a fast clock, counted from the write of the record, which precedes its confirmation. */
 const HANDING_MS = 0.97 * TIMES.handOverTimeoutMs;
 
 export interface World {
@@ -42,9 +52,9 @@ export interface World {
   readonly now: () => number;
   readonly protest: (what: string) => void;
   readonly reachesApi: (node: string) => boolean;
-  /** When the store was put back last; -Infinity if never. */
+  /** When etcd was last restored, or -Infinity if never. */
   readonly putBackMs: () => number;
-  /** Calls to the server take a second or more now. */
+  /** Whether API calls currently take a second or more. */
   readonly isSlow: () => boolean;
 }
 
@@ -60,19 +70,27 @@ interface Silence {
 }
 
 export class Continuity {
-  /** Who owes an answer, by address. BOUNDED by the addresses, as are the hand-overs and the silences. */
+  /**
+   * The process that must announce each address. Bounded by the number of addresses, as are the other maps by address.
+   */
   readonly #debts = new Map<string, Debt>();
-  /** Since when each record is as it is. */
+  /** When each holder record last changed. */
   readonly #recorded = new Map<string, { readonly epoch: number; readonly sinceMs: number }>();
   readonly #silences = new Map<string, Silence>();
-  /** Who answered last. */
+  /** The nodes that last announced each address. */
   readonly #last = new Map<string, readonly string[]>();
-  /** When each process was not able last. BOUNDED by the processes of one run. */
+  /** When each process was last unable to announce. Bounded by the number of processes in a run. */
   readonly #unableMs = new Map<SimProcess, number>();
   readonly #brokenMs = new Map<SimWire, number>();
-  /** When two answered for an address last and no read could decide in time. BOUNDED by the addresses. */
+  /**
+   * When two nodes last announced an address while API reads were too slow to decide. Bounded by the number of
+   * addresses.
+   */
   readonly #undecidedMs = new Map<string, number>();
-  /** When the store was put back last, or could not be read after it: nobody finds it then. */
+  /**
+   * When etcd was last restored. Moves forward while some node cannot reach the API server and so cannot notice the
+   * restore.
+   */
   #putBackMs = NEVER;
   readonly #world: World;
 
@@ -80,7 +98,7 @@ export class Continuity {
     this.#world = world;
   }
 
-  /** Called after each event, before the addresses are looked at. */
+  /** Called after each event, before the addresses are checked. */
   turn(): void {
     const now = this.#world.now();
     for (const each of this.#world.processes.values()) {
@@ -88,7 +106,7 @@ export class Continuity {
     }
     for (const wire of this.#world.wires) {
       const isBroken = wire.isOneWay || wire.sides.size + wire.unplugged.size + wire.off.size > 0 || wire.loss > 0;
-      // What two took from each other meanwhile is settled when both can ask.
+      // Conflicting take-overs from the network fault are resolved only when both nodes can reach the API server.
       const isOpen = !this.#isWhole(wire) && wire.nodes.some((node) => !this.#world.reachesApi(node));
       if (isBroken || isOpen) this.#brokenMs.set(wire, now);
     }
@@ -97,7 +115,7 @@ export class Continuity {
     if (isUnread && now - this.#putBackMs < PUT_BACK_MS) this.#putBackMs = now;
   }
 
-  /** Called for each address with the nodes that answer for it. */
+  /** Called for each address with the nodes that announce it. */
   look(vip: VirtualIP, nodes: readonly string[]): void {
     const { address, holder } = vip;
     if (holder !== undefined && this.#recorded.get(address)?.epoch !== holder.epoch) {
@@ -150,7 +168,7 @@ export class Continuity {
       if (holder.from !== node || holder.epoch !== epoch + 1) return undefined;
       if (now - (this.#recorded.get(address)?.sinceMs ?? now) > HANDING_MS) return undefined;
     }
-    // Who gave way to another owes nothing when that one dies.
+    // A node that withdrew in favour of another is not responsible when that other node dies.
     if (this.#last.get(address)?.includes(node) !== true) return undefined;
     if (meta.deletionTimestamp !== undefined || now - this.#putBackMs < PUT_BACK_MS) return undefined;
     if (!isAble(process) || now - (this.#unableMs.get(process) ?? NEVER) < ABLE_MS) return undefined;
@@ -159,14 +177,14 @@ export class Continuity {
     const { idleEndedMs } = process.state.addresses.get(meta.name) ?? {};
     if (idleEndedMs !== undefined && process.ago(idleEndedMs) < ASKING_MS) return undefined;
     const place = process.state.placements.get(meta.name);
-    // Nobody could hold it, or not this node: without an endpoint there is nothing to answer for.
+    // No node is eligible, or this one is not. Without an endpoint there is nothing to announce.
     return place === undefined || place.ordered.length === 0 || requiresImmediateWithdrawal(place.eligibility.exclusion)
       ? undefined
       : process;
   }
 }
 
-/** Two answer, and not as a record has it in a hand-over. */
+/** Whether several nodes announce the address, other than the two sides of a recorded hand-over. */
 function isContested({ holder }: VirtualIP, nodes: readonly string[]): boolean {
   return (
     nodes.length > 1 && !(holder !== undefined && [holder.node, holder.from].every((node) => nodes.includes(node)))

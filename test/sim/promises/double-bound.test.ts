@@ -1,4 +1,7 @@
-/** What the invariants allow is what docs/election.md promises at its beginning, with each time, and no more; and what lasts longer is found in a run. */
+/**
+ * Checks that the bounds used by the invariants are exactly those stated at the start of docs/election.md, and that a
+ * run which exceeds a bound is reported.
+ */
 import { describe, expect, test } from "@jest/globals";
 import { readPage } from "../../docs/tables.ts";
 import { begin } from "../random/faults.ts";
@@ -7,10 +10,10 @@ import type { Cluster } from "../world/cluster.ts";
 import { ANSWER_BOUNDS, answerBoundOf } from "./answer-bound.ts";
 import { BOUNDS, boundOf, type Occasion } from "./double-bound.ts";
 
-/** Whoever reads no further than this has read of every bound. */
+/** The introduction of the page must state every bound. */
 const [promised = ""] = readPage("election.md").replace(/\s+/g, " ").split("## 1.");
 
-/** Two nodes that hear each other, on a segment where nothing was broken of late. */
+/** Two connected nodes on a segment without recent faults. */
 const HEALTHY: Occasion = {
   isBroken: false,
   isHandOver: false,
@@ -22,7 +25,7 @@ const BROKEN: Occasion = { ...HEALTHY, isBroken: true };
 
 test.each([...BOUNDS, ...ANSWER_BOUNDS])("$name: in the words of election.md, with its time", ({ says, ms }) => {
   expect(promised).toContain(says);
-  // Two have none: never at all, and as late as the watches are.
+  // Two bounds have no number: "never", and the one that equals the watch lag.
   const words = [`${ms} ms`, `${ms / 1_000} s`, ms === 1_000 ? "a second" : `${ms} ms`];
   expect(ms === 0 || words.some((word) => says.includes(word))).toBe(true);
 });
@@ -56,10 +59,12 @@ describe("after a healing an address is answered", () => {
   });
 });
 
-/** What a bound leaves for frames, messages, calls, clocks and the pace of announcements: a twentieth, and so much or twice. */
+/**
+ * Slack for frames, messages, API calls, clocks and announcement pacing. The tests add 5 % and once or twice this much.
+ */
 const SLACK_MS = 130;
 
-/** Nobody's speaker has a say in it: the node answers as well, from now on for so long. */
+/** Makes the node appear to announce the address for the given time, whatever its speaker decides. */
 function answersToo(cluster: Cluster, node: string, forMs: number): void {
   const [process] = cluster.processes.get(node) ?? [];
   if (process === undefined) throw new Error(`no speaker runs on ${node}`);
@@ -68,20 +73,20 @@ function answersToo(cluster: Cluster, node: string, forMs: number): void {
   const untilMs = cluster.timeline.now + forMs;
   worker.answers = (address) =>
     (address === ADDRESS && worker.isRunning && cluster.timeline.now < untilMs) || answers(address);
-  // Something to look after.
+  // Empty events, so that the invariants are checked at these times.
   for (const atMs of [0.1, forMs - 1, forMs]) cluster.timeline.after(atMs, () => {});
 }
 
-/** What is broken for a moment, and mended at once. */
+/** Injects a fault and clears it a millisecond later. */
 function blink(cluster: Cluster, breaks: () => void, mends: () => void): void {
   breaks();
-  // Something to look after.
+  // An empty event, so that the invariants are checked during the fault.
   cluster.timeline.after(0.5, () => {});
   cluster.run(1);
   mends();
 }
 
-/** The record that names the holder came by a hand-over of the other. */
+/** Rewrites the holder record as if another node had handed the address to the holder. */
 function handOver({ cluster, holder, others: [from = ""] }: Story): void {
   const vip = cluster.api.vips.get(ADDRESS);
   if (vip?.holder === undefined) throw new Error("nobody holds it");
@@ -104,7 +109,7 @@ function pauses({ cluster, others: [other = ""] }: Story): void {
   );
 }
 
-/** The second node answers as well from the moment in which this has happened. */
+/** For each bound, the event after which a second node starts to announce as well. */
 const HAPPENS: Readonly<Record<string, { readonly ms: number; readonly happens: (story: Story) => void }>> = {
   healthy: { ms: 0, happens: () => {} },
   "hand-over or fault": { ms: 1_200, happens: pauses },
@@ -165,7 +170,8 @@ describe("a run in which two answer for longer than promised is found", () => {
   });
 
   test("two takers that never hear each other: 1200 ms", () => {
-    // The way to the API is away for both, and neither hears an announcement; the second in line begins a tenth of a second later.
+    // Neither node reaches the API server or receives announcements. The second candidate starts 100 ms after the
+    // first.
     const { cluster, holder } = settled({ sabotage: { deaf: true } });
     cluster.setApi(false);
     begin(cluster, "power", holder, FOR_LONG_MS);
@@ -178,11 +184,14 @@ describe("a run in which two answer for longer than promised is found", () => {
   });
 });
 
-/** What the record names at the healing, and for how long nobody answers after it. */
+/**
+ * For each recovery bound, the state of the holder when faults are cleared, and how long the address may then stay
+ * unannounced.
+ */
 const SILENCES: Readonly<Record<string, { readonly ms: number; readonly happens: (story: Story) => void }>> = {
   "the recorded process runs": { ms: 2_300, happens: () => {} },
   "its speaker is silent": { ms: 3_000, happens: ({ cluster, holder }) => cluster.kill(holder) },
-  // Of the two others the one that takes may be the second.
+  // Of the two other nodes, the second candidate may be the one that takes over.
   "by its Lease": {
     ms: 12_300 + 1_000,
     happens: ({ cluster, holder }) => {

@@ -1,31 +1,34 @@
 /**
- * For how long two nodes that hear each other may answer for one address, by what has happened. The words are those
- * of the tables in docs/election.md (double-bound.test.ts looks them up there), and the times come from them, never from what was observed.
+ * How long two connected nodes may announce the same address at once, depending on what has happened. The quotes and
+ * times come from the tables in docs/election.md (bounds.test.ts checks that), never from measurements.
  */
 import type { Bound } from "./bound.ts";
 
 export interface Occasion {
-  /** Something in the run has been broken of late. */
+  /** There was a fault recently. */
   readonly isBroken: boolean;
-  /** The record says who hands over, or one of the two leaves. */
+  /** The record shows a hand-over, or one of the two nodes is shutting down. */
   readonly isHandOver: boolean;
-  /** Frames get lost, or did a moment ago. */
+  /** Frames are being lost, or were a moment ago. */
   readonly isLossy: boolean;
-  /** For so long, counted from then on, the main thread of one of the two has stood still, and its worker has decided alone. */
+  /**
+   * How long the main thread of one of the two nodes was stalled during the overlap, leaving its worker to decide
+   * alone.
+   */
   readonly stuckMs: number;
-  /** So late are the watches, more than those of a server that does well, or they bring a store that was put back. */
+  /** How far watches lag beyond those of a healthy API server. Also set after an etcd restore. */
   readonly lateMs: number;
 }
 
-// Promises, so they do not come from the code that must keep them.
+// These are documented guarantees, so they are deliberately not imported from the code under test.
 
-/** Five rounds of announcements, so far apart. */
+/** The interval between the five rounds of announcements. */
 const ROUND_MS = 1_100;
-/** A node that is gone is probed this often. */
+/** The interval at which a failed node is probed. */
 const PROBE_MS = 1_000;
-/** Rule Y: a read decides within this. */
+/** The time that a holder allows for reading the record after it sees a peer announce its address. */
 const READ_MS = 200;
-/** The worker waits so long for its main thread, and so long an address is new to it. */
+/** How long the worker waits for its main thread, and how long it treats an address as new. */
 const WORKER_MS = 50;
 const NEW_MS = 1_500;
 
@@ -36,27 +39,27 @@ const HEALTHY: Bound = {
 };
 const OVERLAP: Bound = {
   name: "hand-over or fault",
-  // The longest case: a paused node resumes, is probed, hears the holder, and cannot read the record.
+  // The worst case: a paused node resumes, is probed, sees the holder announce, and cannot read the record.
   ms: PROBE_MS + READ_MS,
   says: "during a hand-over or after a fault | 1.2 s",
 };
 
-/** On top of it. */
+/** This bound and the following ones are added to OVERLAP. */
 const LOSSY: Bound = {
   name: "with losses",
-  // An announcement is two frames; that none of two rounds comes through is one time in six hundred.
+  // An announcement is two frames. The chance that two whole rounds are lost is one in six hundred.
   ms: 2 * ROUND_MS,
   says: "added where frames get lost | 2.2 s",
 };
 const LATE: Bound = {
   name: "with late watches",
-  // As late as they are.
+  // Replaced by the actual watch lag.
   ms: 0,
   says: "added where watches are late, or the store was put back | as late as they are",
 };
 const STUCK: Bound = {
   name: "by the worker alone",
-  // No longer than the main thread stands still: after that it decides by what it was told.
+  // Capped at the length of the stall, because the main thread then acts on its queued messages.
   ms: WORKER_MS + NEW_MS + ROUND_MS,
   says: "added while the main thread of one stands still | 2.65 s",
 };

@@ -1,27 +1,30 @@
-/** S2 over time: how long two nodes that hear each other answer for one address, against what is promised for the occasion. */
+/**
+ * Measures how long two connected nodes announce the same address at once, and reports overlaps that exceed the
+ * documented bound.
+ */
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { SimWire } from "../world/wire.ts";
 import { DRIFT, noteLongest } from "./bound.ts";
 import { boundOf } from "./double-bound.ts";
 import type { Happened, Pair, RunWorld } from "./happened.ts";
 
-/** The NotReady of a node and the expiry of its Lease follow a fault by so much; after that it explains nothing. */
+/** A Node turns NotReady and its Lease expires within this time after a fault. An older fault excuses nothing. */
 const AFTERMATH_MS = 75_000;
-/** The message of a main thread to its worker, and a frame. */
+/** The time for a message from the main thread to the worker, plus one frame. */
 const HOP_MS = 3;
-/** A call that the server has not answered is given up after this; a read waits for the write before it. */
+/** The timeout of an API call. A read waits for the write before it. */
 const CALL_MS = 2_000;
-/** An announcement that is lost is made up for by the second round after it; those of before the losses ended count. */
+/** A lost announcement is made up for within two rounds. Rounds sent before the frame loss ended also count. */
 const LOSSY_MS = 4_400;
-/** Of a hand-over, the time from its record until both may begin: the successor at once, as it sees the record, and the other one ends after this. */
+/** The new holder starts as soon as it sees the record of a hand-over. The previous holder stops after this time. */
 const HAND_OVER_MS = 1_000;
-/** So late is one of the fault `lagging-api`. */
+/** The watch lag during the `lagging-api` fault. */
 const LAGGING_MS = 2_000;
-/** A watch of a server that does well is so late at most. */
+/** The maximum watch lag of a healthy API server. */
 const WATCH_MS = 50;
-/** What a late watch brought last has an effect for as long as a hand-over. */
+/** The last event from a lagging watch can have an effect for as long as a hand-over takes. */
 const LAGGED_MS = 1_000;
-/** A store that was put back shows itself in the next renewal, of which the call before may take two seconds, and a late watch may bring it. */
+/** An etcd restore is noticed at the next renewal. The call before it may take two seconds, and the watch may lag. */
 const PUT_BACK_MS = 3_600 + CALL_MS + LAGGING_MS + LAGGED_MS;
 
 export interface DoublesOptions {
@@ -29,9 +32,9 @@ export interface DoublesOptions {
   readonly happened: Happened;
   readonly wireOf: (address: string) => SimWire;
   readonly protest: (what: string) => void;
-  /** Until a write is confirmed to whoever wrote it. */
+  /** The time until a write is confirmed to the writer. */
   readonly confirmMs: number;
-  /** So late is a watch at most while nothing is broken. */
+  /** The maximum watch lag without faults. */
   readonly watchMs: number;
 }
 
@@ -43,11 +46,11 @@ interface Overlap extends Pair {
 }
 
 export class Doubles {
-  /** The longest of each kind, for reports. BOUNDED by the names of double-bound.ts and what is added to them. */
+  /** The longest overlap of each kind, for reports. Bounded by the combinations of bound names. */
   readonly longest = new Map<string, number>();
-  /** When the record of an address was written. BOUNDED by those. */
+  /** When the holder record of each address was written. Bounded by the number of addresses. */
   readonly #writtenMs = new Map<string, number>();
-  /** By pair, of each address that has any. BOUNDED by those. */
+  /** Current overlaps, by address and then by node pair. Bounded by the number of addresses and pairs. */
   readonly #open = new Map<string, Map<string, Overlap>>();
   readonly #options: DoublesOptions;
 
@@ -55,7 +58,7 @@ export class Doubles {
     this.#options = options;
   }
 
-  /** Two answer now for one address at least, so the end must not be missed. */
+  /** Whether any overlap is in progress. If so, its end must not be missed. */
   get isOpen(): boolean {
     return this.#open.size > 0;
   }
@@ -68,12 +71,12 @@ export class Doubles {
     return Math.max(0, ...this.longest.values());
   }
 
-  /** Called with each change of a record. */
+  /** Called whenever a holder record changes. */
   onRecord(address: string): void {
     this.#writtenMs.set(address, this.#options.world.now());
   }
 
-  /** Called for each address with the nodes that answer for it. */
+  /** Called for each address with the nodes that announce it. */
   look(vip: VirtualIP, nodes: readonly string[]): void {
     if (nodes.length < 2 && !this.isOpenFor(vip.address)) return;
     const wire = this.#options.wireOf(vip.address);
@@ -132,25 +135,28 @@ export class Doubles {
     );
   }
 
-  /** How late the watches of these days are, beyond those of a server that does well. */
+  /** The current watch lag beyond that of a healthy API server. */
   #lateMs(sinceMs: number): number {
     const { happened, world, watchMs } = this.#options;
     const isLagging = happened.laggingMs > sinceMs - LAGGING_MS - LAGGED_MS;
     return isLagging || world.api.putBackMs > sinceMs - PUT_BACK_MS ? LAGGING_MS : Math.max(0, watchMs - WATCH_MS);
   }
 
-  /** A thousand announcements a second: the last of many comes so late. */
+  /** Announcements are paced at 1,000 a second, so the last one is delayed by a millisecond per address. */
   #paceMs(): number {
     return this.#options.world.api.vips.size;
   }
 
-  /** It began within the hand-over that the record speaks of. Later that says only how this holder once came to the address. */
+  /**
+   * Whether the overlap began during the recorded hand-over. Afterwards `from` only shows how the holder got the
+   * address.
+   */
   #isInHandOver(vip: VirtualIP, { sinceMs, ...pair }: Overlap): boolean {
     const writtenMs = this.#writtenMs.get(vip.address) ?? Number.NEGATIVE_INFINITY;
     return isHandedOver(vip, pair) && sinceMs < writtenMs + HAND_OVER_MS + this.#options.confirmMs;
   }
 
-  /** One of the two goes by a record of before, which its watch has brought late just now: in that the other one hands over to it. */
+  /** Whether a lagging watch has just given one of the two nodes an old record that shows a hand-over between them. */
   #isNamedLate({ address }: VirtualIP, pair: Pair): boolean {
     return [pair.left, pair.right].some((node) =>
       this.#options.world.processesOf(node).some((process) => {

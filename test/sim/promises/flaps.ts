@@ -1,24 +1,31 @@
 /**
- * S5: no address flaps. What a client sees of it: one node alone answers, and then another one alone. Each thing that breaks, is mended or
- * is decided gives reason for a move of each address; a few more come of themselves, late or by choice, and whatever moves on and on is found.
+ * Checks that no address flaps. A move is counted as a client sees it: first one node is the only announcer, then
+ * another. Each fault, repair or operator change justifies one move per address. A few extra moves (late or voluntary
+ * ones) are allowed, but an address that keeps moving is reported.
  */
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { Happened } from "./happened.ts";
 
 const WINDOW_MS = 30_000;
-/** By its Lease an address moves so late at most after a fault (section 5); a Node that is not Ready is a change of its own. */
+/**
+ * A move triggered by Lease expiry follows the fault within this time. A Node turning NotReady counts as a separate
+ * change.
+ */
 const AFTERMATH_MS = 15_000;
-/** What has no reason within that time: the second of two that yield to each other, a move by choice half a minute after what made it, a false verdict. */
+/**
+ * Moves allowed without a cause in the window: the second of two nodes that withdraw in favour of each other, a
+ * voluntary move half a minute after its cause, or a false verdict.
+ */
 const MOVES_MAX = 2;
 
 interface Seen {
   readonly node: string;
-  /** When another one alone answered than before. BOUNDED by the window and, since it is told then, by what is too much. */
+  /** The times at which the sole announcer changed. Bounded by the window, and cleared when a violation is reported. */
   readonly movedMs: readonly number[];
 }
 
 export class Flaps {
-  /** By address. BOUNDED by those. */
+  /** By address. Bounded by the number of addresses. */
   readonly #seen = new Map<string, Seen>();
   readonly #happened: Happened;
   readonly #now: () => number;
@@ -30,7 +37,7 @@ export class Flaps {
     this.#protest = protest;
   }
 
-  /** Called for each address with the nodes that answer for it. */
+  /** Called for each address with the nodes that announce it. */
   look({ address }: VirtualIP, nodes: readonly string[]): void {
     const [node] = nodes;
     const seen = this.#seen.get(address);

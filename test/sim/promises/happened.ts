@@ -1,10 +1,10 @@
-/** What is broken in a run, and was a moment ago: what the bounds of the invariants depend on (double-bound.ts, answer-bound.ts). */
+/** Tracks the current and recent faults of a run. The overlap and recovery bounds depend on them. */
 import type { SimApi } from "../world/api.ts";
 import type { SimProcess } from "../world/process.ts";
 import type { SimWire } from "../world/wire.ts";
 import { signatureOf } from "./signature.ts";
 
-/** Whatever looks back at changes looks no further. */
+/** No caller looks further back than this. */
 const CHANGES_KEPT_MS = 60_000;
 const NEVER = Number.NEGATIVE_INFINITY;
 
@@ -12,36 +12,38 @@ export interface RunWorld {
   readonly api: SimApi;
   readonly wires: readonly SimWire[];
   readonly processes: ReadonlyMap<string, readonly SimProcess[]>;
-  /** Those of one node; none while it has no speaker. */
+  /** The processes of one node. Empty while it has no speaker. */
   readonly processesOf: (node: string) => readonly SimProcess[];
   readonly now: () => number;
 }
 
-/** Two nodes, in the order of their names. */
+/** Two nodes, sorted by name. */
 export interface Pair {
   readonly left: string;
   readonly right: string;
 }
 
 export class Happened {
-  /** When anything at all was broken last. */
+  /** When anything was last broken. */
   brokenMs = NEVER;
-  /** The same without what only takes its time after a healing. */
+  /** Like `brokenMs`, but excludes the time that a speaker needs to become active after faults are cleared. */
   faultMs = NEVER;
   lossyMs = NEVER;
   laggingMs = NEVER;
-  /** How much later than the others a frame may come, as the wires are now. */
+  /** The maximum extra delay of a frame on the networks as they are now. */
   frameMs = 0;
-  /** When each node stood still last: the machine, or its worker with it. BOUNDED, as all here, by the nodes. */
+  /**
+   * When each node was last stopped, including its worker. Bounded by the number of nodes, like the collections below.
+   */
   readonly #stoodMs = new Map<string, number>();
-  /** Until when its main thread stood still while its worker went on. */
+  /** When each node's main thread was last stalled while its worker kept running. */
   readonly #stuckMs = new Map<string, number>();
   readonly #stuck = new Set<string>();
-  /** When it was not answered by the API server, or late. */
+  /** When the API server was last unreachable or slow for each node. */
   readonly #unansweredMs = new Map<string, number>();
-  /** Nodes that have had a speaker which runs and acts for them; before that none is missing. */
+  /** Nodes that have had an active speaker. Until then a missing speaker is not a fault. */
   readonly #served = new Set<string>();
-  /** What is broken and what is decided, as a line that is another one after each change; and when it changed. BOUNDED by what is looked back at. */
+  /** The last fault signature, and the times at which it changed. Bounded by CHANGES_KEPT_MS. */
   #signature = "";
   #changedMs: readonly number[] = [];
   readonly #world: RunWorld;
@@ -50,7 +52,7 @@ export class Happened {
     this.#world = world;
   }
 
-  /** Called after each event, before anything is judged. */
+  /** Called after each event, before any invariant is checked. */
   turn(): void {
     const now = this.#world.now();
     this.frameMs = 0;
@@ -60,7 +62,7 @@ export class Happened {
     this.#noteChange(now);
   }
 
-  /** What happens in one moment, as when a machine loses its power, is one change. */
+  /** Simultaneous changes, such as those of a power loss, count as one. */
   #noteChange(now: number): void {
     const signature = signatureOf(this.#world);
     if (signature === this.#signature) return;
@@ -68,12 +70,12 @@ export class Happened {
     this.#changedMs = [...this.#changedMs.filter((atMs) => atMs > now - CHANGES_KEPT_MS), now];
   }
 
-  /** How often something has broken, was mended, or was decided by an operator or the node controller. */
+  /** Counts faults, repairs, and changes made by an operator or the node controller. */
   changesSince(sinceMs: number): number {
     return this.#changedMs.filter((atMs) => atMs > sinceMs).length;
   }
 
-  /** Until this moment, or since: what begins now begins by its mending. */
+  /** Inclusive, because something that begins at `sinceMs` may be caused by a fault that ended at that instant. */
   #isSince(atMs: number | undefined, sinceMs: number): boolean {
     return atMs !== undefined && atMs >= sinceMs;
   }
@@ -82,7 +84,7 @@ export class Happened {
     return this.#isSince(this.#stoodMs.get(node), sinceMs);
   }
 
-  /** Until when the main thread of the node stood still last, while its worker went on. */
+  /** When the node's main thread was last stalled while its worker kept running. */
   stuckMsOf(node: string): number {
     return this.#stuckMs.get(node) ?? NEVER;
   }
@@ -118,7 +120,7 @@ export class Happened {
     this.#lookAtStuck(node, all, now);
   }
 
-  /** To the moment in which it goes on. */
+  /** A stall is recorded up to and including the moment at which the thread resumes. */
   #lookAtStuck(node: string, all: readonly SimProcess[], now: number): void {
     const isStuck = all.some((process) => process.frozen && process.worker.isRunning);
     if (isStuck || this.#stuck.delete(node)) this.#stuckMs.set(node, now);

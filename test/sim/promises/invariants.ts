@@ -1,4 +1,7 @@
-/** The rules that must always hold (S1, S2, S5; S4 in continuity.ts) and the one that must hold in the end (L1), checked against what nodes really answer. */
+/**
+ * Checks the invariants of a run against what the nodes actually announce: one holder per epoch, bounded overlaps, no
+ * avoidable gaps, no flapping, correct client caches and, in the end, exactly one announcer per address.
+ */
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { SimApi } from "../world/api.ts";
 import type { SimHost } from "../world/host.ts";
@@ -12,33 +15,33 @@ import { Happened } from "./happened.ts";
 import { Liveness } from "./liveness.ts";
 
 export interface Limits {
-  /** Until a write is confirmed. */
+  /** The time until a write is confirmed. */
   readonly confirmMs: number;
-  /** Until a watch has brought it. */
+  /** The time until a watch delivers a write. */
   readonly watchMs: number;
-  /** A neighbour cache on the segment names another node than the one that alone answers. */
+  /** How long a client's neighbour cache may point to a node other than the sole announcer. */
   readonly cacheMs: number;
 }
 
-/** With frames that get lost an announcement may be heard two rounds later. */
+/** With frame loss, an announcement may arrive two rounds later. */
 const LOSSY_MS = 2_200;
 const MOMENT_MS = 0.05;
 const NOBODY: readonly string[] = [];
-/** So many addresses are looked at each time. */
+/** With fewer addresses than this, every address is checked every time. */
 const ALL_CHECKED_MAX = 40;
-/** Until a host has doubted and probed what it learned while paths carried one way only. */
+/** The time that a client needs to re-verify a cache entry that it learned during a one-way fault. */
 const ONE_WAY_MS = 40_000;
 
 export class Invariants {
   readonly violations: string[] = [];
-  /** Since when nobody answers, by address, and the longest such time of each since `resetGaps`. */
+  /** When the current gap of each address began, and its longest gap since `resetGaps`. */
   readonly #silentSince = new Map<string, number>();
   readonly #gaps = new Map<string, number>();
   #checkedMs = Number.NEGATIVE_INFINITY;
   #turn = 0;
   #lossyAtMs = Number.NEGATIVE_INFINITY;
   #oneWayAtMs = Number.NEGATIVE_INFINITY;
-  /** Since when the cache of a host is wrong, by host and address. */
+  /** When each wrong cache entry became wrong, by host and address. */
   readonly #wrongSince = new Map<string, number>();
   readonly #api: SimApi;
   readonly #wires: readonly SimWire[];
@@ -84,12 +87,12 @@ export class Invariants {
     });
   }
 
-  /** Everything has been mended just now. */
+  /** Called when all faults have just been cleared. */
   healed(): void {
     this.liveness.healed();
   }
 
-  /** Longest double answer seen. */
+  /** The longest time that two nodes announced one address at once. */
   get longestMs(): number {
     return this.doubles.longestMs;
   }
@@ -98,7 +101,7 @@ export class Invariants {
     if (this.violations.length < 20) this.violations.push(`${Math.round(this.#now())} ms: ${what}`);
   }
 
-  /** Called with each change of a record: the API server's part of S1. */
+  /** Called whenever a holder record changes. Checks that the epoch increased. */
   onRecord(before: VirtualIP, after: VirtualIP, by: string): void {
     const old = before.holder;
     const holder = after.holder;
@@ -111,7 +114,7 @@ export class Invariants {
 
   /** Called after each event of the simulation. */
   check(): void {
-    // What happens within the time of a frame is one moment.
+    // Events within one frame's travel time count as simultaneous.
     if (this.#now() - this.#checkedMs < MOMENT_MS * this.#stride()) return;
     this.#checkedMs = this.#now();
     this.#happened.turn();
@@ -126,7 +129,7 @@ export class Invariants {
     }
   }
 
-  /** Called after what is quiet as well: a frame, or a timer of a worker, may end two answers. */
+  /** Called after quiet events, because a frame or a worker's timer may end an overlap. */
   glance(): void {
     if (!this.doubles.isOpen) return;
     for (const vip of this.#api.vips.values()) {
@@ -134,14 +137,15 @@ export class Invariants {
     }
   }
 
-  /** With hundreds of addresses a look now and then is enough: what is wrong lasts for longer than some events. */
+  /** With hundreds of addresses, sampling is enough, because a violation lasts for more than a few events. */
   #stride(): number {
     return 1 + Math.floor(this.#api.vips.size / ALL_CHECKED_MAX);
   }
 
   /**
-   * Without the API, or for who cannot reach it, a node that was away for a moment learns from nobody that its address was taken and
-   * left again; the kernel of the taker forwards, and the hosts doubt what they know after their time.
+   * A node that was briefly detached and cannot reach the API server never learns that its address was taken over and
+   * given up again. Clients may keep the other node's MAC until their cache entries age, and that node's kernel keeps
+   * forwarding.
    */
   #isBlindSplit(): boolean {
     return this.#wires.some((wire) => {
@@ -150,7 +154,10 @@ export class Invariants {
     });
   }
 
-  /** Of two that hear each other one way only both may answer, and whoever is not heard is not answered back (docs/announcing.md). */
+  /**
+   * On a one-way path both nodes may announce, and a node cannot correct announcements that it does not receive
+   * (docs/announcing.md).
+   */
   #isExcused(): boolean {
     return this.#now() - this.#oneWayAtMs < ONE_WAY_MS;
   }
@@ -159,7 +166,7 @@ export class Invariants {
     return this.#now() - this.#lossyAtMs < 2 * LOSSY_MS ? LOSSY_MS : 0;
   }
 
-  /** Every cache on the segment comes to name the one node that answers, if host and node hear each other. */
+  /** Checks that the host's cache converges on the sole announcer, provided that the two can reach each other. */
   checkCache(host: SimHost): void {
     if (this.#wires.some((wire) => wire.loss > 0)) this.#lossyAtMs = this.#now();
     if (this.#wires.some((wire) => wire.isOneWay) || this.#isBlindSplit()) this.#oneWayAtMs = this.#now();
@@ -195,12 +202,12 @@ export class Invariants {
     this.#silentSince.clear();
   }
 
-  /** How long an address had nobody to answer for it, at most, since the reset. */
+  /** The longest time since the reset that any address was not announced. */
   get longestGapMs(): number {
     return Math.max(0, ...[...this.#gaps.keys(), ...this.#silentSince.keys()].map((one) => this.gapMsOf(one)));
   }
 
-  /** The same of one address. */
+  /** The longest time since the reset that this address was not announced. */
   gapMsOf(address: string): number {
     const now = this.#now();
     return Math.max(this.#gaps.get(address) ?? 0, now - (this.#silentSince.get(address) ?? now));
@@ -214,7 +221,7 @@ export class Invariants {
     this.#silentSince.delete(address);
   }
 
-  /** L1: exactly the holder answers, for each address. Returns what is wrong. */
+  /** Checks that every address is announced by its recorded holder and no other node. Returns the violations. */
   converged(): readonly string[] {
     return [...this.#api.vips.values()].flatMap((vip) => {
       const nodes = this.answering(vip.address);
@@ -224,7 +231,7 @@ export class Invariants {
     });
   }
 
-  /** The nodes, not processes: two speakers of one node have one MAC. */
+  /** Returns nodes, not processes, because two speakers on one node share a MAC. */
   answering(address: string): readonly string[] {
     let nodes = NOBODY;
     for (const worker of this.#wireOf(address).workers) {

@@ -1,20 +1,23 @@
-/** L1 by the clock: after a healing every address that has a candidate is answered in time. What comes of it in the end: Invariants.converged. */
+/**
+ * Checks that, after all faults are cleared, every address that has a candidate is announced within its bound. The
+ * final state is checked by Invariants.convergenceErrors.
+ */
 import type { Holder, VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { SimProcess } from "../world/process.ts";
 import { answerBoundOf, type Healing } from "./answer-bound.ts";
 import { BELIEVED_MS, type Bound, DRIFT, noteLongest } from "./bound.ts";
 import type { Happened, RunWorld } from "./happened.ts";
 
-/** As long as continuity.ts reckons with it: by then the next renewal has shown it, and a Lease that came back with it has run out. */
+/** As in continuity.ts. By then a renewal has revealed the restore, and any restored Lease has expired. */
 const PUT_BACK_MS = 60_000;
-/** Who has been there for so long has found its stations, and read what records there are. */
+/** A speaker that has run for this long has found its probe targets and read the records. */
 const SETTLED_MS = 5_000;
 
 export interface LivenessOptions {
   readonly world: RunWorld;
   readonly happened: Happened;
   readonly protest: (what: string) => void;
-  /** A call and its answer. */
+  /** The round trip of an API call. */
   readonly callMs: number;
 }
 
@@ -25,10 +28,10 @@ interface Silence {
 }
 
 export class Liveness {
-  /** The longest of each kind, for reports. BOUNDED by the names of answer-bound.ts. */
+  /** The longest gap of each kind, for reports. Bounded by the number of recovery bounds. */
   readonly longest = new Map<string, number>();
   #healedMs: number | undefined;
-  /** By address. BOUNDED by those. */
+  /** By address. Bounded by the number of addresses. */
   readonly #silent = new Map<string, Silence>();
   readonly #options: LivenessOptions;
 
@@ -36,13 +39,16 @@ export class Liveness {
     this.#options = options;
   }
 
-  /** Everything has been mended just now. */
+  /** Called when all faults have just been cleared. */
   healed(): void {
     this.#healedMs = this.#options.world.now();
     this.#silent.clear();
   }
 
-  /** By what is so as the silence begins: a process that was about to end when all was mended is not one that runs. */
+  /**
+   * Evaluated when the gap begins, so a process that was about to exit when faults were cleared does not count as
+   * running.
+   */
   #boundOf(vip: VirtualIP): Bound {
     const { world } = this.#options;
     const { holder } = vip;
@@ -57,9 +63,9 @@ export class Liveness {
     });
   }
 
-  /** Called for each address with the nodes that answer for it. */
+  /** Called for each address with the nodes that announce it. */
   look(vip: VirtualIP, nodes: readonly string[]): void {
-    // A new fault, and what it does, is another matter.
+    // A new fault ends the measurement.
     if (this.#options.happened.faultMs > (this.#healedMs ?? Number.POSITIVE_INFINITY)) this.#healedMs = undefined;
     if (this.#healedMs === undefined) return;
     const { address } = vip;
@@ -88,7 +94,10 @@ export class Liveness {
     return processes.some(({ instance, state }) => instance === holder?.instance && acts(state));
   }
 
-  /** Who else may tell that the holder does not answer: whoever has heard it do so for an address of a Service (E3), but it believes another one that it has heard announce. */
+  /**
+   * Whether a peer can detect that the holder is unresponsive, which requires an earlier reply from it for some Service
+   * address, and whether that peer still trusts a third node's announcement.
+   */
   #knownOf({ address, holder }: VirtualIP): Pick<Healing, "isWatched" | "wasAnnounced"> {
     const { world } = this.#options;
     if (holder === undefined || holder.node === "") return { isWatched: false, wasAnnounced: false };
@@ -104,13 +113,16 @@ export class Liveness {
     return { isWatched: heard.length > 0, wasAnnounced };
   }
 
-  /** So many come before the last of those that may take it. */
+  /** The number of candidates that rank before the last one. */
   #turnsOf({ holder }: VirtualIP): number {
     const others = [...this.#options.world.processes].filter(([node, all]) => all.length > 0 && node !== holder?.node);
     return Math.max(0, others.length - 1);
   }
 
-  /** It knows the record, and for how long nobody has answered under it. */
+  /**
+   * Whether the node has recently been running with API access, so that it knows the record and how long the holder has
+   * been unresponsive.
+   */
   #wasThere(node: string): boolean {
     const { world, happened } = this.#options;
     const sinceMs = world.now() - SETTLED_MS;
@@ -125,7 +137,7 @@ export class Liveness {
   }
 }
 
-/** It has acted for its node for so long. */
+/** Whether the process has acted for its node for at least SETTLED_MS. */
 function isSettled(process: SimProcess): boolean {
   const { ownLease } = process.state;
   return ownLease.phase === "acting" && process.ago(ownLease.sinceMs) > SETTLED_MS;

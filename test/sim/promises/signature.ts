@@ -1,4 +1,7 @@
-/** What is broken in a run and what is decided, as one line: after whatever breaks, is mended or is decided it is another one. */
+/**
+ * Summarises the faults and operator changes of a run as one string, which changes with every fault, repair or operator
+ * change.
+ */
 import type { SimWire } from "../world/wire.ts";
 import type { RunWorld } from "./happened.ts";
 
@@ -10,7 +13,7 @@ export function signatureOf({ api, wires, processes }: RunWorld): string {
     for (const process of all) frozen += Number(process.frozen);
   }
   const { up, cut, away, slowMs, laggingMs, putBackMs, store } = api;
-  // Nodes and endpoints are changed by operators, and by the node controller when it misses a kubelet.
+  // Nodes and endpoints are changed by operators, and by the node controller when a kubelet stops reporting.
   const known = [Number(up), cut.size, away.size, slowMs, laggingMs, putBackMs, store.decisions];
   return [...known, running, frozen, ...wires.flatMap(ofWire)].join(" ");
 }

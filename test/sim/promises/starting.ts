@@ -1,15 +1,16 @@
 /**
- * S2 at the moment in which a speaker starts: nobody begins to answer for an address while it hears a known peer have it, unless the record
- * names it (docs/election.md sections 5, 7 and 8). What was heard is what its worker has read from the wire, whatever became of that.
+ * Checks the moment at which a speaker starts to announce an address: it must not start while it has evidence that a
+ * known peer announces it, unless the holder record names it. The evidence is every frame that its worker read,
+ * whatever the speaker did with it.
  */
 import type { AddressState } from "../../../speaker/election/state.ts";
 import type { SpeakerEffect, SpeakerState } from "../../../speaker/node/state.ts";
 import { BELIEVED_MS } from "./bound.ts";
 
 /**
- * A verdict ends with the first answer, and needs sixteen losses in a row, ten milliseconds apart, after one that was waited for
- * (section 4): whoever has answered so lately is not found gone. Announcements end no verdict: a holder that announces, and does not hear what it is
- * asked, is found gone all the same (docs/election.md section 5, E18).
+ * A node that replied this recently cannot have been declared failed: a reply ends a verdict, and a new one needs a
+ * timed-out probe followed by sixteen losses in a row, 10 ms apart. Announcements do not end a verdict, so a holder
+ * that announces but does not receive probes is still declared failed.
  */
 const ALIVE_MS = 150;
 
@@ -18,11 +19,11 @@ interface Announcer {
   readonly atMs: number;
 }
 
-/** What the worker of one process has heard, by its own clock. */
+/** The frames that one process's worker has received, timed by its own clock. */
 export class Heard {
-  /** Who has announced each address last. BOUNDED by the addresses. */
+  /** The last announcer of each address. Bounded by the number of addresses. */
   readonly #announcers = new Map<string, Announcer>();
-  /** When each node has answered a question of this one for each address last. BOUNDED by both. */
+  /** When each node last replied to this node's probe, by address and node. Bounded by the number of both. */
   readonly #answeredMs = new Map<string, Map<string, number>>();
 
   note(type: "announcement" | "answer", address: string, node: string, now: number): void {
@@ -44,19 +45,19 @@ export class Heard {
     return this.#answeredMs.get(address)?.get(node) ?? Number.NEGATIVE_INFINITY;
   }
 
-  /** Without a cable there is no segment any more, and the detector gets to know everybody anew. */
+  /** When the carrier is lost, the segment is dropped and the detector must discover its targets again. */
   forget(): void {
     this.#answeredMs.clear();
   }
 
-  /** Another node that has answered for the address since then. */
+  /** Returns another node that has replied for the address since the given time. */
   otherSince(address: string, sinceMs: number, own: string): string | undefined {
     for (const [node, atMs] of this.#answeredMs.get(address) ?? []) if (atMs > sinceMs && node !== own) return node;
     return undefined;
   }
 }
 
-/** What is wrong about what the process has just begun to answer for. */
+/** Returns the violations among the addresses that the process has just started to announce. */
 export function wrongStarts(
   before: SpeakerState,
   after: SpeakerState,
@@ -64,7 +65,7 @@ export function wrongStarts(
   heard: Heard,
   now: number,
 ): readonly string[] {
-  // Whoever begins has a new table.
+  // Starting to announce always sends a new table to the worker.
   if (!effects.some((effect) => effect.type === "worker" && effect.message.type === "table")) return [];
   return [...after.addresses].flatMap(([name, one]) => {
     const former = before.addresses.get(name);
@@ -83,7 +84,8 @@ function wrongStart(
 ): string | undefined {
   const { address, record, unrecorded: taken, recordSeenMs } = one;
   if (taken === undefined) {
-    // Named by the record it need not ask; who comes back to it after a silence without the API must (rule Y).
+    // A node that the record names need not probe, unless it withdrew after a conflict and resumes without the API
+    // server.
     const { task } = former;
     if (task.kind !== "probe" || task.reason !== "resume-without-api") return undefined;
     const other = heard.otherSince(address, task.sinceMs, own);
@@ -94,7 +96,7 @@ function wrongStart(
   const isBelieved = announcer !== undefined && announcer.atMs >= recordSeenMs && now < announcer.atMs + BELIEVED_MS;
   if (isBelieved && announcer.node !== own && announcer.node !== holder)
     return `${Math.round(now - announcer.atMs)} ms after ${announcer.node} has announced it`;
-  // A node that leaves answers on until it hears this one.
+  // A node that is shutting down keeps announcing until it sees the new holder announce.
   if (taken.from !== "") return undefined;
   const sinceMs = now - heard.answeredMs(address, holder);
   return sinceMs < ALIVE_MS ? `${Math.round(sinceMs)} ms after ${holder}, its holder, has answered for it` : undefined;

@@ -1,6 +1,6 @@
 /**
- * S1, the speaker's half: who learns of a record that names another node under a higher epoch than its own is silent within one tick, its
- * worker a moment later (docs/election.md sections 1 and 7). What it may have learned is what its process was told, whatever became of that.
+ * Checks that a speaker stops announcing within one step, and its worker a moment later, after it receives a record
+ * that names another node with a higher epoch. Every input counts as received, whatever the speaker did with it.
  */
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { AddressState } from "../../../speaker/election/state.ts";
@@ -8,10 +8,10 @@ import type { SpeakerInput, SpeakerState } from "../../../speaker/node/state.ts"
 import type { SimProcess } from "../world/process.ts";
 import type { Time } from "../world/timeline.ts";
 
-/** The message to the worker. */
+/** The time for the message to reach the worker. */
 const WORKER_MS = 2;
 
-/** Called after a step, with what the process was told and what it knew before. */
+/** Called after a step, with the step's inputs and the state before it. */
 export function expectSilence(
   process: SimProcess,
   told: readonly SpeakerInput[],
@@ -27,7 +27,7 @@ export function expectSilence(
     const isLoud = (): boolean => answersUnder(vip, process.state.addresses.get(vip.meta.name));
     const wrong = `S1: ${process.node} answers for ${vip.address}, though it was told of ${node} at epoch ${epoch}`;
     if (isLoud()) protest(wrong);
-    // A predecessor goes on, and falls silent later.
+    // The previous holder in a hand-over keeps announcing and stops later.
     else if (process.state.addresses.get(vip.meta.name)?.announcing === undefined)
       time.quietly(WORKER_MS, () => {
         const after = process.state.addresses.get(vip.meta.name);
@@ -37,7 +37,10 @@ export function expectSilence(
   }
 }
 
-/** The record that an input brings, whichever way it came. The answer to a question that was asked anew since, or is settled, tells nothing. */
+/**
+ * The record that an input carries, from any source. The result of a read that was superseded or is no longer awaited
+ * does not count.
+ */
 function toldBy(input: SpeakerInput, { addresses }: SpeakerState): VirtualIP | undefined {
   if (input.type === "virtual-ip") return input.vip;
   if (input.type === "written" && input.result.kind === "ok") return input.result.vip;
@@ -48,10 +51,10 @@ function toldBy(input: SpeakerInput, { addresses }: SpeakerState): VirtualIP | u
 function answersUnder({ meta, holder }: VirtualIP, one: AddressState | undefined): boolean {
   if (holder === undefined || one?.announcing === undefined) return false;
   const { record, handOver: handing, unrecorded: taken } = one;
-  // It knows of a later one by now, or of another tenant's.
+  // The speaker already knows a later record, or a recreated VirtualIP.
   if (one.uid !== meta.uid || (record?.epoch ?? 0) > holder.epoch) return false;
-  // The predecessor answers until it hears the successor, at most a second (section 8).
+  // The previous holder announces until it sees the new holder announce, for at most a second.
   if (handing?.epoch === holder.epoch && handing.to === holder.node) return false;
-  // What the wire finds lost, or its holder leaves, under just this record (sections 5 and 8).
+  // The speaker may have taken over from exactly this record, because its holder failed or is shutting down.
   return taken?.epoch !== holder.epoch;
 }

@@ -1,4 +1,7 @@
-/** What goes wrong, drawn from the seed. Each fault begins and mends by itself, several may overlap. */
+/**
+ * The faults that the simulation can inject, and random schedules of them. Each fault starts and ends by itself, and
+ * several may overlap.
+ */
 import type { Cluster } from "../world/cluster.ts";
 import { stallRepeatedly } from "./stalls.ts";
 
@@ -28,23 +31,23 @@ export const FAULTS = [
   "stalls",
 ] as const;
 
-/** Longer than what the invariants take for one moment, with hundreds of addresses. */
+/** Longer than the interval between invariant checks, even with hundreds of addresses. */
 const LOOK_AFTER_MS = 1;
-/** How far a restored store goes back. */
+/** The maximum age of a restored etcd backup. */
 const ROLL_BACK_MS = 30_000;
 
 export type Fault = (typeof FAULTS)[number];
 
 export interface Planned {
-  /** For the report of a failing seed. */
+  /** Printed in the report of a failing seed. */
   readonly lines: readonly string[];
-  /** When the last of them has mended, counted from now. */
+  /** The time from now until the last fault ends. */
   readonly endsMs: number;
-  /** Whether all is whole when the cluster is healed before their end: a store that is still to be put back would break it anew. */
+  /** Whether the cluster may be healed before the faults end. A pending etcd restore would break it again. */
   readonly canBeHealed: boolean;
 }
 
-/** Plans faults over the next `forMs`. */
+/** Schedules random faults over the next `forMs`. */
 export function planFaults(cluster: Cluster, forMs: number, count: number): Planned {
   const planned: string[] = [];
   let endsMs = 0;
@@ -63,14 +66,14 @@ export function planFaults(cluster: Cluster, forMs: number, count: number): Plan
   return { lines, endsMs, canBeHealed };
 }
 
-/** Blinks, outages that outlast a Lease, and some that outlast the patience of the node controller. */
+/** A mix of brief faults, faults that outlast a Lease, and faults long enough for the Node to turn NotReady. */
 function durationMs(cluster: Cluster): number {
   const kind = cluster.random();
   if (kind < 0.45) return cluster.random() * 2_000;
   return kind < 0.85 ? cluster.random() * 20_000 : 50_000 + cluster.random() * 20_000;
 }
 
-/** What a fault does, and the mending of it. */
+/** Injects a fault and returns the function that clears it. */
 type Breaking = (cluster: Cluster, node: string) => () => void;
 
 const BREAKINGS: Readonly<Record<Fault, Breaking>> = {
@@ -128,11 +131,11 @@ const BREAKINGS: Readonly<Record<Fault, Breaking>> = {
       cluster.api.laggingMs = 0;
     };
   },
-  // The store of some time ago; the server goes with it for a while, or its connections outlive the restore.
+  // Restores an earlier etcd state. Either the API server is down for a while, or its connections survive the restore.
   "roll-back": (cluster) => {
     const { api, timeline } = cluster;
-    // Behind a renewal of every speaker: less than that shows in no resourceVersion, and is found only where somebody asks
-    // (store-scenarios.test.ts).
+    // Go back past the last renewal of every speaker. A smaller restore shows in no resourceVersion, and is only
+    // noticed when a node probes (see the API server scenarios).
     const renewed = [...api.leases.values()].map((lease) => Number(lease.meta.resourceVersion));
     const target = api.store.revisionAt(timeline.now - cluster.random() * ROLL_BACK_MS);
     const revision = Math.min(target, ...renewed.map((version) => version - 1));
@@ -216,7 +219,8 @@ const BREAKINGS: Readonly<Record<Fault, Breaking>> = {
 
 export function begin(cluster: Cluster, fault: Fault, node: string, lastMs: number): void {
   const mend = BREAKINGS[fault](cluster, node);
-  // Something to look after: with one speaker left the next event may be hundreds of milliseconds away, and a gap would begin there.
+  // An empty event to check the invariants. With one speaker left, the next event may be hundreds of milliseconds away,
+  // and a gap would be measured only from then.
   cluster.timeline.after(LOOK_AFTER_MS, () => {});
   cluster.timeline.after(lastMs, mend);
 }

@@ -1,4 +1,4 @@
-/** What a fault of the holder costs those who use its addresses: one fault at a time, over many seeds. */
+/** Measures the client outage caused by each fault of the holder, one fault at a time, over many seeds. */
 import { settled } from "../stories/story.ts";
 import { begin, type Fault } from "./faults.ts";
 
@@ -10,15 +10,15 @@ export interface Figures {
 
 export interface Outages {
   readonly fault: Fault;
-  /** A host that knows the address: the longest time in which no packet came back, in simulated milliseconds. */
+  /** For a client with a cached entry: the longest time without a response, in simulated milliseconds. */
   readonly client: Figures;
-  /** A host that resolves anew: the longest time in which nobody answered for an address. */
+  /** For a client without a cached entry: the longest time that an address was not announced. */
   readonly newcomer: Figures;
-  /** Seeds in which something moved. */
+  /** The number of seeds in which an address moved. */
   readonly moved: number;
 }
 
-/** Longer than a Lease, shorter than the patience of the node controller. */
+/** Longer than a Lease, but too short for the Node to turn NotReady. */
 const LASTS_MS = 15_000;
 const AFTER_MS = 15_000;
 
@@ -39,12 +39,12 @@ export function outagesOf(fault: Fault, firstSeed: number, seeds: number): Outag
 
 export function figures(values: readonly number[]): Figures {
   const sorted = [...values].sort((left, right) => left - right);
-  // The nearest rank: the value that so many of all do not exceed.
+  // Nearest-rank percentile.
   const at = (part: number): number => Math.round(sorted[Math.max(0, Math.ceil(part * sorted.length) - 1)] ?? 0);
   return { p50: at(0.5), p99: at(0.99), max: at(1) };
 }
 
-/** One line of a table. */
+/** Formats one row of the outage table. */
 export function outageLine({ fault, client, newcomer, moved }: Outages): string {
   const columns = [client, newcomer].flatMap(({ p50, p99, max }) =>
     [p50, p99, max].map((ms) => String(ms).padStart(7)),

@@ -4,17 +4,16 @@ import { Cluster } from "../world/cluster.ts";
 import { begin, FAULTS, type Fault } from "./faults.ts";
 import { converge } from "./random-run.ts";
 
-/** `make test` goes through all pairs, on the holder and beside it; `make check` takes each fault alone, on the holder. */
+/** `make test` runs all pairs, on the holder and on another node. `make check` runs each fault alone on the holder. */
 const SECONDS = IS_FULL ? [undefined, ...FAULTS] : [undefined];
 const PLACES = IS_FULL ? (["holder", "other"] as const) : (["holder"] as const);
 
-/** A fault alone both short and long; of a pair one of the two. */
+/** A single fault runs both short and long. A pair runs with one of the two durations. */
 function durations(first: Fault, second: Fault | undefined): readonly number[] {
   if (second === undefined) return [400, 14_000];
   return [(FAULTS.indexOf(first) + FAULTS.indexOf(second)) % 2 === 0 ? 400 : 14_000];
 }
 
-/** Each fault on the holder and beside it, short and long, alone and followed by another one. */
 describe("every fault, and every pair of faults", () => {
   test.each(FAULTS)("%s first", (fault) => {
     const wrong: string[] = [];

@@ -1,7 +1,10 @@
 import { Cluster, type ClusterOptions } from "../world/cluster.ts";
 import { planFaults } from "./faults.ts";
 
-/** Everything heals by itself or is healed; then a Lease must be able to expire, and its successors to wait their turn. */
+/**
+ * The phases of a run. After the faults end, there must be time for a Lease to expire and for candidates to wait their
+ * turn.
+ */
 const SETTLE_MS = 5_000;
 const CHAOS_MS = 40_000;
 const FAULT_MS_MAX = 72_000;
@@ -11,36 +14,38 @@ const STEP_MS = 5_000;
 
 export interface RunReport {
   readonly seed: number;
-  /** What broke the rules, empty for a good run. */
+  /** Empty if the run passed. */
   readonly wrong: readonly string[];
   readonly planned: readonly string[];
   readonly events: number;
   readonly moves: number;
-  /** Of all that was sent and written (transcript.ts), with `isRecorded`; else empty. */
+  /** The transcript hash if `recordsTranscript` is set, otherwise empty. */
   readonly digest: string;
-  /** The longest of what double-bound.ts and answer-bound.ts bound, in milliseconds by what it was. */
+  /** The longest overlaps and recovery times in milliseconds, by bound name. */
   readonly longest: ReadonlyMap<string, number>;
 }
 
 export type RunOptions = ClusterOptions & {
   readonly faults: number;
-  /** So many nodes are off for good before the first fault; default none. */
+  /** The number of nodes switched off permanently before the first fault. Default 0. */
   readonly gone?: number;
 };
 
-/** One run from one seed: a cluster that starts, suffers, is healed, and must come to rest. */
+/**
+ * One run from one seed: starts a cluster, injects random faults, clears them, and checks that the cluster converges.
+ */
 export function randomRun(options: RunOptions): RunReport {
   const cluster = new Cluster({ drift: 0.02, ...options });
   let events = cluster.run(SETTLE_MS);
   for (const node of cluster.names.slice(cluster.names.length - (options.gone ?? 0))) cluster.retire(node);
   const planned = planFaults(cluster, CHAOS_MS, options.faults);
-  // To the end of the last fault, should some last for a minute, and a moment more; every other run is healed in the middle of them.
+  // Run until shortly after the last fault ends. Runs with an even seed are healed while faults are still active.
   const healsMs = options.seed % 2 === 0 && planned.canBeHealed ? CHAOS_MS : planned.endsMs;
   events += cluster.run(Math.min(healsMs, CHAOS_MS + FAULT_MS_MAX) + AFTER_MS);
   cluster.heal();
   events += converge(cluster);
   const wrong = [...cluster.invariants.violations, ...cluster.invariants.converged()];
-  // At rest nothing moves: whoever returned takes nothing back.
+  // A healthy cluster moves nothing. In particular, a node that returned does not reclaim its addresses.
   const moves = cluster.moves.length;
   events += cluster.run(12_000);
   if (cluster.moves.length !== moves) wrong.push(`${cluster.moves.length - moves} moves at rest`);
@@ -56,7 +61,7 @@ function longestOf({ invariants }: Cluster): ReadonlyMap<string, number> {
   ]);
 }
 
-/** Everything needed to run a failing seed again by hand. */
+/** Formats everything needed to reproduce a failing seed. */
 export function describeRun(run: RunReport): string {
   return [
     `seed ${run.seed}`,
@@ -65,7 +70,7 @@ export function describeRun(run: RunReport): string {
   ].join("\n");
 }
 
-/** Runs until everything is as it should be and has been so for a while; returns the events. */
+/** Runs until the cluster has converged in two consecutive checks. Returns the number of events. */
 export function converge(cluster: Cluster): number {
   let events = 0;
   let good = 0;

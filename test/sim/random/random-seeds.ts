@@ -1,10 +1,10 @@
-/** Random faults over many seeds, as a jest test; how many depends on how much of the simulation is to run. */
+/** Defines jest tests that run random faults over many seeds. */
 import { afterAll, expect, test } from "@jest/globals";
 import { IS_FULL } from "../../scale.ts";
 import { describeRun, randomRun } from "./random-run.ts";
 
 const alone = process.env["BERTH_SIM_SEED"];
-/** `make test` runs 36 times as many as are named, `make check` a quarter. */
+/** `make test` runs 36 times the `count` of each case, `make check` a quarter of it. */
 const TIMES = IS_FULL ? 36 : 1 / 4;
 
 export interface World {
@@ -19,10 +19,10 @@ export interface World {
  *
  * Two combinations of at least three overlapping faults still break an invariant. They are accepted limits
  * (docs/election.md), and a new seed may draw them:
- * - S2: a node is paused for a minute while the API server lags and a peer's speaker shuts down and restarts. It resumes
- *   with that peer's stale `leaving` mark and takes over its addresses. Both nodes reply for about 1.3 s.
- * - C1: of two nodes, the holder is paused during an API outage and the new holder's main thread then hangs for a minute.
- *   A client with an open connection keeps the hung node's MAC for longer than C1 allows.
+ * - S2: a node is paused for a minute while the API server lags and a peer's speaker shuts down and restarts. It
+ *   resumes with that peer's stale `leaving` mark and takes over its addresses. Both nodes reply for about 1.3 s.
+ * - C1: of two nodes, the holder is paused during an API outage and the new holder's main thread then hangs for a
+ *   minute. A client with an open connection keeps the hung node's MAC for longer than C1 allows.
  */
 export function testRandomFaults(worlds: readonly World[]): void {
   let runs = 0;

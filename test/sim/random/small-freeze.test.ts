@@ -1,4 +1,7 @@
-/** Every sequence of up to four faults that begins with a freeze or the loss of the API (small-world.ts). Three files, so that two cores have work. */
+/**
+ * Every sequence of up to four faults that begins with a freeze or an API outage. The sequences are split over three
+ * files to run in parallel.
+ */
 import { describe, expect, test } from "@jest/globals";
 import { LENGTH_MAX, runSequence, SEQUENCES_MIN, STEPS, sequences } from "./small-world.ts";
 

@@ -1,9 +1,12 @@
-/** The small world with two nodes more that are off for good: two of five, so that without the rule the living ones are no majority (E16). */
+/**
+ * Short fault sequences in a cluster where two of five nodes are permanently off. If those two counted towards the
+ * quorum, the surviving nodes would have no majority.
+ */
 import { describe, expect, test } from "@jest/globals";
 import { IS_FULL } from "../../scale.ts";
 import { runSequence, STEPS, sequences } from "./small-world.ts";
 
-/** One less than without them: each sequence costs more. */
+/** One step shorter than in the other files, because each sequence takes longer. */
 const LENGTH_MAX = IS_FULL ? 3 : 1;
 
 describe.each(STEPS)("two of five are off: $fault $node", (first) => {

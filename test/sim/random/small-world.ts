@@ -1,38 +1,40 @@
 /**
- * The small world in full: three nodes, two addresses, every sequence of up to four faults out of crash, freeze, partition, loss of
- * the API and heal, on every node where it matters.
+ * Exhaustive testing of a small cluster (three nodes, two addresses): every sequence of up to four steps out of crash,
+ * freeze, partition, API outage and heal, on each node.
  */
 import { IS_FULL } from "../../scale.ts";
 import { Cluster } from "../world/cluster.ts";
 import { begin } from "./faults.ts";
 import { converge } from "./random-run.ts";
 
-/** Longer than anything that follows: only `heal` ends a fault. */
+/** Longer than any run, so that only `heal` ends a fault. */
 const FOR_EVER_MS = 10_000_000;
-/** Long enough for a verdict and a take-over on the wire, short enough for the next fault to come into their middle now and then. */
+/**
+ * Long enough for failure detection and a take-over, but short enough that the next fault sometimes interrupts them.
+ */
 const SPACING_MS = 700;
 
-/** `make test` goes through all of it, `make check` stops at one. */
+/** `make test` runs all sequences, `make check` only those of one step. */
 export const LENGTH_MAX = IS_FULL ? 4 : 1;
-/** Sequences of one file; far fewer would mean that the enumeration is broken. */
+/** The minimum number of sequences per test. Fewer would mean that the enumeration is broken. */
 export const SEQUENCES_MIN = IS_FULL ? 80 : 0;
 
 export interface Step {
   readonly fault: "crash" | "freeze" | "partition" | "api-down" | "heal";
-  /** "" where the fault is one of the whole cluster. */
+  /** Empty for steps that affect the whole cluster. */
   readonly node: string;
 }
 
 const NODES = ["n1", "n2", "n3"] as const;
 
-/** Each fault on each node; the API server and the healing are nobody's. */
+/** Each node fault on each node, plus the two cluster-wide steps. */
 export const STEPS: readonly Step[] = [
   ...(["crash", "freeze", "partition"] as const).flatMap((fault) => NODES.map((node): Step => ({ fault, node }))),
   { fault: "api-down", node: "" },
   { fault: "heal", node: "" },
 ];
 
-/** Every sequence of exactly so many steps that begins with `first`, without those that say the same in more words. */
+/** Yields every sequence of exactly `length` steps that begins with `first` and has no redundant step. */
 export function* sequences(first: Step, length: number): Generator<readonly Step[]> {
   if (length === 1) {
     if (first.fault !== "heal") yield [first];
@@ -43,7 +45,7 @@ export function* sequences(first: Step, length: number): Generator<readonly Step
   }
 }
 
-/** A heal of a whole world and a fault that lasts already change nothing: the shorter sequence is the same run. */
+/** Healing a healthy cluster or repeating an active fault changes nothing, so a shorter sequence already covers it. */
 function isIdle(head: readonly Step[], step: Step): boolean {
   const healedAt = head.findLastIndex((one) => one.fault === "heal");
   const open = head.slice(healedAt + 1);
@@ -53,7 +55,10 @@ function isIdle(head: readonly Step[], step: Step): boolean {
   return open.some((one) => one.fault === step.fault && one.node === step.node);
 }
 
-/** Runs the sequence, heals, and returns what broke the rules. `gone`: so many nodes more, which are off for good, and whose Leases have run out. */
+/**
+ * Runs the sequence, heals the cluster and returns the violations. `retiredNodes` adds nodes that are permanently off
+ * and whose Leases have expired.
+ */
 export function runSequence(steps: readonly Step[], gone = 0): readonly string[] {
   const cluster = new Cluster({ seed: 99, nodes: 3 + gone, addresses: 2, hosts: false });
   cluster.run(4_500);

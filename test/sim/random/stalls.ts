@@ -1,4 +1,4 @@
-/** Overloaded nodes, whose speakers stall again and again, and how long failover takes on them. */
+/** Simulates overloaded nodes whose speakers stall repeatedly, and measures how long failover takes on them. */
 import { Cluster } from "../world/cluster.ts";
 import { nodeObject } from "../world/objects.ts";
 

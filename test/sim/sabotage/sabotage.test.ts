@@ -1,4 +1,7 @@
-/** A simulation that cannot find a broken rule proves nothing: each is broken once on purpose, and its story must find it. */
+/**
+ * Mutation tests of the simulation itself: each protocol rule is broken on purpose, and its scenario must report a
+ * violation.
+ */
 import { describe, expect, test } from "@jest/globals";
 import { TIMES } from "../../../speaker/times.ts";
 import { longTest } from "../../long-test.ts";
@@ -15,7 +18,7 @@ import { BROKEN_WIRE } from "./table/wire.ts";
 const EVERY = [...BROKEN, ...BROKEN_RECORDS, ...BROKEN_WIRE, ...BROKEN_MOVES, ...BROKEN_BOUNDS, ...BROKEN_RETRIES];
 const ALL = IS_FULL ? EVERY : EVERY.filter((_, index) => index % 12 === 10);
 
-/** The times of the rules are constants for everybody but this test. */
+/** Temporarily overrides the speaker's timing constants. */
 function withTimes<T>(times: Sabotage["times"], run: () => T): T {
   const before = { ...TIMES };
   Object.assign(TIMES, times);
@@ -26,7 +29,7 @@ function withTimes<T>(times: Sabotage["times"], run: () => T): T {
   }
 }
 
-/** Without the API nothing is answered: the worker's table is emptied again and again. */
+/** Withdraws every address while the API server is down, by emptying the worker's table after each step. */
 const silentWithoutApi: Sabotage = {
   effects: (effects, { apiUp, generation }) => {
     const entries = { type: "table", generation, entries: [] } as const;
@@ -48,7 +51,7 @@ describe("a rule broken on purpose is found", () => {
     expect(withTimes(sabotage.times, () => story(sabotage))).not.toEqual([]);
   });
 
-  /** Without a story: random faults come to it by themselves. */
+  /** These need no dedicated scenario, because random faults expose them. */
   longTest.each([
     ["never yields", 10, { neverYields: true }],
     ["deaf", 60, { deaf: true }],

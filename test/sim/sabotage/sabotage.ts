@@ -1,6 +1,7 @@
 /**
- * Rules broken on purpose, one at a time, around the production cores and never inside them: what they are told, what they want
- * done, and what they know can be bent here. A simulation that does not find each of these proves nothing (sabotage.test.ts).
+ * A mutation breaks one protocol rule on purpose, so that mutation.test.ts can check that the simulation notices. The
+ * production code is not changed: a mutation alters the inputs, state or effects of its state machines, or the
+ * simulated environment.
  */
 import type { DetectorState } from "../../../speaker/detector/detector.ts";
 import type { DetectorInput, Verdict, WatchPlan } from "../../../speaker/detector/types.ts";
@@ -9,43 +10,43 @@ import type { TIMES } from "../../../speaker/times.ts";
 import { type FenceInput, type FenceState, type FenceStep, stepFence } from "../../../speaker/worker/fence.ts";
 
 export interface Sabotage {
-  /** The API server takes what it must refuse. */
+  /** The API server accepts writes that it should reject. */
   readonly ignoresEpoch?: boolean;
-  /** Records of a hand-over do not say who hands over. */
+  /** The record of a hand-over omits the previous holder. */
   readonly forgetsFrom?: boolean;
-  /** A Lease never says that its node leaves. */
+  /** A Lease never shows that its node is shutting down. */
   readonly forgetsLeaving?: boolean;
-  /** A process that waits for its turn does not say so in the Lease. */
+  /** A new process does not register in the Lease as the next instance. */
   readonly forgetsNext?: boolean;
-  /** A renewal without an answer closes no connection, and one that shows a store put back lists nothing anew. */
+  /** A renewal that times out closes no connections, and one that reveals an etcd restore triggers no relist. */
   readonly ignoresPulse?: boolean;
-  /** Addresses that leave the table are answered on. */
+  /** The worker keeps replying for addresses that were removed from its table. */
   readonly neverYields?: boolean;
-  /** The worker leaves it to its main thread to yield, even where that one stands still. */
+  /** The worker waits for the main thread to withdraw an address, even if that thread is stalled. */
   readonly waitsForMain?: boolean;
-  /** Announcements of others are not heard. */
+  /** Announcements from other nodes are dropped. */
   readonly deaf?: boolean;
-  /** What was asked while the worker stood still is answered when it runs again. */
+  /** Requests queued while the worker was stopped get a reply when it resumes. */
   readonly answersBacklog?: boolean;
-  /** Announcements leave as fast as they are wanted. */
+  /** Announcements are not rate-limited. */
   readonly unpaced?: boolean;
   /** Announcements continue for addresses that were lost. */
   readonly keepsRounds?: boolean;
-  /** What the fence of the worker is told, and what it knows then. */
+  /** Alters the input and state of the worker's fence. */
   readonly fence?: (told: FenceTold, now: number) => FenceTold;
-  /** After a short stop the detector judges before it has read what came; rounds that came late count, and late answers do not. */
+  /** After a short stop, the detector evaluates timeouts before reading queued frames, and ignores late replies. */
   readonly judgesUnread?: boolean;
-  /** What the main thread is told; undefined: it never hears of it. */
+  /** Alters an input of the main thread. Returning undefined drops it. */
   readonly input?: (input: SpeakerInput, state: SpeakerState, now: number) => SpeakerInput | undefined;
-  /** What it knows before a step. */
+  /** Alters the main thread's state before a step. */
   readonly state?: (state: SpeakerState, now: number) => SpeakerState;
-  /** What it wants done after a step. */
+  /** Alters the main thread's effects after a step. */
   readonly effects?: (effects: readonly SpeakerEffect[], state: SpeakerState, now: number) => readonly SpeakerEffect[];
-  /** Other times than those of the rules. */
+  /** Overrides timing constants. */
   readonly times?: Partial<Record<keyof typeof TIMES, number>>;
   readonly plan?: (plan: WatchPlan) => WatchPlan;
   readonly detector?: (state: DetectorState) => DetectorState;
-  /** What the detector is told. */
+  /** Alters an input of the failure detector. */
   readonly watching?: (input: DetectorInput, state: DetectorState) => DetectorInput;
   readonly verdict?: (verdict: Verdict) => Verdict;
 }
@@ -55,16 +56,15 @@ export interface FenceTold {
   readonly state: FenceState;
 }
 
-/** Everything by the rules. */
 export const HONEST: Sabotage = {};
 
-/** The real fence, told what the sabotage makes of it. */
+/** Steps the real fence with the mutated input and state. */
 export function stepBent({ fence }: Sabotage, state: FenceState, input: FenceInput, now: number): FenceStep {
   const told = fence?.({ input, state }, now) ?? { input, state };
   return stepFence(told.state, told.input, now);
 }
 
-/** What the main thread is told of all that it should be. */
+/** Returns the main thread's inputs after mutation. */
 export function bentInputs(
   { input: bend }: Sabotage,
   told: readonly SpeakerInput[],

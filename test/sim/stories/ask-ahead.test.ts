@@ -1,4 +1,4 @@
-/** The addresses that are given next are asked for before anybody has them, and what is found stands in a Lease. */
+/** Speakers probe the addresses that will be allocated next, and publish any foreign hosts in their Leases. */
 import { expect, test } from "@jest/globals";
 import { parseNextAddresses } from "../../../lib/model/next-addresses.ts";
 import { FOREIGN_HOSTS_ANNOTATION } from "../../../lib/model/speaker-lease.ts";
@@ -7,7 +7,7 @@ import { addressOf, serviceAddress, virtualIP } from "../world/objects.ts";
 import { settled, unsound } from "./story.ts";
 
 const HOST = "02:aa:00:00:00:01";
-/** Addresses of Services, and of the nodes themselves. */
+/** A pool with Service addresses and the nodes' own addresses. */
 const POOL = [`${serviceAddress(1)}-${serviceAddress(50)}`, `${addressOf("n1")}-${addressOf("n3")}`];
 
 function tellNext(cluster: Cluster, ranges: readonly string[] = POOL): void {
@@ -15,14 +15,14 @@ function tellNext(cluster: Cluster, ranges: readonly string[] = POOL): void {
   for (const [process] of cluster.processes.values()) process?.post({ type: "next-addresses", next });
 }
 
-/** What the Leases say, by node; and what stands in them that no node says. */
+/** The non-empty foreign host annotations of all Leases. */
 function told(cluster: Cluster): readonly string[] {
   return [...cluster.api.leases.values()]
     .map((lease) => lease.meta.annotations[FOREIGN_HOSTS_ANNOTATION] ?? "")
     .filter((text) => text !== "{}");
 }
 
-/** How many Leases were written otherwise than by a renewal in its time. */
+/** Runs for the given time, and returns whether there were no more writes than the regular Lease renewals. */
 const isQuiet = (cluster: Cluster, forMs: number): boolean => {
   const before = cluster.api.store.next;
   cluster.run(forMs);

@@ -1,6 +1,6 @@
 /**
- * What the hosts of the segment notice: after every move their neighbour caches name the node that answers, at the latest an
- * announcement round later, and a planned move costs them nothing.
+ * What clients see: within one announcement round of any move, their neighbour caches point to the announcing node, and
+ * a planned move causes no outage.
  */
 import { describe, expect, test } from "@jest/globals";
 import { IS_FULL } from "../../scale.ts";
@@ -10,7 +10,7 @@ import type { Cluster } from "../world/cluster.ts";
 import { endpointsOn, nodeObject, SERVICE } from "../world/objects.ts";
 import { ADDRESS, cachedNodes, settled, unsound } from "./story.ts";
 
-/** The longest time in which a cache named a node that did not answer for the address while another one did. */
+/** Tracks the longest time that a cache pointed to a non-announcing node while another node announced the address. */
 function watchCaches(cluster: Cluster): { readonly longestMs: number } {
   const seen = { longestMs: 0 };
   const since = new Map<string, number>();
@@ -45,7 +45,7 @@ describe("a planned move costs a client nothing, and no cache names a node that 
       cluster.run(15_000);
       expect({ seed, outageMs: cluster.longestOutageMs }).toEqual({ seed, outageMs: 0 });
       expect(cluster.invariants.longestGapMs).toBe(0);
-      // Hosts and the old holder hear the same announcement, within the time of a frame.
+      // Clients and the previous holder receive the same announcement at nearly the same time.
       expect(caches.longestMs).toBeLessThan(3);
       expect(unsound(cluster)).toEqual([]);
     }
@@ -87,7 +87,7 @@ test("F9: handed to a process that has given its place to the next one: that one
   const [old] = cluster.processes.get(other) ?? [];
   begin(cluster, "rolling-update", other, 0);
   cluster.run(5_900);
-  // The holder does not learn of the change: its watch is late, or the store was put back.
+  // The holder misses the change, as with a lagging watch or an etcd restore.
   cluster.api.hush(holder);
   for (let ran = 0; ran < 2_000 && cluster.processes.get(other)?.length === 2; ran += 5) cluster.run(5);
   cluster.resetOutages();
@@ -99,7 +99,7 @@ test("F9: handed to a process that has given its place to the next one: that one
   expect(unsound(cluster)).toEqual([]);
 });
 
-/** `make check` is to be over within a minute. */
+/** Few seeds in `make check`, which must finish within a minute. */
 const SEEDS = IS_FULL ? 40 : 2;
 
 describe("a dead node costs a client less than half a second, whatever its kernel knows", () => {
@@ -124,7 +124,7 @@ describe("W1, W6: every announcement is taken at once", () => {
     cluster.run(1_000);
     const taker = cluster.holder(ADDRESS);
     expect(cachedNodes(cluster)).toEqual([taker]);
-    // It moves again within the lock time of the entry, which was changed by the first move.
+    // The address moves again within the lock time that the first move started.
     for (const process of cluster.processes.get(taker ?? "") ?? []) process.shutDown();
     cluster.run(800);
     expect(cluster.holder(ADDRESS)).not.toBe(taker);
@@ -168,7 +168,7 @@ describe("the hosts were on the other side", () => {
       cluster.wire.hasGateway = true;
       cluster.run(3_000);
     }
-    // Two minutes, in each half of one five rounds of two forms, and one more at the edge.
+    // Over two minutes: five rounds of two frames every 30 s, plus one more set at the boundary.
     expect(announced).toBeGreaterThanOrEqual(10);
     expect(announced).toBeLessThanOrEqual(50);
     expect(cluster.moves).toEqual([]);

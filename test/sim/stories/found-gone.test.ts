@@ -1,6 +1,6 @@
 /**
- * A node that was found gone, and runs again: its peers took what it held, and were right. That is no broken path, and when one of them dies
- * later, this node finds it as fast as if nothing had happened (election.md section 5).
+ * A node that was rightly declared failed comes back. It must not mistake the take-over for a broken path: if the new
+ * holder dies later, it detects that as fast as usual.
  */
 import { describe, expect, test } from "@jest/globals";
 import { IS_FULL } from "../../scale.ts";
@@ -9,7 +9,7 @@ import type { Sabotage } from "../sabotage/sabotage.ts";
 import type { Cluster } from "../world/cluster.ts";
 import { ADDRESS, FOR_LONG_MS, settled, unsound } from "./story.ts";
 
-/** What befalls the holder, and its end. */
+/** Injects a fault into the holder and returns the function that clears it. */
 type Happening = (cluster: Cluster, node: string) => () => void;
 
 const CABLE: Happening = (cluster, node) => {
@@ -25,7 +25,7 @@ const PAUSE: Happening = (cluster, node) => {
   return () => cluster.resume(node);
 };
 
-/** The API server by the same wire: a node that was cut off learns of the record when it is heard again. */
+/** The API server is reached over the same network, so the node sees the new record only when it is reconnected. */
 function withApi(happens: Happening): Happening {
   return (cluster, node) => {
     cluster.setReach(node, false);
@@ -37,7 +37,7 @@ function withApi(happens: Happening): Happening {
   };
 }
 
-/** Nobody is ever taken to be apart. */
+/** The baseline, meant to disable broken path tracking. */
 const WITHOUT: Sabotage = { state: (state) => ({ ...state, apart: new Map() }) };
 
 interface Options {
@@ -46,7 +46,7 @@ interface Options {
   readonly sabotage?: Sabotage;
 }
 
-/** How long nobody answers when the taker dies `afterMs` later. */
+/** Returns the gap when the new holder dies `afterMs` after the fault is cleared. */
 function gapOf(happens: Happening, options: Options, afterMs: number): number {
   const { cluster, holder } = settled({ ...options, addresses: 3 });
   const mend = happens(cluster, holder);

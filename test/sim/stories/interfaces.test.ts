@@ -1,4 +1,4 @@
-/** Nodes with two interfaces, each on a segment of its own: what one wire says is about that wire alone (E11). */
+/** Nodes with two interfaces on separate segments. A verdict on one segment must not affect the other. */
 import { describe, expect, test } from "@jest/globals";
 import type { Cluster } from "../world/cluster.ts";
 import { segmentOf } from "../world/objects.ts";
@@ -24,7 +24,7 @@ describe("E11", () => {
     expect([here, beside].map((addresses) => addresses.length > 0)).toEqual([true, true]);
     expect(holders(cluster, beside)).not.toContain(node);
     expect(Math.max(...beside.map((address) => cluster.invariants.gapMsOf(address)))).toBeLessThan(gapMsMax);
-    // On the other interface nothing moved, and it was answered all the time.
+    // On the other interface nothing moved and there was no gap.
     expect(holders(cluster, here)).toEqual(here.map(() => node));
     expect(here.map((address) => cluster.invariants.gapMsOf(address))).toEqual(here.map(() => 0));
     expect(cluster.moves.filter(({ name }) => segmentOf(name) === 0)).toEqual([]);

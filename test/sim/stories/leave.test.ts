@@ -1,4 +1,7 @@
-/** A node that leaves says so in its Lease, and its successors start by that, not by the records (election.md section 8, F5). */
+/**
+ * A node that shuts down marks its Lease as leaving. Its successors start on that mark, without waiting for the holder
+ * records.
+ */
 import { describe, expect, test } from "@jest/globals";
 import { longTest } from "../../long-test.ts";
 import { IS_FULL } from "../../scale.ts";
@@ -8,9 +11,9 @@ import { leftWithSlowApi, manyLeave } from "../sabotage/stories/leave.ts";
 import { nodeObject } from "../world/objects.ts";
 import { ADDRESS, allOnFirst, FOR_LONG_MS, settled, unsound } from "./story.ts";
 
-/** Their records take longer than a process has to end, at 32 at a time. */
+/** Writing this many records, 32 at a time, takes longer than a process has to exit. */
 const SLOW_RECORDS = 300;
-/** More than whoever takes begins at a time, a hundred. */
+/** More than the hundred addresses that a successor takes over in one batch. */
 const TWO_LOTS = 250;
 
 describe("F5: a node leaves", () => {
@@ -35,7 +38,7 @@ describe("F5: a node leaves", () => {
   test("and the one that took them leaves a while later: each goes back by one move", () => {
     const cluster = manyLeave({ addresses: 20, slowMs: 0 });
     cluster.run(6_000);
-    // The third one would take them otherwise.
+    // Otherwise the third node would take them.
     cluster.api.putNode("n3", nodeObject({ outOfService: true }));
     cluster.start("n1");
     cluster.run(20_000);
@@ -76,7 +79,7 @@ longTest.each([1, 2])(
     cluster.run(4_000);
     expect(lease()).toMatchObject({ leaving: false, instance: next.instance });
     expect(cluster.processes.get("n1")).toEqual([next]);
-    // The other node has begun with its first lot at most; its second one would have come 100 ms later.
+    // The other node has started at most its first batch. The second would have followed 100 ms later.
     const taken = new Set(cluster.moves.filter(({ node }) => node === "n2").map(({ name }) => name));
     expect(taken.size).toBeLessThanOrEqual(200);
     const kept = [...cluster.api.vips].filter(([name, { holder }]) => holder?.epoch === epochs.get(name));
@@ -86,7 +89,7 @@ longTest.each([1, 2])(
   },
 );
 
-/** One of two nodes leaves; the other one's process has just died, and its Lease does not tell yet. */
+/** One of two nodes shuts down. The other's process has just died, which its Lease does not show yet. */
 function leaveToDead(seed: number) {
   const { cluster, holder, others } = settled({ seed, nodes: 2 });
   const [other = ""] = others;
@@ -104,10 +107,10 @@ describe("F10: the only successor does not run", () => {
       const { cluster, holder } = leaveToDead(seed);
       cluster.run(4_000);
       expect(cluster.moves.map(({ node, reason }) => `${node} ${reason}`)).toEqual([`${holder} taken-back`]);
-      // Between the end of the second and the answer to its record.
+      // The gap between the hand-over timeout and the response to the record write.
       expect(cluster.invariants.longestGapMs).toBeLessThan(50);
       expect(cluster.invariants.answering(ADDRESS)).toEqual([holder]);
-      // Ten seconds at most from the signal, and a release.
+      // At most ten seconds after the signal, plus a release.
       cluster.run(6_500);
       expect(cluster.isUp(holder)).toBe(false);
       expect(cluster.invariants.violations).toEqual([]);

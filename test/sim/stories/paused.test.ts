@@ -1,4 +1,4 @@
-/** A machine that was paused, and comes back without the API server: no clock shows a gap, and all it knows is of before (F2). */
+/** A paused machine resumes without the API server. Its clocks show no gap, and all its state is stale. */
 import { describe, expect, test } from "@jest/globals";
 import { rendezvousOrder } from "../../../speaker/candidates/rendezvous.ts";
 import { begin } from "../random/faults.ts";
@@ -22,7 +22,7 @@ describe("meanwhile the holder died and another one took over", () => {
       cluster.setReach(first, false);
       cluster.resume(first);
       cluster.run(5_000);
-      // It took the address for the dead one's, and announced it until the taker's second round.
+      // Regression: it once took over from the dead holder and announced until the new holder's second round.
       expect(cluster.invariants.longestMs).toBe(0);
       expect(cluster.moves.map(({ node }) => node)).toEqual([taker]);
       cluster.setReach(first, true);
@@ -47,7 +47,7 @@ describe("meanwhile its address was taken, by a process that is another one by n
         cluster.setReach(holder, false);
         cluster.resume(holder);
         cluster.run(5_000);
-        // The question, and a read that is not answered, by clocks that drift by two in a hundred.
+        // One probe interval plus a read that times out, with 2 % clock drift.
         expect(cluster.invariants.longestMs).toBeLessThanOrEqual(1_230);
         expect(cluster.invariants.answering(ADDRESS)).toEqual([taker]);
         cluster.setReach(holder, true);
@@ -72,7 +72,7 @@ test("frozen, it comes back while the API is away, and the server answers again 
   cluster.setApi(true);
   cluster.resetOutages();
   cluster.run(10_000);
-  // Both were silent for a moment (rule Y).
+  // Both nodes withdrew briefly.
   expect(cluster.invariants.longestMs).toBeGreaterThan(200);
   expect(cluster.invariants.longestGapMs).toBeGreaterThan(0);
   expect(cluster.invariants.longestGapMs).toBeLessThan(500);
@@ -80,7 +80,7 @@ test("frozen, it comes back while the API is away, and the server answers again 
 });
 
 test("its main thread alone stood still, and reads in one go that the holder is gone and who has taken the address since: it takes nothing", () => {
-  // One of these moments has the verdict before the fence of the worker (3 s), and the announcement after it.
+  // For one of these timings, the verdict comes before the worker fences itself (3 s) and the announcement after.
   for (let beforeMs = 2_700; beforeMs <= 3_100; beforeMs += 50) {
     const { cluster, holder, others } = settled({ seed: 1 });
     const [first = "", second = ""] = rendezvousOrder(ADDRESS, others);

@@ -1,4 +1,7 @@
-/** The record says for good who once handed the address over; that its rounds may be under way is true for a moment only (rule Y, F10). */
+/**
+ * The record permanently names the node that handed the address over, but its announcements may be treated as in flight
+ * only briefly.
+ */
 import { expect, test } from "@jest/globals";
 import { begin } from "../random/faults.ts";
 import { nodeObject } from "../world/objects.ts";
@@ -22,7 +25,7 @@ test.each([1, 2, 3, 4, 5])(
     cluster.run(8_000);
     expect(cluster.moves).toMatchObject([{ node: from, reason: "holder-unreachable" }]);
     expect(cluster.invariants.answering(ADDRESS)).toHaveLength(1);
-    // A read, which is not answered, twice.
+    // Two reads that time out.
     expect(cluster.invariants.longestMs).toBeLessThanOrEqual(400);
     cluster.run(10_000);
     expect(unsound(cluster)).toEqual([]);

@@ -1,4 +1,4 @@
-/** The failing sequences that made the rules, by their names, each as one story with the end it must have. */
+/** The basic failure sequences that the protocol rules exist for, each with its required outcome. */
 import { describe, expect, test } from "@jest/globals";
 import { begin } from "../random/faults.ts";
 import { Cluster } from "../world/cluster.ts";
@@ -77,7 +77,7 @@ describe("named sequences", () => {
     const { cluster } = settled({ addresses: 5 });
     const moves = cluster.moves.length;
     for (const name of cluster.names) cluster.api.putNode(name, nodeObject({ ready: false, networkUnavailable: true }));
-    cluster.run(120_000); // Longer than the pause before a move for a node's fault (30 s), and than a Lease lives.
+    cluster.run(120_000); // Longer than the delay before a move for a node fault (30 s), and than a Lease.
     expect(cluster.moves).toHaveLength(moves);
     expect(cluster.invariants.longestGapMs).toBe(0);
   });
@@ -158,7 +158,7 @@ describe("named sequences", () => {
   test("F10: a successor that is not heard is passed over, the address taken back by a higher epoch", () => {
     const { cluster, holder, others } = settled({ nodes: 2 });
     const [other = ""] = others;
-    // It reads the record and announces into a wire that carries nothing to the holder.
+    // The successor reads the record, but its announcements never reach the holder.
     for (const process of cluster.processes.get(other) ?? []) process.worker.freeze();
     cluster.api.putNode(holder, nodeObject({ outOfService: true }));
     cluster.run(1_000);
@@ -183,7 +183,7 @@ describe("named sequences", () => {
     cluster.api.putEndpoints(SERVICE, endpointsOn([]));
     cluster.run(1_000);
     expect(cluster.invariants.answering(ADDRESS)).toEqual([]);
-    // Nobody could hold it now, so nothing moves: the record stays, and so does the address when the pods are back.
+    // No node is eligible now, so the record is unchanged, and the same node announces when the pods return.
     const epoch = cluster.api.vips.get(ADDRESS)?.holder?.epoch;
     cluster.api.putEndpoints(SERVICE, endpointsOn(others));
     cluster.run(1_000);

@@ -1,4 +1,4 @@
-/** A node that was silent for addresses which it does not hold any more is given others: what was found of those says nothing of these. */
+/** A verdict that a speaker is unresponsive must not affect addresses that the speaker gets afterwards. */
 import { describe, expect, test } from "@jest/globals";
 import { longTest } from "../../long-test.ts";
 import { begin } from "../random/faults.ts";
@@ -28,7 +28,7 @@ describe("a speaker that was found silent, and holds others now, keeps them", ()
     const cluster = allOnFirst({ seed: 1, addresses: 2 });
     const [vip, other] = [...cluster.api.vips.values()];
     if (vip?.holder === undefined || other === undefined) throw new Error("an address is missing");
-    // The other one can be on n1 alone, so that the verdict stands.
+    // Only n1 can hold the other address, so the verdict stays in force.
     const nodeSelector = { matchLabels: { only: "here" }, matchExpressions: [] };
     cluster.api.putNode("n1", nodeObject({ labels: nodeSelector.matchLabels }));
     cluster.api.putVip({ ...other, l2: { ...other.l2, nodeSelector } });
@@ -58,7 +58,7 @@ describe("a speaker that stood still for a moment, and answers again within its 
     const cluster = allOnFirst({ seed: 1, addresses: 2 });
     const [vip, other] = [...cluster.api.vips.values()];
     if (vip?.holder === undefined || other === undefined) throw new Error("an address is missing");
-    // Its first second under the new record, in which it is not asked for.
+    // The address is not probed in the first second of the new record.
     cluster.api.putVip({ ...vip, holder: { ...vip.holder, epoch: 2, reason: "taken-back" } });
     cluster.run(500);
     for (const { address } of [vip, other]) cluster.wire.unanswered.add(`n1 ${address}`);

@@ -1,11 +1,14 @@
-/** An API server that lags, falls silent, is written by others, or is put back to an earlier state: hazards F4, F6 and F7 of docs/election.md. */
+/**
+ * Scenarios with an API server that lags, stops delivering events, has concurrent writers, or is restored from a
+ * backup.
+ */
 import { describe, expect, test } from "@jest/globals";
 import { longTest } from "../../long-test.ts";
 import { begin } from "../random/faults.ts";
 import { nodeObject } from "../world/objects.ts";
 import { ADDRESS, cachedNodes, FOR_LONG_MS, settled, unsound } from "./story.ts";
 
-/** The holder dies, another takes over; then the node is back, and the store is put back to before the move. */
+/** The holder dies and is replaced. The node then returns, and etcd is restored to before the move. */
 function afterAMove() {
   const story = settled({ addresses: 3, addresses6: 1 });
   const { cluster, holder } = story;
@@ -28,7 +31,8 @@ test("F4: a condition is written every few milliseconds as the holder dies: answ
     cluster.api.putVip({ ...vip, conditions: [...others, condition] });
     cluster.run(5);
   }
-  // A compare on the resourceVersion would be refused each time: the next condition comes before the write arrives.
+  // A compare on the resourceVersion would always fail, because the next condition is written before the request
+  // arrives.
   expect(cluster.holder(ADDRESS)).not.toBe(holder);
   expect(cluster.moves).toHaveLength(1);
   expect(cluster.longestOutageMs).toBeLessThan(500);
@@ -59,7 +63,7 @@ describe("F6: epochs that go back", () => {
     cluster.api.rollBack(revision, true);
     cluster.run(12_000);
     expect(unsound(cluster)).toEqual([]);
-    // Above all epochs that were ever seen, so that whoever sleeps now cannot believe an older one later.
+    // Above every earlier epoch, so that a node that is paused now cannot trust an older record later.
     expect(cluster.api.vips.get(ADDRESS)?.holder?.epoch).toBeGreaterThan(epoch);
     expect(cachedNodes(cluster)).toEqual([cluster.holder(ADDRESS)]);
   });
@@ -77,7 +81,8 @@ describe("F6: epochs that go back", () => {
       cluster.run(70_000);
       cluster.setApi(true);
       cluster.run(20_000);
-      // It reads a record of its former instance, asks as at a start, and writes above all that it has seen.
+      // It reads a record of its previous instance, probes as at startup, and writes an epoch above all that it has
+      // seen.
       expect(cluster.holder(ADDRESS)).toBe(holder);
       expect(cluster.api.vips.get(ADDRESS)?.holder?.epoch).toBe(3);
       expect(unsound(cluster)).toEqual([]);
@@ -88,7 +93,7 @@ describe("F6: epochs that go back", () => {
     const { cluster, holder } = settled({ seed: 1 });
     const revision = cluster.api.revision;
     cluster.kill(holder);
-    // Between two renewals of the taker: its Lease has the same revision before and after.
+    // Restore to between two renewals of the new holder, so that its Lease keeps the same revision.
     for (let ran = 0; ran < 10_000 && cluster.holder(ADDRESS) === holder; ran += 10) cluster.run(10);
     const taker = cluster.holder(ADDRESS) ?? "";
     const before = Number(cluster.api.leases.get(taker)?.meta.resourceVersion);
@@ -107,7 +112,7 @@ describe("F7: a watch above the server's version stays silent for ever", () => {
   test("connections that outlive the restore: the next renewal finds it, and everything is listed anew", () => {
     const { cluster, revision } = afterAMove();
     cluster.api.rollBack(revision, false);
-    // A renewal comes every 3 s ± 20 %, then a list, a read, a question on the wire, a record.
+    // A renewal comes every 3 s ± 20 %, followed by a list, a read, a probe and a write.
     cluster.run(7_000);
     expect(unsound(cluster)).toEqual([]);
   });
@@ -130,7 +135,7 @@ test("F7: half-open watches beside calls that get through: the missing renewal f
   const { cluster, holder } = settled();
   cluster.api.hush(holder);
   cluster.api.putNode(holder, { ...cluster.api.nodes.get(holder), outOfService: true } as never);
-  // A renewal within 3.6 s, which does not come through the watch within 3 s; then lists, and a hand-over.
+  // A renewal within 3.6 s, 3 s for the watch to fail to deliver it, then lists and a hand-over.
   cluster.run(9_000);
   expect(cluster.moves.map(({ reason }) => reason)).toEqual(["hand-over-not-candidate"]);
   expect(cluster.longestOutageMs).toBe(0);
@@ -142,7 +147,7 @@ test.each([4, 8, 10, 11])(
   (seed) => {
     const { cluster, holder } = settled({ seed, nodes: 2 });
     const renewed = () => cluster.names.map((node) => Number(cluster.api.leases.get(node)?.meta.resourceVersion));
-    // One node right after the other, and nothing since.
+    // The nodes renewed one right after the other, and nothing was written since.
     const isBetween = () => renewed().every((version) => version > cluster.api.revision - 2);
     for (let ran = 0; ran < 60_000 && !isBetween(); ran += 5) cluster.run(5);
     const versions = renewed();

@@ -1,14 +1,14 @@
-/** A cluster at rest, where each story begins, and what must be true of it in the end. */
+/** A converged cluster for scenarios to start from, and the checks that end them. */
 import { Cluster, type ClusterOptions } from "../world/cluster.ts";
 import { nodeObject } from "../world/objects.ts";
 
 export const ADDRESS = "10.0.0.100";
-/** Longer than any story. */
+/** Longer than any scenario. */
 export const FOR_LONG_MS = 1_000_000;
 
 export interface Story {
   readonly cluster: Cluster;
-  /** Of ADDRESS. */
+  /** The holder of ADDRESS. */
   readonly holder: string;
   readonly others: readonly string[];
 }
@@ -22,7 +22,7 @@ export function settled(options: Partial<ClusterOptions> = {}): Story {
   return { cluster, holder, others: cluster.names.filter((name) => name !== holder) };
 }
 
-/** Three nodes without hosts, of which the first holds every address and the others might. */
+/** Three nodes and no clients. The first node holds every address, and the others are eligible. */
 export function allOnFirst(options: Omit<ClusterOptions, "nodes">): Cluster {
   const cluster = new Cluster({ ...options, nodes: 3, hosts: false });
   for (const node of ["n2", "n3"]) cluster.api.putNode(node, nodeObject({ outOfService: true }));
@@ -34,12 +34,12 @@ export function allOnFirst(options: Omit<ClusterOptions, "nodes">): Cluster {
   return cluster;
 }
 
-/** Which rules are broken; nothing when all is well and exactly the holders answer. */
+/** Returns the invariant violations so far, plus any address that is not announced by exactly its holder. */
 export function unsound(cluster: Cluster): readonly string[] {
   return [...cluster.invariants.violations, ...cluster.invariants.converged()];
 }
 
-/** Where the caches of the hosts point, each place once. */
+/** The distinct nodes that the clients' caches point to. */
 export function cachedNodes(cluster: Cluster, address = ADDRESS): readonly string[] {
   return [...new Set(cluster.hosts.map((host) => host.nodeOf(address) ?? ""))].sort();
 }

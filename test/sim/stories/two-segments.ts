@@ -1,4 +1,4 @@
-/** A cluster whose nodes have an interface on each of two segments, at rest. */
+/** A converged cluster whose nodes have an interface on each of two segments. */
 import type { Cluster, ClusterOptions } from "../world/cluster.ts";
 import { segmentOf } from "../world/objects.ts";
 import type { SimWire } from "../world/wire.ts";
@@ -6,7 +6,7 @@ import { settled } from "./story.ts";
 
 export interface TwoSegments {
   readonly cluster: Cluster;
-  /** It holds addresses on both. */
+  /** A node that holds addresses on both segments. */
   readonly node: string;
   /** The second segment. */
   readonly wire: SimWire;
@@ -20,12 +20,12 @@ export function twoSegments(options: Partial<ClusterOptions>): TwoSegments {
   return { cluster, node, wire };
 }
 
-/** The addresses that the record gives to the node, on one segment. */
+/** The addresses on one segment whose record names the node. */
 export function heldOn(cluster: Cluster, node: string, segment: number): readonly string[] {
   return [...cluster.api.vips.keys()].filter((one) => segmentOf(one) === segment && cluster.holder(one) === node);
 }
 
-/** The switch's port is dead: the node sends and hears nothing there, with carrier. */
+/** Kills the switch port: the node keeps its carrier, but can neither send nor receive. */
 export function breakPort(wire: SimWire, node: string): void {
   wire.mute.add(node);
   wire.deaf.add(node);

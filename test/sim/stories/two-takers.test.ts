@@ -1,4 +1,7 @@
-/** The first in line announces at its pace, and the second, a tenth of a second later, has not heard all of it yet: two answer, unrecorded. */
+/**
+ * The first candidate's announcements are rate-limited, so the second candidate, 100 ms later, has not seen them all.
+ * Both then announce without a record.
+ */
 import { expect, test } from "@jest/globals";
 import { longTest } from "../../long-test.ts";
 import { begin } from "../random/faults.ts";
@@ -11,7 +14,7 @@ longTest.each([1, 2, 3])(
     cluster.api.slowMs = 2_000;
     begin(cluster, "power", "n1", FOR_LONG_MS);
     cluster.run(20_000);
-    // Otherwise there is nothing to see here.
+    // Make sure that the race actually happened.
     expect(cluster.moves.length).toBeGreaterThan(200);
     expect(cluster.invariants.longestGapMs).toBeLessThan(500);
     expect(cluster.invariants.longestMs).toBeLessThan(250);
@@ -29,13 +32,13 @@ test("E7: a round of the lost holder between two of its taker's: a third that ca
   wire.mute.add(holder);
   cluster.run(500);
   expect(cluster.moves).toMatchObject([{ node: taker, reason: "holder-unreachable" }]);
-  // It hears nobody, but is heard again; the taker reads the record, is confirmed, and says so once more.
+  // The old holder can send again, but still not receive. The new holder confirms its record and announces again.
   wire.mute.delete(holder);
   wire.announce(holder, ADDRESS, "request");
   wire.announce(holder, ADDRESS, "reply");
   cluster.run(200);
   expect(cluster.processes.get(third)?.[0]?.state.addresses.get(ADDRESS)?.lastAnnouncer?.node).toBe(taker);
-  // The verdict on the holder stands, and is told again within a second.
+  // The verdict on the old holder remains, and is reported again within a second.
   cluster.run(4_000);
   expect(cluster.moves).toHaveLength(1);
   expect(cluster.invariants.longestMs).toBe(0);
@@ -61,7 +64,7 @@ test.each([1, 2, 3, 5, 6])(
     expect(cluster.holder(ADDRESS)).toBe(named);
     wire.mute.delete(named);
     cluster.run(400);
-    // Both tell who comes back what they hold, so that their rounds begin anew.
+    // Both nodes announce their addresses to the returning node, which restarts their rounds.
     cluster.plug(holder);
     cluster.run(2_000);
     expect(cluster.invariants.answering(ADDRESS)).toEqual([named]);

@@ -1,4 +1,4 @@
-/** Addresses that nobody can hold, since their Services have no endpoints, and hosts outside the cluster that use them. */
+/** Foreign hosts that use an address which no node can hold, because its Service has no endpoints. */
 import { beforeEach, describe, expect, test } from "@jest/globals";
 import { findCondition } from "../../../lib/model/conditions.ts";
 import { Cluster } from "../world/cluster.ts";
@@ -12,7 +12,7 @@ function scale(cluster: Cluster, nodes: readonly string[]): void {
   cluster.api.putEndpoints(SERVICE, endpointsOn(nodes));
 }
 
-/** It comes up with the address, and says so. */
+/** Starts a foreign host with the address. It announces the address if `announces` is set. */
 function comesUp(cluster: Cluster, address: string, isSaid = true): void {
   cluster.wire.strangers.set(address, HOST);
   if (isSaid) for (const worker of cluster.wire.workers) worker.onAnnouncement(cluster.wire, address, HOST);

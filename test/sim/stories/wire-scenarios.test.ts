@@ -1,4 +1,4 @@
-/** The failing sequences that the detector is there for, by the labels of docs/election.md. */
+/** The failure sequences that the failure detector exists for. */
 import { describe, expect, test } from "@jest/globals";
 import { longTest } from "../../long-test.ts";
 import { begin } from "../random/faults.ts";
@@ -123,7 +123,7 @@ describe("E1: who does not hear takes nothing", () => {
 
   test("split in two with one API: only the side with more than half of the stations takes", () => {
     const { cluster, holder, others } = settled({ nodes: 5, addresses: 5 });
-    // The holder with one other on one side; three nodes and the gateway on the other.
+    // The holder and one other node are on one side, three nodes and the gateway on the other.
     cluster.wire.sides.set(holder, 1);
     cluster.wire.sides.set(others[0] ?? "", 1);
     cluster.run(3_000);
@@ -213,7 +213,7 @@ test.each([1, 2, 3])(
   (seed) => {
     const { cluster, holder, others } = settled({ seed });
     cluster.api.slowMs = 3_000;
-    // Where frames are lost a peer announces in error now and then, and is silent again.
+    // With frame loss, a peer occasionally announces in error and then withdraws again.
     cluster.wire.loss = 0.001;
     const worker = [...cluster.wire.workers].find((one) => one.node === holder);
     worker?.onAnnouncement(cluster.wire, ADDRESS, macOf(others[0] ?? ""));
@@ -228,7 +228,7 @@ test.each([1, 2, 3])(
 describe("F2: a machine that is paused and shows no gap in any clock", () => {
   test.each([
     ["with the API", false, 150],
-    // The taker's next probe within a second, then 200 ms for a read that is not answered; clocks drift by 2 %.
+    // The new holder's next probe within a second, then 200 ms for a read that times out, with 2 % clock drift.
     ["without the API, which the taker lost too", true, 1_230],
   ])("learns that it has lost its addresses, %s", (_, withoutApi, withinMs) => {
     const { cluster, holder } = settled({ addresses: 4 });
@@ -276,7 +276,7 @@ longTest("E6: with nine nodes each asks and answers at most thirty times a secon
     ask(from, probe, arrive);
   };
   cluster.run(60_000);
-  // Thirty for watching; the acquaintance with eight others and the gateway comes to three more.
+  // Thirty for watching, plus three keepalives for the eight peers and the gateway.
   for (const [who, count] of asked) expect([who, count / 60 <= 33.5]).toEqual([who, true]);
   expect(cluster.moves).toEqual([]);
 });

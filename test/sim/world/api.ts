@@ -1,4 +1,4 @@
-/** The API server of the simulation: calls with latency and outages, lists that may be old, watches that lag, stay silent, or break. */
+/** The simulated API server. Calls have latency and outages, lists may be stale, and watches may lag, hang or break. */
 import type { ReflectorFailure } from "../../../lib/kube/reflector-types.ts";
 import type { Json } from "../../../lib/model/decode.ts";
 import { type SpeakerLease, serializeSpeakerLease } from "../../../lib/model/speaker-lease.ts";
@@ -27,14 +27,14 @@ interface Watcher {
   readonly node: string;
   readonly kind: Kind;
   readonly hooks: WatchHooks;
-  /** Changes up to here are known to the client. */
+  /** The client has all changes up to this revision. */
   from: number;
-  /** The server knows of it. */
+  /** The watch request has reached the server. */
   attached: boolean;
   open: boolean;
   /** Events of one connection stay in order. */
   lastAt: number;
-  /** On their way, or stuck on a connection that nobody has closed. */
+  /** Events in transit, or stuck on a half-open connection. */
   readonly pending: WatchEvent[];
 }
 
@@ -52,7 +52,7 @@ export interface ApiOptions {
 
 const TIMEOUT_MS = 2_000;
 const BOOKMARK_MS = 55_000;
-/** After an outage a list may come from a server that has not caught up. */
+/** For this long after an outage, a list may come from a server that has not caught up. */
 const UNSETTLED_MS = 5_000;
 const UNANSWERED: ReflectorFailure = { kind: "unanswered", retryAfterMs: undefined };
 
@@ -60,14 +60,14 @@ export class SimApi {
   readonly store = new SimStore();
   /** Nodes that cannot reach the server. */
   readonly cut = new Set<string>();
-  /** Nodes that are paused or off: what is sent to them waits, or is lost with the connection. */
+  /** Nodes that are paused or off. What is sent to them waits, or is lost with the connection. */
   readonly away = new Set<string>();
   up = true;
-  /** What every call takes longer, each way at most half of it. */
+  /** The maximum extra latency of a call, half in each direction. */
   slowMs = 0;
-  /** Lists and watches come from a server that is so far behind; reads of one object do not. */
+  /** Lists and watches lag by up to this much. Reads of a single object do not. */
   laggingMs = 0;
-  /** When the store was put back last. */
+  /** When etcd was last restored. */
   putBackMs = Number.NEGATIVE_INFINITY;
   #watchers: Watcher[] = [];
   #settledMs = 0;
@@ -106,7 +106,10 @@ export class SimApi {
     return this.up && !this.cut.has(node) && !this.away.has(node);
   }
 
-  /** Runs `act` at the server and hands its result back; undefined for a call that was not answered, done or not. */
+  /**
+   * Runs `operation` on the server and passes its result to `reply`. The result is undefined if the call timed out,
+   * whether or not the operation ran.
+   */
   call<T>(node: string, act: () => T, reply: (result: T | undefined) => void): void {
     this.#options.transcript?.note(this.#timeline.now, node, "calls");
     const latency = () => 1 + this.#random() * (this.#options.latencyMsMax + this.slowMs / 2);
@@ -128,7 +131,7 @@ export class SimApi {
     return vip === undefined ? { kind: "gone" } : { kind: "found", vip };
   }
 
-  /** The JSON patch of speaker/shell/records.ts and the CEL rule of the CRD. */
+  /** Models the speaker's JSON patch of the holder record and the CEL rule of the CRD. */
   compareAndSet(
     name: string,
     uid: string,
@@ -178,7 +181,7 @@ export class SimApi {
     this.#publish(this.store.commit("endpoints", service, endpoints, this.#timeline.now));
   }
 
-  /** A list without a resourceVersion; after an outage now and then from a server that has not caught up. */
+  /** A list without a resourceVersion. After an outage it sometimes comes from a server that has not caught up. */
   list(node: string, kind: Kind, reply: (list: List | undefined) => void): void {
     const act = (): List => {
       const { now } = this.#timeline;
@@ -191,7 +194,7 @@ export class SimApi {
     this.call(node, act, reply);
   }
 
-  /** Opens a watch at a revision; the returned function closes it, without a word to the client. */
+  /** Opens a watch at a revision. The returned function closes it without notifying the client. */
   watch(node: string, kind: Kind, from: number, seconds: number, hooks: WatchHooks): () => void {
     const watcher: Watcher = { node, kind, hooks, from, attached: false, open: true, lastAt: 0, pending: [] };
     this.#watchers.push(watcher);
@@ -201,7 +204,7 @@ export class SimApi {
     return () => this.#drop(watcher);
   }
 
-  /** The server has gone or come, or a path to it: what the connections make of it. */
+  /** Updates the open watches after the server, or a path to it, has gone down or come back. */
   settleConnections(): void {
     this.#settledMs = this.#timeline.now;
     for (const watcher of [...this.#watchers]) {
@@ -212,7 +215,10 @@ export class SimApi {
     }
   }
 
-  /** Puts the store back. A server that went with it breaks its connections; else they stay, and stay silent (F7). */
+  /**
+   * Restores etcd to a revision. If the server restarts with it, the connections break. Otherwise they stay open and
+   * deliver nothing.
+   */
   rollBack(revision: number, breaksConnections: boolean): void {
     this.putBackMs = this.#timeline.now;
     this.store.rollBack(Math.min(revision, this.revision));
@@ -220,12 +226,12 @@ export class SimApi {
     for (const watcher of [...this.#watchers]) this.#end(watcher, UNANSWERED);
   }
 
-  /** What the node watches says nothing from here on and does not end; its calls get through, and so do new watches (F7). */
+  /** The node's current watches stay open but deliver nothing more. Its calls and new watches still work. */
   hush(node: string): void {
     for (const watcher of this.#watchers) if (watcher.node === node) watcher.from = Number.POSITIVE_INFINITY;
   }
 
-  /** What a node has open is forgotten on the way, by a router with a table of connections: nobody is told (F7). */
+  /** Drops the node's open connections without notifying either end, as a stateful router may. */
   loseConnections(node: string): void {
     this.#watchers = this.#watchers.filter((one) => one.node !== node);
   }
@@ -236,7 +242,7 @@ export class SimApi {
       this.#end(watcher, UNANSWERED);
       return;
     }
-    // A connection that never comes about says nothing; whoever has a pulse gives up.
+    // A connection that is never established reports no error. The client gives up when its Lease renewal fails.
     if (!this.reaches(watcher.node)) return;
     watcher.attached = true;
     for (const change of this.store.since(watcher.kind, watcher.from)) this.#send(watcher, change);
@@ -249,7 +255,7 @@ export class SimApi {
     }
   }
 
-  /** A watch that was opened above the server's revision gets nothing until the revisions have come there again (F7). */
+  /** A watch opened above the server's revision gets nothing until the revision catches up. */
   #send(watcher: Watcher, change: Change): void {
     if (change.revision <= watcher.from) return;
     watcher.from = change.revision;
@@ -281,7 +287,7 @@ export class SimApi {
   #end(watcher: Watcher, failure: ReflectorFailure | undefined): void {
     if (!watcher.open) return;
     this.#drop(watcher);
-    // The end of a connection that nobody can be told of is not told.
+    // A node that cannot be reached does not learn that the connection ended.
     if (!this.cut.has(watcher.node) && !this.away.has(watcher.node)) watcher.hooks.onEnd(failure);
   }
 
@@ -291,7 +297,7 @@ export class SimApi {
   }
 }
 
-/** The object as a list or a watch shows it: what the cache reads of it, and the narrow value itself. */
+/** The object as a list or watch delivers it: the metadata that the cache reads, and the already parsed value. */
 function itemOf({ kind, key, value, revision }: Change): Json {
   const uid = kind === "vips" ? (value as VirtualIP | undefined)?.meta.uid : "";
   const item = { metadata: { name: key, uid: uid ?? "", resourceVersion: String(revision) }, value };

@@ -1,4 +1,7 @@
-/** A whole cluster in one process, from one seed: N speakers, the API server, the switch, and hands that break things. */
+/**
+ * A whole cluster simulated in one process from one seed: the speakers, the API server, the switch, and methods that
+ * inject faults.
+ */
 import { type Random, seededRandom } from "../../../lib/runtime/random.ts";
 import { Invariants } from "../promises/invariants.ts";
 import { HONEST, type Sabotage } from "../sabotage/sabotage.ts";
@@ -16,21 +19,24 @@ export interface ClusterOptions {
   readonly addresses: number;
   readonly latencyMsMax?: number;
   readonly watchLagMsMax?: number;
-  /** Whether a router stands on the segment; default true. */
+  /** Whether the segment has a router. Default true. */
   readonly gateway?: boolean;
-  /** The nodes have no address on the segment, and the pool names the interface; default false. */
+  /** The nodes have no address on the segment, and the pool names the interface. Default false. */
   readonly unnumbered?: boolean;
-  /** So many addresses of IPv6 beside those of IPv4; default none. */
+  /** The number of IPv6 addresses, in addition to the IPv4 ones. Default 0. */
   readonly addresses6?: number;
-  /** So many addresses on a second segment, on which every node has a second interface; default none, and no such segment. */
+  /**
+   * The number of addresses on a second segment, where every node has a second interface. Default 0, and no second
+   * segment.
+   */
   readonly addressesBeside?: number;
-  /** Whether hosts stand on the segments; default true. */
+  /** Whether the segments have client hosts. Default true. */
   readonly hosts?: boolean;
-  /** Each node's monotonic clock is faster or slower by up to this part; default 0. */
+  /** Each node's monotonic clock runs fast or slow by up to this fraction. Default 0. */
   readonly drift?: number;
-  /** A rule broken on purpose, to see that the simulation finds it. */
+  /** A deliberately broken rule, to check that the simulation detects it. */
   readonly sabotage?: Sabotage;
-  /** Whether a hash is kept of all that is sent and written; default no, since it costs a tenth of a run. */
+  /** Whether to hash everything that is sent and written. Default false, since it costs a tenth of the run time. */
   readonly isRecorded?: boolean;
 }
 
@@ -42,10 +48,10 @@ export interface Move {
   readonly epoch: number;
 }
 
-/** The node controller marks a node NotReady after so long without its kubelet. */
+/** The node controller marks a Node NotReady after this long without contact from its kubelet. */
 const NOT_READY_MS = 40_000;
 
-/** Of a server that does well. */
+/** The maximum watch lag of a healthy API server. */
 const WATCH_LAG_MS = 50;
 
 export class Cluster {
@@ -54,18 +60,20 @@ export class Cluster {
   readonly random: Random;
   /** The first segment. */
   readonly wire: SimWire;
-  /** All of them, by the nodes' interfaces there. */
+  /** All segments, by the name of the nodes' interface on them. */
   readonly wires: ReadonlyMap<string, SimWire>;
   readonly api: SimApi;
   readonly invariants: Invariants;
   readonly moves: Move[] = [];
   readonly names: readonly string[];
-  /** The processes that run, by node; two of one node during a rolling update. */
+  /** The running processes, by node. A node has two during a rolling update. */
   readonly processes = new Map<string, SimProcess[]>();
-  /** Two hosts on the segment, one whose connections confirm its neighbour cache and one whose do not. */
+  /**
+   * Two clients per segment: one whose traffic confirms its neighbour cache entries, and one whose traffic does not.
+   */
   readonly hosts: readonly SimHost[];
   readonly clocks = new Map<string, Clocks>();
-  /** Nodes that are off for good: no fault befalls them any more, and healing does not bring them back. */
+  /** Nodes that are permanently off. They get no further faults, and `heal` does not bring them back. */
   readonly gone = new Set<string>();
   /** Nodes whose speakers stall repeatedly. */
   readonly stalling = new Set<string>();
@@ -147,7 +155,7 @@ export class Cluster {
     return new SimHost(options, this.timeline, wire);
   }
 
-  /** A new pod, or the next container of the old one. */
+  /** Starts a speaker in a new pod, or a new container in the given pod. */
   start(node: string, pod = `pod-${node}-${++this.#pods}`): SimProcess {
     const { sabotage = HONEST } = this.#options;
     const clocks = this.clocks.get(node);
@@ -187,7 +195,7 @@ export class Cluster {
     return this.names.filter((name) => !this.gone.has(name));
   }
 
-  /** The node is switched off for good; its Lease and its Node object stay. */
+  /** Switches the node off permanently. Its Lease and Node object remain. */
   retire(node: string): void {
     this.gone.add(node);
     this.kill(node);
@@ -196,7 +204,7 @@ export class Cluster {
     for (const wire of this.wires.values()) wire.unplugged.add(node);
   }
 
-  /** Runs on, checking the invariants after each event. */
+  /** Advances the simulation, checking the invariants after each event. */
   run(forMs: number): number {
     const { invariants, timeline } = this;
     return timeline.runUntil(
@@ -206,7 +214,7 @@ export class Cluster {
     );
   }
 
-  /** The machine stops, speakers and kernel, and no clock of it knows. */
+  /** Pauses the whole machine, including its kernel. Its clocks will show no gap. */
   pause(node: string): void {
     this.#paused.add(node);
     this.wire.off.add(node);
@@ -243,7 +251,7 @@ export class Cluster {
     this.#reconnect();
   }
 
-  /** Everything is mended: every node that is not gone has one speaker that runs, every wire and path is whole. */
+  /** Clears all faults: every node that is not retired has a running speaker, and every network path works. */
   heal(): void {
     this.stalling.clear();
     for (const node of this.living) {
@@ -261,7 +269,7 @@ export class Cluster {
     this.invariants.healed();
   }
 
-  /** The longest time that a packet of any host did not come back, since the reset. */
+  /** The longest time since the reset that any client's packets got no response. */
   get longestOutageMs(): number {
     return Math.max(...this.hosts.map((host) => host.longestOutageMs));
   }
@@ -271,7 +279,7 @@ export class Cluster {
     for (const host of this.hosts) host.resetOutages();
   }
 
-  /** What the record says, for tests. */
+  /** The node that the holder record names. */
   holder(address: string): string | undefined {
     return this.api.vips.get(address)?.holder?.node;
   }
@@ -279,7 +287,7 @@ export class Cluster {
   #forget(gone: SimProcess): void {
     const left = (this.processes.get(gone.node) ?? []).filter((one) => one !== gone);
     this.processes.set(gone.node, left);
-    // The kubelet starts the container again when nobody else is there.
+    // The kubelet restarts the container if the node has no other speaker.
     if (left.length === 0 && gone.state.ownLease.phase === "lost")
       this.timeline.after(500, () => this.start(gone.node));
   }
@@ -288,7 +296,9 @@ export class Cluster {
     this.timeline.after(0, () => this.api.settleConnections());
   }
 
-  /** kubelet and node controller in one: a node that cannot reach the API server is not ready some time later. */
+  /**
+   * Models the kubelet and the node controller: a node that cannot reach the API server becomes NotReady after a while.
+   */
   #nodeController(): void {
     for (const node of this.names) {
       if (this.api.reaches(node)) this.#lastSeen.set(node, this.timeline.now);

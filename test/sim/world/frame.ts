@@ -1,13 +1,13 @@
-/** What reaches a simulated worker. */
+/** A frame that reaches a simulated worker. */
 export type Frame = Said | Request;
 
 export interface Said {
   readonly type: "announcement" | "answer";
-  /** Where it was heard. */
+  /** The interface that received it. */
   readonly on: string;
   readonly address: string;
   readonly mac: string;
-  /** It answers the detector, not a probe. */
+  /** Whether it replies to the failure detector rather than to a probe before a claim. */
   readonly toQuestion?: boolean;
 }
 
@@ -18,16 +18,19 @@ interface Request extends Asker {
   readonly reply: () => void;
 }
 
-/** The MAC of the node that asks: its detector asks everybody, or it asks before it answers itself; "" for neither. */
+/**
+ * The MAC of the requesting node: `alarmBy` for a broadcast from its failure detector, `probeBy` for a probe before it
+ * announces. Otherwise "".
+ */
 export interface Asker {
   readonly alarmBy: string;
   readonly probeBy: string;
 }
 
-/** So many frames fit in the kernel's default buffer (M8); more of them are lost, and the kernel says so. */
+/** The number of frames that fit in the kernel's default socket buffer. The kernel drops and counts any more. */
 const QUEUE_MAX = 256;
 
-/** The buffer of a socket whose reader does not run. */
+/** The buffer of a socket whose reader is not running. */
 export class FrameQueue {
   frames: Frame[] = [];
   #dropped = 0;
@@ -37,7 +40,7 @@ export class FrameQueue {
     else this.#dropped += 1;
   }
 
-  /** What is in it, and how many were lost since it was last emptied. */
+  /** Empties the buffer. Returns its frames and the number dropped since it was last emptied. */
   take(): { readonly frames: readonly Frame[]; readonly dropped: number } {
     const taken = { frames: this.frames, dropped: this.#dropped };
     this.frames = [];
@@ -48,7 +51,7 @@ export class FrameQueue {
 
 export const NOBODY: Asker = { alarmBy: "", probeBy: "" };
 
-/** Sabotage: answers what was asked while nobody could answer. */
+/** For a mutation: replies to requests that were queued while the worker was stopped. */
 export function answerAll(frames: readonly Frame[], isHeld: (address: string) => boolean): void {
   for (const frame of frames) if (frame.type === "request" && isHeld(frame.address)) frame.reply();
 }

@@ -1,4 +1,6 @@
-/** Runs the real heartbeat machine against the simulated API server: what each call does to the Lease is said here. */
+/**
+ * Runs the real heartbeat state machine against the simulated API server, and models what each call does to the Lease.
+ */
 import { nodeInfoAnnotations, type SpeakerLease, type SpeakerNodeInfo } from "../../../lib/model/speaker-lease.ts";
 import { initialHeartbeat, stepHeartbeat } from "../../../speaker/lease/heartbeat.ts";
 import type {
@@ -13,9 +15,9 @@ import { speakerLease } from "./objects.ts";
 import type { MachineTime } from "./timeline.ts";
 
 export interface HeartbeatHooks {
-  /** The process runs: not dead and not frozen. */
+  /** Whether the process is neither dead nor frozen. */
   readonly runs: () => boolean;
-  /** Runs now, or when the process does again. */
+  /** Runs the callback now, or when the process resumes. */
   readonly later: (run: () => void) => void;
   readonly onEffect: (effect: Exclude<HeartbeatEffect, { type: "request" }>) => void;
 }
@@ -62,7 +64,7 @@ export class SimHeartbeat {
     });
   }
 
-  /** A frozen process has missed its ticks. */
+  /** Catches up on the ticks that the frozen process missed. */
   thaw(): void {
     this.input({ type: "tick" });
   }
@@ -145,7 +147,7 @@ function perform(api: SimApi, node: string, instance: string, call: LeaseCall, r
 
 function withFacts(lease: SpeakerLease, facts: SpeakerNodeInfo): SpeakerLease {
   const annotations = { ...lease.meta.annotations, ...nodeInfoAnnotations(facts) };
-  // As parseSpeakerLease does: the foreign hosts are for the controller.
+  // Like parseSpeakerLease, omits the foreign hosts, which only the controller reads.
   const { foreignHosts: _, ...told } = facts;
   return { ...lease, nodeInfo: told, meta: { ...lease.meta, annotations } };
 }

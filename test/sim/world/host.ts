@@ -1,19 +1,22 @@
 /**
- * A host on the segment with a neighbour cache like Linux has it: it resolves, keeps, doubts and probes (RFC 4861 section 7.3.2),
- * and takes announcements by the rules that were measured (docs/election.md, W1 and W6). It sends a packet for every address all
- * the time, and knows how long none came back.
+ * A client on the segment with a Linux-like neighbour cache. It resolves, ages and re-probes entries (RFC 4861 section
+ * 7.3.2), and handles gratuitous ARP and unsolicited NA as Linux was measured to. It continuously sends packets to
+ * every address and tracks how long they get no response.
  */
 import type { AnnouncementForm } from "../../../speaker/frames/unasked.ts";
 import type { Timeline } from "./timeline.ts";
 import type { SimWire } from "./wire.ts";
 
-/** The kernel's defaults: base_reachable_time (the middle of its spread), delay_first_probe_time, retrans_time, locktime. */
+/**
+ * The kernel's defaults: base_reachable_time (the middle of its spread), delay_first_probe_time, retrans_time,
+ * locktime.
+ */
 const REACHABLE_MS = 30_000;
 const DELAY_MS = 5_000;
 const RETRANS_MS = 1_000;
 const LOCK_MS = 1_000;
 const SOLICITS = 3;
-/** A packet to each address so often. */
+/** The interval between packets to each address. */
 export const PACKET_MS = 20;
 const TURNS_PER_CHECK = 5;
 
@@ -21,22 +24,22 @@ type NeighbourState = "incomplete" | "reachable" | "stale" | "delay" | "probe" |
 
 interface Neighbour {
   state: NeighbourState;
-  /** "" until the first answer. */
+  /** Empty until the first reply. */
   mac: string;
-  /** When it was last known to be right: by a solicited answer, or by the progress of a connection. */
+  /** When the entry was last confirmed, by a solicited reply or by the progress of a connection. */
   confirmedMs: number;
-  /** When the MAC last changed; for the lock time. */
+  /** When the MAC last changed. Used for the lock time. */
   updatedMs: number;
   timerMs: number;
   asked: number;
-  /** What the host suffers here: since when no packet comes back, and for how long at most since the reset. */
+  /** When the current outage began, and the longest outage since the reset. */
   outSinceMs: number | undefined;
   outMsMax: number;
 }
 
 export interface HostOptions {
   readonly name: string;
-  /** Its connections make progress, which confirms the entry (TCP); else the kernel must probe it now and then (UDP). */
+  /** Whether its traffic confirms cache entries (TCP). If not, the kernel must probe them periodically (UDP). */
   readonly confirms: boolean;
   readonly addresses: () => Iterable<string>;
   /** The node that a MAC belongs to. */
@@ -62,7 +65,7 @@ export class SimHost {
     timeline.quietly(PACKET_MS, () => this.#turn());
   }
 
-  /** The MAC that packets go to; "" while there is none. */
+  /** The MAC that packets are sent to, or "" if there is none. */
   cached(address: string): string {
     return macIn(this.entries.get(address));
   }
@@ -80,7 +83,7 @@ export class SimHost {
     }
   }
 
-  /** The longest time without a packet that came back, at any address, since the reset. */
+  /** The longest time since the reset that packets to any address got no response. */
   get longestOutageMs(): number {
     const { now } = this.#timeline;
     const all = [...this.entries.values()].map(({ outSinceMs, outMsMax }) =>
@@ -90,9 +93,9 @@ export class SimHost {
   }
 
   /**
-   * Somebody says to everybody that the address is his. A host without an entry makes none. Linux calls the request form, and the
-   * reply form whose target MAC is its sender's, gratuitous: both pass the lock time. An advertisement with O = 1 knows no lock
-   * time, but does not repair an entry that has failed.
+   * Handles a gratuitous ARP or unsolicited NA. It never creates an entry. Linux treats the ARP request form, and the
+   * reply form whose target MAC is the sender's, as gratuitous, and both bypass the lock time. An NA with the override
+   * flag ignores the lock time too, but does not repair a failed entry.
    */
   onAnnouncement(address: string, mac: string, form: AnnouncementForm): void {
     const entry = this.entries.get(address);
@@ -122,7 +125,7 @@ export class SimHost {
     return fresh;
   }
 
-  /** What comes by time alone (neigh_timer_handler). */
+  /** State changes driven by timers (neigh_timer_handler). */
   #age(address: string, entry: Neighbour): void {
     const { now } = this.#timeline;
     switch (entry.state) {
@@ -168,7 +171,10 @@ export class SimHost {
     this.#wire.resolve(this.name, address, to, (mac) => this.#onReply(address, mac));
   }
 
-  /** A solicited answer: of two for one question the first counts, since Linux does not change an entry again within a second. */
+  /**
+   * Handles a solicited reply. The first of two replies wins, since Linux does not change an entry again within a
+   * second.
+   */
   #onReply(address: string, mac: string): void {
     const entry = this.entries.get(address);
     if (entry === undefined || entry.state === "failed") return;

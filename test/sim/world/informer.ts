@@ -1,4 +1,7 @@
-/** The real reflector and the real cache over one list of the simulated API server: what each of its effects does is said here. */
+/**
+ * Runs the real reflector and cache for one resource kind, executing the reflector's effects against the simulated API
+ * server.
+ */
 import { ObjectCache } from "../../../lib/kube/object-cache.ts";
 import { initialReflector, stepReflector } from "../../../lib/kube/reflector.ts";
 import type { Delivery, ReflectorEffect, ReflectorFailure, ReflectorInput } from "../../../lib/kube/reflector-types.ts";
@@ -7,7 +10,7 @@ import type { Kind, Objects } from "./store.ts";
 import type { Time } from "./timeline.ts";
 
 export interface InformerHooks {
-  /** Runs now, or when the process does again. */
+  /** Runs the callback now, or when the process resumes. */
   readonly later: (run: () => void) => void;
   readonly runs: () => boolean;
   readonly onChange: (key: string) => void;
@@ -58,7 +61,7 @@ export class SimInformer<K extends Kind> {
     });
   }
 
-  /** The connections of the process are closed: what was under way has failed. */
+  /** Closes the process's connections, which fails any list or watch in progress. */
   closeConnections(): void {
     const { phase } = this.#state;
     if (phase.type === "watching") this.#end(phase.watch, UNANSWERED);
@@ -67,7 +70,7 @@ export class SimInformer<K extends Kind> {
     }
   }
 
-  /** The process has ended. */
+  /** Called when the process exits. */
   stop(): void {
     this.#open?.close();
     this.#open = undefined;

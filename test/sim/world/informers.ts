@@ -1,4 +1,4 @@
-/** The four lists of one speaker (speaker/shell/watches.ts), and what their changes are to its loop. */
+/** The four informers of one speaker. Turns their changes into inputs for the speaker's loop. */
 import type { ReflectorInput } from "../../../lib/kube/reflector-types.ts";
 import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import { type Random, randomSeed } from "../../../lib/runtime/random.ts";
@@ -9,11 +9,11 @@ import { KINDS, type Kind, type Objects } from "./store.ts";
 import type { Time } from "./timeline.ts";
 
 export interface InformersHooks {
-  /** Runs now, or when the process does again. */
+  /** Runs the callback now, or when the process resumes. */
   readonly later: (run: () => void) => void;
   readonly runs: () => boolean;
   readonly post: (input: SpeakerInput) => void;
-  /** The Lease of the own node. */
+  /** Called when this node's own Lease changes. */
   readonly onLease: (lease: SpeakerLease | undefined) => void;
 }
 

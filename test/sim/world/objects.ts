@@ -1,4 +1,4 @@
-/** The objects of the simulated API server, as small as they can be. */
+/** Builders for minimal API objects and network interfaces. */
 import type { ObjectMeta } from "../../../lib/model/meta.ts";
 import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import type { ExternalTrafficPolicy, VirtualIP } from "../../../lib/model/virtual-ip.ts";
@@ -69,7 +69,7 @@ export function macOf(node: string, segment = 0): string {
   return `02:00:00:0${segment}:${digits.slice(0, 2)}:${digits.slice(2)}`;
 }
 
-/** Out of the way of the addresses of Services. */
+/** The node's own address, outside the range used for Services. */
 export function addressOf(node: string, segment = 0): string {
   return `10.${segment}.${200 + (numberOf(node) >> 7)}.${1 + (numberOf(node) & 127)}`;
 }
@@ -78,13 +78,13 @@ export function linkLocalOf(node: string, segment = 0): string {
   return `fe80::${segment === 0 ? "" : `${segment}:`}${numberOf(node).toString(16)}`;
 }
 
-/** The first `count` addresses of Services; of a second family as many again. */
+/** The Service address with the given index, family and segment. */
 export function serviceAddress(index: number, family: 4 | 6 = 4, segment = 0): string {
   if (family === 6) return `fd0${segment}::1:${(index + 1).toString(16)}`;
   return `10.${segment}.${index >> 7}.${100 + (index & 127)}`;
 }
 
-/** The segment whose networks have the address of a Service. */
+/** The segment whose subnets contain the Service address. */
 export function segmentOf(address: string): number {
   return address.startsWith("10.1.") || address.startsWith("fd01:") ? 1 : 0;
 }
@@ -120,7 +120,7 @@ export function managementLink(node: string): Link {
   return { ...link(node, true, 9), name: "mgmt0", addresses };
 }
 
-/** As its process has renewed it at that revision. */
+/** A speaker's Lease as renewed at the given revision. */
 export function speakerLease(node: string, instance: string, revision: number): SpeakerLease {
   return {
     meta: meta(`berth-speaker-${node}`, revision),

@@ -1,4 +1,4 @@
-/** One speaker process: the real loop and the real heartbeat, with a worker, an API server and a wire that are simulated. */
+/** One speaker process: the real speaker loop and heartbeat, with a simulated worker, API server and network. */
 import type { Random } from "../../../lib/runtime/random.ts";
 import type { Link } from "../../../speaker/candidates/link.ts";
 import type { FromWorker } from "../../../speaker/frames/messages.ts";
@@ -25,7 +25,7 @@ export interface ProcessOptions {
   readonly timeline: Time;
   readonly random: Random;
   readonly api: SimApi;
-  /** The segments that the node stands on, by its interface there. */
+  /** The segments that the node is attached to, by interface name. */
   readonly wires: ReadonlyMap<string, SimWire>;
   readonly clocks: Clocks;
   readonly sabotage: Sabotage;
@@ -42,14 +42,17 @@ export class SimProcess {
   readonly worker: SimWorker;
   state: SpeakerState;
   dead = false;
-  /** It does not run: stopped, or its machine paused. */
+  /** The process is stopped, or its machine is paused. */
   frozen = false;
-  /** After a stop it reads what waits in its sockets in several turns of its loop, a piece each millisecond; else all of it in one, as the seeds are used to. 1,482 random runs with it found nothing new. */
+  /**
+   * If true, input that queued up during a stop is read one item per millisecond. The default reads it all in one step,
+   * which existing seeds rely on. 1,482 random runs with this set found nothing new.
+   */
   readsLater = false;
-  /** Its main thread alone, or its worker as well. */
+  /** Whether only the main thread is stopped, or the worker too. */
   #stopped: "nothing" | "main" | "all" = "nothing";
   readonly #inbox: SpeakerInput[] = [];
-  /** Callbacks that came while the process was frozen. */
+  /** Callbacks that were deferred while the process was frozen. */
   readonly #waiting: (() => void)[] = [];
   #scheduled = false;
   #wakeSerial = 0;
@@ -99,7 +102,7 @@ export class SimProcess {
     return Math.floor(this.#options.random() * 2 ** 32);
   }
 
-  /** As speaker/worker/frame-port.ts does, once a second: the main thread is there. */
+  /** Signals to the worker once a second that the main thread is alive, as the real frame port does. */
   #sign(): void {
     if (this.dead) return;
     this.worker.receive({ type: "main-alive" });
@@ -107,12 +110,12 @@ export class SimProcess {
     this.#time.after(1_000, () => this.later(() => this.#sign()));
   }
 
-  /** How long ago that was, by its own clock. */
+  /** The time elapsed since `atMs`, by the process's own clock. */
   ago(atMs: number): number {
     return this.#time.now - atMs;
   }
 
-  /** Runs now, or after the thaw. */
+  /** Runs the callback now, or when the process resumes. */
   later(run: () => void): void {
     if (this.dead) return;
     if (this.frozen || (this.readsLater && this.#waiting.length > 0)) this.#waiting.push(run);
@@ -133,13 +136,13 @@ export class SimProcess {
     this.#informers.stop();
   }
 
-  /** The main thread alone stands still; the worker goes on for as long as it may. */
+  /** Stalls only the main thread. The worker keeps replying until it fences itself. */
   stick(): void {
     this.#stopped = "main";
     this.frozen = true;
   }
 
-  /** Stopped by a signal. */
+  /** Stops the whole process, as SIGSTOP does. */
   freeze(): void {
     this.#stopped = "all";
     this.frozen = true;
@@ -149,15 +152,15 @@ export class SimProcess {
   thaw(): void {
     if (this.#stopped === "nothing" || this.dead) return;
     this.#stopped = "nothing";
-    // Of a paused machine nothing runs.
+    // Nothing runs on a paused machine.
     if (this.#pausedMs !== undefined) return;
-    // What the worker says now is read after what it has said before: it is one channel.
+    // Messages from the worker share one channel, so new ones must queue behind the deferred ones.
     this.worker.thaw();
     this.frozen = false;
     this.#catchUp();
   }
 
-  /** What came while it stood still, and the ticks that it missed. */
+  /** Handles the deferred callbacks and the missed ticks. */
   #catchUp(): void {
     if (!this.readsLater) for (const run of this.#waiting.splice(0)) run();
     this.#heartbeat.thaw();
@@ -175,7 +178,7 @@ export class SimProcess {
     });
   }
 
-  /** The whole machine stops. */
+  /** Pauses the whole machine. */
   pause(): void {
     this.#pausedMs ??= this.#time.now;
     this.frozen = true;
@@ -191,7 +194,7 @@ export class SimProcess {
     if (!this.frozen) this.#catchUp();
   }
 
-  /** A cable of the node was pulled or put in: the carriers as they are now. */
+  /** Reports the current carrier state after a cable was unplugged or plugged in. */
   relink(): void {
     const links = [...this.#options.wires.values()].flatMap((wire): readonly Link[] => {
       const own = link(this.node, !wire.unplugged.has(this.node), wire.segment);
@@ -287,7 +290,7 @@ export class SimProcess {
     this.post({ type: "worker", message });
   }
 
-  /** As speaker/main.ts and speaker/lease/heartbeat-loop.ts do. */
+  /** Mirrors how the real speaker handles heartbeat events. */
   #onNews(news: HeartbeatNews): void {
     const isIgnored = this.#options.sabotage.ignoresPulse === true;
     if (news.type === "pulse-lost" && !isIgnored) this.#informers.closeConnections();

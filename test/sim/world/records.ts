@@ -18,19 +18,22 @@ export function postCondition(api: SimApi, by: string, { claim, name, uid }: Con
   api.call(by, act, () => {});
 }
 
-/** S5: whoever writes that it holds no more has fallen silent before, unless the record says that it hands over. */
+/**
+ * Detects a violation: a holder must stop announcing before it writes that it no longer holds the address, unless it
+ * writes a hand-over.
+ */
 export function givesUpLoudly({ node, state, worker }: SimProcess, name: string, to: HolderIntent): boolean {
   if (to.node === node || to.from === node) return false;
   const { address = name, record } = state.addresses.get(name) ?? {};
   return record?.node === node && worker.answers(address);
 }
 
-/** Calls that wait for each other, as those of speaker/shell/speaker-shell.ts do. */
+/** Limits the number of concurrent API calls, as the real speaker shell does. */
 export class SimRecords {
   readonly #api: SimApi;
   readonly #node: string;
   readonly #later: (run: () => void) => void;
-  /** BOUNDED by the addresses: each has one call under way. */
+  /** Bounded by the number of addresses, since each has at most one call pending. */
   readonly #waiting: (() => void)[] = [];
   #inFlight = 0;
 

@@ -1,4 +1,6 @@
-/** What leaves a simulated worker unasked: the real announcer and the real prober (speaker/frames/sender.ts) over the simulated wire. */
+/**
+ * Sends a simulated worker's announcements and probes, using the real announcer and prober over the simulated network.
+ */
 import { type AnnouncerInput, createAnnouncer, stepAnnouncer } from "../../../speaker/frames/announcer.ts";
 import type { FromWorker, ToWorker } from "../../../speaker/frames/messages.ts";
 import { createProber, type ProberInput, stepProber } from "../../../speaker/frames/prober.ts";
@@ -13,7 +15,7 @@ export interface SenderOptions {
   readonly wires: ReadonlyMap<string, SimWire>;
   readonly sabotage: Sabotage;
   readonly tell: (message: FromWorker) => void;
-  /** Whether a frame may leave for the address now. */
+  /** Whether frames may currently be sent for the address. */
   readonly answers: (address: string) => boolean;
   readonly onProtest: (what: string) => void;
   readonly onAnswer: (on: string, address: string, mac: string, toQuestion: boolean) => void;
@@ -55,7 +57,7 @@ export class SimSender {
     for (const { address, interface: on, form } of effects) {
       const wire = wires.get(on);
       if (wire === undefined || wire.unplugged.has(node)) continue;
-      // As in the real sender: what has to stay unsaid was taken from the announcer before.
+      // As in the real sender, withdrawn addresses must already have been removed from the announcer.
       if (!answers(address)) onProtest(`S3: ${node} announces ${address}, which it must not`);
       wire.announce(node, address, form);
     }
@@ -63,7 +65,7 @@ export class SimSender {
 
   probe(input: ProberInput): void {
     const { timeline, wires, node, tell, onAnswer } = this.#options;
-    // Nothing is asked, so nothing can be answered.
+    // No probe is pending, so replies can be ignored.
     if (input.type === "answers" && this.#prober.probes.size === 0) return;
     const { state, effects, wakeAt } = stepProber(this.#prober, input, timeline.now);
     this.#prober = state;

@@ -1,10 +1,10 @@
-/** What etcd is to the API server: every change under a revision of its own, and a way back to an earlier one. */
+/** The simulated etcd: every change gets its own revision, and the store can be restored to an earlier one. */
 import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { ServiceEndpoints } from "../../../speaker/candidates/endpoints.ts";
 import type { NodeObjectInfo } from "../../../speaker/candidates/order.ts";
 
-/** The four lists that a speaker watches. */
+/** The four resource kinds that a speaker watches. */
 export interface Objects {
   readonly vips: VirtualIP;
   readonly leases: SpeakerLease;
@@ -15,7 +15,7 @@ export interface Objects {
 export type Kind = keyof Objects;
 export const KINDS: readonly Kind[] = ["vips", "leases", "nodes", "endpoints"];
 
-/** One change; undefined for an object that was deleted. */
+/** One change. `value` is undefined for a deletion. */
 export interface Change {
   readonly revision: number;
   readonly atMs: number;
@@ -28,12 +28,12 @@ type Tables = { readonly [K in Kind]: Map<string, Objects[K]> };
 
 export class SimStore {
   readonly tables: Tables = { vips: new Map(), leases: new Map(), nodes: new Map(), endpoints: new Map() };
-  /** How often a Node or endpoints were changed. */
+  /** The number of changes to Nodes and endpoints. */
   decisions = 0;
   #revision = 1;
-  /** Everything since the beginning of the run; a run is short. */
+  /** Every change since the start. Not trimmed, because runs are short. */
   #log: Change[] = [];
-  /** By kind and key, the revision of the present state. */
+  /** The current revision of each object, by kind and key. */
   readonly #versions = new Map<string, number>();
 
   get revision(): number {
@@ -58,12 +58,12 @@ export class SimStore {
     return this.#versions.get(`${kind} ${key}`) ?? 0;
   }
 
-  /** The changes of a list after a revision, in their order. */
+  /** The changes to one kind after a revision, in order. */
   since(kind: Kind, revision: number): readonly Change[] {
     return this.#log.filter((change) => change.kind === kind && change.revision > revision);
   }
 
-  /** The list as it was at a revision: the last change of each object that was still there. */
+  /** The last change of each object that existed at a revision. */
   at(kind: Kind, revision: number): readonly Change[] {
     const found = new Map<string, Change>();
     for (const change of this.#log) {
@@ -75,12 +75,12 @@ export class SimStore {
     return [...found.values()];
   }
 
-  /** The last revision that there was at that time. */
+  /** The latest revision at the given time. */
   revisionAt(atMs: number): number {
     return this.#log.findLast((change) => change.atMs <= atMs)?.revision ?? 1;
   }
 
-  /** A backup is restored: everything since is as if it had never been, and its revisions are given a second time. */
+  /** Restores a backup: later changes are discarded, and their revision numbers are reused. */
   rollBack(revision: number): void {
     this.#log = this.#log.filter((change) => change.revision <= revision);
     this.#revision = revision;

@@ -1,22 +1,25 @@
-/** Simulated time: what is planned runs in order of its time, and equal times in the order in which they were planned. */
+/** A scheduled event. Events run in time order, and in scheduling order if their times are equal. */
 interface Entry {
   readonly at: number;
   readonly order: number;
   readonly run: () => void;
-  /** It cannot change who answers or what a record says by itself: nothing needs to be checked after it. */
+  /**
+   * The event cannot by itself change which node announces or what a record says, so the full invariant check is
+   * skipped.
+   */
   readonly isQuiet: boolean;
 }
 
-/** What a process sees of the time. */
+/** Time as a process sees it. */
 export interface Time {
   readonly now: number;
   after(delayMs: number, run: () => void): void;
   quietly(delayMs: number, run: () => void): void;
 }
 
-/** The clocks of one machine. The monotonic one runs a little fast or slow, the wall clock is set by others. */
+/** The clocks of one machine. The monotonic clock runs slightly fast or slow, and the wall clock can jump. */
 export interface Clocks {
-  /** Milliseconds of this clock in one true millisecond. */
+  /** Milliseconds of this clock per simulated millisecond. */
   readonly rate: number;
   readonly offsetMs: number;
   /** How far the wall clock was set ahead. */
@@ -25,10 +28,10 @@ export interface Clocks {
 
 export const TRUE_CLOCKS: Clocks = { rate: 1, offsetMs: 0, wallJumpMs: 0 };
 
-/** 2026-01-01, where the wall clocks of the simulation begin. */
+/** The wall clocks of the simulation start on 2026-01-01. */
 const EPOCH_MS = Date.UTC(2026, 0, 1);
 
-/** The time as a process sees it: a pause of the whole machine leaves no trace in it (F2). */
+/** The time on one machine. Pausing the whole machine leaves no gap in it. */
 export class MachineTime implements Time {
   readonly #timeline: Time;
   readonly #clocks: Clocks;
@@ -43,12 +46,12 @@ export class MachineTime implements Time {
     return this.#clocks.offsetMs + (this.#timeline.now - this.#missedMs) * this.#clocks.rate;
   }
 
-  /** What the machine's wall clock shows, as the API server is told it. */
+  /** The machine's wall clock, formatted for the API server. */
   get wallText(): string {
     return new Date(Math.round(EPOCH_MS + this.now - this.#clocks.offsetMs + this.#clocks.wallJumpMs)).toISOString();
   }
 
-  /** `ms` by its own clock. */
+  /** Removes a pause of `ms`, measured by this clock, from the machine's time. */
   miss(ms: number): void {
     this.#missedMs += ms / this.#clocks.rate;
   }
@@ -74,12 +77,15 @@ export class Timeline implements Time {
     this.#push({ at: this.now + Math.max(0, delayMs), order: this.#order++, run, isQuiet: false });
   }
 
-  /** The same for the many small things of a wire: a question of the detector, its answer. */
+  /** Like `after`, for frequent small events such as probes and replies, which skip the full invariant check. */
   quietly(delayMs: number, run: () => void): void {
     this.#push({ at: this.now + Math.max(0, delayMs), order: this.#order++, run, isQuiet: true });
   }
 
-  /** Runs everything up to and including `until`; `check` after each, or `glance` after what is quiet. Returns how much was run. */
+  /**
+   * Runs all events up to and including `until`, calling `checkQuiet` after quiet ones and `check` after the rest.
+   * Returns the number of events.
+   */
   runUntil(until: number, check: () => void, glance: () => void = NOTHING): number {
     let count = 0;
     for (let next = this.#heap[0]; next !== undefined && next.at <= until; next = this.#heap[0]) {

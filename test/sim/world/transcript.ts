@@ -1,13 +1,13 @@
 /**
- * Everything that the speakers of a run sent and wrote, as one hash: two versions of the code that give the same one for the
- * same seeds have done the same on the wire and at the API server, to the fraction of a millisecond.
+ * A hash of everything that the speakers sent and wrote in a run. If two versions of the code give the same hash for
+ * the same seeds, they behaved identically on the network and at the API server, to a fraction of a millisecond.
  */
 import { createHash } from "node:crypto";
 
-/** So many characters are hashed at once; a run sends tens of thousands of frames. */
+/** Text is hashed in chunks, because a run sends tens of thousands of frames. */
 const PIECE = 65_536;
 
-/** An object as text that does not depend on the order in which its fields were set. */
+/** Serialises a value with sorted keys. */
 export function plain(value: unknown): string {
   return (
     JSON.stringify(value, (_, each: unknown) => {
@@ -21,7 +21,7 @@ export class Transcript {
   readonly #hash = createHash("sha256");
   #text = "";
 
-  /** A line of what was done; its parts are texts without line ends, or numbers. */
+  /** Appends one line. The parts must not contain line breaks. */
   note(...parts: readonly (string | number)[]): void {
     this.#text += `${parts.join(" ")}\n`;
     if (this.#text.length > PIECE) this.#flush();
@@ -32,7 +32,7 @@ export class Transcript {
     this.#text = "";
   }
 
-  /** The hash of what was noted so far; more may follow. */
+  /** The hash so far. More lines may be appended afterwards. */
   get digest(): string {
     this.#flush();
     return this.#hash.copy().digest("hex");

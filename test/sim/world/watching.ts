@@ -1,4 +1,7 @@
-/** The real detector in a simulated worker (speaker/worker/watching.ts): its questions go to the wire, its verdicts to the main thread. */
+/**
+ * Runs the real failure detector in a simulated worker. Its probes go to the simulated network and its verdicts to the
+ * main thread.
+ */
 import { createDetector, stepDetector } from "../../../speaker/detector/detector.ts";
 import type { DetectorInput } from "../../../speaker/detector/types.ts";
 import type { FromWorker } from "../../../speaker/frames/messages.ts";
@@ -42,7 +45,7 @@ export class SimWatching {
     }
   }
 
-  /** Sabotage: judged before what has come is read, and as if it had run all the time. */
+  /** For a mutation: evaluates timeouts before reading queued frames, as if the worker had never been stopped. */
   judgeUnread(): void {
     this.#detector = { ...this.#detector, dueMs: Number.POSITIVE_INFINITY };
     this.step({ type: "tick" });

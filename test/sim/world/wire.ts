@@ -1,4 +1,4 @@
-/** The switch: who hears whom, what gets lost, and what comes twice or late. Frames are as slow as a frame is. */
+/** The simulated switch: which hosts can reach each other, and which frames are lost, duplicated or delayed. */
 import type { LivenessProbe } from "../../../speaker/detector/types.ts";
 import type { AnnouncementForm } from "../../../speaker/frames/unasked.ts";
 import type { Asker } from "./frame.ts";
@@ -8,44 +8,47 @@ import type { Timeline } from "./timeline.ts";
 import type { Transcript } from "./transcript.ts";
 import type { SimWorker } from "./worker.ts";
 
-/** The name under which the router stands on the segment. */
+/** The router's host name on the segment. */
 export const ROUTER = "router";
 
-/** One segment: every node has an interface on it. */
+/** One L2 segment. Every node has an interface on it. */
 export class SimWire {
   readonly segment: number;
-  /** The name of the nodes' interfaces here. */
+  /** The name of the nodes' interface on this segment. */
   readonly interface: string;
-  /** Nodes whose cable is out. */
+  /** Nodes whose cable is unplugged. */
   readonly unplugged = new Set<string>();
-  /** Side of the switch, 0 where none is said; stations on different sides do not hear each other. */
+  /** The side of a partition that each host is on, 0 by default. Hosts on different sides cannot reach each other. */
   readonly sides = new Map<string, number>();
   readonly workers = new Set<SimWorker>();
   readonly hosts = new Set<SimHost>();
-  /** Nodes that are switched off, or paused, on every segment: no kernel answers or forwards. */
+  /** Nodes that are off or paused, shared by all segments. Their kernels neither reply nor forward. */
   readonly off: Set<string>;
   readonly nodes: readonly string[];
-  /** Nodes whose frames reach nobody, and nodes that hear nobody, with the cable in. */
+  /** Nodes that have a carrier but cannot send (`mute`) or cannot receive (`deaf`). */
   readonly mute = new Set<string>();
   readonly deaf = new Set<string>();
   /** "n1>n2": what n1 sends does not reach n2. */
   readonly blocked = new Set<string>();
-  /** Addresses that a node leaves unanswered though its table has them: "n1 10.0.0.100". */
+  /** Addresses for which a node's replies are lost although it holds them, as "n1 10.0.0.100". */
   readonly unanswered = new Set<string>();
-  /** Private VLAN: nodes reach hosts and the router, but not each other (E3). */
+  /** Private VLAN: nodes reach clients and the router, but not each other. */
   isolated = false;
-  /** Frames that get lost, of one. */
+  /** The fraction of frames that are lost. */
   loss = 0;
-  /** Frames that come twice, of one, and how much later any may come than the ones sent after it. */
+  /** The fraction of frames that are duplicated, and the maximum random delay of a frame, which can reorder frames. */
   duplicates = 0;
   delayMsMax = 0;
-  /** How much later than a moment answers to the detector come from a node (a loaded one). */
+  /** The extra delay of an overloaded node's replies to the failure detector. */
   readonly slowAnswersMs = new Map<string, number>();
-  /** ARP and ND suppression, as EVPN and access points have it: the MAC that announced each address last. Absent: there is none. */
+  /**
+   * ARP and ND suppression, as in EVPN and access points: the MAC that last announced each address. Undefined if
+   * disabled.
+   */
   suppressing: Map<string, string> | undefined;
-  /** Hosts that know nothing of the cluster and use an address of it: their MACs, by address. */
+  /** The MACs of hosts outside the cluster that use a Service address, by address. */
   readonly strangers = new Map<string, string>();
-  /** Whether there is a router; it stands on side 0. */
+  /** Whether there is a router. It is on side 0. */
   hasGateway = true;
   /** The nodes have no address here, not even a link-local one; their IPv4 addresses are on another interface. */
   isUnnumbered = false;
@@ -58,7 +61,7 @@ export class SimWire {
   readonly #gateway;
   readonly #macs: ReadonlyMap<string, string>;
   readonly #nodeOfMac: ReadonlyMap<string, string>;
-  /** Which node's kernel answers for an address. */
+  /** The node that owns each node address. */
   readonly #owners: ReadonlyMap<string, string>;
 
   constructor(
@@ -88,12 +91,12 @@ export class SimWire {
     this.#random = random;
   }
 
-  /** The node that has the MAC here; "" for none. */
+  /** The node with this MAC on the segment, or "". */
   nodeOf(mac: string): string {
     return this.#nodeOfMac.get(mac) ?? "";
   }
 
-  /** Whether what the node would answer for the address is lost. Asked after every event. */
+  /** Whether the node's replies for the address are lost. Called after every event, so it must be fast. */
   isUnanswered(node: string, address: string): boolean {
     return this.unanswered.size > 0 && this.unanswered.has(`${node} ${address}`);
   }
@@ -106,7 +109,7 @@ export class SimWire {
     this.#transcript?.note(this.#timeline.now, this.interface, node, what, address, to);
   }
 
-  /** Everything but the cables, which the nodes must be told of. */
+  /** Clears all faults except unplugged cables, because the nodes must be notified of those. */
   heal(): void {
     for (const broken of [this.sides, this.off, this.mute, this.deaf, this.slowAnswersMs]) broken.clear();
     this.blocked.clear();
@@ -117,7 +120,7 @@ export class SimWire {
     this.delayMsMax = 0;
   }
 
-  /** Whether a frame gets from one station to the other: nodes, hosts, the router. */
+  /** Whether a frame gets from one node, client or router to another. */
   reaches(from: string, to: string): boolean {
     if (this.unplugged.size + this.sides.size === 0 && !this.isOneWay) return true;
     if (this.unplugged.has(from) || this.unplugged.has(to)) return false;
@@ -126,32 +129,32 @@ export class SimWire {
     return !this.mute.has(from) && !this.deaf.has(to) && !this.blocked.has(`${from}>${to}`);
   }
 
-  /** Whether the node runs and stands with the router and the hosts. */
+  /** Whether the node is running and on the same side as the router and the clients. */
   isAttached(node: string): boolean {
     return !this.off.has(node) && !this.unplugged.has(node) && (this.sides.get(node) ?? 0) === 0;
   }
 
-  /** Whether some hear what others do not. */
+  /** Whether any one-way fault or private VLAN is active. */
   get isOneWay(): boolean {
     return this.mute.size + this.deaf.size + this.blocked.size > 0 || this.isolated;
   }
 
-  /** Whether they hear each other. */
+  /** Whether frames get through in both directions. */
   connected(left: string, right: string): boolean {
     return this.reaches(left, right) && this.reaches(right, left);
   }
 
-  /** Whether what a host sends to this node is translated and answered: its kernel does that, whatever its speaker does. */
+  /** Whether the node serves traffic from the host. Its kernel does that regardless of the speaker. */
   forwards(node: string, host: string): boolean {
     return !this.off.has(node) && this.connected(node, host);
   }
 
-  /** Every frame for an address of a Service leaves a worker that answers for it (S3, S5). */
+  /** Checks that a frame for a Service address comes from a worker that currently announces it. */
   #leaves(worker: SimWorker, address: string): void {
     if (!worker.answers(address)) this.#onStray(`S5: ${worker.node} answers for ${address}, which it must not`);
   }
 
-  /** An announcement of a node to everybody. */
+  /** Broadcasts a node's gratuitous ARP or unsolicited NA. */
   announce(from: string, address: string, form: AnnouncementForm): void {
     this.#note(from, `announces-${form}`, address);
     const mac = this.#mac(from);
@@ -163,7 +166,10 @@ export class SimWire {
     for (const host of this.hosts) this.#carry(from, host.name, () => host.onAnnouncement(address, mac, form));
   }
 
-  /** A question of a node before it answers itself (RFC 5227 section 2.1), or with `to` to one MAC: every speaker may answer, no kernel does. */
+  /**
+   * Sends a node's probe before it announces (RFC 5227 section 2.1), unicast if `to` is set. Speakers may reply,
+   * kernels do not.
+   */
   probe(from: string, address: string, arrive: (mac: string) => void, to = ""): void {
     this.#note(from, "probes", address, to);
     if (to === "" && this.#suppress(from, address, arrive)) return;
@@ -175,7 +181,10 @@ export class SimWire {
     }
   }
 
-  /** Whether the switch answers in the name of who announced the address last, and passes the question on to nobody (E12). */
+  /**
+   * With suppression, the switch replies on behalf of the last announcer and does not forward the request. Returns
+   * whether it did.
+   */
   #suppress(from: string, address: string, arrive: (mac: string) => void): boolean {
     if (this.suppressing === undefined) return false;
     const mac = this.suppressing.get(address) ?? this.#mac(this.#owners.get(address) ?? "");
@@ -184,14 +193,14 @@ export class SimWire {
     return true;
   }
 
-  /** A host outside the cluster answers what everybody is asked, or it alone. */
+  /** A foreign host replies to broadcasts and to requests sent to its MAC. */
   #askStranger(from: string, address: string, mac: string, arrive: (mac: string) => void): void {
     const own = this.strangers.get(address);
     if (own === undefined || (mac !== "" && mac !== own)) return;
     this.#carry(from, own, () => this.#carry(own, from, () => arrive(own)));
   }
 
-  /** A question of a host: to everybody, or with a MAC to one. */
+  /** Sends a client's ARP request or neighbour solicitation, unicast if `mac` is set. */
   resolve(host: string, address: string, mac: string, arrive: (mac: string) => void): void {
     if (mac === "" && this.#suppress(host, address, arrive)) return;
     this.#askStranger(host, address, mac, arrive);
@@ -200,7 +209,7 @@ export class SimWire {
     }
   }
 
-  /** A question of the detector. */
+  /** Sends a probe from the failure detector. */
   ask(from: string, probe: LivenessProbe, arrive: (mac: string) => void): void {
     const { address, mac } = probe;
     this.#note(from, "asks", address, mac);
@@ -212,7 +221,7 @@ export class SimWire {
     }
     const owner = this.#owners.get(address);
     if (owner !== undefined) {
-      // A kernel answers for its node's address whatever becomes of the speaker.
+      // The kernel replies for the node's own address regardless of the speaker.
       if (!this.kernelsReply || owner === from || (mac !== "" && mac !== this.#mac(owner))) return;
       const lateMs = this.slowAnswersMs.get(owner);
       this.#carry(from, owner, () => this.#carry(owner, from, () => arrive(this.#mac(owner)), lateMs));
@@ -229,7 +238,7 @@ export class SimWire {
     }
   }
 
-  /** To the speaker of a node, and its answer back. */
+  /** Delivers a request to a node's speaker, and carries its reply back. */
   #request(
     worker: SimWorker,
     from: string,

@@ -1,6 +1,6 @@
 /**
- * A frame worker without sockets: the real fence, table, announcer, prober and detector (speaker/worker/frame-loop.ts puts them
- * together in the same order), over frames of the simulated wire.
+ * A frame worker without sockets. It runs the real fence, table, announcer, prober and detector, in the same order as
+ * the real frame loop, over the simulated network.
  */
 import { Counters } from "../../../speaker/frames/counters.ts";
 import type { ToWorker } from "../../../speaker/frames/messages.ts";
@@ -16,7 +16,7 @@ import { SimSender } from "./sender.ts";
 import { SimWatching, type WatchingOptions } from "./watching.ts";
 import type { SimWire } from "./wire.ts";
 
-/** How often an idle worker looks whether its main thread is there; the real one turns twenty times a second. */
+/** How often an idle worker checks that its main thread is alive. The real one does so twenty times a second. */
 const IDLE_MS = 500;
 
 export interface WorkerOptions extends Omit<WatchingOptions, "onAnswer"> {
@@ -35,14 +35,14 @@ export class SimWorker {
   #held: ReadonlySet<string> = new Set();
   readonly #announcements = new ObservedAnnouncements(new Counters());
   #sentTable = new Set<string>();
-  /** What was ever in the table; sabotage answers for it on. */
+  /** Every address that was ever in the table. The `neverYields` mutation keeps replying for them. */
   readonly #everHeld = new Set<string>();
   readonly #queue = new FrameQueue();
   readonly #messages: ToWorker[] = [];
   #frozen = false;
   #dead = false;
   #lastAt = 0;
-  /** When the alarm rings that was set last, by its number. */
+  /** When the current timer fires. `#serial` invalidates older timers. */
   #alarmAt = Number.POSITIVE_INFINITY;
   #serial = 0;
   readonly heard = new Heard();
@@ -60,7 +60,7 @@ export class SimWorker {
     this.#idle();
   }
 
-  /** It turns, and its fence lets it answer for what is in its table. */
+  /** Whether the worker is running and not fenced. */
   get isRunning(): boolean {
     return !this.#dead && !this.#frozen && mayReply(this.#fence);
   }
@@ -77,7 +77,7 @@ export class SimWorker {
     for (const wire of this.#options.wires.values()) wire.workers.delete(this);
   }
 
-  /** From here on it does not turn; what comes waits in the buffer of the socket. */
+  /** Stops the worker. Incoming frames wait in the socket buffer. */
   freeze(): void {
     if (this.#frozen) return;
     this.#fence = { ...this.#fence, loopAt: this.#options.timeline.now };
@@ -87,10 +87,10 @@ export class SimWorker {
   thaw(): void {
     if (!this.#frozen || this.#dead) return;
     const { sabotage, timeline } = this.#options;
-    // The fence has not looked yet, and the real worker would answer nothing before it has.
+    // The fence has not been checked yet, and the real worker replies to nothing before that.
     if (sabotage.answersBacklog === true) answerAll(this.#queue.frames, (address) => this.#held.has(address));
     this.#frozen = false;
-    // A short stop is none: the frames are read before anything is judged.
+    // A short stop does not fence the worker, which must read the queued frames before it evaluates timeouts.
     if (sabotage.judgesUnread === true && timeline.now - this.#fence.loopAt <= 150) this.#watching.judgeUnread();
     this.#step({ type: "turn" });
     for (const frame of this.#queue.take().frames) this.#read(frame);
@@ -98,7 +98,7 @@ export class SimWorker {
     this.#timers();
   }
 
-  /** The whole machine goes on as if nothing had been: what came meanwhile never reached it, and no clock shows a gap. */
+  /** Resumes after a machine pause. Frames sent meanwhile never arrived, and no clock shows a gap. */
   resume(isStopped: boolean): void {
     this.#fence = { ...this.#fence, loopAt: this.#options.timeline.now };
     this.#queue.take();
@@ -116,14 +116,14 @@ export class SimWorker {
     this.#receive({ type: "request", on: wire.interface, address, reply, alarmBy: "", probeBy: "", ...by });
   }
 
-  /** From the main thread; the message takes a moment to be read. */
+  /** Receives a message from the main thread, after a short delay. */
   receive(message: ToWorker): void {
     const { timeline, random } = this.#options;
     if (message.type === "table") this.#sentTable = new Set(message.entries.map((entry) => entry.address));
     if (message.type === "announce" && !this.#sentTable.has(message.address)) {
       this.#options.onProtest(`announce of ${message.address}, which is not in the table`);
     }
-    // One channel: what was sent first arrives first.
+    // Messages share one channel, so they arrive in order.
     this.#lastAt = Math.max(this.#lastAt, timeline.now + 0.5 + random() * 0.5);
     this.#messages.push(message);
     timeline.after(this.#lastAt - timeline.now, () => {
@@ -134,18 +134,18 @@ export class SimWorker {
     });
   }
 
-  /** The oldest first; times that are a hair apart decide nothing. */
+  /** Reads the oldest message, so that rounding of arrival times cannot reorder messages. */
   #readMessage(): void {
     const message = this.#messages.shift();
     if (message !== undefined) this.#act(message);
   }
 
-  /** Asked after every event, so what the table says is kept. */
+  /** Caches the held addresses, because they are looked up after every event. */
   #hold(): void {
     this.#held = new Set([...this.#everHeld].filter((address) => this.#table.isHeld(address, interfaceFor(address))));
   }
 
-  /** Ends the rounds of what is held no more. */
+  /** Cancels the announcement rounds of addresses that are no longer held. */
   #keep(): void {
     this.#hold();
     this.#sender.announce({ type: "keep", held: ({ address }) => this.#held.has(address) });
@@ -157,7 +157,7 @@ export class SimWorker {
     this.#options.timeline.quietly(IDLE_MS, () => this.#idle());
   }
 
-  /** Between two events it has turned all the time. */
+  /** The real loop would have kept iterating between events, so the fence must not see a stall. */
   #turn(): void {
     this.#fence = { ...this.#fence, loopAt: this.#options.timeline.now };
     this.#step({ type: "turn" });
@@ -191,7 +191,7 @@ export class SimWorker {
     }
   }
 
-  /** What was queued is evidence, and is not answered. */
+  /** Queued frames are used as evidence of other holders, but get no reply. */
   #drain(): void {
     const { frames, dropped } = this.#queue.take();
     this.#heldNews.beginBacklog();
@@ -277,7 +277,10 @@ export class SimWorker {
     }
   }
 
-  /** The real loop's order: the detector judges only what was read, and nothing while nothing may be answered. */
+  /**
+   * Follows the real loop's order: the detector runs only after frames are read, and not at all while the worker is
+   * fenced.
+   */
   #timers(): void {
     const { timeline, sabotage } = this.#options;
     const { now } = timeline;
@@ -288,12 +291,12 @@ export class SimWorker {
     this.#sender.tick();
     const watchingAt = isRunning ? this.#watching.wakeAt : Number.POSITIVE_INFINITY;
     const at = Math.min(watchingAt, this.#sender.wakeAt, this.#heldNews.wakeAt);
-    // An alarm that is set for this time already rings.
+    // A timer is already set for this time.
     if (at === this.#alarmAt) return;
     this.#alarmAt = at;
     const serial = ++this.#serial;
     if (at === Number.POSITIVE_INFINITY) return;
-    // A hair later: the difference of two times is not exact, and an alarm that rings early is set again.
+    // Slightly late, because of floating-point rounding: a timer that fires early would have to be set again.
     timeline.quietly(Math.max(0, at - now) + 0.001, () => {
       if (serial !== this.#serial) return;
       this.#alarmAt = Number.POSITIVE_INFINITY;

@@ -1,4 +1,4 @@
-/** From the settings and routes of one node, over its Lease, to what the holder knows. */
+/** Proxy ARP detection, from one node's sysctls and routes through its Lease to the holder. */
 import { expect, test } from "@jest/globals";
 import { parseIp } from "../../../lib/address/ip.ts";
 import { parseSpeakerLease, serializeInterfaces } from "../../../lib/model/speaker-lease.ts";

@@ -1,4 +1,7 @@
-/** What strict reverse path filtering makes of a node with two interfaces. The lines are those of /proc/net/route, in its byte order. */
+/**
+ * Which clients reverse path filtering drops on a node with several interfaces. Routes are lines of /proc/net/route, in
+ * its byte order.
+ */
 import { expect, test } from "@jest/globals";
 import {
   findReversePathDrops,

@@ -1,4 +1,6 @@
-/** The metrics of routes that somebody else than the kernel has made. The lines are those of /proc/net/route and /proc/net/ipv6_route. */
+/**
+ * Metrics of routes that were not created by the kernel. Routes are lines of /proc/net/route and /proc/net/ipv6_route.
+ */
 import { expect, test } from "@jest/globals";
 import { usableInterfaces } from "../../../speaker/candidates/interfaces.ts";
 import type { Link } from "../../../speaker/candidates/link.ts";

@@ -1,4 +1,7 @@
-/** W3: which interfaces are on one segment, what is answered on which, and what is announced when that changes. */
+/**
+ * Which of a node's interfaces share an L2 segment, which of them reply for an address, and what is announced when that
+ * changes.
+ */
 import { describe, expect, test } from "@jest/globals";
 import { parseIp } from "../../../lib/address/ip.ts";
 import { type InterfaceInfo, withParsedSubnets } from "../../../speaker/candidates/interfaces.ts";
@@ -167,7 +170,7 @@ describe("an address whose pool names two interfaces", () => {
     return stepSpeaker(before?.state ?? initialSpeakerState("n1", "i-n1", now), inputs, now);
   }
 
-  /** Table and announcements, in their order. */
+  /** The tables and announcements sent to the worker, in order. */
   function told({ effects }: SpeakerStep): readonly string[] {
     const messages = effects.flatMap((effect): readonly ToWorker[] =>
       effect.type === "worker" ? [effect.message] : [],

@@ -9,7 +9,10 @@ import { stepUplink, type Uplink, type UplinkTarget, uplinkTargets } from "../..
 import { startUplinkMonitor } from "../../../speaker/shell/host/uplink-monitor.ts";
 import type { PingFailure, Pong } from "../../../speaker/sockets/ping.ts";
 
-/** `+` answered, `-` not; `!` after the outcome with which the uplink counts as lost, `.` after the others. */
+/**
+ * In the input, `+` is a reply and `-` a miss. In the output, `!` means the uplink counts as lost after that outcome
+ * and `.` that it does not.
+ */
 function judge(outcomes: string, gateway = "10.0.0.254", before?: Uplink): readonly [string, Uplink | undefined] {
   let state = before;
   let said = "";
@@ -50,7 +53,7 @@ describe("whether the way out works", () => {
 });
 
 describe("the monitor", () => {
-  /** Rounds by hand: each call of `round` lets one pass. */
+  /** Each call of `round` runs one round of checks. */
   function monitor(
     targets: () => readonly UplinkTarget[],
     former: readonly string[] = [],

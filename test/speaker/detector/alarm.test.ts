@@ -105,7 +105,7 @@ describe("the alarm (E6)", () => {
     segment.run(2_000);
     const { answer } = segment;
     silent.add("a");
-    // The rest of what the silent one had, nobody answers.
+    // The unresponsive target's other addresses get no reply.
     segment.answer = (probe) =>
       probe.mac === "" && probe.address === "10.0.0.101" && other !== "" ? macOf(other) : answer(probe);
     segment.run(500);
@@ -138,13 +138,13 @@ describe("the witnesses of a burst (E6)", () => {
     ["is silent: three times", true, 3],
   ])("one that %s", (_, isSilent, times) => {
     const { segment, silent } = world({ stations: known });
-    // Right after its turn of the acquaintance.
+    // Start right after its periodic background probe.
     for (segment.run(2_000), segment.asked.length = 0; questionsTo("b", segment) === 0; ) segment.run(10);
     segment.asked.length = 0;
     silent.add("a");
     if (isSilent) silent.add("b");
     while (segment.told.length === 0) segment.run(10);
-    // And once more with the verdict.
+    // It is probed once more at the verdict.
     expect(questionsTo("b", segment)).toBe(times + 1);
   });
 
@@ -154,7 +154,7 @@ describe("the witnesses of a burst (E6)", () => {
     segment.asked.length = 0;
     for (let at = 0; at < 15; at++) {
       silent.add("a");
-      // The steady question and two of the burst are lost.
+      // The regular probe and two burst probes are lost.
       const count = segment.asked.length;
       while (segment.asked.length < count + 3) segment.run(1);
       silent.delete("a");

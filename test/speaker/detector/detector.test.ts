@@ -2,7 +2,7 @@ import { describe, expect, test } from "@jest/globals";
 import { longTest } from "../../long-test.ts";
 import { GATEWAY, macOf, planOf, station, TARGETS, world } from "./world.ts";
 
-/** Everything of A goes silent; returns the milliseconds until the first verdict. */
+/** Makes node A completely unresponsive and returns the milliseconds until the first verdict. */
 function dieAfter(seed: number): number {
   const { segment, silent } = world({ seed });
   segment.run(2_000 + seed * 7);
@@ -50,7 +50,7 @@ describe("at rest", () => {
     const { segment } = world({ stations: [station("a", { vips: TARGETS }), station("b")] });
     segment.run(60_000);
     expect(segment.asked.length).toBeLessThanOrEqual(44);
-    // The one answer proves that the network lets such answers through (E3).
+    // One reply proves that the network lets replies for VIPs through.
     expect(segment.asked.filter(({ probe }) => TARGETS.includes(probe.address))).toHaveLength(1);
   });
 
@@ -171,7 +171,7 @@ describe("verdicts", () => {
     for (const address of TARGETS) silent.add(address);
     segment.run(20_000);
     expect(segment.verdicts).toEqual([]);
-    // Its kernel did reply, so the silence of that counts.
+    // Its kernel did reply, so losing those replies counts.
     silent.add("a");
     segment.run(1_500);
     expect(segment.verdicts[0]?.kind).toBe("gone");
@@ -261,7 +261,7 @@ describe("what does not count", () => {
     const { segment, silent } = world();
     segment.run(2_000);
     for (let round = 0; round < 50; round++) {
-      // It stops right after a question.
+      // Stall right after a probe.
       for (const asked = segment.asked.length; segment.asked.length === asked; ) segment.run(0.2);
       segment.stall(120);
     }

@@ -1,8 +1,10 @@
-/** A station that has found this node gone: whether their path carries both ways is asked at once. */
+/**
+ * When a peer has declared this node gone, the detector checks at once whether the path between them works both ways.
+ */
 import { expect, test } from "@jest/globals";
 import { GATEWAY, planOf, type Segment, station, TARGETS, world } from "./world.ts";
 
-/** This node does not watch it: it would ask in three seconds. */
+/** This node does not watch the peer, so it would normally probe it only after three seconds. */
 function plan(doubted: boolean) {
   return planOf(station("a", { vips: TARGETS, reportedUsGone: doubted }), station("b"), GATEWAY);
 }

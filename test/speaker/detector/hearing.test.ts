@@ -1,13 +1,16 @@
-/** Whether a node hears anybody at all, verdict or not (election.md section 4, E1). */
+/**
+ * Whether any host replies to this node, independently of verdicts. A node with a dead port must recognise that it is
+ * isolated.
+ */
 import { describe, expect, test } from "@jest/globals";
 import type { TargetPlan } from "../../../speaker/detector/types.ts";
 import { longTest } from "../../long-test.ts";
 import { GATEWAY, station, TARGETS, world } from "./world.ts";
 
-/** Nobody holds anything, so everybody is asked for its own address every three seconds only. */
+/** No node holds an address, so each target is only probed for its node address every three seconds. */
 const IDLE: readonly TargetPlan[] = [station("a"), station("b"), GATEWAY];
 
-/** A segment at rest, and when each of the stations fell silent. */
+/** A segment in steady state whose targets all stop replying, with the time at which they did. */
 function silentAll(options: { readonly stations?: readonly TargetPlan[]; readonly afterMs?: number } = {}) {
   const { segment, silent } = world({ stations: options.stations ?? IDLE });
   segment.run(options.afterMs ?? 10_000);

@@ -1,4 +1,7 @@
-/** What becomes of a verdict when the plan changes: an address that the records have given to the station anew was not asked for under them. */
+/**
+ * What happens to a verdict when the watch plan changes. An address newly recorded for the target has not been probed
+ * under that record.
+ */
 import { describe, expect, test } from "@jest/globals";
 import { GATEWAY, planOf, station, TARGETS, world } from "./world.ts";
 
@@ -14,7 +17,7 @@ test("silent: an address that is out of the plan for the first second of its rec
   for (const address of TARGETS) silent.add(address);
   segment.run(1_000);
   expect(segment.verdicts.at(-1)).toMatchObject({ kind: "silent", addresses: [...TARGETS].sort() });
-  // It is recorded as the holder of that one under a new epoch, and answers for it.
+  // The target is recorded as that address's holder under a new epoch, and replies for it.
   silent.delete(again);
   follow(others);
   segment.told.length = 0;
@@ -130,7 +133,7 @@ test("one address is silent, and a moment later the node is gone: found as soon 
     const from = segment.now;
     segment.run(1_000);
     const gone = segment.told.find(({ effect }) => effect.type === "verdict" && effect.verdict.kind === "gone");
-    // Its turn may be the one of the address that is judged already.
+    // The next probe may be for the address that already has a verdict.
     expect((gone?.at ?? Number.POSITIVE_INFINITY) - from).toBeLessThan(450);
   }
 });

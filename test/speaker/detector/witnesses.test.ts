@@ -1,4 +1,7 @@
-/** Who bears witness, and whose word counts (hazards E1 and E16). */
+/**
+ * Which hosts are probed as witnesses and which of them count. Witnesses show whether this node is isolated or on the
+ * minority side of a partition.
+ */
 import { describe, expect, test } from "@jest/globals";
 import { createDetector, stepDetector } from "../../../speaker/detector/detector.ts";
 import type { Target } from "../../../speaker/detector/station.ts";
@@ -13,11 +16,11 @@ import { longTest } from "../../long-test.ts";
 import { GATEWAY, planOf, station } from "./world.ts";
 
 const NOW = 1_000_000;
-/** The judged one was heard last, and the first question lost, at these times. */
+/** When the suspect target last replied, and when the first probe was lost. */
 const HEARD = NOW - 350;
 const SINCE = NOW - 250;
 
-/** The stations as a node has them, and when it heard each; undefined: never. */
+/** Builds targets with the time of each one's last reply (undefined: never). */
 function known(heard: readonly (readonly [TargetPlan, number | undefined])[]): ReadonlyMap<string, Target> {
   const plan = planOf(...heard.map(([one]) => one));
   const { state } = stepDetector(createDetector(), { type: "plan", plan }, 0);
@@ -76,7 +79,7 @@ describe("what is counted", () => {
 });
 
 describe("who is asked of many (E6)", () => {
-  /** So many others beside the judged one, all heard; `by` is the address of who asks. */
+  /** The witnesses chosen among `others` responsive peers by the node with the address `by`. */
   function askedBy(others: number, by: string): readonly string[] {
     const many = Array.from({ length: others }, (_, index) => {
       const node = `n${index}`;
@@ -111,8 +114,9 @@ describe("who is asked of many (E6)", () => {
 });
 
 /**
- * Every world of up to five nodes and a gateway: which of them have a fresh Lease, which stand on which side of a split, and for each side
- * whether the gateway had been silent for long. The first node of each side judges the first one of the other.
+ * Tries every cluster of up to five nodes and a gateway: which Leases are fresh, which side of a partition each host is
+ * on, and for each side whether the gateway was already down. The first node of each side evaluates the first node of
+ * the other.
  */
 longTest("E1: whoever is off, the two sides of a split never both see more than half", () => {
   let proven = 0;

@@ -1,4 +1,4 @@
-/** A segment for the detector's tests: stations that answer, or not, with loss and delay, on a clock of its own. */
+/** A simulated L2 segment for the detector's tests, with configurable replies, loss and delay, and its own clock. */
 import { type Random, seededRandom } from "../../../lib/runtime/random.ts";
 import { createDetector, type DetectorState, stepDetector } from "../../../speaker/detector/detector.ts";
 import type {
@@ -37,11 +37,11 @@ export class Segment {
     readonly at: number;
     readonly effect: Exclude<DetectorEffect, { type: "send-probe" | "met" | "hearing" }>;
   }[] = [];
-  /** Who answered for the first time. */
+  /** The peers reported as having replied for the first time. */
   readonly met: string[] = [];
-  /** When it was told whether anybody is heard. */
+  /** Each connectivity report, with its time. */
   readonly hearing: { readonly at: number; readonly hears: boolean }[] = [];
-  /** Who answers for an address with which MAC; undefined: nobody. */
+  /** Returns the MAC that replies to a probe, or undefined for no reply. */
   answer: (probe: LivenessProbe) => string | undefined;
   loss = 0;
   delayMs = 0.3;
@@ -65,7 +65,7 @@ export class Segment {
     this.input({ type: "heard", replies: [], alarms: [{ interface: "eth0", ...alarm }] });
   }
 
-  /** Lets time pass; with `lateMs` every tick comes that much later than it was asked for. */
+  /** Advances time. Every tick runs `lateMs` later than requested. */
   run(forMs: number, lateMs = 0): void {
     const until = this.now + forMs;
     for (;;) {
@@ -85,7 +85,7 @@ export class Segment {
     this.now = until;
   }
 
-  /** The node itself does not run for so long; what has arrived meanwhile is read then. */
+  /** Stalls this node, then delivers the replies that arrived meanwhile. */
   stall(forMs: number): void {
     this.now += forMs;
     const waiting = this.#arrivals.filter(({ at }) => at <= this.now);

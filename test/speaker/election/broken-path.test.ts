@@ -1,11 +1,14 @@
-/** A holder that this node is apart from (election.md section 5). Node `a` is this one, `b` holds with epoch 3. */
+/**
+ * The path between this node and the holder is broken, while other nodes reach both. Node `a` is this node, and `b`
+ * holds the address with epoch 3.
+ */
 import { describe, expect, test } from "@jest/globals";
 import type { Holder } from "../../../lib/model/virtual-ip.ts";
 import type { SpeakerView } from "../../../speaker/election/inputs.ts";
 import { holder, NOW, next, peer, play, sketch, vip } from "./fixtures.ts";
 import { lost, OLD_MS, start, verdict } from "./on-wire.ts";
 
-/** The holder has found this node gone, which runs, and does not answer it since. */
+/** The holder declared this running node gone and has not replied to it since. */
 describe("a holder that this node is apart from (E18)", () => {
   const untilMs = NOW + OLD_MS + 20_000;
   const apart = { brokenPath: { untilMs, isRenewingLease: true } };

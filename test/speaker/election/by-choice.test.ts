@@ -1,4 +1,4 @@
-/** Moves by choice (E13): who is preferred, what is wrong with the holder's node, and how long each time waits. */
+/** Voluntary moves, to a preferred node or away from a faulty one, and the delays that keep addresses from flapping. */
 import { describe, expect, test } from "@jest/globals";
 import type { Candidate } from "../../../speaker/candidates/order.ts";
 import type { Placement } from "../../../speaker/candidates/place.ts";
@@ -85,7 +85,7 @@ describe("the pool prefers another node", () => {
       const start = next(at, { place: PREFER_B });
       waits.push((start.wakeAt - start.now) / 1000);
       const gone = moved(start, epoch, "b", "hand-over-preferred", { place: PREFER_B });
-      // What happens because b dies does not count.
+      // A move caused by b's failure does not count.
       const record = holder("a", epoch + 1, { reason: "holder-unreachable" });
       at = next(gone, { place: NONE, afterMs: 5_000, input: { type: "watch-event", vip: vip(record) } });
     }
@@ -102,7 +102,7 @@ describe("the pool prefers another node", () => {
     expect(sketch(back)).toBe("silent, claim 5 | yielded hand-over-timeout, write a@5 taken-back");
     const record = holder("a", 5, { reason: "taken-back" });
     const held = next(back, { place: PREFER_B, input: { type: "watch-event", vip: vip(record) } });
-    // Passed over for 30 s first, and then twice 30 s without a gap; it may be that nothing else happens all that time.
+    // It is skipped for 30 s and then needs 60 s without interruption. No other input may arrive in that time.
     expect(held.wakeAt).toBe(held.now + 30_000);
     const seen = next(held, { place: PREFER_B, afterMs: 30_000 });
     expect(seen.wakeAt).toBe(seen.now + 60_000);
@@ -175,7 +175,7 @@ describe("something is wrong with the holder's node", () => {
     expect(sketch(found)).toBe("answers | ");
     const back = next(found, { place: NONE });
     expect(sketch(next(back, { place: NONE, afterMs: 10 * MINUTE }))).toBe("answers | ");
-    // It stays lost here alone: then it was not the router.
+    // Only this node's uplink stays lost, so the router was not the cause.
     expect(sketch(next(found, { place: first, afterMs: 500 }))).toBe(
       "answers, hand-over 4 | write b@4 from a hand-over-uplink-lost",
     );

@@ -1,4 +1,4 @@
-/** States and inputs for the tests of the election: node `a` is this one, `b` and `c` are others. */
+/** States and inputs for the election's tests. Node `a` is this node, and `b` and `c` are its peers. */
 import type { Holder, VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { Candidate } from "../../../speaker/candidates/order.ts";
 import type { Placement } from "../../../speaker/candidates/place.ts";
@@ -17,7 +17,7 @@ export const MACS: Readonly<Record<string, string>> = {
 };
 export const FOREIGN = "de:ad:00:00:00:01";
 
-/** What a test says of a neighbour; its speaker runs on a node that is Ready, unless it says otherwise. */
+/** Overrides for a peer. By default its speaker is running and its Node is Ready. */
 interface Told extends Partial<Pick<Peer, "lease" | "segments" | "node">> {
   readonly instance?: string;
   readonly leaving?: boolean;
@@ -91,7 +91,7 @@ export function candidate(node: string): Candidate {
   };
 }
 
-/** The candidates in order; node `a` stands as it is in the list. */
+/** A placement with the candidates in the order of the letters. Node `a` is eligible if it is in the list. */
 export function place(order = "abc", changes: Partial<Placement["eligibility"]> = {}): Placement {
   const rule = order.includes("a") ? undefined : "node-selector";
   const reason = changes.exclusion ?? "node-selector";
@@ -159,7 +159,7 @@ export interface Beat {
   readonly place?: Placement;
 }
 
-/** Plays the beats one after another; the effects are those of the last one. */
+/** Runs the steps in order and returns the effects of the last one. */
 export function play(start: VirtualIP, ...beats: readonly Beat[]): Play {
   let state = initialAddressState(start, NOW);
   let now = NOW;
@@ -172,14 +172,17 @@ export function play(start: VirtualIP, ...beats: readonly Beat[]): Play {
   return { state, effects: last.effects, now, wakeAt: last.wakeAt };
 }
 
-/** Goes on from a state with one input. */
+/** Runs one more step. */
 export function next(from: Play, beat: Beat): Play {
   const now = from.now + (beat.afterMs ?? 0);
   const done = stepElection(from.state, beat.input ?? { type: "tick" }, world(beat.world), beat.place ?? place(), now);
   return { state: done.state, effects: done.effects, now, wakeAt: done.wakeAt };
 }
 
-/** One line for what a step did: what is answered, what is under way, what is to be done. */
+/**
+ * Summarises a step as "state | effects". The state says whether the node is announcing ("answers") or not ("silent"),
+ * and which operations are in progress.
+ */
 export function sketch(played: Play): string {
   const { state, effects } = played;
   const parts = [state.announcing === undefined ? "silent" : "answers"];
@@ -208,18 +211,18 @@ function effectText(effect: Effect): string {
   }
 }
 
-/** Goes on when nobody has answered the question on the wire. */
+/** Completes the pending probe without any reply. */
 export function unanswered(from: Play): Play {
   return next(from, { input: probed(from, []) });
 }
 
-/** The worker's answer to the probe under way. */
+/** The worker's result for the pending probe. */
 export function probed(from: Play, answers: readonly string[], sent = true): Input {
   const { task } = from.state;
   return { type: "probed", id: task.kind === "probe" ? task.id : -1, replies: answers, sent };
 }
 
-/** The server's answer to the read under way. */
+/** The API server's response to the pending read. */
 export function answered(from: Play, found: VirtualIP): Input {
   return { type: "read", id: from.state.pendingRead?.id ?? -1, result: { kind: "found", vip: found } };
 }

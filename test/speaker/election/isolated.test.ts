@@ -1,11 +1,16 @@
-/** What a node that hears nobody leaves to the candidates that do (election.md sections 4 and 5, E1). */
+/**
+ * An isolated node (no host replies to it) leaves addresses to connected candidates, because its own port may be dead.
+ */
 import { describe, expect, test } from "@jest/globals";
 import type { Candidate } from "../../../speaker/candidates/order.ts";
 import type { Placement } from "../../../speaker/candidates/place.ts";
 import type { SpeakerView } from "../../../speaker/election/inputs.ts";
 import { answered, type Beat, holder, NOW, next, peer, place, play, sketch, vip } from "./fixtures.ts";
 
-/** Node `a`, this one, hears nobody: it stands last, as order.ts has it. */
+/**
+ * A placement with the given connectivity for this node (`a`) and the others. An isolated node comes last in the
+ * candidate order.
+ */
 function heard(
   order: string,
   own: Partial<Candidate>,
@@ -32,7 +37,7 @@ describe("nobody has it, and others hear", () => {
   ])("%s: that is theirs to take", (_, address, beat) => {
     const left = play(address, { ...beat, place: LAST });
     expect(sketch(next(left, { ...beat, place: LAST, afterMs: 60_000 }))).toBe("silent | ");
-    // The same where this node hears.
+    // For comparison, the same case with this node connected.
     const sound = heard("ac", { hasConnectivity: true });
     const takes = next(play(address, { ...beat, place: sound }), { ...beat, place: sound, afterMs: 10_000 });
     expect(sketch(takes)).not.toBe("silent | ");

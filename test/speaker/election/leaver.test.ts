@@ -1,4 +1,6 @@
-/** A node says in its Lease that it leaves: who begins in its place, and when either of the two falls silent. */
+/**
+ * A node's Lease says that it is shutting down. Tests which node takes over, and when either of them stops announcing.
+ */
 import { describe, expect, test } from "@jest/globals";
 import { answered, type Beat, holder, MACS, NOW, next, peer, place, play, sketch, vip } from "./fixtures.ts";
 
@@ -45,11 +47,12 @@ describe("a Lease says that its node leaves (F5)", () => {
     const taken = play(held, marked);
     const round: Beat = { ...marked, input: { type: "heard", mac: MAC_B, how: "announcement" } };
     expect(sketch(next(taken, round))).toBe("answers, claim 4 | ");
-    // The last of a lot is announced 200 ms after it was taken, and its leaver has not heard that a moment later.
+    // The last address of a batch is announced 200 ms after the takeover, and the old holder may not have seen that
+    // yet.
     expect(sketch(next(taken, { ...round, afterMs: 250 }))).toBe("answers, claim 4 | ");
     const late = next(taken, { ...round, afterMs: 400 });
     expect(sketch(late)).toBe("silent, claim 4 | yielded record-names-other");
-    // Its Lease speaks of the past, perhaps: it is not robbed again for that.
+    // The Lease may be out of date, so it does not justify a second takeover.
     const refused: Beat = { ...marked, input: { type: "written", epoch: 4, result: { kind: "refused" } } };
     const before = next(late, refused);
     expect(sketch(next(before, { ...marked, input: answered(before, held) }))).toBe("silent | ");

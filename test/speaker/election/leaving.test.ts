@@ -1,4 +1,4 @@
-/** How an address leaves a node: hand-over, exclusion, a former instance, deletion; and what the conditions say. */
+/** How an address leaves a node (hand-over, exclusion, a previous process, deletion), and the resulting conditions. */
 import { describe, expect, test } from "@jest/globals";
 import {
   ADDRESS,
@@ -118,7 +118,7 @@ describe("no longer a candidate", () => {
     const { verdicts } = verdict({ kind, sinceMs: NOW, reportedMs: NOW, actionable: proven });
     const excluded = { place: place("bc", { exclusion: "exclude-label" }), world: { verdicts } } as const;
     expect(sketch(next(HOLDING, excluded))).toBe(`answers, hand-over 4 | write ${to}@4 from a hand-over-not-candidate`);
-    // Silent already, it has only its interfaces to know the segment by.
+    // It has already withdrawn, so it can only identify the segment from its interfaces.
     const ended = place("bc", { exclusion: "no-local-endpoint" });
     const silent = next(HOLDING, { place: ended, world: { verdicts } });
     const confirmed: Beat = { place: ended, world: { verdicts, appliedGeneration: 8 } };

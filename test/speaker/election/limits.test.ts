@@ -1,4 +1,6 @@
-/** What must end: waiting for whoever cannot know better, writing against each other, paying for old failures, believing old answers. */
+/**
+ * Bounds on the election: waiting for cut-off peers, competing writes, back-off from old failures, and stale responses.
+ */
 import { describe, expect, test } from "@jest/globals";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { Effect, Input } from "../../../speaker/election/inputs.ts";

@@ -1,4 +1,6 @@
-/** What a verdict of the detector lets a node do (election.md sections 4 and 5). Node `a` is this one, `b` holds with epoch 3. */
+/**
+ * How a node acts on the failure detector's verdicts. Node `a` is this node, and `b` holds the address with epoch 3.
+ */
 import { describe, expect, test } from "@jest/globals";
 import type { Holder } from "../../../lib/model/virtual-ip.ts";
 import type { Input } from "../../../speaker/election/inputs.ts";
@@ -113,7 +115,7 @@ describe("other verdicts", () => {
     const over = next(silent, { afterMs: 2_000, world: verdict({ kind: "silent" }) });
     expect(sketch(over)).toContain("moved holder-speaker-silent");
     expect(sketch(next(silent, { afterMs: 2_000 }))).toBe("silent | ");
-    // It lost those and was given this one since.
+    // The verdict covers addresses that b has since lost. It got this one later.
     const others = { kind: "silent", addresses: new Set(["10.0.0.7"]) } as const;
     expect(sketch(next(start(...lost("abc", {}, others)), { afterMs: 2_000, world: verdict(others) }))).toBe(
       "silent | ",
@@ -183,7 +185,7 @@ describe("answered before any record", () => {
     const second = start(...lost("cab"), { afterMs: 100, world: verdict(), place: place("cab") });
     expect(sketch(second)).toMatch(/^answers/);
     expect(sketch(next(second, { ...hears, place: place("cab") }))).toMatch(/^silent.*yielded first-in-line-heard/);
-    // Each takes itself for the first: they hear each other again a round later, and then the record decides.
+    // Both think they are first. They see each other's next round of announcements, and then the record decides.
     const refused = next(taken, {
       input: { type: "written", epoch: 4, result: { kind: "refused" } },
       world: verdict(),

@@ -20,7 +20,7 @@ export function verdict(changes: Partial<EvaluatedVerdict> = {}, node = "b"): Pi
   return { verdicts: new Map([[pathKey(node, "eth0"), view]]) };
 }
 
-/** The record is old enough to be judged, and then the wire speaks. */
+/** Steps in which the record becomes old enough for a verdict, and the detector then declares its holder gone. */
 export const lost = (
   order: string,
   world: Partial<SpeakerView> = {},

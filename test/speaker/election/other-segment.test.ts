@@ -1,9 +1,11 @@
-/** A candidate on another segment than the holder's (E3): it cannot hear, so it leaves the address to those who can. */
+/**
+ * A candidate on a different segment from the holder cannot probe it, so it leaves the address to candidates that can.
+ */
 import { describe, expect, test } from "@jest/globals";
 import type { SpeakerView } from "../../../speaker/election/inputs.ts";
 import { holder, place, play, sketch, vip, world } from "./fixtures.ts";
 
-/** The Lease of b, the holder, has run out; each node's segment by its letter, `-` for one that does not say. */
+/** The Lease of the holder b has expired. `segments` gives each node's segment name, or `-` if it publishes none. */
 function lost(segments: Readonly<Record<"a" | "b" | "c", string>>): Partial<SpeakerView> {
   const named = (node: "a" | "b" | "c") => (segments[node] === "-" ? {} : { segments: { eth0: segments[node] } });
   const peers = new Map([...world().peers]);

@@ -1,4 +1,4 @@
-/** The rules of the election one by one: what follows from the outcome of a probe, a write, a read, and from time. */
+/** The election's rules one by one: how it reacts to the outcome of a probe, a write or a read, and to time passing. */
 import { describe, expect, test } from "@jest/globals";
 import type { Input } from "../../../speaker/election/inputs.ts";
 import { nodeObject } from "../../sim/world/objects.ts";
@@ -184,7 +184,7 @@ describe("what a write's outcome means", () => {
     const after = next(start, written({ kind }));
     expect(sketch(after)).toBe("silent, reads (write-outcome) | read");
     expect(sketch(next(after, { input: answered(after, vip(holder("b", 4))) }))).toBe("silent | ");
-    // It was written after all, though the answer was lost.
+    // The write succeeded, but its response was lost.
     expect(sketch(next(after, { input: answered(after, vip(holder("a", 4))) }))).toBe(
       "answers | announce, moved first-holder",
     );
@@ -243,7 +243,7 @@ describe("rule Y: a known peer announces what is answered here", () => {
   test("confirmed, though an event that goes back has asked for the read anew: announces once more all the same", () => {
     const lower = next(heard, { input: { type: "watch-event", vip: vip(holder("b", 2)) }, afterMs: 5 });
     expect(sketch(lower)).toBe("answers, reads (peer-announced) | read");
-    // What was asked before the event proves nothing about it.
+    // A read sent before the event proves nothing about it.
     expect(sketch(next(lower, { input: answered(heard, vip(holder("a", 3))) }))).toBe(
       "answers, reads (peer-announced) | ",
     );

@@ -1,4 +1,4 @@
-/** Rule Y with a server that takes seconds: whoever fell silent for a peer does not wait for its answer (election.md section 7). */
+/** With a slow API server, a node that withdrew because a peer announced does not wait for the read to finish. */
 import { describe, expect, test } from "@jest/globals";
 import { answered, type Beat, holder, MACS, next, place, play, probed, sketch, vip } from "./fixtures.ts";
 

@@ -1,4 +1,7 @@
-/** State × event: what the machine does in each cell, those where nothing happens included. One line each, made by `sketch`. */
+/**
+ * The election's outcome for every combination of state and event, including those where nothing happens. Each cell is
+ * a line made by `summarise`.
+ */
 import { describe, expect, test } from "@jest/globals";
 import { type Beat, FOREIGN, holder, MACS, next, type Play, peer, place, play, sketch, vip } from "./fixtures.ts";
 

@@ -1,4 +1,4 @@
-/** An address that is answered, and whose clients the kernel of the holder's node does not hear (reverse-path.ts). */
+/** An address is announced, but reverse path filtering on the holder's node drops its clients' packets. */
 import { expect, test } from "@jest/globals";
 import type { Placement } from "../../../speaker/candidates/place.ts";
 import { type Beat, holder, next, place, play, vip } from "./fixtures.ts";

@@ -1,4 +1,4 @@
-/** Every reason to drop a frame: a frame that has it, and its label in the metrics. */
+/** For every drop reason, a frame that triggers it and its metric label. */
 import { describe, expect, test } from "@jest/globals";
 import { type Logger, silentLogger } from "../../../lib/runtime/log.ts";
 import { renderMetrics } from "../../../lib/runtime/metrics.ts";
@@ -23,7 +23,7 @@ const index = buildIndex({
 }).index;
 
 type Change = readonly [at: number, ...bytes: number[]];
-/** The recorded frame with some bytes changed; an IPv6 one gets a checksum that is right, unless the last is "as it is". */
+/** A recorded frame with some bytes changed. The checksum of an IPv6 frame is corrected unless "as it is" is passed. */
 function changed(name: string, ...changes: readonly (Change | "as it is")[]): Uint8Array {
   const recorded = frame(name);
   const end = Math.max(...changes.map((change) => (change === "as it is" ? 0 : change[0] + change.length - 1)));
@@ -33,7 +33,7 @@ function changed(name: string, ...changes: readonly (Change | "as it is")[]): Ui
   if (bytes[12] === 0x86 && !changes.includes("as it is")) writeChecksum(bytes, 14);
   return bytes;
 }
-/** Where the fields are: behind the Ethernet header, and behind the IPv6 header. */
+/** Offsets of the headers that follow the Ethernet header and the IPv6 header. */
 const [ARP, IP, ND] = [14, 14, 54];
 
 const FRAMES: Record<ResponderDrop, Uint8Array> = {

@@ -19,7 +19,7 @@ const answer = (address: string, mac: string, name = "eth0", toQuestion = false)
   isLivenessReply: toQuestion,
 });
 
-/** Gives the inputs at their times, follows `wakeAt` between them, and returns every effect with its time. */
+/** Applies the inputs at their times, follows `wakeAt` between them, and returns every effect with its time. */
 function play(inputs: readonly (readonly [number, ProberInput])[], until = 10_000) {
   let state: ProberState = createProber();
   const seen: [number, ProberEffect][] = [];

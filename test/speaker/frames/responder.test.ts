@@ -167,7 +167,7 @@ describe("hearing", () => {
     ["na-dad-defence", HELD, "2001:db8::20", "announcement", "02:00:00:00:00:0b"],
     ["na-unsolicited", HELD, "2001:db8::97", "announcement", A],
     ["ns-dad", LISTENED, "2001:db8::99", "probe", A],
-    // Whoever asks under an address that we know claims it, even if the question is about another.
+    // A request whose sender address is a known address claims it, even if its target is another address.
     ["arp-request", HELD, "192.0.2.10", "announcement", A],
     ["ns-multicast", HELD, "", "", ""],
     ["ns-unicast-nud", HELD, "", "", ""],

@@ -1,4 +1,4 @@
-/** The shell of the heartbeat against a scripted API: what it sends, and what it tells. */
+/** The heartbeat's shell against a scripted API: the requests that it sends and the updates that it reports. */
 import { beforeEach, describe, expect, test } from "@jest/globals";
 import { KubeError } from "../../../lib/kube/errors.ts";
 import type { Json } from "../../../lib/model/decode.ts";

@@ -4,8 +4,8 @@ import { IS_FULL } from "../../scale.ts";
 import { type Process, role, World } from "./heartbeat-world.ts";
 
 /**
- * Processes of one node are started, killed, frozen, cut off, told to go, and lose answers. Then all is well again:
- * one of them acts, it is the one that the Lease names, and every other one waits, or knows that it is over.
+ * Processes on one node are randomly started, killed, frozen, cut off and shut down, and lose responses. After the
+ * faults end, exactly the process named in the Lease must be active, and every other one must be waiting or finished.
  */
 test.each(Array.from({ length: IS_FULL ? 100 : 10 }, (_, seed) => seed))("one acts in the end: seed %i", (seed) => {
   const random = seededRandom(seed);
@@ -31,7 +31,7 @@ test.each(Array.from({ length: IS_FULL ? 100 : 10 }, (_, seed) => seed))("one ac
   }
   const last = boot();
   world.run(5_000);
-  // A node that drains is told to give up what is left; only the newest one stays.
+  // Shut down all remaining processes except the newest.
   for (const one of world.processes) if (one !== last && one.alive) world.input(one, { type: "shutdown" });
   world.run(20_000);
   for (const one of world.processes) if (one !== last && one.alive) world.input(one, { type: "release" });

@@ -1,4 +1,7 @@
-/** Processes of one node around one Lease, in simulated time: the machine, its requests, and a server that can be cut off. */
+/**
+ * Simulates one node's speaker processes competing for its Lease: their state machines, their requests, and an API
+ * server that can be cut off.
+ */
 import { KubeError } from "../../../lib/kube/errors.ts";
 import type { Json } from "../../../lib/model/decode.ts";
 import { parseSpeakerLease, type SpeakerLease, type SpeakerNodeInfo } from "../../../lib/model/speaker-lease.ts";
@@ -38,9 +41,9 @@ export const facts = (carrier = true): SpeakerNodeInfo => ({
 export interface Process {
   state: HeartbeatState;
   alive: boolean;
-  /** "lost": the server does it, the answer never comes. */
+  /** "lost": the server executes the request, but the response never arrives. */
   link: "up" | "down" | "lost";
-  /** Everything but requests, as short text. */
+  /** All effects except requests, as short text. */
   readonly news: string[];
   /** Calls in the order they were sent. */
   readonly sent: LeaseCall["type"][];
@@ -88,13 +91,13 @@ export class World {
     return lease;
   }
 
-  /** Shows a process what the watch would; nothing where there is no Lease, if that is allowed. */
+  /** Delivers the current Lease to a process as a watch event. With `mayBeAbsent`, a missing Lease is not an error. */
   show(process: Process, mayBeAbsent = false): void {
     if (mayBeAbsent && !this.server.has(PATH)) return;
     this.input(process, { type: "observed", lease: this.lease() });
   }
 
-  /** Lets time pass, one event after the other. BOUNDED: a machine that spins fails the test. */
+  /** Advances time event by event. The number of events is bounded, so a spinning state machine fails the test. */
   run(ms: number): void {
     const end = this.now + ms;
     for (let events = 0; ; events++) {
@@ -162,7 +165,7 @@ export function annotate(world: World, key: string, value: string): void {
   });
 }
 
-/** A process "old/1" that acts. */
+/** A simulation in which the process "old/1" is active. */
 export function acting(): { world: World; old: Process } {
   const world = new World();
   const old = world.boot("old/1");

@@ -14,7 +14,7 @@ import {
   stepPeers,
 } from "../../../speaker/lease/peers.ts";
 
-/** n1 is the observer. Each version is a renewal, unless the test says which one it shows. */
+/** n1 is the observer. Each version is a new renewal unless the test specifies the renewal. */
 function lease(
   node: string,
   version: number,
@@ -61,7 +61,7 @@ class Observer {
   renewed(...nodes: readonly string[]): void {
     for (const node of nodes) this.input({ type: "lease", lease: lease(node, ++this.#version) });
   }
-  /** Lets time pass; every 3 s these nodes renew before the observer's eyes. */
+  /** Advances time. The observer sees these nodes renew every 3 s. */
   run(ms: number, ...nodes: readonly string[]): void {
     const end = this.now + ms;
     while (this.now + 3_000 <= end) {
@@ -227,7 +227,7 @@ describe("the Leases of the others", () => {
       observer.input({ type: "tick" });
     }
     expect(observer.effects).toEqual([]);
-    // The watch may be faster than the answer.
+    // The watch event may arrive before the response.
     observer.input({ type: "lease", lease: lease("n1", 6_000) });
     observer.input({ type: "renewed", resourceVersion: "6000" });
     observer.now += 4_000;

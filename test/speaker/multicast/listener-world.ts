@@ -1,4 +1,4 @@
-/** For tests of the multicast listener: one that is given its time, and what it has sent. */
+/** Runs the MLD listener in simulated time and records what it sends. */
 import {
   createListener,
   type ListenerEffect,
@@ -20,7 +20,7 @@ export const QUERY: MldQuery = {
 export const OLDER: MldQuery = { ...QUERY, version: 1 };
 export const range = (count: number, from = 0) => Array.from({ length: count }, (_, i) => from + i);
 
-/** A listener with the time it is at; what it sends is written down with its time. */
+/** A listener with its current time and a log of the reports that it sent. */
 export class World {
   state: ListenerState;
   wakeAt = Number.POSITIVE_INFINITY;
@@ -47,7 +47,7 @@ export class World {
   ask(query: Partial<MldQuery> = {}, base = QUERY): void {
     this.give({ type: "query", query: { ...base, ...query } });
   }
-  /** Lets it come whenever it wants to, until the time. */
+  /** Steps the listener at each of its wake times until `ms`. */
   until(ms: number): void {
     for (let steps = 0; this.wakeAt <= ms; steps++) {
       if (steps > 100_000) throw new Error("it never rests");
@@ -68,7 +68,7 @@ export class World {
     this.sent = [];
   }
 }
-/** A listener of these groups that has told all it had to. */
+/** A listener that has joined these groups and sent all its reports. */
 export function settled(groups: readonly number[], seed = 1): World {
   const world = new World(seed);
   world.join(...groups);

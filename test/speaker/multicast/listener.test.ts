@@ -1,4 +1,4 @@
-/** The multicast listener step by step, at times that are given. */
+/** The MLD listener state machine in simulated time. */
 import { describe, expect, test } from "@jest/globals";
 import {
   BURST_FRAMES,

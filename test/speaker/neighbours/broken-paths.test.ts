@@ -1,4 +1,4 @@
-/** Pairs of nodes whose path is broken (election.md section 5, E18): how it is found, and when it ends. */
+/** How a broken path between two running nodes is detected, and when it ends. */
 import { describe, expect, test } from "@jest/globals";
 import { type InterfaceInfo, usableInterfaces, withParsedSubnets } from "../../../speaker/candidates/interfaces.ts";
 import { initialPeers, type PeersState, stepPeers } from "../../../speaker/lease/peers.ts";
@@ -20,7 +20,7 @@ import { link, speakerLease } from "../../sim/world/objects.ts";
 const NOW = 100_000;
 const KEY = "n2 eth0";
 
-/** The own Lease has come through the watch all the time; n2's was last seen to be renewed so long after NOW. */
+/** This node's own renewals have always appeared in the watch. n2's last renewal was seen `renewedMs` after NOW. */
 function peersAt(now: number, renewedMs: number): PeersState {
   let state = initialPeers("n1", NOW - 30_000);
   const see = (node: string, at: number): void => {
@@ -75,7 +75,7 @@ const later = (ms: number, apart: BrokenPaths = MISSED, changes: Changes = {}): 
   refreshBrokenPaths(stateOf(apart, changes, NOW + ms), NOW + ms);
 const one = (apart: BrokenPaths): BrokenPath | undefined => apart.get(KEY);
 
-/** Where no answer can come, none that is missing says anything. */
+/** Cases in which no reply can arrive, so a missing reply proves nothing. */
 const UNASKED: readonly (readonly [string, Changes])[] = [
   ["the own cable is out", { carrier: false }],
   ["its cable is out", { peerInterface: { carrier: false } }],

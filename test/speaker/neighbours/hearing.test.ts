@@ -1,4 +1,6 @@
-/** On which interfaces this node hears anybody: what it tells in its Lease, and what it holds of itself (election.md section 4, E1). */
+/**
+ * On which interfaces this node gets replies: what it publishes in its Lease, and when it considers itself isolated.
+ */
 import { describe, expect, test } from "@jest/globals";
 import type { FromWorker } from "../../../speaker/frames/messages.ts";
 import { connectivityForElection, connectivityToPublish } from "../../../speaker/neighbours/hearing.ts";
@@ -30,7 +32,7 @@ const KNOWN: readonly SpeakerInput[] = [
   { type: "synced" },
 ];
 
-/** Each input 100 ms after the one before; what the Lease is to say after each, where that is another than before. */
+/** Applies the inputs 100 ms apart, and returns each change to the connectivity published in the Lease. */
 function once(...inputs: readonly SpeakerInput[]): {
   readonly state: SpeakerState;
   readonly told: readonly unknown[];

@@ -1,4 +1,4 @@
-/** What a speaker makes of the Leases of others: who counts when the sides of a split are weighed (E16). */
+/** Which peers count, by their Leases, when a node decides whether it is on the majority side of a partition. */
 import { expect, test } from "@jest/globals";
 import { LEASE_EXPIRY_MS, type SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import { initialPeers, type PeersInput, type PeersState, stepPeers } from "../../../speaker/lease/peers.ts";
@@ -19,7 +19,7 @@ class Observer {
     this.tell({ type: "lease", lease: speakerLease(node, instance, this.now + 1) });
   }
 
-  /** Its own renewals come through the watch, every three seconds. */
+  /** Advances time. This node's own renewals appear in the watch every three seconds. */
   goOn(forMs: number): void {
     for (const until = this.now + forMs; this.now < until; this.now += 3_000) this.renew("n1");
   }

@@ -1,4 +1,4 @@
-/** How long the main thread goes on by what its detector told (election.md section 4). */
+/** How long the main thread relies on the failure detector's verdicts. */
 import { describe, expect, test } from "@jest/globals";
 import type { FromWorker } from "../../../speaker/frames/messages.ts";
 import { initialSpeakerState } from "../../../speaker/node/initial.ts";

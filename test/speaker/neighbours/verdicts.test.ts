@@ -1,4 +1,7 @@
-/** Which verdicts of the detector this node may act on (election.md section 4, hazard E1). */
+/**
+ * Which of the detector's verdicts this node may act on. A node with a dead port sees every peer as gone, and must not
+ * act.
+ */
 import { describe, expect, test } from "@jest/globals";
 import type { Verdict } from "../../../speaker/detector/types.ts";
 import { initialPeers, type PeersState, stepPeers } from "../../../speaker/lease/peers.ts";
@@ -10,7 +13,7 @@ import { speakerLease } from "../../sim/world/objects.ts";
 const NOW = 100_000;
 const KEY = "n2 eth0";
 
-/** n2's Lease was last seen to be renewed so long ago; the own one comes through the watch. */
+/** n2's last renewal was seen `unchangedMs` ago, and this node's own renewals appear in the watch. */
 function peersAfter(unchangedMs: number): PeersState {
   const lease = (node: string, revision: number, at: number, state: PeersState): PeersState =>
     stepPeers(state, { type: "lease", lease: speakerLease(node, `i-${node}`, revision) }, at).state;

@@ -1,4 +1,4 @@
-/** Own renewals that do not come through the watch of Leases: what is listed anew, and how often (F7). */
+/** What is relisted, and how often, when this node's own renewals do not appear in the Lease watch. */
 import { expect, test } from "@jest/globals";
 import { initialSpeakerState } from "../../../speaker/node/initial.ts";
 import type { SpeakerInput } from "../../../speaker/node/state.ts";

@@ -1,4 +1,4 @@
-/** What a speaker is told until it knows everything: this node is n1, n2 lives beside it. */
+/** The inputs that bring a speaker to a synced state. This node is n1, and n2 is a live peer. */
 import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import type { FromWorker } from "../../../speaker/frames/messages.ts";
 import type { SpeakerInput } from "../../../speaker/node/state.ts";
@@ -42,7 +42,7 @@ export const seen = (vip: ReturnType<typeof record> | undefined): SpeakerInput =
   vip,
 });
 
-/** Everything is known, n1 (this node) and n2 are alive, and this process acts. */
+/** After these inputs all watches are synced, n1 (this node) and n2 are alive, and this process is active. */
 export const KNOWN: readonly SpeakerInput[] = [
   worker({ type: "links", links: [link("n1", true)] }),
   { type: "node", name: "n1", node: nodeObject() },

@@ -1,4 +1,4 @@
-/** The one loop: what goes to the worker and in which order, when nothing happens, and how a speaker goes. */
+/** The speaker's step function: its messages to the worker and their order, its steady state, and shutdown. */
 import { describe, expect, test } from "@jest/globals";
 import { initialSpeakerState } from "../../../speaker/node/initial.ts";
 import type { SpeakerEffect, SpeakerInput, SpeakerState, SpeakerStep } from "../../../speaker/node/state.ts";
@@ -179,7 +179,7 @@ describe("how a speaker goes", () => {
 
   test("the next instance takes over: answers on for a second after it acts, and writes nothing", () => {
     const given = on(shutdown.state, HOLDING.now + 2, event("handed-over"));
-    // Whoever has given its Lease away takes nothing on the wire either.
+    // A process that has handed over its Lease does not take over addresses either.
     expect(given.state.view.shutdownRequested).toBe(true);
     const acting = on(given.state, HOLDING.now + 300, event("successor-acting"), event("ended"));
     const late = on(acting.state, HOLDING.now + 1_200, { type: "tick" });

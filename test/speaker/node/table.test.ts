@@ -1,4 +1,4 @@
-/** `--announce-every`: what is announced once more, and what is not while it moves. */
+/** Which addresses `--announce-every` announces again. */
 import { expect, test } from "@jest/globals";
 import { initialAddressState } from "../../../speaker/election/state.ts";
 import { announceHeldAddressesOnce } from "../../../speaker/node/table.ts";
@@ -12,7 +12,7 @@ test("each address that the node holds by record, wherever it is answered; none 
   const passing = { kind: "write", action: "hand-over", to: "n2", epoch: 2, reason: "hand-over-preferred" } as const;
   const addresses = [
     one("10.0.0.1", "n1"),
-    // Taken on the evidence of the wire: the record names the one that is lost.
+    // Taken over on the detector's verdict, so the record still names the failed node.
     one("10.0.0.2", "n2"),
     { ...one("10.0.0.3", "n1"), handOver: handing },
     { ...one("10.0.0.4", "n1"), task: passing },

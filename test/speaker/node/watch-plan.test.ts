@@ -1,4 +1,4 @@
-/** Whom a node watches (election.md section 4, hazard E6), out of what a whole speaker knows. */
+/** Which peers a node's failure detector watches, derived from the state of a complete speaker. */
 import { describe, expect, test } from "@jest/globals";
 import { initialSpeakerState } from "../../../speaker/node/initial.ts";
 import type { SpeakerInput } from "../../../speaker/node/state.ts";

@@ -1,10 +1,10 @@
-/** A classic BPF machine, as much of it as the filters use (Linux Documentation/networking/filter.rst). */
+/** An interpreter for the subset of classic BPF that the filters use (Linux Documentation/networking/filter.rst). */
 
 /** SKF_AD_OFF + SKF_AD_PKTTYPE and SKF_AD_IFINDEX. */
 const PACKET_TYPE_AT = 0xffff_f004;
 const INTERFACE_INDEX_AT = 0xffff_f008;
 
-/** How many bytes of the frame the kernel would pass on; 0 drops it. Loads behind the end drop it too. */
+/** Returns how many bytes of the frame the kernel would pass on. 0 drops it, as does a load beyond its end. */
 export function runBpf(program: Uint8Array, frame: Uint8Array, packetType: number, interfaceIndex: number): number {
   const code = new DataView(program.buffer, program.byteOffset, program.byteLength);
   const data = new DataView(frame.buffer, frame.byteOffset, frame.byteLength);

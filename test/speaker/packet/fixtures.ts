@@ -9,7 +9,7 @@ export function toHex(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString("hex");
 }
 
-/** The frame in fixtures/NAME.hex: lines that begin with # tell how it was captured. */
+/** The frame in fixtures/NAME.hex, whose lines starting with # describe how it was captured. */
 export function frame(name: string): Uint8Array {
   const text = readFileSync(new URL(`./fixtures/${name}.hex`, import.meta.url), "utf8");
   return hex(text.replace(/^#.*$/gm, ""));

@@ -1,6 +1,7 @@
 /**
- * No input stops a decoder: random bytes, truncations, bit flips, wrong lengths. Each is decoded in two surroundings, so that a read beyond
- * its end shows as a difference. The seed decides everything; see fuzz.ts for longer searches.
+ * No input may crash a decoder: random bytes, truncations, bit flips or wrong lengths. Each input is decoded inside two
+ * differently filled buffers, so that an out-of-bounds read shows as a difference. Runs are determined by the seed; see
+ * fuzz.ts for longer runs.
  */
 import { describe, expect, test } from "@jest/globals";
 import { buildIndex } from "../../../speaker/frames/address-index.ts";
@@ -114,7 +115,7 @@ describe("decoders", () => {
         const [one, other] = alike(input, ({ bytes, at, end }) => decodeNd(bytes, at, end));
         same(one, other);
         if (!one.ok) return known(ND_DROPS, one.reason);
-        // Unknown options and reserved bits are not kept, so the bytes are compared from the second time on.
+        // Unknown options and reserved bits are not kept, so bytes are compared only from the second encoding on.
         const out = new Uint8Array(128);
         const end = encodeNd(one.value, out, 0);
         same(decodeNd(out, 0, end), one);
@@ -191,7 +192,7 @@ describe("the responder", () => {
       },
       RUNS * 2,
     );
-    // The search is worth something only if it came past the first checks.
+    // The run is only useful if some inputs got past the first checks.
     for (const outcome of [
       "arp-reply",
       "na-reply",
@@ -220,7 +221,7 @@ describe("the responder", () => {
     if (!nd.ok || nd.value.type !== "advertisement") throw new Error(`no advertisement: ${toHex(reply)}`);
     same(["2001:db8::20", "2001:db8::99"].includes(nd.value.target), true);
     same([nd.value.router, nd.value.override, nd.value.linkLayer], [false, true, "02:00:00:00:00:0c"]);
-    // To all nodes exactly when it answers nobody in particular.
+    // The reply goes to all nodes exactly when it is unsolicited.
     same(
       [ether.value.destination === "33:33:00:00:00:01", nd.value.solicited],
       [nd.value.destination === "ff02::1", nd.value.destination !== "ff02::1"],
@@ -242,7 +243,7 @@ describe("the responder", () => {
   });
 
   longTest("one wrong bit in an IPv6 packet, and it says nothing: the checksum covers it, or a check does", () => {
-    // Ethernet; traffic class and flow label mean nothing here.
+    // The Ethernet header, traffic class and flow label are not protected.
     const unprotected = (bit: number) => bit < 14 * 8 || (bit >= 14 * 8 + 4 && bit < 18 * 8);
     for (const [name, whole] of recorded) {
       if (whole[12] !== 0x86) continue;

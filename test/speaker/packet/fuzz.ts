@@ -1,4 +1,4 @@
-/** Hostile input from a seed: what a decoder may be given by anybody on the segment. */
+/** Generates seeded malformed input, such as any host on the segment could send to a decoder. */
 import { readdirSync } from "node:fs";
 import { drawRandom } from "../../../lib/runtime/random.ts";
 import { ETHERNET_HEADER_BYTES } from "../../../speaker/packet/ethernet.ts";
@@ -7,7 +7,9 @@ import { writeChecksum } from "../../../speaker/packet/ndp.ts";
 import { IS_FULL } from "../../scale.ts";
 import { frame, toHex } from "./fixtures.ts";
 
-/** `BERTH_FUZZ_SEED=7 BERTH_FUZZ_RUNS=1000000` for another and longer search; a failure names the input as hex. */
+/**
+ * Set `BERTH_FUZZ_SEED=7 BERTH_FUZZ_RUNS=1000000` for a different and longer run. A failure prints the input as hex.
+ */
 export const SEED = Number(process.env["BERTH_FUZZ_SEED"] ?? 1);
 export const RUNS = Number(process.env["BERTH_FUZZ_RUNS"] ?? (IS_FULL ? 10_000 : 2_500));
 
@@ -40,10 +42,13 @@ export function recordedFrames(): ReadonlyMap<string, Uint8Array> {
   return new Map(names.sort().map((name) => [name.slice(0, -4), frame(name.slice(0, -4))]));
 }
 
-/** The values that lengths, types and counts are set to: the edges of their fields. */
+/** Boundary values for length, type and count fields. */
 const EDGES = [0, 1, 2, 3, 4, 5, 6, 7, 8, 16, 23, 24, 32, 40, 127, 128, 135, 136, 254, 255];
 
-/** One hostile variant of a valid input: cut, grown, bits flipped, fields at their edges, two inputs in one, or noise alone. */
+/**
+ * Mutates a valid input: truncates or extends it, flips bits, sets boundary values, splices two inputs, or returns
+ * noise.
+ */
 export function spoiled(dice: Dice, valid: readonly Uint8Array[]): Uint8Array {
   const one = dice.of(valid);
   switch (dice.below(7)) {
@@ -71,7 +76,10 @@ export function spoiled(dice: Dice, valid: readonly Uint8Array[]): Uint8Array {
   }
 }
 
-/** As `spoiled`; half of the IPv6 ones get a right checksum, or nothing behind the checksum would ever be tried. */
+/**
+ * Like `mutateBytes`, but half of the IPv6 frames get a valid checksum, so that the code after the checksum test is
+ * reached.
+ */
 export function spoiledFrame(dice: Dice, valid: readonly Uint8Array[]): Uint8Array {
   const bytes = spoiled(dice, valid);
   const isIpv6 = validateIpv6(bytes, ETHERNET_HEADER_BYTES, bytes.length) === undefined;
@@ -90,19 +98,19 @@ export interface Placed {
   readonly end: number;
 }
 
-/** In the middle of a larger memory full of one value: whoever reads beyond the input sees that value. */
+/** Embeds the input in a larger buffer filled with `around`, which an out-of-bounds read would see. */
 export function placed(input: Uint8Array, around: number): Placed {
   const bytes = new Uint8Array(input.length + 256).fill(around);
   bytes.set(input, 128);
   return { bytes, at: 128, end: 128 + input.length };
 }
 
-/** The same in two surroundings: equal, or something was read that is not part of the input. */
+/** Decodes the input inside two differently filled buffers. The results differ if the decoder read out of bounds. */
 export function alike<T>(input: Uint8Array, decode: (one: Placed) => T): readonly [T, T] {
   return [decode(placed(input, 0x00)), decode(placed(input, 0xff))];
 }
 
-/** Calls `check` with many inputs; what it throws is told with the input. */
+/** Calls `check` with many inputs, and adds the input to any error that it throws. */
 export function each(make: (dice: Dice) => Uint8Array, check: (input: Uint8Array) => void, runs = RUNS): void {
   const dice = new Dice(SEED);
   for (let run = 0; run < runs; run++) {
@@ -121,7 +129,7 @@ export function same(left: unknown, right: unknown): void {
   if (one !== other) throw new Error(`${one} is not ${other}`);
 }
 
-/** The reason is one of the closed list. */
+/** Throws unless `reason` is one of `reasons`. */
 export function known(reasons: object, reason: string): void {
   same([reason, reason in reasons], [reason, true]);
 }

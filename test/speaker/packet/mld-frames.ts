@@ -1,4 +1,4 @@
-/** For tests of multicast listener discovery: the checksum behind the hop-by-hop header, for frames that were changed. */
+/** Helpers that modify recorded MLD frames and recompute the checksum after the hop-by-hop header. */
 import { icmpv6Checksum } from "../../../speaker/packet/icmpv6.ts";
 import { HOP_BY_HOP_BYTES, MLD_OFFSET } from "../../../speaker/packet/mld.ts";
 import { frame } from "./fixtures.ts";
@@ -7,7 +7,7 @@ import { frame } from "./fixtures.ts";
 export const IP = 14;
 export const MLD = IP + MLD_OFFSET;
 
-/** Makes the checksum of the frame right, if its length lets it have one. */
+/** Corrects the frame's checksum, if the frame is long enough to have one. */
 export function finishMld(bytes: Uint8Array): Uint8Array {
   const payloadBytes = ((bytes[IP + 4] ?? 0) << 8) | (bytes[IP + 5] ?? 0);
   if (bytes.length < MLD + 4 || IP + 40 + payloadBytes > bytes.length) return bytes;
@@ -17,10 +17,10 @@ export function finishMld(bytes: Uint8Array): Uint8Array {
   return bytes;
 }
 
-/** At a place, these bytes. */
+/** An offset and the bytes to write there. */
 export type Change = readonly [at: number, ...bytes: number[]];
 
-/** The recorded frame with bytes changed and bytes added; its checksum is right again. */
+/** A recorded frame with bytes changed and appended, and its checksum corrected. */
 export function changedMld(name: string, changes: readonly Change[], more: readonly number[] = []): Uint8Array {
   const bytes = Uint8Array.of(...frame(name), ...more);
   for (const [at, ...values] of changes) bytes.set(values, at);

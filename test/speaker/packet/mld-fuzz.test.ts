@@ -1,4 +1,4 @@
-/** No input stops the decoder of listener discovery either; see fuzz.test.ts. */
+/** No input may crash the MLD decoder; see fuzz.test.ts. */
 import { expect, test } from "@jest/globals";
 import { decodeMldQuery, type MldDrop } from "../../../speaker/packet/mld.ts";
 import { alike, each, flip, known, RUNS, recordedFrames, same, spoiled } from "./fuzz.ts";
@@ -47,7 +47,7 @@ test("one wrong bit, and it is no query; padding of the options, which no checks
   for (const [name, whole] of recorded) {
     if (!name.includes("query")) continue;
     const right = decodeMldQuery(whole, 14, whole.length);
-    // Traffic class and flow label mean nothing here; from the IPv6 header to the end of its addresses, and from the message on.
+    // Covers the IPv6 header, except the unprotected traffic class and flow label, and the MLD message.
     for (let bit = 14 * 8; bit < whole.length * 8; bit++) {
       if (bit >= 14 * 8 + 4 && bit < 18 * 8) continue;
       const bytes = whole.slice();

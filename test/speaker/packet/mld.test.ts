@@ -16,7 +16,7 @@ import { changedMld as changed, IP, MLD } from "./mld-frames.ts";
 const MAC = "02:00:00:00:00:0a";
 const LINK_LOCAL = "fe80::ff:fe00:a";
 const zeros = (count: number): number[] => Array.from({ length: count }, () => 0);
-/** ff02::1:3, which is no solicited-node group. */
+/** ff02::1:3, which is not a solicited-node group. */
 const LLMNR = [0xff, 2, ...zeros(11), 1, 0, 3];
 
 const written = (write: (out: Uint8Array) => number) => {

@@ -69,7 +69,7 @@ const RECORDED: readonly (readonly [string, NdMessage])[] = [
   ],
 ];
 
-/** Recorded frames with a flow label or with options that Berth skips: read, not written. */
+/** Recorded frames with a flow label or with options that Berth skips. They can be decoded but not reproduced. */
 const READ_ONLY: readonly (readonly [string, NdMessage])[] = [
   [
     "ns-ndisc6",
@@ -106,7 +106,10 @@ const set =
   };
 const solicited = "ns-multicast";
 const dad = "ns-dad";
-/** Offsets count from the IPv6 header: 40 is the ICMPv6 type, 64 the first option. The checksum is put right, except where it is the fault. */
+/**
+ * Offsets count from the IPv6 header: 40 is the ICMPv6 type, 64 the first option. The checksum is corrected unless it
+ * is the fault under test.
+ */
 const BROKEN: readonly (readonly [string, string, string, Break])[] = [
   ["version 4", "ip6-version", solicited, set([0, 0x45])],
   ["a payload longer than the frame", "ip6-length", solicited, set([5, 33])],

@@ -1,4 +1,4 @@
-/** When the addresses that are given next are asked for, and what is told of the answers. */
+/** When the free addresses that will be allocated next are probed, and what is published about the replies. */
 import { beforeEach, describe, expect, test } from "@jest/globals";
 import {
   INITIAL_SCAN,
@@ -15,11 +15,11 @@ const OTHER = "02:aa:00:00:00:02";
 
 let scan: ScanState;
 let now: number;
-/** Who answers for which address. */
+/** The MAC that replies for each address. */
 let hosts: Record<string, string>;
 let given: Set<string>;
 let isSent: boolean;
-/** Every question: when, and for what. */
+/** The time and address of every probe. */
 let log: { readonly atMs: number; readonly address: string }[];
 
 beforeEach(() => {
@@ -32,12 +32,12 @@ const targets = (count: number, from = 0): readonly ScanTarget[] =>
     return { address, name: address, poolFamily: "lan/IPv4", interface: "eth0", from: "10.0.9.1" };
   });
 
-/** A new list of the controller. */
+/** Applies a new list of addresses from the controller. */
 function aim(list: readonly ScanTarget[]): void {
   scan = setScanTargets(invalidateScanTargets(scan, ["eth0"], true, now), list);
 }
 
-/** Asks whenever it is time; the answers come 300 ms later. */
+/** Sends the probes that are due. Their results arrive 300 ms later. */
 function run(forMs: number): void {
   const untilMs = now + forMs;
   for (let serial = log.length + 1; scan.wakeAt <= untilMs; serial = log.length + 1) {

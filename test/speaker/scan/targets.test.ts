@@ -1,4 +1,6 @@
-/** Who asks for the addresses that are given next, on which interface, and from where. */
+/**
+ * Which node probes the free addresses that will be allocated next, on which interface and from which source address.
+ */
 import { describe, expect, test } from "@jest/globals";
 import { type NextAddresses, parseNextAddresses } from "../../../lib/model/next-addresses.ts";
 import { type InterfaceInfo, withParsedSubnets } from "../../../speaker/candidates/interfaces.ts";
@@ -29,7 +31,7 @@ interface Cluster {
   readonly segments?: Partial<Record<Name, string>>;
 }
 
-/** What each node asks for. */
+/** The addresses that each node probes. */
 function asked(pools: readonly NextAddresses[], cluster: Cluster = {}): Readonly<Record<Name, readonly ScanTarget[]>> {
   const interfacesOf = (name: Name) => withParsedSubnets(cluster.interfaces?.[name] ?? [eth0(NAMES.indexOf(name) + 1)]);
   const nodes = NAMES.map((name): ClusterNode => {

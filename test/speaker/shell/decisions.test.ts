@@ -1,4 +1,4 @@
-/** The log of a speaker: each decision has its line with the reason; at debug also what it was made from. */
+/** The speaker logs each decision with its reason, and at debug level also its inputs. */
 import { expect, test } from "@jest/globals";
 import type { KubeApi } from "../../../lib/kube/api.ts";
 import { fields, items, type Json } from "../../../lib/model/decode.ts";
@@ -14,7 +14,7 @@ import { ADDRESS, KNOWN, record, seen, worker } from "../node/known.ts";
 
 const FOREIGN = "de:ad:00:00:00:01";
 
-/** The API server takes every write. */
+/** An API server that accepts every write. */
 function writes(): KubeApi {
   const vip = virtualIP(ADDRESS, 11);
   const { meta, ...spec } = vip;
@@ -61,7 +61,7 @@ class Speaker {
     await this.time.advance(50);
   }
 
-  /** Nobody answers what the worker was asked to ask. */
+  /** Completes the worker's pending probes without any reply. */
   async unanswered(): Promise<void> {
     await this.time.advance(5_000);
     const probe = this.#toWorker.findLast((one) => one.type === "probe");
@@ -74,7 +74,7 @@ class Speaker {
     return this.#lines.splice(0).map(({ level, reason, msg }) => `${String(level)} ${String(reason)}: ${String(msg)}`);
   }
 
-  /** But for the worker's word that it has a table. */
+  /** The log lines, except the worker's table confirmations. */
   lines(): readonly Readonly<Record<string, unknown>>[] {
     return this.#lines.splice(0).filter(({ type }) => type !== "applied");
   }

@@ -1,4 +1,4 @@
-/** What of a speaker's state an operator is told: once when it begins, and once when it ends. */
+/** Speaker states that are reported to the operator, once when they begin and once when they end. */
 import { expect, test } from "@jest/globals";
 import { type Logger, silentLogger } from "../../../lib/runtime/log.ts";
 import { renderMetrics } from "../../../lib/runtime/metrics.ts";

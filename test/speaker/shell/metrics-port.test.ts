@@ -1,4 +1,4 @@
-/** Another program has the port of the metrics, as MetalLB's speaker with FRR has 7473. */
+/** Another program occupies the metrics port, as MetalLB's speaker with FRR does with 7473. */
 import { createServer, type Server } from "node:net";
 import { expect, test } from "@jest/globals";
 import type { Json } from "../../../lib/model/decode.ts";

@@ -1,4 +1,4 @@
-/** Which lists a dead watch has made anew. */
+/** Which resources are relisted when a watch is stale. */
 import { expect, test } from "@jest/globals";
 import { silentLogger } from "../../../lib/runtime/log.ts";
 import { seededRandom } from "../../../lib/runtime/random.ts";

@@ -1,4 +1,4 @@
-/** The frame worker ends or cannot open a socket: what the process makes of it. */
+/** How the process reacts when the frame worker exits or cannot open a socket. */
 import { expect, test } from "@jest/globals";
 import type { KubeApi } from "../../../lib/kube/api.ts";
 import { systemClock } from "../../../lib/runtime/clock.ts";
@@ -13,7 +13,7 @@ function shell() {
     instance: "ia",
     answersExcluded: true,
     podName: "",
-    // Nothing is called: the speaker knows of no address.
+    // The API is never called, because the speaker has no addresses.
     api: {} as KubeApi,
     clock: systemClock,
     log: createLogger({ name: "test", level: "silent" }),

@@ -1,4 +1,4 @@
-/** Devices that the kernel of the tests does not have, as recorded in a guest that has them (fixtures/guest/record.sh). */
+/** Device types that the test host's kernel lacks, recorded in a VM that has them (fixtures/guest/record.sh). */
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "@jest/globals";
 import { usableInterfaces } from "../../../speaker/candidates/interfaces.ts";
@@ -109,7 +109,7 @@ describe("the frame worker ran in the guest and was asked by ARP from the other 
       `198.51.100.100 eth0.7 eth0.7 ${ETH0}`,
       "198.51.100.100 eth0.7 eth0 none",
       `203.0.113.100 bond0 eth1 ${BOND}`,
-      // Behind the slave that is not active.
+      // Sent to the inactive member.
       "203.0.113.100 bond0 eth2 none",
       `203.0.113.200 bond0.30 eth1.30 ${BOND}`,
       "203.0.113.200 bond0.30 eth1 none",

@@ -1,4 +1,4 @@
-/** Attributes of links that neither the kernel of the tests nor the recorded ones have: built byte by byte (rtnetlink(7)). */
+/** Link attributes that neither the test host's kernel nor the recordings have, built byte by byte (rtnetlink(7)). */
 import { expect, test } from "@jest/globals";
 import { parseMac } from "../../../lib/address/mac.ts";
 import { usableInterfaces } from "../../../speaker/candidates/interfaces.ts";

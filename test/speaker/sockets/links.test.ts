@@ -95,7 +95,7 @@ test("a member of a VRF has its own traffic, a port of a bridge has not", () => 
     ["eth1", "br0"],
     ["nk0", ""],
   ]);
-  // Nor is the node's end of a pod's cable used.
+  // The host end of a pod's veth is not used either.
   expect(usableInterfaces(links).map((one) => one.name)).toEqual(["eth0", "br0"]);
 });
 

@@ -1,4 +1,6 @@
-/** What the kernel would never say does not stop the worker either: spoiled rtnetlink, from a seed (test/speaker/packet/fuzz.ts). */
+/**
+ * Malformed rtnetlink messages must not crash the worker. They are generated from a seed (test/speaker/packet/fuzz.ts).
+ */
 import { readdirSync } from "node:fs";
 import { expect, test } from "@jest/globals";
 import { usableInterfaces } from "../../../speaker/candidates/interfaces.ts";
@@ -13,7 +15,7 @@ const names = ["", "guest/"].flatMap((directory) =>
     .filter((name) => name.endsWith(".hex"))
     .map((name) => `${directory}${name.slice(0, -4)}`),
 );
-// One message each, or a flipped bit would mostly hit what nobody reads.
+// Use one message per input. Otherwise most flipped bits would land in bytes that are never read.
 const messages = names.flatMap(datagrams).flatMap((datagram) => {
   const view = new DataView(datagram.buffer, datagram.byteOffset, datagram.byteLength);
   const one: Uint8Array[] = [];
@@ -33,7 +35,7 @@ test("a spoiled message is refused with a reason or read, within its bounds; the
       if (JSON.stringify(one) !== JSON.stringify(other)) throw new Error("read beyond its end");
       if (!one.ok && !REASONS.includes(one.reason)) throw new Error(one.reason);
       one.ok ? read++ : refused++;
-      // As the worker does: what cannot be read is asked for again.
+      // Like the worker, request a new dump after an unreadable message.
       const inputs: readonly LinksInput[] = one.ok ? one.value : [{ type: "resync" }];
       for (const message of inputs) state = stepLinks(state, message).state;
       if (run % 500 === 0) state = createLinks();

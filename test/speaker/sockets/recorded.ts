@@ -1,9 +1,9 @@
-/** What rtnetlink was recorded to say (fixtures/), as the inputs of links.ts. */
+/** Loads the recorded rtnetlink messages in fixtures/ as inputs for the link state. */
 import { readFileSync } from "node:fs";
 import { type LinksInput, type LinksState, stepLinks } from "../../../speaker/sockets/links.ts";
 import { parseNetlink } from "../../../speaker/sockets/netlink.ts";
 
-/** The recorded datagrams of the kernel, one a line. */
+/** The kernel's recorded datagrams, one per line. */
 export function datagrams(name: string): Uint8Array[] {
   const text = readFileSync(new URL(`./fixtures/${name}.hex`, import.meta.url), "utf8");
   return text

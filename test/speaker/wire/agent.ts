@@ -1,7 +1,9 @@
 /**
- * A frame worker as a process of its own, for tests that run it in a network namespace: messages to the worker come as
- * JSON lines on stdin, its messages go as JSON lines to stdout. {"block": ms} blocks the main thread, so that it cannot sign;
- * {"ticks": true} asks which share of the times of its own timer of 20 ms has come since it was last asked, and how late it was at most. What the speaker would log of dropped frames comes as `logged`.
+ * Runs a frame worker as a separate process, for tests in a network namespace. Messages to and from the worker are JSON
+ * lines on stdin and stdout. Log lines about dropped frames are sent as `logged`. There are two extra commands:
+ * - {"block": ms} blocks the main thread, so that it cannot signal to the worker that it is alive.
+ * - {"ticks": true} returns the share of the main thread's 20 ms timer ticks that fired since the last such command,
+ *   and their maximum delay.
  */
 import { createInterface } from "node:readline";
 import { silentLogger } from "../../../lib/runtime/log.ts";

@@ -1,6 +1,6 @@
 /**
- * A node whose bond is in mode balance-alb: its ARP replies leave with the MAC of another member. The host may have no bonds, so
- * nftables rewrites them as the kernel would. Needs root.
+ * A node with a balance-alb bond sends ARP replies from another member's MAC. The test host may not support bonds, so
+ * nftables rewrites the replies as the kernel would. Needs root.
  */
 import { afterAll, beforeAll, expect, jest, test } from "@jest/globals";
 import { ensurePackages } from "../../lab/packages.ts";
@@ -28,13 +28,13 @@ afterAll(async () => {
   await closeWire();
 });
 
-/** What the other node concludes within three seconds after the bond has begun to answer with the other MAC. */
+/** The peer's verdicts within three seconds after the bond starts replying from the other MAC. */
 async function conclusions(bondMacs: readonly string[]): Promise<readonly string[]> {
   const node = { node: "a", mac: NODE_MAC, bondMacs, address4: "192.0.2.1", linkLocal: "" };
   const plan = { ...node, targets: [VIP4, VIP4_B], watched: true, counts: true, doubted: false };
   const segment = { interface: "eth0", address4: "192.0.2.9", linkLocal: "", stations: [plan] };
   peer.tell(JSON.stringify({ type: "watch", plan: { segments: [] } }));
-  // Told in one turn with the next plan this one would be passed over, and the node not met anew.
+  // If this plan arrived in the same loop iteration as the next, it would be skipped and the target would not be reset.
   await rest(200);
   const before = peer.messages.length;
   peer.tell(JSON.stringify({ type: "watch", plan: { segments: [segment] } }));

@@ -1,6 +1,6 @@
 /**
- * Sends hostile frames to the node as fast as it can: spoiled and forged ones from a seed, some of them valid. Arguments: interface index,
- * MAC of the node, seed, milliseconds. Prints how many it has sent: 0 when it begins, and all of them in the end.
+ * Sends seeded mutated, forged and some valid frames to the node as fast as it can. Arguments: interface index, the
+ * node's MAC, seed, milliseconds. Prints the number sent: 0 at the start, and the total at the end.
  */
 import { writeAnnouncement } from "../../../speaker/frames/unasked.ts";
 import { BATCH_FRAMES, FrameBatch } from "../../../speaker/sockets/batch.ts";
@@ -12,7 +12,7 @@ import { arpRequest, FREE4, solicitation, VIP4, VIP6 } from "./questions.ts";
 
 const SLOT_BYTES = 1536;
 const CORPUS = 4096;
-/** Few, so that the switch under test does not learn a hundred thousand stations. */
+/** Kept small, so that the test bridge does not learn a hundred thousand MACs. */
 const MACS = 200;
 
 const [index, node = "", seed, durationMs] = process.argv.slice(2);
@@ -32,14 +32,17 @@ function forged(): Uint8Array {
   const kind = dice.below(10);
   if (kind < 6) return spoiledFrame(dice, valid);
   if (kind === 6) return dice.of(valid).slice();
-  // Who announces what others hold, and what nobody holds here but is listened for.
+  // Announce addresses that the node holds, and addresses that it only listens for.
   const address = dice.of([VIP4, VIP6, "203.0.113.7", `203.0.113.${dice.below(250)}`]);
   const form = address.includes(":") ? "advertisement" : dice.of(["request", "reply"] as const);
   if (kind < 9) return out.slice(0, writeAnnouncement(form, address, mac(), out, 0));
   return Uint8Array.of(...hex("ffffffffffff0200000000660806"), ...dice.bytes(1400));
 }
 
-/** All for the node alone but one in sixteen, or the flood would mostly hit everybody else's sockets. */
+/**
+ * Addresses fifteen in sixteen frames to the node alone. Otherwise the flood would mostly load the other hosts'
+ * sockets.
+ */
 function addressed(frame: Uint8Array): Uint8Array {
   if (frame.length < 14) return Uint8Array.of(...frame, ...dice.bytes(14 - frame.length));
   frame.set(hex(dice.below(16) === 0 ? "ffffffffffff" : node), 0);

@@ -1,4 +1,7 @@
-/** What a speaker reads of the kernel in the namespace that it runs in: the order of its interfaces and local routes, on each change a JSON line on stdout. */
+/**
+ * Prints the interface order and local routes that a speaker reads from the kernel in this namespace, as a JSON line on
+ * each change.
+ */
 import { createInterface } from "node:readline";
 import { usableInterfaces } from "../../../speaker/candidates/interfaces.ts";
 import { KernelReader } from "../../../speaker/shell/host/kernel-reader.ts";

@@ -1,4 +1,4 @@
-/** A kernel that answers ARP for an address which no interface has, since a route says that it is the node's own. Needs root. */
+/** A local route makes the kernel reply to ARP for an address that no interface has. Needs root. */
 import { afterAll, beforeAll, expect, jest, test } from "@jest/globals";
 import { ensurePackages } from "../../lab/packages.ts";
 import type { KernelSaid } from "./kernel-agent.ts";

@@ -1,10 +1,10 @@
-/** Namespaces on a bridge, and processes in them, for the tests on the wire. Needs root. */
+/** Network namespaces on a bridge, and processes in them, for the network tests. Needs root. */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { searchPath } from "../../lab/run.ts";
 
-/** Named by the process that makes them, so that two working copies can be tested at once on one machine. */
+/** The names include the process ID, so that two working copies can be tested at once on one machine. */
 export const NODE_NS = `berth-wire-node-${process.pid}`;
 export const CLIENT_NS = `berth-wire-client-${process.pid}`;
 export const FLOOD_NS = `berth-wire-flood-${process.pid}`;
@@ -22,7 +22,7 @@ export function run(command: string): string {
   return execFileSync(program, args, { env, encoding: "utf8", stdio: ["ignore", "pipe", "pipe"] });
 }
 
-/** What the command printed, also when it failed. */
+/** Returns the command's output, even if it fails. */
 export function attempt(command: string): string {
   try {
     return run(command);
@@ -53,7 +53,7 @@ export function addAddresses(ns: string, host: number): void {
   run(`ip -n ${ns} addr add 2001:db8::${host}/64 dev eth0 nodad`);
 }
 
-/** Makes an interface of the namespace, of this index if one is given, whose other end is a port of the bridge. */
+/** Creates a veth in the namespace, with the given index if any, whose other end is a port of the bridge. */
 export function plug(ns: string, name: string, mac: string, port: string, index?: number): void {
   run(
     `ip -n ${ns} link add ${name}${index === undefined ? "" : ` index ${index}`} address ${mac} type veth peer name ${port} netns ${SWITCH_NS}`,
@@ -62,14 +62,14 @@ export function plug(ns: string, name: string, mac: string, port: string, index?
   run(`ip -n ${ns} link set ${name} up`);
 }
 
-/** One more station on the bridge. */
+/** Adds the flooder's namespace to the bridge. */
 export function plugFlooder(): void {
   run(`ip netns add ${FLOOD_NS}`);
   run(`ip -n ${FLOOD_NS} link set lo up`);
   plug(FLOOD_NS, "eth0", "02:00:00:00:00:f1", "p3");
 }
 
-/** Those of this process, and those of processes that were killed before they could. */
+/** Removes this process's namespaces, and those left behind by killed processes. */
 export function removeNamespaces(): void {
   for (const [ns, owner] of run("ip netns list").matchAll(/^berth-wire-\w+-(\d+)/gm))
     if (Number(owner) === process.pid || !existsSync(`/proc/${owner}`)) attempt(`ip netns del ${ns}`);
@@ -86,13 +86,13 @@ export function linkLocalOf(ns: string, name: string): string {
   return shown.flatMap((link) => link.addr_info ?? []).find((one) => one.local !== undefined)?.local ?? "";
 }
 
-/** A process in a namespace that speaks JSON lines. */
+/** A process in a namespace that communicates in JSON lines. */
 export class Speaking<Message extends object> {
   readonly child: ChildProcess;
   readonly messages: Message[] = [];
   #wake: () => void = () => {};
 
-  /** With `netRawOnly` as nobody, with NET_RAW as its only capability, like the speaker's container. */
+  /** With `netRawOnly` it runs as the user `nobody` with only NET_RAW, like the speaker's container. */
   constructor(ns: string, file: string, args: readonly string[], netRawOnly = false) {
     const drop =
       "setpriv --reuid=65534 --regid=65534 --clear-groups --bounding-set=-all,+net_raw --inh-caps=-all,+net_raw --ambient-caps=-all,+net_raw";
@@ -111,7 +111,7 @@ export class Speaking<Message extends object> {
     this.child.stdin?.write(`${line}\n`);
   }
 
-  /** The first message from place `from` on that fits; rejects when none came in time. */
+  /** Resolves with the first matching message from index `from` on. Rejects on timeout. */
   async heard(fits: (message: Message) => boolean, from = 0, timeoutMs = 8000): Promise<Message> {
     const until = Date.now() + timeoutMs;
     for (;;) {

@@ -1,4 +1,7 @@
-/** Wire and Wi-Fi in one network as NetworkManager sets them up: it adds the routes itself, with their metrics. Needs root. */
+/**
+ * Wired and Wi-Fi interfaces in one network as NetworkManager sets them up: it adds the routes itself, with their
+ * metrics. Needs root.
+ */
 import { afterAll, beforeAll, expect, jest, test } from "@jest/globals";
 import type { KernelSaid } from "./kernel-agent.ts";
 import { buildNamespaces, NODE_NS, removeNamespaces, run, Speaking } from "./namespaces.ts";

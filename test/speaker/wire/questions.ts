@@ -1,4 +1,4 @@
-/** The addresses of the tests on the wire, and frames that ask for them. */
+/** The addresses used in the network tests, and ARP requests and neighbour solicitations for them. */
 import { encodeArp } from "../../../speaker/packet/arp.ts";
 import { encodeEthernet } from "../../../speaker/packet/ethernet.ts";
 import { encodeNd, type NdMessage } from "../../../speaker/packet/ndp-codec.ts";

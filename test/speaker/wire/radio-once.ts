@@ -1,4 +1,7 @@
-/** Opens the wire on eth0, taken for a radio if an argument says so, and prints what the kernel makes of the interface. */
+/**
+ * Opens the sockets on eth0, treating it as wireless if an argument says so, and prints the interface's state in the
+ * kernel.
+ */
 import { execFileSync } from "node:child_process";
 import { Counters } from "../../../speaker/frames/counters.ts";
 import { InterfaceSockets } from "../../../speaker/frames/wire.ts";

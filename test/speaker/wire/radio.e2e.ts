@@ -1,4 +1,7 @@
-/** A radio is to leave ARP to the kernel, which it does when it hears everything. Needs root, for network namespaces. */
+/**
+ * A wireless device must leave ARP to the kernel, which it does in promiscuous mode. Needs root, for network
+ * namespaces.
+ */
 import { afterAll, beforeAll, expect, test } from "@jest/globals";
 import { buildNamespaces, NODE_NS, removeNamespaces, run } from "./namespaces.ts";
 

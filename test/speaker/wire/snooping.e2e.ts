@@ -1,6 +1,7 @@
 /**
- * A switch that forwards solicitations only to who has told it of the group: a real bridge with multicast snooping, the querier itself,
- * which floods nothing unknown to the node's port. Its intervals are short, so that it forgets within seconds. Needs root.
+ * Tests against a switch that forwards solicitations only to ports that reported the group. It is a real bridge with
+ * multicast snooping, which is the querier and floods no unknown multicast to the node's port. Its intervals are short,
+ * so memberships expire within seconds. Needs root.
  */
 import { afterAll, beforeAll, describe, expect, jest, test } from "@jest/globals";
 import { interfaceIndex, NODE_MAC, NODE_NS, rest, run, Speaking, SWITCH_NS } from "./namespaces.ts";
@@ -23,7 +24,7 @@ jest.setTimeout(60_000);
 const GROUP = "ff02::1:ff00:100";
 const GROUP_HEX = "ff0200000000000000000001ff000100";
 const VIP6_B = "2001:db8::300";
-/** In hundredths of a second, as the kernel takes them: forgotten after 2.5 s, asked again each second. */
+/** In hundredths of a second, the kernel's unit. Memberships expire after 2.5 s, and queries are sent every second. */
 const SNOOPING = [
   ...["mcast_snooping 1", "mcast_mld_version 2", "mcast_query_interval 100"],
   ...["mcast_query_response_interval 50", "mcast_membership_interval 250", "mcast_last_member_interval 30"],
@@ -31,7 +32,7 @@ const SNOOPING = [
 ].join(" ");
 const FORGOTTEN_MS = 3_500;
 
-/** Sees what the node says, before the bridge does. */
+/** Captures the node's frames before they reach the bridge. */
 let tap: Speaking<Frame>;
 let inside: Speaking<Frame> | undefined;
 let successor: Speaking<{ type: string }> | undefined;
@@ -50,7 +51,9 @@ async function becomes(what: () => unknown, wanted: unknown): Promise<void> {
 const toGroup = (target: string, group: string, mac: string) =>
   solicitation(mac, { source: "2001:db8::9", target, destination: group });
 const solicit = () => askNd(toGroup(VIP6, GROUP, "33:33:ff:00:01:00"));
-/** MACs that the answers tell. A worker that a busy machine did not run for a while is told to go on, as the speaker would. */
+/**
+ * The MACs in the replies. If a busy machine stalled the worker into a fence, it is resumed, as the speaker would do.
+ */
 async function answered(ask: () => ReturnType<typeof askNd> = solicit): Promise<readonly (string | undefined)[]> {
   for (let tries = 0; tries < 10; tries++) {
     for (const m of agent.messages.slice(resumed)) if (m.type === "fenced") say({ type: "resume", fence: m.fence });
@@ -62,7 +65,7 @@ async function answered(ask: () => ReturnType<typeof askNd> = solicit): Promise<
 }
 let resumed = 0;
 const own = NODE_MAC.replaceAll(":", "");
-/** Bytes of a listener message: type, source of the packet, and all behind its checksum. */
+/** The node's MLD messages: type, source address, and the bytes after the checksum. */
 const said = (from: number, mac = own) =>
   tap.messages.slice(from).flatMap(({ hex = "" }) => {
     if (hex.slice(12, 28) !== `${mac}86dd` || hex.slice(40, 42) !== "00") return [];
@@ -79,7 +82,7 @@ beforeAll(async () => {
   await tap.heard((m) => m.ready === true);
   await hold([VIP4]);
   setBridge(SNOOPING);
-  // Afterwards, since a querier believes its memory only when the response interval of its start is over.
+  // Enabled last, because a querier only uses its table once its initial response interval has passed.
   setBridge("mcast_querier 1");
   run(`ip -n ${SWITCH_NS} link set p0 type bridge_slave mcast_flood off`);
   await becomes(() => portsOf(GROUP), []);
@@ -190,7 +193,7 @@ test("a thousand addresses at once are a few dozen reports, and the switch knows
   await rest(FORGOTTEN_MS);
   expect(known()).toBe(many.length);
   const joins = said(from).filter((one) => one.type === 143 && one.message.slice(8, 10) === "04");
-  // 17 full ones, twice; with what a slow machine makes of the turns of the loop.
+  // 17 full reports, sent twice, plus a margin for slow machines.
   expect(joins.length).toBeLessThan(80);
   const leaving = tap.messages.length;
   await hold([VIP4]);

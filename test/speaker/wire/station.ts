@@ -1,6 +1,6 @@
 /**
- * A station on the wire, for tests: every frame that reaches or leaves its interface goes to stdout as a JSON line, every hex
- * line on stdin is sent as a frame. It is independent of the code under test but for the system calls.
+ * A test host on the segment. It prints every frame that reaches or leaves its interface as a JSON line, and sends
+ * every hex line on stdin as a frame. It shares only the system calls with the code under test.
  */
 import { createInterface } from "node:readline";
 import { AF_PACKET, checkSyscall, libc, MSG_DONTWAIT, SOCK_NONBLOCK, SOCK_RAW } from "../../../speaker/sockets/libc.ts";

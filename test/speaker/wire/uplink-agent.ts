@@ -1,4 +1,7 @@
-/** The uplink monitor as a process of its own, for tests in a network namespace: answers and what it concludes, as JSON lines on stdout. */
+/**
+ * Runs the uplink monitor as a separate process, for tests in a network namespace. Prints ping results and the uplink
+ * state as JSON lines.
+ */
 import { createInterface } from "node:readline";
 import { silentLogger } from "../../../lib/runtime/log.ts";
 import { uplinkTargets } from "../../../speaker/candidates/uplink.ts";

@@ -1,4 +1,7 @@
-/** The uplink check on real interfaces: gateways out of the kernel's routes, real echoes, as nobody with NET_RAW alone. Needs root. */
+/**
+ * The uplink check on real interfaces, with gateways from the kernel's routes and real pings. It runs as the user
+ * `nobody` with only NET_RAW. Needs root.
+ */
 import { afterAll, beforeAll, expect, jest, test } from "@jest/globals";
 import {
   attempt,
@@ -20,7 +23,10 @@ interface Said {
   readonly answered?: boolean;
 }
 
-/** A neighbour that is not there, in place of the router: the port is up, ARP is answered, and the way out is broken. */
+/**
+ * A non-existent MAC that replaces the router's. The port is up and the neighbour entry is valid, but the uplink is
+ * broken.
+ */
 const NOBODY = "02:00:00:00:00:99";
 let agent: Speaking<Said>;
 
@@ -44,7 +50,7 @@ async function story(gateway: string, family: 4 | 6): Promise<void> {
   const from = agent.messages.length;
   run(`ip -n ${NODE_NS} neigh del ${gateway} dev eth0`);
   await agent.heard((said) => said.lost?.length === 0, from, 30_000);
-  // eth1 has no default route, so there is nobody to ask.
+  // eth1 has no default route, so there is no gateway to ping.
   expect(agent.messages.some((said) => said.asked === "eth1")).toBe(false);
   await agent.end();
   attempt(`ip -n ${NODE_NS} ${version} route del default`);

@@ -1,4 +1,7 @@
-/** The fence of the frame worker and links that change, on a real wire; see wire.e2e.ts. Needs root. */
+/**
+ * The frame worker's self-fencing and its handling of link changes, on a real network; see frame-worker.e2e.ts. Needs
+ * root.
+ */
 import { afterAll, beforeAll, describe, expect, jest, test } from "@jest/globals";
 import { writeAnnouncement } from "../../../speaker/frames/unasked.ts";
 import { addAddresses, NODE_MAC, NODE_MAC_2, NODE_NS, plug, rest, run } from "./namespaces.ts";
@@ -63,7 +66,7 @@ describe("fencing", () => {
   });
 
   const PEER = { node: "b", mac: "02:00:00:00:00:dd", address4: "192.0.2.77", linkLocal: "", vips: [] };
-  /** The station is another node of the cluster from here on; without an argument nobody is. */
+  /** Sets the peers, so that the test host counts as a cluster node. Without arguments there are none. */
   const watch = (...peers: readonly (typeof PEER)[]) => {
     const stations = peers.map((one) => ({ ...one, watched: false, countsForQuorum: true, reportedUsGone: false }));
     say({
@@ -155,7 +158,7 @@ describe("fencing", () => {
 
   test("a known peer announces an address: the worker gives it up alone while the main thread is blocked, and only then", async () => {
     watch(PEER);
-    // So long an address is new, and its predecessor may still announce it.
+    // Wait until the address is no longer new. Until then its previous holder may still announce it.
     await rest(1_600);
     const announcement = announced(VIP4, PEER.mac);
     station.tell(announcement);

@@ -1,4 +1,4 @@
-/** The frame worker under a flood of hostile frames; see wire.e2e.ts. Needs root. */
+/** The frame worker under a flood of malformed and forged frames; see frame-worker.e2e.ts. Needs root. */
 import { afterAll, beforeAll, expect, jest, test } from "@jest/globals";
 import { LOG_INTERVAL_MS } from "../../../speaker/frames/drops.ts";
 import { ANNOUNCED_LIMITS, HELD_LIMITS } from "../../../speaker/worker/hearing-limit.ts";
@@ -21,11 +21,11 @@ import {
 import { VIP4, VIP6 } from "./questions.ts";
 
 const FLOOD_MS = 3000;
-/** A machine on which the main thread never waits longer has a processor for the worker too. */
+/** If the main thread is never delayed by more than this, the machine also has a CPU free for the worker. */
 const STEADY_MS = 50;
 const WINDOW_MS = 200;
 const SEED = process.env["BERTH_FUZZ_SEED"] ?? "1";
-/** Of what passes the bridge (br_netfilter drops some by itself) and the filter in the kernel. */
+/** The drop reasons of frames that pass both the bridge (br_netfilter drops some) and the kernel's filter. */
 const REASONS = [
   "nd-checksum",
   "nd-hop-limit",
@@ -58,16 +58,16 @@ afterAll(async () => {
   removeNamespaces();
 });
 
-/** Replies with the node's MAC; the flood has others in it, but asks for itself. */
+/** Counts replies with the node's MAC. The flood contains requests too, but their replies go to the flooder. */
 const answered = (count: number) =>
   attempt(`ip netns exec ${CLIENT_NS} arping -c ${count} -W 0.2 -w 20 -i eth0 ${VIP4}`).split(`from ${NODE_MAC}`)
     .length - 1;
-/** As the speaker does when it has read its records. */
+/** Resumes a fenced worker, as the speaker does after reading its records. */
 function resume(from: number): void {
   for (const m of agent.messages.slice(from))
     if (m.type === "fenced") agent.tell(JSON.stringify({ type: "resume", fence: m.fence }));
 }
-/** A machine that does not run the worker for a while costs answers (that is its fence), but not for long. */
+/** A stalled worker fences itself and misses some requests, but must recover soon. */
 async function answersAll(from: number): Promise<boolean> {
   for (let tries = 0; tries < 20; tries++) {
     resume(from);
@@ -84,8 +84,8 @@ const ticks = async () => {
   return counted;
 };
 /**
- * Floods through an interface of the flooder's: how much it sent, and of the main thread meanwhile which share of the times of its timer came,
- * by the median of all windows, and how late it was at most.
+ * Floods through one of the flooder's interfaces. Returns the number of frames sent, the median share of the main
+ * thread's timer ticks that fired per window, and their maximum delay.
  */
 async function flooded(through: string) {
   const args = [String(interfaceIndex(FLOOD_NS, through)), NODE_MAC, SEED, String(FLOOD_MS)];
@@ -106,7 +106,7 @@ async function flooded(through: string) {
     lateMs: Math.max(...[starting, ...windows].map((one) => one.lateMs)),
   };
 }
-/** How often the main thread was told of each address. */
+/** How often each address was reported to the main thread. */
 const told = (from: number, type: "heard" | "announced") => {
   const addresses = agent.messages
     .slice(from)
@@ -117,7 +117,7 @@ const told = (from: number, type: "heard" | "announced") => {
 
 test("a flood of hostile frames: answers go on, so does the main thread, and it is told little; each reason is counted, one line logged", async () => {
   expect(await answersAll(0)).toBe(true);
-  // The same frames to nobody: what the flooder alone, and whatever else runs here, takes of the processors.
+  // Baseline: flood the loopback interface, to measure the CPU that the flooder and other processes use.
   const beside = await flooded("lo");
   const from = agent.messages.length;
   const began = Date.now();
@@ -127,13 +127,13 @@ test("a flood of hostile frames: answers go on, so does the main thread, and it 
 
   expect(await answersAll(from)).toBe(true);
   expect(attempt(`ip netns exec ${CLIENT_NS} ndisc6 -1 -r 3 -w 1000 ${VIP6} eth0`).toLowerCase()).toContain(NODE_MAC);
-  // The main thread's own timer went on as it does beside such a flood to nobody, and it signed in time.
+  // The main thread's timer kept up with the baseline, and it signalled to the worker in time.
   expect(main.share).toBeGreaterThan(beside.share / 2);
   const stops = agent.messages.slice(from).filter((m) => m.type === "fenced" || m.type === "failed");
   expect(stops.filter((m) => m.type === "failed" || m.reason === "main-silent")).toEqual([]);
   if (main.lateMs < STEADY_MS) expect(stops).toEqual([]);
 
-  // Each second begins a window of its own, and the flood may touch one more at either end.
+  // The rate limit has one window per second, and the flood may overlap one more at each end.
   const windows = Math.ceil(seconds) + 2;
   const [heard, announced] = [told(from, "heard"), told(from, "announced")];
   expect([...heard.keys()].sort()).toEqual([VIP4, VIP6]);
@@ -141,7 +141,7 @@ test("a flood of hostile frames: answers go on, so does the main thread, and it 
   expect(announced.get("203.0.113.7")).toBeGreaterThan(0);
   expect(Math.max(...announced.values())).toBeLessThanOrEqual(windows * ANNOUNCED_LIMITS.perAddress);
 
-  // The requests in the flood that can be answered are answered too, as far as they find room in the queue.
+  // Valid requests in the flood get replies too, if they fit into the queue.
   await agent.heard(
     (m) =>
       m.type === "counters" &&

@@ -1,4 +1,4 @@
-/** Links that change under held addresses, and what switches are told of groups; see wire.e2e.ts. Needs root. */
+/** Link changes while addresses are held, and MLD reports to switches; see frame-worker.e2e.ts. Needs root. */
 import { afterAll, beforeAll, describe, expect, jest, test } from "@jest/globals";
 import { writeAnnouncement } from "../../../speaker/frames/unasked.ts";
 import { addAddresses, NODE_MAC, NODE_NS, plug, rest, run } from "./namespaces.ts";
@@ -26,10 +26,13 @@ afterAll(closeWire);
 
 const GROUP = "ff0200000000000000000001ff000100";
 const FREE_GROUP = "ff0200000000000000000001ff000200";
-/** What the device lets through, of the 32 bits of the group that are in the MAC (RFC 2464 section 7). */
+/** The multicast MAC of a group, which contains its last 32 bits (RFC 2464 section 7). */
 const macOf = (group: string) => `3333${group.slice(24)}`;
 
-/** A multicast listener report (RFC 3810 section 5.2: ICMPv6 type 143 behind a hop-by-hop header) by which the node joins the group. */
+/**
+ * A multicast listener report (RFC 3810 section 5.2: ICMPv6 type 143 behind a hop-by-hop header) by which the node
+ * joins the group.
+ */
 const isReport = (frame: string, group: string) =>
   frame.slice(12, 28) === `${NODE_MAC.replaceAll(":", "")}86dd` &&
   frame.slice(40, 42) === "00" &&
@@ -152,6 +155,6 @@ describe("a device on top of the interface", () => {
 });
 
 test("nothing went wrong in the worker", () => {
-  // An interface may be removed between the kernel's list and the bind: the worker says so, and then that it is mended.
+  // An interface may be removed between the link dump and the bind. The worker then reports a failure and a recovery.
   expect(agent.messages.filter((m) => m.type === "failed" && !m.message.endsWith("ENODEV"))).toEqual([]);
 });

@@ -1,4 +1,7 @@
-/** Hazard W2: what the detector asks makes the kernel of the holder say nothing. A real kernel that forwards; needs root. */
+/**
+ * The detector's probes must not make the holder's kernel send anything. Uses a real kernel with forwarding on. Needs
+ * root.
+ */
 import { afterAll, beforeAll, expect, jest, test } from "@jest/globals";
 import { writeLivenessProbe } from "../../../speaker/frames/unasked.ts";
 import { CLIENT_MAC, CLIENT_NS, linkLocalOf, NODE_MAC, NODE_NS, rest, run } from "./namespaces.ts";
@@ -8,7 +11,7 @@ jest.setTimeout(30_000);
 
 const QUESTIONS = 20;
 const EVERY_MS = 100;
-/** The kernel asks three times, a second apart, before it tells that it reaches nobody. */
+/** The kernel solicits three times, a second apart, before it reports the address as unreachable. */
 const GIVES_UP_MS = 4_000;
 const FROM_NODE = NODE_MAC.replaceAll(":", "");
 /** ICMPv6 types (RFC 4443 and 4861), as the first octet behind Ethernet and IPv6. */
@@ -21,7 +24,7 @@ beforeAll(async () => {
 });
 afterAll(closeWire);
 
-/** Asks so many times whether the holder answers for its address; the ICMPv6 types of the frames about it that the node sent. */
+/** Probes the holder repeatedly, and returns the ICMPv6 types of the frames that its node sent about the address. */
 async function typesAfterAsking(destination: string): Promise<readonly string[]> {
   const source = linkLocalOf(CLIENT_NS, "eth0");
   const probe = { interface: "eth0", address: VIP6, mac: NODE_MAC, destination, source };

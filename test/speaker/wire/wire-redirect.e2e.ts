@@ -1,4 +1,6 @@
-/** The node's own kernel tells a client the former holder's MAC, and the client is told again. Needs root. */
+/**
+ * The node's kernel redirects a client to the previous holder's MAC, and the speaker corrects the client. Needs root.
+ */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { afterAll, beforeAll, expect, jest, test } from "@jest/globals";
@@ -13,7 +15,7 @@ const FORMER = "02:00:00:00:00:dd";
 const PORT = 7777;
 const children: ChildProcess[] = [];
 
-/** Runs a line of JavaScript in the namespace until the test ends; it says "ready" when it is. */
+/** Runs a line of JavaScript in the namespace until the test ends. Resolves once it prints "ready". */
 async function inside(ns: string, code: string): Promise<ChildProcess> {
   const child = spawn("ip", ["netns", "exec", ns, process.execPath, "-e", code], {
     env: { ...process.env, PATH: searchPath },
@@ -27,7 +29,7 @@ async function inside(ns: string, code: string): Promise<ChildProcess> {
 beforeAll(async () => {
   await openWire();
   run(`ip netns exec ${NODE_NS} sysctl -qw net.ipv6.conf.all.forwarding=1`);
-  // Else the socket of the server would have the segments, though the address is not the node's any more.
+  // Otherwise the server's socket would still receive the segments after the node has lost the address.
   run(`ip netns exec ${NODE_NS} sysctl -qw net.ipv4.ip_early_demux=0`);
   await inside(NODE_NS, `require("net").createServer(() => {}).listen(${PORT}, "::", () => console.log("ready"))`);
 });
@@ -39,7 +41,7 @@ afterAll(async () => {
 const usedS = (): number => processorTimeS(agent.child.pid ?? 0);
 const neighbour = (): string => run(`ip -n ${CLIENT_NS} neigh show ${VIP6}`);
 
-/** A client with a connection to the address, which the node does not have any more. */
+/** Returns a client connected to an address that the node no longer has. */
 async function orphaned(): Promise<ChildProcess> {
   run(`ip -n ${NODE_NS} addr add ${VIP6}/128 dev lo`);
   run(`ip -n ${CLIENT_NS} neigh replace ${VIP6} lladdr ${NODE_MAC} dev eth0 nud reachable`);
@@ -49,24 +51,24 @@ async function orphaned(): Promise<ChildProcess> {
   return client;
 }
 
-/** The connection is nobody's any more: what the client sends on it is forwarded by the node's kernel, which then redirects the client. */
+/** Sends on the orphaned connection. The node's kernel forwards the segment and redirects the client. */
 async function stray(client: ChildProcess): Promise<void> {
   run(`ip -n ${NODE_NS} neigh replace ${VIP6} lladdr ${FORMER} dev eth0 nud stale`);
   run(`ip -n ${CLIENT_NS} neigh replace ${VIP6} lladdr ${NODE_MAC} dev eth0 nud stale`);
   client.stdin?.write("more\n");
-  // Sent again after 200 and 400 ms. A client ignores the redirect that comes while it is in the call that sends.
+  // Wait for the retransmissions after 200 and 400 ms. A client ignores a redirect that arrives during its send call.
   await rest(1_000);
 }
 
 test("a client that the kernel turned to the former holder is turned back at once", async () => {
   const client = await orphaned();
 
-  // Long after the last announcement redirects are not read: so they do turn the client.
+  // Long after the last announcement the worker does not read redirects. This shows that they do affect the client.
   await stray(client);
   expect(neighbour()).toContain(`lladdr ${FORMER}`);
 
   say({ type: "announce", address: VIP6, interface: "eth0", reason: "holder-unreachable" });
-  // The announcement itself has set the client right; and a client is redirected once a second at most.
+  // The announcement itself has corrected the client. The kernel redirects a client at most once a second.
   await rest(1_500);
   expect(neighbour()).toContain(`lladdr ${NODE_MAC}`);
   const from = station.messages.length;
@@ -82,11 +84,11 @@ test("while nothing may be answered, a redirect that waits to be read does not k
   say({ type: "announce", address: VIP6, interface: "eth0", reason: "holder-unreachable" });
   await rest(1_500);
   const said = agent.messages.length;
-  // The worker answers nothing after 3 s of this.
+  // The worker stops replying after 3 s of this.
   say({ block: 7_000 });
   await rest(3_500);
   await stray(client);
-  // The redirect has left, and nobody has set the client right.
+  // The redirect was sent, and the client has not been corrected.
   expect(neighbour()).toContain(`lladdr ${FORMER}`);
   const before = usedS();
   await rest(1_000);

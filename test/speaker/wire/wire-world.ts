@@ -1,4 +1,7 @@
-/** What the tests on the wire share: the worker under test, the station that watches it, and questions to ask. */
+/**
+ * The shared setup of the network tests: the worker under test, a test host that captures its frames, and helpers that
+ * send requests.
+ */
 import type { FromWorker, TableEntry, ToWorker } from "../../../speaker/frames/messages.ts";
 import { decodeNd, type NdMessage } from "../../../speaker/packet/ndp-codec.ts";
 import { hex } from "../packet/fixtures.ts";
@@ -31,14 +34,14 @@ export async function hold(addresses: readonly string[]): Promise<void> {
 
 export const isReplyFor = (frame: string, ip: string) =>
   frame.slice(24, 44) === "08060001080006040002" && frame.slice(56, 64) === ip;
-/** ARP replies that tell this address, among the frames seen from place `from` on. */
+/** The ARP replies for this address among the frames captured from index `from` on. */
 export const repliesFor = (address: string, from: number, since = 0) => {
   const ip = Buffer.from(address.split(".").map(Number)).toString("hex");
   return station.messages.slice(from).filter((f) => f.at >= since && isReplyFor(f.hex, ip));
 };
-/** Sends the frame and returns what came back about the address within a time in which an answer surely comes. */
+/** Sends the frame, waits long enough for any reply, and returns the replies for the address. */
 export async function askArp(address: string, frame = arpRequest(address)) {
-  // Commands block this process, and what the station saw meanwhile arrives late: its clock tells what is new.
+  // Commands block this process, so frames captured meanwhile arrive late. Their timestamps show which are new.
   const since = Date.now();
   const from = station.messages.length;
   station.tell(frame);
@@ -58,7 +61,10 @@ export async function askNd(frame: string): Promise<{ readonly to: string; reado
   });
 }
 
-/** The namespaces, the worker in one of them and the station in another; the worker holds all three addresses. */
+/**
+ * Creates the namespaces and starts the worker in one and the test host in another. The worker holds all three
+ * addresses.
+ */
 export async function openWire(): Promise<void> {
   if (process.getuid?.() !== 0) throw new Error("this test needs root, for network namespaces");
   buildNamespaces();
@@ -75,7 +81,7 @@ export async function closeWire(): Promise<void> {
   removeNamespaces();
 }
 
-/** Confirmed by the worker: exactly these entries are answered for. */
+/** Sets the worker's table to exactly these entries and waits for its confirmation. */
 export async function holdEntries(entries: readonly TableEntry[]): Promise<void> {
   generation++;
   const wanted = generation;

@@ -1,6 +1,6 @@
 /**
- * The frame worker on a real wire: it runs in a network namespace as nobody with NET_RAW alone, and everything is seen
- * from another station. Needs root.
+ * The frame worker on a real network. It runs in a network namespace as the user `nobody` with only NET_RAW, and is
+ * observed from another host. Needs root.
  */
 import { afterAll, beforeAll, describe, expect, jest, test } from "@jest/globals";
 import { writeAnnouncement } from "../../../speaker/frames/unasked.ts";
@@ -235,7 +235,7 @@ describe("yielding", () => {
     await rest(200);
     expect(repliesFor(VIP4, 0).length).toBeGreaterThan(0);
     await hold([VIP4_B, VIP6]);
-    // What left before `applied` is read by the station within its 2 ms.
+    // The test host polls every 2 ms, so this lets it read the replies sent before `applied`.
     await rest(30);
     const from = station.messages.length;
     await rest(500);

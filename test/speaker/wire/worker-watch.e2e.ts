@@ -1,4 +1,7 @@
-/** A frame worker that hangs in a system call, and a process that was stopped with its worker, as processes. */
+/**
+ * The watchdog with real processes: a frame worker that hangs in a system call, and a process that is stopped together
+ * with its worker.
+ */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { afterAll, expect, jest, test } from "@jest/globals";
@@ -44,7 +47,7 @@ test("stopped for longer than a worker may be silent: it goes on", async () => {
   child.kill("SIGCONT");
   await rest(3_000);
   expect([child.exitCode, child.signalCode]).toEqual([null, null]);
-  // The loop of the real worker has noticed, and turns.
+  // The real worker has noticed the stall, so its loop is running.
   expect(messages().map(({ type }) => type)).toContain("fenced");
   expect(messages().map(({ type }) => type)).not.toContain("failed");
 });

@@ -32,7 +32,7 @@ function play(inputs: readonly Timed[]): { state: FenceState; effects: readonly 
   return { state, effects };
 }
 
-/** A loop that turns every 50 ms and a main thread that signs every second. */
+/** A loop that iterates every 50 ms, and a main thread that signals every second that it is alive. */
 function healthy(from: number, to: number, signs = true): Timed[] {
   const inputs: Timed[] = [];
   for (let now = from; now <= to; now += 50)
@@ -184,7 +184,7 @@ describe("a plain turn", () => {
   ];
   test.each(states)("%s: changes the time of the loop alone, and any other turn more", (_name, state) => {
     let plain = 0;
-    // An expectation for each of so many turns takes ten times as long as the turns.
+    // Calling `expect` for each iteration would take ten times as long as the iterations.
     const wrong: unknown[] = [];
     for (let gap = 0; gap < 8000; gap += 1) {
       const now = state.loopAt + gap;

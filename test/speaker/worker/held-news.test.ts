@@ -7,7 +7,7 @@ const ADDRESS = "10.0.0.100";
 const OTHER = "10.0.0.101";
 const said = { address: ADDRESS, interface: "eth0", mac: "02:00:00:00:00:02" };
 
-/** A table that has held two addresses for so long, and what was told since. */
+/** A table that has held two addresses for `forMs`, and the messages reported since. */
 function holding(forMs: number) {
   const told: FromWorker[] = [];
   const table = new AddressTable();
@@ -29,7 +29,7 @@ describe("what had queued up in a gap", () => {
     news.onClaim({ ...said, address: OTHER }, "probe", true, now);
     expect(news.endBacklog()).toEqual([{ address: ADDRESS, mac: said.mac }]);
     expect(told.map((one) => one.type)).toEqual(["heard", "heard", "heard", "heard", "heard"]);
-    // Who reads the gap gives up what was lost; nothing is left open for later.
+    // The caller withdraws the lost addresses, so nothing stays pending.
     expect(news.wakeAt).toBe(Number.POSITIVE_INFINITY);
     expect(held()).toEqual([true, true]);
   });

@@ -201,10 +201,10 @@ describe("what is told of what was heard", () => {
     const flood = Array.from({ length: 5000 }, (_, i) => tell(`10.1.${i >> 8}.${i & 255}`, 2)).filter(Boolean);
     expect(flood).toHaveLength(1000 - 10 - 1);
     expect(tell(A, 999)).toBe(false);
-    // A node of the cluster is heard all the same: it is who decides about this node's addresses.
+    // Frames from peers are still reported, because they affect this node's addresses.
     const peer = (how: "announcement" | "probe", key: string) => limit.tryAcquire(key, how, true, 999);
     expect([peer("announcement", A), peer("announcement", "10.9.9.9")]).toEqual([true, true]);
-    // Candidates that ask at once do not hide the announcement of the one that takes over.
+    // Simultaneous probes from candidates do not hide the new holder's announcement.
     expect(Array.from({ length: 15 }, () => peer("probe", B)).filter(Boolean)).toHaveLength(10);
     expect(peer("announcement", B)).toBe(true);
     expect(tell(A, 1000)).toBe(true);

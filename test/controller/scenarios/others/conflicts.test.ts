@@ -1,4 +1,4 @@
-/** Addresses that hosts outside the cluster turn out to use. test/docs/allocation.md names these. */
+/** Tests addresses that turn out to be in use by hosts outside the cluster. */
 import { describe, expect, test } from "@jest/globals";
 import { renderMetrics } from "../../../../lib/runtime/metrics.ts";
 import { foreignHost, MAC, noForeignHost } from "../foreign-host.ts";
@@ -59,7 +59,7 @@ describe("before the first announcement", () => {
   });
 
   test("the gauge of what is put aside follows it, by pool, and goes with the pool", async () => {
-    // Other tests of the same process have left series of other pools.
+    // Other tests in this process have left series for other pools.
     const own = /^berth_addresses_quarantined\{pool="(first|second)"/;
     const shown = async () =>
       (await renderMetrics())

@@ -1,22 +1,25 @@
-/** Another controller that goes on writing its own addresses over Berth's: no write storm comes of it. docs/troubleshooting.md. */
+/**
+ * Another controller keeps overwriting Berth's addresses in the status. This must not cause a write storm. See
+ * docs/troubleshooting.md.
+ */
 import { describe, expect, test } from "@jest/globals";
 import { Scene } from "../scene.ts";
 
 const KEY = { "berth.dev/sharing-key": "edge" };
-/** Long after Berth has come to rest; then a second and a half in which the other controller writes at every change. */
+/** After Berth has settled, the other controller overwrites every change for a second and a half. */
 const ROUNDS = 30;
 const ROUND_MS = 50;
 
 interface Fight {
   readonly state: string;
-  /** Brings the Service `web` into the state. */
+  /** Brings the Service `web` into this state. */
   readonly set: (scene: Scene) => Promise<void>;
   readonly has: readonly string[];
-  /** What the other controller writes: not of a pool of Berth, if nothing else is said. */
+  /** The address that the other controller writes. By default it is outside Berth's pools. */
   readonly foreign?: string;
 }
 
-/** Another Service has come before "web". */
+/** Sets up the scenario so that another Service is created before "web". */
 async function comeSecond(scene: Scene): Promise<void> {
   scene.service("first-come");
   await scene.settle();
@@ -130,7 +133,7 @@ test.each(FIGHTS)("fought over while it says $state: set right once a second", a
     }
     await scene.settle(ROUND_MS);
   }
-  // The pool's counters may be written besides.
+  // Count only Service writes, since the pool's counters may be written too.
   const written = scene.writes("services", from) - lost;
   expect(written).toBeGreaterThanOrEqual(1);
   expect(written).toBeLessThanOrEqual(2);

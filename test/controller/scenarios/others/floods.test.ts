@@ -1,18 +1,20 @@
-/** A tenant who floods the API server with Services waits for himself: SECURITY.md. */
+/** A tenant that floods the API server with Services must delay only its own Services. See SECURITY.md. */
 import { describe, expect, test } from "@jest/globals";
 import { parseNarrowService } from "../../../../controller/rules/narrow-service.ts";
 import { IS_FULL } from "../../../scale.ts";
 import { Scene } from "../scene.ts";
 
 const SERVICES = IS_FULL ? 5_000 : 500;
-/** Of all annotations of an object the API server takes 256 KiB. */
+/** The API server accepts 256 KiB of annotations per object. */
 const LONG = "x".repeat(250_000);
 const MANY = Array.from({ length: 25_000 }, () => "10.0.0.7").join();
 const MISSPELT = Object.fromEntries(
   Array.from({ length: 4_000 }, (_, at) => [`berth.dev/pol-${"o".repeat(40)}${at}`, ""]),
 );
 
-/** What a Service of the loud tenant asks for: each time something else, and more than he may have. */
+/**
+ * The annotations of the noisy tenant's Services. Every request is different, and they exceed what the tenant may have.
+ */
 const wish = (at: number): Readonly<Record<string, string>> => {
   const nonce = String(at);
   return at % 2 === 0 ? { "berth.dev/renumber": nonce } : { "berth.dev/pool": `pool-${nonce}-${"x".repeat(240)}` };
@@ -47,7 +49,7 @@ test("an address becomes free: the oldest Service has it, and the next one is no
   scene.pool("first", ["10.0.0.1-10.0.0.2"]);
   for (const name of ["a", "b"]) scene.service(name);
   await scene.settle();
-  // Each is like no other, so that none stands for the rest.
+  // Make every request different, so that the queue cannot skip identical ones.
   for (let at = 0; at < 100; at++) scene.service(`s${at}`, { namespace: "loud", labels: { at: String(at) } });
   scene.service("web", { namespace: "quiet" });
   await scene.settle();

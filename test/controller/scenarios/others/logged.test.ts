@@ -1,4 +1,7 @@
-/** The log of the controller: each decision about an address has its line with the reason; of objects it has names and addresses, no more. */
+/**
+ * Tests the controller's log. Every decision about an address is logged with its reason. Only the names and addresses
+ * of objects appear.
+ */
 import { expect, test } from "@jest/globals";
 import { createWarningSender } from "../../../../controller/shell/warnings.ts";
 import { createLogger, type LogLevel } from "../../../../lib/runtime/log.ts";
@@ -11,7 +14,7 @@ function logged(level: LogLevel) {
   const scene = new Scene({ log });
   const clock = { monotonicMs: () => scene.now, wallMs: () => scene.now };
   const warn = createWarningSender({ api: clientOf(async () => ({})), clock, log, instance: "pod" });
-  /** `reason object: message` of each line since the last call. */
+  /** Returns `reason object: message` for each line logged since the last call. */
   const said = async (): Promise<readonly string[]> => {
     await scene.settle();
     for (const warning of scene.warnings.splice(0)) warn(warning);

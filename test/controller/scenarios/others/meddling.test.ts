@@ -1,4 +1,4 @@
-/** What others write into Berth's objects or delete of them, and what must not come of it. test/docs/allocation.md names these. */
+/** Tests that edits and deletions of Berth's objects by other clients do no harm. */
 import { describe, expect, test } from "@jest/globals";
 import { fields, type Json, type JsonObject } from "../../../../lib/model/decode.ts";
 import { foreignHost } from "../foreign-host.ts";
@@ -16,7 +16,7 @@ async function served(annotations: Readonly<Record<string, string>> = {}, spec: 
   return scene;
 }
 
-/** Somebody writes a mark into the Service's entry in its VirtualIP. */
+/** Writes a renumber value into the Service's entry in its VirtualIP, as another client. */
 function mark(scene: Scene, renumber: string): void {
   const services = scene.vips()[0]?.services.map((one) => ({ ...one, renumber })) ?? [];
   scene.editVip("10.0.0.1", { spec: { services: JSON.parse(JSON.stringify(services)) } });
@@ -32,7 +32,7 @@ function ingress(scene: Scene): Json | undefined {
   return fields(status["loadBalancer"])["ingress"];
 }
 
-/** Berth's condition as a controller from before wrote it. */
+/** Sets Berth's condition as an earlier version of the controller wrote it. */
 function withMessage(scene: Scene, name: string, message: string): void {
   const conditions = scene.found(name).conditions.map((one) => ({ ...one, message }));
   patchStatus(scene, name, { conditions: JSON.parse(JSON.stringify(conditions)) });
@@ -163,7 +163,7 @@ describe("marks of berth.dev/renumber", () => {
     const from = scene.api.events.length;
     scene.service("web", { annotations: { [RENUMBER]: "today" } });
     await scene.settle();
-    // The creation of the Service itself is the first of its two.
+    // The first of the two Service writes is its creation.
     expect([scene.writes("services", from), scene.writes("virtualips", from)]).toEqual([2, 1]);
   });
 });
@@ -266,7 +266,7 @@ describe("what a VirtualIP that comes again knows of the one before", () => {
     await scene.settle();
     expect(scene.vips()).toMatchObject([{ inUseBefore: true, holder: undefined }]);
     foreignHost(scene, "10.0.0.1");
-    // The mark lasts through what is written for other reasons.
+    // The flag survives unrelated writes.
     scene.edit("web", { spec: { ports: [{ name: "p", protocol: "TCP", port: 8080 }] } });
     await scene.settle();
     expect(scene.table()).toEqual(["10.0.0.1 of first: default/web"]);

@@ -1,4 +1,4 @@
-/** A cluster that comes from MetalLB: its annotations as they are, and every address where it is. test/docs/allocation.md names these. */
+/** Tests migration from MetalLB: its annotations work unchanged, and every Service keeps its address. */
 import { describe, expect, test } from "@jest/globals";
 import { foreignHost, noForeignHost } from "../foreign-host.ts";
 import { addressesOf, Scene } from "../scene.ts";
@@ -6,7 +6,7 @@ import { addressesOf, Scene } from "../scene.ts";
 const KEY = "metallb.universe.tf/allow-shared-ip";
 
 describe("addresses that MetalLB gave stay", () => {
-  /** Two pairs with the same key on two addresses, since their ports collide. */
+  /** Creates two pairs of Services with the same key on two addresses, since their ports collide. */
   function shared(scene: Scene): void {
     const annotations = { [KEY]: "edge" };
     scene.service("c", { annotations, ports: [80] });
@@ -26,7 +26,7 @@ describe("addresses that MetalLB gave stay", () => {
     await scene.settle();
     expect(addressesOf(scene, "a", "b", "c", "d", "e")).toEqual(HAD);
     expect(scene.table()).toHaveLength(3);
-    // The one key is on two addresses.
+    // The same key is on two addresses.
     expect(scene.warnings.map(({ reason }) => reason)).toEqual(Array(4).fill("NotShared"));
   });
 
@@ -102,7 +102,7 @@ test("a host that answers for an address from before Berth, such as a MetalLB sp
   await scene.settle();
   expect(scene.addresses("old")).toEqual(["10.0.0.5"]);
   expect(scene.says("old")).toMatch(/^AddressConflict: 10.0.0.5 from IPPool first; .* and is not announced\. /);
-  // Nobody has used that one by Berth or before.
+  // This address has never been used, under Berth or before.
   expect(scene.addresses("new")).toEqual(["10.0.0.2"]);
   noForeignHost(scene, "10.0.0.5");
   await scene.settle();
@@ -214,7 +214,7 @@ test("a Service that goes to another class takes nothing of that class's control
   await scene.settle();
   scene.edit("web", { spec: { type: "ClusterIP" } });
   scene.edit("web", { spec: { type: "LoadBalancer", loadBalancerClass: "example.com/cloud" } });
-  // Its controller is faster than Berth.
+  // The new class's controller writes before Berth does.
   scene.overwrite("web", ["203.0.113.7"]);
   await scene.settle();
   expect(scene.addresses("web")).toEqual(["203.0.113.7"]);

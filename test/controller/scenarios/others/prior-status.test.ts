@@ -1,4 +1,4 @@
-/** What stood in the status of a Service before Berth, and what comes there while it waits. test/docs/allocation.md names these. */
+/** Tests how Berth treats a Service status that predates it, and writes to the status while the Service is pending. */
 import { describe, expect, test } from "@jest/globals";
 import type { JsonObject } from "../../../../lib/model/decode.ts";
 import { Scene } from "../scene.ts";
@@ -7,11 +7,11 @@ const OTHERS = { namespaces: ["other"] };
 
 interface Refusal {
   readonly says: string;
-  /** Brings the Service `web` to where it waits. */
+  /** Makes the Service `web` pending. */
   readonly set: (scene: Scene) => void;
 }
 
-/** The address 10.0.0.5 is free in all of them, and `web` may not have it. */
+/** In every case 10.0.0.5 is free, but `web` is not allowed to have it. */
 const REFUSALS: readonly Refusal[] = [
   {
     says: "QuotaExceeded",
@@ -159,7 +159,7 @@ describe("what somebody writes into the status of a Service that waits is undone
 });
 
 describe("what stood there before stays", () => {
-  /** Two that another load balancer has served, of which Berth has no address. */
+  /** Creates two Services with addresses from another load balancer that are not in Berth's pools. */
   async function migrated(): Promise<Scene> {
     const scene = new Scene();
     scene.pool("others", ["10.9.0.0/24"], OTHERS);
@@ -177,7 +177,7 @@ describe("what stood there before stays", () => {
     const says = scene.says("web");
     expect(says).toMatch(/^PoolNotAllowed: .* \(before: 10.0.0.5\)$/);
     expect(scene.says("named")).toMatch(/ \(before: lb.example.com\)$/);
-    // The note is not for the event.
+    // The event does not include the note.
     expect(scene.warnings.map(({ message }) => message)).not.toContainEqual(expect.stringContaining("before"));
     scene.overwrite("web", ["10.9.0.7", "10.0.0.5", "203.0.113.9"]);
     patchStatus(scene, "named", { loadBalancer: { ingress: [{ hostname: "lb.example.com" }, { ip: "10.9.0.8" }] } });

@@ -1,18 +1,18 @@
-/** A store that goes back to a backup. test/docs/allocation.md names these. */
+/** Tests the controller when etcd is restored from a backup. */
 import { describe, expect, test } from "@jest/globals";
 import { fields, items, type Json } from "../../../../lib/model/decode.ts";
 import type { Snapshot } from "../../scripted-api.ts";
 import { addressesOf, Scene } from "../scene.ts";
 
-/** Less than an assumption lives: what is set right only when it ends by age is too late. */
+/** Shorter than the assume cache's TTL, so a repair that relies on expiry fails the test. */
 const SOON_MS = 5_000;
 
-/** A VirtualIP that names the Service. */
+/** True if the VirtualIP lists the Service. */
 function isOf(vip: Json | undefined, name: string): boolean {
   return items(fields(fields(vip)["spec"])["services"]).some((one) => fields(one)["name"] === name);
 }
 
-/** Two addresses are given and written, and the store goes back before any watch has brought it. */
+/** Assigns two addresses, then restores etcd before any watch has delivered the writes. */
 async function lost(versions: "go on" | "go back"): Promise<Scene> {
   const scene = new Scene();
   scene.pool("first", ["10.0.0.1-10.0.0.9"]);
@@ -58,7 +58,8 @@ test.each(["go on", "go back"] as const)(
       scene.service(name, { annotations: key, ports: [port] });
       await scene.settle();
     }
-    // The wish takes three writes: VirtualIP, status, and the Service out of the VirtualIP that it leaves; the last arrives after the restore.
+    // Renumbering takes three writes: the new VirtualIP, the status, and removing the Service from the old VirtualIP.
+    // The last arrives after the restore.
     const from = scene.written;
     let backup: Snapshot | undefined;
     scene.atWrite = async (write) => {
@@ -90,7 +91,7 @@ describe.each(["go on", "go back"] as const)(
       const from = scene.written;
       const published: string[] = [];
       scene.atWrite = async (write) => {
-        // The first VirtualIP is lost before the second one is made; the Service is as it was.
+        // The first VirtualIP is lost before the second is created. The Service is unchanged.
         if (write === from + 2) scene.rollBack(backup, versions);
         if (scene.process.next?.path.endsWith("/services/a/status") === true)
           published.push(
@@ -117,14 +118,14 @@ describe.each(["go on", "go back"] as const)(
       scene.atWrite = async () => {
         if (isBack || scene.process.next?.path.endsWith("/services/a/status") !== true) return "go on";
         isBack = true;
-        // The condition that it waits reaches the store, and the answer is on its way when the store goes back.
+        // The pending condition is written, and the response is in flight when etcd is restored.
         scene.process.proceed(0);
         scene.rollBack(backup, versions);
         scene.delete("b");
         return "done";
       };
       await scene.settle(SOON_MS);
-      // Nor for a moment: who comes now would be refused it.
+      // Not even briefly, or a new Service would be refused the address.
       const given = scene.api.events.filter(({ resource, object }) => resource === "virtualips" && isOf(object, "a"));
       expect(given).toEqual([]);
       expect(scene.table()).toEqual([]);

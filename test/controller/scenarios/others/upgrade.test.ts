@@ -1,4 +1,4 @@
-/** Objects as earlier versions of Berth left them: with finalizers that only a running controller takes off. */
+/** Tests upgrades from earlier versions of Berth, which added finalizers that only a running controller removes. */
 import { expect, test } from "@jest/globals";
 import { fields, items, type JsonObject } from "../../../../lib/model/decode.ts";
 import { Scene } from "../scene.ts";
@@ -6,7 +6,7 @@ import { Scene } from "../scene.ts";
 const CLEANUP = "service.kubernetes.io/load-balancer-cleanup";
 const OLD = { services: CLEANUP, virtualips: "berth.dev/held", ippools: "berth.dev/in-use" } as const;
 
-/** Two Services with addresses, and every object with the finalizer that it had. */
+/** Creates two Services with addresses and gives every object its old finalizer. */
 async function former(): Promise<Scene> {
   const scene = new Scene();
   scene.pool("first", ["10.0.0.1-10.0.0.9"]);

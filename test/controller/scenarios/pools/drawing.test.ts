@@ -1,4 +1,4 @@
-/** Who may draw from which pool, in which order, and how much. test/docs/allocation.md names these. */
+/** Tests which pools a Service may use, in which order, and within which quota. */
 import { describe, expect, test } from "@jest/globals";
 import { addressesOf, Scene } from "../scene.ts";
 
@@ -154,7 +154,7 @@ describe("who draws from which pool", () => {
     await scene.settle();
     expect(scene.table()).toEqual(["10.0.1.0 of public: default/web"]);
     expect(scene.says("web")).toBe("Assigned: 10.0.1.0 from IPPool public");
-    // The user's own two writes, and nothing of Berth's.
+    // Only the user's two writes, and none by Berth.
     expect(scene.api.events.slice(from)).toHaveLength(2);
     scene.annotate("web", { "berth.dev/renumber": "1" });
     await scene.settle();

@@ -1,4 +1,4 @@
-/** Addresses that a host outside the cluster has answered for before anybody got them (docs/pools.md). */
+/** Tests free addresses for which a host outside the cluster replied to a probe (docs/pools.md). */
 import { beforeEach, describe, expect, test } from "@jest/globals";
 import { parseNextAddresses } from "../../../../lib/model/next-addresses.ts";
 import { foreignHost } from "../foreign-host.ts";

@@ -1,9 +1,9 @@
-/** Pools whose spec cannot be followed: the last valid one stays in force, whoever leads. */
+/** Tests pools with an invalid spec. The last valid spec stays in effect, even across leader changes. */
 import { describe, expect, test } from "@jest/globals";
 import { readCrd, schemaOf, violations } from "../../../crds/schema.ts";
 import { Scene } from "../scene.ts";
 
-/** What the API server cannot refuse: the order of two IPv6 addresses is beyond its rules. */
+/** A reversed range that the API server accepts, because its validation cannot compare IPv6 addresses. */
 const BACKWARDS = "fd99::9-fd99::1";
 const GOOD = { addresses: ["10.0.0.1-10.0.0.9"], autoAssign: true };
 
@@ -79,7 +79,7 @@ describe("a pool that was valid", () => {
     const from = scene.api.events.length;
     scene.editPool("first", { addresses: [BACKWARDS] });
     await scene.settle();
-    // The edit itself, and one of Berth.
+    // The user's edit and one write by Berth.
     expect(scene.writes("ippools", from)).toBe(2);
     expect(scene.poolSays("first")).toMatch(/^False InvalidRange/);
     expect(scene.poolStatus("first")).toMatchObject({ lastValidSpec: { addresses: GOOD.addresses } });

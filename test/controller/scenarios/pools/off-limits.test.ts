@@ -1,4 +1,4 @@
-/** Addresses that a pool has and no Service gets, or not yet. test/docs/allocation.md names these. */
+/** Tests addresses that are in a pool but are reserved, permanently or for a time. */
 import { describe, expect, test } from "@jest/globals";
 import { Scene } from "../scene.ts";
 
@@ -98,7 +98,7 @@ describe("further addresses of a node, which its Node object does not name", () 
     );
   });
 
-  /** n1 has the pool's only address, and n2 may get it. */
+  /** Sets up a pool whose only address is on n1 and may move to n2. */
   async function keepalived(): Promise<Scene> {
     const scene = new Scene();
     scene.speaker("n1", ["10.0.0.0/24"], "10.0.0.11", ["10.0.0.11", "10.0.0.1"]);
@@ -126,7 +126,7 @@ describe("further addresses of a node, which its Node object does not name", () 
 
   test("one that no Node has any more is held back for ten seconds: it may be on its way to another", async () => {
     const scene = await keepalived();
-    // n1 has lost it, and n2 tells of it three seconds later.
+    // n1 has lost the address, and n2 reports it three seconds later.
     scene.speaker("n1", ["10.0.0.0/24"], "10.0.0.11", ["10.0.0.11"]);
     await scene.settle(3_000);
     expect(scene.addresses("web")).toEqual([]);
@@ -136,7 +136,7 @@ describe("further addresses of a node, which its Node object does not name", () 
     expect(scene.poolSays("first")).toBe(
       "False Empty: The pool has no allocatable addresses. Add addresses that no node or router uses; Not allocatable: 10.0.0.1 (an address of node n2)",
     );
-    // For good.
+    // Now the address is removed permanently.
     scene.speaker("n2", ["10.0.0.0/24"], "10.0.0.12", ["10.0.0.12"]);
     await scene.settle(9_000);
     expect(scene.addresses("web")).toEqual([]);
@@ -189,7 +189,7 @@ describe("a Node that is gone", () => {
     expect(scene.addresses("web")).toEqual(["10.0.0.5"]);
     expect(scene.poolSays("first")).toBe("True Valid: All addresses in the spec are allocatable");
     expect(scene.poolStatus("first")).toMatchObject({ totalIPv4: 8 });
-    // A machine that is put back under its name counts again; what a Service got meanwhile it keeps.
+    // A node that rejoins under the same name counts again. Addresses assigned in the meantime are kept.
     scene.node("n5");
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.5"]);

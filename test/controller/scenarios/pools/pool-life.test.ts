@@ -1,9 +1,9 @@
-/** A pool goes at once, whoever uses it, and one that comes under its name has what is in use. */
+/** A pool is deleted immediately even when in use, and a pool recreated under its name adopts the addresses. */
 import { expect, test } from "@jest/globals";
 import { fields, items } from "../../../../lib/model/decode.ts";
 import { Scene } from "../scene.ts";
 
-/** Two Services have addresses of it. */
+/** Creates a pool from which two Services have addresses. */
 async function usedPool(): Promise<Scene> {
   const scene = new Scene();
   scene.pool("first", ["10.0.0.1-10.0.0.9"], { l2: { interfaces: ["eth1"] } });

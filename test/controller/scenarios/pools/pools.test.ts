@@ -1,4 +1,4 @@
-/** What a pool gives out, and what becomes of addresses when pools change. test/docs/allocation.md names these. */
+/** Tests what a pool allocates and what happens to addresses when pools change. */
 import { describe, expect, test } from "@jest/globals";
 import { addressesOf, count, Scene } from "../scene.ts";
 

@@ -1,4 +1,4 @@
-/** Pools that are deleted while addresses of them are in use: they go at once. test/docs/allocation.md names these. */
+/** Tests pools that are deleted while their addresses are in use. The deletion is not delayed. */
 import { describe, expect, test } from "@jest/globals";
 import { addressesOf, Scene } from "../scene.ts";
 

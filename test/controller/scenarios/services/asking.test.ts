@@ -1,4 +1,4 @@
-/** Several ways to ask at once, and ways to ask for nothing. docs/pools.md has the table. */
+/** Tests combinations of request annotations and fields, and empty requests. docs/pools.md has the table. */
 import { describe, expect, test } from "@jest/globals";
 import type { JsonObject } from "../../../../lib/model/decode.ts";
 import { addressesOf, Scene } from "../scene.ts";

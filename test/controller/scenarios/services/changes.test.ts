@@ -1,4 +1,4 @@
-/** A Service that changes its mind, quickly and in unexpected orders. test/docs/allocation.md names these. */
+/** Tests Services that are changed quickly and in unexpected orders. */
 import { describe, expect, test } from "@jest/globals";
 import { addressesOf, Scene } from "../scene.ts";
 
@@ -11,7 +11,7 @@ function scene(addresses: readonly string[] = ["10.0.0.1-10.0.0.9", "fd99::1-fd9
   return made;
 }
 
-/** The speaker of n1 holds the address; what is given back is not free until it has written its silence. */
+/** Makes n1 the holder. A released address is not free until n1 has recorded its withdrawal. */
 function hold(cluster: Scene, address: string): void {
   cluster.vipStatus(address, { holder: { node: "n1", epoch: 1 } });
 }
@@ -119,7 +119,7 @@ describe("requests", () => {
     cluster.annotate("a", { "berth.dev/ips": "10.0.0.2" });
     await cluster.settle();
     expect(cluster.says("b")).toContain("default/a is waiting for this Service's address 10.0.0.2");
-    // One that asks no more is not in the way any more.
+    // A Service that drops its request no longer blocks the swap.
     cluster.annotate("a", { "berth.dev/ips": "10.0.0.1" });
     await cluster.settle();
     expect(cluster.says("b")).toContain("10.0.0.1 is in use by default/a");
@@ -235,7 +235,7 @@ test("a pool that was edited while no controller ran: what is in use stays, noth
   );
   cluster.editPool("first", { addresses: ["10.0.0.1-10.0.0.9"] });
   await cluster.settle();
-  // Nobody sees this edit but the process that comes next.
+  // Only the next controller process sees this edit.
   cluster.editPool("first", { addresses: ["10.0.0.1-10.0.0.9", "fd99::9-fd99::1"] });
   cluster.restart();
   cluster.service("after");

@@ -1,4 +1,4 @@
-/** Whose Services are Berth's: the class, and the flag `--class-less`. docs/troubleshooting.md names it. */
+/** Tests which Services Berth manages, by loadBalancerClass and `--class-less`. See docs/troubleshooting.md. */
 import { describe, expect, test } from "@jest/globals";
 import { addressesOf, Scene } from "../scene.ts";
 
@@ -75,7 +75,7 @@ test("a VirtualIP that somebody emptied goes, although a Service of another clas
   world.editVip("10.0.0.1", { spec: { services: [] } });
   await world.settle(120_000);
   expect(world.table()).toEqual([]);
-  // It is in use all the same, elsewhere.
+  // The address still counts as in use by the other load balancer.
   world.service("next");
   await world.settle();
   expect(addressesOf(world, "others", "next")).toEqual({ others: ["10.0.0.1"], next: ["10.0.0.2"] });

@@ -1,4 +1,4 @@
-/** Services of two families. test/docs/allocation.md names these. */
+/** Tests dual-stack Services. */
 import { describe, expect, test } from "@jest/globals";
 import { foreignHost } from "../foreign-host.ts";
 import { Scene } from "../scene.ts";
@@ -192,7 +192,10 @@ describe("families that come and go", () => {
 
 describe("a request for two addresses", () => {
   const ASKED = { "berth.dev/ips": "10.0.1.3,fd99::1:3" };
-  /** `web` has an address of each family from the first pool; `other` has one of those that it will ask for. */
+  /**
+   * Gives `web` an address of each family from the first pool, and `other` one of the addresses that `web` will
+   * request.
+   */
   async function served(taken: string): Promise<Scene> {
     const cluster = new Scene();
     cluster.pool("first", ["10.0.0.1-10.0.0.3", "fd99::1-fd99::3"]);
@@ -233,7 +236,7 @@ describe("a request for two addresses", () => {
       await cluster.settle();
       expect(cluster.says("web")).toBe("Assigned: 10.0.1.3 from IPPool second, fd99::1:3 from IPPool second");
       expect(cluster.table()).toHaveLength(2);
-      // Clients never saw one of the new addresses beside one of the old ones.
+      // The status never mixed a new address with an old one.
       const seen = cluster.api.events.slice(from).flatMap(({ key, object }) => {
         const { status } = JSON.parse(JSON.stringify(object ?? {}));
         const ips = (status?.loadBalancer?.ingress ?? []).map((entry: { ip: string }) => entry.ip);

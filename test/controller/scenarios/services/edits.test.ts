@@ -1,6 +1,6 @@
 /**
- * What a user edits in whatever order, and what must not move for it: each story as it is, with a new controller after every
- * step, and with one that takes over in the middle of every step. test/docs/allocation.md names these.
+ * Tests that user edits do not change addresses. Each scenario runs three ways: uninterrupted, with a controller
+ * restart after every step, and with a takeover in the middle of every step.
  */
 import { describe, expect, test } from "@jest/globals";
 import { parseService } from "../../../../lib/model/service.ts";
@@ -10,10 +10,10 @@ import { Scene } from "../scene.ts";
 
 interface Story {
   readonly name: string;
-  /** Until here everything may happen. */
+  /** Setup steps, during which addresses may still change. */
   readonly before: readonly ((scene: Scene) => void)[];
   readonly edits: readonly ((scene: Scene) => void)[];
-  /** Addresses of the Services from `before` on, by `namespace/name`: through every edit. */
+  /** The addresses, by `namespace/name`, that the Services must keep through every edit. */
   readonly stay: Readonly<Record<string, readonly string[]>>;
   readonly end?: (scene: Scene) => void;
 }
@@ -264,7 +264,7 @@ async function play({ before, edits, stay, end }: Story, mode: Mode): Promise<vo
     await scene.settle();
     expect(Object.fromEntries(table())).toEqual(stay);
   }
-  // Not for a moment either.
+  // The addresses did not change even briefly.
   for (const { resource, key, object } of scene.api.events.slice(from)) {
     if (resource !== "services" || stay[key] === undefined) continue;
     const shown = must(parseService(object ?? null)).ingress.map(({ ip }) => ip);

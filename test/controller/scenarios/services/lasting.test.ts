@@ -1,4 +1,4 @@
-/** What `kubectl describe svc` explains for as long as it is true. */
+/** Tests warnings that must stay visible in `kubectl describe svc` for as long as they apply. */
 import { describe, expect, test } from "@jest/globals";
 import { Scene } from "../scene.ts";
 

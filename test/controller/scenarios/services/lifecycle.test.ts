@@ -1,4 +1,4 @@
-/** Services, controllers and meddlers that come and go. test/docs/allocation.md names these. */
+/** Tests Service creation and deletion, controller restarts, and writes by other clients. */
 import { describe, expect, test } from "@jest/globals";
 import { fields, items } from "../../../../lib/model/decode.ts";
 import { addressesOf, Scene } from "../scene.ts";
@@ -9,7 +9,7 @@ describe("coming and going", () => {
     async (how) => {
       const scene = new Scene();
       scene.pool("first", ["10.0.0.1/32"]);
-      // Within moments, and not by the housekeeping that comes now and then.
+      // This must happen promptly, without waiting for periodic housekeeping.
       scene.service("a");
       await scene.settle(2_000);
       scene.service("b");
@@ -82,7 +82,7 @@ describe("coming and going", () => {
     const from = scene.api.events.length;
     scene.service("web");
     await scene.settle();
-    // The creation of the Service itself is the first of its two.
+    // The first of the two Service writes is its creation.
     expect({ services: scene.writes("services", from), vips: scene.writes("virtualips", from) }).toEqual({
       services: 2,
       vips: 1,

@@ -1,4 +1,4 @@
-/** So many of something that not all of it can be named: what is said stays within what the API server takes. docs/troubleshooting.md. */
+/** Tests that messages about very many items stay within the API server's size limits. See docs/troubleshooting.md. */
 import { expect, test } from "@jest/globals";
 import { createAllocations, setPools } from "../../../../controller/books/ledger.ts";
 import { eventJson } from "../../../../controller/plan/events.ts";
@@ -11,7 +11,7 @@ import { conditionsOf, Scene } from "../scene.ts";
 
 const STATUS = schemaOf(readCrd("ippool.yaml")).properties?.["status"];
 
-/** The status of each pool fits the schema, and is not written any more. */
+/** Checks that each pool's status conforms to the schema and is no longer being rewritten. */
 async function expectFit(scene: Scene, ...pools: readonly string[]): Promise<void> {
   for (const pool of pools) expect(STATUS && violations(STATUS, scene.poolStatus(pool))).toEqual([]);
   const from = scene.api.events.length;

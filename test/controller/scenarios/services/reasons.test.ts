@@ -1,4 +1,7 @@
-/** Every reason names the field, the value and the way out, and is the true one. docs/troubleshooting.md has the list. */
+/**
+ * Tests that every reason is accurate and names the field, the value and a remedy. docs/troubleshooting.md has the
+ * list.
+ */
 import { describe, expect, test } from "@jest/globals";
 import { Scene } from "../scene.ts";
 import type { ServiceWish } from "../wish.ts";
@@ -231,7 +234,7 @@ describe("a pool that is not Ready", () => {
     ["fd99::ffff:ffff:ffff:ffff-fd99:0:0:1::1", {}, { totalIPv6: 2, availableIPv6: 1 }, "fd99::ffff:ffff:ffff:ffff"],
   ] as const)("%s %j is ready: %j", async (range, spec, status, first) => {
     const scene = new Scene();
-    // Said twice, a part of it three times: each address is given out once.
+    // The range is listed twice and part of it three times. Each address is still allocated only once.
     scene.pool(
       "first",
       [range, range, `${first}/${range.includes(":") ? 128 : 32}`].slice(0, range.length > 20 ? 1 : 3),

@@ -1,4 +1,4 @@
-/** An address that a waiting Service requests goes to other Services last. */
+/** An address that a pending Service requests is allocated to other Services only as a last resort. */
 import { expect, test } from "@jest/globals";
 import { addressesOf, Scene } from "../scene.ts";
 import type { ServiceWish } from "../wish.ts";

@@ -1,8 +1,8 @@
-/** What a Service may ask for, and what becomes of what it has meanwhile. test/docs/allocation.md names these. */
+/** Tests requests for addresses and pools, and what happens to the current address meanwhile. */
 import { describe, expect, test } from "@jest/globals";
 import { Scene } from "../scene.ts";
 
-/** Two pools of three addresses each; the second gives only when asked. */
+/** Creates two pools of three addresses each. The second allocates only on request. */
 function scene(): Scene {
   const made = new Scene();
   made.pool("first", ["10.0.0.1-10.0.0.3", "fd99::1-fd99::3"]);

@@ -1,10 +1,10 @@
-/** A Service that goes and is made anew under its name has the address that it had. test/docs/allocation.md names these. */
+/** A Service that is deleted and recreated under the same name gets its previous address. */
 import { describe, expect, test } from "@jest/globals";
 import { addressesOf, Scene } from "../scene.ts";
 
 const BOTH = ["IPv4", "IPv6"] as const;
 
-/** `web` has 10.0.0.2 and fd99::2, and lower addresses are free. */
+/** Assigns 10.0.0.2 and fd99::2 to `web`, leaving lower addresses free. */
 async function served(): Promise<Scene> {
   const scene = new Scene();
   scene.pool("first", ["10.0.0.1-10.0.0.9", "fd99::1-fd99::9"]);

@@ -1,4 +1,4 @@
-/** What is told of an address is told anew when it becomes something else, though nothing becomes free by it. test/docs/allocation.md names this. */
+/** Conditions are updated when their cause changes, even if no address is freed. */
 import { expect, test } from "@jest/globals";
 import { Scene } from "../scene.ts";
 
@@ -24,7 +24,7 @@ test("who asks for an address is told who has it, also when somebody is named ag
   scene.pool("first", ["10.0.0.1-10.0.0.4"]);
   scene.service("web");
   await scene.settle();
-  // It is set right at once, and a second time a second later.
+  // The first repair is immediate, and a second one comes a second later.
   scene.editVip("10.0.0.1", { spec: { services: [] } });
   await scene.settle(100);
   scene.editVip("10.0.0.1", { spec: { services: [] } });

@@ -1,4 +1,4 @@
-/** Who waits is looked at again as soon as what he waits for is there, without a restart. test/docs/allocation.md names these. */
+/** A pending Service is reconciled again as soon as its obstacle is gone, without a restart. */
 import { describe, expect, test } from "@jest/globals";
 import { foreignHost, noForeignHost } from "../foreign-host.ts";
 import { addressesOf, Scene } from "../scene.ts";
@@ -131,7 +131,7 @@ test("an address that another pool takes over moves in one write, and nothing un
   await scene.settle();
   const from = scene.api.events.length;
   const untrue: string[] = [];
-  // The write of the move is on its way while the VirtualIP itself is looked at.
+  // The write that moves the address is in flight while the VirtualIP itself is reconciled.
   scene.atWrite = async () => {
     untrue.push(...scene.vips().flatMap(({ address }) => scene.vipSays(address) || []));
     return "go on";

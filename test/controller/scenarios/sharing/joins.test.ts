@@ -1,4 +1,7 @@
-/** Who joins a shared address that another pool has by now: the rules of that one hold, since the write hands the address to it. */
+/**
+ * Tests joining a shared address that another pool now contains. The new pool's rules apply, because the same write
+ * moves the address to it.
+ */
 import { describe, expect, test } from "@jest/globals";
 import type { JsonObject } from "../../../../lib/model/decode.ts";
 import { addressesOf, Scene } from "../scene.ts";
@@ -8,7 +11,10 @@ const KEY = { "berth.dev/sharing-key": "edge" };
 const JOINER: ServiceWish = { annotations: KEY, ports: [81], labels: { expose: "private" } };
 const PUBLIC = { serviceSelector: { matchLabels: { expose: "public" } } };
 
-/** `a` has 10.0.0.1 of `first`; the address moves to `second`, and `b`, who could join, is looked at before the VirtualIP has learnt of that. */
+/**
+ * `a` has 10.0.0.1 from `first`. The address moves to `second`, and `b`, which could join it, is reconciled before the
+ * VirtualIP is updated.
+ */
 async function join(
   { first = {}, second = {} }: { readonly first?: JsonObject; readonly second?: JsonObject },
   wish: ServiceWish = {},
@@ -64,7 +70,7 @@ describe("who joins an address that another pool takes over", () => {
   test("by its address: those who name that pool, and no others who name one", async () => {
     const named = (pool: string) => ({ annotations: { ...KEY, "berth.dev/ips": "10.0.0.1", "berth.dev/pool": pool } });
     expect((await join({}, named("second"))).table()).toEqual(["10.0.0.1 of second: default/a, default/b"]);
-    // Who names the pool before keeps the address there, so that it is what he asks for.
+    // Requesting the old pool keeps the address in it, so the request is met.
     expect((await join({}, named("first"))).table()).toEqual(["10.0.0.1 of first: default/a, default/b"]);
     expect((await join({ first: { ...PUBLIC } }, named("first"))).table()).toEqual(["10.0.0.1 of second: default/a"]);
   });
@@ -93,7 +99,7 @@ describe("an address that its pool does not have any more", () => {
       expect.stringContaining('10.0.0.1 is no longer in IPPool "first"'),
       '10.0.0.2 is assigned to this Service only: 10.0.0.1 is not shared: it is no longer in IPPool "first", so only Services that request it explicitly (berth.dev/ips) can share it',
     ]);
-    // The next one goes with b.
+    // The next Service shares with b.
     scene.service("c", { annotations: { ...KEY, "berth.dev/pool": "first" }, ports: [82] });
     scene.service("d", { annotations: { ...KEY, "berth.dev/ips": "10.0.0.1" }, ports: [83] });
     await scene.settle();
@@ -135,7 +141,7 @@ test("a pool that takes an address over counts it at once, for the other family 
 describe("a join counts in the quota from the decision on", () => {
   const QUOTA = { quota: 1, sharing: "AcrossNamespaces" };
 
-  /** `default/a` has 10.0.0.1; `shop/joins` is about to be written into its VirtualIP while `shop/draws` is looked at. */
+  /** `default/a` has 10.0.0.1. `shop/joins` is about to be added to its VirtualIP while `shop/draws` is reconciled. */
   async function joining(before: (scene: Scene) => void, last: (scene: Scene) => "done" | "go on"): Promise<Scene> {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.9"], QUOTA);
@@ -147,7 +153,7 @@ describe("a join counts in the quota from the decision on", () => {
       held += 1;
       if (held === 1) scene.service("draws", { namespace: "shop" });
       if (held === 10) before(scene);
-      // What it is told goes its way.
+      // Let the other Service's status write through.
       scene.process.proceed(1);
       if (held < 20) return "done";
       scene.atWrite = undefined;

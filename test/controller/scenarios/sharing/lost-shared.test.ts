@@ -1,11 +1,11 @@
-/** A shared address whose VirtualIP is lost while something is wrong with one of its Services. test/docs/allocation.md names these. */
+/** Tests a shared address whose VirtualIP is lost while one of its Services has a problem. */
 import { describe, expect, test } from "@jest/globals";
 import { addressesOf, Scene } from "../scene.ts";
 
 const KEY = { "berth.dev/sharing-key": "edge" };
 const SHARED = ["10.0.0.1"];
 
-/** Services that share one address, the oldest first, each with its port. */
+/** Creates Services that share one address, oldest first, each with its port. */
 async function sharing(...services: readonly (readonly [string, number])[]): Promise<Scene> {
   const scene = new Scene();
   scene.pool("first", ["10.0.0.1-10.0.0.9"]);
@@ -16,7 +16,7 @@ async function sharing(...services: readonly (readonly [string, number])[]): Pro
   return scene;
 }
 
-/** Who is in the one VirtualIP that there is. */
+/** Returns the Services listed in each VirtualIP. Only one VirtualIP is expected. */
 function users(scene: Scene): readonly (readonly string[])[] {
   return scene.vips().map((vip) => vip.services.map((one) => one.name).sort());
 }
@@ -88,7 +88,7 @@ describe("what one of the sharers asks for cannot be read", () => {
     scene.annotate(who, annotations);
     await scene.settle();
     for (const isNew of [false, true]) {
-      // Whoever stands first in the VirtualIP has the first pass when it is gone: also before that of who is older.
+      // The Service listed first in the VirtualIP is reconciled first after the loss, even before an older one.
       putFirst(scene, who);
       await scene.settle();
       scene.deleteVip("10.0.0.1");
@@ -96,7 +96,7 @@ describe("what one of the sharers asks for cannot be read", () => {
       await scene.settle();
       expect(addressesOf(scene, "older", "younger")).toEqual({ older: SHARED, younger: SHARED });
       expect(users(scene)).toEqual([["older", "younger"]]);
-      // Who has a key that can be read shares properly.
+      // A Service with a valid key shares normally.
       expect(scene.says(who).split("; ")[0]).toBe(`RequestNotMet: 10.0.0.1 from IPPool first${note}`);
     }
     scene.annotate(who, Object.fromEntries(Object.keys(annotations).map((name) => [name, null])));

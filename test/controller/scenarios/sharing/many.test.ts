@@ -1,11 +1,11 @@
-/** As many Services on one address as there may be. */
+/** Tests the limit on the number of Services per address. */
 import { expect } from "@jest/globals";
 import { longTest } from "../../../long-test.ts";
 import { Scene } from "../scene.ts";
 
 const KEY = { "berth.dev/sharing-key": "edge" };
 
-// Every join writes the whole list: the bound is for a machine under load.
+// Every join rewrites the whole list, so the timeout allows for a loaded machine.
 longTest(
   "256 Services have one address, the next gets another one and is told, and those after it join it",
   async () => {

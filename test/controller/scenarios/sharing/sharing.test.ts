@@ -1,4 +1,4 @@
-/** Several Services on one address. test/docs/allocation.md names these. */
+/** Tests several Services sharing one address. */
 import { describe, expect, test } from "@jest/globals";
 import { addressesOf, Scene } from "../scene.ts";
 import type { ServiceWish } from "../wish.ts";

@@ -1,4 +1,7 @@
-/** Rules whose breaking shows only by the clock, or in the moment of a start, and the stories that find it by the invariants alone. */
+/**
+ * Mutations that show only as an exceeded time bound or a premature start, and scenarios that detect them through the
+ * invariants alone.
+ */
 import type { SpeakerEffect, SpeakerState } from "../../../../speaker/node/state.ts";
 import { begin } from "../../random/faults.ts";
 import { ADDRESS, FOR_LONG_MS, settled, unsound } from "../../stories/story.ts";
@@ -6,14 +9,14 @@ import { interfaceFor, nodeObject } from "../../world/objects.ts";
 import type { Broken } from "../table/table.ts";
 import { pausedWithoutApi, type SabotageStory } from "./common.ts";
 
-/** Nothing happens at all. */
+/** No faults. */
 const quiet: SabotageStory = (sabotage) => {
   const { cluster } = settled({ sabotage });
   cluster.run(30_000);
   return unsound(cluster);
 };
 
-/** The records come late, so that the wire alone keeps the second in line from starting. */
+/** The holder dies while the API server is slow, so only announcements keep the second candidate from starting. */
 const holderDies: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage, addresses: 12 });
   cluster.api.slowMs = 2_000;
@@ -22,7 +25,7 @@ const holderDies: SabotageStory = (sabotage) => {
   return cluster.invariants.violations;
 };
 
-/** The speaker of the holder stands still for less than the two seconds that it is given, and goes on. */
+/** The holder's speaker freezes and resumes within its two-second grace period. */
 const backInTime: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage });
   begin(cluster, "freeze", holder, 2_000);
@@ -30,7 +33,7 @@ const backInTime: SabotageStory = (sabotage) => {
   return cluster.invariants.violations;
 };
 
-/** The speaker of the holder ends, and the next one finds the Lease of a pod that is no more. */
+/** The holder's speaker dies, and its replacement finds the Lease of a pod that no longer exists. */
 const newPod: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage });
   cluster.run(5_000);
@@ -40,7 +43,7 @@ const newPod: SabotageStory = (sabotage) => {
   return unsound(cluster);
 };
 
-/** The holder hands over to one that it does not hear. */
+/** The holder hands over. The mutation keeps it from seeing the new holder's announcement. */
 const handedOver: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage });
   cluster.api.putNode(holder, nodeObject({ outOfService: true }));
@@ -48,7 +51,7 @@ const handedOver: SabotageStory = (sabotage) => {
   return cluster.invariants.violations;
 };
 
-/** The speaker of the only node stands still for so long that it must read its records before it answers. */
+/** The only node's speaker freezes for so long that it must read its records before it announces again. */
 const readsFirst: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage, nodes: 1 });
   begin(cluster, "freeze", holder, FOR_LONG_MS);
@@ -58,7 +61,7 @@ const readsFirst: SabotageStory = (sabotage) => {
   return cluster.invariants.violations;
 };
 
-/** Whoever cannot be recorded announces what the silent holder had, and ends a moment later. */
+/** A node without API access takes over from an unresponsive holder, and dies shortly afterwards. */
 const takerEnds: SabotageStory = (sabotage) =>
   [0, 1].flatMap((index) => {
     const { cluster, holder, others } = settled({ sabotage });
@@ -72,7 +75,7 @@ const takerEnds: SabotageStory = (sabotage) =>
     return cluster.invariants.violations;
   });
 
-/** For 900 ms of each ten seconds a node answers for what another one holds. */
+/** For 900 ms in every ten seconds, a node announces an address that another node holds. */
 function answersBeside(effects: readonly SpeakerEffect[], state: SpeakerState, now: number): readonly SpeakerEffect[] {
   const isOther = state.addresses.get(ADDRESS)?.record?.node !== state.node;
   const more = isOther && now % 10_000 < 900 ? [{ address: ADDRESS, interface: interfaceFor(ADDRESS) }] : [];

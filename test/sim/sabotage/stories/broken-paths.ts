@@ -1,4 +1,4 @@
-/** Stories of broken rules about two nodes whose path is broken (election.md section 5). */
+/** Mutation scenarios in which the network path between two nodes is broken. */
 import type { BrokenPaths } from "../../../../speaker/neighbours/broken-paths.ts";
 import type { SpeakerState } from "../../../../speaker/node/state.ts";
 import { begin } from "../../random/faults.ts";
@@ -8,13 +8,13 @@ import { expected, type SabotageStory, told } from "./common.ts";
 
 interface Pair {
   readonly cluster: Cluster;
-  /** It has taken what the other one held. */
+  /** The node that took over the other one's addresses. */
   readonly taker: string;
-  /** Moves until then. */
+  /** The number of moves so far. */
   readonly moves: number;
 }
 
-/** What the holder sends does not arrive at the other one, and ten seconds have passed. */
+/** Blocks frames from the holder to one other node, and runs for ten seconds. */
 function apart(options: Parameters<typeof settled>[0]): Pair {
   const { cluster, holder, others } = settled({ addresses: 3, seed: 1, ...options });
   cluster.wire.blocked.add(`${holder}>${others[0]}`);
@@ -28,21 +28,21 @@ function nothingMovedSince({ cluster, moves }: Pair): readonly string[] {
   return expected(cluster.moves.length === moves, `moved again: ${told(cluster)}`);
 }
 
-/** A third node hears both. */
+/** A third node can reach both. */
 export const heardByAThird: SabotageStory = (sabotage) => {
   const pair = apart({ sabotage });
   pair.cluster.run(60_000);
   return [...nothingMovedSince(pair), ...unsound(pair.cluster)];
 };
 
-/** Nobody else is there, and each lets the other one have what it took. */
+/** There is no third node, and each of the two lets the other keep what it took over. */
 export const heardByNobodyElse: SabotageStory = (sabotage) => {
   const pair = apart({ sabotage, nodes: 2 });
   pair.cluster.run(15_000);
   return [...nothingMovedSince(pair), ...unsound(pair.cluster)];
 };
 
-/** Nobody else is there, and the one that has taken is behind a dead port, while its Lease is renewed by another way. */
+/** There is no third node. The new holder's switch port dies, but it still renews its Lease over another path. */
 export const takerFallsSilent: SabotageStory = (sabotage) => {
   const { cluster, taker } = apart({ sabotage, nodes: 2 });
   cluster.wire.deaf.add(taker);
@@ -52,7 +52,7 @@ export const takerFallsSilent: SabotageStory = (sabotage) => {
   return expected(left === 0, `${left} addresses are left to ${taker}, which nobody hears`);
 };
 
-/** The path is mended, and then one of the two dies. */
+/** The path is repaired, and then one of the two nodes dies. */
 export const mendedBefore: SabotageStory = (sabotage) => {
   const { cluster, taker } = apart({ sabotage, nodes: 2 });
   cluster.wire.blocked.clear();
@@ -63,7 +63,7 @@ export const mendedBefore: SabotageStory = (sabotage) => {
   return expected(gap < 500, `nobody answered for ${Math.round(gap)} ms`);
 };
 
-/** Nobody else is there, and a cable was out while the API server was behind it; then the one that has taken dies. */
+/** There is no third node. The holder is briefly unplugged and loses the API server too. Then the new holder dies. */
 export const foundGoneBefore: SabotageStory = (sabotage) => {
   const { cluster, holder, others } = settled({ addresses: 3, seed: 1, nodes: 2, sabotage });
   cluster.setReach(holder, false);
@@ -80,7 +80,7 @@ export const foundGoneBefore: SabotageStory = (sabotage) => {
   return expected(gap < 500, `nobody answered for ${Math.round(gap)} ms`);
 };
 
-/** Sabotage: whom it has once found apart a node takes to be so for good. */
+/** A mutation: a node never forgets a broken path. */
 export function apartForGood(): (state: SpeakerState) => SpeakerState {
   const found = new Map<string, BrokenPaths>();
   return (state) => {

@@ -1,4 +1,7 @@
-/** One short story for each rule: what must not happen, and does when the rule is broken. Each returns what went wrong. */
+/**
+ * Short scenarios for the mutation tests, and their shared helpers. A scenario returns its violations: none without a
+ * mutation, and at least one when its rule is broken.
+ */
 import { begin } from "../../random/faults.ts";
 import { ADDRESS, FOR_LONG_MS, settled, unsound } from "../../stories/story.ts";
 import { Cluster } from "../../world/cluster.ts";
@@ -7,7 +10,7 @@ import type { Sabotage } from "../sabotage.ts";
 
 export type SabotageStory = (sabotage: Sabotage) => readonly string[];
 
-/** A problem where the condition does not hold. */
+/** Returns the message as a violation if the condition is false. */
 export function expected(holds: boolean, what: string): readonly string[] {
   return holds ? [] : [what];
 }
@@ -28,7 +31,7 @@ export const handOver: SabotageStory = (sabotage) => {
   return [...unsound(cluster), ...expected(gap === 0, `nobody answered for ${Math.round(gap)} ms of a hand-over`)];
 };
 
-/** Two who do not hear each other take at the same time; only the API server can tell them apart. */
+/** Nodes that cannot reach each other take over at the same time, so only the API server can decide between them. */
 export const twoTakers: SabotageStory = (sabotage) => {
   const { cluster, holder, others } = settled({ sabotage, nodes: 5, addresses: 12 });
   for (const left of others)
@@ -50,7 +53,7 @@ export const splitWithoutApi: SabotageStory = (sabotage) => {
   return cluster.invariants.violations;
 };
 
-/** The main thread of a holder stands still when it hears of the one that has taken over on the other side of a split. */
+/** The holder's main thread is stalled when a partition heals and the other side's new holder announces. */
 export const stuckAtHealing: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage, addresses: 4 });
   cluster.setApi(false);
@@ -89,7 +92,7 @@ export const restartAtHome: SabotageStory = (sabotage) => {
   return [...expected(away.length === 0, `moved away: ${told(cluster)}`), ...unsound(cluster)];
 };
 
-/** The answers of a loaded holder come later and later. */
+/** An overloaded holder replies more and more slowly. */
 export const slowAnswers: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage });
   for (const lateMs of [40, 100, 250, 600]) {
@@ -99,7 +102,7 @@ export const slowAnswers: SabotageStory = (sabotage) => {
   return nothingMoved(cluster);
 };
 
-/** The workers of all but the holder get the processor for a moment, every 60 ms. */
+/** The workers of all nodes except the holder get the CPU only briefly, every 60 ms. */
 export const starvedWatchers: SabotageStory = (sabotage) => {
   const { cluster, others } = settled({ sabotage, addresses: 12 });
   const workers = others.flatMap((node) => (cluster.processes.get(node) ?? []).map((process) => process.worker));
@@ -115,7 +118,10 @@ export const starvedWatchers: SabotageStory = (sabotage) => {
   return nothingMoved(cluster);
 };
 
-/** A dead node's addresses are each taken by one node, though announcements take as long as the nodes are apart in their verdicts. */
+/**
+ * Each address of a dead node is taken over by exactly one node, even when frames are delayed by as much as the nodes'
+ * verdicts differ in time.
+ */
 export const oneTaker: SabotageStory = (sabotage) =>
   [2, 3, 7].flatMap((seed) => {
     const { cluster, holder } = settled({ sabotage, seed, nodes: 7, addresses: 28 });
@@ -126,7 +132,9 @@ export const oneTaker: SabotageStory = (sabotage) =>
     return expected(cluster.moves.length === lost, `${lost} addresses were lost, moved: ${told(cluster)}`);
   });
 
-/** Stopped for longer than its speaker is waited for, and shorter than the fence needs. */
+/**
+ * The holder freezes for longer than its grace period, but too briefly for the fence to force a read of the records.
+ */
 export const frozen: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage, addresses: 4 });
   begin(cluster, "freeze", holder, 4_000);
@@ -137,7 +145,7 @@ export const frozen: SabotageStory = (sabotage) => {
   ];
 };
 
-/** One node leaves, and another one hands over while it does: not to the one that leaves. */
+/** One node is shutting down while another hands over its addresses. None may go to the node that is shutting down. */
 export const twoLeave: SabotageStory = (sabotage) => {
   const { cluster, holder, others } = settled({ sabotage, addresses: 24 });
   const [leaving = ""] = others;
@@ -159,7 +167,7 @@ export const returns: SabotageStory = (sabotage) => {
   return [...nothingMoved(cluster), ...unsound(cluster)];
 };
 
-/** A network in which nodes never hear each other, while the API is away. */
+/** The nodes can never reach each other, and the API server is down. */
 export const privateVlan: SabotageStory = (sabotage) => {
   const cluster = new Cluster({ seed: 7, nodes: 3, addresses: 3, sabotage });
   cluster.wire.isolated = true;
@@ -178,18 +186,21 @@ export const cutOff: SabotageStory = (sabotage) => {
 };
 
 export const threeDeaths: SabotageStory = (sabotage) => {
-  // More than half of the segment must be left to the third of them (E1).
+  // More than half of the segment must still be alive for the third take-over.
   const { cluster } = settled({ sabotage, nodes: 7 });
   for (let death = 0; death < 3; death++) {
     begin(cluster, "power", cluster.holder(ADDRESS) ?? "", FOR_LONG_MS);
     cluster.run(3_000);
   }
-  // The first in line for the third may be one of the dead: a tenth of a second more for each (540 ms in the worst of sixty seeds).
+  // At the third death, dead nodes may rank first, and each adds 100 ms (540 ms in the worst of sixty seeds).
   const outage = cluster.longestOutageMs;
   return [...unsound(cluster), ...expected(outage < 600, `no answer for ${Math.round(outage)} ms`)];
 };
 
-/** A silent speaker gets its address under a new record just before it would be replaced. Nobody asks for it in the first second, so no answer ends the verdict. */
+/**
+ * An unresponsive speaker gets its address under a new record just before it would be replaced. The address is not
+ * probed in the record's first second, so no reply ends the verdict.
+ */
 export const backInTime: SabotageStory = (sabotage) => {
   const wrong: string[] = [];
   for (let afterMs = 1_900; afterMs <= 2_100; afterMs += 50) {

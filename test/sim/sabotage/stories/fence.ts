@@ -1,20 +1,23 @@
-/** Stories of broken rules about stops: what a stop, a full buffer or a silent main thread must end, and what is not believed after it (election.md section 6). */
+/**
+ * Mutation scenarios for self-fencing: what a speaker must stop doing after a stall, a full socket buffer or an
+ * unresponsive main thread, and which queued input it must not trust.
+ */
 import { begin } from "../../random/faults.ts";
 import { ADDRESS, FOR_LONG_MS, settled, unsound } from "../../stories/story.ts";
 import type { Cluster } from "../../world/cluster.ts";
 import { nodeObject } from "../../world/objects.ts";
 import { expected, nothingMoved, type SabotageStory, told } from "./common.ts";
 
-/** More than the buffer of a socket holds (M8). */
+/** More frames than a socket buffer holds. */
 const FLOOD = 300;
 
-/** Nobody was ever answered by two, not even for the time of a frame. */
+/** Checks that no address ever had two announcers, however briefly. */
 function onceOnly(cluster: Cluster): readonly string[] {
   const { longestMs } = cluster.invariants;
   return [...unsound(cluster), ...expected(longestMs === 0, `two answered for ${longestMs.toFixed(1)} ms`)];
 }
 
-/** The main thread of a holder stands still for good: what it does not know by now its worker must not answer by. */
+/** The holder's main thread stalls permanently. Its worker must stop replying, because its table may be stale. */
 export const mainStandsStill: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage, addresses: 3 });
   begin(cluster, "stuck-main", holder, FOR_LONG_MS);
@@ -24,8 +27,8 @@ export const mainStandsStill: SabotageStory = (sabotage) => {
 };
 
 /**
- * Stopped for less than five seconds, while hosts ask so much that the announcements of its successor find no room in the buffer; and
- * cut off from the API server, so that the wire alone could tell it.
+ * The holder freezes for less than five seconds, while a flood of requests fills its socket buffer and the new holder's
+ * announcements are dropped. It has no API access, so it cannot learn of the take-over from the record.
  */
 export const stoppedInAFlood: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage });
@@ -40,8 +43,8 @@ export const stoppedInAFlood: SabotageStory = (sabotage) => {
 };
 
 /**
- * The machine sleeps, its network card too: nothing is in the buffer when it wakes, and the announcements of its successor are over; the
- * API server is not reached yet.
+ * The machine is suspended, including its NIC. When it wakes, the socket buffer is empty, the new holder has finished
+ * announcing, and the API server is not reachable yet.
  */
 export const asleep: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage });
@@ -53,7 +56,7 @@ export const asleep: SabotageStory = (sabotage) => {
   return onceOnly(cluster);
 };
 
-/** A node has just taken an address and announces it, five rounds over 4.4 s; then it is stopped, and the address is another one's. */
+/** A node freezes during its five announcement rounds (4.4 s) after a take-over, and loses the address. */
 export const stoppedWhileItAnnounces: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage, addresses: 6 });
   begin(cluster, "power", holder, FOR_LONG_MS);
@@ -64,13 +67,16 @@ export const stoppedWhileItAnnounces: SabotageStory = (sabotage) => {
   return [...expected(cluster.holder(ADDRESS) !== taker, `${taker} was not replaced`), ...onceOnly(cluster)];
 };
 
-/** The process of a node is stopped, and then reads what has come meanwhile, one after the other, as if each were the present. */
+/** Freezes a node's process. When it resumes, it reads the queued input one item at a time, as if each were current. */
 function stop(cluster: Cluster, node: string, forMs: number): void {
   for (const process of cluster.processes.get(node) ?? []) process.readsLater = true;
   begin(cluster, "freeze", node, forMs);
 }
 
-/** The record names a node that is stopped in this moment; a second later it names another one, which the stopped one reads last. */
+/**
+ * A node freezes just as the record names it. A second later the record names another node, which the frozen node reads
+ * last.
+ */
 export const namedWhileStopped: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage });
   cluster.api.putNode(holder, nodeObject({ outOfService: true }));
@@ -82,7 +88,10 @@ export const namedWhileStopped: SabotageStory = (sabotage) => {
   return [...expected(!wrong, `begun by ${named}, too: ${told(cluster)}`), ...onceOnly(cluster)];
 };
 
-/** While one node is stopped, the process of the other one says that it leaves, and then has a next one on its node, to which it gives its place. */
+/**
+ * While one node is frozen, the other's process marks its Lease as leaving, and then passes the Lease to a new process
+ * on the same node.
+ */
 export const saidToLeaveWhileStopped: SabotageStory = (sabotage) => {
   const { cluster, holder, others } = settled({ sabotage, nodes: 2 });
   stop(cluster, others[0] ?? "", 4_000);

@@ -1,4 +1,7 @@
-/** Stories of a node that hears nobody, or whom nobody hears, though its cable is in and it reaches the API server: by the eyes of the hosts (E1). */
+/**
+ * Scenarios with an isolated node: it has a carrier and API access, but cannot send or cannot receive on the segment.
+ * They are evaluated by the outage that clients see.
+ */
 import { begin, type Fault } from "../../random/faults.ts";
 import { ADDRESS, FOR_LONG_MS, type Story, settled, unsound } from "../../stories/story.ts";
 import { Cluster } from "../../world/cluster.ts";
@@ -6,16 +9,19 @@ import { nodeObject, serviceAddress, virtualIP } from "../../world/objects.ts";
 import type { Sabotage } from "../sabotage.ts";
 import { expected, type SabotageStory, told } from "./common.ts";
 
-/** By then such a node knows it, and its next renewal has told the others. */
+/** By then an isolated node has noticed, and has published that in its next Lease renewal. */
 export const KNOWN_MS = 10_500;
-/** A host is answered within this, whatever the moment of the fault: the node finds it within 6.2 s, waits 3 s whether all do, and hands over. */
+/**
+ * The maximum client outage, whenever the fault occurs: the node notices within 6.2 s, waits 3 s to see whether all
+ * nodes are affected, and hands over.
+ */
 export const ANSWERED_MS = 10_000;
-/** Of a move that was made in time hosts notice no more. */
+/** The maximum client outage for a timely move. */
 const MOVE_MS = 300;
 
 export type OneSided = Extract<Fault, "dead-port" | "mute" | "deaf">;
 
-/** Of each story once with each of the two that could be next. */
+/** Runs a scenario twice, with the fault on each of the two standby nodes. */
 function bothWays(sabotage: Sabotage, tell: (story: Story, broken: string) => readonly string[]): readonly string[] {
   return [0, 1].flatMap((which) => {
     const story = settled({ sabotage });
@@ -31,7 +37,7 @@ export function hostsAnsweredWithin(cluster: Cluster, ms: number): readonly stri
   ];
 }
 
-/** The holder may not hold any more. */
+/** The holder becomes ineligible while a standby node is isolated. */
 export function handedOn(fault: OneSided): SabotageStory {
   return (sabotage) =>
     bothWays(sabotage, ({ cluster, holder }, broken) => {
@@ -54,7 +60,7 @@ export function left(fault: OneSided): SabotageStory {
     });
 }
 
-/** The first addresses of a cluster in which nobody has listened before. */
+/** The first addresses are created in a cluster whose speakers have never probed before. */
 export function firstEver(fault: OneSided): SabotageStory {
   return (sabotage) => {
     const cluster = new Cluster({ seed: 7, nodes: 3, addresses: 0, sabotage });
@@ -67,7 +73,7 @@ export function firstEver(fault: OneSided): SabotageStory {
   };
 }
 
-/** The holder is cut off from the API server only, and answers on. */
+/** The holder loses only its API access, and keeps announcing. */
 export const leaseRunsOut: SabotageStory = (sabotage) =>
   bothWays(sabotage, ({ cluster, holder }, broken) => {
     begin(cluster, "dead-port", broken, FOR_LONG_MS);
@@ -81,7 +87,7 @@ export const leaseRunsOut: SabotageStory = (sabotage) =>
     ];
   });
 
-/** It knows, and the holder does not yet: calls take two seconds. */
+/** The isolated node knows that it is isolated, but the holder does not yet, because API calls take two seconds. */
 export const namedTooEarly: SabotageStory = (sabotage) =>
   bothWays(sabotage, ({ cluster, holder }, broken) => {
     begin(cluster, "deaf", broken, FOR_LONG_MS);
@@ -98,7 +104,9 @@ export const namedTooEarly: SabotageStory = (sabotage) =>
     return hostsAnsweredWithin(cluster, 1_000);
   });
 
-/** Node to node nothing passes any more, there is no router, and the holder dies: its Lease decides, as in a private VLAN. */
+/**
+ * No frames pass between nodes, there is no router, and the holder dies. Lease expiry decides, as in a private VLAN.
+ */
 export const nobodyHears: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage, gateway: false, addresses: 3 });
   cluster.wire.isolated = true;
@@ -108,7 +116,7 @@ export const nobodyHears: SabotageStory = (sabotage) => {
   return [...hostsAnsweredWithin(cluster, 13_300), ...unsound(cluster)];
 };
 
-/** So late that the address has come to it before it could know. */
+/** The fault is so recent that the node is handed the address before it can notice. */
 export function brokenBefore(fault: OneSided, beforeMs: number): SabotageStory {
   return (sabotage) =>
     bothWays(sabotage, ({ cluster, holder }, broken) => {
@@ -120,7 +128,10 @@ export function brokenBefore(fault: OneSided, beforeMs: number): SabotageStory {
     });
 }
 
-/** The third node's speaker restarts after the fault. It has never heard the deaf node, so it cannot find it gone. */
+/**
+ * The third node's speaker restarts after the fault. It has never had a reply from the deaf node, so it cannot declare
+ * it failed.
+ */
 export const deafAndUnknown: SabotageStory = (sabotage) =>
   bothWays(sabotage, ({ cluster, holder, others }, broken) => {
     begin(cluster, "deaf", broken, FOR_LONG_MS);

@@ -1,11 +1,14 @@
-/** Stories of nodes that leave: hundreds of addresses, an API server that takes seconds, and what is under way when a successor begins (F5). */
+/**
+ * Scenarios in which a node shuts down: with hundreds of addresses, with a slow API server, and with frames in flight
+ * when a successor starts.
+ */
 import { begin } from "../../random/faults.ts";
 import { ADDRESS, allOnFirst, FOR_LONG_MS, settled, unsound } from "../../stories/story.ts";
 import type { Cluster } from "../../world/cluster.ts";
 import type { Sabotage } from "../sabotage.ts";
 import { expected, type SabotageStory } from "./common.ts";
 
-/** One node holds everything and leaves; its successors may learn of that up to 100 ms late. */
+/** One node holds every address and shuts down. Its successors may see that up to 100 ms late. */
 export function manyLeave(options: {
   readonly sabotage?: Sabotage;
   readonly addresses: number;
@@ -31,7 +34,10 @@ export function leftWithSlowApi(sabotage: Sabotage, addresses = 300): readonly s
   ];
 }
 
-/** The same with few addresses: a third that has heard the first in line begin leaves it the time that its record takes (S2). */
+/**
+ * The same with few addresses. A third node that saw the first candidate announce must give it time to write the
+ * record.
+ */
 export const leftToTheFirst: SabotageStory = (sabotage) =>
   [10, 30].flatMap((addresses) => {
     const cluster = manyLeave({ sabotage, addresses, slowMs: 2_000 });
@@ -41,8 +47,9 @@ export const leftToTheFirst: SabotageStory = (sabotage) =>
   });
 
 /**
- * The first in line for some of its addresses has died a moment ago, and nobody knows that yet. Those who have read the mark find out and
- * begin, while the one that leaves answers; it leaves the records to them, since its own would name the dead one.
+ * The first candidate for some addresses has just died, unnoticed. The other nodes see the leaving mark, detect the
+ * death and take over while the old holder still announces. The old holder must let them write the records, since it
+ * would name the dead node.
  */
 export const leavesAsAnotherDies: SabotageStory = (sabotage) => {
   const { cluster, holder, others } = settled({ sabotage, nodes: 4, addresses: 12 });
@@ -66,7 +73,7 @@ export const leavesAsAnotherDies: SabotageStory = (sabotage) => {
   ];
 };
 
-/** Runs until a successor of the holder begins; in that moment a round of the holder leaves. */
+/** Runs until a successor starts to announce, and sends an announcement from the old holder at that moment. */
 export function roundAsItBegins(cluster: Cluster, holder: string): readonly string[] {
   const { invariants, wire } = cluster;
   for (let ran = 0; ran < 5_000 && invariants.answering(ADDRESS).length < 2; ran += 0.1) cluster.run(0.1);
@@ -75,7 +82,10 @@ export function roundAsItBegins(cluster: Cluster, holder: string): readonly stri
   return [];
 }
 
-/** Each hears the other: the one that leaves falls silent, as it should, and the one that begins in its place goes on; also when its record gets no answer. */
+/**
+ * The two nodes' announcements cross. The old holder must stop and the successor must continue, even if its record
+ * write times out.
+ */
 export const leavesInARound: SabotageStory = (sabotage) => {
   return [0, 3_000].flatMap((awayMs) => {
     const { cluster, holder } = settled({ sabotage });

@@ -1,4 +1,4 @@
-/** Stories of broken rules about who takes an address, who is handed one, and who says so (election.md sections 5, 7 and 8). */
+/** Mutation scenarios for take-overs and hand-overs. */
 import { begin } from "../../random/faults.ts";
 import { ADDRESS, allOnFirst, cachedNodes, FOR_LONG_MS, settled, unsound } from "../../stories/story.ts";
 import type { Cluster } from "../../world/cluster.ts";
@@ -9,7 +9,7 @@ import { roundAsItBegins } from "./leave.ts";
 const MINUTE_MS = 60_000;
 export const EDGE = { edge: "yes" };
 
-/** The pools prefer the nodes with this label. */
+/** Makes every VirtualIP prefer the nodes with the EDGE label. */
 export function prefer(cluster: Cluster): void {
   const selector = { matchLabels: EDGE, matchExpressions: [] };
   for (const vip of cluster.api.vips.values()) {
@@ -27,7 +27,7 @@ export function neverTwo(cluster: Cluster, limitMs: number): readonly string[] {
   return expected(longestMs < limitMs, `two answered at once for ${Math.round(longestMs)} ms`);
 }
 
-/** The worker of a successor stands still before it has announced: after a second the next one has the address (F10). */
+/** The successor's worker freezes before it announces. After a second the next candidate must have the address. */
 export const unheardSuccessor: SabotageStory = (sabotage) => {
   const { cluster, holder, others } = settled({ sabotage });
   cluster.api.putNode(holder, nodeObject({ outOfService: true }));
@@ -44,7 +44,10 @@ export const unheardSuccessor: SabotageStory = (sabotage) => {
   ];
 };
 
-/** Cut off from the API server until its Node is not Ready: the one that the record names then does not wait for its silence (E10). */
+/**
+ * The holder has no API access until its Node is NotReady. The newly recorded holder must not wait for it to stop
+ * announcing.
+ */
 export const cutOffForLong: SabotageStory = (sabotage) => {
   return [2, 4].flatMap((seed) => {
     const { cluster, holder } = settled({ sabotage, seed });
@@ -69,7 +72,7 @@ export const comesAndGoes: SabotageStory = (sabotage) => {
   return expected(chosen > 0 && chosen <= 2, `${chosen} moves by choice`);
 };
 
-/** A preferred node is there for ten seconds at a time. */
+/** A node is preferred for only ten seconds at a time. */
 export const looksIn: SabotageStory = (sabotage) => {
   const { cluster, others } = settled({ sabotage });
   prefer(cluster);
@@ -82,7 +85,7 @@ export const looksIn: SabotageStory = (sabotage) => {
   return nothingMoved(cluster);
 };
 
-/** The holder's node gets the exclude label, as before maintenance (E19). */
+/** The holder's node gets the exclude label, as before maintenance. */
 export const labelled: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage });
   cluster.api.putNode(holder, nodeObject({ excluded: true }));
@@ -90,7 +93,7 @@ export const labelled: SabotageStory = (sabotage) => {
   return [...unsound(cluster), ...expected(cluster.holder(ADDRESS) !== holder, `${holder} has it still`)];
 };
 
-/** Every node has the exclude label, and one of them is without it for ten seconds at a time (E19). */
+/** Every node has the exclude label, and one of them loses it for ten seconds at a time. */
 export const labelComesAndGoes: SabotageStory = (sabotage) => {
   const { cluster, holder, others } = settled({ sabotage });
   for (const node of [...others, holder]) cluster.api.putNode(node, nodeObject({ excluded: true }));
@@ -104,7 +107,7 @@ export const labelComesAndGoes: SabotageStory = (sabotage) => {
   return [...unsound(cluster), ...expected(cluster.moves.length === before, told(cluster))];
 };
 
-/** Two begin before either hears the other, and the API server takes seconds to say whose it is (E7). */
+/** Two nodes start before either sees the other's announcement, and the API server takes seconds to decide. */
 export const bothBegin: SabotageStory = (sabotage) => {
   return [3, 4].flatMap((seed) => {
     const cluster = allOnFirst({ sabotage, seed, addresses: 200 });
@@ -115,7 +118,7 @@ export const bothBegin: SabotageStory = (sabotage) => {
   });
 };
 
-/** A node dies while a call of the API server takes seconds (F5). */
+/** A node dies while API calls take seconds. */
 export const diesWithSlowApi: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage, addresses: 20 });
   cluster.api.slowMs = 2_000;
@@ -124,7 +127,10 @@ export const diesWithSlowApi: SabotageStory = (sabotage) => {
   return answeredWithin(cluster, 500);
 };
 
-/** The store is put back behind a move, and its server with it: the one that the record names goes on above all that was seen (F6). */
+/**
+ * etcd is restored to before a move, and the API server restarts. The recorded holder must continue with an epoch above
+ * all earlier ones.
+ */
 export const putBack: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage });
   const { revision } = cluster.api;
@@ -137,7 +143,7 @@ export const putBack: SabotageStory = (sabotage) => {
   return [...unsound(cluster), ...expected(after > epoch, `epoch ${after} after ${epoch}, which somebody has seen`)];
 };
 
-/** The store is put back by less than a renewal: no resourceVersion shows it, and the one that it names asks on the wire (F6). */
+/** etcd is restored by less than one renewal, so no resourceVersion reveals it. The recorded holder then probes. */
 export const putBackUnseen: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage, seed: 1 });
   cluster.kill(holder);
@@ -150,7 +156,7 @@ export const putBackUnseen: SabotageStory = (sabotage) => {
   return unsound(cluster);
 };
 
-/** The watches of a holder say nothing any more, beside calls that get through (F7). */
+/** The holder's watches stop delivering events, while its API calls still work. */
 export const hushed: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage });
   cluster.api.hush(holder);
@@ -160,8 +166,8 @@ export const hushed: SabotageStory = (sabotage) => {
 };
 
 /**
- * Deleted and created anew for another tenant between two lists, so that nobody sees that it was gone; and a read takes seconds: whoever
- * held the former one has no time to ask (A1).
+ * The VirtualIP is recreated for another tenant between two lists, so no speaker sees the deletion. Reads take seconds,
+ * so the previous holder must withdraw without reading first.
  */
 export const createdAnew: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage });
@@ -175,7 +181,7 @@ export const createdAnew: SabotageStory = (sabotage) => {
   return [...expected(!answers, `${holder} answers for another tenant`), ...unsound(cluster)];
 };
 
-/** Where only local endpoints carry traffic, those of a node that is not Ready are about to go. */
+/** With externalTrafficPolicy Local, the endpoints on a NotReady node are about to be removed. */
 export const notReadyWithLocal: SabotageStory = (sabotage) => {
   const { cluster, holder, others } = settled({ sabotage });
   for (const vip of cluster.api.vips.values()) {
@@ -190,7 +196,10 @@ export const notReadyWithLocal: SabotageStory = (sabotage) => {
   return [...unsound(cluster), ...answeredWithin(cluster, 1), ...expected(cluster.moves.length === 1, told(cluster))];
 };
 
-/** The router and the hosts were on the holder's side of a split, on which it died: they have heard nothing of its successor (F3). */
+/**
+ * The holder dies during a partition, on the side of the router and the clients, which therefore miss the new holder's
+ * announcements.
+ */
 export const routerIsBack: SabotageStory = (sabotage) => {
   const { cluster, holder, others } = settled({ sabotage });
   for (const node of others) cluster.wire.sides.set(node, 1);
@@ -203,7 +212,7 @@ export const routerIsBack: SabotageStory = (sabotage) => {
   return expected(caches === cluster.holder(ADDRESS), `the hosts send to ${caches}`);
 };
 
-/** The router is lost to all, which each of them finds at its own time (E9). */
+/** All nodes lose the router, and each notices at a different time. */
 export const uplinkLostToAll: SabotageStory = (sabotage) => {
   const { cluster, holder, others } = settled({ sabotage });
   for (const node of [holder, ...others]) {
@@ -214,7 +223,7 @@ export const uplinkLostToAll: SabotageStory = (sabotage) => {
   return [...nothingMoved(cluster), ...unsound(cluster)];
 };
 
-/** The only pod of a Service is restarted: nobody answers without it, and then the one that did (F12). */
+/** The only pod of a Service restarts. The address is withdrawn meanwhile, and then announced by the same holder. */
 export const onlyPodRestarts: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage });
   cluster.api.putEndpoints(SERVICE, endpointsOn([]));
@@ -231,8 +240,8 @@ export const onlyPodRestarts: SabotageStory = (sabotage) => {
 };
 
 /**
- * Each hears the other: the one that hands over falls silent, as it should; the one that the record names goes on, without asking a server
- * that takes seconds whose the address is (F10).
+ * Announcements cross during a hand-over. The previous holder must stop, and the new holder must continue without
+ * waiting for the slow API server.
  */
 export const handedOverInARound: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage });
@@ -243,7 +252,10 @@ export const handedOverInARound: SabotageStory = (sabotage) => {
   return [...wrong, ...unsound(cluster), ...answeredWithin(cluster, 1)];
 };
 
-/** The cable of the only successor comes out as the record names it, and is back in a moment: until then the one that hands over answers (F10). */
+/**
+ * The only successor is briefly unplugged just as the record names it. The previous holder must announce until it is
+ * back.
+ */
 export const successorFlickers: SabotageStory = (sabotage) => {
   const { cluster, holder, others } = settled({ sabotage, nodes: 2 });
   const [other = ""] = others;
@@ -259,9 +271,9 @@ export const successorFlickers: SabotageStory = (sabotage) => {
 };
 
 /**
- * The API server is away, and a split heals of which both sides have an answer: the two hear each other in the same moment, and yield. The main thread
- * of the one that had taken is busy just then, and its worker answers until it is told. The holder comes back by asking; if it asked at
- * once, it would find an answer that ends, and leave the address to nobody for two seconds (F3).
+ * A partition with an announcer on each side heals while the API server is down. Both see the other at the same moment
+ * and withdraw. The new holder's main thread is busy, so its worker replies a little longer. If the recorded holder
+ * probed immediately, it would get one of those last replies and leave the address unannounced for two seconds.
  */
 export const bothYield: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage });

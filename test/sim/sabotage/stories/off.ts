@@ -1,4 +1,7 @@
-/** Stories of broken rules about who counts and who watches when nodes are off, or the gateway is (E16, E17). */
+/**
+ * Mutation scenarios for which hosts count towards the quorum, and which nodes watch a holder, when some nodes or the
+ * gateway are off.
+ */
 import type { WatchPlan } from "../../../../speaker/detector/types.ts";
 import { nodesWatchedBy } from "../../../../speaker/node/watch-plan.ts";
 import { begin } from "../../random/faults.ts";
@@ -7,7 +10,7 @@ import type { Cluster } from "../../world/cluster.ts";
 import { addressOf } from "../../world/objects.ts";
 import { expected, type SabotageStory, told } from "./common.ts";
 
-/** A Lease has run out after this. */
+/** Long enough for a Lease to expire. */
 const LONG_AGO_MS = 15_000;
 
 function killLongAgo(cluster: Cluster, fault: "power" | "crash", nodes: readonly (string | undefined)[]): void {
@@ -17,7 +20,7 @@ function killLongAgo(cluster: Cluster, fault: "power" | "crash", nodes: readonly
   cluster.moves.length = 0;
 }
 
-/** The holder dies last; what became of that. */
+/** Kills the holder and checks that failover is fast. */
 function lastDeath(cluster: Cluster): readonly string[] {
   begin(cluster, "power", cluster.holder(ADDRESS) ?? "", FOR_LONG_MS);
   cluster.run(12_000);
@@ -36,7 +39,7 @@ export const oneOfThreeIsOff: SabotageStory = (sabotage) => {
   return lastDeath(cluster);
 };
 
-/** Two living nodes on each side, and two that are off: neither side is the greater one. */
+/** A partition with two live nodes on each side and two nodes off. Neither side has a majority. */
 export const twoAgainstTwo: SabotageStory = (sabotage) => {
   const { cluster } = settled({ sabotage, nodes: 6, addresses: 6, gateway: false });
   killLongAgo(cluster, "power", cluster.names.slice(4));
@@ -44,7 +47,9 @@ export const twoAgainstTwo: SabotageStory = (sabotage) => {
   return nothingMoves(cluster, 15_000);
 };
 
-/** The same, and on each side a node whose kernel answers though its speaker is gone: each side could count its own. */
+/**
+ * The same, but each side also has a node whose kernel replies although its speaker is dead. Neither side may count it.
+ */
 export const oneBesideOnEachSide: SabotageStory = (sabotage) => {
   const { cluster } = settled({ sabotage, nodes: 6, addresses: 6, gateway: false });
   const [left, right] = [cluster.names.slice(0, 3), cluster.names.slice(3)];
@@ -61,14 +66,14 @@ export const gatewayIsOff: SabotageStory = (sabotage) => {
   return lastDeath(cluster);
 };
 
-/** The holder stands alone with the gateway and the hosts. */
+/** A partition leaves the holder alone with the gateway and the clients. */
 export const gatewayStaysWithTheHolder: SabotageStory = (sabotage) => {
   const { cluster, others } = settled({ sabotage });
   for (const node of others) cluster.wire.sides.set(node, 1);
   return nothingMoves(cluster, 15_000);
 };
 
-/** Whoever holds, all who would follow it in a ring of all six are off. */
+/** The nodes that would watch the holder in a ring of all six nodes are off. */
 export const followersAreOff: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage, nodes: 6 });
   const others = cluster.names.filter((name) => name !== holder);
@@ -82,7 +87,7 @@ export const followersAreOff: SabotageStory = (sabotage) => {
   return lastDeath(cluster);
 };
 
-/** The plan of a node that has all the others in its ring. */
+/** A mutation: builds the watch ring from all nodes, including those that are off. */
 export function ringOfAll(plan: WatchPlan, names: readonly string[]): WatchPlan {
   const segments = plan.segments.map((segment) => {
     const own = names.find((name) => addressOf(name) === segment.address4) ?? "";

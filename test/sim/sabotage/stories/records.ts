@@ -1,4 +1,4 @@
-/** Stories of broken rules about records, Leases, processes and candidates (election.md sections 1 to 3 and 8). */
+/** Mutation scenarios for holder records, Leases, speaker processes and candidate eligibility. */
 import type { SpeakerInput } from "../../../../speaker/node/state.ts";
 import { begin } from "../../random/faults.ts";
 import { ADDRESS, settled, unsound } from "../../stories/story.ts";
@@ -15,7 +15,7 @@ function post(cluster: Cluster, node: string, ...inputs: readonly SpeakerInput[]
   for (const input of inputs) for (const process of cluster.processes.get(node) ?? []) process.post(input);
 }
 
-/** Nodes that never hear each other have their Leases alone, and those stand still while the API server is away (E4). */
+/** Nodes that cannot reach each other rely on Leases alone, which cannot be renewed during an API outage. */
 export const outageBehindWalls: SabotageStory = (sabotage) => {
   const cluster = new Cluster({ seed: 7, nodes: 3, addresses: 6, sabotage });
   cluster.wire.isolated = true;
@@ -26,7 +26,7 @@ export const outageBehindWalls: SabotageStory = (sabotage) => {
   return nothingMoved(cluster);
 };
 
-/** Long enough for every pause before a move for a node's fault (30 s). */
+/** No Node is Ready, for longer than any delay before a move caused by a node fault (30 s). */
 export const nobodyReady: SabotageStory = (sabotage) => {
   const { cluster } = settled({ sabotage, addresses: 5 });
   for (const name of cluster.names) cluster.api.putNode(name, nodeObject({ ready: false, networkUnavailable: true }));
@@ -34,7 +34,7 @@ export const nobodyReady: SabotageStory = (sabotage) => {
   return [...nothingMoved(cluster), ...noGap(cluster), ...unsound(cluster)];
 };
 
-/** A node without a carrier says so in its Lease, and is handed nothing, whichever of the two it is (E8). */
+/** A standby node without a carrier publishes that in its Lease, and must not be handed an address. */
 export const unplugged: SabotageStory = (sabotage) =>
   [0, 1].flatMap((index) => {
     const { cluster, holder, others } = settled({ sabotage, addresses: 12 });
@@ -49,7 +49,7 @@ export const unplugged: SabotageStory = (sabotage) =>
     return [...expected(wrong.length === 0 && cluster.moves.length > 0, told(cluster)), ...noGap(cluster)];
   });
 
-/** The kernel of the holder gets the address on kube-ipvs0, and answers for it by itself (E12). */
+/** The holder's kernel gets the address on kube-ipvs0 and replies for it by itself. */
 export const kernelAnswers: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage });
   const ipvs0 = { ...link("n0", false), index: 9, name: "kube-ipvs0", broadcast: false };
@@ -61,7 +61,7 @@ export const kernelAnswers: SabotageStory = (sabotage) => {
   return expected(cluster.holder(ADDRESS) !== holder, `${holder} keeps what its kernel answers for`);
 };
 
-/** The node that would be next has no kube-proxy, whichever of the two it is; the holder leaves (E14). */
+/** The holder shuts down while one standby node has no kube-proxy. */
 export const withoutProxy: SabotageStory = (sabotage) =>
   [0, 1].flatMap((index) => {
     const { cluster, holder, others } = settled({ sabotage, addresses: 12 });
@@ -75,7 +75,7 @@ export const withoutProxy: SabotageStory = (sabotage) =>
     return expected(wrong.length === 0 && cluster.moves.length > 0, `to ${bare}: ${told(cluster)}`);
   });
 
-/** One node, nobody else on the segment, no router, and the API server away for a night (E15). */
+/** A single node without a router goes through a long API outage. */
 export const lonely: SabotageStory = (sabotage) => {
   const cluster = new Cluster({ seed: 3, nodes: 1, addresses: 3, gateway: false, sabotage });
   cluster.run(12_000);
@@ -85,7 +85,7 @@ export const lonely: SabotageStory = (sabotage) => {
   return [...noGap(cluster), ...unsound(cluster)];
 };
 
-/** A server that lags shows the new holder the record as it was before it was handed the address (F6). */
+/** A lagging API server shows the new holder the record from before the hand-over. */
 export const laggingServer: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage });
   const before = cluster.api.vips.get(ADDRESS);
@@ -97,7 +97,7 @@ export const laggingServer: SabotageStory = (sabotage) => {
   return [...noGap(cluster), ...unsound(cluster)];
 };
 
-/** The holder is cut off for a while; what it had open then never carries anything again, and does not end (F7). */
+/** The holder loses API access for a while, and its connections are left half-open. */
 export const halfOpen: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage });
   begin(cluster, "cut-off", holder, 8_000);
@@ -109,7 +109,7 @@ export const halfOpen: SabotageStory = (sabotage) => {
   return [...expected(isHeard, `${holder} never heard that it is excluded`), ...noGap(cluster)];
 };
 
-/** The store is put back behind a move, and the connections live on (F7). */
+/** etcd is restored to before a move, and the connections survive. */
 export const outlivedRestore: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage, addresses: 3 });
   const { revision } = cluster.api;
@@ -120,10 +120,7 @@ export const outlivedRestore: SabotageStory = (sabotage) => {
   return unsound(cluster);
 };
 
-/**
- * The others have taken on the evidence of the wire, and cannot record it: the records name the node of the process that starts
- * (F8).
- */
+/** A speaker restarts after peers without API access took over its addresses, so the records still name its node. */
 export const startsReplaced: SabotageStory = (sabotage) => {
   const { cluster, holder, others } = settled({ sabotage, addresses: 4 });
   for (const other of others) cluster.setReach(other, false);
@@ -136,7 +133,7 @@ export const startsReplaced: SabotageStory = (sabotage) => {
   return [...violations, ...expected(longestMs === 0, `two answered at once for ${Math.round(longestMs)} ms`)];
 };
 
-/** A rolling update of every speaker (F9). */
+/** A rolling update of every speaker. */
 export const rollingUpdate: SabotageStory = (sabotage) => {
   const { cluster } = settled({ sabotage, addresses: 5 });
   for (const name of cluster.names) {
@@ -146,7 +143,7 @@ export const rollingUpdate: SabotageStory = (sabotage) => {
   return [...nothingMoved(cluster), ...noGap(cluster), ...unsound(cluster)];
 };
 
-/** The last local endpoint turns terminating, and is gone a second later; nobody answers for a Service without one (F12). */
+/** The last local endpoint starts terminating and is gone a second later, after which the node may not announce. */
 export const lastEndpoint: SabotageStory = (sabotage) => {
   const { cluster, holder, others } = settled({ sabotage });
   const vip = cluster.api.vips.get(ADDRESS);
@@ -161,7 +158,10 @@ export const lastEndpoint: SabotageStory = (sabotage) => {
   return [...inTime, ...noGap(cluster), ...unsound(cluster)];
 };
 
-/** A successor stands still for a moment just when the record has named it: gone for the others, who have never heard it announce (E2). */
+/**
+ * A successor pauses briefly just after the record names it. Its peers, which never saw it announce, find it
+ * unreachable.
+ */
 export const youngRecord: SabotageStory = (sabotage) =>
   [500, 600, 700].flatMap((lastMs) => {
     const { cluster, holder } = settled({ sabotage, addresses: 6 });
@@ -169,12 +169,12 @@ export const youngRecord: SabotageStory = (sabotage) =>
     for (let ran = 0; ran < 3_000 && cluster.holder(ADDRESS) === holder; ran += 1) cluster.run(1);
     begin(cluster, "pause", cluster.holder(ADDRESS) ?? "", lastMs);
     cluster.run(8_000);
-    // What it held before was heard of it, and is taken.
+    // Its other addresses had been announced, so those are rightly taken over.
     const taken = cluster.moves.filter(({ name, reason }) => name === ADDRESS && reason === "holder-unreachable");
     return expected(taken.length === 0, `paused for ${lastMs} ms: ${told(cluster)}`);
   });
 
-/** A foreign host claims the address twice a second while the API is away (A4). */
+/** A foreign host claims the address twice a second while the API server is down. */
 export const stranger: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage });
   cluster.setApi(false);

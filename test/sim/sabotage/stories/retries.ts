@@ -1,4 +1,4 @@
-/** Stories of broken rules about when somebody tries again, and when it is over (election.md sections 2, 4, 5, 7 and 8). */
+/** Mutation scenarios for retries, back-offs and timeouts. */
 import { begin } from "../../random/faults.ts";
 import { ADDRESS, FOR_LONG_MS, settled, unsound } from "../../stories/story.ts";
 import { Cluster } from "../../world/cluster.ts";
@@ -6,10 +6,10 @@ import { macOf, nodeObject } from "../../world/objects.ts";
 import { expected, type SabotageStory, told } from "./common.ts";
 import { answeredWithin, EDGE, neverTwo, prefer } from "./moves.ts";
 
-/** What is found at 20 % of frames lost by twelve nodes, and a little more. */
+/** Slightly above the probe rate measured with twelve nodes and 20 % frame loss. */
 const ALARMED_PER_SECOND = 110;
 
-/** What the holder sends does not arrive at one of the others, and that goes on. */
+/** Frames from the holder to one other node are permanently blocked. */
 export const oneWayPath: SabotageStory = (sabotage) => {
   const { cluster, holder, others } = settled({ sabotage, seed: 1, addresses: 3 });
   cluster.wire.blocked.add(`${holder}>${others[0]}`);
@@ -17,7 +17,7 @@ export const oneWayPath: SabotageStory = (sabotage) => {
   return cluster.invariants.violations;
 };
 
-/** Another one has been recorded, and is not heard: the record alone says so. */
+/** Another node is recorded as holder, but its announcements do not arrive, so only the record shows the change. */
 export const recordedUnheard: SabotageStory = (sabotage) => {
   const { cluster, holder, others } = settled({ sabotage });
   const { api, wire } = cluster;
@@ -41,7 +41,10 @@ export const recordedUnheard: SabotageStory = (sabotage) => {
   return cluster.invariants.violations;
 };
 
-/** Nobody hears anybody, the holder dies, and one of those that are left is preferred: with each its turn it is that one that takes, at once (section 5). */
+/**
+ * No node can reach another, the holder dies, and one survivor is preferred. Because candidates take turns, the address
+ * must go straight to that node.
+ */
 export const turnsByLease: SabotageStory = (sabotage) =>
   [1, 2, 3, 4].flatMap((seed) => {
     const cluster = new Cluster({ sabotage, seed, nodes: 4, addresses: 1 });
@@ -58,7 +61,10 @@ export const turnsByLease: SabotageStory = (sabotage) =>
     return [...unsound(cluster), ...expected(isOnce, `not to ${preferred} at once: ${told(cluster)}`)];
   });
 
-/** Cut off from the API server, the holder answers when it is asked by its Lease's end, and dies behind a switch that answers for it (E10, E12). */
+/**
+ * A holder without API access replies to the probe sent when its Lease expires. It then dies behind a switch that
+ * replies on its behalf.
+ */
 export const diesAfterItAnswered: SabotageStory = (sabotage) => {
   const cluster = new Cluster({ sabotage, seed: 7, nodes: 3, addresses: 1 });
   cluster.wire.suppressing = new Map();
@@ -72,7 +78,10 @@ export const diesAfterItAnswered: SabotageStory = (sabotage) => {
   return [...unsound(cluster), ...answeredWithin(cluster, 6_000)];
 };
 
-/** Without the API server the holder has yielded to the one that took on the other side of a split, which dies: nobody else knows that it had the address (rule Y). */
+/**
+ * Without the API server, the holder withdraws in favour of the node that took over during a partition. That node then
+ * dies, and no other node knows that it had the address.
+ */
 export const otherOneDies: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage });
   const { invariants, wire } = cluster;
@@ -89,7 +98,9 @@ export const otherOneDies: SabotageStory = (sabotage) => {
   return [...expected(after === taker, `${after} answers after the healing`), ...answeredWithin(cluster, 3_000)];
 };
 
-/** The watches of the only other node say nothing any more; it has not seen the last record of an address that falls silent (F4, F7). */
+/**
+ * The only standby's watches are stalled, so it has missed the latest record of an address that stops getting replies.
+ */
 export const refusedUnseen: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage, nodes: 2, addresses: 12 });
   const { api } = cluster;
@@ -104,7 +115,7 @@ export const refusedUnseen: SabotageStory = (sabotage) => {
   return answeredWithin(cluster, 5_500);
 };
 
-/** One frame in five is lost, each way, and everybody hears the alarms of everybody (E6). */
+/** A fifth of all frames are lost each way, and every node receives every alarm (broadcast probe). */
 export const manyAlarms: SabotageStory = (sabotage) => {
   const { cluster } = settled({ sabotage, nodes: 12, addresses: 60, hosts: false });
   const { wire } = cluster;
@@ -120,7 +131,10 @@ export const manyAlarms: SabotageStory = (sabotage) => {
   return expected(most <= ALARMED_PER_SECOND, `${most} questions a second at one node`);
 };
 
-/** On the other side of a split, and cut off from the API server, a node has taken; its Lease was deleted meanwhile. The record names the one that it meets again. */
+/**
+ * A node without API access takes over during a partition, and its Lease is deleted. When the partition heals, it meets
+ * the recorded holder.
+ */
 export const withoutLease: SabotageStory = (sabotage) => {
   const { cluster, holder, others } = settled({ sabotage, nodes: 2 });
   const [other = ""] = others;
@@ -135,7 +149,7 @@ export const withoutLease: SabotageStory = (sabotage) => {
   return [...expected(taken, `${other} has not taken`), ...cluster.invariants.violations, ...neverTwo(cluster, 500)];
 };
 
-/** The only node is told to end, and the API server takes its time. */
+/** The only node shuts down while the API server is slow. */
 export const leavesAlone: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage, nodes: 1 });
   cluster.api.slowMs = 2_000;

@@ -1,4 +1,4 @@
-/** Stories of broken rules that need more than one small segment: two of them, or hundreds of addresses. */
+/** Mutation scenarios that need two segments or hundreds of addresses. */
 import { begin } from "../../random/faults.ts";
 import { FOR_LONG_MS, unsound } from "../../stories/story.ts";
 import { breakPort, heldOn, twoSegments } from "../../stories/two-segments.ts";
@@ -7,8 +7,8 @@ import { nodeObject } from "../../world/objects.ts";
 import { expected, type SabotageStory, told } from "./common.ts";
 
 /**
- * A node that comes back is preferred, and handed 500 addresses at once. It learns of each record up to 700 ms late; announced together,
- * they would take half a second more, and the last ones would be taken back.
+ * A preferred node returns and is due 500 addresses at once. It sees each record up to 700 ms late. Announcing all of
+ * them together would take another half second, and the last hand-overs would time out.
  */
 export const manyHandedOver: SabotageStory = (sabotage) => {
   const cluster = new Cluster({
@@ -40,7 +40,10 @@ export const manyHandedOver: SabotageStory = (sabotage) => {
   ];
 };
 
-/** A node with 500 addresses dies, and the only other one announces them all: a thousand frames a second, after a burst of ten (W4). */
+/**
+ * A node dies in a two-node cluster with 500 addresses. The survivor may send 1,000 frames a second, after a burst of
+ * ten.
+ */
 export const storm: SabotageStory = (sabotage) => {
   const cluster = new Cluster({ sabotage, seed: 7, nodes: 2, addresses: 500, hosts: false });
   cluster.run(12_000);
@@ -63,7 +66,7 @@ export const storm: SabotageStory = (sabotage) => {
   ];
 };
 
-/** The port of one interface dies; the other one answers on. */
+/** The switch port of one interface dies. The node must keep announcing on the other. */
 export const oneInterface: SabotageStory = (sabotage) => {
   const { cluster, node, wire } = twoSegments({ sabotage });
   const [here, beside] = [heldOn(cluster, node, 0), heldOn(cluster, node, 1)];
@@ -77,7 +80,7 @@ export const oneInterface: SabotageStory = (sabotage) => {
   );
 };
 
-/** A node behind a dead port of its own hears nobody there, and everybody on the other interface. */
+/** A node is isolated on one interface by a dead port, but has full connectivity on the other. */
 export const deafOnOne: SabotageStory = (sabotage) => {
   const { cluster, node, wire } = twoSegments({ sabotage });
   const other = cluster.names.find((name) => name !== node) ?? "";

@@ -1,4 +1,4 @@
-/** Stories of broken rules about what is asked on the wire, who watches whom, and what an answer is worth (election.md sections 4, 5 and 10). */
+/** Mutation scenarios for probing: what is probed, which nodes watch which, and which replies count. */
 import type { DetectorState } from "../../../../speaker/detector/detector.ts";
 import type { DetectorInput } from "../../../../speaker/detector/types.ts";
 import { begin } from "../../random/faults.ts";
@@ -7,12 +7,15 @@ import { Cluster } from "../../world/cluster.ts";
 import { endpointsOn, macOf, SERVICE, serviceAddress } from "../../world/objects.ts";
 import { expected, nothingMoved, type SabotageStory, told } from "./common.ts";
 
-/** The MAC of a host that knows nothing of the cluster. */
+/** The MAC of a host outside the cluster. */
 const STRANGER = "02:00:00:00:ee:ee";
-/** Thirty of the detector, some acquaintance, and a clock that runs fast (E6). */
+/** Thirty detector probes a second, plus keepalives and clock drift. */
 const QUESTIONS_PER_SECOND = 35;
 
-/** Of two nodes and nothing else one is behind a dead port for three seconds: it cannot tell that from a dead peer (E1). */
+/**
+ * One of two nodes, without a gateway, is behind a dead port for three seconds. It cannot distinguish that from a dead
+ * peer.
+ */
 export const twoAlone: SabotageStory = (sabotage) => {
   const { cluster, others } = settled({ sabotage, nodes: 2, gateway: false });
   begin(cluster, "dead-port", others[0] ?? "", 3_000);
@@ -20,13 +23,13 @@ export const twoAlone: SabotageStory = (sabotage) => {
   return [...nothingMoved(cluster), ...unsound(cluster)];
 };
 
-/** A holder of many answers for all but one, and not for the first. */
+/** A holder of many addresses stops replying for its last one. */
 export const oneOfManySilent: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage, addresses: 24 });
   const held = [...cluster.api.vips.values()].filter((vip) => vip.holder?.node === holder).map((vip) => vip.address);
   const silent = held.sort().at(-1) ?? "";
   cluster.wire.unanswered.add(`${holder} ${silent}`);
-  // Asked for once in a minute at least, however many there are.
+  // Every address is probed at least once a minute, however many there are.
   cluster.run(60_000);
   const moved = cluster.moves.map(({ name }) => name);
   return expected(moved.length === 1 && moved[0] === silent, `not ${silent} alone moved: ${told(cluster)}`);
@@ -40,7 +43,7 @@ export const lossyLink: SabotageStory = (sabotage) => {
   return nothingMoved(cluster);
 };
 
-/** Of nine nodes none asks, or is asked, more than three that watch it can. */
+/** With nine nodes, none sends or receives more probes than three watchers account for. */
 export const manyNodes: SabotageStory = (sabotage) => {
   const { cluster } = settled({ sabotage, nodes: 9, addresses: 60 });
   const asked = new Map<string, number>();
@@ -54,7 +57,7 @@ export const manyNodes: SabotageStory = (sabotage) => {
   return expected(most > 25 && most <= QUESTIONS_PER_SECOND, `${most} questions a second at one node`);
 };
 
-/** The first in line for most of its addresses does not watch the node that dies. */
+/** A node dies, and the first candidate for most of its addresses is not one of its watchers. */
 export const diesAmongMany: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage, nodes: 12, addresses: 60 });
   begin(cluster, "power", holder, FOR_LONG_MS);
@@ -63,7 +66,10 @@ export const diesAmongMany: SabotageStory = (sabotage) => {
   return [...unsound(cluster), ...expected(gap < 500, `nobody answered for ${Math.round(gap)} ms`)];
 };
 
-/** Two sites with one subnet, and no way between them; the holder is cut off from the API server only, and the one beside it hears that. */
+/**
+ * Two disconnected sites share a subnet. The holder loses only API access, and the node at its site still gets its
+ * replies.
+ */
 export const twoSites: SabotageStory = (sabotage) => {
   const cluster = new Cluster({ sabotage, seed: 5, nodes: 4, addresses: 1, gateway: false });
   for (const node of ["n3", "n4"]) cluster.wire.sides.set(node, 1);
@@ -74,7 +80,7 @@ export const twoSites: SabotageStory = (sabotage) => {
   return nothingMoved(cluster);
 };
 
-/** A switch that answers for everybody in the name of who announced last, also for the dead (EVPN). */
+/** The switch replies on behalf of the last announcer, even a dead one (EVPN). */
 export const suppressingSwitch: SabotageStory = (sabotage) => {
   const cluster = new Cluster({ sabotage, seed: 7, nodes: 3, addresses: 1 });
   cluster.wire.suppressing = new Map();
@@ -84,7 +90,7 @@ export const suppressingSwitch: SabotageStory = (sabotage) => {
   return unsound(cluster);
 };
 
-/** A foreign host uses the addresses of a node that dies, and answers what everybody is asked. */
+/** A foreign host uses the addresses of a node that dies, and replies to broadcast probes. */
 export const strangerAnswers: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage, addresses: 6 });
   for (const address of cluster.api.vips.keys()) cluster.wire.strangers.set(address, STRANGER);
@@ -106,7 +112,7 @@ export const takenWhileIdle: SabotageStory = (sabotage) => {
   return expected(nodes.length === 0, `${nodes} answers for what a host has`);
 };
 
-/** A foreign host has used the address for years when it is given to a Service (A3). */
+/** A foreign host already uses the address when it is assigned to a Service. */
 export const usedBefore: SabotageStory = (sabotage) => {
   const cluster = new Cluster({ sabotage, seed: 7, nodes: 3, addresses: 2 });
   cluster.wire.strangers.set(ADDRESS, STRANGER);
@@ -120,7 +126,7 @@ export const usedBefore: SabotageStory = (sabotage) => {
   ];
 };
 
-/** Sabotage: an answer is taken for that of whoever should have given it. */
+/** A mutation: every reply is attributed to the expected holder, whatever its MAC. */
 export function anyMac(input: DetectorInput, state: DetectorState): DetectorInput {
   if (input.type !== "heard") return input;
   const answers = input.replies.map((answer) => {
@@ -130,7 +136,7 @@ export function anyMac(input: DetectorInput, state: DetectorState): DetectorInpu
   return { ...input, replies: answers };
 }
 
-/** A foreign host comes up with the address, says so three times over two seconds, and then no more (A4). */
+/** A foreign host starts up with the address and announces it three times in two seconds. */
 export const strangerComesUp: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage });
   for (let said = 0; said < 3; said++) {
@@ -142,7 +148,7 @@ export const strangerComesUp: SabotageStory = (sabotage) => {
   return [...expected(caches === holder, `the hosts send to ${caches || "the stranger"}`), ...unsound(cluster)];
 };
 
-/** A peer announces in error what this node holds, and the record says so within a moment. */
+/** A peer wrongly announces the holder's address, and a quick read of the record confirms the holder. */
 export const peerInError: SabotageStory = (sabotage) => {
   const { cluster, holder, others } = settled({ sabotage });
   for (const worker of cluster.wire.workers) {

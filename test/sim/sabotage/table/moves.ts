@@ -1,4 +1,4 @@
-/** The rules about who takes an address and who is handed one, each broken on purpose (see table.ts). */
+/** Mutations of the rules for take-overs and hand-overs (see table.ts). */
 import type { VirtualIP } from "../../../../lib/model/virtual-ip.ts";
 import type { AddressState } from "../../../../speaker/election/state.ts";
 import type { SpeakerInput, SpeakerState } from "../../../../speaker/node/state.ts";
@@ -11,34 +11,34 @@ export function withAddresses(state: SpeakerState, change: (one: AddressState) =
   return { ...state, addresses: new Map([...state.addresses].map(([name, one]) => [name, change(one)])) };
 }
 
-/** The object that an input brings, whichever way it came. */
+/** The VirtualIP that an input carries, from any source. */
 function objectOf(input: SpeakerInput): VirtualIP | undefined {
   if (input.type === "virtual-ip") return input.vip;
   if (input.type === "written" && input.result.kind === "ok") return input.result.vip;
   return input.type === "read" && input.result.kind === "found" ? input.result.vip : undefined;
 }
 
-/** The object has the uid that was known before, as an event shows it. */
+/** Gives the VirtualIP in a watch event the UID that the speaker already knows. */
 function sameUid(input: SpeakerInput, state: SpeakerState): SpeakerInput {
   if (input.type !== "virtual-ip" || input.vip === undefined) return input;
   const uid = state.addresses.get(input.name)?.uid ?? input.vip.meta.uid;
   return { ...input, vip: { ...input.vip, meta: { ...input.vip.meta, uid } } };
 }
 
-/** Whoever is named in the place of one that answers still does not learn of it as long as that one does. */
+/** Hides from a node that it was recorded as holder after the previous holder's Lease expired. */
 function waitsForSilence(input: SpeakerInput, state: SpeakerState): SpeakerInput | undefined {
   const holder = objectOf(input)?.holder;
   return holder?.node === state.node && holder.reason === "holder-lease-expired" ? undefined : input;
 }
 
-/** Nothing is heard about addresses that were taken and are not recorded yet. */
+/** Drops frames about addresses whose take-over is not recorded yet. */
 function deafWhileUnrecorded(input: SpeakerInput, state: SpeakerState): SpeakerInput | undefined {
   if (input.type !== "worker" || input.message.type !== "heard") return input;
   const name = state.vipNames.get(input.message.address) ?? "";
   return state.addresses.get(name)?.unrecorded === undefined ? input : undefined;
 }
 
-/** Whoever answers without a record does not learn that another one has it. */
+/** Hides from an unrecorded holder that another node was recorded. */
 function unrecordedStays(input: SpeakerInput, state: SpeakerState): SpeakerInput | undefined {
   const vip = objectOf(input);
   const taken = state.addresses.get(vip?.meta.name ?? "")?.unrecorded;
@@ -46,7 +46,7 @@ function unrecordedStays(input: SpeakerInput, state: SpeakerState): SpeakerInput
   return isAnothers && taken !== undefined && vip.holder.epoch > taken.epoch ? undefined : input;
 }
 
-/** As if nobody had answered. */
+/** Drops the replies to the probe that precedes resuming without the API server. */
 function comesBackUnasked(input: SpeakerInput, state: SpeakerState): SpeakerInput {
   if (input.type !== "worker" || input.message.type !== "probed") return input;
   const name = state.probes.get(input.message.id)?.name ?? "";
@@ -59,14 +59,14 @@ function withoutProbes(input: SpeakerInput): SpeakerInput | undefined {
   return input.type === "worker" && input.message.type === "heard" && input.message.how === "probe" ? undefined : input;
 }
 
-/** Whether a holder takes itself for the last resort already. */
+/** Overrides whether a holder considers itself a last resort already. */
 function withLastResort(state: SpeakerState, lastResort: 0 | 1): SpeakerState {
   return withAddresses(state, (one) =>
     one.announcing === undefined ? one : { ...one, announcing: { ...one.announcing, lastResort } },
   );
 }
 
-/** That the last endpoint is gone is not told. */
+/** Drops the update that removes the last endpoint. */
 function withoutLastEndpoint(input: SpeakerInput): SpeakerInput | undefined {
   return input.type === "endpoints" && input.endpoints?.[4].hasAny === false ? undefined : input;
 }

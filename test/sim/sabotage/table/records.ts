@@ -1,4 +1,4 @@
-/** The rules about records, Leases, processes, candidates and strangers, each broken on purpose (see table.ts). */
+/** Mutations of the rules for holder records, Leases, processes, candidates and foreign hosts (see table.ts). */
 import type { AddressState } from "../../../../speaker/election/state.ts";
 import type { SpeakerEffect } from "../../../../speaker/node/state.ts";
 import { macOf } from "../../world/objects.ts";
@@ -7,7 +7,7 @@ import * as records from "../stories/records.ts";
 import * as wide from "../stories/wide.ts";
 import type { Broken } from "./table.ts";
 
-/** Else the missing renewals of Leases have everything listed anew, some seconds later. */
+/** Drops relist effects. Otherwise the missing Lease renewals would trigger a relist a few seconds later. */
 export const withoutDoubt = (effects: readonly SpeakerEffect[]): readonly SpeakerEffect[] =>
   effects.filter(({ type }) => type !== "relist");
 

@@ -1,4 +1,4 @@
-/** The rules about when somebody tries again, each broken on purpose (see table.ts). */
+/** Mutations of the rules for retries and back-offs (see table.ts). */
 import type { AddressState } from "../../../../speaker/election/state.ts";
 import type { SpeakerEffect, SpeakerInput, SpeakerState } from "../../../../speaker/node/state.ts";
 import * as retries from "../stories/retries.ts";
@@ -6,7 +6,7 @@ import { withAddresses } from "./moves.ts";
 import type { Broken } from "./table.ts";
 import { eachStation } from "./wire.ts";
 
-/** Whoever answers does not learn that another one was recorded. */
+/** Hides from an announcing node that another node was recorded. */
 function othersUnread(input: SpeakerInput, state: SpeakerState): SpeakerInput | undefined {
   if (input.type !== "virtual-ip") return input;
   const isServing = state.addresses.get(input.name)?.announcing !== undefined;
@@ -17,14 +17,14 @@ function withoutOutcome(one: AddressState): AddressState {
   return one.pendingRead?.reason === "write-outcome" ? { ...one, pendingRead: undefined } : one;
 }
 
-/** A MAC that stands in no Lease any more is foreign at once. */
+/** Treats a MAC as foreign as soon as no Lease lists it. */
 function withoutFormerMacs(state: SpeakerState): SpeakerState {
   const { peerLeases } = state;
   const macOwners = new Map([...state.macOwners].filter(([mac]) => peerLeases.macs.get(mac)?.lastSeenMs === undefined));
   return { ...state, macOwners };
 }
 
-/** Once it was told to end it answers nothing. */
+/** Withdraws every address as soon as shutdown begins. */
 function silentAsItLeaves(effects: readonly SpeakerEffect[], state: SpeakerState): readonly SpeakerEffect[] {
   const silence = { type: "table", generation: state.generation, entries: [] } as const;
   return state.shutdown !== undefined ? [...effects, { type: "worker", message: silence }] : effects;

@@ -1,4 +1,7 @@
-/** Each rule, how it is broken on purpose, and the story that must find it. */
+/**
+ * The main table of mutation tests. Each entry has a protocol rule, the mutation that breaks it, and the scenario that
+ * must detect that.
+ */
 import type { TargetPlan, WatchPlan } from "../../../../speaker/detector/types.ts";
 import type { AddressState } from "../../../../speaker/election/state.ts";
 import type { SpeakerEffect, SpeakerState } from "../../../../speaker/node/state.ts";
@@ -14,7 +17,7 @@ export interface Broken {
   readonly story: stories.SabotageStory;
 }
 
-/** Whoever is first in line claims what a living node holds. */
+/** Makes the first candidate claim addresses that a live node holds. */
 function takeBack(effects: readonly SpeakerEffect[], state: SpeakerState, now: number): readonly SpeakerEffect[] {
   const claims = [...state.addresses.values()].flatMap((one): readonly SpeakerEffect[] => {
     const first = state.placements.get(one.name)?.ordered[0];
@@ -33,7 +36,7 @@ function justMoved(addresses: Iterable<AddressState>, now: number): boolean {
   return [...addresses].some((one) => one.record !== undefined && now < one.recordSeenMs + 30_000);
 }
 
-/** Every station of a plan, as `change` makes it. */
+/** Applies `change` to every target of a watch plan. */
 export function withStations(plan: WatchPlan, change: (one: TargetPlan) => TargetPlan): WatchPlan {
   return { segments: plan.segments.map((segment) => ({ ...segment, targets: segment.targets.map(change) })) };
 }

@@ -1,4 +1,4 @@
-/** The rules about what is asked on the wire, what an answer is worth, and when a worker stops to answer, each broken on purpose (see table.ts). */
+/** Mutations of the rules for probing, replies and self-fencing (see table.ts). */
 import type { Candidate } from "../../../../speaker/candidates/order.ts";
 import type { DetectorState } from "../../../../speaker/detector/detector.ts";
 import type { Target } from "../../../../speaker/detector/station.ts";
@@ -15,12 +15,12 @@ export function eachStation(state: DetectorState, change: (one: Target) => Targe
   return { ...state, targets: new Map([...state.targets].map(([key, one]) => [key, change(one)])) };
 }
 
-/** The loop turns as if it had turned all the time, and the main thread had not been waited for meanwhile. */
+/** Hides stalls from the fence, and does not count them as time spent waiting for the main thread. */
 function withoutGaps({ input, state }: FenceTold, now: number): FenceTold {
   return { input, state: { ...state, loopAt: now, mainAliveAt: state.mainAliveAt + now - state.loopAt } };
 }
 
-/** Two losses in a row are enough for it: one that is missed and one of the burst. */
+/** Reaches a verdict after two losses in a row instead of sixteen. */
 function judgedSoon(one: Target): Target {
   const { burst } = one;
   if (burst === undefined || burst.lost < 2) return one;
@@ -32,7 +32,7 @@ function nobodyAnswers(input: SpeakerInput): SpeakerInput {
   return { ...input, message: { ...input.message, answers: [] } };
 }
 
-/** Whoever has answered is not asked alone, but with everybody. */
+/** Turns the unicast probe to a host that replied into a broadcast. */
 function askedWithAll(effect: SpeakerEffect): SpeakerEffect {
   if (effect.type !== "worker" || effect.message.type !== "probe") return effect;
   return { ...effect, message: { ...effect.message, to: undefined } };
@@ -46,7 +46,7 @@ function withoutHearing(effect: SpeakerEffect): SpeakerEffect {
   return effect.type === "facts" ? { ...effect, facts: { ...effect.facts, hearing: {} } } : effect;
 }
 
-/** What a node knows of itself as a candidate. */
+/** Changes a node's view of itself as a candidate. */
 function asOwn(state: SpeakerState, change: (own: Candidate) => Partial<Candidate>): SpeakerState {
   const places = [...state.placements].map(([name, place]) => {
     const ordered = place.ordered.map((one) => (one.node === state.node ? { ...one, ...change(one) } : one));
@@ -55,7 +55,7 @@ function asOwn(state: SpeakerState, change: (own: Candidate) => Partial<Candidat
   return { ...state, placements: new Map(places) };
 }
 
-/** As if it had answered under the next record already. */
+/** Makes it look as if the node had already announced under the next record. */
 function asHeldBefore(state: SpeakerState): SpeakerState {
   const addresses = [...state.addresses].map(([name, one]) => {
     return [name, { ...one, reportedEpoch: (one.record?.epoch ?? 0) + 1 }] as const;
@@ -63,7 +63,7 @@ function asHeldBefore(state: SpeakerState): SpeakerState {
   return { ...state, addresses: new Map(addresses) };
 }
 
-/** Whom nobody has answered takes itself to hear. */
+/** A node that has had no reply yet assumes that it has connectivity. */
 function asHearing(state: SpeakerState): SpeakerState {
   const hearing = [...state.connectivity].map(
     ([name, one]) => [name, { ...one, connected: one.connected ?? true }] as const,
@@ -71,7 +71,7 @@ function asHearing(state: SpeakerState): SpeakerState {
   return { ...state, connectivity: new Map(hearing) };
 }
 
-/** As if others had answered it ever since. */
+/** Makes it look as if the node had just received a reply. */
 function asHeardNow(state: SpeakerState, now: number): SpeakerState {
   const hearing = [...state.connectivity].map(([name, one]) => [name, { ...one, lastReplyMs: now }] as const);
   return { ...state, connectivity: new Map(hearing) };
