@@ -4,8 +4,8 @@ import { lineOf, namesFor, percentile } from "./figures.ts";
 describe("percentile", () => {
   const hundred = Array.from({ length: 100 }, (_, index) => 100 - index);
   test.each([
-    ["the median of an odd number", [3, 1, 2], 0.5, 2],
-    ["the lower middle of an even number", [4, 1, 3, 2], 0.5, 2],
+    ["the median of an odd number of samples", [3, 1, 2], 0.5, 2],
+    ["the lower middle of an even number of samples", [4, 1, 3, 2], 0.5, 2],
     ["p99 of a hundred", hundred, 0.99, 99],
     ["p99 of few is the largest", [5, 7, 6], 0.99, 7],
     ["one sample", [8], 0.99, 8],
@@ -13,7 +13,7 @@ describe("percentile", () => {
     expect(percentile(samples, share)).toBe(expected);
   });
 
-  test("of nothing is not a number", () => {
+  test("is NaN without samples", () => {
     expect(percentile([], 0.5)).toBeNaN();
   });
 });

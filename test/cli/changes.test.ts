@@ -39,7 +39,7 @@ function scene(
 const drained = (name: string) => node(name, {}, { "berth.dev/drained": "" });
 const MOVED = { virtualips: [vip("10.0.0.10", "web", { holder: "n2" })] };
 
-test("move: the wish is for the record that was seen, and it is told when it has come true", async () => {
+test("move: ties the request to the observed holder record and reports when the move is done", async () => {
   const { session, written, told, tell } = scene({}, (lists) => Object.assign(lists, MOVED));
   await moveAddresses(session, "web", "n2", tell);
   expect(written).toEqual(['virtualips/10.0.0.10 {"berth.dev/move-to":"n2/1"}']);
@@ -47,15 +47,15 @@ test("move: the wish is for the record that was seen, and it is told when it has
 });
 
 test.each([
-  ["a node that is none", "web", "n9", 'node "n9" not found. Available: n1, n2'],
-  ["a Service without an address", "bare", "n2", "bare has no assigned address to move"],
+  ["rejects an unknown node", "web", "n9", 'node "n9" not found. Available: n1, n2'],
+  ["rejects a Service without an address", "bare", "n2", "bare has no assigned address to move"],
 ])("move: %s", async (_, what, to, problem) => {
   const { session, written, tell } = scene({ services: [...(WELL["services"] ?? []), service("bare")] });
   await expect(moveAddresses(session, what, to, tell)).rejects.toThrow(problem);
   expect(written).toEqual([]);
 });
 
-test("move: a drained node is refused", async () => {
+test("move: rejects a drained node", async () => {
   const { session, written, tell } = scene({ nodes: [node("n1"), drained("n2")] });
   await expect(moveAddresses(session, "web", "n2", tell)).rejects.toThrow("First run: kubectl berth undrain n2");
   expect(written).toEqual([]);
@@ -105,7 +105,7 @@ describe("move: a request that is not carried out", () => {
   });
 });
 
-test("drain and undrain: the node is marked until the mark is taken off", async () => {
+test("drain marks the node and undrain removes the mark", async () => {
   const { session, written, told, tell } = scene({}, (lists) => Object.assign(lists, MOVED));
   await drainNode(session, "n1", tell);
   await undrainNode(session, "n1", tell);
@@ -116,7 +116,7 @@ test("drain and undrain: the node is marked until the mark is taken off", async 
   expect(told).toEqual(["node/n1 drained", "node/n1 undrained"]);
 });
 
-test("pin: each Service asks for what it has", async () => {
+test("pin: makes each Service request its current address", async () => {
   const { session, written, told, tell } = scene({ services: [...(WELL["services"] ?? []), service("bare")] });
   await pinAddresses(session, false, tell);
   expect(written).toEqual(['services/web {"berth.dev/ips":"10.0.0.10"}']);
@@ -126,7 +126,7 @@ test("pin: each Service asks for what it has", async () => {
   expect(elsewhere.written).toEqual([]);
 });
 
-test("renumber: who is outside the pool gets another address, but for who asks for his by name", async () => {
+test("renumber: moves Services that are outside the pool, unless they request their address explicitly", async () => {
   const named = service("named", {
     ip: "10.0.0.11",
     annotations: { "berth.dev/ips": "10.0.0.11" },
@@ -151,7 +151,7 @@ test("renumber: who is outside the pool gets another address, but for who asks f
   await expect(renumberPool(session, "wan", tell)).rejects.toThrow('IPPool "wan" not found. Available: lan');
 });
 
-test("renumber: it fails where a Service still has its old address in the end", async () => {
+test("renumber: fails if a Service still has its old address at the end", async () => {
   const { session, told, tell } = scene({ ippools: [pool("lan", ["192.168.5.10-192.168.5.20"])] });
   await expect(renumberPool(session, "lan", tell)).rejects.toThrow(
     "timed out after 60 s waiting for a new address for default/web",
@@ -159,7 +159,7 @@ test("renumber: it fails where a Service still has its old address in the end", 
   expect(told).toEqual([]);
 });
 
-test("drain: it fails where an address stays that another node may have", async () => {
+test("drain: fails if an address stays although another node is eligible", async () => {
   const { session, told, tell } = scene({ nodes: [drained("n1"), node("n2")] });
   await expect(drainNode(session, "n1", tell)).rejects.toThrow(
     'timed out waiting for node "n1" to hand over 10.0.0.10',
@@ -178,10 +178,10 @@ test.each([
 
 test.each<readonly [string, ServiceParts]>([
   ["another address", { annotations: { "berth.dev/ips": "10.0.0.11" } }],
-  ["another address, by the field", { spec: { loadBalancerIP: "10.0.0.11" } }],
-  ["what cannot be read", { annotations: { "berth.dev/ips": "10.0.0.x" } }],
+  ["another address in spec.loadBalancerIP", { spec: { loadBalancerIP: "10.0.0.11" } }],
+  ["an unparsable address", { annotations: { "berth.dev/ips": "10.0.0.x" } }],
   ["another pool", { annotations: { "berth.dev/pool": "wan" }, told: ["RequestNotMet", ""] }],
-])("pin: a Service that asks for %s is left alone, and named", async (_, parts) => {
+])("pin: skips and reports a Service that requests %s", async (_, parts) => {
   const { session, written, told, tell } = scene({ services: [service("web", { ip: "10.0.0.10", ...parts })] });
   await pinAddresses(session, false, tell);
   expect(written).toEqual([]);

@@ -30,46 +30,61 @@ test.each([
   ["kube-system/cilium", /Cilium.*devices/],
   ["calico-system/calico-node", /Calico.*bpfDataIfacePattern/],
   ["kube-system/kube-proxy", /network\. For other causes, run: kubectl berth explain/],
-])("an address that is not reached beside %s: what to look at", (name, wayOut) => {
+])("suggests what to check for an unreachable address when %s is running", (name, wayOut) => {
   expect(unreachableRemedy({ ...AROUND, ...running(name) })).toMatch(wayOut);
 });
 
-test("a healthy cluster has no fault", async () => {
+test("finds no problem in a healthy cluster", async () => {
   expect(await faults({ services: [written("berth-controller")] })).toEqual([]);
 });
 
 test.each<readonly [string, Lists, Partial<ClusterEnvironment>, readonly string[]]>([
-  ["an old Kubernetes", {}, { version: "v1.28.4+k3s1" }, ["Berth requires 1.31"]],
-  ["ipvs without strictARP", {}, { proxy: { mode: "ipvs", strictARP: false } }, ["Set ipvs.strictARP to true"]],
-  ["ipvs with it", {}, { proxy: { mode: "ipvs", strictARP: true } }, []],
-  ["k3s's own load balancer", {}, running("kube-system/svclb-web-1f2e"), ["--disable=servicelb"]],
-  ["MetalLB", {}, running("metallb-system/speaker"), ["MetalLB speakers are running"]],
-  ["MetalLB in another namespace", {}, running("network/metallb-speaker"), ["MetalLB speakers are running"]],
-  ["MetalLB by its image", {}, running("network/speaker", "quay.io/metallb/speaker:v0.15"), ["MetalLB speakers"]],
-  ["kube-vip for Services", {}, running("kube-system/kube-vip-ds", "", ["svc_enable=true"]), ["Remove svc_enable"]],
-  ["kube-vip for the control plane", {}, running("kube-system/kube-vip-ds", "", ["svc_enable=false"]), []],
-  ["another class", { services: [written("cilium", "10.0.0.1", { loadBalancerClass: "x.io/y" })] }, {}, []],
-  ["a status taken over from MetalLB", { services: [written("controller")] }, {}, []],
+  ["reports an old Kubernetes version", {}, { version: "v1.28.4+k3s1" }, ["Berth requires 1.31"]],
+  ["reports IPVS without strictARP", {}, { proxy: { mode: "ipvs", strictARP: false } }, ["Set ipvs.strictARP to true"]],
+  ["accepts IPVS with strictARP", {}, { proxy: { mode: "ipvs", strictARP: true } }, []],
+  ["reports k3s ServiceLB", {}, running("kube-system/svclb-web-1f2e"), ["--disable=servicelb"]],
+  ["reports MetalLB", {}, running("metallb-system/speaker"), ["MetalLB speakers are running"]],
+  ["reports MetalLB in another namespace", {}, running("network/metallb-speaker"), ["MetalLB speakers are running"]],
   [
-    "another writer before the install",
+    "recognises MetalLB by its image",
+    {},
+    running("network/speaker", "quay.io/metallb/speaker:v0.15"),
+    ["MetalLB speakers"],
+  ],
+  [
+    "reports kube-vip when it handles Services",
+    {},
+    running("kube-system/kube-vip-ds", "", ["svc_enable=true"]),
+    ["Remove svc_enable"],
+  ],
+  ["accepts kube-vip for the control plane only", {}, running("kube-system/kube-vip-ds", "", ["svc_enable=false"]), []],
+  [
+    "accepts a Service of another class",
+    { services: [written("cilium", "10.0.0.1", { loadBalancerClass: "x.io/y" })] },
+    {},
+    [],
+  ],
+  ["accepts a status taken over from MetalLB", { services: [written("controller")] }, {}, []],
+  [
+    "reports another status writer before Berth is installed",
     { services: [written("k3s")], virtualips: [] },
     { isInstalled: false },
     ['default/web: "k3s" writes the addresses in the Service status. When you switch to Berth: start every k3s server'],
   ],
   [
-    "another writer of the status",
+    "reports another status writer",
     { services: [written("k3s", "10.0.0.1")] },
     {},
     ["default/web: The addresses in this Service's status are also written by"],
   ],
   [
-    "a pool beside the nodes' network",
+    "reports a pool outside the nodes' subnets",
     { ippools: [pool("lan", ["10.0.0.10-10.0.0.11"]), pool("far", ["192.168.7.0/24"])] },
     {},
     ["IPPool far: no node has an interface for 192.168.7.0"],
   ],
   [
-    "what the speakers see",
+    "reports problems that the speakers publish",
     {
       nodes: [node("n1"), node("n2")],
       leases: [
@@ -81,13 +96,18 @@ test.each<readonly [string, Lists, Partial<ClusterEnvironment>, readonly string[
     {},
     ["Node n1: kube-proxy is not ready", "Node n2: the kernel replies to ARP or NDP for 10.0.0.10"],
   ],
-  ["not installed: no fault", { leases: [], virtualips: [], ippools: [] }, { isInstalled: false }, []],
+  [
+    "finds no problem when Berth is not installed",
+    { leases: [], virtualips: [], ippools: [] },
+    { isInstalled: false },
+    [],
+  ],
 ])("%s", async (_, lists, around, expected) => {
   const found = await faults(lists, around);
   expect(found).toEqual(expected.map((text) => expect.stringContaining(text)));
 });
 
-test("what else is in the cluster is read as it stands there", async () => {
+test("reads the other components in the cluster from their API objects", async () => {
   const containers = [{ image: "kube-vip:1", env: [{ name: "svc_enable", value: "true" }] }];
   const answers: Readonly<Record<string, Json>> = {
     "/version": { gitVersion: "v1.36.0" },
@@ -108,7 +128,7 @@ test("what else is in the cluster is read as it stands there", async () => {
   });
 });
 
-test("the controller's account, which may read less, sees what it may", async () => {
+test("reports what it can with the controller's more restricted service account", async () => {
   const asked: string[] = [];
   const own = apiOf(WELL);
   const get = async (path: string): Promise<Json> => {

@@ -36,8 +36,8 @@ const without = (reason: string, message: string): Lists => ({
   virtualips: [],
 });
 
-describe("a Service", () => {
-  test("all is well: who answers, who is next, and how to try it", async () => {
+describe("explain for a Service", () => {
+  test("shows the holder, the next candidate and a test command when healthy", async () => {
     const chain = await explained({});
     expect(broken(chain)).toEqual([]);
     expect(lines(chain, "10.0.0.10")).toContain("announced by n1 on eth0");
@@ -49,7 +49,7 @@ describe("a Service", () => {
   const FULL = "No free IPv4 addresses in any IPPool (lan). Add addresses or delete a Service";
   const OUTSIDE = "10.9.9.9 is not in any IPPool. Add it to one, or request a different address";
   const announced = (reason: string, message: string) => [{ type: "Announced", status: "False", reason, message }];
-  test("where nobody may answer, the record's holder is not said to, and the end says what to do", async () => {
+  test("does not claim that the holder announces when no node is eligible, and ends with a remedy", async () => {
     const conditions = announced("NoSpeaker", "No node can announce 10.0.0.10");
     const chain = await explained({
       leases: [controller()],
@@ -61,17 +61,17 @@ describe("a Service", () => {
 
   const BY_HOST = "02:aa:00:00:00:01, a host outside the cluster, replies for 10.0.0.10. Change that host's address";
   test.each<readonly [string, Lists, readonly string[], string]>([
-    ["no pool", { ...without("NoPool", NO_POOL), ippools: [] }, ["Address"], NO_POOL],
-    ["all addresses in use", without("PoolExhausted", FULL), ["Address"], FULL],
-    ["a request outside every pool", without("AddressNotInPool", OUTSIDE), ["Address"], OUTSIDE],
+    ["reports that there is no pool", { ...without("NoPool", NO_POOL), ippools: [] }, ["Address"], NO_POOL],
+    ["reports that all addresses are in use", without("PoolExhausted", FULL), ["Address"], FULL],
+    ["reports a request outside every pool", without("AddressNotInPool", OUTSIDE), ["Address"], OUTSIDE],
     [
-      "no endpoint",
+      "reports that there is no endpoint",
       { endpointslices: [slice("web", "n2", false)] },
       ["Endpoints"],
       "No pod is ready. Check the pods: kubectl -n default get pods -l app=web",
     ],
     [
-      "every node has the exclude label, and the speakers are strict",
+      "reports that every node has the exclude label when the speakers honour it",
       {
         nodes: [node("n1", EXCLUDED), node("n2", EXCLUDED)],
         leases: [
@@ -87,7 +87,7 @@ describe("a Service", () => {
       "No node can announce 10.0.0.10",
     ],
     [
-      "a foreign host has the address",
+      "reports a foreign host that uses the address",
       {
         virtualips: [
           vip("10.0.0.10", "web", {
@@ -100,25 +100,25 @@ describe("a Service", () => {
       BY_HOST,
     ],
     [
-      "no controller",
+      "reports that there is no controller",
       { leases: [speaker("n1"), speaker("n2"), controller(300_000)] },
       ["Controller"],
       "No controller is running",
     ],
     [
-      "the holder's speaker is dead",
+      "reports that the holder's speaker is dead",
       { leases: [speaker("n1", 300_000), speaker("n2"), controller()] },
       ["10.0.0.10"],
       "The speaker on n1 is not renewing its Lease",
     ],
     [
-      "another type",
+      "reports a Service of another type",
       { services: [service("web", { spec: { type: "NodePort" } })] },
       ["Service"],
       "Only Services of type LoadBalancer",
     ],
     [
-      "another class",
+      "reports a Service of another class",
       { services: [service("web", { spec: { loadBalancerClass: "x.io/y" } })] },
       ["Service"],
       "Recreate the Service with class berth.dev/l2",
@@ -134,31 +134,31 @@ describe("a Service", () => {
   });
   const UNREADY = { "berth.dev/proxy-ready": "false" };
   test.each<readonly [string, Lists, string]>([
-    ["a request that is not met", web({ told: ["RequestNotMet", OUTSIDE] }), OUTSIDE],
+    ["an unmet request", web({ told: ["RequestNotMet", OUTSIDE] }), OUTSIDE],
     ["a misspelt annotation", web({ annotations: { "berth.dev/pol": "lan" } }), "berth.dev/pol"],
     [
-      "what is broken comes first",
+      "a failure before a warning",
       { ...web({ annotations: { "berth.dev/pol": "lan" } }), endpointslices: [] },
       "No pod is ready",
     ],
-    ["candidates, but no holder", { virtualips: [vip("10.0.0.10", "web")] }, "the speaker logs on n"],
+    ["candidates without a holder", { virtualips: [vip("10.0.0.10", "web")] }, "the speaker logs on n"],
     ["a status that k3s has written", web({ ip: "10.0.0.1", writer: "k3s" }), "--disable=servicelb"],
-    ["a status taken over from MetalLB", web({ writer: "controller" }), "No problems found"],
+    ["no problem for a status taken over from MetalLB", web({ writer: "controller" }), "No problems found"],
     [
-      "the holder's kube-proxy",
+      "a kube-proxy problem on the holder",
       { leases: [speaker("n1", 0, UNREADY), speaker("n2"), controller()] },
       "Node n1: kube-proxy is not ready",
     ],
     [
-      "another node's kube-proxy",
+      "no problem when kube-proxy fails on another node",
       { leases: [speaker("n1"), speaker("n2", 0, UNREADY), controller()] },
       "No problems found",
     ],
-  ])("with an address: %s", async (_, changes, conclusion) => {
+  ])("for a Service with an address, reports %s", async (_, changes, conclusion) => {
     expect((await explained(changes)).conclusion).toContain(conclusion);
   });
 
-  test("without an address it says of each pool what keeps the Service from it", async () => {
+  test("explains why each pool cannot be used when the Service has no address", async () => {
     const ippools = [
       pool("lan", ["10.0.0.10-10.0.0.11"], { priority: 1 }),
       pool("other-team", ["10.0.1.0/24"], { priority: 2, namespaces: ["shop"] }),
@@ -181,14 +181,14 @@ describe("a Service", () => {
   });
 });
 
-test("a node that is drained is named as such, holder or next", async () => {
+test("marks a drained node, whether it is the holder or the next candidate", async () => {
   const drained = (name: string) => node(name, {}, { "berth.dev/drained": "" });
   const text = lines(await explained({ nodes: [drained("n1"), drained("n2")] }), "10.0.0.10");
   expect(text).toContain("announced by n1 (drained) on eth0");
   expect(text).toContain("standby nodes: n2 (drained)");
 });
 
-test("who may not have an address is told why, before anything is asked of the speakers", async () => {
+test("explains why a Service may not have an address before it checks the speakers", async () => {
   const nodes = [node("n1"), node("n2"), node("n3")];
   const { snapshot } = await asked({ ...WELL, nodes }, "web");
   const [first] = snapshot.vips;
@@ -200,11 +200,11 @@ test("who may not have an address is told why, before anything is asked of the s
   expect(ineligibilityMessage(snapshot, first, "n4")).toBe('node "n4" not found. Available: n1, n2, n3');
 });
 
-describe("an address", () => {
+describe("explain for an address", () => {
   test.each<readonly [string, Lists, string, string]>([
-    ["in use", {}, "10.0.0.10", "kubectl berth explain svc/default/web"],
+    ["describes an address that is in use", {}, "10.0.0.10", "kubectl berth explain svc/default/web"],
     ["free", {}, "10.0.0.11", "A Service can request this address with the berth.dev/ips annotation"],
-    ["of no pool", {}, "10.0.0.99", "10.0.0.99 is not in any IPPool"],
+    ["reports an address that is in no pool", {}, "10.0.0.99", "10.0.0.99 is not in any IPPool"],
   ])("%s", async (_, changes, address, conclusion) => {
     expect((await explained(changes, address)).conclusion).toContain(conclusion);
   });

@@ -13,7 +13,7 @@ const lasting = { ...WELL, leases: [speaker("n1", -3_600_000), speaker("n2", -3_
 
 type Case = readonly [args: string, code: 1 | 2, said: string];
 
-describe("mistakes", () => {
+describe("reports user errors", () => {
   let program: Program;
 
   beforeAll(async () => {
@@ -50,7 +50,7 @@ describe("mistakes", () => {
   }
 
   longTest(
-    "commands and flags",
+    "invalid commands and flags",
     () =>
       expectAll([
         ["statsu", 2, "Did you mean status?"],
@@ -70,7 +70,7 @@ describe("mistakes", () => {
   );
 
   longTest(
-    "names that are not there",
+    "names that do not exist",
     () =>
       expectAll([
         ["explain svc/wab", 1, 'Service "default/wab" not found'],
@@ -90,7 +90,7 @@ describe("mistakes", () => {
   );
 
   longTest(
-    "kubeconfigs",
+    "unusable kubeconfigs",
     () =>
       expectAll([
         ["status --context work", 1, 'context "work" not found. Available: fake'],
@@ -120,13 +120,13 @@ describe("mistakes", () => {
     commands.map((command) => [`${command} --kubeconfig ${kubeconfig}`, 1, said]);
 
   longTest(
-    "a cluster that is not there",
+    "an unreachable cluster",
     () => expectAll(each([...COMMANDS, "import metallb"], "closed", "unable to connect to the cluster (")),
     300_000,
   );
 
   longTest(
-    "no rights",
+    "missing permissions",
     () =>
       expectAll([
         ...each(
@@ -153,7 +153,7 @@ describe("mistakes", () => {
   );
 
   longTest(
-    "what is no configuration of the load balancer is told within the output, which is no IPPool then",
+    "import of an unrelated file, as comments in the output and without an IPPool",
     async () => {
       for (const file of ["broken.yaml", "empty.yaml", "notes.txt", "kubeconfig", "kubectl-berth"]) {
         const { code, out, error } = await program.run(["import", "metallb", file]);

@@ -11,7 +11,7 @@ import { apiOf, service } from "./cluster.ts";
 const POOL = { metadata: { name: "home", namespace: "metallb-system" }, spec: { addresses: ["10.0.0.10-10.0.0.20"] } };
 const ADVERTISEMENT = { metadata: { name: "home", namespace: "metallb-system" }, spec: {} };
 
-test("from the cluster: lists as the API server writes them; what it does not have is left out", async () => {
+test("reads lists from the cluster and skips resources that it does not have", async () => {
   const lists: Readonly<Record<string, Json>> = {
     "/apis/metallb.io/v1beta1/ipaddresspools": {
       apiVersion: "metallb.io/v1beta1",
@@ -37,7 +37,7 @@ test("from the cluster: lists as the API server writes them; what it does not ha
   ]);
 });
 
-test("from files; one that is not there is named", () => {
+test("reads files and reports a missing one by name", () => {
   const directory = mkdtempSync(join(tmpdir(), "berth-import-"));
   const file = join(directory, "pools.yaml");
   writeFileSync(file, "a: 1\n");

@@ -12,7 +12,7 @@ import { apiOf, asked, controller, node, pool, service, speaker, type VipParts, 
 
 const unpainted = (_: string, text: string): string => text;
 
-test("status: all is well", async () => {
+test("status: prints a healthy cluster", async () => {
   const { snapshot } = await asked(WELL, "web");
   expect(renderStatus(buildStatus(snapshot), false, unpainted).split("\n")).toEqual([
     "✓ No problems found",
@@ -29,7 +29,7 @@ test("status: all is well", async () => {
   ]);
 });
 
-test("status: what is wrong comes first, each with its way out", async () => {
+test("status: lists problems first, each with a remedy", async () => {
   const lists = {
     ...WELL,
     ippools: [pool("lan", ["10.0.0.10-10.0.0.11"]), pool("large", ["fd00::/64"])],
@@ -50,7 +50,7 @@ test("status: what is wrong comes first, each with its way out", async () => {
   expect(text).toContain("first-holder");
 });
 
-test("status: a node that somebody drains of addresses says so, in every form", async () => {
+test("status: marks a drained node in every output format", async () => {
   const drained = node("n2", {}, { "berth.dev/drained": "2026-01-01T00:00:00Z" });
   const { snapshot } = await asked({ ...WELL, nodes: [node("n1"), drained] }, "web");
   const status = buildStatus(snapshot);
@@ -60,7 +60,7 @@ test("status: a node that somebody drains of addresses says so, in every form", 
     expect(renderStatus(status, isWide, unpainted)).toContain(`n2    runs     0          ${note}`);
 });
 
-test("a text of a user does not steer the terminal", () => {
+test("keeps control characters in user-supplied text from reaching the terminal", () => {
   const links = [{ what: "Service", state: "broken", lines: ["\u001b[2Jgone"] }] as const;
   const text = renderChain({ subject: "web\u0007", links, conclusion: "a\nb" }, unpainted);
   expect(text).toBe("web\\x07\n  ✗ Service  \\x1b[2Jgone\n\n→ a\\x0ab");
@@ -73,20 +73,20 @@ test.each([
   [0.5, 5],
   [0.999, 9],
   [1, 10],
-])("a pool that is full to %d", (share, blocks) => {
+])("draws the usage bar for a pool with utilisation %d", (share, blocks) => {
   expect(formatUsageBar(share)).toBe("█".repeat(blocks).padEnd(10, "░"));
 });
 
-describe("moves", () => {
+describe("describes moves", () => {
   const one = (parts: VipParts) => must(parseVirtualIP(vip("10.0.0.10", "web", parts)));
   const free = one({});
   const held = one({ holder: "n1" });
   const moved = { ...held, holder: { ...must(held.holder), node: "n2", epoch: 2, reason: "holder-unreachable" } };
   test.each([
     ["new", undefined, free, "was assigned"],
-    ["first holder", free, held, "<none> → n1 (first-holder)"],
+    ["an address that gets its first holder", free, held, "<none> → n1 (first-holder)"],
     ["moved", held, moved, "n1 → n2 (holder-unreachable)"],
-    ["a condition", held, { ...held, conditions: [] }, undefined],
+    ["ignores a change of conditions", held, { ...held, conditions: [] }, undefined],
     ["gone", held, undefined, "was released"],
   ])("%s", (_, before, after, text) => {
     const move = detectMove(before, after);
@@ -94,7 +94,7 @@ describe("moves", () => {
   });
 });
 
-test("watch: what has an address already has not moved", async () => {
+test("watch: does not report existing addresses as moves", async () => {
   const told: string[] = [];
   const { promise: listed, resolve } = Promise.withResolvers<void>();
   const stop = watchMoves(apiOf(WELL), (line) => {
@@ -106,7 +106,7 @@ test("watch: what has an address already has not moved", async () => {
   expect(told).toEqual(["Watching 1 address(es) for moves. Press Ctrl+C to stop"]);
 });
 
-describe("what is asked about", () => {
+describe("resolves the subject argument", () => {
   test.each(["web", "svc/web", "service/web", "Services/web", "default/web", " svc/web "])("%s", async (text) => {
     const { subject } = await asked(WELL, text);
     expect(subject).toMatchObject({ service: { meta: { name: "web" } } });
@@ -114,7 +114,7 @@ describe("what is asked about", () => {
   test.each(["10.0.0.10", "10.0.0.10/32", "[fd00::1]"])("%s", async (text) => {
     expect((await asked(WELL, text)).subject).toHaveProperty("ip");
   });
-  test("one of another namespace is named", async () => {
+  test("points to a Service of that name in another namespace", async () => {
     const { snapshot } = await asked(WELL, "web");
     expect(parseSubject("web", "shop", snapshot.services)).toMatchObject({
       reason: expect.stringContaining("-n default"),

@@ -18,7 +18,7 @@ beforeAll(async () => {
 }, 60_000);
 afterAll(() => program.remove());
 
-test("what is asked is printed, in the form that is asked for", async () => {
+test("prints the result in the requested format", async () => {
   const [plain, asJson, asYaml] = await Promise.all([
     program.run(["explain", "svc/web"]),
     program.run(["status", "-o=json"]),
@@ -29,14 +29,14 @@ test("what is asked is printed, in the form that is asked for", async () => {
   expect(asYaml.out).toMatch(/^subject: Address 10\.0\.0\.10\n/);
 });
 
-test("colours are for a terminal alone, unless somebody wants them", async () => {
+test("uses colour only on a terminal, unless it is forced", async () => {
   const { out } = await program.run(["status"], { FORCE_COLOR: "1" });
   expect(out).toContain("\u001b[32m✓");
   expect((await program.run(["status"])).out).not.toContain("\u001b");
 });
 
 longTest(
-  "a shell is told what may come next: commands, flags, files, and what is in the cluster",
+  "completes commands, flags, files and cluster objects",
   async () => {
     const cases: readonly (readonly [line: string, offered: readonly string[], files?: ":0"])[] = [
       ["un", ["undrain"]],
@@ -68,7 +68,7 @@ longTest(
   120_000,
 );
 
-test("the npm package is not tied to Linux, since this command runs anywhere", () => {
+test("does not restrict the npm package to Linux, since the CLI runs anywhere", () => {
   const { os, libc } = JSON.parse(readFileSync(new URL("../../package.json", import.meta.url), "utf8"));
   expect([os, libc]).toEqual([undefined, undefined]);
 });

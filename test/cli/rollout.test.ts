@@ -75,7 +75,7 @@ test.each<readonly [string, Lists]>([
   expect(await faults({ events: [warning("new", "old")], ...lists })).toEqual([]);
 });
 
-test("says so when the account may not list pods", async () => {
+test("reports when the account may not list pods", async () => {
   const api = { ...apiOf({}), get: () => Promise.reject(errorFromStatus(403, undefined)) };
   expect(await checkWorkloads(api)).toEqual([{ isGood: true, message: expect.stringContaining("not checked") }]);
 });

@@ -83,7 +83,7 @@ describe.each(Object.keys(SHELLS))("%s", (name) => {
   });
 });
 
-test("what takes long is told on a terminal, and taken back", async () => {
+test("shows progress for a slow operation on a terminal, then erases it", async () => {
   const command = `${process.execPath} ${program.path} status --kubeconfig slow`;
   const shown = await typedInto(command, []);
   expect(shown).toContain("reading the cluster … 1 s\u001b[1G\u001b[2K");

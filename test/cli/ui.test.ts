@@ -106,7 +106,7 @@ function run(port: string, config = "kubeconfig"): ChildProcess {
   return child;
 }
 
-test("it says where the page is, and goes on when another controller takes over", async () => {
+test("prints the page's URL and keeps working when another controller takes over", async () => {
   const page = Number(new URL(shown.url).port);
   pods = { old: "nobody", first: page };
   const child = run("0");
@@ -127,23 +127,29 @@ test("it says where the page is, and goes on when another controller takes over"
 
 test.each([
   [
-    "the page is off",
+    "fails when the page is disabled",
     { a: "nobody" },
     "0",
     1,
     "kubectl -n berth-system set env deployment/berth-controller BERTH_UI=true",
   ],
-  ["no controller", {}, "0", 1, "no controller pod is ready. Check the pods: kubectl -n berth-system get pods"],
-  ["no rights", { a: "forbidden" }, "0", 1, "get and create pods/portforward"],
-  ["a port that is taken", {}, "taken", 1, "Use --port to choose another port"],
-  ["no port", {}, "http", 2, "It must be a whole number from 0 to 65535"],
+  [
+    "fails when no controller is ready",
+    {},
+    "0",
+    1,
+    "no controller pod is ready. Check the pods: kubectl -n berth-system get pods",
+  ],
+  ["fails without permission to forward ports", { a: "forbidden" }, "0", 1, "get and create pods/portforward"],
+  ["fails when the local port is in use", {}, "taken", 1, "Use --port to choose another port"],
+  ["rejects an invalid port", {}, "http", 2, "It must be a whole number from 0 to 65535"],
 ] as const)("%s", async (_, behind, port, code, said) => {
   pods = behind;
   const child = run(port === "taken" ? String((server.address() as AddressInfo).port) : port);
   await ends(child, code, said);
 });
 
-test("an API server that does not answer is told of, and not taken for a page that is off", async () => {
+test("reports an unresponsive API server instead of assuming that the page is disabled", async () => {
   const gone = createServer();
   await new Promise<void>((resolve) => gone.listen(0, "127.0.0.1", resolve));
   writeConfig("gone", (gone.address() as AddressInfo).port);

@@ -60,7 +60,7 @@ describe("CRDs and model", () => {
   test.each([
     { crd: pool, kind: "IPPool", short: "ipp" },
     { crd: vip, kind: "VirtualIP", short: "vip" },
-  ])("$kind has its names and its status apart", ({ crd, kind, short }) => {
+  ])("$kind has the expected names and a status subresource", ({ crd, kind, short }) => {
     expect(`${crd.spec.group}/${crd.spec.versions[0]?.name}`).toBe(API_VERSION);
     expect(crd.metadata.name).toBe(`${crd.spec.names.plural}.${GROUP}`);
     expect(crd.spec.scope).toBe("Cluster");
@@ -79,7 +79,7 @@ describe("CRDs and model", () => {
     expect([...pathsRead(sample, parse)].sort()).toEqual([...schemaPaths(schema)].sort());
   });
 
-  test("what is written as a VirtualIP fits its schema and reads back the same", () => {
+  test("a serialised VirtualIP matches its schema and parses back unchanged", () => {
     const spec = {
       address: "10.99.0.200",
       pool: "first",
@@ -124,7 +124,7 @@ describe("CRDs and model", () => {
     );
   });
 
-  test("a holder reads back as it was written", () => {
+  test("a serialised holder record parses back unchanged", () => {
     const holder = {
       node: "n1",
       instance: "n1-x",
@@ -173,13 +173,13 @@ describe("CRDs and model", () => {
     );
   });
 
-  test("the rules about the holder stand at the root, where `status: null` does not bypass them", () => {
+  test("the holder rules are at the schema's root, where `status: null` cannot bypass them", () => {
     const root = schemaOf(vip)["x-kubernetes-validations"] ?? [];
     expect(root.filter((rule) => rule.rule.includes("oldSelf.status.holder"))).toHaveLength(2);
     expect(schemaOf(vip).properties?.["status"]?.["x-kubernetes-validations"]).toBeUndefined();
   });
 
-  test("no rule compares addresses with ==, whose cost Kubernetes 1.31 does not bound: it refuses such a CRD", () => {
+  test("no rule compares addresses with ==, because Kubernetes 1.31 cannot bound its cost and rejects the CRD", () => {
     const refused = ["cidr(self) == cidr(self).masked()", "ip(a.replace('-', ':')) == ip(b.c)", "x && ip(a) != y"];
     const accepted = ["ip(a.split('-')[0]).family() == ip(b).family()", "ip(a) in [ip(b)]", "self.size() == 1"];
     expect([...refused, ...accepted].filter(comparesAddresses)).toEqual(refused);
@@ -188,7 +188,7 @@ describe("CRDs and model", () => {
     expect(rules.filter(comparesAddresses)).toEqual([]);
   });
 
-  test("every rule has a fixed message: one that is made from a value with a line end gives way to the rule's source text", () => {
+  test("every rule has a fixed message, because a computed one with a line break is replaced by the rule's source", () => {
     const texts = [pool, vip].flatMap((crd) => JSON.stringify(crd).match(/"rule":/g) ?? []);
     const messages = [pool, vip].flatMap((crd) => JSON.stringify(crd).match(/"message":"/g) ?? []);
     expect(messages).toHaveLength(texts.length);
@@ -198,12 +198,12 @@ describe("CRDs and model", () => {
 
 describe("objects", () => {
   const accepted = [...poolCases, ...virtualIpCases].filter((one) => one.refusal === undefined);
-  test.each([...accepted, ...stories])("$name fits the schema", ({ object }) => {
+  test.each([...accepted, ...stories])("$name matches the schema", ({ object }) => {
     const schema = schemaOf(object["kind"] === "IPPool" ? pool : vip);
     expect(violations(schema, object)).toEqual([]);
   });
 
-  test("a wrong object does not fit", () => {
+  test("an invalid object does not match the schema", () => {
     const wrong = {
       spec: {
         addresses: "10.0.0.0/24",
@@ -227,11 +227,11 @@ describe("objects", () => {
 describe("examples", () => {
   const files = readdirSync(new URL("../../examples/", import.meta.url)).filter((file) => file.endsWith(".yaml"));
 
-  test("are there", () => {
+  test("exist", () => {
     expect(files).toEqual(expect.arrayContaining(["first-pool.yaml", "first-service.yaml"]));
   });
 
-  test.each(files)("%s holds whole objects that fit", (file) => {
+  test.each(files)("%s contains complete objects that match the schema", (file) => {
     const documents = readDocuments(`examples/${file}`).map(fields);
     expect(documents.length).toBeGreaterThan(0);
     for (const document of documents) {
@@ -244,7 +244,7 @@ describe("examples", () => {
     }
   });
 
-  test("the first Service asks for what the first pool has", () => {
+  test("the first Service requests only what the first pool offers", () => {
     const service = readDocuments("examples/first-service.yaml")
       .map(fields)
       .find((document) => document["kind"] === "Service");

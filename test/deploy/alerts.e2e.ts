@@ -49,28 +49,30 @@ describe("the alerts", () => {
     await must([promtool, "test", "rules", file]);
   }
 
-  test("can be read, their texts included", async () => {
+  test("pass promtool's check, including their templates", async () => {
     expect(await must([promtool, "check", "rules", join(directory, "rules.yaml")])).toContain(`${alerts.length} rules`);
   });
 
-  test("a healthy cluster: none fires, though addresses are given, drained and taken over in time", () =>
-    expectFiring({}, []));
+  test("none fires in a healthy cluster with allocations, drains and timely takeovers", () => expectFiring({}, []));
 
-  test("each has its case", () => {
+  test("each has a test case", () => {
     expect(alertCases.map(({ alert }) => alert)).toEqual(alerts.map(({ alert }) => alert));
   });
 
-  test.each(alertCases)("$alert fires, alone, and has the labels that its text names", async (one: AlertCase) => {
-    const { labels = {}, annotations = {} } = alerts.find(({ alert }) => alert === one.alert) ?? {};
-    const named = [
-      ...Object.values(annotations)
-        .join()
-        .matchAll(/\$labels\.(\w+)/g),
-    ].map(([, label = ""]) => label);
-    expect(Object.keys(one.labels)).toEqual(expect.arrayContaining(named));
-    const all = Object.entries({ alertname: one.alert, alertstate: "firing", ...labels, ...one.labels });
-    await expectFiring(one.metrics, [`ALERTS{${all.map(([name, value]) => `${name}="${value}"`).join()}}`]);
-  });
+  test.each(alertCases)(
+    "$alert is the only alert that fires, and has the labels that its text uses",
+    async (one: AlertCase) => {
+      const { labels = {}, annotations = {} } = alerts.find(({ alert }) => alert === one.alert) ?? {};
+      const named = [
+        ...Object.values(annotations)
+          .join()
+          .matchAll(/\$labels\.(\w+)/g),
+      ].map(([, label = ""]) => label);
+      expect(Object.keys(one.labels)).toEqual(expect.arrayContaining(named));
+      const all = Object.entries({ alertname: one.alert, alertstate: "firing", ...labels, ...one.labels });
+      await expectFiring(one.metrics, [`ALERTS{${all.map(([name, value]) => `${name}="${value}"`).join()}}`]);
+    },
+  );
 });
 
 describe("the dashboard", () => {

@@ -6,7 +6,7 @@ import { imageName } from "../../scripts/image/names.ts";
 
 const read = (path: string): unknown => load(readFileSync(new URL(`../../${path}`, import.meta.url), "utf8"));
 
-test("its version is the package's, and its image the one that make image builds", () => {
+test("the chart has the package's version and the image that make image builds", () => {
   const { version, appVersion } = read("charts/berth/Chart.yaml") as { version: string; appVersion: string };
   expect(version).toBe((read("package.json") as { version: string }).version);
   const { image } = read("charts/berth/values.yaml") as { image: { repository: string } };

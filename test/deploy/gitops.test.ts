@@ -24,13 +24,13 @@ async function poolOf(addresses: readonly string[], spec: JsonObject = {}): Prom
 }
 
 describe("a pool", () => {
-  test("just applied, and while no controller runs: in progress", () => {
+  test("is in progress when just applied and while no controller runs", () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1/32"]);
     expect(fluxStatus(poolIn(scene))).toBe("InProgress");
   });
 
-  test("with free addresses, and full: ready", async () => {
+  test("is ready both with free addresses and when full", async () => {
     const scene = await poolOf(["10.0.0.1/32"]);
     expect(fluxStatus(poolIn(scene))).toBe("Current");
     for (const name of ["web", "db"]) scene.service(name);
@@ -39,7 +39,7 @@ describe("a pool", () => {
     expect(fluxStatus(poolIn(scene))).toBe("Current");
   });
 
-  test("changed: in progress until the controller has read it, then ready", async () => {
+  test("is in progress after a change until the controller has seen it, then ready", async () => {
     const scene = await poolOf(["10.0.0.1/32"]);
     scene.editPool("first", { addresses: ["10.0.0.2/32"] });
     expect(fluxStatus(poolIn(scene))).toBe("InProgress");
@@ -48,8 +48,8 @@ describe("a pool", () => {
   });
 
   test.each([
-    ["a range that cannot be read", ["10.0.0.9-10.0.0.1"], {}],
-    ["nothing left to give out", ["10.0.0.1/32"], { excluded: ["10.0.0.1/32"] }],
+    ["an invalid range", ["10.0.0.9-10.0.0.1"], {}],
+    ["every address excluded", ["10.0.0.1/32"], { excluded: ["10.0.0.1/32"] }],
   ])("%s: not ready", async (_, addresses, spec) => {
     expect(fluxStatus(poolIn(await poolOf(addresses, spec)))).toBe("InProgress");
   });
@@ -64,7 +64,7 @@ test("a Service is in progress for Argo CD until it has an address", async () =>
   expect([healthOf("web"), healthOf("db")]).toEqual(["Healthy", "Progressing"]);
 });
 
-test("what the API server adds is no change, what it stores otherwise is one", () => {
+test("fields that the API server adds do not count as drift, but fields that it changes do", () => {
   const written = { a: [{ b: 1 }], c: "1000m" };
   expect(changedFields(written, { a: [{ b: 1, more: true }], c: "1000m", d: 1 })).toEqual([]);
   expect(changedFields(written, { a: [{ b: 1 }, {}], c: "1" })).toEqual([

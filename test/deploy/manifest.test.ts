@@ -52,7 +52,7 @@ test.each([manifestPath, chartManifestPath])("%s is what make manifest writes", 
   expect(readFileSync(path, "utf8")).toBe(buildManifest());
 });
 
-test("it holds these objects, the namespace and the CRDs before what lives in them", () => {
+test("the manifest has the expected objects, with the namespace and CRDs before the objects that need them", () => {
   expect(objects.map(({ kind, metadata }) => `${kind} ${metadata.name}`)).toEqual([
     "Namespace berth-system",
     "CustomResourceDefinition ippools.berth.dev",
@@ -81,7 +81,7 @@ describe.each([
 ])("%s %s", (kind, name, at) => {
   const [container] = podOf(kind, name).containers;
 
-  test("runs the image that make image builds, as itself", () => {
+  test("runs its own program from the image that make image builds", () => {
     expect(container).toMatchObject({ image: imageName, imagePullPolicy: "IfNotPresent" });
     expect(container?.command.at(0)).toBe("/usr/local/bin/node");
     expect(container?.command.at(-1)).toBe(`/app/${name.replace("berth-", "")}.js`);
@@ -106,7 +106,7 @@ describe.each([
     });
   });
 
-  test("is told who it is and is not throttled", () => {
+  test("is given its identity and has no CPU limit", () => {
     expect(container?.env.map((each) => each.name).sort()).toEqual([
       "BERTH_STARTUP_SOCKET",
       "NODE_NAME",
@@ -118,7 +118,7 @@ describe.each([
   });
 });
 
-test("the controller satisfies the level restricted", () => {
+test("the controller meets the restricted Pod Security Standard", () => {
   const pod = podOf("Deployment", "berth-controller");
   expect(pod.hostNetwork).toBeUndefined();
   expect(pod.securityContext).toEqual({
@@ -141,7 +141,7 @@ test("an update removes no controller before its replacement is Ready", () => {
   });
 });
 
-test("the speaker has NET_RAW and nothing more, on every node, and is updated beside itself", () => {
+test("the speaker has only NET_RAW, runs on every node, and is updated by surge", () => {
   const pod = podOf("DaemonSet", "berth-speaker");
   expect(pod.hostNetwork).toBe(true);
   expect(pod.tolerations).toEqual([{ operator: "Exists" }]);
@@ -156,10 +156,10 @@ test("the speaker has NET_RAW and nothing more, on every node, and is updated be
   expect(strategy).toEqual({ maxSurge: 1, maxUnavailable: 0 });
 });
 
-describe("rights", () => {
+describe("RBAC rules", () => {
   const roles = objects.filter(({ rules }) => rules !== undefined);
 
-  test("nothing by wildcard, no secrets", () => {
+  test("use no wildcards and grant no access to Secrets", () => {
     const words = roles.flatMap(({ rules = [] }) => rules.flatMap((rule) => Object.values(rule).flat() as string[]));
     expect(words).not.toContain("*");
     expect(words).not.toContain("secrets");
@@ -183,7 +183,7 @@ const SERVICE_ACCOUNTS_PRECEDENCE = 9_000;
 test.each([
   ["berth-controller", "leader-election"],
   ["berth-speaker", "node-high"],
-])("the API server puts what %s writes into Leases into the level %s", (name, level) => {
+])("the Lease writes of %s get the priority level %s", (name, level) => {
   const { matchingPrecedence, ...spec } = one("FlowSchema", name).spec as unknown as { matchingPrecedence: number };
   expect(matchingPrecedence).toBeLessThan(SERVICE_ACCOUNTS_PRECEDENCE);
   const account = one("ServiceAccount", name).metadata;

@@ -27,7 +27,7 @@ function documents(yaml: string): readonly Policy[] {
   return loadAll(yaml) as Policy[];
 }
 
-test("each policy is in force: it has a binding that denies", () => {
+test("each policy is enforced by a binding that denies", () => {
   const policies = objects.filter((one) => one.kind === "ValidatingAdmissionPolicy");
   const bindings = objects.filter((one) => one.kind === "ValidatingAdmissionPolicyBinding");
   expect(policies.map((one) => one.metadata.name)).toEqual(["berth-speaker-holders", "berth-speaker-leases"]);
@@ -36,7 +36,7 @@ test("each policy is in force: it has a binding that denies", () => {
   for (const one of policies) expect(one.spec.failurePolicy).toBe("Fail");
 });
 
-test("it is about the service account, the Leases and the annotation that there are", () => {
+test("the policies name the real service account, Leases and annotation", () => {
   const account = documents(readFileSync(manifestPath, "utf8")).find(
     (one) => one.kind === "ServiceAccount" && one.metadata.name === "berth-speaker",
   );

@@ -15,13 +15,13 @@ const expressions = [
   ...queries.map(({ title, expr }) => [title, expr] as const),
 ];
 
-test.each(expressions)("%s: its metrics are those of docs/reference.md", (_name, expr) => {
+test.each(expressions)("%s uses only metrics listed in docs/reference.md", (_name, expr) => {
   const names = [...expr.matchAll(/\bberth_\w+/g)].map(([name]) => name.replace(/_bucket$/, ""));
   expect(names).not.toEqual([]);
   expect(names.filter((name) => !reference.has(name))).toEqual([]);
 });
 
-test("every alert says what it is about and where to read on, and has its row there", () => {
+test("every alert has a description and a link to documentation that lists it", () => {
   for (const { alert, labels, annotations } of alerts) {
     expect([alert, Object.keys(annotations).sort()]).toEqual([alert, ["description", "runbook", "summary"]]);
     expect(annotations["runbook"]).toBe("docs/operations.md#alerts");
@@ -31,7 +31,7 @@ test("every alert says what it is about and where to read on, and has its row th
   expect(rows.map(({ cells }) => cells[0])).toEqual(alerts.map(({ alert }) => `\`${alert}\``));
 });
 
-test("the alert about moves names reasons that there are", () => {
+test("the alert about moves uses only existing reasons", () => {
   const { expr = "" } = alerts.find(({ alert }) => alert === "BerthFailover") ?? {};
   const pattern = new RegExp(`^(?:${/reason=~"([^"]+)"/.exec(expr)?.[1]})$`);
   expect(MOVE_REASONS.filter((reason) => pattern.test(reason))).toEqual([
@@ -45,7 +45,7 @@ test("the alert about moves names reasons that there are", () => {
   ]);
 });
 
-test("what alerts count is there before it happens: for Prometheus a series that begins at 1 has not risen", async () => {
+test("counters used by alerts start at 0, because Prometheus sees no increase in a series that starts at 1", async () => {
   const text = await renderMetrics();
   for (const reason of MOVE_REASONS) expect(text).toContain(`berth_speaker_moves_total{reason="${reason}"} `);
   expect(text).toContain('berth_speaker_fences_total{reason="drops"} ');

@@ -81,7 +81,7 @@ describe("the optional admission policy", () => {
     return status.holder;
   }
 
-  test("holders: oneself, or what one hands over; nobody else's", async () => {
+  test("a speaker may make itself the holder or hand over its own address, and no other", async () => {
     const { node, epoch } = await record();
     const [other = "", third = ""] = ["n1", "n2", "n3"].filter((one) => one !== node);
     const holder = (to: string, from = "") => ({
@@ -106,7 +106,7 @@ describe("the optional admission policy", () => {
     expect(refusals[3]?.body).toContain("not bound to a node");
   });
 
-  test("the spec of a VirtualIP and objects of others are out of a speaker's reach by its role", async () => {
+  test("RBAC denies a speaker the spec of a VirtualIP and unrelated objects", async () => {
     const as = "--as=system:serviceaccount:berth-system:berth-speaker";
     for (const [verb, what] of [
       ["patch", "virtualips.berth.dev"],
@@ -124,7 +124,7 @@ describe("the optional admission policy", () => {
     }
   });
 
-  test("Leases: all of one's own, of others the mark alone, in one's own name", async () => {
+  test("a speaker may write all of its own Lease, but only the fencing annotation of others, in its own name", async () => {
     // Older speakers write this annotation during an update.
     const mark = (by: string) => ({ metadata: { annotations: { "berth.dev/fenced-by": by } } });
     expect(await write("n1", "lease", "n1", renewal())).toMatchObject({ status: 200 });
@@ -150,7 +150,7 @@ describe("the optional admission policy", () => {
     }
   });
 
-  test("the speakers' own tokens are bound to their nodes: Leases are renewed, addresses handed over and given up", async () => {
+  test("the real speakers' node-bound tokens can renew Leases, hand over addresses and release them", async () => {
     const leases = await Promise.all(["n1", "n2", "n3"].map((node) => leaseOf(node)));
     const renewed = async () => {
       const now = await Promise.all(["n1", "n2", "n3"].map((node) => leaseOf(node)));

@@ -14,7 +14,7 @@ const ns = "allocation";
 const KEY = { "berth.dev/sharing-key": "edge" };
 const EDGE = "berth.test/edge";
 
-describe("which address a Service gets", () => {
+describe("address allocation", () => {
   let shared: SharedLab;
   let lab: Lab;
   let berth: Berth;
@@ -35,7 +35,7 @@ describe("which address a Service gets", () => {
     await shared.release();
   }, 240_000);
 
-  test("one address for two Services by port; who collides is told with whom, and so are those that are edited apart", async () => {
+  test("two Services share an address on different ports, and port collisions and incompatible edits are reported", async () => {
     const address = "10.99.0.40";
     await berth.apply(
       named("shop", ["10.99.0.40-10.99.0.44", "fd99::40-fd99::44"]),
@@ -69,7 +69,7 @@ describe("which address a Service gets", () => {
     await tenant.remove("three");
   });
 
-  test("a request that changes: the old address serves until the new one is there, and stays when it cannot be had", async () => {
+  test("after a request changes, the old address works until the new one is assigned, and stays if that is unavailable", async () => {
     await berth.apply(named("spare", ["10.99.0.50-10.99.0.51"]), tenant.wish("asks", "nosuch, spare"));
     expect(await tenant.address("asks")).toBe("10.99.0.50");
     await tenant.serves("10.99.0.50");
@@ -92,7 +92,7 @@ describe("which address a Service gets", () => {
     await tenant.remove("asks");
   });
 
-  test("10: a pool by annotation, with and without autoAssign, each family; the Service before keeps its addresses", async () => {
+  test("an annotation selects a pool, with and without autoAssign, for each family, and earlier Services keep their addresses", async () => {
     const dual = { families: "RequireDualStack" } as const;
     await berth.apply(
       pool("open", ["10.99.0.45/32", "fd99::45/128"], { priority: 1 }),
@@ -116,7 +116,7 @@ describe("which address a Service gets", () => {
     await berth.kubectl("delete", "ippool", "open", "asked", "--timeout=30s");
   });
 
-  test("a family is added beside the other one, reached, and given back alone", async () => {
+  test("a second IP family can be added, reached and released without affecting the first", async () => {
     await berth.apply(tenant.wish("fam", "shop"));
     const first = await tenant.address("fam");
     await tenant.patch("service", "fam", { spec: { ipFamilyPolicy: "PreferDualStack" } });
@@ -129,7 +129,7 @@ describe("which address a Service gets", () => {
     await berth.reached("c1", target(first));
   });
 
-  test("a quota; a pool for namespaces by their labels, and a namespace that gets the label", async () => {
+  test("enforces a quota and a namespace selector, and allocates once the namespace gets the label", async () => {
     await berth.apply(
       named("few", ["10.99.0.52-10.99.0.55"], { quota: 1 }),
       tenant.wish("within", "few"),
@@ -155,7 +155,7 @@ describe("which address a Service gets", () => {
     await berth.kubectl("delete", "ippool", "few", "all", "edge", "--timeout=30s");
   });
 
-  test("48, 51: a pool for Services by a label of several values: who loses the label keeps the address, and is reached", async () => {
+  test("a pool selects Services by label, and a Service that loses the label keeps a working address", async () => {
     const shown = { matchExpressions: [{ key: EDGE, operator: "In", values: ["public", "partner"] }] };
     await berth.apply(
       pool("shown", ["10.99.0.64/31"], { priority: 1, serviceSelector: shown }),
@@ -173,7 +173,7 @@ describe("which address a Service gets", () => {
     await berth.kubectl("delete", "ippool", "shown", "--timeout=30s");
   });
 
-  test("an address that a host outside uses is put aside, and the Service gets another one", async () => {
+  test("quarantines an address that a foreign host uses and assigns another one", async () => {
     expect(await lab.exec("c2", ["ip", "address", "add", "10.99.0.60/32", "dev", "eth0"])).toMatchObject({ code: 0 });
     await berth.apply(named("taken", ["10.99.0.60/31"]), tenant.wish("moved-on", "taken"));
     const { mac } = lab.station("c2");

@@ -11,7 +11,7 @@ const ns = "announcing";
 const annotations = { "berth.dev/pool": ns };
 const LABEL = "berth.test/edge";
 
-describe("a pool's l2 block, edited while its address is in use", () => {
+describe("editing a pool's l2 block while its address is in use", () => {
   let shared: SharedLab;
   let lab: Lab;
   let berth: Berth;
@@ -62,7 +62,7 @@ describe("a pool's l2 block, edited while its address is in use", () => {
     };
   }
 
-  test("E6: at rest a node sends thirty questions of the detector a second at most, and is sent no more", async () => {
+  test("an idle node sends and receives at most 30 failure detector probes per second", async () => {
     // Let the failure detectors settle after the recent hand-over.
     await new Promise((resolve) => setTimeout(resolve, 5_000));
     const seconds = 10;
@@ -83,26 +83,29 @@ describe("a pool's l2 block, edited while its address is in use", () => {
   }
 
   test.each([
-    ["33: interfaces that no node has", { interfaces: ["nosuch*"] }, "InterfaceNotFound"],
-    ["39: a selector that takes no node", { nodeSelector: { matchLabels: { [LABEL]: "none" } } }, "NoNodeSelected"],
-  ])("%s: nobody answers, and condition and event say why; mended it is answered again", async (_, l2, reason) => {
-    await edit(l2);
-    const said = async () => {
-      const { status } = await berth.vip(address);
-      return status?.conditions?.find((one) => one.type === "Announced" && one.status === "False");
-    };
-    const condition = await lab.waitFor("the condition to say that nobody announces", said, { timeoutMs: 20_000 });
-    expect(condition.reason).toBe(reason);
-    expect(condition.message).toContain("n1, n2, n3: ");
-    expect(await berth.answerers(address)).toEqual([]);
-    const told = async () => ((await berth.events("web", reason, ns)).length > 0 ? true : undefined);
-    await lab.waitFor("an event on the Service", told, { timeoutMs: 10_000 });
-    await edit(null);
-    await berth.holder(address);
-    expect(await berth.answerers(address)).toHaveLength(1);
-  });
+    ["interfaces that no node has", { interfaces: ["nosuch*"] }, "InterfaceNotFound"],
+    ["a selector that matches no node", { nodeSelector: { matchLabels: { [LABEL]: "none" } } }, "NoNodeSelected"],
+  ])(
+    "%s: no node announces, a condition and an event give the reason, and announcing resumes after the fix",
+    async (_, l2, reason) => {
+      await edit(l2);
+      const said = async () => {
+        const { status } = await berth.vip(address);
+        return status?.conditions?.find((one) => one.type === "Announced" && one.status === "False");
+      };
+      const condition = await lab.waitFor("the condition to say that nobody announces", said, { timeoutMs: 20_000 });
+      expect(condition.reason).toBe(reason);
+      expect(condition.message).toContain("n1, n2, n3: ");
+      expect(await berth.answerers(address)).toEqual([]);
+      const told = async () => ((await berth.events("web", reason, ns)).length > 0 ? true : undefined);
+      await lab.waitFor("an event on the Service", told, { timeoutMs: 10_000 });
+      await edit(null);
+      await berth.holder(address);
+      expect(await berth.answerers(address)).toHaveLength(1);
+    },
+  );
 
-  test("40 to 43: a preference moves the address by hand-over, after its time, and no new connection fails", async () => {
+  test("a node preference hands the address over after the delay, and no new connection fails", async () => {
     const before = await berth.holder(address);
     const preferred = ["n1", "n2", "n3"].find((node) => node !== before) ?? "";
     const client = lab.connect("c1", target(address), { everyMs: 20 });

@@ -68,7 +68,7 @@ async function run(...args: readonly string[]): Promise<string> {
 /** Returns the remedy that `explain` suggests. */
 const advice = async (subject: string): Promise<string> => (await run("explain", subject)).split("\n→ ")[1] ?? "";
 
-test("a Service without any pool, with a full one, and with a request that no pool has", async () => {
+test("explains a Service with no pool, with a full pool, and with a request outside all pools", async () => {
   await berth.apply(tenant.wish("none"));
   await tenant.said("none", "NoPool");
   expect(await advice("svc/none")).toContain("No IPPool found. Create one");
@@ -84,7 +84,7 @@ test("a Service without any pool, with a full one, and with a request that no po
   expect(await advice("svc/outside")).toContain("10.99.77.7 is not in any IPPool");
 }, 120_000);
 
-test("a Service that works: who answers, and the whole on one screen", async () => {
+test("shows the announcing node of a working Service, and the cluster overview", async () => {
   const address = await tenant.address("first");
   const node = await berth.holder(address);
   const text = await run("explain", "first");
@@ -99,7 +99,7 @@ test("a Service that works: who answers, and the whole on one screen", async () 
   expect(await run("status")).toContain(`✗ svc/second in ${ns}`);
 }, 60_000);
 
-test("who has no Node runs it in the controller's pod: it reads, and says where to run what its account may not do", async () => {
+test("runs in the controller's pod for read commands, and says where to run those that its account may not", async () => {
   const inPod = async (...args: readonly string[]): Promise<string> => {
     const at = ["-n", berthNamespace, "exec", "deploy/berth-controller", "--", "kubectl-berth", "-n", ns];
     const { code, stdout, stderr } = await lab.kubectl([...at, ...args]);
@@ -117,7 +117,7 @@ test("who has no Node runs it in the controller's pod: it reads, and says where 
   expect(await inPod("move", "first", "--to", to)).toContain(`: ${from} → ${to}`);
 }, 60_000);
 
-test("kubectl completes the command with what is in the cluster", async () => {
+test("completes kubectl arguments with objects from the cluster", async () => {
   const program = await Program.lay();
   try {
     symlinkSync("kubectl-berth", join(program.directory, "kubectl_complete-berth"));
@@ -132,7 +132,7 @@ test("kubectl completes the command with what is in the cluster", async () => {
   }
 }, 60_000);
 
-test("an address is moved, and a node drained, under traffic: no connection is lost", async () => {
+test("moves an address and drains a node under traffic without losing a connection", async () => {
   const address = await tenant.address("first");
   await berth.reached("c1", target(address));
   const from = await berth.holder(address);
@@ -150,7 +150,7 @@ test("an address is moved, and a node drained, under traffic: no connection is l
   );
 }, 60_000);
 
-test("doctor: a healthy cluster, whose address is reached", async () => {
+test("doctor passes on a healthy cluster and reaches its address", async () => {
   await tenant.remove("none", "second", "outside");
   const text = await lab.waitFor("doctor to find no fault", async () => {
     const found = await run("doctor");
@@ -160,7 +160,7 @@ test("doctor: a healthy cluster, whose address is reached", async () => {
   expect(await run("status")).toContain("✓ No problems found");
 }, 90_000);
 
-test("doctor: three planted faults, and no others", async () => {
+test("doctor finds exactly the three injected faults", async () => {
   await berth.apply(pool("far", ["192.168.77.0/28"]));
   await berth.kubectl(
     "-n",
@@ -186,7 +186,7 @@ test("doctor: three planted faults, and no others", async () => {
   }
 }, 60_000);
 
-test("a Service whose pods are gone", async () => {
+test("explains a Service whose pods are gone", async () => {
   await berth.kubectl("-n", ns, "scale", "deployment/web", "--replicas=0");
   await lab.waitFor("explain to name the pods", async () =>
     (await advice("first")).includes(`No pod is ready. Check the pods: kubectl -n ${ns} get pods`) ? true : undefined,
@@ -195,7 +195,7 @@ test("a Service whose pods are gone", async () => {
   await berth.rollout("web", ns);
 }, 60_000);
 
-test("nodes that the pool rules out, and an address that a foreign host has", async () => {
+test("explains nodes that the pool excludes, and an address that a foreign host uses", async () => {
   const address = await tenant.address("first");
   await berth.apply(named("small", ["10.99.0.40/32"], { l2: { nodeSelector: { matchLabels: { no: "node" } } } }));
   await lab.waitFor("explain to name the selector", async () =>

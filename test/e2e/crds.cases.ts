@@ -134,17 +134,17 @@ export const poolCases: readonly CrdCase[] = [
     ],
   })),
   {
-    name: "an IPv6 range in the wrong order is left to the condition Ready",
+    name: "a reversed IPv6 range is accepted and left to the Ready condition",
     object: pool({ addresses: ["fd99::20-fd99::10"] }),
     refusal: undefined,
   },
   {
-    name: "a priority of nothing",
+    name: "a priority of zero",
     object: pool({ addresses: ["10.1.0.0/24"], priority: 0 }),
     refusal: ["spec.priority"],
   },
   {
-    name: "another kind of sharing",
+    name: "an unknown sharing mode",
     object: pool({ addresses: ["10.1.0.0/24"], sharing: "Everywhere" }),
     refusal: ["spec.sharing"],
   },
@@ -159,7 +159,7 @@ export const poolCases: readonly CrdCase[] = [
   { name: "no addresses", object: pool({ addresses: [] }), refusal: ["spec.addresses"] },
   { name: "addresses left out", object: pool({}), refusal: ["spec.addresses", "Required"] },
   {
-    name: "an interface that is none",
+    name: "an invalid interface name",
     object: pool({ addresses: ["10.1.0.0/24"], l2: { interfaces: ["/dev/eth0"] } }),
     refusal: ["spec.l2.interfaces[0]", "'/dev/eth0' is not an interface name or glob"],
   },
@@ -177,7 +177,7 @@ export const poolCases: readonly CrdCase[] = [
     refusal: ["spec.l2.preferred[0].selector", "must specify matchLabels or matchExpressions"],
   },
   {
-    name: "a preference for whom",
+    name: "a preference without a selector",
     object: pool({ addresses: ["10.1.0.0/24"], l2: { preferred: [{ weight: 1 }] } }),
     refusal: ["spec.l2.preferred[0].selector", "Required"],
   },
@@ -287,7 +287,7 @@ export const stories: readonly CrdStory[] = [
     ],
   },
   {
-    name: "how a VirtualIP came to be never changes",
+    name: "spec.inUseBefore of a VirtualIP never changes",
     object: vip("10.99.0.204", "10.99.0.204"),
     steps: [
       { patch: { spec: { inUseBefore: true } }, subresource: "", refusal: inUseRefusal },
@@ -296,7 +296,7 @@ export const stories: readonly CrdStory[] = [
     ],
   },
   {
-    name: "what a VirtualIP says of how it came to be can go, since a controller may not know it, and never comes back",
+    name: "spec.inUseBefore can be removed, since a controller may not know the field, but never added back",
     object: vip("10.99.0.205", "10.99.0.205", { inUseBefore: true }),
     steps: [
       { patch: { spec: { inUseBefore: false } }, subresource: "", refusal: inUseRefusal },

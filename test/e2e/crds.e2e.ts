@@ -62,7 +62,7 @@ describe("the API server", () => {
     await expectRefusal(api.create(pathOf(object), object, { query: { ...strictly, dryRun: "All" } }), refusal);
   });
 
-  test("kubectl prints the refusal", async () => {
+  test("kubectl prints the validation error", async () => {
     const wrong = poolCases.find(({ refusal }) => refusal !== undefined);
     const output = await lab.kubectl(["create", "-f", "-"], { input: JSON.stringify(wrong?.object) });
     expect(output.code).not.toBe(0);

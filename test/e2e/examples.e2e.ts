@@ -42,12 +42,12 @@ async function nodesAt(where: string, mode: "http" | "tcp" | "udp" = "http") {
   return client.finish();
 }
 
-test("first-service: an address of each family", async () => {
+test("first-service: gets an address of each family", async () => {
   await berth.lab.apply(path("first-service"));
   for (const address of await berth.addresses("hello", 2)) await berth.reached("c1", target(address));
 }, 60_000);
 
-test("node-port: every node answers at its own address, and kubectl port-forward at the machine's that runs it", async () => {
+test("node-port: is reachable at every node's address and through kubectl port-forward", async () => {
   await berth.lab.apply(path("node-port"));
   for (const { ipv4 } of berth.lab.nodes) await berth.reached("c1", target(ipv4, 30080));
   const forward = berth.lab.spawn("cp", [berth.lab.kubectlPath, "port-forward", "service/hello", ":80"]);
@@ -70,14 +70,14 @@ test("shared-address: one address, and each port leads to its own Service", asyn
   expect(Object.keys((await nodesAt(target(address, 8080))).nodes)).toEqual(["n2"]);
 }, 60_000);
 
-test("client-address: the pod's node has the address, and the pod sees who asks", async () => {
+test("client-address: the pod's node holds the address, and the pod sees the client's IP", async () => {
   await berth.lab.apply(path("client-address"));
   const address = await berth.address("mail");
   expect(await berth.holder(address)).toBe("n3");
   expect(Object.keys((await nodesAt(target(address))).seenClients)).toEqual([berth.lab.station("c1").ipv4]);
 }, 60_000);
 
-test("udp-server: the address that was asked for, by UDP and by TCP", async () => {
+test("udp-server: gets the requested address and is reachable over UDP and TCP", async () => {
   await berth.lab.apply(path("udp-server"));
   expect(await berth.address("dns")).toBe("10.99.0.210");
   for (const mode of ["udp", "tcp"] as const) {
@@ -85,7 +85,7 @@ test("udp-server: the address that was asked for, by UDP and by TCP", async () =
   }
 }, 60_000);
 
-test("pool-for-a-team: for the namespaces with the label, and before the general pool", async () => {
+test("pool-for-a-team: labelled namespaces use it before the general pool", async () => {
   await berth.lab.apply(path("pool-for-a-team"));
   await berth.apply(service("web", { namespace: "team-shop", app: "web" }));
   expect(await berth.address("web", "team-shop")).toMatch(/^10\.99\.0\.2\d\d$/);
@@ -94,7 +94,7 @@ test("pool-for-a-team: for the namespaces with the label, and before the general
   expect(await berth.address("labelled", "team-shop")).toMatch(/^10\.99\.0\.(6[4-9]|[78]\d|9[0-5])$/);
 }, 60_000);
 
-test("preferred-nodes: the address stands on the node that should have it", async () => {
+test("preferred-nodes: the preferred node holds the address", async () => {
   await berth.kubectl("label", "node", "n2", "edge=yes");
   try {
     await berth.lab.apply(path("preferred-nodes"));
@@ -106,7 +106,7 @@ test("preferred-nodes: the address stands on the node that should have it", asyn
   }
 }, 60_000);
 
-test("no file is left out", () => {
+test("every example file is tested", () => {
   const stories = ["examples", "ingress"].map((name) => readFileSync(`${import.meta.dirname}/${name}.e2e.ts`, "utf8"));
   const files = readdirSync(path("").replace(".yaml", "")).map((file) => file.replace(".yaml", ""));
   expect(files.filter((name) => !stories.some((story) => story.includes(`path("${name}")`)))).toEqual([]);

@@ -14,7 +14,7 @@ const ns = "failover";
 const annotations = { "berth.dev/pool": "failover" };
 const nodes = ["n1", "n2", "n3"] as const;
 
-describe("when the holder goes", () => {
+describe("failover", () => {
   let shared: SharedLab;
   let lab: Lab;
   let berth: Berth;
@@ -66,7 +66,7 @@ describe("when the holder goes", () => {
     await berth.rollout("web", ns);
   }
 
-  test("its cable pulled: the address is answered elsewhere on the evidence of the wire, and stays there when the node returns", async () => {
+  test("when the holder's cable is pulled, probes detect it and the address moves, and it stays when the node returns", async () => {
     const address = addresses[0] ?? "";
     const before = await berth.holder(address);
     await backendsBeside(before);
@@ -95,7 +95,7 @@ describe("when the holder goes", () => {
     expect(await berth.holder(address)).toBe(after);
   }, 120_000);
 
-  test("its speaker killed: the address is answered again by one node within 20 s", async () => {
+  test("when the speaker is killed, exactly one node announces the address again within 20 s", async () => {
     const address = addresses[0] ?? "";
     const before = await berth.holder(address);
     const { epoch } = (await berth.vip(address)).status?.holder ?? { epoch: 0 };
@@ -116,7 +116,7 @@ describe("when the holder goes", () => {
     expect(await berth.answerers(address)).toEqual([lab.node(after).mac]);
   }, 120_000);
 
-  test("its speaker stopped: it hands over, and no new connection fails", async () => {
+  test("when the speaker shuts down, it hands over and no new connection fails", async () => {
     for (const address of addresses) {
       const before = await berth.holder(address);
       const client = lab.connect("c1", target(address));
@@ -160,7 +160,7 @@ describe("when the holder goes", () => {
     await lab.addFaults(matches.flatMap(both));
   }
 
-  test("a node whose port carries no question and no answer, though it reaches the API server: it is given nothing new (E1)", async () => {
+  test("a node whose switch port drops ARP and NDP gets no new address, although it reaches the API server", async () => {
     const deaf = "n3";
     const own = { "berth.dev/pool": "deaf" };
     const names = ["one", "two", "three", "four"];

@@ -17,7 +17,7 @@ const ns = "first-light";
 const pools = [pool("first-light", ["10.99.0.200-10.99.0.209", "fd99::200-fd99::209"], { autoAssign: false })];
 const annotations = { "berth.dev/pool": "first-light" };
 
-describe("first light", () => {
+describe("smoke test", () => {
   let shared: SharedLab;
   let lab: Lab;
   let berth: Berth;
@@ -59,7 +59,7 @@ describe("first light", () => {
     expect(row).toContain(addresses.join(","));
   });
 
-  test("Flux and Argo CD find all of it ready, and as it was written", async () => {
+  test("Flux and Argo CD would report every object as ready and in sync", async () => {
     const flux = ["--server-side", "--force-conflicts", "--field-manager=kustomize-controller"];
     for (const options of [[], flux]) {
       expect(await lab.kubectl(["diff", ...options, "-f", manifestPath])).toMatchObject({ code: 0, stdout: "" });
@@ -71,7 +71,7 @@ describe("first light", () => {
     expect([...stored, found].map(fluxStatus)).toEqual([...written, found].map(() => "Current"));
   });
 
-  test("one node answers for an address, with the MAC that the record names", async () => {
+  test("exactly one node replies for an address, with the MAC in the holder record", async () => {
     for (const address of await berth.addresses("web", 2, ns)) {
       const node = await berth.holder(address);
       const { status } = await berth.vip(address);
@@ -80,7 +80,7 @@ describe("first light", () => {
     }
   });
 
-  test("the first announcement comes after the address was probed, in both forms, five times, 1.1 s apart", async () => {
+  test("probes the address first, then sends five rounds of gratuitous ARP in both forms, 1.1 s apart", async () => {
     const capture = await lab.capture("c1", "arp");
     await berth.apply(service("announced", { namespace: ns, annotations, app: "web" }));
     const address = await berth.address("announced", ns);
@@ -131,7 +131,7 @@ describe("first light", () => {
     }
   });
 
-  test("an annotation of the nodes makes the running programs say more, until it is gone", async () => {
+  test("a node annotation raises the log level of the running programs until it is removed", async () => {
     const logs = async (component: string): Promise<string> => {
       const ofIt = `app.kubernetes.io/component=${component}`;
       return berth.kubectl("-n", berthNamespace, "logs", "-l", ofIt, "--since=30s", "--tail=-1");

@@ -66,7 +66,7 @@ describe("the chart", () => {
     await shared.release();
   }, 300_000);
 
-  test("one command installs it, and with a first pool a Service has its addresses", async () => {
+  test("installs with one command, and a Service gets addresses once a pool exists", async () => {
     expect(await documented("helm install berth charts/berth")).toContain("kind: IPPool");
     await berth.ready();
     const labels = await berth.kubectl("get", "namespace", berthNamespace, "-o", "jsonpath={.metadata.labels}");
@@ -80,7 +80,7 @@ describe("the chart", () => {
     }
   }, 300_000);
 
-  test("Kustomize makes the same of the plain manifest, and sets the image of both programs", async () => {
+  test("Kustomize produces the same objects from the plain manifest, and sets the image of both programs", async () => {
     await using folder = await mkdtempDisposable(join(tmpdir(), "berth-kustomize-"));
     const kustomize = (more: object) =>
       writeFile(join(folder.path, "kustomization.yaml"), JSON.stringify({ resources: ["berth.yaml"], ...more }));
@@ -92,13 +92,13 @@ describe("the chart", () => {
     expect(images).toEqual(["example.com/berth:1", "example.com/berth:1"]);
   }, 120_000);
 
-  test("an upgrade and a rollback go unnoticed", async () => {
+  test("an upgrade and a rollback do not disrupt traffic", async () => {
     const changed = ["--set=controller.logLevel=debug,speaker.logLevel=debug", "--wait"];
     await during("upgraded", () => documented("helm upgrade berth charts/berth", ...changed));
     await during("back", () => documented("helm rollback berth", "--wait"));
   }, 600_000);
 
-  test("pools outlast an uninstall when that is asked for, and the Service has its addresses again", async () => {
+  test("pools survive an uninstall on request, and the Service gets its addresses back", async () => {
     const before = await berth.addresses("web", 2, ns);
     await documented("helm upgrade berth charts/berth --reset-then-reuse-values --set crds.keep=true");
     await documented("helm uninstall berth --wait");
@@ -117,7 +117,7 @@ describe("the chart", () => {
     expect(await berth.kubectl("get", "secret", "-A", "-l", "owner=helm", "-o", "name")).toBe("");
   }, 200_000);
 
-  test(`${BEFORE_THE_CHART}, installed by kubectl apply, moves to the chart unnoticed, and is upgraded from there`, async () => {
+  test(`${BEFORE_THE_CHART}, installed by kubectl apply, migrates to the chart without disruption and can then be upgraded`, async () => {
     await lab.loadImage(released.archivePath);
     await lab.apply(released.manifestPath);
     await berth.ready();

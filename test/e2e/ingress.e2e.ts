@@ -91,13 +91,13 @@ async function published(kind: string, jsonPath: string): Promise<void> {
   await berth.kubectl("wait", `${kind}/shop`, ...wait);
 }
 
-test("ingress: two paths of a name, with and without TLS, behind Traefik's address", async () => {
+test("Ingress routes two paths of a host name through Traefik's address, with and without TLS", async () => {
   await berth.lab.apply(path("ingress"));
   await expectSites();
   await published("ingress", ".status.loadBalancer.ingress[0].ip");
 }, 120_000);
 
-test("gateway: the same by Gateway API, through the same address", async () => {
+test("Gateway API routes the same paths through the same address", async () => {
   await berth.kubectl("delete", "-f", path("ingress"), "--ignore-not-found");
   const isGone = async () => ((await get(`http://${HOST}/`)) === undefined ? true : undefined);
   await berth.lab.waitFor("Traefik to forget the Ingress", isGone, { timeoutMs: 30_000 });

@@ -105,23 +105,23 @@ describe("nodes with two interfaces", () => {
     return Promise.all(addresses.map(work));
   }
 
-  test("30, 31: the record names the interface that the pool names, and its MAC answers there alone", async () => {
+  test("announces only on the interface that the pool names, and records it", async () => {
     await forEach(async (address) => reachedOver(address, await recorded(address, FIRST), [FIRST]));
   });
 
-  test("without a name it is the interface in whose subnet the address is", async () => {
+  test("uses the interface whose subnet contains the address if the pool names none", async () => {
     for (const address of await berth.addresses("by-subnet", 2, ns)) {
       await answeredOn(address, await recorded(address, secondDevice), [secondDevice]);
       await berth.reached("c1", target(address));
     }
   });
 
-  test("32: the pool names the other one: answered there, silence on the old one", async () => {
+  test("moves to the other interface when the pool names it, and stops replying on the old one", async () => {
     await edit({ interfaces: [secondDevice] });
     await forEach(async (address) => reachedOver(address, await recorded(address, secondDevice), [secondDevice]));
   });
 
-  test("strict reverse path filtering on it: the address says who is not heard, and the command that it names mends that", async () => {
+  test("reports strict reverse path filtering, and the suggested command fixes it", async () => {
     const [address = ""] = addresses;
     const node = await recorded(address, secondDevice);
     const strict = ["net.ipv4.conf.all.rp_filter=0", `net.ipv4.conf.${secondDevice}.rp_filter=1`];
@@ -129,7 +129,7 @@ describe("nodes with two interfaces", () => {
     await mendAsTold(address, node);
   });
 
-  test("proxy ARP on another node: it answers as well, and the command that the address names ends that", async () => {
+  test("reports proxy ARP on another node, and the suggested command stops it", async () => {
     const [address = ""] = addresses;
     const holder = await recorded(address, secondDevice);
     const other = holder === "n1" ? "n2" : "n1";
@@ -140,7 +140,7 @@ describe("nodes with two interfaces", () => {
     expect(await berth.answerers(address, "c1", 2, secondDevice)).toEqual([macOf(holder, secondDevice)]);
   });
 
-  test("34: the pool names both: answered on both, by one node", async () => {
+  test("one node announces on both interfaces when the pool names both", async () => {
     await edit({ interfaces: [...DEVICES] });
     const both = async (address: string): Promise<true | undefined> => {
       const answers = await Promise.all(DEVICES.map((device) => berth.answerers(address, "c1", 1, device)));
@@ -152,7 +152,7 @@ describe("nodes with two interfaces", () => {
     });
   });
 
-  test("35: interface and node selector: that node, and that interface", async () => {
+  test("applies an interface name and a node selector together", async () => {
     for (const node of ["n3", "n1"]) {
       await edit({
         interfaces: [secondDevice],
@@ -165,7 +165,7 @@ describe("nodes with two interfaces", () => {
     }
   });
 
-  test("an interface that is switched off takes nothing along that another node can have", async () => {
+  test("an address moves to another node when its interface goes down", async () => {
     const [address = ""] = addresses;
     await edit({ nodeSelector: null });
     const before = await berth.holder(address);
@@ -175,7 +175,7 @@ describe("nodes with two interfaces", () => {
     await lab.exec(before, ["ip", "link", "set", secondDevice, "up"]);
   });
 
-  test("a node that loses one of its two segments, and is heard on the other: what it held on the first is answered elsewhere", async () => {
+  test("when a node loses one of its two segments, its addresses on that segment move to another node", async () => {
     const [address = ""] = addresses;
     await edit({ interfaces: [FIRST] });
     const before = await recorded(address, FIRST);

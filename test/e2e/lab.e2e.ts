@@ -144,7 +144,7 @@ describe("the lab", () => {
     expect((await lab.exec("c1", status)).stdout).toBe("401");
   });
 
-  test("the control plane listens nowhere in the machine's own namespace", async () => {
+  test("the control plane does not listen in the host's network namespace", async () => {
     const listening = await lab.exec("cp", ["ss", "-Hltn"]);
     expect(listening.stdout).toContain(":6443");
     const { run } = await import("../lab/run.ts");
@@ -171,14 +171,14 @@ describe("the lab", () => {
     await lab.waitFor("a command to run in a pod", async () => (await lab.kubectl(exec)).code === 0 || undefined);
   }, 60_000);
 
-  test("a pulled cable silences a node, a plugged one brings it back", async () => {
+  test("pulling a cable makes a node unreachable, and plugging it in restores it", async () => {
     await lab.pullCable("n3");
     expect(await ping("c1", lab.node("n3").ipv4)).toBe(false);
     await lab.plugCable("n3");
     await lab.waitFor("n3 to answer again", async () => ((await ping("c1", lab.node("n3").ipv4)) ? true : undefined));
   }, 30_000);
 
-  test("a frozen container is silent and goes on when thawed", async () => {
+  test("a frozen container is unresponsive and resumes when thawed", async () => {
     const ref = { node: "n2", pod: await podOn("host", "n2") };
     const ask = (): Promise<unknown> => fetchFrom("c1", `${lab.node("n2").ipv4}:8080`);
     await lab.waitFor("the host pod to answer", ask);
@@ -208,7 +208,7 @@ describe("the lab", () => {
     expect(await ping("n2", lab.controlPlane.ipv4)).toBe(true);
   }, 30_000);
 
-  test("a partition separates two groups and nobody else", async () => {
+  test("a partition separates only the two given groups", async () => {
     const [n1, n2, n3] = [lab.node("n1"), lab.node("n2"), lab.node("n3")];
     await lab.partition(["n1"], ["n2", "n3"]);
     expect(await ping("n1", n2.ipv4)).toBe(false);
@@ -219,7 +219,7 @@ describe("the lab", () => {
     expect(await ping("n1", n2.ipv4)).toBe(true);
   }, 30_000);
 
-  test("a cable loses the share of frames it is told to", async () => {
+  test("a link drops the configured share of frames", async () => {
     const flood = ["ping", "-c", "300", "-i", "0.005", "-W", "1", "-q", lab.node("n1").ipv4];
     // Run without loss first, so that both hosts know each other's MAC. A lost ARP request would cost a second.
     const none = await lab.exec("c2", flood);
@@ -233,7 +233,7 @@ describe("the lab", () => {
     expect(received(none.stdout)).toBe(300);
   }, 60_000);
 
-  test("a capture sees who asks and who answers, over both families", async () => {
+  test("a capture shows ARP and NDP requests and replies", async () => {
     const [client, node] = [lab.station("c2"), lab.node("n3")];
     const capture = await lab.capture("c2", "arp or icmp6");
     await lab.exec("c2", ["ip", "neigh", "flush", "dev", "eth0"]);
@@ -246,7 +246,7 @@ describe("the lab", () => {
     expect(frames.map((frame) => frame.nd)).toContainEqual(expect.objectContaining(advertisement));
   }, 30_000);
 
-  test("the API server comes back with everything it knew, and the nodes stay Ready", async () => {
+  test("the API server keeps its data across a restart, and the nodes stay Ready", async () => {
     const before = lab.programProcess("kube-apiserver");
     await lab.restartApiServer({ downMs: 500 });
     expect(lab.programProcess("kube-apiserver")).not.toEqual(before);

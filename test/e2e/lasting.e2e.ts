@@ -14,7 +14,7 @@ import { named, Tenant } from "./tenant.ts";
 
 const ns = "lasting";
 
-describe("what an address survives", () => {
+describe("address retention", () => {
   let shared: SharedLab;
   let lab: Lab;
   let berth: Berth;
@@ -35,7 +35,7 @@ describe("what an address survives", () => {
     await shared.release();
   }, 240_000);
 
-  test("five restarts with two served and two waiting: no address changes, and the counters are right each time", async () => {
+  test("five restarts with two assigned and two pending Services change no address and keep the counters correct", async () => {
     const names = ["a", "b", "c", "d"];
     await berth.apply(named("two", ["10.99.0.62/31"]));
     for (const name of names.slice(0, 2)) await berth.apply(tenant.wish(name, "two"));
@@ -59,7 +59,7 @@ describe("what an address survives", () => {
     expect({ picture: await berth.picture(), status: await status() }).toEqual(before);
   }, 240_000);
 
-  test("a pool that shrinks and goes takes nothing away, says what it keeps, and has it again when it comes back", async () => {
+  test("shrinking or deleting a pool keeps and reports assigned addresses, and the recreated pool contains them again", async () => {
     await berth.apply(named("lot", ["10.99.0.46/31"]), tenant.wish("kept", "lot"), tenant.wish("inside", "lot"));
     const [kept, inside] = [await tenant.address("kept"), await tenant.address("inside")];
     await berth.holder(kept);
@@ -91,7 +91,7 @@ describe("what an address survives", () => {
     await berth.kubectl("delete", "ippool", "lot", "--timeout=20s");
   });
 
-  test("a pool that is edited into one that cannot be followed goes on with its last valid spec, whoever leads", async () => {
+  test("a pool that is edited to be invalid keeps its last valid spec, also after a leader change", async () => {
     const addresses = ["10.99.0.44/31"];
     await berth.apply(named("typo", addresses), tenant.wish("before", "typo"));
     const before = await tenant.address("before");
@@ -114,7 +114,7 @@ describe("what an address survives", () => {
     await berth.kubectl("delete", "ippool", "typo", "--timeout=20s");
   }, 120_000);
 
-  test("without node ports it is reached as well, and a Service goes at once, also while no controller runs", async () => {
+  test("a Service without node ports is reachable, and is deleted at once even while no controller runs", async () => {
     await berth.apply(tenant.wish("bare", "lasting", { spec: { allocateLoadBalancerNodePorts: false } }));
     const address = await tenant.address("bare");
     await tenant.serves(address);
@@ -134,7 +134,7 @@ describe("what an address survives", () => {
     expect(await berth.answerers(address)).toEqual([]);
   });
 
-  test("what somebody else writes into Berth's objects is undone", async () => {
+  test("reverts changes that others make to Berth's objects", async () => {
     await berth.apply(tenant.wish("firm", "lasting"));
     const address = await tenant.address("firm");
     await berth.holder(address);
@@ -161,7 +161,7 @@ describe("what an address survives", () => {
     await tenant.serves(address);
   });
 
-  test("preconditions: a patch or deletion of another version is refused in the terms that the controller reads", async () => {
+  test("the API server rejects a patch or deletion with a stale precondition in the form that the controller expects", async () => {
     const { metadata } = await berth.vip(await tenant.address("firm"));
     const api = createKubeApi({ config: loadKubeConfig(lab.kubeconfigPath), userAgent: "berth-test/0" });
     const path = `/apis/berth.dev/v1alpha1/virtualips/${metadata.name}`;
@@ -184,7 +184,7 @@ describe("what an address survives", () => {
     api.closeConnections();
   });
 
-  test("the controller has every right that it uses", async () => {
+  test("the controller has every RBAC permission that it uses", async () => {
     // These pods date from the last restart above, so their logs lack the errors that earlier pods got in a terminating
     // namespace.
     for (const { metadata, spec } of await berth.pods("controller")) {

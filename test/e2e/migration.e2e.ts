@@ -83,7 +83,7 @@ async function followThePage(): Promise<void> {
   }
 }
 
-test("every Service has its addresses at every moment, and in the end Berth alone answers for them", async () => {
+test("every Service keeps its addresses throughout, and in the end only Berth announces them", async () => {
   const before = await addresses();
   const all = [...new Set(before.flat())];
   for (const address of all) await berth.reached("c1", target(address));

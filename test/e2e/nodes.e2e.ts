@@ -144,7 +144,7 @@ describe("which node announces", () => {
     expect(cut).toBeLessThan(5);
   }
 
-  test("44 to 46: the selector is the harder rule, and weights add up", async () => {
+  test("the node selector overrides preferences, and preference weights add up", async () => {
     await preferredHolds("item-44", "n2");
     expect(["n1", "n2"]).toContain(await berth.holder(where("item-45")));
     await preferredHolds("item-46", "n2");
@@ -155,7 +155,7 @@ describe("which node announces", () => {
     await Promise.all((["item-44", "item-45", "item-46"] as const).map(reached));
   });
 
-  test("5, 6, 42, 52: the preferred node has no network, is excluded, has no speaker: another one announces", async () => {
+  test("another node announces when the preferred node has no network, is excluded or has no speaker", async () => {
     await Promise.all([usedOn("item-5", "n2"), usedOn("item-6", "n3")]);
     await networkIs("n2", "True");
     await berth.kubectl("label", "node", "n3", `${EXCLUDE}=`);
@@ -211,7 +211,7 @@ describe("which node announces", () => {
 
   let unfit: unknown;
 
-  test("37: the selector takes one node after another, and each announces in its turn", async () => {
+  test("each node announces in turn as the selector changes", async () => {
     unfit = await record("item-41");
     const address = where("item-37");
     const client = lab.connect("c1", target(address), { everyMs: 50 });
@@ -225,14 +225,14 @@ describe("which node announces", () => {
     await noneLost(client);
   });
 
-  test("38: selector and Local: of the selected nodes the one with the endpoint", async () => {
+  test("with a selector and policy Local, the selected node that has the endpoint announces", async () => {
     // The pods run on n1 and n3; the selector matches n2 and n3.
     expect(await berth.holder(where("item-38"))).toBe("n3");
     await onWire(where("item-38"), "n3");
     await berth.reached("c1", target(where("item-38")));
   });
 
-  test("3: with Local and a pod on every node none but the holder's serves", async () => {
+  test("with policy Local and a pod on every node, only the holder's pod gets traffic", async () => {
     await berth.apply(service("web", { namespace: ns, policy: "Local", annotations: { "berth.dev/pool": "plain" } }));
     const address = await berth.address("web", ns);
     const node = await berth.holder(address);
@@ -243,7 +243,7 @@ describe("which node announces", () => {
     expect(Object.keys((await client.finish()).nodes)).toEqual([node]);
   });
 
-  test("8: two Services on one address, their pods on different nodes: one node answers, and both are reached", async () => {
+  test("one node announces an address shared by two Services with pods on different nodes, and both are reachable", async () => {
     const shape = (app: string, port: number) =>
       service(app, {
         namespace: ns,
@@ -269,20 +269,20 @@ describe("which node announces", () => {
     await Promise.all(addresses.map(bothReached));
   });
 
-  test("6, 42, 52: what the preferred node had it gets back, and no connection failed", async () => {
+  test("the preferred node gets its addresses back, and no connection fails", async () => {
     await Promise.all([backOn("item-6", "n3"), backOn("item-52", "n3")]);
   });
 
-  test("5: and so does the one that has its network again", async () => {
+  test("a preferred node whose network is restored gets its address back", async () => {
     await backOn("item-5", "n2");
   });
 
-  test("41: a preference that no node fits has moved nothing", async () => {
+  test("a preference that matches no node moves nothing", async () => {
     expect(await record("item-41")).toEqual(unfit);
     expect(["n1", "n3"]).toContain(await berth.holder(where("item-41")));
   });
 
-  test("every node is labelled as installers label control planes: new addresses are answered, and those in use", async () => {
+  test("announces new and existing addresses when every node is labelled as a control plane node", async () => {
     for (const node of nodes) await berth.kubectl("label", "node", node, `${EXCLUDE}=`);
     await berth.apply(service("excluded", { namespace: ns, app: "web", annotations: { "berth.dev/pool": "plain" } }));
     for (const address of [await berth.address("excluded", ns), where("item-45")]) {

@@ -10,7 +10,7 @@ import { undisturbed } from "./undisturbed.ts";
 const ns = "nothing-moves";
 const annotations = { "berth.dev/pool": "nothing-moves" };
 
-describe("nothing moves", () => {
+describe("no address moves", () => {
   let shared: SharedLab;
   let lab: Lab;
   let berth: Berth;
@@ -64,7 +64,7 @@ describe("nothing moves", () => {
     });
   }, 300_000);
 
-  test("when a second update follows the first within seconds, and no old speaker stays", async () => {
+  test("when a second update follows the first within seconds, and no old speaker is left running", async () => {
     await disturbed("after-two-updates", async () => {
       const restart = () => berth.kubectl("-n", berthNamespace, "rollout", "restart", "daemonset/berth-speaker");
       const old = new Set((await berth.pods("speaker")).map(({ metadata }) => metadata.name));
@@ -80,7 +80,7 @@ describe("nothing moves", () => {
     });
   }, 300_000);
 
-  test("when another program has the port of the speakers' metrics: their pods say so", async () => {
+  test("when another program uses the speakers' metrics port, which their pods report", async () => {
     const set = (port: string) =>
       berth.kubectl("-n", berthNamespace, "set", "env", "daemonset/berth-speaker", `BERTH_HEALTH_PORT${port}`);
     await disturbed("after-port", async () => {
@@ -106,7 +106,7 @@ describe("nothing moves", () => {
     await disturbed("after-api-server", () => lab.restartApiServer({ downMs: 3_000 }));
   }, 180_000);
 
-  test("when the control plane is away for longer than a Lease lives", async () => {
+  test("when the control plane is down for longer than the Lease duration", async () => {
     await disturbed("after-outage", async () => {
       // A real controller manager exits and restarts when it cannot renew its Lease. One that kept running with stale
       // caches would consider every node and all endpoints lost.

@@ -7,7 +7,7 @@ import { Tenant } from "./tenant.ts";
 
 const ns = "pools";
 
-describe("addresses come and go", () => {
+describe("allocating and releasing addresses", () => {
   let shared: SharedLab;
   let lab: Lab;
   let berth: Berth;
@@ -30,7 +30,7 @@ describe("addresses come and go", () => {
   const inPool = (name: string, poolName: string) =>
     service(name, { namespace: ns, annotations: { "berth.dev/pool": poolName }, app: "web" });
 
-  test("a pool that is full says so on the Service, and serves it as soon as it is widened", async () => {
+  test("reports a full pool on the Service, and assigns an address as soon as the pool grows", async () => {
     await berth.apply(pool("small", ["10.99.0.230/32"], { autoAssign: false }), inPool("first", "small"));
     expect(await berth.address("first", ns)).toBe("10.99.0.230");
     await berth.apply(inPool("second", "small"));
@@ -47,7 +47,7 @@ describe("addresses come and go", () => {
     expect(await berth.address("first", ns)).toBe("10.99.0.230");
   });
 
-  test("a pool edited into nonsense serves on as it was before, and says so in its condition and in an event", async () => {
+  test("a pool that is edited to be invalid keeps working, and reports it in a condition and an event", async () => {
     // For IPv4 the API server itself would reject this.
     await berth.apply(pool("small", ["10.99.0.230/31", "fd99::239-fd99::232"], { autoAssign: false }));
     const swapped = "swap the two addresses";
@@ -66,7 +66,7 @@ describe("addresses come and go", () => {
     await berth.kubectl("wait", "ippool", "small", "--for=condition=Ready", "--timeout=30s");
   });
 
-  test("a Service without any pool waits, says so, and is served when there is one", async () => {
+  test("a Service stays pending and reports it while no pool exists, and gets an address once one does", async () => {
     await berth.apply(service("waiting", { namespace: ns, app: "web" }));
     await lab.waitFor("an event that says why", async () => (await berth.events("waiting", "NoPool", ns)).at(-1));
     await berth.apply(pool("later", ["10.99.0.240/32"]));
@@ -75,7 +75,7 @@ describe("addresses come and go", () => {
     await berth.kubectl("delete", "ippool", "later");
   });
 
-  test("a Service that becomes ClusterIP gives its address back, and gets one again when it returns", async () => {
+  test("a Service releases its address when it becomes ClusterIP, and gets one when it changes back", async () => {
     await berth.kubectl("-n", ns, "patch", "service", "first", "-p", '{"spec":{"type":"ClusterIP"}}');
     const clean = async () => {
       const { loadBalancer, conditions = [] } = (await berth.service("first", ns)).status;
@@ -92,7 +92,7 @@ describe("addresses come and go", () => {
     expect(await berth.answerers(address)).toEqual([lab.node(node).mac]);
   });
 
-  test("a deleted namespace takes its addresses along", async () => {
+  test("deleting a namespace releases its addresses", async () => {
     await berth.apply(namespace("doomed"), pool("doomed", ["10.99.0.244/30", "fd99::244/126"], { autoAssign: false }));
     const options = {
       namespace: "doomed",
@@ -113,7 +113,7 @@ describe("addresses come and go", () => {
     for (const address of addresses) expect(await berth.answerers(address, "c1", 1)).toEqual([]);
   }, 180_000);
 
-  test("Services created in the same instant, with a change of controllers in between, never share an address", async () => {
+  test("Services created at the same time never share an address, even across a leader change", async () => {
     await berth.apply(pool("burst", ["10.99.0.128/26"], { autoAssign: false }));
     const names = Array.from({ length: 30 }, (_, index) => `burst-${index}`);
     const created = Promise.all(

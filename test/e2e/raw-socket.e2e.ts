@@ -18,7 +18,7 @@ describe("raw-socket", () => {
 
   const pingOnce = join(sourceDir, "../speaker/wire/ping-once.ts");
 
-  test("pings a client of the lab over both families, and says when nobody answers", async () => {
+  test("pings a lab client over both families, and reports a missing reply", async () => {
     const { ipv4, ipv6 } = lab.station("c1");
     const argv = [process.execPath, pingOnce, ipv4, ipv6, "10.99.0.99"];
     const { code, stdout, stderr } = await lab.exec("n1", argv, { timeoutMs: 30_000 });

@@ -48,7 +48,7 @@ function run(...more: readonly string[]): Promise<string> {
   });
 }
 
-test("a move arrives in the open page, also after its controller has gone", async () => {
+test("the open page shows a move, also after its controller has been replaced", async () => {
   const address = await tenant.address("web");
   const from = await berth.holder(address);
   const [to = "", last = ""] = lab.nodes.map(({ name }) => name).filter((name) => name !== from);

@@ -44,7 +44,7 @@ describe("removing Berth", () => {
     return (performance.now() - from) / 1_000;
   }
 
-  test("removed with one command while addresses are in use and no controller runs; installed again, every Service has its address", async () => {
+  test("uninstalls with one command while addresses are in use and no controller runs, and a reinstall keeps every address", async () => {
     for (const name of ["a", "b", "c"]) await berth.apply(shop.wish(name, "leaving"), blog.wish(name, "leaving"));
     // Free the lowest address once all Services have theirs, so that any fresh allocation would pick it.
     await Promise.all([shop, blog].flatMap((tenant) => ["a", "b", "c"].map((name) => tenant.address(name))));
@@ -71,7 +71,7 @@ describe("removing Berth", () => {
     expect(await had()).toEqual(before);
   }, 400_000);
 
-  test("in another order, the speakers first: Services are told that there is none, and nothing waits for them", async () => {
+  test("when the speakers are removed first, Services report that there is none, and nothing waits for them", async () => {
     const before = await shop.address("b");
     await berth.kubectl("-n", berthNamespace, "delete", "daemonset/berth-speaker");
     const told = async () =>
@@ -85,7 +85,7 @@ describe("removing Berth", () => {
     expect(await shop.address("b")).toBe(before);
   }, 400_000);
 
-  test("the command of docs/install.md takes the addresses out of the Services, and they have them again all the same", async () => {
+  test("the command from docs/install.md clears the Services' addresses, and they still get them back", async () => {
     const before = await shop.address("b");
     expect(await remove()).toBeLessThan(60);
     const page = await readFile(`${sourceDir}../../docs/install.md`, "utf8");

@@ -67,13 +67,13 @@ describe.each(RELEASED_COMMITS)("an update from %s", (commit) => {
     await shared.release();
   }, 400_000);
 
-  test("goes unnoticed, and nothing at rest has a finalizer any more", async () => {
+  test("causes no disruption, and leaves no finalizer on idle objects", async () => {
     await during("after-update", () => berth.install());
     const kept = await berth.kubectl("get", "service,virtualip,ippool", "-A", "-o", "jsonpath={..finalizers}");
     expect(kept).toBe("");
   }, 400_000);
 
-  test("can be taken back, and goes unnoticed again", async () => {
+  test("can be rolled back without disruption", async () => {
     await during("after-return", installReleased);
   }, 400_000);
 

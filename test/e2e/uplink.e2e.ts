@@ -85,7 +85,7 @@ describe("the uplink check", () => {
     return (await lab.get<LeaseObject>(path)).metadata.annotations?.["berth.dev/uplink-lost"];
   }
 
-  test("a holder that lost its way out hands over: no new connection fails, and everybody is told why", async () => {
+  test("a holder that loses its uplink hands over and reports why, and no new connection fails", async () => {
     const before = await berth.holder(address);
     const client = lab.connect("c1", target(address), { everyMs: 20 });
     await client.untilOk(10);
@@ -102,7 +102,7 @@ describe("the uplink check", () => {
     expect(await berth.holder(address)).toBe(after);
   });
 
-  test("the router is gone for everybody: nothing moves", async () => {
+  test("no address moves when every node loses the router", async () => {
     const before = await berth.picture();
     await Promise.all(lab.nodes.map(({ name }) => breakUplink(name)));
     const all = async () => {

@@ -15,7 +15,7 @@ import { backend, namespace, pool, service } from "./manifests.ts";
 const ns = "watch";
 const nodes = ["n1", "n2", "n3"];
 
-describe("watching", () => {
+describe("monitoring", () => {
   let shared: SharedLab;
   let lab: Lab;
   let berth: Berth;
@@ -63,7 +63,7 @@ describe("watching", () => {
     return hasData(await prometheus.range(filledIn(expr, "10s"), (Date.now() - startedAt) / 1_000));
   }
 
-  test("a holder's cable is pulled: every panel has something to show, and the alert says why addresses moved", async () => {
+  test("after the holder's cable is pulled, every panel has data and the alert gives the reason for the move", async () => {
     await berth.apply(
       namespace(ns),
       pool(ns, ["10.99.0.215/32"], { autoAssign: false }),

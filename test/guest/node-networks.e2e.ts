@@ -96,7 +96,7 @@ const removeVlanFromPort = () => cluster.shell("n1", "bridge -n switch vlan dele
 describe("a VLAN with a node address", () => {
   beforeEach(() => connect("single"));
 
-  test("each address is served on its own segment and is not answered on the other", async () => {
+  test("each address is announced on its own segment only", async () => {
     await pinTo("n1");
     await expectServedBy(["n1"], VIPS);
     await expectAnsweredBy(["n1"], VIPS);

@@ -19,19 +19,19 @@ describe("cgroup v2 controllers", () => {
   });
   afterEach(() => rmSync(root, { recursive: true }));
 
-  test("those that the kubelet uses and the kernel has are passed down to the nodes", () => {
+  test("enables the controllers that the kubelet uses and the kernel has for the nodes' cgroups", () => {
     enableControllers(root, backup);
     for (const group of ["", labGroup]) expect(readFileSync(control(group), "utf8")).toBe("+cpu +memory +pids");
   });
 
-  test("only the added ones are disabled afterwards", () => {
+  test("afterwards disables only the controllers that it added", () => {
     enableControllers(root, backup);
     writeFileSync(control(), "cpu memory pids\n");
     restoreControllers(root, backup);
     expect(readFileSync(control(), "utf8")).toBe("-cpu");
   });
 
-  test("none is disabled if no lab ran", () => {
+  test("disables nothing if no lab ran", () => {
     restoreControllers(root, backup);
     expect(readFileSync(control(), "utf8")).toBe("memory pids\n");
   });

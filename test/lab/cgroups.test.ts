@@ -32,10 +32,10 @@ const oddPath = `
 34 25 0:29 / /mnt/c\\040group rw - cgroup2 cgroup2 rw
 `;
 
-describe("the choice of cgroups", () => {
+describe("choosing the cgroup layout", () => {
   test.each([
     {
-      name: "version 1 with version 2 beside it",
+      name: "version 1 alongside version 2",
       mountinfo: hybrid,
       layout: {
         version: 1,
@@ -75,7 +75,7 @@ describe("the choice of cgroups", () => {
     { name: "no cgroups", mountinfo: "24 1 259:2 / / rw - ext4 /dev/sda rw", reason: /no cgroup file system/ },
     { name: "nothing", mountinfo: "", reason: /no cgroup file system/ },
     { name: "version 1 without pids", mountinfo: hybrid.replace("rw,pids", "rw,rdma"), reason: /pids controller/ },
-  ])("refuses: $name", ({ mountinfo, reason }) => {
+  ])("rejects: $name", ({ mountinfo, reason }) => {
     expect(chooseCgroups(mountinfo)).toEqual({ ok: false, reason: expect.stringMatching(reason) });
   });
 });
@@ -89,7 +89,7 @@ describe("mounts of the lab", () => {
 63 24 0:53 / /var/lib/berth-lab/n2/kubelet/pods/a rw - tmpfs tmpfs rw
 `;
 
-  test("are those below its directories, deepest first, and no neighbour of them", () => {
+  test("are those below its directories, deepest first, excluding sibling directories", () => {
     expect(mountsBelow(mountinfo, ["/run/berth-lab", "/var/lib/berth-lab"])).toEqual([
       "/var/lib/berth-lab/n2/kubelet/pods/a",
       "/run/berth-lab/n1/rootfs/dev shm",

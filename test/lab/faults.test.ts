@@ -10,7 +10,7 @@ ${rules}  }
 }
 `;
 
-describe("the rules of the switch", () => {
+describe("rendering the switch's drop rules", () => {
   test.each<{ name: string; faults: readonly Fault[]; rules: string }>([
     { name: "none", faults: [], rules: "" },
     {
@@ -38,17 +38,17 @@ describe("the rules of the switch", () => {
   });
 });
 
-describe("changes of the rules", () => {
+describe("changing the drop rules", () => {
   const a: Fault = { label: "a", from: ["n1"] };
   const b: Fault = { label: "b", from: ["n2"] };
   const a2: Fault = { label: "a", to: ["n3"] };
 
   test.each([
     { name: "adding keeps the others", change: { kind: "add", faults: [b] }, after: [a, b] },
-    { name: "adding replaces the label", change: { kind: "add", faults: [a2, b] }, after: [a2, b] },
+    { name: "adding replaces the rules with the same label", change: { kind: "add", faults: [a2, b] }, after: [a2, b] },
     { name: "two rules may share a label", change: { kind: "add", faults: [a, a2] }, after: [a, a2] },
     { name: "removing", change: { kind: "remove", label: "a" }, after: [] },
-    { name: "removing what is not there", change: { kind: "remove", label: "x" }, after: [a] },
+    { name: "removing an unknown label changes nothing", change: { kind: "remove", label: "x" }, after: [a] },
     { name: "clearing", change: { kind: "clear" }, after: [] },
   ] as const)("$name", ({ change, after }) => {
     expect(changeFaults([a], change)).toEqual(after);

@@ -15,7 +15,7 @@ function frame(hex: string): CapturedFrame {
   return { timeMs: 1, bytes: Uint8Array.from(Buffer.from(hex, "hex")) };
 }
 
-describe("what a captured frame says", () => {
+describe("decoding a captured frame", () => {
   test("an ARP request", () => {
     expect(viewFrame(frame(recorded.arpRequest))).toEqual({
       timeMs: 1,
@@ -102,7 +102,7 @@ describe("a pcap stream", () => {
     expect(chunks.flatMap((chunk) => splitter.push(chunk))).toEqual(frames);
   });
 
-  test("refuses another byte order and a length beyond reason", () => {
+  test("rejects another byte order and an implausible length", () => {
     expect(() => new PcapSplitter().push(Buffer.alloc(24, 0xa1))).toThrow(/pcap/);
     const broken = Buffer.concat([header, Buffer.alloc(16, 0xff)]);
     expect(() => new PcapSplitter().push(broken)).toThrow(/broken/);

@@ -23,7 +23,7 @@ function serverArchive(work: string, programs: readonly string[], kubelet = ""):
   return execFileSync("tar", ["-cz", "-C", work, "kubernetes"]);
 }
 
-describe("Kubernetes' own programs", () => {
+describe("the official Kubernetes binaries", () => {
   const work = mkdtempSync(join(tmpdir(), "berth-official-"));
   const directory = join(work, "cache", "kubernetes");
   const answers: Record<string, (response: ServerResponse) => void> = {};
@@ -51,7 +51,7 @@ describe("Kubernetes' own programs", () => {
     fetchPrograms({ url: `${base}${path}`, sha512, slowSecondsMax }, directory, () => {});
   const leftOver = (): string[] => (existsSync(join(work, "cache")) ? readdirSync(join(work, "cache")) : []);
 
-  test("run by their names, each with its arguments as they are", async () => {
+  test("run by name, with their arguments unchanged", async () => {
     const archive = serverArchive(work, names);
     answers["/good"] = (response) => response.end(archive);
     await fetched("/good", sumOf(archive));
@@ -65,19 +65,19 @@ describe("Kubernetes' own programs", () => {
   });
 
   test.each([
-    { what: "a server that does not have them", path: "/absent", because: /\/absent: curl: .*404/ },
+    { what: "a server without the archive", path: "/absent", because: /\/absent: curl: .*404/ },
     {
-      what: "an archive with another sum",
+      what: "an archive with the wrong checksum",
       path: "/other",
       because: /\/other does not have the SHA-512 sum/,
     },
     {
-      what: "an archive without one of them",
+      what: "an archive that lacks a program",
       path: "/incomplete",
       because: /kubernetes\/server\/bin\/kubectl: Not found/,
     },
     { what: "a kubelet that does not run here", path: "/foreign", because: /cluster kubelet --version ended with 3/ },
-  ])("$what: it is said, and nothing stays behind", async ({ path, because }) => {
+  ])("$what: reports the error and leaves no files behind", async ({ path, because }) => {
     const sent: Record<string, Buffer> = {
       "/other": serverArchive(work, names),
       "/incomplete": serverArchive(work, names.slice(0, -1)),
@@ -90,14 +90,14 @@ describe("Kubernetes' own programs", () => {
     expect(leftOver()).toEqual([]);
   });
 
-  longTest("a server that stops in the middle is given up", async () => {
+  longTest("gives up on a download that stalls", async () => {
     answers["/stalled"] = (response) => response.writeHead(200, { "content-length": 1000 }).write("begun");
     await expect(fetched("/stalled", sumOf(Buffer.from("begun")), 1)).rejects.toThrow(/Operation too slow/);
     expect(leftOver()).toEqual([]);
   });
 });
 
-test("their sums are of the version that is compiled", () => {
+test("have checksums for the version that the lab compiles", () => {
   const module = readFileSync(new URL("cluster/go.mod", import.meta.url), "utf8");
   const version = /k8s\.io\/kubernetes (v[\d.]+)/.exec(module)?.[1];
   const archives = ["amd64", "arm64"].map((processor) => `${version}/kubernetes-server-linux-${processor}.tar.gz`);

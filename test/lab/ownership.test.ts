@@ -11,12 +11,12 @@ describe("a process", () => {
   test.each([
     { name: "plain", line: stat("kubelet", "S", "123456"), ticks: 123456, state: "S" },
     { name: "brackets and spaces in its name", line: stat("a) R 7 (b", "T", "99"), ticks: 99, state: "T" },
-    { name: "a line cut short", line: "4242 (x) S 1", ticks: undefined, state: "S" },
+    { name: "a truncated line", line: "4242 (x) S 1", ticks: undefined, state: "S" },
   ])("is read from its stat line: $name", ({ line, ticks, state }) => {
     expect([startTicksOf(line), stateOf(line)]).toEqual([ticks, state]);
   });
 
-  test("is another one when its number was given out again", () => {
+  test("is not confused with a later process that reuses its PID", () => {
     const self = identify(process.pid);
     if (self === undefined) throw new Error("no /proc");
     expect(isAlive(self)).toBe(true);
@@ -26,7 +26,7 @@ describe("a process", () => {
     expect(signal(earlier, "SIGKILL")).toBe(false);
   });
 
-  test("notes itself in the lab's cgroup before it becomes the program", () => {
+  test("joins the lab's cgroup before it executes the program", () => {
     expect(noted("/sys/fs/cgroup/pids", ["kubelet", "--flag"])).toEqual([
       "sh",
       "-c",
@@ -38,7 +38,7 @@ describe("a process", () => {
   });
 });
 
-describe("whose a lab is", () => {
+describe("the ownership of a lab", () => {
   const owner = { pid: 77, startTicks: 5 };
   const kept: LabState = {
     phase: "up",
@@ -52,9 +52,9 @@ describe("whose a lab is", () => {
   test.each([
     { name: "no state", state: undefined, alive: true, standing: "none" },
     { name: "up without an owner", state: kept, alive: false, standing: "kept" },
-    { name: "up, its owner lives", state: owned, alive: true, standing: "owned" },
+    { name: "up, its owner is alive", state: owned, alive: true, standing: "owned" },
     { name: "up, its owner is dead", state: owned, alive: false, standing: "left-over" },
-    { name: "starting, its starter lives", state: { ...owned, phase: "starting" }, alive: true, standing: "owned" },
+    { name: "starting, its starter is alive", state: { ...owned, phase: "starting" }, alive: true, standing: "owned" },
     {
       name: "starting, its starter is dead",
       state: { ...owned, phase: "starting" },
@@ -62,13 +62,18 @@ describe("whose a lab is", () => {
       standing: "left-over",
     },
     { name: "half ended", state: { ...owned, phase: "ending" }, alive: true, standing: "left-over" },
-    { name: "half ended, kept before", state: { ...kept, phase: "ending" }, alive: true, standing: "left-over" },
+    {
+      name: "partly stopped, previously kept",
+      state: { ...kept, phase: "ending" },
+      alive: true,
+      standing: "left-over",
+    },
     { name: "from before a reboot", state: { ...kept, bootId: "yesterday" }, alive: true, standing: "left-over" },
   ] as const)("$name: $standing", ({ state, alive, standing }) => {
     expect(standingOf(state, { bootId: "today", alive: () => alive })).toBe(standing);
   });
 
-  test("nobody starts over a lab that is up, and is told how to end it", () => {
+  test("refuses to start while a lab is up, and explains how to stop it", () => {
     const machine = { bootId: "today", alive: () => true };
     expect(() => refuseWhenUp(kept, machine)).toThrow(/already up.*make lab-down/);
     expect(() => refuseWhenUp(owned, machine)).toThrow(/belongs to process 77/);

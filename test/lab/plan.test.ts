@@ -8,7 +8,7 @@ import { secondEnd } from "./second-segment.ts";
 describe("the plan of a lab", () => {
   const plan = planLab(defaultOptions);
 
-  test("gives every station its own name, address and MAC", () => {
+  test("gives every host its own name, address and MAC", () => {
     const stations = stationsOf(plan);
     expect(stations.map(({ name }) => name)).toEqual(["cp", "n1", "n2", "n3", "c1", "c2"]);
     for (const key of ["namespace", "port", "ipv4", "ipv6", "mac"] as const) {
@@ -29,7 +29,7 @@ describe("the plan of a lab", () => {
     expect(plan.clients[1]).toMatchObject({ ipv4: "10.99.0.102", ipv6: "fd99::102", mac: "02:be:00:00:01:02" });
   });
 
-  test("gives every station other names and networks on the second segment", () => {
+  test("gives every host different names and subnets on the second segment", () => {
     const stations = stationsOf(plan);
     for (const key of ["port", "ipv4", "ipv6", "mac"] as const) {
       const all = stations.flatMap((station) => [station[key], secondEnd(station)[key]]);
@@ -43,16 +43,16 @@ describe("the plan of a lab", () => {
     });
   });
 
-  test("makes n1 a control-plane node unless told otherwise", () => {
+  test("makes n1 a control-plane node by default", () => {
     expect(plan.nodes.map((node) => node.controlPlane)).toEqual([true, false, false]);
     expect(planLab({ ...defaultOptions, controlPlaneNode: false }).nodes.some((node) => node.controlPlane)).toBe(false);
   });
 
-  test.each([{ nodes: 0 }, { nodes: 10 }, { clients: 1.5 }, { clients: -1 }])("refuses %j", (wrong) => {
+  test.each([{ nodes: 0 }, { nodes: 10 }, { clients: 1.5 }, { clients: -1 }])("rejects %j", (wrong) => {
     expect(() => planLab({ ...defaultOptions, ...wrong })).toThrow(expect.objectContaining({ code: "bad-flag" }));
   });
 
-  test("a node has routes to the other nodes' pods, a client has none, the gateway has no way out", () => {
+  test("a node has routes to the other nodes' pods, a client has none, and the gateway has no default route", () => {
     const [n1, c1] = [plan.nodes[0], plan.clients[0]];
     if (n1 === undefined || c1 === undefined) throw new Error("the plan is empty");
     const routes = (lines: readonly string[]): string[] => lines.filter((line) => line.startsWith("route"));
@@ -76,7 +76,7 @@ describe("a node is ready", () => {
     status: { conditions: [{ type: "Ready", status: ready }] },
   });
 
-  test("when the kubelet says so and the start-up taint is gone; the control plane's taint may stay", () => {
+  test("when the kubelet reports it and the start-up taint is gone, even with the control-plane taint", () => {
     const items = [
       node("n3", "True", []),
       node("n1", "True", ["node-role.kubernetes.io/control-plane"]),

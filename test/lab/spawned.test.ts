@@ -9,6 +9,6 @@ test.each([
     156,
   ],
   ["tcpdump: listening on eth0, link-type EN10MB (Ethernet), snapshot length 2048 bytes\n", 0],
-])("frames for which the capture had no room: %j", (said, frames) => {
+])("reads the number of dropped frames from tcpdump's output: %j", (said, frames) => {
   expect(droppedByKernel(said)).toBe(frames);
 });

@@ -8,7 +8,7 @@ import { dockerArchive, tar } from "./archive.ts";
 import { sourceDir } from "./paths.ts";
 import { buildKey, buildStep } from "./toolchain.ts";
 
-describe("the key of a build", () => {
+describe("the build cache key", () => {
   const files = new Map([
     ["go.sum", Buffer.from("sums")],
     ["main.go", Buffer.from("package main")],
@@ -33,7 +33,7 @@ describe("the key of a build", () => {
   });
 });
 
-describe("a line of the compiler", () => {
+describe("classifying a line of compiler output", () => {
   test.each([
     { line: "go: downloading k8s.io/kubernetes v1.36.3", step: "fetched" },
     { line: "internal/goarch", step: "compiled" },
@@ -72,7 +72,7 @@ describe("an archive", () => {
     expect(execFileSync("tar", ["-xOf", path, "bin/program"])).toEqual(long);
   });
 
-  test("refuses a path that the format has no room for", () => {
+  test("rejects a path that is too long for the format", () => {
     expect(() => tar([{ path: "x".repeat(100), content: Buffer.alloc(0) }])).toThrow(/too long/);
   });
 

@@ -7,7 +7,7 @@ const circles = (entries: Record<string, string>): readonly string[] =>
 
 test.each([
   {
-    name: "one way is no circle, nor are two ways to one file",
+    name: "a one-way import is not a cycle, nor are two paths to one file",
     files: {
       "controller/main.ts": 'import "./a/x.ts"; import "./b/y.ts";',
       "controller/a/x.ts": 'import { z } from "../b/z.ts";',
@@ -17,7 +17,7 @@ test.each([
     found: [],
   },
   {
-    name: "files that import each other, by a type too",
+    name: "reports files that import each other, including type imports",
     files: {
       "controller/a/x.ts": 'import { y as other, type Z } from "./y.ts";',
       "controller/a/y.ts": 'import type { X } from "./x.ts";',
@@ -27,7 +27,7 @@ test.each([
     ],
   },
   {
-    name: "the shortest way around, and another one for who is not on it",
+    name: "reports the shortest cycle, and another for a file that is not in it",
     files: {
       "lib/a/1.ts": 'import * as two from "./2.ts";',
       "lib/a/2.ts": 'import "./3.ts"; export { four } from "./4.ts";',
@@ -40,7 +40,7 @@ test.each([
     ],
   },
   {
-    name: "folders, by files that are in no circle themselves",
+    name: "reports a cycle of folders whose files form no cycle",
     files: {
       "controller/a/x.ts": 'import { y } from "../b/y.ts";',
       "controller/b/y.ts": "",
@@ -52,7 +52,7 @@ test.each([
     ],
   },
   {
-    name: "a file at the top of a program is a place of its own",
+    name: "treats a file at the top of a program as its own folder",
     files: {
       "controller/main.ts": 'import "./a/x.ts";',
       "controller/a/x.ts": 'import "../metrics.ts";',

@@ -86,7 +86,7 @@ function violation(circle: readonly Tie[], what: "files" | "folders"): Violation
     file: first?.file ?? "",
     line: first?.line ?? 1,
     rule: `a circle of ${what}: ${ties.join("; ")}`,
-    reason: "what lies in a circle can only be read, moved and tested as one",
-    wayOut: "move a name to the one that keeps it, or what both need to a place below them",
+    reason: "the files in an import cycle can only be read, moved and tested together",
+    wayOut: "move the declaration to the file that owns it, or move what both need to a module below them",
   };
 }

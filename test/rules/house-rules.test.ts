@@ -38,23 +38,23 @@ function expectNone(violations: readonly Violation[]): void {
 }
 
 describe("house rules", () => {
-  test("there are sources to judge", () => {
+  test("finds source files to check", () => {
     expect(sources.length).toBeGreaterThan(50);
   });
 
-  test("imports point one way", () => {
+  test("imports follow the allowed directions", () => {
     expectNone(sources.flatMap(importDirections));
   });
 
-  test("no import leads back to where it started", () => {
+  test("there are no import cycles", () => {
     expectNone(importCircles(sources));
   });
 
-  test("packages have owners", () => {
+  test("packages are imported only by the files allowed to", () => {
     expectNone(sources.flatMap(packageOwners));
   });
 
-  test("whatever is not a shell is pure", () => {
+  test("every shipped file that is not a shell is pure", () => {
     expectNone(sources.flatMap(purity));
   });
 
@@ -66,11 +66,11 @@ describe("house rules", () => {
     expectNone(crowdedFolders(paths));
   });
 
-  test("no file is dead", () => {
+  test("no file is unused", () => {
     expectNone(deadFiles(sources));
   });
 
-  test("no package registry is named", () => {
+  test("no file hard-codes a package registry", () => {
     const isText = (path: string): boolean => !/\.(png|pcap|gz|bin)$/.test(path);
     expectNone(paths.filter(isText).flatMap((path) => registryNames(path, textOf(path))));
   });

@@ -20,42 +20,42 @@ interface Owner {
 
 const sockets: Owner = {
   files: ["speaker/sockets/**"],
-  reason: "frames and echoes leave a node from one place, behind one fence",
+  reason: "a node sends all frames and ICMP echoes from one place, so that one self-fencing check covers them",
 };
 
 const apiConnections: Owner = {
   files: ["lib/kube/{client,transport}.ts"],
-  reason: "connections to the API server are made and closed in one place, and nothing else is spoken to over TLS",
+  reason: "connections to the API server are opened and closed in one place, and nothing else uses TLS",
 };
 
 /** Which shipped files may import each package or Node.js module. No shipped file may import an unlisted package. */
 export const owners: Readonly<Record<string, Owner>> = {
   "@kubernetes/client-node": {
     files: ["lib/kube/{client,kubeconfig,port-forward}.ts"],
-    reason: "its types and its errors stay behind KubeApi",
+    reason: "its types and errors are hidden behind KubeApi",
   },
   "js-yaml": {
     files: ["lib/kube/kubeconfig.ts", "cli/**"],
-    reason: "whatever else the programs read is JSON; people write YAML",
+    reason: "only files written by users are YAML; everything else that the programs read is JSON",
   },
   "ip-address": { files: ["lib/address/**"], reason: "an address is parsed once, at the border, into Ip" },
   koffi: sockets,
   "raw-socket": sockets,
   "node:net": {
     files: [...sockets.files, "cli/shell/{reach,ui}.ts"],
-    reason: `${sockets.reason}; the command tries whether an address is reached, and forwards a port`,
+    reason: `${sockets.reason}; the CLI checks whether an address is reachable, and forwards a port`,
   },
   "node:dgram": sockets,
   "node:tls": apiConnections,
   "node:http": {
     files: ["lib/runtime/**", ...apiConnections.files, "controller/shell/page.ts"],
-    reason: "programs speak to the API server, serve their health and a page, and ask for another's health, no more",
+    reason: "the programs use HTTP only for the API server, health checks and the web UI",
   },
   "node:https": apiConnections,
   "node:child_process": { files: [], reason: "the image has no other program to run" },
   "node:worker_threads": {
     files: ["speaker/main.ts", "speaker/worker/**"],
-    reason: "one worker, the one with the sockets",
+    reason: "there is only one worker thread, which owns the sockets",
   },
   pino: { files: ["lib/runtime/**"], reason: "everybody else takes a Logger" },
   "prom-client": { files: ["lib/runtime/**"], reason: "metric names and labels stay in one register" },

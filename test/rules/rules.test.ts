@@ -17,7 +17,7 @@ import { readSource } from "./source.ts";
 const found = (violations: readonly Violation[]): string[] => violations.map(({ line, rule }) => `${line}: ${rule}`);
 const lines = (count: number, text: string): string => Array.from({ length: count }, () => text).join("\n");
 
-test("crowdedFolders", () => {
+test("crowdedFolders reports a shipped folder with too many files", () => {
   const files = (folder: string, count: number) => Array.from({ length: count }, (_, at) => `${folder}/${at}.ts`);
   const paths = [...files("lib/a", 17), ...files("lib/a/b", 18), ...files("test/a", 18)];
   expect(crowdedFolders(paths).map(({ file }) => file)).toEqual(["lib/a/b"]);
@@ -109,7 +109,7 @@ describe("purity", () => {
     expect(found(purity(readSource("controller/plan.ts", text)))).toEqual(expected);
   });
 
-  test.each(["controller/main.ts", "lib/runtime/clock.ts", "test/a.ts", "scripts/a.ts"])("%s may", (path) => {
+  test.each(["controller/main.ts", "lib/runtime/clock.ts", "test/a.ts", "scripts/a.ts"])("%s may be impure", (path) => {
     expect(purity(readSource(path, "setTimeout(f, Date.now());"))).toEqual([]);
   });
 });
@@ -123,8 +123,8 @@ describe("sizes", () => {
     ["an arrow function", `\nconst f = () => ${body(71)};`, ["2: f has 71 lines, of 70 at most"]],
     ["a method", `class C { m() ${body(71)} }`, ["1: m has 71 lines, of 70 at most"]],
     ["a method of an object", `const o = { m() ${body(71)} };`, ["1: m has 71 lines, of 70 at most"]],
-    ["a chapter of tests", `describe("x", () => ${body(90)});`, []],
-    ["a chapter with a table", `describe.each([1])("x", () => ${body(90)});`, []],
+    ["a describe block", `describe("x", () => ${body(90)});`, []],
+    ["a describe.each block", `describe.each([1])("x", () => ${body(90)});`, []],
     ["a long test", `test("x", () => ${body(90)});`, ["1: (anonymous) has 90 lines, of 70 at most"]],
     ["400 lines", lines(400, "g();"), []],
     ["401 lines", lines(401, "g();"), ["400: the file has 401 lines besides its tables, of 400 at most"]],
@@ -155,7 +155,7 @@ describe("deadFiles", () => {
     expect(dead.map(({ file }) => file)).toEqual(["lib/c.ts", "lib/d.ts"]);
   });
 
-  test("a test keeps its helpers, but what is shipped must be used by a program", () => {
+  test("a test's helpers count as used, but a shipped file must be imported by a program", () => {
     const dead = files({
       "test/x/a.test.ts": 'import "../../lib/a.ts"; import "./help.ts";',
       "test/x/help.ts": "",
@@ -176,7 +176,7 @@ test("registryNames finds each of the hosts, at its line", () => {
   expect(registryNames("a.md", "docs.npmjs.com\nkubernetes.io")).toEqual([]);
 });
 
-test("a violation says file, line, rule, reason and the way out", () => {
+test("a violation shows the file, line, rule, reason and remedy", () => {
   const violation = { file: "a.ts", line: 3, rule: "R", reason: "because", wayOut: "so" };
   expect(describeViolation(violation)).toBe("a.ts:3: R\n  why: because\n  way out: so");
 });

@@ -76,7 +76,8 @@ export function packageOwners({ path, imports }: Source): Violation[] {
       file: path,
       line: each.line,
       rule: files ? `${name} is imported by ${files} only` : `no shipped file imports ${name}`,
-      reason: owner?.reason ?? "a package of the shipped programs is a decision, with an owner named for it",
+      reason:
+        owner?.reason ?? "every dependency of the shipped programs must be listed, with the files that may import it",
       wayOut: files ? `use what ${files} exports` : "do without it, or name its owner in test/rules/policy.ts",
     };
   });
@@ -105,7 +106,8 @@ export function purity({ path, imports, globals }: Source): Violation[] {
       file: path,
       line: each.line,
       rule: `a pure file may not import ${target}`,
-      reason: "the core is (state, input, now) → {state, effects, wakeAt}: what it imports must be as replayable",
+      reason:
+        "the core is a pure function, (state, input, now) → {state, effects, wakeAt}, so its imports must be pure too",
       wayOut: wayOut("take it by parameter, or import only its types (`import type`)"),
     };
   });
@@ -116,7 +118,7 @@ export function purity({ path, imports, globals }: Source): Violation[] {
       file: path,
       line,
       rule: `a pure file may not use ${name}`,
-      reason: "equal state, input and time must give equal decisions, in a test as in a cluster",
+      reason: "the same state, input and time must give the same decisions, in a test and in a cluster",
       wayOut: wayOut(how),
     };
   });
@@ -131,7 +133,7 @@ export function sizes({ path, lines, tableLines, functions }: Source): Violation
       file: path,
       line: each.line,
       rule: `${each.name} has ${each.lines} lines, of ${functionLinesMax} at most`,
-      reason: "a function is read on one screen",
+      reason: "a function should fit on one screen",
       wayOut: "branch in the parent and move each branch's work to a function of its own",
     };
   });
@@ -141,7 +143,7 @@ export function sizes({ path, lines, tableLines, functions }: Source): Violation
     file: path,
     line: fileLinesMax,
     rule: `the file has ${counted} lines besides its tables, of ${fileLinesMax} at most`,
-    reason: "a file has one subject, the one it is named for",
+    reason: "a file should cover only the subject that it is named after",
     wayOut: "split it by subject",
   };
   return [...long, big];
@@ -155,8 +157,8 @@ export function crowdedFolders(paths: readonly string[]): Violation[] {
       file: folder,
       line: 1,
       rule: `the folder has ${files.length} files, of ${folderFilesMax} at most`,
-      reason: "a folder answers one question, and is taken in at a glance",
-      wayOut: "give the files that answer a question of their own a folder",
+      reason: "a folder should cover one topic and be easy to scan",
+      wayOut: "move the files that cover a separate topic to their own folder",
     }));
 }
 
@@ -172,8 +174,9 @@ export function deadFiles(sources: readonly Source[]): Violation[] {
       file: path,
       line: 1,
       rule: used.has(path) ? "only tests and scripts import this file" : "nothing imports this file",
-      reason: "dead code is read, kept and believed like living code",
-      wayOut: "import it from a program, move it to test/, or delete it; entry points stand in test/rules/policy.ts",
+      reason: "unused code still has to be read and maintained, and misleads readers",
+      wayOut:
+        "import it from a program, move it to test/, or delete it; entry points are listed in test/rules/policy.ts",
     };
   });
 }
@@ -202,7 +205,7 @@ export function registryNames(path: string, text: string): Violation[] {
       file: path,
       line: index + 1,
       rule: `${host} is a package registry`,
-      reason: "machines reach registries through mirrors of their own",
+      reason: "machines may reach registries through their own mirrors",
       wayOut: "name the package and let the client's configuration find it",
     };
   });

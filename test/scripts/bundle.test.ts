@@ -6,7 +6,7 @@ import { bundleOptions } from "../../scripts/image/bundle.ts";
 const bundled = (entryPoints: Readonly<Record<string, string>>) =>
   build({ ...bundleOptions(entryPoints, "/nowhere", ["koffi", "raw-socket"]), write: false, logLevel: "silent" });
 
-test("no program carries a second HTTP client, or a way to log in that it refuses", async () => {
+test("no bundle contains a second HTTP client or an unsupported authentication method", async () => {
   const { metafile, outputFiles } = await bundled({ controller: "controller/main.ts", speaker: "speaker/main.ts" });
   expect(packageNamesOfInputs(Object.keys(metafile?.inputs ?? {}))).toEqual(
     expect.arrayContaining(["@kubernetes/client-node", "commander", "ip-address", "js-yaml", "pino", "prom-client"]),
@@ -24,6 +24,6 @@ test("no program carries a second HTTP client, or a way to log in that it refuse
   // For a machine under load.
 }, 60_000);
 
-test("what was to be left out and is not there fails the build", async () => {
+test("the build fails if a module that should be excluded is not found", async () => {
   await expect(bundled({ result: "lib/runtime/result.ts" })).rejects.toThrow("matches no import");
 });

@@ -16,11 +16,11 @@ describe("parseLdd", () => {
 	/lib64/ld-linux-x86-64.so.2 (0x00007fbae7b9e000)
 `;
 
-  test("gives the libraries, not the loader and what the kernel brings", () => {
+  test("returns the libraries, without the loader and the vDSO", () => {
     expect(parseLdd(output)).toEqual(["/lib/x86_64-linux-gnu/libatomic.so.1", "/lib/x86_64-linux-gnu/libc.so.6"]);
   });
 
-  test("of another processor's, where the loader is listed by the path that it was started by", () => {
+  test("parses another architecture's output, which lists the loader by the path that started it", () => {
     const foreign = `\t (0x0000000000400000)
 	libc.so.6 => /lib/aarch64-linux-gnu/libc.so.6 (0x0000005502c00000)
 	/lib/ld-linux-aarch64.so.1 => /build/system/lib/ld-linux-aarch64.so.1 (0x0000005500000000)
@@ -28,11 +28,11 @@ describe("parseLdd", () => {
     expect(parseLdd(foreign)).toEqual(["/lib/aarch64-linux-gnu/libc.so.6"]);
   });
 
-  test("refuses what the image would lack", () => {
+  test("rejects output with a missing library", () => {
     expect(() => parseLdd(`${output}\tlibfoo.so.2 => not found\n`)).toThrow("libfoo.so.2 not found on this machine");
   });
 
-  test("a program without libraries has none", () => {
+  test("returns nothing for a program without libraries", () => {
     expect(parseLdd("\tstatically linked\n")).toEqual([]);
   });
 });
@@ -48,7 +48,7 @@ test("packagesIn names each package once, the innermost of nested ones", () => {
   expect(packageNamesOfInputs(inputs)).toEqual(["@kubernetes/client-node", "b", "pino"]);
 });
 
-test("the Dockerfile gives the environment that the archive gives", () => {
+test("the Dockerfile sets the same environment as the image archive", () => {
   const dockerfile = readFileSync(join(root, "Dockerfile"), "utf8");
   const given = /^ENV (.*)$/m
     .exec(dockerfile)?.[1]
@@ -60,12 +60,12 @@ test("the Dockerfile gives the environment that the archive gives", () => {
 describe("parsePlatforms", () => {
   const names = (list: string, own?: string) => parsePlatforms(list, own)?.map(({ name }) => name);
 
-  test("none named is this machine's own", () => {
+  test("defaults to this machine's platform", () => {
     expect(names("", "x64")).toEqual(["linux/amd64"]);
     expect(names("", "arm64")).toEqual(["linux/arm64"]);
   });
 
-  test("order and spelling do not matter, nor that one is named twice", () => {
+  test("ignores order, spelling and duplicates", () => {
     for (const list of [
       "linux/arm64,linux/amd64",
       "amd64 arm64",
@@ -76,21 +76,21 @@ describe("parsePlatforms", () => {
     }
   });
 
-  test("one that no image can be built for is refused, and not left out", () => {
+  test("rejects an unsupported platform instead of skipping it", () => {
     for (const list of ["linux/arm/v7", "linux/amd64,linux/s390x", "windows/amd64", "arm", "x86"]) {
       expect(names(list)).toBeUndefined();
     }
     expect(names("", "riscv64")).toBeUndefined();
   });
 
-  test("only another processor's parts lie apart from this machine's", () => {
+  test("uses a separate directory only for other architectures", () => {
     const [amd64, arm64] = parsePlatforms("amd64,arm64", "arm64") ?? [];
     expect([amd64?.native, amd64?.sysroot]).toEqual([false, join(root, "build/image/amd64/system")]);
     expect([arm64?.native, arm64?.sysroot]).toEqual([true, "/"]);
   });
 });
 
-describe("tools that are missing", () => {
+describe("missing build tools", () => {
   const path = process.env["PATH"];
   const directory = mkdtempSync(join(tmpdir(), "berth-tools-"));
   afterEach(() => {

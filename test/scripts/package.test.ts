@@ -34,7 +34,7 @@ describe("a command of the npm package", () => {
     expect(start()).toEqual({ status: 3, said: "--flag\n" });
   });
 
-  test("names the Node that is too old, and how to start it with another", () => {
+  test("reports a Node.js version that is too old, and how to use another", () => {
     layProgram("await syntax that it cannot read");
     const { status, said } = start(
       'Object.defineProperty(process, "versions", { value: { ...process.versions, node: "20.1.0" } });',
@@ -44,7 +44,7 @@ describe("a command of the npm package", () => {
     expect(said).toContain(`/path/to/node ${join(directory, "berth-speaker.cjs")}`);
   });
 
-  test("names the processors that the package was built for, on another one", () => {
+  test("lists the supported architectures when run on another one", () => {
     mkdirSync(join(directory, "linux-other"));
     const { status, said } = start();
     expect(status).toBe(1);

@@ -49,7 +49,7 @@ describe("parseWanted", () => {
   });
 });
 
-test("the manifest of a release differs from ours in the image and the head only", () => {
+test("the release manifest differs from the repository's only in the image and the header", () => {
   const image = `${wanted.image}:1.2.3`;
   const released = buildReleaseManifest("1.2.3", image).split("\n---\n");
   const [head, ...objects] = released;
@@ -110,7 +110,7 @@ describe("packChart", () => {
     expect(readFileSync(join(chart, "templates/NOTES.txt"), "utf8")).toBe("notes\n");
   });
 
-  test("fails where the values have no place for the image", () => {
+  test("fails if the values have no image setting", () => {
     expect(() => pack("image: {}\n")).toThrow("cannot set registry.example.com/berth");
   });
 });

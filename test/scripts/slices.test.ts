@@ -13,9 +13,9 @@ const secondsOf = (stories: Readonly<Record<string, number>>, names = Object.key
 describe("slices", () => {
   test.each([
     ["nothing", {}, 10, []],
-    ["all that fits into one", { a: 4, b: 6 }, 10, [["a", "b"]]],
+    ["everything fits into one slice", { a: 4, b: 6 }, 10, [["a", "b"]]],
     [
-      "equally long ones",
+      "slices of equal duration",
       { a: 1, b: 5, c: 4, d: 2 },
       6,
       [
@@ -23,22 +23,22 @@ describe("slices", () => {
         ["c", "d"],
       ],
     ],
-    ["one more than the sum would need", { a: 4, b: 4, c: 4 }, 6, [["a"], ["b"], ["c"]]],
-    ["a story that is too long by itself", { a: 20, b: 3 }, 10, [["a"], ["b"]]],
+    ["one slice more than the total duration suggests", { a: 4, b: 4, c: 4 }, 6, [["a"], ["b"], ["c"]]],
+    ["a scenario that exceeds the limit by itself", { a: 20, b: 3 }, 10, [["a"], ["b"]]],
   ])("%s", (_name, stories, secondsMax, slices) => {
     expect(splitIntoSlices(stories, secondsMax)).toEqual(slices);
   });
 });
 
-test("numbers that follow each other go through all slices", () => {
+test("consecutive numbers cycle through all slices", () => {
   const stories = { a: MAX_SLICE_SECONDS, b: MAX_SLICE_SECONDS, c: MAX_SLICE_SECONDS };
   const names = [1_000, 1_001, 1_002].flatMap((number) => selectSlice(stories, number).names);
   expect(names.sort()).toEqual(["a", "b", "c"]);
   expect(selectSlice(stories, 1_001).description).toBe("slice 2 of 0 to 2 (c)");
 });
 
-describe("the stories of the lab", () => {
-  test("each is in one tier, and no other is named", () => {
+describe("the lab scenarios", () => {
+  test("each is in exactly one tier, and the tiers list nothing else", () => {
     const files = globSync("test/e2e/*.e2e.ts", { cwd: root }).map((file) => basename(file, ".e2e.ts"));
     const all = [
       ...files.filter((name) => name !== "matrix"),
@@ -52,7 +52,7 @@ describe("the stories of the lab", () => {
     expect(named.filter((name) => !name.startsWith("tests/")).sort()).toEqual(all.sort());
   });
 
-  test("the folders among them are there, and left out unless they are chosen", () => {
+  test("the listed folders exist, and are skipped unless selected", () => {
     const folders = Object.keys(EXTENDED_TESTS).filter((name) => name.startsWith("tests/"));
     const empty = folders.filter(
       (name) => globSync(`test/${name.slice(6)}/*.{test,e2e}.ts`, { cwd: root }).length === 0,
@@ -62,11 +62,11 @@ describe("the stories of the lab", () => {
     expect(unselectedFolders(["first-light"]).map((folder) => `tests/${folder}`)).toEqual(folders);
   });
 
-  test("those of `make test` take seven minutes", () => {
+  test("those run by `make test` take seven minutes", () => {
     expect(secondsOf(DEFAULT_TESTS)).toBeLessThanOrEqual(420);
   });
 
-  test("every other one is in one slice, and no slice takes longer than it may", () => {
+  test("every other scenario is in one slice, and no slice exceeds the time limit", () => {
     const slices = splitIntoSlices(EXTENDED_TESTS, MAX_SLICE_SECONDS);
     expect(slices.flat().sort()).toEqual(Object.keys(EXTENDED_TESTS).sort());
     expect(Math.max(...slices.map((names) => secondsOf(EXTENDED_TESTS, [...names])))).toBeLessThanOrEqual(

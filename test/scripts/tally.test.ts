@@ -13,7 +13,7 @@ const file = (status: string, ...tests: string[]) => ({
 });
 const report = (...testResults: object[]) => JSON.stringify({ testResults });
 
-describe("the numbers of a jest run", () => {
+describe("counting the results of a jest run", () => {
   test.each([
     ["all passed", report(file("passed", "passed", "passed")), 0, "2 passed, 0 failed, 0 skipped"],
     ["one failed", report(file("failed", "passed", "failed")), 1, "1 passed, 1 failed, 0 skipped"],
@@ -24,11 +24,16 @@ describe("the numbers of a jest run", () => {
       "1 passed, 0 failed, 2 skipped",
     ],
     ["a file that did not load", report(file("failed"), file("passed", "passed")), 1, "1 passed, 1 failed, 0 skipped"],
-    ["a bad end without a failure", report(file("passed", "passed")), 1, "1 passed, 1 failed, 0 skipped"],
-    ["ended by its time limit", report(file("passed", "passed")), null, "1 passed, 1 failed, 0 skipped"],
+    [
+      "a non-zero exit code without a failed test",
+      report(file("passed", "passed")),
+      1,
+      "1 passed, 1 failed, 0 skipped",
+    ],
+    ["killed by its time limit", report(file("passed", "passed")), null, "1 passed, 1 failed, 0 skipped"],
     ["no test at all", report(), 0, "0 passed, 1 failed, 0 skipped"],
     ["no report", undefined, 0, "0 passed, 1 failed, 0 skipped"],
-    ["a report cut off", '{"testResults": [', 1, "0 passed, 1 failed, 0 skipped"],
+    ["a truncated report", '{"testResults": [', 1, "0 passed, 1 failed, 0 skipped"],
     ["something else", "null", 0, "0 passed, 1 failed, 0 skipped"],
   ])("%s", (_name, text, exitCode, line) => {
     expect(summaryLine(tallyJestRun("unit", text, exitCode))).toBe(line);

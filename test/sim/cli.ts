@@ -13,7 +13,8 @@ import { Transcript } from "./world/transcript.ts";
 function numberOf(name: string, usual: number): number {
   const text = process.env[name] ?? "";
   if (text === "") return usual;
-  if (!/^(0|[1-9]\d{0,8})$/.test(text)) throw new Error(`${name} is "${text}": it takes a number up to 999999999`);
+  if (!/^(0|[1-9]\d{0,8})$/.test(text))
+    throw new Error(`${name} must be a whole number up to 999999999, got "${text}"`);
   return Number(text);
 }
 
@@ -33,8 +34,8 @@ for (let seed = first; seed < first + runs; seed++) {
 }
 const seconds = (performance.now() - startedAt) / 1000;
 if (runs > 0) {
-  console.log(`${runs} seeds from ${first}, ${(runs / seconds).toFixed(1)} a second: ${failed} broke a rule`);
-  console.log(`all that was sent and written: ${all.digest}`);
+  console.log(`${runs} seeds from ${first}, ${(runs / seconds).toFixed(1)} a second: ${failed} violated an invariant`);
+  console.log(`Hash of all frames and API calls: ${all.digest}`);
 }
 const seeds = numberOf("OUTAGES", 20);
 if (seeds > 0) {

@@ -65,7 +65,7 @@ describe("flags of the speaker", () => {
     [["--node-name", "n", "--strict-exclude-label", "1"], "--strict-exclude-label"],
     [["--node-name", "n", "--colour"], "--colour"],
     [["--node-name", "n", "more"], "too many arguments"],
-  ])("%j is refused by name", (args, named) => {
+  ])("rejects %j and names the flag", (args, named) => {
     expect(read(args)).toMatch(new RegExp(`error: .*${named}`));
   });
 

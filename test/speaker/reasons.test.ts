@@ -1,7 +1,7 @@
 import { describe, expect, test } from "@jest/globals";
 import { type ExclusionReason, summariseExclusions } from "../../speaker/reasons.ts";
 
-describe("one word for why nobody announces", () => {
+describe("the summary reason why no node announces", () => {
   test.each<[readonly ExclusionReason[], string]>([
     [[], "NoCandidate"],
     [["no-endpoint", "node-selector", "no-endpoint"], "NoEndpoint"],

@@ -13,8 +13,8 @@ import {
   writesBetween,
 } from "./plan.ts";
 
-describe("the names", () => {
-  test("are those of the documentation, each once", () => {
+describe("the figure names", () => {
+  test("match the documentation and are unique", () => {
     expect(new Set(burstNames).size).toBe(burstNames.length);
     const documented = [
       "burst/bare/1000",
@@ -27,7 +27,7 @@ describe("the names", () => {
     expect(burstNames).toEqual(expect.arrayContaining(documented));
   });
 
-  test("a burst of Berth runs beside what it is compared with, the others run alone", () => {
+  test("a burst of Berth also runs its baselines, and the other bursts run alone", () => {
     expect(actorsFor(1_000, new Set([burstName("berth", 1_000)]))).toEqual(["bare", "ideal", "berth"]);
     expect(actorsFor(1_000, new Set([burstName("bare", 1_000)]))).toEqual(["bare"]);
     expect(actorsFor(1_000, new Set([RESTART]))).toEqual([]);
@@ -49,11 +49,11 @@ describe("the API server's counters", () => {
       `apiserver_request_terminations_total{resource="services",verb="POST"} 5`,
     ].join("\n");
 
-  test("writes are summed over their codes; reads and Leases are none", () => {
+  test("sums writes over their status codes, and ignores reads and Leases", () => {
     expect(countWrites(metrics(10, 50))).toEqual({ "PATCH services/status": 12, "POST berth.dev/virtualips": 1_000 });
   });
 
-  test("what has not changed is left out of the difference", () => {
+  test("omits unchanged counters from the difference", () => {
     const writes = writesBetween(countWrites(metrics(10, 50)), countWrites(metrics(13, 60)));
     expect(writes).toEqual({ "PATCH services/status": 3 });
     expect(sumOf(writes)).toBe(3);
@@ -61,7 +61,7 @@ describe("the API server's counters", () => {
   });
 });
 
-test("at rest: requests are counted from the audit log, Leases and new watches beside", () => {
+test("counts an idle controller's requests from the audit log, with Leases and new watches separate", () => {
   const event = (verb: string, resource: string, more: object = {}) =>
     JSON.stringify({ kind: "Event", verb, objectRef: { resource, ...more } });
   const lease = event("patch", "leases", { apiGroup: "coordination.k8s.io", name: "berth-controller" });
@@ -89,14 +89,14 @@ describe("the figure", () => {
     },
   });
 
-  test("value is the time, p50 and p99 are those of one address, and the ratios are those of the medians, to three digits", () => {
+  test("reports the total time, per-address p50 and p99, and ratios of medians to three digits", () => {
     const measured = burstMeasured([round(3, 30), round(1, 50), round(2.1234, 40)], 10, { bare: 1, ideal: 2 });
     const line = JSON.parse(lineOf({ name: "burst/10", unit: "s", ...measured }));
     expect(line).toMatchObject({ n: 3, value: 2.123, p50: 2, p99: 40, ratioToBare: 2.123, ratioToIdeal: 1.062 });
     expect(line).toMatchObject({ writesPerAddress: 2.1, poolWrites: 3, events: 1, perSecond: 5, cpuMs: 2.12 });
   });
 
-  test("without anybody who gives addresses there is nothing but the time", () => {
+  test("reports only the time when no controller assigns addresses", () => {
     const measured = burstMeasured([{ seconds: 2, latenciesMs: [], writes: {}, cpuS: 0 }], 10, {});
     expect(measured.also).toEqual({ value: 2, p50: 2, p99: 2, max: 2, perSecond: 5 });
   });

@@ -22,7 +22,7 @@ const withOutage = (outageMs: number): RunResult["byService"] => ({
   "v6-local": { ...whole, outageMs },
 });
 
-test("the worst of the four, not their sum", () => {
+test("takes the worst of the four Services, not their sum", () => {
   expect(worstOf(run)).toEqual({ outageMs: 340, lost: 35, cut: 2, udpMs: 400, told: "" });
 });
 
@@ -31,14 +31,14 @@ test.each<[string, Promised, readonly string[]]>([
   ["something moved", { moved: "none", within: {} }, ["moved: v4-local, v6-local, promised: none"]],
   ["not all moved", { moved: "all", within: {} }, ["moved: v4-local, v6-local, promised: all"]],
   [
-    "lost, and judged",
+    "lost connections and failure verdicts",
     { within: { lost: [0, 0], verdicts: [0, 0] } },
     ["lost is 35, promised 0 to 0", "verdicts is 1, promised 0 to 0"],
   ],
-  ["a figure that was not taken", { within: { double: [0, 1_000] } }, ["double is NaN, promised 0 to 1000"]],
+  ["a value that was not measured", { within: { double: [0, 1_000] } }, ["double is NaN, promised 0 to 1000"]],
 ])("%s", (_, promised, broken) => expect(brokenPromises(promised, run)).toEqual(broken));
 
-test("what has moved beside the Local ones is told", () => {
+test("reports addresses that moved other than those with policy Local", () => {
   const moved: RunResult = { ...run, moved: ["v4-cluster", "v4-local"] };
   expect(brokenPromises({ moved: "local", within: {} }, moved)).toHaveLength(1);
   expect(
@@ -59,12 +59,12 @@ test.each<[string, Partial<RunResult>, readonly string[]]>([
     ["outageMs is 101, promised 0 to 100"],
   ],
   ["foreign", { seen: { defences: 1, undefended: 2 }, moved: [] }, ["undefended is 2, promised 0 to 0"]],
-])("%s: what docs/announcing.md promises is held against each run", (name, result, broken) => {
+])("%s: checks each run against the guarantees in docs/announcing.md", (name, result, broken) => {
   const promised = rows.find((row) => row.name === name)?.promised ?? { within: {} };
   expect(missedGoals(promised, { ...run, byService: withOutage(0), ...result })).toEqual(broken);
 });
 
-test("every row promises something, and has a name of its own", () => {
+test("every row has a guarantee and a unique name", () => {
   expect(new Set(rows.map(({ name }) => name)).size).toBe(rows.length);
   const silent = rows.filter(
     ({ promised }) => promised.moved === undefined && Object.keys(promised.within).length === 0,
@@ -72,7 +72,7 @@ test("every row promises something, and has a name of its own", () => {
   expect(silent).toEqual([]);
 });
 
-test("whoever broke a promise tells when and how", () => {
+test("a violation says when and how connections failed", () => {
   const byService = { ...run.byService, "v4-local": { ...whole, lost: 2, told: 'from 90 ms on, {"timeout":2}' } };
   const promised: Promised = { within: { lost: [0, 0] } };
   expect(brokenPromises(promised, { ...run, byService: { ...byService, "v6-cluster": whole } })).toEqual([

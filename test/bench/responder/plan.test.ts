@@ -2,8 +2,8 @@ import { describe, expect, test } from "@jest/globals";
 import { lineOf } from "../figures.ts";
 import { questions, questionsWith, type Round, responderNames, summary } from "./plan.ts";
 
-describe("the names", () => {
-  test("are those of issue and documentation, each once", () => {
+describe("the figure names", () => {
+  test("match the documentation and are unique", () => {
     expect(new Set(responderNames).size).toBe(responderNames.length);
     const documented = [
       "generator",
@@ -19,7 +19,7 @@ describe("the names", () => {
     expect(responderNames).toEqual(expect.arrayContaining(documented.map((name) => `responder/${name}`)));
   });
 
-  test("a speaker with the usual number of addresses is asked beside the kernel, one with another number is not", () => {
+  test("the kernel is measured only together with the default number of addresses", () => {
     const wanted = new Set(responderNames);
     const names = (addresses: number) => questionsWith(addresses, wanted).map(({ name }) => name);
     expect(names(1_000).slice(0, 3)).toEqual(["responder/kernel/1", "responder/arp/1", "responder/nd/1"]);
@@ -35,7 +35,7 @@ describe("the rounds of one figure", () => {
     ...more,
   });
 
-  test("give the medians, and everything that was lost", () => {
+  test("are summarised as medians and total losses", () => {
     const rounds = [round(100, { cpuS: 0.5 }), round(50, { cpuS: 0.5, lost: 3 }), round(10, { cpuS: 0.5, lost: 4 })];
     expect(JSON.parse(lineOf({ name: "responder/arp/1", unit: "replies/s", ...summary(rounds) }))).toMatchObject({
       value: 50,
@@ -46,7 +46,7 @@ describe("the rounds of one figure", () => {
     });
   });
 
-  test("without processor time, as for the kernel, say nothing of it", () => {
+  test("omit CPU time if none was measured, as for the kernel", () => {
     expect(summary([round(100)]).also).not.toHaveProperty("perCpuSecond");
   });
 });

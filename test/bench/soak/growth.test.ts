@@ -2,21 +2,21 @@ import { describe, expect, test } from "@jest/globals";
 import { growth, isGrowing, type Reading } from "./growth.ts";
 import { soakFigure } from "./soak.ts";
 
-describe("a figure grows steadily", () => {
+describe("detecting steady growth", () => {
   test.each([
-    ["a descriptor a cycle", [20, 21, 22, 23, 24, 25], true],
+    ["one more file descriptor per cycle", [20, 21, 22, 23, 24, 25], true],
     ["always the same", [20, 20, 20, 20, 20, 20], false],
     ["memory that is collected", [30, 38, 33, 30, 38, 33, 30, 38, 33], false],
-    ["memory that is collected, and never all of it", [30, 38, 33, 32, 40, 35, 34, 42, 37], true],
+    ["memory that is only partly collected", [30, 38, 33, 32, 40, 35, 34, 42, 37], true],
     ["one step, in the first half", [20, 20, 37, 37, 37, 37], false],
     ["one step, in the second half", [20, 20, 20, 20, 37, 37], false],
-    ["too little for each third", [40, 40.5, 41, 41.5, 42, 42.5], false],
-    ["something where nothing was", [0, 1, 2], true],
-    ["nothing at all", [0, 0, 0], false],
+    ["too little growth per third", [40, 40.5, 41, 41.5, 42, 42.5], false],
+    ["growth from zero", [0, 1, 2], true],
+    ["always zero", [0, 0, 0], false],
   ])("%s", (_name, values, expected) => expect(isGrowing(values)).toBe(expected));
 });
 
-test("the growth of each figure is that of the medians, and what grows steadily is named", () => {
+test("computes each value's growth from the medians, and names those that grow steadily", () => {
   const reading = (fds: number, rss: number): Reading => ({
     ...{ anon: 30, threads: 11, objects: 40, queued: 0, series: 300 },
     fds,

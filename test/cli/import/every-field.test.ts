@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "@jest/globals";
 import { imported } from "./imported.ts";
 
-test("every field of MetalLB is carried over or told of", () => {
+test("converts or reports every MetalLB field", () => {
   const content = readFileSync(new URL("./every-field.yaml", import.meta.url));
   const { pools, services, notes, problems, yaml } = imported("metallb", content);
   const l2 = {

@@ -134,39 +134,42 @@ data: { range-global: 10.0.0.1-10.0.0.20, allow-share-global: "true", cidr-media
   },
 ];
 
-test.each(stories)("$product: every Service keeps what it can", async ({ product, pools, services }) => {
-  const scene = new Scene();
-  const all = Object.entries(services).map(([key, wish]) => ({
-    namespace: key.split("/")[0] ?? "",
-    name: key.split("/")[1] ?? "",
-    wish,
-  }));
-  for (const { namespace, name, wish } of all) {
-    scene.service(name, { ...wish, namespace });
-    scene.overwrite(name, wish.has, namespace);
-  }
-  const items = scene.api.list("services").map((one) => ({ apiVersion: "v1", kind: "Service", ...one }));
-  const { objects, problems } = importFrom(product, [
-    { name: "pools.yaml", content: pools },
-    { name: "services.json", content: JSON.stringify({ apiVersion: "v1", kind: "List", items }) },
-  ]);
-  expect(problems).toEqual([]);
-  for (const { kind, metadata, ...rest } of objects as unknown as readonly {
-    kind: string;
-    metadata: Json;
-    spec?: Json;
-  }[]) {
-    const { name, namespace, annotations = {} } = fields(metadata);
-    const { addresses, ...spec } = fields(rest.spec);
-    if (kind === "IPPool") scene.pool(String(name), texts(addresses), spec);
-    else scene.edit(String(name), { metadata: { annotations }, spec }, String(namespace));
-  }
-  scene.restart();
-  await scene.settle();
-  const after = all.map(({ namespace, name }) => [`${namespace}/${name}`, scene.addresses(name, namespace)]);
-  const wanted = Object.entries(services).map(([key, { has, gets = has }]) => [key, gets]);
-  expect(Object.fromEntries(after)).toEqual(Object.fromEntries(wanted));
-  // A Service whose request cannot be met would stay pending for ever.
-  const reasons = all.map(({ namespace, name }) => scene.says(name, namespace).split(":")[0]);
-  expect([...new Set(reasons)]).toEqual(["Assigned"]);
-});
+test.each(stories)(
+  "$product: every Service keeps its addresses where possible",
+  async ({ product, pools, services }) => {
+    const scene = new Scene();
+    const all = Object.entries(services).map(([key, wish]) => ({
+      namespace: key.split("/")[0] ?? "",
+      name: key.split("/")[1] ?? "",
+      wish,
+    }));
+    for (const { namespace, name, wish } of all) {
+      scene.service(name, { ...wish, namespace });
+      scene.overwrite(name, wish.has, namespace);
+    }
+    const items = scene.api.list("services").map((one) => ({ apiVersion: "v1", kind: "Service", ...one }));
+    const { objects, problems } = importFrom(product, [
+      { name: "pools.yaml", content: pools },
+      { name: "services.json", content: JSON.stringify({ apiVersion: "v1", kind: "List", items }) },
+    ]);
+    expect(problems).toEqual([]);
+    for (const { kind, metadata, ...rest } of objects as unknown as readonly {
+      kind: string;
+      metadata: Json;
+      spec?: Json;
+    }[]) {
+      const { name, namespace, annotations = {} } = fields(metadata);
+      const { addresses, ...spec } = fields(rest.spec);
+      if (kind === "IPPool") scene.pool(String(name), texts(addresses), spec);
+      else scene.edit(String(name), { metadata: { annotations }, spec }, String(namespace));
+    }
+    scene.restart();
+    await scene.settle();
+    const after = all.map(({ namespace, name }) => [`${namespace}/${name}`, scene.addresses(name, namespace)]);
+    const wanted = Object.entries(services).map(([key, { has, gets = has }]) => [key, gets]);
+    expect(Object.fromEntries(after)).toEqual(Object.fromEntries(wanted));
+    // A Service whose request cannot be met would stay pending for ever.
+    const reasons = all.map(({ namespace, name }) => scene.says(name, namespace).split(":")[0]);
+    expect([...new Set(reasons)]).toEqual(["Assigned"]);
+  },
+);

@@ -5,15 +5,15 @@ import { object, service, together } from "./objects.ts";
 const config = (data: object) =>
   JSON.stringify({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "kubevip" }, data });
 
-describe("the ConfigMap of the cloud provider becomes an IPPool for each key", () => {
+describe("converts each key of the cloud provider's ConfigMap to an IPPool", () => {
   test.each<{ readonly name: string; readonly data: object; readonly pools: object; readonly note?: RegExp }>([
     {
-      name: "for everybody",
+      name: "converts a global key",
       data: { "cidr-global": "10.0.0.16/28" },
       pools: { global: { addresses: ["10.0.0.16/28"] } },
     },
     {
-      name: "for a namespace, several in one text",
+      name: "converts a namespace key with several entries",
       data: { "cidr-dev": "10.0.0.20/30, 10.0.1.10-10.0.1.19", "interface-dev": "eth2" },
       pools: {
         dev: { addresses: ["10.0.0.20/30", "10.0.1.10-10.0.1.19"], namespaces: ["dev"], l2: { interfaces: ["eth2"] } },
@@ -21,41 +21,41 @@ describe("the ConfigMap of the cloud provider becomes an IPPool for each key", (
       note: /^IPPool dev: When this pool is full/,
     },
     {
-      name: "ranges, where there is no CIDR",
+      name: "uses the ranges when there is no CIDR",
       data: { "range-global": "10.0.0.20-10.0.0.29,fd00::10-fd00::1f" },
       pools: { global: { addresses: ["10.0.0.20-10.0.0.29", "fd00::10-fd00::1f"] } },
     },
     {
-      name: "a range behind a CIDR was never in force",
+      name: "ignores a range that a CIDR overrides",
       data: { "cidr-global": "10.0.0.16/28", "range-dev": "10.0.1.1-10.0.1.9" },
       pools: { global: { addresses: ["10.0.0.16/28"] } },
       note: /^ConfigMap kubevip: range-dev was not imported/,
     },
     {
-      name: "without the ends of each CIDR",
+      name: "excludes the first and last address of each CIDR",
       data: { "cidr-global": "10.0.0.16/28,10.0.1.5/32", "skip-end-ips-in-cidr": "true" },
       pools: { global: { addresses: ["10.0.0.17-10.0.0.30", "10.0.1.5/32"] } },
       note: /^IPPool global: The first and last address of each CIDR are omitted/,
     },
     {
-      name: "without .0 and .255, which it never gives out",
+      name: "excludes .0 and .255, which kube-vip never allocates",
       data: { "cidr-global": "10.0.0.0/28" },
       pools: { global: { addresses: ["10.0.0.0/28"], avoidBuggyIPs: true } },
     },
     {
-      name: "the highest address first",
+      name: "handles descending allocation order",
       data: { "cidr-global": "10.0.0.16/28", "search-order": "desc" },
       pools: { global: { addresses: ["10.0.0.16/28"] } },
       note: /search-order: desc was not imported/,
     },
     {
-      name: "shared by whoever fits",
+      name: "handles automatic address sharing",
       data: { "cidr-global": "10.0.0.16/28", "allow-share-global": "true" },
       pools: { global: { addresses: ["10.0.0.16/28"] } },
       note: /allow-share-global: /,
     },
     {
-      name: "addresses from DHCP",
+      name: "handles addresses from DHCP",
       data: { "cidr-global": "0.0.0.0/32" },
       pools: {},
       note: /cidr-global uses DHCP/,
@@ -68,7 +68,7 @@ describe("the ConfigMap of the cloud provider becomes an IPPool for each key", (
   });
 });
 
-describe("the control plane's own address", () => {
+describe("the control plane address", () => {
   const env = [
     { name: "address", value: "10.0.0.5" },
     { name: "cp_enable", value: "true" },
@@ -86,13 +86,13 @@ describe("the control plane's own address", () => {
       manifest: object("v1", "Pod", "kube-vip", { containers }),
       address: "address (10.0.0.5) stays",
     },
-  ])("is told first: $name", ({ manifest, address }) => {
+  ])("is the first note: $name", ({ manifest, address }) => {
     const { notes } = imported("kube-vip", together(config({ "cidr-global": "10.0.0.16/28" }), manifest));
     expect(notes[0]).toContain(`The control plane ${address} with kube-vip`);
   });
 });
 
-test("the control plane's own address is excluded from a range that has it", () => {
+test("excludes the control plane address from a range that contains it", () => {
   const env = [{ name: "address", value: "10.0.0.20" }];
   const pod = object("v1", "Pod", "kube-vip", { containers: [{ image: "kube-vip", env }] });
   const { pools } = imported(
@@ -108,27 +108,27 @@ describe("Services", () => {
   const noted = { [IPS]: "10.0.0.20", "kube-vip.io/vipHost": "n1" };
   test.each<{ readonly name: string; readonly given: string; readonly patch?: object; readonly note?: RegExp }>([
     {
-      name: "what the provider noted is no wish",
+      name: "does not treat an address that the provider recorded as a request",
       given: service("s", noted, "10.0.0.20", { loadBalancerIP: "10.0.0.20" }),
     },
     {
-      name: "what the owner wrote is one",
+      name: "treats an address that the user wrote as a request",
       given: service("s", { [IPS]: "10.0.0.20" }, "10.0.0.20"),
       patch: { "berth.dev/ips": "10.0.0.20" },
     },
     {
-      name: "a second address of a family goes",
+      name: "drops a second address of the same family",
       given: service("s", { [IPS]: "10.0.0.20,10.0.0.21" }, "10.0.0.20,10.0.0.21"),
       patch: { "berth.dev/ips": "10.0.0.20" },
       note: /Cannot keep 10\.0\.0\.21 and will not get a replacement: .*To keep it, .*berth\.dev\/ips: 10\.0\.0\.21$/,
     },
     {
-      name: "one that kube-vip was to ignore",
+      name: "handles a Service that kube-vip was set to ignore",
       given: service("s", { "kube-vip.io/ignore": "true" }, ""),
       note: /kube-vip ignores this Service, but Berth handles every Service without a class/,
     },
     {
-      name: "an interface is the pool's",
+      name: "notes that interfaces are configured on the pool",
       given: service("s", { ...noted, "kube-vip.io/serviceInterface": "eth2" }, "10.0.0.20", {
         loadBalancerIP: "10.0.0.20",
       }),
@@ -142,7 +142,7 @@ describe("Services", () => {
     );
   });
 
-  test("more addresses than an IPPool may list go into several", () => {
+  test("splits the addresses over several IPPools when they exceed the limit for one", () => {
     const all = Array.from({ length: 1100 }, (_, at) =>
       service(`s${at}`, {}, `10.7.${at >> 8}.${at & 255}`, { loadBalancerIP: "10.7.0.1" }),
     );
@@ -161,7 +161,7 @@ describe("Services", () => {
       given: service("s", {}, "10.7.0.9", { loadBalancerIP: "10.7.0.9" }),
       patch: undefined,
     },
-  ])("an address that no range has gets a pool of its own: $name", ({ given, patch }) => {
+  ])("creates a separate pool for an address outside all ranges: $name", ({ given, patch }) => {
     const { pools, services } = imported("kube-vip", given);
     expect(pools).toEqual({ "kept-addresses": { addresses: ["10.7.0.9/32"], autoAssign: false } });
     expect(services).toEqual(patch === undefined ? {} : { "x/s": patch });

@@ -11,29 +11,29 @@ const GENERAL = /^(Existing Service addresses were not checked|A pool outside)/;
 const ADDRESSES = ["10.0.0.0/28"];
 const on = (...hosts: readonly string[]) => ({ nodeSelectors: hosts.map((host) => ({ matchLabels: { host } })) });
 
-describe("an IPAddressPool becomes an IPPool", () => {
+describe("converts an IPAddressPool to an IPPool", () => {
   test.each<{ readonly name: string; readonly spec: object; readonly becomes: object; readonly note?: RegExp }>([
-    { name: "defaults are left out", spec: { autoAssign: true, avoidBuggyIPs: false }, becomes: {} },
+    { name: "omits defaults", spec: { autoAssign: true, avoidBuggyIPs: false }, becomes: {} },
     {
-      name: "autoAssign and avoidBuggyIPs, also as text",
+      name: "converts autoAssign and avoidBuggyIPs, also when they are strings",
       spec: { autoAssign: "false", avoidBuggyIPs: "yes" },
       becomes: { autoAssign: false, avoidBuggyIPs: true },
     },
     {
-      name: "ranges in normal form",
+      name: "normalises ranges",
       spec: { addresses: ["10.0.0.1 - 10.0.0.9", "FD00::10-FD00::1F", "10.0.1.5", "“10.0.2.0/30”"] },
       becomes: { addresses: ["10.0.0.1-10.0.0.9", "fd00::10-fd00::1f", "10.0.1.5/32", "10.0.2.0/30"] },
     },
     {
-      name: "host bits mean the whole network, and the address is named",
+      name: "reads a CIDR with host bits as the whole network, with a note",
       spec: { addresses: ["10.0.0.1/24"] },
       becomes: { addresses: ["10.0.0.0/24"] },
       note: /^IPPool a: 10\.0\.0\.1\/24 was converted to 10\.0\.0\.0\/24, .*excluded: \[10\.0\.0\.1\/32\]$/,
     },
-    { name: "a priority", spec: { serviceAllocation: { priority: 20 } }, becomes: { priority: 20 } },
-    { name: "the priority 0, which is none", spec: { serviceAllocation: { priority: 0 } }, becomes: {} },
+    { name: "converts a priority", spec: { serviceAllocation: { priority: 20 } }, becomes: { priority: 20 } },
+    { name: "treats priority 0 as unset", spec: { serviceAllocation: { priority: 0 } }, becomes: {} },
     {
-      name: "namespaces, and selectors that differ in one label",
+      name: "converts namespaces and merges selectors that differ in one label",
       spec: {
         serviceAllocation: {
           namespaces: ["a"],
@@ -46,7 +46,7 @@ describe("an IPAddressPool becomes an IPPool", () => {
       },
     },
     {
-      name: "selectors that do not become one: the first stays, the pool is not open to everybody",
+      name: "keeps the first selector when they cannot be merged, so the pool stays restricted",
       spec: {
         serviceAllocation: {
           serviceSelectors: [
@@ -59,13 +59,13 @@ describe("an IPAddressPool becomes an IPPool", () => {
       note: /^IPPool a: This pool is restricted to app=dns, because its serviceSelectors .*Not imported: edge Exists\. Add a common label/,
     },
     {
-      name: "a field that nobody knows",
+      name: "reports an unknown field",
       spec: { autoAsign: false },
       becomes: {},
       note: /^IPAddressPool a: Unknown field spec\.autoAsign was not imported/,
     },
     {
-      name: "the first address of a /64, which Berth keeps back",
+      name: "notes that Berth reserves the first address of a /64",
       spec: { addresses: ["fd00::/120"] },
       becomes: { addresses: ["fd00::/120"] },
       note: /^IPPool a: Berth never assigns .*A Service that uses fd00:: will get a new address$/,
@@ -78,48 +78,48 @@ describe("an IPAddressPool becomes an IPPool", () => {
     expect(own).toEqual(note === undefined ? [] : [expect.stringMatching(note)]);
   });
 
-  test("priorities below 1 move up together, and who has none stays last", () => {
+  test("shifts all priorities up when one is below 1, and keeps pools without a priority last", () => {
     const at = (priority: number) => ({ serviceAllocation: { priority } });
     const { pools } = imported("metallb", together(pool("a", at(-5)), pool("b", at(3)), pool("c")));
     expect(Object.values(pools).map(({ priority }) => priority)).toEqual([1, 9, undefined]);
   });
 });
 
-describe("L2Advertisements of a pool become its l2 block", () => {
+describe("converts a pool's L2Advertisements to its l2 block", () => {
   const selects = (...values: readonly string[]) =>
     values.length === 1
       ? { matchLabels: { host: values[0] } }
       : { matchExpressions: [{ key: "host", operator: "In", values }] };
   test.each<{ readonly name: string; readonly specs: readonly object[]; readonly l2?: object; readonly note?: RegExp }>(
     [
-      { name: "an empty one: every node and interface", specs: [{}] },
+      { name: "an empty advertisement selects every node and interface", specs: [{}] },
       {
-        name: "by the name of the pool",
+        name: "matches the pool by name",
         specs: [{ ipAddressPools: ["a"], interfaces: ["eth0"] }],
         l2: { interfaces: ["eth0"] },
       },
       {
-        name: "by its label",
+        name: "matches the pool by label",
         specs: [{ ipAddressPoolSelectors: [{ matchLabels: { zone: "1" } }], interfaces: ["eth0"] }],
         l2: { interfaces: ["eth0"] },
       },
       {
-        name: "one for another pool does not count",
+        name: "ignores an advertisement for another pool",
         specs: [{ ipAddressPools: ["b"], interfaces: ["eth9"] }, {}],
         note: /^L2Advertisement ad0: References pool b, which is not in the input/,
       },
-      { name: "one selector of several is enough", specs: [on("n1", "n2")], l2: { nodeSelector: selects("n1", "n2") } },
+      { name: "combines node selectors with OR", specs: [on("n1", "n2")], l2: { nodeSelector: selects("n1", "n2") } },
       {
-        name: "several add up",
+        name: "combines several advertisements",
         specs: [
           { ...on("n1"), interfaces: ["eth0"] },
           { ...on("n2"), interfaces: ["eth0"] },
         ],
         l2: { interfaces: ["eth0"], nodeSelector: selects("n1", "n2") },
       },
-      { name: "one for every node opens the others", specs: [on("n1"), {}] },
+      { name: "an advertisement for every node overrides the other selectors", specs: [on("n1"), {}] },
       {
-        name: "pairs of node and interface come apart",
+        name: "cannot keep interfaces tied to particular nodes",
         specs: [
           { ...on("n1"), interfaces: ["eth0"] },
           { ...on("n2"), interfaces: ["eth1"] },
@@ -128,18 +128,18 @@ describe("L2Advertisements of a pool become its l2 block", () => {
         note: /^IPPool a: An IPPool uses one list of interfaces for all nodes, but MetalLB used eth0 on host=n1, and eth1 on host=n2/,
       },
       {
-        name: "nodes by different labels",
+        name: "handles node selectors with different labels",
         specs: [{ nodeSelectors: [{ matchLabels: { host: "n1" } }, { matchLabels: { rack: "b" } }] }],
         l2: { nodeSelector: selects("n1") },
         note: /^IPPool a: Only nodes matching host=n1 will announce this pool, .*Not imported: rack=b/,
       },
       {
-        name: "preferred nodes",
+        name: "handles preferred nodes",
         specs: [{ preferredNodeSelectors: [{ weight: 50, preference: { matchLabels: { host: "n1" } } }] }],
         l2: { preferred: [{ weight: 50, selector: selects("n1") }] },
       },
       {
-        name: "Services by label, which an IPPool does not know",
+        name: "reports Service selectors, which the l2 block does not support",
         specs: [{ serviceSelectors: [{ matchLabels: { app: "web" } }] }],
         note: /^IPPool a: Berth announces every Service .*\(app=web\)/,
       },
@@ -156,7 +156,7 @@ describe("L2Advertisements of a pool become its l2 block", () => {
     expect(own).toEqual(note === undefined ? [] : [expect.stringMatching(note)]);
   });
 
-  test("without one that takes it a pool is not announced there, and is here", () => {
+  test("notes that Berth will announce a pool that has no advertisement in MetalLB", () => {
     const { notes } = imported("metallb", together(pool("a"), pool("b"), advertisement({ ipAddressPools: ["b"] })));
     expect(notes).toContainEqual(expect.stringMatching(/^IPPool a: No advertisement selects this pool/));
     expect(notes).not.toContainEqual(expect.stringMatching(/^IPPool b: No advertisement/));
@@ -164,7 +164,7 @@ describe("L2Advertisements of a pool become its l2 block", () => {
 });
 
 describe("BGP", () => {
-  test("a pool that is routed is written, and told; what belongs to the peers is named without its values", () => {
+  test("converts a BGP pool with a note, and names the peer objects without their values", () => {
     const peer = object("BGPPeer", "tor", {
       myASN: 64512,
       peerASN: 64513,
@@ -190,28 +190,28 @@ describe("BGP", () => {
       content: object("AddressPool", "a", { protocol: "bgp", addresses: ADDRESSES, bgpAdvertisements: null }),
     },
     { name: "the old ConfigMap", content: "address-pools: [{ name: a, protocol: bgp, addresses: [10.0.0.0/28] }]" },
-  ])("$name says it by its protocol", ({ content }) => {
+  ])("recognises a BGP pool by its protocol in $name", ({ content }) => {
     const { pools, notes } = imported("metallb", content);
     expect(pools).toEqual({ a: { addresses: ADDRESSES } });
     expect(notes).toContainEqual(expect.stringMatching(/^IPPool a: MetalLB announces this pool's addresses over BGP/));
   });
 });
 
-describe("the ConfigMap before the objects", () => {
-  test("all that a pool of it can say", () => {
+describe("the legacy ConfigMap", () => {
+  test("converts every pool field", () => {
     const pools = `address-pools:\n- addresses: ["10.0.0.0/28"]\n  name: a\n  protocol: layer2\n  auto-assign: off\n  avoid-buggy-ips: true\n`;
     expect(imported("metallb", pools).pools).toEqual({
       a: { addresses: ADDRESSES, autoAssign: false, avoidBuggyIPs: true },
     });
   });
 
-  test("does not count beside the objects: an update of MetalLB leaves it behind", () => {
+  test("is ignored when custom resources exist, since a MetalLB upgrade leaves it behind", () => {
     const { pools, notes } = imported("metallb", together(pool("a"), "address-pools: [{ name: b, addresses: [x] }]"));
     expect(pools).toEqual({ a: { addresses: ADDRESSES } });
     expect(notes).toContainEqual(expect.stringMatching(/^1\.yaml: address-pools was not imported/));
   });
 
-  test("peers are named, and their secrets are not", () => {
+  test("mentions peers without revealing their secrets", () => {
     const { notes, yaml } = imported(
       "metallb",
       "peers: [{ peer-address: 10.0.0.1, password: geheim }]\naddress-pools: [{ name: a, protocol: layer2, addresses: [10.0.0.0/28] }]",
@@ -220,7 +220,7 @@ describe("the ConfigMap before the objects", () => {
     expect(yaml).not.toContain("geheim");
   });
 
-  test("names that Kubernetes refuses get one that is free, and Services follow", () => {
+  test("replaces invalid Kubernetes names with unused ones and updates the Services", () => {
     const names = ["Office_LAN", "office-lan", "Büro"];
     const items = names.map((name, index) => ({ name, protocol: "layer2", addresses: [`10.0.${index}.0/28`] }));
     const services = [
@@ -234,51 +234,54 @@ describe("the ConfigMap before the objects", () => {
   });
 });
 
-describe("Services: only what Berth would read differently is changed", () => {
+describe("changes a Service only where Berth would interpret it differently", () => {
   const NEW = "metallb.io/";
   const OLD = "metallb.universe.tf/";
   test.each<{ readonly name: string; readonly given: string; readonly patch?: object; readonly note?: RegExp }>([
     {
-      name: "annotations of either prefix stay",
+      name: "keeps annotations with either prefix",
       given: service("a", { [`${OLD}address-pool`]: "a", [`${NEW}allow-shared-ip`]: "k" }, "10.0.0.3"),
     },
     {
-      name: "both prefixes that say the same stay",
+      name: "keeps both prefixes when their values agree",
       given: service("a", { [`${OLD}allow-shared-ip`]: "k", [`${NEW}allow-shared-ip`]: "k" }, "10.0.0.3"),
     },
     {
-      name: "of two that differ the old one goes",
+      name: "removes the old prefix when the values differ",
       given: service("a", { [`${OLD}address-pool`]: "b", [`${NEW}address-pool`]: "a" }, "10.0.0.3"),
       patch: { [`${OLD}address-pool`]: null },
       note: /MetalLB uses metallb\.io\/address-pool: a/,
     },
     {
-      name: "a pool that is not there",
+      name: "handles a request for a pool that does not exist",
       given: service("a", { [`${NEW}address-pool`]: "gone" }, "10.0.0.3"),
       note: /^Service x\/a: Requests pool "gone", which was not imported/,
     },
     {
-      name: "an address that no Service gets is not asked for any more",
+      name: "drops a request for an address that cannot be allocated",
       given: service("a", { [`${NEW}loadBalancerIPs`]: "10.0.0.3,fd00::" }, "10.0.0.3,fd00::"),
       patch: { [`${NEW}loadBalancerIPs`]: "10.0.0.3" },
       note: /^Service x\/a: Cannot keep fd00:: and will get a new address/,
     },
     {
-      name: "another class must be made anew",
+      name: "notes that a Service of another class must be recreated",
       given: service("a", {}, "10.0.0.3", { loadBalancerClass: "example.org/lb" }),
       note: /^Service x\/a: Berth does not handle loadBalancerClass "example\.org\/lb", .*annotation berth\.dev\/ips: 10\.0\.0\.3$/,
     },
     {
-      name: "another class elsewhere is none of our business",
+      name: "ignores a Service of another class with an address outside the pools",
       given: service("a", {}, "172.16.0.1", { loadBalancerClass: "example.org/lb" }),
     },
-    { name: "Berth's own class stays", given: service("a", {}, "10.0.0.3", { loadBalancerClass: "berth.dev/l2" }) },
     {
-      name: "another type stays",
+      name: "leaves a Service of Berth's class unchanged",
+      given: service("a", {}, "10.0.0.3", { loadBalancerClass: "berth.dev/l2" }),
+    },
+    {
+      name: "leaves a Service of another type unchanged",
       given: service("a", { [`${NEW}address-pool`]: "gone" }, "10.0.0.3", { type: "ClusterIP" }),
     },
     {
-      name: "an address of somebody else is told",
+      name: "reports an address that is outside the imported pools",
       given: service("a", {}, "172.16.0.1"),
       note: /^Service x\/a: Uses 172\.16\.0\.1, which is not in any imported pool/,
     },
@@ -293,7 +296,7 @@ describe("Services: only what Berth would read differently is changed", () => {
     expect(notes).toEqual(note === undefined ? [] : [expect.stringMatching(note)]);
   });
 
-  test("an address of MetalLB that no pool has gets a pool of its own", () => {
+  test("creates a separate pool for a MetalLB address outside all pools", () => {
     const { pools } = imported(
       "metallb",
       together(pool("a"), service("a", { [`${NEW}ip-allocated-from-pool`]: "b" }, "10.9.0.3")),
@@ -301,7 +304,7 @@ describe("Services: only what Berth would read differently is changed", () => {
     expect(pools["kept-addresses"]).toEqual({ addresses: ["10.9.0.3/32"], autoAssign: false });
   });
 
-  test("an address that several namespaces share needs a pool that allows it", () => {
+  test("enables cross-namespace sharing on a pool whose address several namespaces share", () => {
     const other = service("b", { [`${NEW}allow-shared-ip`]: "k" }, "10.0.0.3").replace('"x"', '"y"');
     const { pools } = imported(
       "metallb",
@@ -311,9 +314,9 @@ describe("Services: only what Berth would read differently is changed", () => {
   });
 });
 
-describe("MetalLB reads one namespace alone", () => {
+describe("imports only one namespace, as MetalLB reads only one", () => {
   const within = (namespace: string, range: string) => pool("a", { addresses: [range] }, { namespace });
-  test("the one with the advertisement", () => {
+  test("picks the namespace with the advertisement", () => {
     const ad = object("L2Advertisement", "ad", {}, { namespace: "lb" });
     const { pools, notes } = imported(
       "metallb",
@@ -325,7 +328,7 @@ describe("MetalLB reads one namespace alone", () => {
     );
   });
 
-  test("where nothing tells which one, that is a question", () => {
+  test("asks the user to choose when the namespace is ambiguous", () => {
     const { problems } = imported("metallb", together(within("one", "10.1.0.0/28"), within("two", "10.2.0.0/28")));
     expect(problems).toHaveLength(2);
     expect(problems[0]).toMatch(
@@ -337,7 +340,7 @@ describe("MetalLB reads one namespace alone", () => {
 test.each([
   { where: "in the values of the chart", content: "loadBalancerClass: example.org/lb\nspeaker: {}\n" },
   { where: "in the operator's object", content: object("MetalLB", "metallb", { loadBalancerClass: "example.org/lb" }) },
-])("a class of its own, $where, is told with the way out", ({ content }) => {
+])("reports a custom load balancer class $where, with a remedy", ({ content }) => {
   const { notes } = imported("metallb", together(pool("a"), content));
   expect(notes).toContainEqual(
     expect.stringMatching(/^MetalLB handles only loadBalancerClass "example\.org\/lb"\. .*BERTH_CLASS_LESS=false$/),
@@ -347,7 +350,7 @@ test.each([
 test.each([
   ["no interface is named", together(pool("a"), advertisement()), true],
   ["the old ConfigMap", "address-pools: [{ name: a, addresses: [10.0.0.0/28] }]", true],
-  ["every pool has one", together(pool("a"), advertisement({ interfaces: ["eth0"] })), false],
-])("whether it says what a pool outside the nodes' subnets needs: %s", (_, content, isSaid) => {
+  ["every pool names an interface", together(pool("a"), advertisement({ interfaces: ["eth0"] })), false],
+])("explains what a pool outside the nodes' subnets needs only where relevant: %s", (_, content, isSaid) => {
   expect(imported("metallb", content).notes.join().includes("subnets needs spec.l2.interfaces")).toBe(isSaid);
 });

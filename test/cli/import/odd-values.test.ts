@@ -118,7 +118,7 @@ function* changed(value: Json, odd: Json): Generator<Json> {
   }
 }
 
-test.each(samples)("$product", ({ product, texts }) => {
+test.each(samples)("$product: handles an unexpected value in any field", ({ product, texts }) => {
   const seen = new Set<string>();
   let tried = 0;
   for (const [index, text] of texts.entries()) {

@@ -14,7 +14,7 @@ const eip = (name: string, spec: object = {}, metadata: object = {}) =>
   );
 const ADDRESSES = ["10.0.0.0/28"];
 
-describe("an Eip becomes an IPPool", () => {
+describe("converts an Eip to an IPPool", () => {
   test.each<{
     readonly name: string;
     readonly spec?: object;
@@ -22,27 +22,31 @@ describe("an Eip becomes an IPPool", () => {
     readonly becomes: object;
     readonly note?: RegExp;
   }>([
-    { name: "the default one is for everybody", metadata: DEFAULT, becomes: {} },
+    { name: "makes the default Eip assign automatically", metadata: DEFAULT, becomes: {} },
     {
-      name: "also from when OpenELB was called Porter",
+      name: "recognises the default annotation from when OpenELB was called Porter",
       metadata: { annotations: { "eip.porter.kubesphere.io/is-default-eip": "true" } },
       becomes: {},
     },
-    { name: "any other is for those who ask", becomes: { autoAssign: false } },
+    { name: "turns off autoAssign for any other Eip", becomes: { autoAssign: false } },
     {
-      name: "a lone address",
+      name: "converts a single address",
       spec: { address: "10.0.0.9" },
       becomes: { addresses: ["10.0.0.9/32"], autoAssign: false },
     },
-    { name: "an interface", spec: { interface: "eth0" }, becomes: { autoAssign: false, l2: { interfaces: ["eth0"] } } },
     {
-      name: "an interface by what it reaches",
+      name: "converts an interface name",
+      spec: { interface: "eth0" },
+      becomes: { autoAssign: false, l2: { interfaces: ["eth0"] } },
+    },
+    {
+      name: "handles an interface selected by a destination that it can reach",
       spec: { interface: "can_reach:10.0.0.1" },
       becomes: { autoAssign: false },
       note: /can_reach:10\.0\.0\.1 was not imported/,
     },
     {
-      name: "one that is disabled",
+      name: "handles a disabled Eip",
       spec: { disable: true },
       metadata: DEFAULT,
       becomes: { autoAssign: false },
@@ -50,19 +54,19 @@ describe("an Eip becomes an IPPool", () => {
     },
     { name: "keepalived", spec: { protocol: "vip" }, becomes: { autoAssign: false }, note: /keepalived is not needed/ },
     {
-      name: "without a protocol it is for BGP",
+      name: "treats an Eip without a protocol as BGP",
       spec: { protocol: null, interface: "eth0" },
       becomes: { autoAssign: false },
       note: /OpenELB announces this pool's addresses over BGP/,
     },
     {
-      name: "for some namespaces, unasked",
+      name: "assigns automatically in the Eip's namespaces",
       spec: { namespaces: ["a"], namespaceSelector: { team: "yes", stage: 1 } },
       becomes: { namespaces: ["a"], namespaceSelector: { matchLabels: { team: "yes", stage: "1" } } },
       note: /Services in other namespaces cannot use this pool/,
     },
     {
-      name: "the default one is for every namespace",
+      name: "opens the default Eip to every namespace",
       spec: { namespaces: ["a"] },
       metadata: DEFAULT,
       becomes: {},
@@ -78,7 +82,7 @@ describe("an Eip becomes an IPPool", () => {
     expect(notes).toContainEqual(expect.stringContaining("BERTH_CLASS_LESS=false"));
   });
 
-  test("no priority is 0 and comes first; the default one comes last", () => {
+  test("treats a missing priority as 0, which comes first, and puts the default Eip last", () => {
     const namespaces = ["a"];
     const all = [
       eip("rest", { priority: 1 }, DEFAULT),
@@ -93,13 +97,13 @@ describe("an Eip becomes an IPPool", () => {
     ]);
   });
 
-  test("an unknown protocol is a problem", () => {
+  test("reports an unknown protocol as a problem", () => {
     expect(imported("openelb", eip("a", { protocol: "l2" })).problems).toEqual([
       '1.yaml, document 1, Eip a, spec.protocol "l2": must be one of: layer2, vip, bgp',
     ]);
   });
 
-  test("what belongs to BGP is named", () => {
+  test("lists the BGP objects in a note", () => {
     const peer = object("network.kubesphere.io/v1alpha2", "BgpPeer", "tor", { conf: { authPassword: "geheim" } });
     const { notes, yaml } = imported("openelb", together(eip("a"), peer));
     expect(notes).toContainEqual(expect.stringContaining("BgpPeer tor"));
@@ -110,34 +114,34 @@ describe("an Eip becomes an IPPool", () => {
 describe("Services", () => {
   const pools = together(eip("a", {}, DEFAULT), eip("b", { address: "10.0.1.0/28", namespaces: ["y"] }));
   test.each<{ readonly name: string; readonly given: string; readonly patch?: object; readonly note?: RegExp }>([
-    { name: "without a wish stay", given: service("s", SERVED, "10.0.0.3") },
+    { name: "leaves a Service without a request unchanged", given: service("s", SERVED, "10.0.0.3") },
     {
-      name: "with an address ask for it again",
+      name: "converts a request for an address",
       given: service("s", { ...SERVED, "eip.openelb.kubesphere.io/v1alpha1": "10.0.0.3" }, "10.0.0.3"),
       patch: { "berth.dev/ips": "10.0.0.3" },
     },
     {
-      name: "with a pool ask for it again",
+      name: "converts a request for a pool",
       given: service("s", { ...SERVED, "eip.porter.kubesphere.io/v1alpha2": "a" }, "10.0.0.3"),
       patch: { "berth.dev/pool": "a" },
     },
     {
-      name: "with a pool that has not their address keep that",
+      name: "keeps the current address when the requested pool does not contain it",
       given: service("s", { ...SERVED, "eip.openelb.kubesphere.io/v1alpha2": "a" }, "10.0.1.3"),
       note: /Requests pool "a", but its address is from another pool/,
     },
     {
-      name: "with another address keep theirs",
+      name: "keeps the current address when another one is requested",
       given: service("s", { ...SERVED, "eip.openelb.kubesphere.io/v1alpha1": "10.0.0.9" }, "10.0.0.3"),
       note: /Requests 10\.0\.0\.9, which is not assigned to it/,
     },
     {
-      name: "with no address yet ask for it",
+      name: "converts the request of a Service that has no address yet",
       given: service("s", { ...SERVED, "eip.openelb.kubesphere.io/v1alpha1": "10.0.0.9" }, ""),
       patch: { "berth.dev/ips": "10.0.0.9" },
     },
     {
-      name: "in a namespace that the pool is not for are told",
+      name: "reports a Service in a namespace that the pool does not allow",
       given: service("s", { ...SERVED, "eip.openelb.kubesphere.io/v1alpha2": "b" }, "10.0.1.3"),
       note: /If recreated, the Service gets no address from that pool unless you add "x" to spec\.namespaces$/,
     },
@@ -149,7 +153,7 @@ describe("Services", () => {
     );
   });
 
-  test("that share an address get a key, as far as their ports allow", () => {
+  test("adds a sharing key to Services that share an address, as far as their ports allow", () => {
     const at = (creationTimestamp: string) => ({ creationTimestamp });
     const asks = { loadBalancerIP: "10.0.0.3" };
     const { services, notes } = imported(

@@ -6,7 +6,7 @@ const group = (name: string, spec: object) => object("purelb.io/v2", "ServiceGro
 const POOL = { subnet: "10.0.0.0/24", pool: "10.0.0.16/28", aggregation: "default" };
 const ADDRESSES = ["10.0.0.16/28"];
 
-describe("a ServiceGroup becomes an IPPool", () => {
+describe("converts a ServiceGroup to an IPPool", () => {
   test.each<{
     readonly name: string;
     readonly group?: string;
@@ -14,9 +14,9 @@ describe("a ServiceGroup becomes an IPPool", () => {
     readonly becomes: object;
     readonly note?: RegExp;
   }>([
-    { name: "one range in the group itself", spec: { local: POOL }, becomes: {} },
+    { name: "converts a range set directly on the group", spec: { local: POOL }, becomes: {} },
     {
-      name: "one of each family",
+      name: "converts one range of each family",
       spec: { local: { v4pool: POOL, v6pool: { pool: "fd00::10-fd00::1f" } } },
       becomes: { addresses: [...ADDRESSES, "fd00::10-fd00::1f"] },
     },
@@ -26,37 +26,47 @@ describe("a ServiceGroup becomes an IPPool", () => {
       becomes: { addresses: [...ADDRESSES, "10.0.1.0/28"] },
     },
     {
-      name: "a CIDR begins with the address before its length",
+      name: "starts a CIDR at the address as written",
       spec: { local: { pool: "10.0.0.200/24" } },
       becomes: { addresses: ["10.0.0.200-10.0.0.255"] },
     },
-    { name: "only `default` gives unasked", group: "lab", spec: { local: POOL }, becomes: { autoAssign: false } },
     {
-      name: "and the group of a namespace",
+      name: "turns off autoAssign for a group other than `default`",
+      group: "lab",
+      spec: { local: POOL },
+      becomes: { autoAssign: false },
+    },
+    {
+      name: "keeps autoAssign for a namespace's group",
       group: "lab",
       spec: { local: POOL, namespaces: ["a"], namespaceDefault: true },
       becomes: { namespaces: ["a"] },
     },
     {
-      name: "one that is closed to others",
+      name: "converts a group that enforces its namespaces",
       group: "lab",
       spec: { local: POOL, namespaces: ["a"], enforceNamespaces: true },
       becomes: { autoAssign: false, namespaces: ["a"] },
       note: /operator: NotIn, values: \[a\]/,
     },
     {
-      name: "routed addresses",
+      name: "handles routed addresses",
       spec: { remote: { v4pools: [POOL] } },
       becomes: {},
       note: /PureLB announces this pool's addresses over BGP/,
     },
     {
-      name: "an address in every range",
+      name: "handles allocation of one address from every range",
       spec: { local: { ...POOL, multiPool: true } },
       becomes: {},
       note: /multiPool/,
     },
-    { name: "ranges in turn", spec: { local: { ...POOL, balancePools: true } }, becomes: {}, note: /balancePools/ },
+    {
+      name: "reports balancePools",
+      spec: { local: { ...POOL, balancePools: true } },
+      becomes: {},
+      note: /balancePools/,
+    },
   ])("$name", ({ group: name = "default", spec, becomes, note }) => {
     const { pools, notes, problems } = imported("purelb", group(name, spec));
     expect(problems).toEqual([]);
@@ -69,12 +79,12 @@ describe("a ServiceGroup becomes an IPPool", () => {
   test.each([
     { create: true, pools: { lan: { addresses: ADDRESSES, autoAssign: false } } },
     { create: false, pools: {} },
-  ])("from the values of the chart, with create $create", ({ create, pools }) => {
+  ])("reads the chart values with create set to $create", ({ create, pools }) => {
     const values = { serviceGroup: { name: "lan", create, spec: { local: POOL } }, lbnodeagent: {} };
     expect(imported("purelb", JSON.stringify(values)).pools).toEqual(pools);
   });
 
-  test("one whose addresses are elsewhere is left out with a word, and its Services keep theirs", () => {
+  test("skips a group with externally managed addresses, with a note, and its Services keep their addresses", () => {
     const netbox = group("rented", { netbox: { url: "http://netbox", tenant: "k8s" } });
     const { pools, notes, problems } = imported(
       "purelb",
@@ -89,7 +99,7 @@ describe("a ServiceGroup becomes an IPPool", () => {
     { name: "the interface of the default route", agent: { local: { localint: "default" } } },
     { name: "one interface", agent: { local: { localInterface: "eth1" } }, l2: { interfaces: ["eth1"] } },
     { name: "a regular expression", agent: { local: { localint: "^en(p|s).*" } }, isTold: true },
-  ])("the LBNodeAgent names $name", ({ agent, l2, isTold = false }) => {
+  ])("handles an LBNodeAgent that specifies $name", ({ agent, l2, isTold = false }) => {
     const { pools, notes } = imported(
       "purelb",
       together(group("default", { local: POOL }), object("purelb.io/v1", "LBNodeAgent", "default", agent)),
@@ -99,7 +109,7 @@ describe("a ServiceGroup becomes an IPPool", () => {
   });
 });
 
-test("Services: wishes go to Berth's annotations, what PureLB noted does not", () => {
+test("converts requests on Services to Berth's annotations, but not what PureLB itself recorded", () => {
   const dual = { ipFamilies: ["IPv4", "IPv6"], ipFamilyPolicy: "PreferDualStack" };
   const noted = {
     "purelb.io/allocated-by": "PureLB",

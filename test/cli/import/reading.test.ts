@@ -33,41 +33,44 @@ const object = { apiVersion: "metallb.io/v1beta1", kind: "IPAddressPool", metada
 const text = (indent: string) => POOL.replace(/^/gm, indent);
 const CONFIG = "address-pools: [{ name: lab, protocol: layer2, auto-assign: false, addresses: [192.0.2.32/28] }]";
 
-describe("read as one and the same pool", () => {
+describe("reads the same pool from", () => {
   test.each<{ readonly how: string; readonly content: string | Uint8Array }>([
     { how: "text", content: POOL },
     { how: "UTF-8", content: utf8.encode(POOL) },
     { how: "UTF-8 with a byte order mark", content: utf8.encode(`\uFEFF${POOL}`) },
-    { how: "two files joined, each with its mark", content: utf8.encode(`\uFEFF# lab\n---\n\uFEFF${POOL}`) },
+    {
+      how: "two concatenated files, each with a byte order mark",
+      content: utf8.encode(`\uFEFF# lab\n---\n\uFEFF${POOL}`),
+    },
     { how: "UTF-16 as Windows writes it", content: wide(`\uFEFF${POOL}`, "little") },
-    { how: "UTF-16 without a mark", content: wide(POOL, "little") },
-    { how: "UTF-16, the high byte first", content: wide(`\uFEFF${POOL}`, "big") },
-    { how: "UTF-16, the high byte first, without a mark", content: wide(POOL, "big") },
+    { how: "UTF-16 without a byte order mark", content: wide(POOL, "little") },
+    { how: "big-endian UTF-16", content: wide(`\uFEFF${POOL}`, "big") },
+    { how: "big-endian UTF-16 without a byte order mark", content: wide(POOL, "big") },
     { how: "Latin-1 in a comment", content: bytes(`# f\xFCr das B\xFCro\n${POOL}`) },
-    { how: "the line ends of Windows", content: POOL.replaceAll("\n", "\r\n") },
-    { how: "the line ends of old Macs", content: POOL.replaceAll("\n", "\r") },
-    { how: "an end of file from DOS", content: `${POOL}\u001A` },
-    { how: "no line end at the end", content: POOL.trimEnd() },
-    { how: "blanks at line ends", content: POOL.replaceAll("\n", "  \n") },
-    { how: "tabs for blanks", content: POOL.replaceAll("  ", "\t") },
-    { how: "tabs behind blanks", content: POOL.replace("  autoAssign", "\tautoAssign").replace("  - ", "\t- ") },
-    { how: "the blanks of a web page", content: POOL.replaceAll("  ", "\u00A0 ") },
-    { how: "a fence of Markdown", content: `\`\`\`yaml\n${POOL}\`\`\`\n` },
+    { how: "Windows line endings", content: POOL.replaceAll("\n", "\r\n") },
+    { how: "classic Mac line endings", content: POOL.replaceAll("\n", "\r") },
+    { how: "a DOS end-of-file character", content: `${POOL}\u001A` },
+    { how: "a file without a final newline", content: POOL.trimEnd() },
+    { how: "trailing spaces", content: POOL.replaceAll("\n", "  \n") },
+    { how: "tabs as indentation", content: POOL.replaceAll("  ", "\t") },
+    { how: "tabs after spaces", content: POOL.replace("  autoAssign", "\tautoAssign").replace("  - ", "\t- ") },
+    { how: "non-breaking spaces from a web page", content: POOL.replaceAll("  ", "\u00A0 ") },
+    { how: "a Markdown code fence", content: `\`\`\`yaml\n${POOL}\`\`\`\n` },
     { how: "empty documents", content: `---\n---\n${POOL}---\n# nothing\n` },
-    { how: "two runs of kubectl without --- between", content: POOL.replace("---\n", "") },
+    { how: "two kubectl outputs without --- between them", content: POOL.replace("---\n", "") },
     { how: "JSON", content: JSON.stringify(object) },
     { how: "JSON with tabs", content: JSON.stringify(object, null, "\t") },
     {
       how: "two JSON objects in a row",
       content: `{"apiVersion":"v1","kind":"Namespace"}\n${JSON.stringify(object, null, 2)}`,
     },
-    { how: "a List of kubectl", content: JSON.stringify({ apiVersion: "v1", kind: "List", items: [object] }) },
+    { how: "a kubectl List", content: JSON.stringify({ apiVersion: "v1", kind: "List", items: [object] }) },
     {
-      how: "a list of its own kind",
+      how: "a typed list",
       content: JSON.stringify({ apiVersion: "metallb.io/v1beta1", kind: "IPAddressPoolList", items: [object] }),
     },
     {
-      how: "a list as the API server gives it",
+      how: "a list as the API server returns it",
       content: JSON.stringify({
         apiVersion: "metallb.io/v1beta1",
         kind: "IPAddressPoolList",
@@ -79,13 +82,13 @@ describe("read as one and the same pool", () => {
       how: "an anchor and a merge key",
       content: `apiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata: { name: lab }\nspec:\n  <<: { autoAssign: no }\n  addresses: [&lan "192.0.2.32/28"]\n`,
     },
-    { how: "values of the chart", content: `configInline:\n  ${CONFIG}` },
+    { how: "chart values", content: `configInline:\n  ${CONFIG}` },
     {
-      how: "a HelmRelease of Flux",
+      how: "a Flux HelmRelease",
       content: `apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nspec: { values: { configInline: { ${CONFIG} } } }`,
     },
     {
-      how: "a HelmChart of k3s, with the values as text",
+      how: "a k3s HelmChart with the values as a string",
       content: `apiVersion: helm.cattle.io/v1\nkind: HelmChart\nspec:\n  valuesContent: |-\n    configInline:\n      ${CONFIG}`,
     },
     { how: "objects among the values of another chart", content: `extraObjects:\n- ${JSON.stringify(object)}` },
@@ -100,7 +103,7 @@ describe("read as one and the same pool", () => {
   });
 });
 
-describe("what is not as it should be is told", () => {
+describe("adds a note about irregular input", () => {
   test.each([
     { how: "tabs", content: POOL.replaceAll("  ", "\t"), note: /^1\.yaml: Invalid YAML was repaired/ },
     {
@@ -112,29 +115,29 @@ describe("what is not as it should be is told", () => {
     expect(imported("metallb", content).notes).toContainEqual(expect.stringMatching(note));
   });
 
-  test("a file among others that has nothing", () => {
+  test("a file with nothing to import among other files", () => {
     const { notes, problems } = imported("metallb", POOL, "apiVersion: v1\nkind: Namespace\nmetadata: { name: x }");
     expect(problems).toEqual([]);
     expect(notes).toContain("2.yaml: No supported pools, settings or Services found in this file");
   });
 });
 
-test("names that look like numbers or truths stay as they are written", () => {
+test("preserves names that look like numbers or booleans", () => {
   const names = ["007", "1.10", "7", "no", "1e3"];
   const items = names.map((name, index) => `- { name: ${name}, protocol: layer2, addresses: [10.0.${index}.0/24] }`);
   const { pools } = imported("metallb", `address-pools:\n${items.join("\n")}`);
   expect(Object.keys(pools).sort()).toEqual([...names].sort());
 });
 
-describe("what cannot be read names file, document, field, value and the way out", () => {
+describe("reports the file, document, field, value and remedy for invalid input", () => {
   const pool = (spec: string, name = "lab") =>
     `apiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata: { name: ${name} }\nspec: ${spec}\n`;
   const first = "1.yaml, document 1, IPAddressPool lab, spec.addresses[0]";
   test.each([
     { what: "an empty file", content: "", problem: "1.yaml, document 1: the file is empty" },
-    { what: "comments alone", content: "# later\n", problem: "1.yaml, document 1: the file is empty" },
+    { what: "only comments", content: "# later\n", problem: "1.yaml, document 1: the file is empty" },
     {
-      what: "a table of kubectl",
+      what: "kubectl table output",
       content: "NAME   AUTO ASSIGN\nlab    true\n",
       problem:
         "1.yaml, document 1: expected an object, but found plain text. Export objects with `kubectl get -o yaml`",
@@ -150,12 +153,12 @@ describe("what cannot be read names file, document, field, value and the way out
       problem: /^(?!.*geheim).*invalid YAML or JSON/,
     },
     {
-      what: "a template of Helm",
+      what: "a Helm template",
       content: "spec:\n  addresses: {{ .Values.range }}\n",
       problem: /^1\.yaml, document 1: templates are not supported\. .*helm template/,
     },
     {
-      what: "tabs that mean two things",
+      what: "ambiguous tabs",
       content: "a:\n  b:\n\tc: 1\n",
       problem: /tabs and spaces are mixed/,
     },
@@ -166,17 +169,17 @@ describe("what cannot be read names file, document, field, value and the way out
         /^1\.yaml, document 1: no MetalLB pools found \(the input contains CiliumLoadBalancerIPPool \(cilium\.io\/v2\)\)\. Import the output of `kubectl get .*`$/,
     },
     {
-      what: "no address",
+      what: "an invalid address",
       content: pool("{ addresses: [10.0.0.300] }"),
       problem: `${first} "10.0.0.300": "10.0.0.300" is not an IP address: use a range such as 10.0.0.200-10.0.0.220 or a CIDR such as 10.0.0.16/28`,
     },
     {
-      what: "a range the wrong way round",
+      what: "a reversed range",
       content: pool("{ addresses: [10.0.0.9-10.0.0.1] }"),
       problem: /ends before it begins: swap the two addresses$/,
     },
     {
-      what: "addresses that no Service can have",
+      what: "addresses that a Service cannot use",
       content: pool("{ addresses: [127.0.0.0/24] }"),
       problem: /127\.0\.0\.0\/24.*loopback.*Remove them from the range$/,
     },
@@ -209,7 +212,7 @@ describe("what cannot be read names file, document, field, value and the way out
         "1.yaml, document 1, IPAddressPool lab, spec.addresses: required value. Add addresses, or remove the pool",
     },
     {
-      what: "an object for a range",
+      what: "an object instead of a range",
       content: pool("{ addresses: [{ from: 10.0.0.1 }] }"),
       problem: `${first}: must be an address range, such as 10.0.0.200-10.0.0.220`,
     },
@@ -219,12 +222,12 @@ describe("what cannot be read names file, document, field, value and the way out
       problem: "1.yaml, document 1, IPAddressPool, metadata.name: required value. Give the pool a name",
     },
     {
-      what: "neither true nor false",
+      what: "an invalid boolean",
       content: pool("{ addresses: [10.0.0.0/28], autoAssign: maybe }"),
       problem: '1.yaml, document 1, IPAddressPool lab, spec.autoAssign "maybe": must be true or false',
     },
     {
-      what: "no number",
+      what: "an invalid number",
       content: pool("{ addresses: [10.0.0.0/28], serviceAllocation: { priority: high } }"),
       problem: /spec\.serviceAllocation\.priority "high": must be an integer/,
     },
@@ -236,7 +239,7 @@ describe("what cannot be read names file, document, field, value and the way out
       problem: /spec\.serviceAllocation\.serviceSelectors\[0\]: invalid label selector/,
     },
     {
-      what: "the second document",
+      what: "an error in the second document",
       content: `${pool("{ addresses: [10.0.0.0/28] }", "good")}---\n${pool("{ addresses: [x] }")}`,
       problem: /^1\.yaml, document 2, IPAddressPool lab, spec\.addresses\[0\] "x": /,
     },
@@ -247,12 +250,12 @@ describe("what cannot be read names file, document, field, value and the way out
         /^1\.yaml, document 2, IPAddressPool lab "lab": duplicate pool name, .* in 1\.yaml, document 1\. Import only the pool/,
     },
     {
-      what: "parameters of Helm",
+      what: "Helm parameters",
       content: 'parameters: [{ name: "configInline.address-pools[0].name", value: x }]',
       problem: /settings passed as Helm parameters are not supported/,
     },
     {
-      what: "patches of kustomize",
+      what: "kustomize patches",
       content: "resources: [../base]\npatches: [{ target: { kind: IPAddressPool }, patch: '[]' }]",
       problem: /a Kustomization modifies .*kubectl kustomize DIRECTORY/,
     },
@@ -263,7 +266,7 @@ describe("what cannot be read names file, document, field, value and the way out
   });
 });
 
-test("with a problem the pools are comments, so that a pipe into kubectl renumbers nobody", () => {
+test("comments out the pools when there is a problem, so that piping into kubectl renumbers no Service", () => {
   const broken =
     "address-pools:\n- { name: a, protocol: layer2, addresses: ['$X'] }\n- { name: b, protocol: layer2, addresses: [10.0.0.0/28] }";
   const { pools, yaml } = imported("metallb", broken);

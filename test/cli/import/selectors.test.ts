@@ -34,7 +34,7 @@ const all: readonly LabelSelector[] = [
   by({ a: "x" }, { key: "b", operator: "NotIn", values: ["x"] }),
 ];
 
-test("what is merged takes the same labels as before, for every three of these selectors", () => {
+test("preserves the matched labels for every combination of three selectors", () => {
   const takes = (selectors: readonly LabelSelector[]) =>
     every.map((labels) => selectors.some((one) => matchesSelector(one, labels)));
   for (const first of all) {
@@ -54,14 +54,18 @@ test("what is merged takes the same labels as before, for every three of these s
 
 test.each([
   {
-    name: "the same label with several values",
+    name: "merges several values of the same label",
     given: [by({ a: "x" }), by({ a: "y" }), by({ a: "z" })],
     merged: [by({}, among("a", "x", "y", "z"))],
   },
-  { name: "one that takes the others too", given: [by({ a: "x", b: "y" }), by({ a: "x" })], merged: [by({ a: "x" })] },
+  {
+    name: "keeps only a selector that covers the others",
+    given: [by({ a: "x", b: "y" }), by({ a: "x" })],
+    merged: [by({ a: "x" })],
+  },
   { name: "everything", given: [by({ a: "x" }), by({})], merged: [by({})] },
   {
-    name: "different labels stay apart",
+    name: "keeps selectors on different labels separate",
     given: [by({ a: "x" }), by({ b: "x" })],
     merged: [by({ a: "x" }), by({ b: "x" })],
   },

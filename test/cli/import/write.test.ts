@@ -3,7 +3,7 @@ import { expect, test } from "@jest/globals";
 import { formatImportYaml, patchCommand } from "../../../cli/import/write.ts";
 import { imported } from "./imported.ts";
 
-test("a text of users cannot leave its comment", () => {
+test("keeps user-supplied text from breaking out of a YAML comment", () => {
   const { pools, yaml } = imported(
     "metallb",
     JSON.stringify({
@@ -16,7 +16,7 @@ test("a text of users cannot leave its comment", () => {
   expect(yaml.split(/[\r\n\u0085\u2028\u2029]/).filter((line) => /^\s*(kind: Secret|[bc]: 1)/.test(line))).toEqual([]);
 });
 
-test("a command reaches kubectl as it is meant, whatever the annotation holds", () => {
+test("quotes kubectl commands correctly for any annotation value", () => {
   const annotations = { "berth.dev/sharing-key": `it's "$HOME" \`id\` \\ \u2028ü`, old: null };
   const command = patchCommand({
     apiVersion: "v1",
@@ -30,7 +30,7 @@ test("a command reaches kubectl as it is meant, whatever the annotation holds", 
   expect(JSON.parse(words.at(-1) ?? "")).toEqual({ metadata: { annotations } });
 });
 
-test("notes of a pool stand above it, the others at the top, and commands at the end", () => {
+test("puts a pool's notes above it, other notes at the top and commands at the end", () => {
   const pool = {
     apiVersion: "berth.dev/v1alpha1",
     kind: "IPPool",

@@ -1,13 +1,13 @@
 import { describe, expect, test } from "@jest/globals";
 import { ASSUMPTION_TTL_MS, createAssumeCache } from "../../../controller/books/assume-cache.ts";
 
-describe("own writes", () => {
+describe("assume cache", () => {
   interface Thing {
     readonly meta: { readonly resourceVersion: string };
   }
   const thing = (resourceVersion: string): Thing => ({ meta: { resourceVersion } });
 
-  test("count until the cache has them, or something newer", () => {
+  test("returns an assumed write until the cache has it or a newer version", () => {
     const cache = new Map([["a", thing("1")]]);
     const believed = createAssumeCache<Thing>((key) => cache.get(key));
     believed.assume("a", thing("5"), 0);
@@ -21,7 +21,7 @@ describe("own writes", () => {
     expect(believed.get("a")).toEqual(thing("1"));
   });
 
-  test("end where the versions cannot be compared, and when the store goes back", () => {
+  test("drops an assumption when versions cannot be compared or etcd is restored", () => {
     const cache = new Map([["a", thing("x")]]);
     const believed = createAssumeCache<Thing>((key) => cache.get(key));
     believed.assume("a", thing("y"), 0);
@@ -33,7 +33,7 @@ describe("own writes", () => {
     expect(believed.get("a")).toEqual(thing("2"));
   });
 
-  test("of an object that the cache does not have yet, and of one that is gone", () => {
+  test("assumes the creation and the deletion of an object", () => {
     const cache = new Map([["old", thing("1")]]);
     const believed = createAssumeCache<Thing>((key) => cache.get(key));
     believed.assume("new", thing("5"), 0);
@@ -44,7 +44,7 @@ describe("own writes", () => {
     expect([believed.get("new"), believed.get("old")]).toEqual([thing("7"), undefined]);
   });
 
-  test("are told from what others write when the watch brings them", () => {
+  test("distinguishes its own writes from other clients' when the watch delivers them", () => {
     const cache = new Map([["a", thing("1")]]);
     const believed = createAssumeCache<Thing>((key) => cache.get(key));
     believed.assume("a", thing("5"), 0);
@@ -57,7 +57,7 @@ describe("own writes", () => {
     expect(believed.isConfirmed("gone")).toBe(false);
   });
 
-  test("that the watch has shown before the answer came are not kept", () => {
+  test("does not keep a write that the watch delivered before the response", () => {
     const cache = new Map([["a", thing("5")]]);
     const believed = createAssumeCache<Thing>((key) => cache.get(key));
     believed.assume("a", thing("5"), 0);
@@ -65,7 +65,7 @@ describe("own writes", () => {
     expect(believed.get("a")).toEqual(thing("5"));
   });
 
-  test("end by age when the watch never shows them", () => {
+  test("expires an assumption that the watch never confirms", () => {
     const believed = createAssumeCache<Thing>(() => undefined);
     believed.assume("ghost", thing("5"), 0);
     expect(believed.expire(ASSUMPTION_TTL_MS - 1)).toEqual([]);

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "@jest/globals";
 
-test("the speakers' message of a conflict begins with the MAC, as the controller reads it", () => {
+test("parses the MAC at the start of a speaker's conflict message", () => {
   const source = readFileSync(new URL("../../../speaker/election/conditions.ts", import.meta.url), "utf8");
   expect(source).toMatch(
     /const message = `\$\{state\.foreignHost\.mac\}, [^`]*`;\s*return \{ type: "Conflict", status: "True"/,

@@ -9,8 +9,8 @@ import { formatIp } from "../../../lib/address/ip.ts";
 import { ip } from "../../lib/address/text.ts";
 import { assigned, serviceOf } from "../objects.ts";
 
-describe("what was published", () => {
-  test("the condition's message reads back, problems and all", () => {
+describe("published addresses", () => {
+  test("parses the condition message back, even when it includes problems", () => {
     const given = [
       { ip: ip("10.0.0.1"), pool: "first", renumber: "today, (at) noon; 100 %", hasSharingConflict: true },
       { ip: ip("fd99::1"), pool: "second", renumber: "", hasSharingConflict: false },
@@ -24,13 +24,13 @@ describe("what was published", () => {
     expect(claimedIps(service).map(formatIp)).toEqual(["10.0.0.1", "fd99::1", "192.0.2.1"]);
   });
 
-  test.each(["%zz", "a".repeat(64)])("a note that Berth has not written is none: %s", (note) => {
+  test.each(["%zz", "a".repeat(64)])("ignores a note that Berth did not write: %s", (note) => {
     const message = `10.0.0.1 from IPPool first (renumber ${note})`;
     const service = serviceOf("web", { conditions: [assigned(message)] });
     expect(publishedAddresses(service)).toMatchObject([{ pool: "first", renumber: "", hasSharingConflict: false }]);
   });
 
-  test("a Service without addresses has published none, whatever its message names", () => {
+  test("finds no published address for a Service without addresses, whatever its message mentions", () => {
     const message = formatAssignedMessage([], ["10.0.0.9 from IPPool first is what somebody wanted"]);
     expect(publishedIps(serviceOf("web", { conditions: [assigned(message, "AddressInUse", "False")] }))).toEqual([]);
   });

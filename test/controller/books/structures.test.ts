@@ -4,15 +4,15 @@ import { createBitSet, intersection, withBitFlipped } from "../../../controller/
 import { createPersistentList, entryAt, withEntry } from "../../../controller/books/persistent-list.ts";
 import { seededRandom } from "../../../lib/runtime/random.ts";
 
-describe("a set of bits", () => {
-  test("has in common with another one what both have, in ascending order", () => {
+describe("bit set", () => {
+  test("returns the intersection in ascending order", () => {
     const one = createBitSet([0, 31, 32, 63, 64, 95], 96);
     const other = createBitSet([0, 1, 31, 63, 64, 94], 96);
     expect([...intersection(one, other)]).toEqual([0, 31, 63, 64]);
     expect([...intersection(createBitSet([], 0), createBitSet([], 0))]).toEqual([]);
   });
 
-  test("that is flipped is another one", () => {
+  test("returns a new set when a bit is flipped", () => {
     const before = createBitSet([31], 40);
     const after = withBitFlipped(withBitFlipped(before, 31), 33);
     expect([...intersection(before, before)]).toEqual([31]);
@@ -20,8 +20,8 @@ describe("a set of bits", () => {
   });
 });
 
-describe("a list of which one entry changes", () => {
-  test.each([0, 1, 31, 32, 33, 1_024, 1_025, 40_000])("%d entries", (length) => {
+describe("persistent list", () => {
+  test.each([0, 1, 31, 32, 33, 1_024, 1_025, 40_000])("replaces one of %d entries", (length) => {
     const plain = Array.from({ length }, (_, at) => at);
     const list = createPersistentList(plain);
     const random = seededRandom(length);

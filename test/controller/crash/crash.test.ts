@@ -310,7 +310,7 @@ function checkNobodyWaitsInVain(world: World, ours: readonly Service[]): void {
   }
 }
 
-describe("controllers that die and overlap", () => {
+describe("keeps addresses unique and stable when controllers crash and overlap", () => {
   async function run(seed: number): Promise<void> {
     const world = createWorld(seed);
     disturb(world);

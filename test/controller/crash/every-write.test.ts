@@ -25,7 +25,7 @@ const BOTH = ["IPv4", "IPv6"] as const;
 
 const STORIES: readonly Story[] = [
   {
-    name: "an address is given and taken back",
+    name: "allocating and releasing an address",
     steps: [
       (scene) => scene.pool("first", ["10.0.0.1-10.0.0.3", "fd99::1-fd99::3"]),
       (scene) => scene.service("web", { families: BOTH, policy: "RequireDualStack" }),
@@ -34,7 +34,7 @@ const STORIES: readonly Story[] = [
     ],
   },
   {
-    name: "a Service leaves and comes back",
+    name: "a Service stops being a LoadBalancer and becomes one again",
     steps: [
       (scene) => scene.pool("first", ["10.0.0.1/32"]),
       (scene) => scene.service("web"),
@@ -43,7 +43,7 @@ const STORIES: readonly Story[] = [
     ],
   },
   {
-    name: "another address on purpose, then by name, then from another pool",
+    name: "renumbering, then requesting an address, then requesting another pool",
     steps: [
       (scene) => scene.pool("first", ["10.0.0.1-10.0.0.9"]),
       (scene) => scene.pool("second", ["10.0.1.1-10.0.1.9"], { autoAssign: false }),
@@ -54,7 +54,7 @@ const STORIES: readonly Story[] = [
     ],
   },
   {
-    name: "an address is shared, left, and deleted by hand",
+    name: "sharing an address, leaving it and deleting its VirtualIP by hand",
     steps: [
       (scene) => scene.pool("first", ["10.0.0.1-10.0.0.9"]),
       (scene) => scene.service("a", { annotations: KEY }),
@@ -66,7 +66,7 @@ const STORIES: readonly Story[] = [
     ],
   },
   {
-    name: "families come and go",
+    name: "adding and removing IP families",
     steps: [
       (scene) => scene.pool("first", ["10.0.0.1-10.0.0.9", "fd99::1-fd99::9"]),
       (scene) => scene.service("web"),
@@ -75,7 +75,7 @@ const STORIES: readonly Story[] = [
     ],
   },
   {
-    name: "a pool is replaced and its name used again",
+    name: "replacing a pool and reusing its name",
     steps: [
       (scene) => scene.pool("old", ["10.0.0.1-10.0.0.9"]),
       (scene) => scene.service("web"),
@@ -100,7 +100,7 @@ const STORIES: readonly Story[] = [
     ],
   },
   {
-    name: "what a VirtualIP copies from its Service and its pool changes",
+    name: "changing the fields that a VirtualIP copies from its Service and pool",
     steps: [
       (scene) => scene.pool("first", ["10.0.0.1-10.0.0.9"], { l2: { interfaces: ["eth0"] } }),
       (scene) => scene.service("a", { annotations: KEY }),
@@ -201,7 +201,7 @@ const STRIDE = IS_FULL ? 1 : 9;
 
 describe.each(IS_FULL ? STORIES : STORIES.filter((_, index) => index % 3 === 0))("$name", (story) => {
   test.each(FAULTS)(
-    "at every write: $name",
+    "recovers from a fault at any write: $name",
     async (fault) => {
       const whole = await playedWhole(story);
       expect({ sound: whole.sound }).toMatchObject({ sound: { agree: true, idle: 0, untruths: [] } });

@@ -43,7 +43,7 @@ type Fate =
 /** Another controller takes over and acts before its watches deliver the last `missing` events. */
 function overtaken(missing: number, fate: Fate): Fault {
   return {
-    name: `overtaken by one that misses ${missing} events, the first ${fate}`,
+    name: `a new leader is ${missing} events behind, the old leader ${fate}`,
     strike: async ({ scene }) => {
       const first = scene.process;
       scene.overtake(Math.max(0, scene.api.events.length - missing));
@@ -67,7 +67,7 @@ export const OVERTAKEN: readonly Fault[] = [0, 1, 2, 3].flatMap((missing) =>
 
 export const CONFLICTS: readonly Fault[] = [
   {
-    name: "somebody else has written to the object",
+    name: "another client has written to the object",
     strike: async ({ scene }) => {
       const { verb = "", path = "" } = scene.process.next ?? {};
       if (verb === "create") return "go on";
@@ -77,7 +77,7 @@ export const CONFLICTS: readonly Fault[] = [
     },
   },
   {
-    name: "the write arrives twice, and the second answer is what is heard",
+    name: "the write arrives twice and only the second response is received",
     strike: async ({ scene }) => {
       scene.process.sendTwice();
       return "go on";
@@ -106,7 +106,7 @@ type Survivor =
 /** The write completes. Then etcd is restored to its state `writes` writes earlier, and every watch restarts. */
 function rolledBack(writes: number, versions: "go on" | "go back", who: Survivor): Fault {
   return {
-    name: `rolled back by ${writes} writes, versions ${versions}, ${who}`,
+    name: `etcd is restored to ${writes} writes earlier, resource versions ${versions}, ${who}`,
     isOpen: who === "the same controller, in the middle of a pass",
     strike: async ({ scene, before }) => {
       const { process } = scene;

@@ -22,7 +22,7 @@ const lease = (name: string, resourceVersion: string, holderIdentity: string): J
   spec: { holderIdentity, leaseTransitions: 4 },
 });
 
-describe("the leader's shell", () => {
+describe("leader election loop", () => {
   function setUp(more: Pick<LeaderOptions, "annotations"> = {}) {
     const news: LeaderEvent["type"][] = [];
     const leader = createLeader({
@@ -41,7 +41,7 @@ describe("the leader's shell", () => {
     return { leader, news };
   }
 
-  test("says with each renewal what it is given to say, and nothing while there is nothing", async () => {
+  test("publishes the given annotations with each renewal, and none when there are none", async () => {
     let annotations: Readonly<Record<string, string>> | undefined;
     setUp({ annotations: () => annotations });
     await api.last.refuse(notFound());
@@ -82,7 +82,7 @@ describe("the leader's shell", () => {
     expect([news.at(-1), time.pending]).toEqual(["ended", 0]);
   });
 
-  test("isLeading ends by the clock alone, before any timer has run", async () => {
+  test("isLeading turns false at the deadline even if no timer has run", async () => {
     const { leader, news } = setUp();
     await api.last.refuse(notFound());
     await api.last.answer(lease("berth-controller", "5", "pod/1"));
@@ -92,7 +92,7 @@ describe("the leader's shell", () => {
     expect([leader.isLeading(), news.includes("not-leading")]).toEqual([false, false]);
   });
 
-  test("a take carries what it relies on, and no answer closes the connections", async () => {
+  test("sends preconditions with a takeover, and closes the connections when there is no response", async () => {
     const { news } = setUp();
     await api.last.answer(lease("berth-controller", "5", ""));
     expect(api.last.body).toContainEqual({ op: "test", path: "/metadata/resourceVersion", value: "5" });
@@ -101,7 +101,7 @@ describe("the leader's shell", () => {
     expect([api.closings, news.at(-1)]).toEqual([1, "pulse-lost"]);
   });
 
-  test("stop before start ends at once", async () => {
+  test("ends immediately when stopped before it starts", async () => {
     const idle = createLeader({
       api,
       namespace: "berth-system",

@@ -43,27 +43,42 @@ const leading: readonly At[] = [start, [10, answered(1)], [20, answered(2, lease
 const follower: readonly At[] = [start, [10, answered(1, lease("5", "you/1"))]];
 
 const rows: readonly [name: string, before: readonly At[], last: At, effects: readonly string[]][] = [
-  ["it looks first", [], start, ["read"]],
-  ["no Lease at the first look: made at once", [start], [10, answered(1)], ["api-responded", "create"]],
-  ["made: leads", [start, [10, answered(1)]], [20, answered(2, lease("5", "me/1"))], ["api-responded", "leading"]],
-  ["another made it first: looks again", [start, [10, answered(1)]], [20, refused(2)], ["api-responded"]],
-  ["and then follows", [start, [10, answered(1)], [20, refused(2)]], [2_500, tick], ["read"]],
-  ["held by another: waits", [start], [10, answered(1, lease("5", "you/1"))], ["api-responded"]],
-  ["released: taken at once", [start], [10, answered(1, lease("5", ""))], ["api-responded", "take"]],
+  ["reads the Lease first", [], start, ["read"]],
   [
-    "of a dead process of this pod: taken at once",
+    "creates the Lease immediately if the first read finds none",
+    [start],
+    [10, answered(1)],
+    ["api-responded", "create"],
+  ],
+  ["made: leads", [start, [10, answered(1)]], [20, answered(2, lease("5", "me/1"))], ["api-responded", "leading"]],
+  [
+    "handles a refused creation when another controller was first",
+    [start, [10, answered(1)]],
+    [20, refused(2)],
+    ["api-responded"],
+  ],
+  ["reads again after a refused creation", [start, [10, answered(1)], [20, refused(2)]], [2_500, tick], ["read"]],
+  [
+    "waits while another controller holds the Lease",
+    [start],
+    [10, answered(1, lease("5", "you/1"))],
+    ["api-responded"],
+  ],
+  ["takes a released Lease immediately", [start], [10, answered(1, lease("5", ""))], ["api-responded", "take"]],
+  [
+    "immediately takes a Lease held by a dead process of the same pod",
     [start],
     [10, answered(1, lease("5", "me/0"))],
     ["api-responded", "take"],
   ],
   [
-    "my own (an answer was lost): renewed at once",
+    "immediately renews its own Lease after a lost response",
     [start],
     [10, answered(1, lease("5", "me/1"))],
     ["api-responded", "renew"],
   ],
   [
-    "unchanged for less than 8 s: looks",
+    "keeps reading while the Lease is unchanged for less than 8 s",
     [
       ...follower,
       [2_500, tick],
@@ -75,130 +90,145 @@ const rows: readonly [name: string, before: readonly At[], last: At, effects: re
     ["read"],
   ],
   [
-    "unchanged for 8 s: taken",
+    "takes a Lease that is unchanged for 8 s",
     [...follower, [2_500, tick], [2_510, answered(2, lease("5", "you/1"))]],
     [8_010, tick],
     ["take"],
   ],
   [
-    "a change starts the 8 s again",
+    "restarts the 8 s when the Lease changes",
     [...follower, [2_500, tick], [2_510, answered(2, lease("6", "you/1"))]],
     [8_010, tick],
     ["read"],
   ],
   [
-    "a take that was refused: looks",
+    "reads again after a refused takeover",
     [start, [10, answered(1, lease("5", ""))], [20, refused(2)]],
     [2_100, tick],
     ["read"],
   ],
-  ["a renewal on its beat", leading, [2_500, tick], ["renew"]],
-  ["a renewal that succeeds", [...leading, [2_500, tick]], [2_510, answered(3, lease("6", "me/1"))], ["api-responded"]],
+  ["renews at the regular interval", leading, [2_500, tick], ["renew"]],
   [
-    "a renewal that is not answered is repeated soon",
+    "keeps leading after a successful renewal",
+    [...leading, [2_500, tick]],
+    [2_510, answered(3, lease("6", "me/1"))],
+    ["api-responded"],
+  ],
+  [
+    "soon retries a renewal that gets no response",
     [...leading, [2_500, tick], [4_500, failed(3)]],
     [4_900, tick],
     ["renew"],
   ],
-  ["no answer closes the connections", [...leading, [2_500, tick]], [4_500, failed(3)], ["pulse-lost"]],
+  ["closes the connections when there is no response", [...leading, [2_500, tick]], [4_500, failed(3)], ["pulse-lost"]],
   [
-    "5 s after the last good one was sent it stops",
+    "stops leading 5 s after the last successful renewal was sent",
     [...leading, [2_500, tick], [4_500, failed(3)]],
     [5_010, tick],
     ["not-leading deadline", "renew"],
   ],
-  ["one that was frozen stops at whatever it hears first", leading, [60_000, tick], ["not-leading deadline", "renew"]],
-  ["a renewal that is refused: looks", [...leading, [2_500, tick], [2_510, refused(3)]], [2_900, tick], ["read"]],
+  ["stops leading on the first input after a stall", leading, [60_000, tick], ["not-leading deadline", "renew"]],
+  ["reads again after a refused renewal", [...leading, [2_500, tick], [2_510, refused(3)]], [2_900, tick], ["read"]],
   [
-    "and finds another: stops",
+    "stops leading if that read finds another holder",
     [...leading, [2_500, tick], [2_510, refused(3)], [2_900, tick]],
     [2_910, answered(4, lease("9", "you/1"))],
     ["api-responded", "not-leading taken"],
   ],
   [
-    "and finds nothing: makes it anew and goes on",
+    "recreates the Lease and keeps leading if that read finds none",
     [...leading, [2_500, tick], [2_510, refused(3)], [2_900, tick]],
     [2_910, answered(4)],
     ["api-responded", "create"],
   ],
   [
-    "a follower whose Lease was deleted waits 8 s, for the leader may not know yet",
+    "waits 8 s as a follower when the Lease is deleted, because the leader may not know yet",
     [...follower, [2_500, tick]],
     [2_510, answered(2)],
     ["api-responded"],
   ],
-  ["then it makes it", [...follower, [2_500, tick], [2_510, answered(2)]], [10_510, tick], ["create"]],
   [
-    "a request without an outcome for 3 s is a failure",
+    "creates the Lease after waiting those 8 s",
+    [...follower, [2_500, tick], [2_510, answered(2)]],
+    [10_510, tick],
+    ["create"],
+  ],
+  [
+    "treats a request as failed after 3 s without an outcome",
     [...leading, [2_500, tick]],
     [5_500, tick],
     ["not-leading deadline", "pulse-lost"],
   ],
-  ["an answer to an older request counts for nothing", leading, [100, answered(1, lease("9", "you/1"))], []],
-  ["stop while leading releases", leading, [100, { type: "stop" }], ["not-leading stopped", "release"]],
+  ["ignores a response to an older request", leading, [100, answered(1, lease("9", "you/1"))], []],
   [
-    "released: the end",
+    "releases the Lease when stopped while leading",
+    leading,
+    [100, { type: "stop" }],
+    ["not-leading stopped", "release"],
+  ],
+  [
+    "ends after the release succeeds",
     [...leading, [100, { type: "stop" }]],
     [110, answered(3, lease("6", ""))],
     ["api-responded", "ended"],
   ],
   [
-    "a release that is not answered is the end too",
+    "ends when the release gets no response",
     [...leading, [100, { type: "stop" }]],
     [2_100, failed(3)],
     ["pulse-lost", "ended"],
   ],
   [
-    "a release that is refused as well",
+    "ends when the release is refused",
     [...leading, [100, { type: "stop" }]],
     [110, refused(3)],
     ["api-responded", "ended"],
   ],
-  ["stop as a follower ends at once", follower, [100, { type: "stop" }], ["ended"]],
+  ["ends immediately when stopped as a follower", follower, [100, { type: "stop" }], ["ended"]],
   [
-    "stop while a take is under way: released when it succeeds",
+    "releases the Lease when a takeover succeeds after the stop",
     [start, [10, answered(1, lease("5", ""))], [15, { type: "stop" }]],
     [20, answered(2, lease("6", "me/1"))],
     ["api-responded", "release"],
   ],
   [
-    "a store that went back is told",
+    "reports that etcd was restored",
     [...leading, [2_500, tick]],
     [2_510, answered(3, lease("3", "me/1"))],
     ["api-responded", "rollback"],
   ],
   [
-    "a follower does not believe its own name in a store that went back",
+    "as a follower, distrusts a restored Lease that names itself",
     [...follower, [2_500, tick]],
     [2_510, answered(2, lease("3", "me/1"))],
     ["api-responded", "rollback"],
   ],
   [
-    "nor that nobody holds it",
+    "as a follower, distrusts a restored Lease without a holder",
     [...follower, [2_500, tick], [2_510, answered(2, lease("3", ""))]],
     [5_000, tick],
     ["read"],
   ],
   [
-    "until it has not changed for 8 s",
+    "trusts a restored Lease once it is unchanged for 8 s",
     [...follower, [2_500, tick], [2_510, answered(2, lease("3", "me/1"))]],
     [10_510, tick],
     ["take"],
   ],
 ];
 
-describe("the leader election", () => {
+describe("leader election", () => {
   test.each(rows)("%s", (_, before, last, effects) => {
     expect(run([...before, last]).lines).toEqual(effects);
   });
 
-  test("it leads until 5 s after the last good renewal was sent, not answered", () => {
+  test("measures the 5 s deadline from when the renewal was sent, not from its response", () => {
     const { state, wakeAt } = run([...leading, [2_500, tick], [4_000, answered(3, lease("6", "me/1"))]]);
     expect([isLeading(state, 7_499), isLeading(state, 7_500)]).toEqual([true, false]);
     expect(wakeAt).toBeLessThanOrEqual(7_500);
   });
 
-  test("the deadline is a wake-up even while a request is under way", () => {
+  test("wakes at the deadline even while a request is in flight", () => {
     expect(run([...leading, [2_500, tick]]).wakeAt).toBe(5_010);
   });
 
@@ -208,7 +238,7 @@ describe("the leader election", () => {
 });
 
 describe("two controllers", () => {
-  test("one leads; when it dies the other takes over within 8 s and a look; when it is stopped, within a look", () => {
+  test("the follower takes over within 8 s plus one read after a crash, and within one read after a shutdown", () => {
     const world = new LeaderWorld(1);
     const first = world.boot("a/1");
     world.run(1_000);
@@ -225,7 +255,7 @@ describe("two controllers", () => {
     expect([world.leaders(), second.news.at(-1), world.leadersMax]).toEqual([[third], "ended", 1]);
   });
 
-  test("a leader that is cut off stops before the other starts", () => {
+  test("a partitioned leader stops before the other controller starts", () => {
     const world = new LeaderWorld(2);
     const first = world.boot("a/1");
     world.run(1_000);
@@ -241,7 +271,7 @@ describe("two controllers", () => {
     expect([world.leaders(), world.leadersMax, first.news.at(-1)]).toEqual([[second], 1, "pulse-lost"]);
   });
 
-  test("the Lease is deleted, and the store is put back, under a leader", () => {
+  test("survives deletion of the Lease and a restore of etcd", () => {
     const world = new LeaderWorld(3);
     const first = world.boot("a/1");
     world.run(1_000);
@@ -260,7 +290,7 @@ describe("two controllers", () => {
   });
 
   test.each(Array.from({ length: 150 }, (_, seed) => seed))(
-    "never two at once, and one in the end: seed %i",
+    "never has two leaders, and eventually has one: seed %i",
     (seed) => {
       const world = new LeaderWorld(seed);
       const { random } = world;

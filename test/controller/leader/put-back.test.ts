@@ -50,7 +50,7 @@ function settled(seed: number): Story {
   throw new Error("it never looks so soon");
 }
 
-test("the leader finds out by its next renewal, the other one by its next look, each once", () => {
+test("the leader detects the restore at its next renewal and the follower at its next read, once each", () => {
   const { world, first, second, renewed } = settled(4);
   world.server.restore();
   renew(world);
@@ -59,7 +59,7 @@ test("the leader finds out by its next renewal, the other one by its next look, 
   expect([first.news, second.news, world.leadersMax]).toEqual([["leading", "rollback"], ["rollback"], 1]);
 });
 
-test("the other one finds out by a Lease that was gone, and is there again as it was", () => {
+test("the follower detects the restore when a deleted Lease reappears unchanged", () => {
   const { world, first, second } = settled(5);
   world.server.save();
   first.alive = false;
@@ -89,8 +89,8 @@ function renewedAgain({ world, first, second, renewed }: Story): void {
 }
 
 test.each([
-  ["whoever looks afterwards takes it for a sign of life: its 8 s start again", 0],
-  ["whoever stands still until its 8 s are over takes nothing: the version is as it was, and the Lease is not", 8_000],
+  ["a follower that reads the Lease again sees the renewal and restarts its 8 s", 0],
+  ["a follower frozen until its 8 s are over cannot take the Lease, although the resource version is the same", 8_000],
 ])("%s", (_, thawsMs) => {
   const story = settled(6);
   const { world, first, second } = story;
@@ -105,7 +105,7 @@ test.each([
 });
 
 test.each(Array.from({ length: IS_FULL ? 100 : 10 }, (_, seed) => seed))(
-  "never two at once, and one in the end: seed %i",
+  "never has two leaders, and eventually has one: seed %i",
   (seed) => {
     const world = new LeaderWorld(seed);
     const { random } = world;

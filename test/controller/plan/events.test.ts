@@ -10,7 +10,7 @@ import {
 import { fields } from "../../../lib/model/decode.ts";
 import { poolOf, serviceOf } from "../objects.ts";
 
-describe("warnings", () => {
+describe("warning events", () => {
   const warning = (message: string): Warning => ({
     kind: "Service",
     apiVersion: "v1",
@@ -29,7 +29,7 @@ describe("warnings", () => {
     });
   }
 
-  test("the same one not twice in ten minutes, another one at once", () => {
+  test("suppresses a repeat for ten minutes but emits a different warning immediately", () => {
     const sent = admitted([
       ["a", 0],
       ["a", 1000],
@@ -40,13 +40,13 @@ describe("warnings", () => {
     expect(sent).toEqual([true, false, true, false, true]);
   });
 
-  test("a storm is cut to the burst and the rate", () => {
+  test("limits a flood to the burst size and the rate", () => {
     const storm = Array.from({ length: 100 }, (_, at) => [`m${at}`, 0] as const);
     expect(admitted(storm).filter(Boolean)).toHaveLength(50);
     expect(admitted([...storm, ["later", 1000], ["x", 1000]]).slice(-2)).toEqual([true, true]);
   });
 
-  test("a storm in one namespace leaves others their own", () => {
+  test("does not let a flood in one namespace suppress events in others", () => {
     let limit: EventLimiter = initialEventLimiter;
     const send = (namespace: string, at: number): boolean => {
       const told = { ...warning(`m${at}`), meta: { ...serviceOf("web").meta, namespace } };
@@ -58,7 +58,7 @@ describe("warnings", () => {
     expect([sentIn("loud").length, sentIn("quiet").length]).toEqual([50, 50]);
   });
 
-  test("what is remembered is bounded", () => {
+  test("remembers a bounded number of events", () => {
     let limit: EventLimiter = initialEventLimiter;
     for (let at = 0; at < 3000; at++) limit = admitEvent(limit, warning(`m${at}`), at * 200).limit;
     expect(limit.sent.size).toBe(1000);
@@ -66,7 +66,7 @@ describe("warnings", () => {
     expect(text.length).toBeLessThan(1_200);
   });
 
-  test("the event of a pool stands in the namespace default, and its note has an end", () => {
+  test("puts a pool's event in the default namespace and truncates its note", () => {
     const ofPool: Warning = {
       ...warning("x".repeat(5000)),
       kind: "IPPool",

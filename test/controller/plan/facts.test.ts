@@ -25,6 +25,6 @@ test.each([
   ["Conflict", "True", "ForeignHost", 0, [58]],
   ["Conflict", "False", "NoConflict", HOUR_MS, []],
   ["InPool", "False", "OutsideSpec", HOUR_MS, []],
-] as const)("%s %s %s for %d ms is told in %j minutes", (type, status, reason, ageMs, minutes) => {
+] as const)("condition %s=%s (%s), %d ms old, is reported in %j minutes", (type, status, reason, ageMs, minutes) => {
   expect(dueInMinutes(type, status, reason, ageMs)).toEqual(minutes);
 });

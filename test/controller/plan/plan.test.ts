@@ -95,62 +95,67 @@ const full = poolOf("first", ["10.0.0.1/32"]);
 
 const GIVING: readonly (Scene & { name: string; effects: readonly string[]; waiting?: boolean })[] = [
   {
-    name: "the lowest free address: VirtualIP, then one write of the Service",
+    name: "allocates the lowest free address: creates the VirtualIP, then writes the Service once",
     service: web,
     effects: ["create 10.0.0.1 of first", "write [10.0.0.1] True/Assigned"],
   },
   {
-    name: "the next one, when another has the first",
+    name: "allocates the next address when the first is in use",
     service: web,
     vips: [vipOf("10.0.0.1", other)],
     effects: ["create 10.0.0.2 of first", "write [10.0.0.2] True/Assigned"],
   },
   {
-    name: "not one that stands in another Service's status",
+    name: "skips an address listed in another Service's status",
     service: web,
     others: [serviceOf("old", { ingress: ["10.0.0.1"] })],
     effects: ["create 10.0.0.2 of first", "write [10.0.0.2] True/Assigned"],
   },
   {
-    name: "not one that is still being released",
+    name: "skips an address that is still being released",
     service: web,
     vips: [vipOf("10.0.0.1", other, { deleting: true })],
     effects: ["create 10.0.0.2 of first", "write [10.0.0.2] True/Assigned"],
   },
   {
-    name: "both families, in the Service's order",
+    name: "allocates both families in the Service's order",
     service: serviceOf("web", { families: ["IPv6", "IPv4"] }),
     effects: ["create fd99::1 of first", "create 10.0.0.1 of first", "write [fd99::1 10.0.0.1] True/Assigned"],
   },
-  { name: "nothing to do", service: published, vips: [vipOf("10.0.0.2", published)], effects: [] },
   {
-    name: "a pass cut off after the creation is finished",
+    name: "does nothing when everything is up to date",
+    service: published,
+    vips: [vipOf("10.0.0.2", published)],
+    effects: [],
+  },
+  {
+    name: "completes a reconcile that was interrupted after creating the VirtualIP",
     service: web,
     vips: [vipOf("10.0.0.2", web)],
     effects: ["write [10.0.0.2] True/Assigned"],
   },
   {
-    name: "PreferDualStack takes what there is",
+    name: "PreferDualStack gets the one family that is available",
     service: dual,
     pools: [full],
     effects: ["create 10.0.0.1 of first", "write [10.0.0.1] True/PartlyAssigned", "warn PartlyAssigned"],
     waiting: true,
   },
   {
-    name: "and the second later",
+    name: "PreferDualStack gets the second family later",
     service: serviceOf("web", { families: ["IPv4", "IPv6"], ingress: ["10.0.0.1"], finalizers: [CLEANUP] }),
     vips: [vipOf("10.0.0.1", dual)],
     effects: ["create fd99::1 of first", "write [10.0.0.1 fd99::1] True/Assigned"],
   },
   {
-    name: "RequireDualStack gives nothing while one is missing",
+    name: "RequireDualStack gets nothing while one family is unavailable",
     service: serviceOf("web", { families: ["IPv4", "IPv6"], policy: "RequireDualStack" }),
     pools: [full],
     effects: ["write False/NoPool", "warn NoPool"],
     waiting: true,
   },
   {
-    name: "RequireDualStack takes back half of a pass that was cut off",
+    name: "RequireDualStack releases the single address of an interrupted reconcile",
     service: serviceOf("web", { families: ["IPv4", "IPv6"], policy: "RequireDualStack" }),
     pools: [full],
     vips: [vipOf("10.0.0.1", web)],
@@ -158,7 +163,7 @@ const GIVING: readonly (Scene & { name: string; effects: readonly string[]; wait
     waiting: true,
   },
   {
-    name: "a Service that is turned into RequireDualStack gives back the one address that it has",
+    name: "releases a Service's only address when it changes to RequireDualStack",
     service: serviceOf("web", { ...done, families: ["IPv4", "IPv6"], policy: "RequireDualStack" }),
     pools: [full],
     vips: [vipOf("10.0.0.2", web)],
@@ -166,7 +171,7 @@ const GIVING: readonly (Scene & { name: string; effects: readonly string[]; wait
     waiting: true,
   },
   {
-    name: "but RequireDualStack that had both keeps what is left",
+    name: "RequireDualStack keeps the remaining address if it once had both",
     service: serviceOf("web", {
       ingress: ["10.0.0.2", "fd99::1"],
       conditions: [assigned("10.0.0.2 from IPPool first, fd99::1 from IPPool first")],
@@ -180,7 +185,7 @@ const GIVING: readonly (Scene & { name: string; effects: readonly string[]; wait
     waiting: true,
   },
   {
-    name: "Berth's class",
+    name: "allocates to a Service of Berth's class",
     service: serviceOf("web", { loadBalancerClass: "berth.dev/l2" }),
     classLess: false,
     effects: ["create 10.0.0.1 of first", "write [10.0.0.1] True/Assigned"],
@@ -189,58 +194,58 @@ const GIVING: readonly (Scene & { name: string; effects: readonly string[]; wait
 
 const KEEPING: typeof GIVING = [
   {
-    name: "the finalizer of an earlier version is taken off",
+    name: "removes the finalizer of an earlier version",
     service: serviceOf("web", { ...done, finalizers: [CLEANUP] }),
     vips: [vipOf("10.0.0.2", web)],
     effects: ["write -finalizer"],
   },
   {
-    name: "a pool edit moves nothing",
+    name: "keeps the address when its pool is edited",
     service: published,
     pools: [poolOf("first", ["10.9.0.0/24"])],
     vips: [vipOf("10.0.0.2", published)],
     effects: [],
   },
   {
-    name: "a pool that is gone moves nothing",
+    name: "keeps the address when its pool is deleted",
     service: published,
     pools: [],
     vips: [vipOf("10.0.0.2", published)],
     effects: [],
   },
   {
-    name: "a renamed pool takes the addresses along",
+    name: "moves the address to a renamed pool",
     service: published,
     pools: [poolOf("new", ["10.0.0.0/24"])],
     vips: [vipOf("10.0.0.2", published)],
     effects: ["update 10.0.0.2 of new", "write True/Assigned"],
   },
   {
-    name: "a lost VirtualIP comes again with the same address",
+    name: "recreates a lost VirtualIP with the same address",
     service: published,
     effects: ["create 10.0.0.2 of first"],
   },
   {
-    name: "one deleted by hand: its end is awaited",
+    name: "waits for a VirtualIP deleted by hand to disappear",
     service: published,
     vips: [vipOf("10.0.0.2", published, { deleting: true })],
     effects: [],
     waiting: true,
   },
   {
-    name: "of two claims without VirtualIP the older Service wins",
+    name: "prefers the older of two Services that claim an address without a VirtualIP",
     service: serviceOf("web", { ingress: ["10.0.0.2"], created: "2026-01-02T00:00:00Z" }),
     others: [serviceOf("old", { ingress: ["10.0.0.2"] })],
     effects: ["create 10.0.0.1 of first", "write [10.0.0.1] True/Assigned"],
   },
   {
-    name: "and the older one gets its VirtualIP",
+    name: "creates the VirtualIP for the older of the two Services",
     service: serviceOf("web", { ingress: ["10.0.0.2"] }),
     others: [serviceOf("young", { ingress: ["10.0.0.2"], created: "2026-01-02T00:00:00Z" })],
     effects: ["create 10.0.0.2 of first", "write True/Assigned"],
   },
   ...["10.0.0.2 from IPPool first (shared)", "10.0.0.2 from IPPool first"].map((message) => ({
-    name: `of two that Berth had given it, the younger before the older has it back: ${message}`,
+    name: `reconciles the newer of two Services that Berth assigned the same address first: ${message}`,
     service: serviceOf("web", { ...done, conditions: [assigned(message)], created: "2026-01-02T00:00:00Z" }),
     others: [serviceOf("old", { ...done, conditions: [assigned("10.0.0.2 from IPPool first (shared)")] })],
     effects: message.endsWith("(shared)")
@@ -248,7 +253,7 @@ const KEEPING: typeof GIVING = [
       : ["create 10.0.0.1 of first", "write [10.0.0.1] True/Assigned", "warn AddressLost"],
   })),
   {
-    name: "one whose sharing key cannot be read shares with nobody who has none",
+    name: "does not let a Service with an invalid sharing key share with one that has no key",
     service: serviceOf("web", {
       ...done,
       annotations: { "berth.dev/sharing-key": "one", "metallb.io/allow-shared-ip": "two" },
@@ -259,45 +264,45 @@ const KEEPING: typeof GIVING = [
     waiting: true,
   },
   {
-    name: "a foreign write to the status is undone",
+    name: "reverts another client's write to the status",
     service: serviceOf("web", { ...done, ingress: ["10.0.0.3"] }),
     vips: [vipOf("10.0.0.2", web)],
     effects: ["write [10.0.0.2]"],
   },
   {
-    name: "a second VirtualIP of one family goes, the published one stays",
+    name: "removes a second VirtualIP of the same family and keeps the published one",
     service: published,
     vips: [vipOf("10.0.0.1", published), vipOf("10.0.0.2", published)],
     effects: ["confirm", "empty 10.0.0.1"],
   },
   {
-    name: "ports and policy are kept up to date",
+    name: "updates the ports and traffic policy in the VirtualIP",
     service: serviceOf("web", { ...done, port: 81, local: true }),
     vips: [vipOf("10.0.0.2", web)],
     effects: ["update 10.0.0.2 of first"],
   },
   {
-    name: "so are the pool's rules",
+    name: "updates the pool's l2 rules in the VirtualIP",
     service: published,
     pools: [poolOf("first", ["10.0.0.0/24"], { interfaces: ["eth1"] })],
     vips: [vipOf("10.0.0.2", published)],
     effects: ["update 10.0.0.2 of first"],
   },
   {
-    name: "and whom it prefers",
+    name: "updates the pool's preferred nodes in the VirtualIP",
     service: published,
     pools: [poolOf("first", ["10.0.0.0/24"], { preferred: { edge: "yes" } })],
     vips: [vipOf("10.0.0.2", published)],
     effects: ["update 10.0.0.2 of first"],
   },
   {
-    name: "a family that is no longer wanted goes",
+    name: "releases the address of a family that is no longer requested",
     service: serviceOf("web", { ...done, ingress: ["10.0.0.2", "fd99::1"] }),
     vips: [vipOf("10.0.0.2", web), vipOf("fd99::1", web)],
     effects: ["write [10.0.0.2]", "empty fd99::1"],
   },
   {
-    name: "the VirtualIP of a predecessor of the same name goes",
+    name: "releases the VirtualIP of an earlier Service with the same name",
     service: published,
     vips: [vipOf("10.0.0.1", serviceOf("web", { uid: "before" })), vipOf("10.0.0.2", published)],
     effects: ["confirm", "empty 10.0.0.1"],
@@ -306,13 +311,13 @@ const KEEPING: typeof GIVING = [
 
 const ASKING: typeof GIVING = [
   {
-    name: "a pool by name, its autoAssign does not matter",
+    name: "allocates from a requested pool regardless of autoAssign",
     service: serviceOf("web", { annotations: { "berth.dev/pool": "b" } }),
     pools: [FIRST, poolOf("b", ["10.1.0.1/32"], { autoAssign: false })],
     effects: ["create 10.1.0.1 of b", "write [10.1.0.1] True/Assigned"],
   },
   {
-    name: "addresses, one per family",
+    name: "allocates requested addresses, one per family",
     service: serviceOf("web", { families: ["IPv4", "IPv6"], annotations: { "berth.dev/ips": "fd99::3, 10.0.0.3" } }),
     effects: ["create 10.0.0.3 of first", "create fd99::3 of first", "write [10.0.0.3 fd99::3] True/Assigned"],
   },
@@ -322,13 +327,13 @@ const ASKING: typeof GIVING = [
     effects: ["create 10.0.0.3 of first", "write [10.0.0.3] True/Assigned"],
   },
   {
-    name: "another address than it has: the new one first, then the old one goes",
+    name: "assigns a newly requested address before releasing the old one",
     service: serviceOf("web", { ...done, annotations: { "berth.dev/ips": "10.0.0.3" } }),
     vips: [vipOf("10.0.0.2", web)],
     effects: ["create 10.0.0.3 of first", "write [10.0.0.3] True/Assigned", "empty 10.0.0.2"],
   },
   {
-    name: "another address, but it is taken: what it has stays",
+    name: "keeps the current address when the requested one is in use",
     service: serviceOf("web", { ...done, annotations: { "berth.dev/ips": "10.0.0.3" } }),
     vips: [vipOf("10.0.0.2", web), vipOf("10.0.0.3", other)],
     effects: ["write True/RequestNotMet", "warn RequestNotMet"],
@@ -342,32 +347,32 @@ const ASKING: typeof GIVING = [
     waiting: true,
   },
   {
-    name: "in no pool",
+    name: "rejects an address that is in no pool",
     service: serviceOf("web", { annotations: { "berth.dev/ips": "10.7.7.7" } }),
     effects: ["write False/AddressNotInPool", "warn AddressNotInPool"],
     waiting: true,
   },
   {
-    name: "no such pool",
+    name: "rejects a pool that does not exist",
     service: serviceOf("web", { annotations: { "berth.dev/pool": "b" } }),
     effects: ["write False/PoolNotFound", "warn PoolNotFound"],
     waiting: true,
   },
   {
-    name: "no sense",
+    name: "rejects an invalid request",
     service: serviceOf("web", { annotations: { "berth.dev/ips": "lan" } }),
     effects: ["write False/BadRequest", "warn BadRequest"],
     waiting: true,
   },
   {
-    name: "no sense, but it has an address",
+    name: "keeps the current address when the request is invalid",
     service: serviceOf("web", { ...done, annotations: { "berth.dev/ips": "lan" } }),
     vips: [vipOf("10.0.0.2", web)],
     effects: ["write True/RequestNotMet", "warn RequestNotMet"],
     waiting: true,
   },
   {
-    name: "the pool it asked for was edited away under it",
+    name: "handles a requested pool that no longer contains the address",
     service: serviceOf("web", { ...done, annotations: { "berth.dev/pool": "first" } }),
     pools: [poolOf("first", ["10.9.0.0/24"])],
     vips: [vipOf("10.0.0.2", web)],
@@ -376,9 +381,15 @@ const ASKING: typeof GIVING = [
 ];
 
 const LACKING: typeof GIVING = [
-  { name: "no pool", service: web, pools: [], effects: ["write False/NoPool", "warn NoPool"], waiting: true },
   {
-    name: "all in use",
+    name: "reports that there is no pool",
+    service: web,
+    pools: [],
+    effects: ["write False/NoPool", "warn NoPool"],
+    waiting: true,
+  },
+  {
+    name: "reports that all addresses are in use",
     service: web,
     pools: [full],
     vips: [vipOf("10.0.0.1", other)],
@@ -386,14 +397,14 @@ const LACKING: typeof GIVING = [
     waiting: true,
   },
   {
-    name: "a pool that cannot be read",
+    name: "reports an invalid pool",
     service: web,
     pools: [poolOf("first", ["lan"])],
     effects: ["write False/PoolNotReady", "warn PoolNotReady"],
     waiting: true,
   },
   {
-    name: "said once",
+    name: "reports the same problem only once",
     service: serviceOf("web", {
       conditions: [assigned("No IPPool found. Create one with free addresses from your network", "NoPool", "False")],
     }),
@@ -402,14 +413,14 @@ const LACKING: typeof GIVING = [
     waiting: true,
   },
   {
-    name: "what another controller wrote before stays while Berth has nothing to give",
+    name: "keeps another controller's earlier status while Berth has no address to assign",
     service: serviceOf("web", { ingress: ["192.0.2.1"] }),
     pools: [],
     effects: ["write False/NoPool", "warn NoPool"],
     waiting: true,
   },
   {
-    name: "but not an address of somebody else",
+    name: "removes an address of another Service from the earlier status",
     service: serviceOf("web", { ingress: ["10.0.0.1"] }),
     pools: [full],
     vips: [vipOf("10.0.0.1", other)],
@@ -420,63 +431,63 @@ const LACKING: typeof GIVING = [
 
 const RELEASING: typeof GIVING = [
   {
-    name: "held by a finalizer of somebody else: status, VirtualIP, condition, in this order",
+    name: "cleans up the status, VirtualIP and condition in that order while another finalizer delays deletion",
     service: serviceOf("web", { ...done, deleting: true }),
     vips: [vipOf("10.0.0.2", web)],
     effects: ["write []", "empty 10.0.0.2", "write -condition"],
   },
   {
-    name: "deleted, with the finalizer of an earlier version: that goes last",
+    name: "removes the finalizer of an earlier version last when the Service is deleted",
     service: serviceOf("web", { ...done, finalizers: [CLEANUP], deleting: true }),
     vips: [vipOf("10.0.0.2", web)],
     effects: ["write []", "empty 10.0.0.2", "write -finalizer -condition"],
   },
   {
-    name: "type changed (the API server has emptied the status)",
+    name: "releases the address when the type changes (the API server has cleared the status)",
     service: serviceOf("web", { ...done, type: "ClusterIP", ingress: [] }),
     vips: [vipOf("10.0.0.2", web)],
     effects: ["confirm", "empty 10.0.0.2", "write -condition"],
   },
   {
-    name: "class-less ones became foreign by the flag",
+    name: "releases the address of a Service without a class when --class-less is turned off",
     service: published,
     classLess: false,
     vips: [vipOf("10.0.0.2", web)],
     effects: ["write []", "empty 10.0.0.2", "write -condition"],
   },
   {
-    name: "gone: the VirtualIP goes after a look at the API server",
+    name: "releases a deleted Service's VirtualIP after confirming with the API server",
     service: undefined,
     vips: [vipOf("10.0.0.2", web)],
     effects: ["confirm", "delete 10.0.0.2"],
   },
   {
-    name: "gone: it waits for its holder",
+    name: "waits for the holder before deleting a deleted Service's VirtualIP",
     service: undefined,
     vips: [vipOf("10.0.0.2", web, { holder: { node: "n1" } })],
     effects: ["confirm", "empty 10.0.0.2"],
   },
   {
-    name: "gone: it waits for another Service that shows the address",
+    name: "keeps a deleted Service's VirtualIP while another Service lists the address",
     service: undefined,
     others: [serviceOf("other", done)],
     vips: [vipOf("10.0.0.2", web)],
     effects: ["confirm", "empty 10.0.0.2"],
   },
   {
-    name: "gone: what a finalizer keeps does not name it any more",
+    name: "removes a deleted Service from a VirtualIP that a finalizer keeps",
     service: undefined,
     vips: [vipOf("10.0.0.2", web, { finalizers: ["example.com/backup"] })],
     effects: ["confirm", "empty 10.0.0.2"],
   },
   {
-    name: "a foreign class is not touched",
+    name: "ignores a Service of another class",
     service: serviceOf("web", { loadBalancerClass: "other.io/lb", ingress: ["10.0.0.2"], finalizers: [CLEANUP] }),
     effects: [],
   },
-  { name: "a ClusterIP Service is not touched", service: serviceOf("web", { type: "ClusterIP" }), effects: [] },
+  { name: "ignores a ClusterIP Service", service: serviceOf("web", { type: "ClusterIP" }), effects: [] },
   {
-    name: "a pass cut off before the Service was written, then deleted",
+    name: "cleans up after a Service that was deleted before its status was written",
     service: serviceOf("web", { deleting: true }),
     vips: [vipOf("10.0.0.1", web)],
     effects: ["confirm", "empty 10.0.0.1"],
@@ -484,11 +495,11 @@ const RELEASING: typeof GIVING = [
 ];
 
 describe.each([
-  ["giving", GIVING],
-  ["keeping", KEEPING],
-  ["asking", ASKING],
-  ["lacking", LACKING],
-  ["releasing", RELEASING],
+  ["allocating addresses", GIVING],
+  ["keeping addresses", KEEPING],
+  ["requests", ASKING],
+  ["no address available", LACKING],
+  ["releasing addresses", RELEASING],
 ])("%s", (_, scenes) => {
   test.each(scenes)("$name", ({ effects, waiting = false, ...scene }) => {
     const result = plan(scene);
@@ -497,7 +508,7 @@ describe.each([
   });
 });
 
-describe("messages name what is wrong and the way out", () => {
+describe("messages name the problem and the remedy", () => {
   const messageOf = (scene: Scene): string =>
     plan(scene)
       .effects.flatMap((effect) => (effect.type === "warn" ? [effect.message] : []))
@@ -542,8 +553,8 @@ describe("messages name what is wrong and the way out", () => {
   });
 });
 
-describe("ledger", () => {
-  test("a reservation keeps an address from the next plan until it ends", () => {
+describe("allocation state", () => {
+  test("withholds an address from other plans while its VirtualIP is being created", () => {
     const ledger = createAllocations();
     const pools: Pools = setPool(new Map(), "first", full);
     setPools(ledger, activePools(pools));
@@ -561,7 +572,7 @@ describe("ledger", () => {
     expect(planFor(other).outcome).toBe("assigned");
   });
 
-  test("an address is free only when neither VirtualIP nor status nor reservation names it", () => {
+  test("frees an address only when no VirtualIP, status or pending creation refers to it", () => {
     const ledger = createAllocations();
     setPools(ledger, activePools(setPool(new Map(), "first", full)));
     expect(setVip(ledger, "10.0.0.1", vipOf("10.0.0.1", web))).toBe(false);

@@ -7,7 +7,7 @@ import type { IPPool } from "../../../lib/model/ip-pool.ts";
 import { readCrd, schemaOf, violations } from "../../crds/schema.ts";
 import { poolOf, serviceOf, vipOf } from "../objects.ts";
 
-describe("status of a pool", () => {
+describe("pool status", () => {
   const NOW = "2026-03-01T00:00:00.000Z";
   const web = serviceOf("web");
 
@@ -24,7 +24,7 @@ describe("status of a pool", () => {
 
   const conditionOf = (apply: unknown) => JSON.parse(JSON.stringify(apply)).status.conditions[0];
 
-  test("counts, and fits the schema", () => {
+  test("counts addresses and conforms to the schema", () => {
     const { apply, warning } = statusOf("first", [
       poolOf("first", ["10.0.0.0/29", "fd99::/64"], { excluded: ["10.0.0.7/32"] }),
     ]);
@@ -51,7 +51,7 @@ describe("status of a pool", () => {
     expect(status && violations(status, fields(apply)["status"])).toEqual([]);
   });
 
-  test("every problem is named, and that the last valid addresses stay in force", () => {
+  test("lists every problem and says that the last valid addresses stay in effect", () => {
     const good = poolOf("first", ["10.0.0.0/29"]);
     const bad = poolOf("first", ["lan", "fd99::9-fd99::1"], { generation: 2 });
     const { apply, warning } = statusOf("first", [bad], setPool(new Map(), "first", good));
@@ -65,7 +65,7 @@ describe("status of a pool", () => {
 
   test.each([
     {
-      name: "the loser of an overlap",
+      name: "reports an overlap on the pool that loses it",
       pools: [poolOf("first", ["10.0.0.0/29"]), poolOf("a", ["10.0.0.4/32"])],
       of: "first",
       ready: "False",
@@ -73,7 +73,7 @@ describe("status of a pool", () => {
       text: 'IPPool "a"',
     },
     {
-      name: "its winner",
+      name: "reports an overlap on the pool that wins it",
       pools: [poolOf("first", ["10.0.0.0/29"]), poolOf("a", ["10.0.0.4/32"])],
       of: "a",
       ready: "True",
@@ -81,7 +81,7 @@ describe("status of a pool", () => {
       text: 'is also in IPPool "first". This pool takes precedence',
     },
     {
-      name: "a harmless repetition",
+      name: "reports a harmless duplicate range",
       pools: [poolOf("first", ["10.0.0.0/29", "10.0.0.1/32"])],
       of: "first",
       ready: "True",
@@ -89,7 +89,7 @@ describe("status of a pool", () => {
       text: "overlaps",
     },
     {
-      name: "nothing left",
+      name: "reports a pool with no addresses left",
       pools: [poolOf("first", ["10.0.0.0/29"], { excluded: ["10.0.0.0/24"] })],
       of: "first",
       ready: "False",

@@ -17,9 +17,9 @@ const plain = (set: IntervalSet) => runs(set).map(({ first, last }) => [Number(f
 
 describe("interval set", () => {
   test.each([
-    { name: "one run", added: [[5, 9]], removed: [], left: [[5, 9]] },
+    { name: "holds a single range", added: [[5, 9]], removed: [], left: [[5, 9]] },
     {
-      name: "neighbours merge",
+      name: "merges adjacent ranges",
       added: [
         [5, 9],
         [10, 12],
@@ -29,7 +29,7 @@ describe("interval set", () => {
       left: [[3, 12]],
     },
     {
-      name: "a gap stays",
+      name: "keeps a gap between ranges",
       added: [
         [5, 9],
         [11, 12],
@@ -41,7 +41,7 @@ describe("interval set", () => {
       ],
     },
     {
-      name: "overlaps merge",
+      name: "merges overlapping ranges",
       added: [
         [5, 9],
         [20, 30],
@@ -51,7 +51,7 @@ describe("interval set", () => {
       left: [[5, 30]],
     },
     {
-      name: "a hole",
+      name: "removes the middle of a range",
       added: [[0, 10]],
       removed: [[4, 5]],
       left: [
@@ -60,7 +60,7 @@ describe("interval set", () => {
       ],
     },
     {
-      name: "the ends",
+      name: "removes the ends of a range",
       added: [[0, 10]],
       removed: [
         [0, 0],
@@ -78,7 +78,7 @@ describe("interval set", () => {
       left: [],
     },
     {
-      name: "what is not in it",
+      name: "ignores removal of values that it does not contain",
       added: [[5, 6]],
       removed: [
         [0, 4],
@@ -87,7 +87,7 @@ describe("interval set", () => {
       left: [[5, 6]],
     },
     {
-      name: "across runs",
+      name: "removes across several ranges",
       added: [
         [0, 4],
         [6, 8],
@@ -130,20 +130,20 @@ describe("interval set", () => {
     expect(set).toEqual(rebuilt);
   });
 
-  test("the part within a run", () => {
+  test("returns the part within a range", () => {
     const set = [run(0, 4), run(6, 8), run(10, 14)].reduce<IntervalSet>(add, undefined);
     expect(overlap(set, run(3, 11))).toEqual([run(3, 4), run(6, 8), run(10, 11)]);
     expect(overlap(set, run(5, 5))).toEqual([]);
   });
 
-  test("a tree of 20,000 runs is not deep", () => {
+  test("stays shallow with 20,000 ranges", () => {
     let set: IntervalSet;
     for (let value = 0; value < 20_000; value++) set = add(set, run(value * 2, value * 2));
     const depth = (at: IntervalSet): number => (at === undefined ? 0 : 1 + Math.max(depth(at.left), depth(at.right)));
     expect(depth(set)).toBeLessThan(60);
   });
 
-  test("a whole /64 costs one run", () => {
+  test("stores a whole /64 as one range", () => {
     const set = remove(add(undefined, { first: 0n, last: (1n << 64n) - 1n }), run(7, 7));
     expect(size(set)).toBe((1n << 64n) - 1n);
     expect(runs(set)).toHaveLength(2);

@@ -55,26 +55,30 @@ function drain(
   return given;
 }
 
-describe("what a spec gives out", () => {
+describe("allocatable addresses of a pool spec", () => {
   test.each([
-    { name: "a range", pool: poolOf("a", ["10.0.0.5-10.0.0.7"]), given: ["10.0.0.5", "10.0.0.6", "10.0.0.7", "none"] },
     {
-      name: "ranges, lowest first whatever their order",
+      name: "allocates every address of a range",
+      pool: poolOf("a", ["10.0.0.5-10.0.0.7"]),
+      given: ["10.0.0.5", "10.0.0.6", "10.0.0.7", "none"],
+    },
+    {
+      name: "allocates the lowest address first, whatever the order of the ranges",
       pool: poolOf("a", ["10.0.0.9/32", "10.0.0.4/31"]),
       given: ["10.0.0.4", "10.0.0.5", "10.0.0.9", "none"],
     },
     {
-      name: "without the excluded ones",
+      name: "skips excluded addresses",
       pool: poolOf("a", ["10.0.0.4/30"], { excluded: ["10.0.0.4-10.0.0.5"] }),
       given: ["10.0.0.6", "10.0.0.7", "none"],
     },
     {
-      name: "without .0 and .255",
+      name: "skips .0 and .255 with avoidBuggyIPs",
       pool: poolOf("a", ["10.0.0.254-10.0.2.1"], { avoidBuggyIPs: true, excluded: ["10.0.1.2-10.0.1.253"] }),
       given: ["10.0.0.254", "10.0.1.1", "10.0.1.254", "10.0.2.1", "none"],
     },
     {
-      name: "avoidBuggyIPs at both ends",
+      name: "applies avoidBuggyIPs at both ends of a range",
       pool: poolOf("a", ["10.0.0.0-10.0.0.2", "10.0.0.254/31"], { avoidBuggyIPs: true }),
       given: ["10.0.0.1", "10.0.0.2", "10.0.0.254", "none"],
     },
@@ -82,7 +86,7 @@ describe("what a spec gives out", () => {
     expect(drain(allocatorOf(pool), 4, given.length)).toEqual(given);
   });
 
-  test("a /64 counts and gives at once", () => {
+  test("counts and allocates from a /64 without enumerating it", () => {
     const allocator = allocatorOf(poolOf("a", ["fd99::/64"], { excluded: ["fd99::/120"] }));
     expect(drain(allocatorOf(poolOf("a", ["fd99::/64"])), 6, 1)).toEqual(["fd99::1"]);
     expect(drain(allocatorOf(poolOf("a", ["fd98:0:0:1::-fd98:0:0:1::2"])), 6, 3)).toEqual([
@@ -116,12 +120,12 @@ describe("what a spec gives out", () => {
       problems: [["UnusableAddresses", "contains multicast addresses"]],
     },
     {
-      name: "a bad exclusion",
+      name: "an invalid exclusion",
       pool: poolOf("a", ["10.0.0.0/24"], { excluded: ["10.0.0.1.2"] }),
       problems: [["InvalidRange", "spec.excluded[0]"]],
     },
     {
-      name: "every problem, not only the first",
+      name: "several problems, reporting all of them",
       pool: poolOf("a", ["x", "y"]),
       problems: [
         ["InvalidRange", "[0]"],
@@ -129,11 +133,11 @@ describe("what a spec gives out", () => {
       ],
     },
     {
-      name: "too large to cut into pieces",
+      name: "a range too large for avoidBuggyIPs",
       pool: poolOf("a", ["64.0.0.0/7"], { avoidBuggyIPs: true }),
       problems: [["TooLarge", "more IPv4 addresses than a /8"]],
     },
-  ])("refused: $name", ({ pool, problems }) => {
+  ])("rejects $name", ({ pool, problems }) => {
     const compiled = compilePool("a", pool);
     expect(compiled.config).toBeUndefined();
     expect(compiled.problems).toEqual(
@@ -141,7 +145,7 @@ describe("what a spec gives out", () => {
     );
   });
 
-  test("what is only odd is said and still works", () => {
+  test("reports harmless oddities and still allocates", () => {
     const twice = compilePool("a", poolOf("a", ["10.0.0.0/24", "10.0.0.9/32"]));
     expect(twice.problems).toEqual([
       {
@@ -157,19 +161,19 @@ describe("what a spec gives out", () => {
 });
 
 describe("several pools", () => {
-  test("the first by name gives, whatever the order of arrival", () => {
+  test("allocates from the first pool by name, whatever the order of arrival", () => {
     const [a, b] = [poolOf("a", ["10.0.0.1/32"]), poolOf("b", ["10.0.0.0/32"])];
     expect(drain(allocatorOf(b, a), 4, 3)).toEqual(["10.0.0.1", "10.0.0.0", "none"]);
   });
 
-  test("autoAssign: false gives only when named", () => {
+  test("allocates from a pool with autoAssign: false only on request", () => {
     const allocator = allocatorOf(poolOf("a", ["10.0.0.1/32"], { autoAssign: false }), poolOf("b", ["10.0.0.2/32"]));
     expect(drain(allocator, 4, 2)).toEqual(["10.0.0.2", "none"]);
     expect(drain(allocator, 4, 2, "a")).toEqual(["10.0.0.1", "none"]);
     expect(drain(allocator, 4, 1, "missing")).toEqual(["none"]);
   });
 
-  test("one pool with both families comes before two with one each", () => {
+  test("prefers one dual-stack pool to two single-family pools", () => {
     const allocator = allocatorOf(poolOf("a", ["10.0.0.1/32"]), poolOf("b", ["10.0.1.1/32", "fd99::1/128"]));
     const both = chooseAddresses(allocator, orderOf(allocator), [4, 6], endless);
     expect([...both.values()].map((choice) => choice.pool.name)).toEqual(["b", "b"]);
@@ -178,7 +182,7 @@ describe("several pools", () => {
     expect([...split].map(([family, choice]) => `${family} ${choice.pool.name}`)).toEqual(["4 a", "6 b"]);
   });
 
-  test("where two overlap the first by name has the addresses, and the other says so", () => {
+  test("assigns an overlap to the first pool by name and reports it on the other", () => {
     const [first, second] = activePools(poolsOf(poolOf("b", ["10.0.0.8/29"]), poolOf("a", ["10.0.0.10-10.0.0.11"])));
     expect(first?.problems).toEqual([
       {
@@ -198,7 +202,7 @@ describe("several pools", () => {
     expect(drain(allocator, 4, 9)).toHaveLength(new Set(drain(allocator, 4, 9)).size);
   });
 
-  test("an edit that cannot be followed leaves the last valid one in force, a new object does not", () => {
+  test("keeps the last valid spec after an invalid edit, but not for a recreated pool", () => {
     const good = poolOf("a", ["10.0.0.1/32"]);
     const edited = setPool(poolsOf(good), "a", poolOf("a", ["lan"], { generation: 2 }));
     expect(edited.get("a")?.effectiveConfig?.text).toBe("10.0.0.1-10.0.0.1");
@@ -208,7 +212,7 @@ describe("several pools", () => {
     expect(activePools(another)).toEqual([]);
   });
 
-  test("what is in use is not given, and is again when it is free", () => {
+  test("does not allocate an address in use until it is freed", () => {
     const used = buildAllocator(activePools(poolsOf(poolOf("a", ["10.0.0.0/30"]))), [
       ip("10.0.0.0"),
       ip("10.0.0.2"),
@@ -221,8 +225,8 @@ describe("several pools", () => {
   });
 });
 
-describe("full pools are skipped without a look", () => {
-  test("the same choice as by looking at each in turn, however full they are and whoever may draw", () => {
+describe("skipping full pools", () => {
+  test("chooses the same address as a linear search, for any usage and access rules", () => {
     const random = seededRandom(7);
     const draw = (limit: number) => Math.floor(random() * limit);
     const pools = Array.from({ length: 40 }, (_, at) => {
@@ -258,8 +262,8 @@ describe("full pools are skipped without a look", () => {
   });
 });
 
-describe("addresses that are off limits", () => {
-  test("a Node's own, and the ends of subnets but for links of two", () => {
+describe("reserved addresses", () => {
+  test("reserves Node addresses and the ends of subnets, except on two-address links", () => {
     const found = collectReservedAddresses(
       [{ name: "n1", addresses: ["10.0.0.1", "n1.example", "fd99::11"] }],
       [

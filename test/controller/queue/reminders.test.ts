@@ -4,7 +4,7 @@ import { REMINDER_INTERVAL_MS, Reminders } from "../../../controller/queue/remin
 const fact = (message: string, dueMs: number) => ({ reason: "NoPool", message, dueMs });
 const texts = (found: ReturnType<Reminders["takeDue"]>) => found.map((one) => `${one.key} ${one.reminder.message}`);
 
-test("a fact is told when it is due and then again in time, however often it is noted; another one by its own time", () => {
+test("emits a reminder when due and then periodically, however often it is set, and times each one separately", () => {
   const reminders = new Reminders();
   reminders.set("a", [fact("x", 10)]);
   expect(texts(reminders.takeDue(9))).toEqual([]);
@@ -16,7 +16,7 @@ test("a fact is told when it is due and then again in time, however often it is 
   expect(texts(reminders.takeDue(Number.MAX_SAFE_INTEGER))).toEqual([]);
 });
 
-test("thousands are told in turn", () => {
+test("emits thousands of reminders in batches", () => {
   const reminders = new Reminders();
   for (let at = 0; at < 100; at++) reminders.set(`${at}`, [fact("x", 0)]);
   const found = [0, 1, 2, 3].map((now) => texts(reminders.takeDue(now)));

@@ -9,8 +9,8 @@ function queueFor(x: string, ...others: readonly string[]): VipLocks {
   return turns;
 }
 
-describe("who may write to a VirtualIP", () => {
-  test("one at a time, in the order in which they came", () => {
+describe("VirtualIP locks", () => {
+  test("grants the lock to one Service at a time, in order of arrival", () => {
     const turns = queueFor("x", "b", "c");
     expect(turns.tryAcquire("d", ["y"])).toBe(true);
     expect(turns.release("a")).toEqual(["b"]);
@@ -20,13 +20,13 @@ describe("who may write to a VirtualIP", () => {
     expect(turns.release("c")).toEqual([]);
   });
 
-  test("one that was called and has nothing to write any more calls the next", () => {
+  test("wakes the next waiter when a woken Service no longer needs the lock", () => {
     const turns = queueFor("x", "b", "c");
     turns.release("a");
     expect(turns.release("b")).toEqual(["c"]);
   });
 
-  test("one that was called while somebody else was faster waits again, and is not forgotten", () => {
+  test("requeues a woken Service when another one acquired the lock first", () => {
     const turns = queueFor("x", "b", "c");
     turns.release("a");
     expect(turns.tryAcquire("late", ["x"])).toBe(true);
@@ -36,7 +36,7 @@ describe("who may write to a VirtualIP", () => {
     expect(turns.release("c")).toEqual(["b"]);
   });
 
-  test("of two families both or none: nobody keeps one while he waits for the other", () => {
+  test("acquires the locks of both families or neither, so that none is held while waiting", () => {
     const turns = queueFor("x", "b");
     expect(turns.tryAcquire("c", ["y", "x"])).toBe(false);
     expect(turns.tryAcquire("d", ["y"])).toBe(true);

@@ -11,8 +11,8 @@ function roomOf(...kinds: readonly string[]): PendingQueue {
   return room;
 }
 
-describe("who is woken when an address becomes free", () => {
-  test("the oldest first, sixteen at once, one more for each that has looked", () => {
+describe("waking pending Services when an address is freed", () => {
+  test("wakes the oldest sixteen, then one more after each reconcile", () => {
     const room = roomOf(...Array.from({ length: 20 }, () => ""));
     expect(room.wake()).toEqual(Array.from({ length: 16 }, (_, at) => `ns/${at}`));
     expect(room.onReconciled("ns/3", true)).toEqual(["ns/16"]);
@@ -21,7 +21,7 @@ describe("who is woken when an address becomes free", () => {
     expect(room.onReconciled("ns/0", false)).toEqual(["ns/18"]);
   });
 
-  test("one that looks in vain stands for those that ask for the same, until the next address is free", () => {
+  test("skips identical requests after one fails, until the next address is freed", () => {
     const room = roomOf(...Array.from({ length: 30 }, (_, at) => (at === 25 ? "other" : "same")));
     room.wake();
     expect(room.onReconciled("ns/0", true)).toEqual(["ns/25"]);
@@ -29,28 +29,28 @@ describe("who is woken when an address becomes free", () => {
     expect(room.wake()).toHaveLength(16);
   });
 
-  test("one that gets something wakes the next of its kind", () => {
+  test("wakes the next identical request after one succeeds", () => {
     const room = roomOf(...Array.from({ length: 30 }, () => "same"));
     room.wake();
     room.remove("ns/0");
     expect(room.onReconciled("ns/0", false)).toEqual(["ns/16"]);
   });
 
-  test("those that are like no other are all woken in their turn", () => {
+  test("wakes every Service in turn when their requests all differ", () => {
     const room = roomOf(...Array.from({ length: 40 }, () => ""));
     const queue = [...room.wake()];
     for (let at = 0; at < queue.length; at++) queue.push(...room.onReconciled(queue[at] ?? "", true));
     expect(queue).toEqual(Array.from({ length: 40 }, (_, at) => `ns/${at}`));
   });
 
-  test("nobody is woken by a look that nobody asked for", () => {
+  test("wakes no Service after a reconcile that the queue did not trigger", () => {
     const room = roomOf("same", "same");
     expect(room.onReconciled("ns/0", true)).toEqual([]);
     expect(room.onReconciled("ns/9", false)).toEqual([]);
   });
 });
 
-test("who asks for an address is known by it while he waits for it", () => {
+test("finds a Service by its requested address while it is pending", () => {
   const room = roomOf("");
   const asker = { key: "ns/9", createdAt: second(9), requestFingerprint: "" };
   room.add({ ...asker, requestedVips: ["v4-1", "v6-1"] });
@@ -60,8 +60,8 @@ test("who asks for an address is known by it while he waits for it", () => {
   expect(room.requestersOf("v6-1")).toEqual([]);
 });
 
-describe("who is in the room", () => {
-  test("a change of what one waits for keeps its place; removed ones are gone", () => {
+describe("queue membership", () => {
+  test("keeps a Service's position when its request changes, and forgets removed Services", () => {
     const room = roomOf("", "", "");
     room.add({ key: "ns/1", createdAt: second(1), requestFingerprint: "new", requestedVips: [] });
     room.remove("ns/0");

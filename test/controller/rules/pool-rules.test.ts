@@ -8,12 +8,12 @@ import { matchesSelector } from "../../../lib/model/selector.ts";
 import { seededRandom } from "../../../lib/runtime/random.ts";
 import { must, serviceOf } from "../objects.ts";
 
-describe("the pools that a Service may draw from by its labels", () => {
+describe("selecting pools by Service labels", () => {
   const NAMES = ["team", "tier", "zone"];
   const OPERATORS = ["In", "NotIn", "Exists", "DoesNotExist"];
 
   /** Uses every kind of selector, and Services with labels that no selector refers to. */
-  test("are those whose rule takes them, however many sets of labels there are", () => {
+  test("returns the pools whose selector matches, however many label sets there are", () => {
     const random = seededRandom(3);
     const pick = <T>(all: readonly T[]): T => must(all[Math.floor(random() * all.length)]);
     const pools = Array.from({ length: 50 }, (_, at): IPPool => {
@@ -39,7 +39,7 @@ describe("the pools that a Service may draw from by its labels", () => {
     }
   });
 
-  test("labels that no rule asks for make no difference, and cost nothing to remember", () => {
+  test("ignores labels that no selector refers to, and does not cache them", () => {
     const ledger = createAllocations();
     const pool = must(parseIPPool({ metadata: { name: "p", uid: "p" }, spec: { addresses: ["10.0.0.0/31"] } }));
     setPools(ledger, activePools(setPool(new Map(), "p", pool)));

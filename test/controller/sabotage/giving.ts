@@ -23,16 +23,21 @@ type VipSpec = typeof import("../../../controller/plan/vip-spec.ts");
 
 export const GIVING: readonly Broken[] = [
   broken<Intervals>(
-    "the lowest free address",
+    "the lowest free address is allocated first",
     "pools/interval-set",
     ({ runs }) => ({ lowest: (set) => runs(set).at(-1)?.last }),
     { by: "scenarios/pools/pools" },
   ),
-  broken<Allocator>("what is in use is not given", "books/allocator", () => ({ markUsed: (allocator) => allocator }), {
-    by: "scenarios/pools/drawing",
-  }),
   broken<Allocator>(
-    "one pool with both families comes first",
+    "an address in use is not allocated",
+    "books/allocator",
+    () => ({ markUsed: (allocator) => allocator }),
+    {
+      by: "scenarios/pools/drawing",
+    },
+  ),
+  broken<Allocator>(
+    "a dual-stack pool is preferred",
     "books/allocator",
     ({ chooseAddresses }) => ({
       chooseAddresses: (allocator, order, families, room) =>
@@ -41,13 +46,13 @@ export const GIVING: readonly Broken[] = [
     { by: "scenarios/services/dual-stack" },
   ),
   broken<PoolRules>(
-    "a list of pools is the order of each family",
+    "a requested list of pools sets the order for each family",
     "rules/pool-rules",
     ({ poolOrderFor }) => ({ poolOrderFor: (...given) => ({ ...poolOrderFor(...given), isUserOrder: false }) }),
     { by: "scenarios/services/dual-stack" },
   ),
   broken<IPPoolModel>(
-    "the last valid spec outlives the process",
+    "the last valid spec survives a restart",
     "lib/model/ip-pool",
     ({ parseIPPool }) => ({
       parseIPPool: (raw) => {
@@ -58,27 +63,32 @@ export const GIVING: readonly Broken[] = [
     { by: "scenarios/pools/invalid-pools" },
   ),
   broken<Pools>(
-    "pools are drawn from in their order",
+    "pools are used in their ranked order",
     "pools/pools",
     ({ activePools }) => ({ activePools: (...given) => [...activePools(...given)].reverse() }),
     { by: "scenarios/pools/drawing" },
   ),
-  broken<Selector>("a selector selects", "lib/model/selector", () => ({ matchesSelector: () => true }), {
+  broken<Selector>("label selectors are applied", "lib/model/selector", () => ({ matchesSelector: () => true }), {
     by: "scenarios/pools/drawing",
   }),
   broken<PoolRules>(
-    "the rules of a pool hold for who names it",
+    "a pool's access rules apply to Services that request it",
     "rules/pool-rules",
     () => ({ ruleProblem: () => undefined }),
     {
       by: "scenarios/pools/drawing",
     },
   ),
-  broken<PoolRules>("a quota", "rules/pool-rules", () => ({ remainingQuota: () => Number.POSITIVE_INFINITY }), {
-    by: "scenarios/pools/drawing",
-  }),
   broken<PoolRules>(
-    "a quota counts what the same pass takes",
+    "quotas are enforced",
+    "rules/pool-rules",
+    () => ({ remainingQuota: () => Number.POSITIVE_INFINITY }),
+    {
+      by: "scenarios/pools/drawing",
+    },
+  ),
+  broken<PoolRules>(
+    "a quota counts addresses allocated in the same reconcile",
     "rules/pool-rules",
     ({ remainingQuota, quotaProblem }) => ({
       remainingQuota: (world, ...rest) => remainingQuota({ ...world, decided: [] }, ...rest),
@@ -87,7 +97,7 @@ export const GIVING: readonly Broken[] = [
     { by: "scenarios/services/reasons" },
   ),
   broken<OffLimits>(
-    "addresses of Nodes and ends of subnets",
+    "Node addresses and the ends of subnets are reserved",
     "pools/off-limits",
     () => ({ collectReservedAddresses: () => [] }),
     {
@@ -95,7 +105,7 @@ export const GIVING: readonly Broken[] = [
     },
   ),
   broken<OffLimits>(
-    "an address that moves from Node to Node is held back",
+    "an address that moves between Nodes stays reserved",
     "pools/off-limits",
     ({ updateReservedHistory }) => ({
       updateReservedHistory: (...given) => ({ ...updateReservedHistory(...given), recentlyRemoved: [] }),
@@ -103,7 +113,7 @@ export const GIVING: readonly Broken[] = [
     { by: "scenarios/pools/off-limits" },
   ),
   broken<OffLimits>(
-    "an address of a Node is not taken over from a status",
+    "a Node address is not adopted from a Service status",
     "pools/off-limits",
     ({ collectReservedAddresses }) => ({
       collectReservedAddresses: (...given) =>
@@ -111,11 +121,16 @@ export const GIVING: readonly Broken[] = [
     }),
     { by: "scenarios/others/migration" },
   ),
-  broken<OffLimits>("what may be the end of a subnet", "pools/off-limits", () => ({ guessSubnetEnds: () => [] }), {
-    by: "scenarios/pools/off-limits",
-  }),
   broken<OffLimits>(
-    "not before every speaker has told its subnets",
+    "likely subnet ends are reserved while subnets are unknown",
+    "pools/off-limits",
+    () => ({ guessSubnetEnds: () => [] }),
+    {
+      by: "scenarios/pools/off-limits",
+    },
+  ),
+  broken<OffLimits>(
+    "likely subnet ends stay reserved until every speaker has reported its subnets",
     "pools/off-limits",
     ({ findUnknownSubnets }) => ({
       findUnknownSubnets: (nodes, networks) =>
@@ -124,18 +139,23 @@ export const GIVING: readonly Broken[] = [
     { by: "scenarios/pools/off-limits" },
   ),
   broken<PoolConfig>(
-    "the routers' address of a /64",
+    "the subnet-router anycast address of a /64 is not allocated",
     "pools/pool-config",
     () => ({ withoutAnycastAddresses: (set) => set }),
     {
       by: "scenarios/services/reasons",
     },
   ),
-  broken<Intervals>("of pools that overlap the first gives", "pools/interval-set", () => ({ overlap: () => [] }), {
-    by: "scenarios/pools/pools",
-  }),
+  broken<Intervals>(
+    "overlapping addresses belong to the first pool",
+    "pools/interval-set",
+    () => ({ overlap: () => [] }),
+    {
+      by: "scenarios/pools/pools",
+    },
+  ),
   broken<Pools>(
-    "the last valid spec stays in force",
+    "the last valid spec stays in effect",
     "pools/pools",
     ({ setPool }) => ({
       setPool: (pools, name, pool) => setPool(new Map([...pools].filter(([other]) => other !== name)), name, pool),
@@ -146,7 +166,7 @@ export const GIVING: readonly Broken[] = [
 
 export const KEEPING: readonly Broken[] = [
   broken<Holding>(
-    "a lost VirtualIP comes again with its address",
+    "a lost VirtualIP is recreated with the same address",
     "plan/holding",
     ({ findCurrentAddress }) => ({
       findCurrentAddress: (...given) => {
@@ -156,11 +176,11 @@ export const KEEPING: readonly Broken[] = [
     }),
     { by: "scenarios/services/lifecycle" },
   ),
-  broken<Holding>("a request that changes is followed", "plan/holding", () => ({ satisfiesRequest: () => true }), {
+  broken<Holding>("a changed request is applied", "plan/holding", () => ({ satisfiesRequest: () => true }), {
     by: "scenarios/services/requests",
   }),
   broken<Families>(
-    "a request that cannot be read takes nothing away",
+    "an invalid request does not remove the current address",
     "plan/families",
     () => ({
       keepCurrentAddresses: (_, service, problem) => [
@@ -170,7 +190,7 @@ export const KEEPING: readonly Broken[] = [
     { by: "scenarios/services/requests" },
   ),
   broken<Families>(
-    "RequireDualStack gives both or none",
+    "RequireDualStack gets both families or neither",
     "plan/families",
     ({ decideFamilies }) => ({
       decideFamilies: (world, service, request) =>
@@ -179,7 +199,7 @@ export const KEEPING: readonly Broken[] = [
     { by: "scenarios/services/dual-stack" },
   ),
   broken<Requests>(
-    "berth.dev/renumber is a wish",
+    "berth.dev/renumber requests a new address",
     "rules/requests",
     ({ parseRequest }) => ({
       parseRequest: (service) => {
@@ -189,14 +209,24 @@ export const KEEPING: readonly Broken[] = [
     }),
     { by: "scenarios/pools/pools" },
   ),
-  broken<Published>("what a status lists is in use", "books/published", () => ({ claimedIps: () => [] }), {
-    by: "scenarios/services/lifecycle",
-  }),
-  broken<LedgerRules>("a pool says what it only keeps", "books/ledger", () => ({ vipsOutsidePool: () => [] }), {
-    by: "scenarios/pools/pools",
-  }),
+  broken<Published>(
+    "an address listed in a Service status counts as in use",
+    "books/published",
+    () => ({ claimedIps: () => [] }),
+    {
+      by: "scenarios/services/lifecycle",
+    },
+  ),
+  broken<LedgerRules>(
+    "a pool reports addresses that are in use outside its ranges",
+    "books/ledger",
+    () => ({ vipsOutsidePool: () => [] }),
+    {
+      by: "scenarios/pools/pools",
+    },
+  ),
   broken<Former>(
-    "who comes again has the address that it had",
+    "a recreated Service gets its previous address",
     "plan/former",
     () => ({ findPreviousAddress: () => undefined }),
     {
@@ -204,19 +234,19 @@ export const KEEPING: readonly Broken[] = [
     },
   ),
   broken<VipCondition>(
-    "an address outside its pool says so",
+    "an address outside its pool is reported",
     "plan/vip-condition",
     () => ({ planVipCondition: () => undefined }),
     { by: "scenarios/pools/pools" },
   ),
   broken<VipSpec>(
-    "a pool that has the address now takes it over",
+    "an address moves to the pool that now contains it",
     "plan/vip-spec",
     ({ buildVipSpec }) => ({ buildVipSpec: (vip, ...rest) => ({ ...buildVipSpec(vip, ...rest), pool: vip.pool }) }),
     { by: "scenarios/pools/pools" },
   ),
   broken<PoolRules>(
-    "a pool that is named keeps its addresses",
+    "an address stays with the pool that its Service requests",
     "rules/pool-rules",
     () => ({ isPoolRequestedByAny: () => false }),
     {
@@ -224,7 +254,7 @@ export const KEEPING: readonly Broken[] = [
     },
   ),
   broken<LedgerRules>(
-    "of two with one address the older keeps it",
+    "the older of two Services with the same address keeps it",
     "books/ledger",
     ({ claimsOn, ownerOf }) => ({
       ownerOf: (ledger, ip) => {
@@ -236,14 +266,14 @@ export const KEEPING: readonly Broken[] = [
     { by: "scenarios/others/migration" },
   ),
   broken<Problems>(
-    "what cannot be given is refused by name",
+    "a request for an address that cannot be allocated is refused",
     "plan/problems",
     () => ({ explainRequestedIp: () => undefined }),
     {
       by: "scenarios/services/requests",
     },
   ),
-  broken<VipEffects>("a loss is told", "plan/vip-effects", () => ({ lostAddressWarnings: () => [] }), {
+  broken<VipEffects>("a lost address is reported", "plan/vip-effects", () => ({ lostAddressWarnings: () => [] }), {
     by: "scenarios/services/lifecycle",
   }),
 ];

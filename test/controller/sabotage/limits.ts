@@ -14,20 +14,20 @@ function read(otherwise: Partial<IPPoolSpec>): (real: PoolConfig) => Partial<Poo
 }
 
 export const LIMITS: readonly Broken[] = [
-  broken<PoolConfig>("what a pool excludes is not given", "pools/pool-config", read({ excluded: [] }), {
+  broken<PoolConfig>("excluded addresses are not allocated", "pools/pool-config", read({ excluded: [] }), {
     by: "pools/pools",
   }),
-  broken<PoolConfig>("with avoidBuggyIPs neither .0 nor .255", "pools/pool-config", read({ avoidBuggyIPs: false }), {
+  broken<PoolConfig>("avoidBuggyIPs skips .0 and .255", "pools/pool-config", read({ avoidBuggyIPs: false }), {
     by: "pools/pools",
   }),
   broken<PoolConfig>(
-    "a pool without autoAssign gives to those who name it",
+    "a pool without autoAssign allocates only on request",
     "pools/pool-config",
     read({ autoAssign: true }),
     { by: "scenarios/pools/drawing" },
   ),
   broken<KeepTogether>(
-    "who cannot have what he asks for by name keeps the other family too",
+    "neither family changes while one requested address is unavailable",
     "plan/keep-together",
     () => ({ keepFamiliesTogether: (_world, _service, _request, decisions) => decisions }),
     { by: "scenarios/services/dual-stack" },
@@ -39,19 +39,19 @@ export const LIMITS: readonly Broken[] = [
     { by: "scenarios/services/classes" },
   ),
   broken<Planning>(
-    "a Service of another class keeps no VirtualIP that somebody emptied",
+    "a Service of another class does not keep an emptied VirtualIP alive",
     "plan/plan",
     () => ({ isManagedByBerth: () => true }),
     { by: "scenarios/services/classes" },
   ),
   broken<Events>(
-    "events are limited, and the same one comes once in ten minutes",
+    "events are rate-limited and repeated at most every ten minutes",
     "plan/events",
     () => ({ admitEvent: (limit) => ({ limit, admitted: true }) }),
     { by: "plan/events" },
   ),
   broken<PoolStatus>(
-    "the status of a pool is written once a second",
+    "a pool's status is written at most once a second",
     "plan/pool-status",
     // The constant has a literal type, hence the cast.
     () => ({ MIN_STATUS_INTERVAL_MS: 0 as number as 1_000 }),

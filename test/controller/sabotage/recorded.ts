@@ -19,13 +19,13 @@ const forgetful = (effect: Effect): Effect =>
 
 export const RECORDED: readonly Broken[] = [
   broken<Holding>(
-    "what the Service's record says of a wish counts more than the VirtualIP",
+    "the renumber value recorded on the Service overrides the VirtualIP's",
     "plan/holding",
     () => ({ fulfilledRenumber: (_service, _ip, entry) => entry?.renumber ?? "" }),
     { by: "scenarios/others/meddling" },
   ),
   broken<Holding>(
-    "a change that a store cut off is finished",
+    "a renumbering interrupted by an etcd restore is completed",
     "plan/holding",
     ({ findCurrentAddress }) => ({
       findCurrentAddress: (world, service, family, request) =>
@@ -34,7 +34,7 @@ export const RECORDED: readonly Broken[] = [
     { by: "scenarios/others/rollback" },
   ),
   broken<Holding>(
-    "Services that were edited apart are noted as sharing",
+    "Services that became incompatible are still recorded as sharing",
     "plan/holding",
     () => ({ detectSharingConflict: () => false }),
     {
@@ -42,31 +42,31 @@ export const RECORDED: readonly Broken[] = [
     },
   ),
   broken<Holding>(
-    "who shares an address whose VirtualIP is being made waits for it",
+    "a Service waits while the VirtualIP of its shared address is being recreated",
     "plan/holding",
     () => ({ isVipBeingCreatedByOther: () => false }),
     { by: "scenarios/others/meddling" },
   ),
   broken<VipEffects>(
-    "a VirtualIP that comes again says that its address was in use",
+    "a recreated VirtualIP records that its address was in use",
     "plan/vip-effects",
     ({ planVipWrite }) => ({ planVipWrite: (...given) => planVipWrite(...given).map(forgetful) }),
     { by: "scenarios/others/meddling" },
   ),
   broken<VipSpec>(
-    "that an address was in use lasts through what else is written",
+    "inUseBefore survives other writes to the VirtualIP",
     "plan/vip-spec",
     ({ buildVipSpec }) => ({ buildVipSpec: (...given) => ({ ...buildVipSpec(...given), inUseBefore: undefined }) }),
     { by: "scenarios/others/meddling" },
   ),
   broken<PriorStatus>(
-    "what comes into the status of who waits is undone",
+    "writes to the status of a pending Service are reverted",
     "books/prior-status",
     () => ({ priorEntries: (service) => service.ingress }),
     { by: "scenarios/others/prior-status" },
   ),
   broken<QuotaUse>(
-    "a join counts in the quota while it is written",
+    "joining a shared address counts towards the quota while the write is in flight",
     "rules/quota-use",
     () => ({ beginPendingWrites: () => {} }),
     {
@@ -74,19 +74,19 @@ export const RECORDED: readonly Broken[] = [
     },
   ),
   broken<PoolSource>(
-    "who joins is judged by the pool that takes the address over",
+    "a joining Service is checked against the pool that takes over the address",
     "rules/pool-source",
     () => ({ resolvePool: ({ pool, l2 }) => ({ name: pool, l2 }) }),
     { by: "scenarios/sharing/joins" },
   ),
   broken<Sharing>(
-    "the rules of a pool hold for who asks for a shared address by name",
+    "a pool's access rules apply to a Service that requests a shared address",
     "rules/sharing",
     () => ({ poolRefusal: () => undefined }),
     { by: "scenarios/sharing/joins" },
   ),
   broken<Requests>(
-    "the sharing key counts also while the rest of the request cannot be read",
+    "the sharing key applies even when the rest of the request is invalid",
     "rules/requests",
     ({ parseRequest }) => ({
       sharingKeyOf: (service) => {

@@ -42,7 +42,7 @@ function run({ rule, finder }: Broken): Promise<Report> {
   });
 }
 
-describe("a rule broken on purpose is found", () => {
+describe("the tests detect a violation of each rule", () => {
   test.each(RULES)(
     "$rule",
     async (broken) => {

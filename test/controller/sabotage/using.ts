@@ -9,11 +9,11 @@ type Sharing = typeof import("../../../controller/rules/sharing.ts");
 type VipEffects = typeof import("../../../controller/plan/vip-effects.ts");
 
 export const SHARING: readonly Broken[] = [
-  broken<Sharing>("who does not go together is refused", "rules/sharing", () => ({ shareRefusal: () => undefined }), {
+  broken<Sharing>("incompatible Services may not share", "rules/sharing", () => ({ shareRefusal: () => undefined }), {
     by: "scenarios/sharing/sharing",
   }),
   broken<Sharing>(
-    "who does not go together any more is told",
+    "sharing Services that become incompatible are warned",
     "rules/sharing",
     () => ({ describeSharingConflict: () => undefined }),
     {
@@ -21,28 +21,28 @@ export const SHARING: readonly Broken[] = [
     },
   ),
   broken<Sharing>(
-    "the same key has one address",
+    "Services with the same key get the same address",
     "rules/sharing",
     () => ({ findJoinable: () => ({ vip: undefined, refusal: undefined }) }),
     { by: "scenarios/sharing/sharing" },
   ),
   broken<Sharing>(
-    "the key follows when all have another",
+    "the VirtualIP's key changes when all its Services change theirs",
     "rules/sharing",
     () => ({ effectiveSharingKey: (_ledger, _uid, _key, vip) => vip.sharingKey ?? "" }),
     { by: "scenarios/services/edits" },
   ),
-  broken<Sharing>("what was shared before Berth stays shared", "rules/sharing", () => ({ canShareWith: () => false }), {
+  broken<Sharing>("addresses shared before Berth stay shared", "rules/sharing", () => ({ canShareWith: () => false }), {
     by: "scenarios/others/migration",
   }),
   broken<LedgerRules>(
-    "who may join an address under way waits for it",
+    "a Service that can join an address being created waits for it",
     "books/ledger",
     () => ({ isSharedAddressBeingCreated: () => false }),
     { by: "scenarios/sharing/sharing" },
   ),
   broken<VipEffects>(
-    "who gets an address alone is told why",
+    "a Service that could not share gets the reason",
     "plan/vip-effects",
     () => ({ notSharedWarnings: () => [] }),
     {
@@ -53,7 +53,7 @@ export const SHARING: readonly Broken[] = [
 
 export const CONFLICTS: readonly Broken[] = [
   broken<Wakes>(
-    "who waits is told of room without a free address",
+    "pending Services are woken by changes other than a freed address",
     "queue/wakes",
     () => ({ mayUnblockPending: () => false }),
     {
@@ -61,7 +61,7 @@ export const CONFLICTS: readonly Broken[] = [
     },
   ),
   broken<Quarantine>(
-    "the third address of one host is told to all",
+    "a host's third conflicting address triggers re-evaluation of the others",
     "rules/quarantine",
     () => ({ vipsToReevaluate: () => [] }),
     {
@@ -69,24 +69,29 @@ export const CONFLICTS: readonly Broken[] = [
     },
   ),
   broken<PoolSource>(
-    "nothing is said of an address on the move",
+    "no condition is set on an address that is moving to another pool",
     "rules/pool-source",
     () => ({ isMovingToOtherPool: () => false }),
     {
       by: "scenarios/services/waiting",
     },
   ),
-  broken<Quarantine>("a foreign host is believed", "rules/quarantine", () => ({ evaluateConflict: () => undefined }), {
-    by: "scenarios/others/conflicts",
-  }),
   broken<Quarantine>(
-    "after the first announcement nothing is taken away, and so much is put aside and no more",
+    "a reported foreign host is acted on",
+    "rules/quarantine",
+    () => ({ evaluateConflict: () => undefined }),
+    {
+      by: "scenarios/others/conflicts",
+    },
+  ),
+  broken<Quarantine>(
+    "quarantine is limited in size and never applies after the first announcement",
     "rules/quarantine",
     ({ evaluateConflict }) => ({ evaluateConflict: (...given) => evaluateConflict(...given) && "quarantine" }),
     { by: "scenarios/others/conflicts" },
   ),
   broken<Quarantine>(
-    "twice as long each time",
+    "the quarantine doubles each time",
     "rules/quarantine",
     ({ createQuarantine }) => ({
       createQuarantine: (ledger, ...rest) => createQuarantine({ ...ledger, quarantineCounts: new Map() }, ...rest),
@@ -94,7 +99,7 @@ export const CONFLICTS: readonly Broken[] = [
     { by: "scenarios/others/conflicts" },
   ),
   broken<Quarantine>(
-    "what is put aside comes back",
+    "a quarantine ends after its duration",
     "rules/quarantine",
     () => ({ remainingQuarantineMs: () => 1_000 }),
     {
@@ -102,7 +107,7 @@ export const CONFLICTS: readonly Broken[] = [
     },
   ),
   broken<VipEffects>(
-    "a used address is kept from everybody",
+    "a conflicting address is withheld from all Services",
     "plan/vip-effects",
     ({ removeServiceFromVips }) => ({ planQuarantine: (vip, key) => removeServiceFromVips([vip], key) }),
     { by: "scenarios/others/conflicts" },

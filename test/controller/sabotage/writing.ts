@@ -28,7 +28,7 @@ const first = (isFirst: (effect: Effect) => boolean) => (effects: readonly Effec
 
 export const WRITES: readonly Broken[] = [
   broken<OwnWrites>(
-    "what was written counts no more when the store goes back",
+    "assumed writes are dropped when etcd is restored",
     "books/assume-cache",
     ({ createAssumeCache }) => ({
       createAssumeCache: (cached) => ({ ...createAssumeCache(cached), expire: () => [] }),
@@ -36,7 +36,7 @@ export const WRITES: readonly Broken[] = [
     { by: "scenarios/others/rollback" },
   ),
   broken<Executing>(
-    "a pass ends when the store goes back under it",
+    "a reconcile is aborted when etcd is restored",
     "shell/executor",
     ({ executePlan }) => ({
       executePlan: (deps, ...rest) => executePlan({ ...deps, isOutdated: () => false }, ...rest),
@@ -44,7 +44,7 @@ export const WRITES: readonly Broken[] = [
     { by: "scenarios/others/rollback" },
   ),
   broken<Waits>(
-    "who asks for an address is told who has it now",
+    "a Service that requests an address is shown its current owner",
     "queue/waiting-room",
     ({ PendingQueue }) => ({
       PendingQueue: class extends PendingQueue {
@@ -56,7 +56,7 @@ export const WRITES: readonly Broken[] = [
     { by: "scenarios/services/waiting" },
   ),
   broken<Turning>(
-    "who would write to a VirtualIP waits for whoever does",
+    "writes to one VirtualIP are serialised",
     "queue/turns",
     ({ VipLocks }) => ({
       VipLocks: class extends VipLocks {
@@ -68,7 +68,7 @@ export const WRITES: readonly Broken[] = [
     { by: "scenarios/sharing/sharing" },
   ),
   broken<Planning>(
-    "a VirtualIP is there before its address is published",
+    "a VirtualIP exists before its address is published",
     "plan/plan",
     planned(first(({ type }) => type === "write-service")),
     {
@@ -76,7 +76,7 @@ export const WRITES: readonly Broken[] = [
     },
   ),
   broken<Planning>(
-    "an address is published no more before it is given back",
+    "an address is unpublished before it is released",
     "plan/plan",
     planned(first((one) => one.type === "update-vip" && one.spec.services.length === 0)),
     {
@@ -84,13 +84,13 @@ export const WRITES: readonly Broken[] = [
     },
   ),
   broken<Planning>(
-    "nothing is taken away on the word of a late cache",
+    "nothing is released on the basis of a stale cache",
     "plan/plan",
     planned((effects) => effects.filter(({ type }) => type !== "confirm-service")),
     { by: "plan/plan" },
   ),
   broken<Planning>(
-    "a class of somebody else is not touched",
+    "Services of another class are ignored",
     "plan/plan",
     ({ planService }) => ({
       planService: (input) => {
@@ -101,7 +101,7 @@ export const WRITES: readonly Broken[] = [
     { by: "scenarios/services/lifecycle" },
   ),
   broken<LedgerRules>(
-    "an address is reserved while its VirtualIP is made",
+    "an address is reserved while its VirtualIP is being created",
     "books/ledger",
     () => ({ beginCreation: () => {} }),
     {
@@ -109,7 +109,7 @@ export const WRITES: readonly Broken[] = [
     },
   ),
   broken<Planning>(
-    "the finalizer of an earlier version is taken off",
+    "the finalizer of an earlier version is removed",
     "plan/plan",
     planned((effects) =>
       effects.map((one) => (one.type === "write-service" ? { ...one, removeFinalizer: false } : one)),
@@ -117,7 +117,7 @@ export const WRITES: readonly Broken[] = [
     { by: "scenarios/others/upgrade" },
   ),
   broken<Planning>(
-    "a status that others overwrite is set right once a second",
+    "an overwritten status is repaired at most once a second",
     "plan/plan",
     () => ({ isStatusRepair: () => false }),
     {
@@ -125,7 +125,7 @@ export const WRITES: readonly Broken[] = [
     },
   ),
   broken<LedgerRules>(
-    "a freed address wakes who waits",
+    "a freed address wakes pending Services",
     "books/ledger",
     ({ setVip }) => ({
       setVip: (...given) => {
@@ -136,7 +136,7 @@ export const WRITES: readonly Broken[] = [
     { by: "scenarios/services/lifecycle" },
   ),
   broken<Release>(
-    "an address is free when its holder is silent",
+    "an address is freed only after its holder has withdrawn",
     "plan/vip-release",
     () => ({ holderOf: () => undefined }),
     {
@@ -144,7 +144,7 @@ export const WRITES: readonly Broken[] = [
     },
   ),
   broken<Release>(
-    "a Lease runs out after ten seconds of looking at it",
+    "a Lease expires after being observed unchanged for ten seconds",
     "plan/vip-release",
     () => ({ evaluateHolder: () => "lease-expired" }),
     {
@@ -152,7 +152,7 @@ export const WRITES: readonly Broken[] = [
     },
   ),
   broken<Release>(
-    "a VirtualIP without Services goes, and so does an old finalizer",
+    "a VirtualIP without Services is deleted, and an old finalizer is removed",
     "plan/vip-release",
     () => ({ evaluateRelease: () => ({ type: "stays" }) }),
     { by: "scenarios/others/upgrade" },

@@ -57,8 +57,8 @@ const at = (service: Service, resourceVersion: string): Service => ({
 const web = serviceOf("web");
 const other = serviceOf("other");
 
-describe("the echo of an own write", () => {
-  test("of a Service is no reason to look at it; what another one writes is", () => {
+describe("the watch event for the controller's own write", () => {
+  test("does not enqueue the Service, whereas another client's write does", () => {
     const { services, cluster, queued } = stage();
     services.set("default/web", web);
     cluster.load();
@@ -73,7 +73,7 @@ describe("the echo of an own write", () => {
     expect(queued()).toEqual(["service:default/web"]);
   });
 
-  test("of a VirtualIP is looked at by itself, not by the Service that wrote it", () => {
+  test("enqueues the VirtualIP but not the Service that wrote it", () => {
     const { vips, cluster, queued } = stage();
     cluster.load();
     const vip = vipOf("10.0.0.1", web);
@@ -84,7 +84,7 @@ describe("the echo of an own write", () => {
     expect(queued().filter((key) => !key.startsWith("pool:"))).toEqual(["vip:10.0.0.1"]);
   });
 
-  test("that comes before the answer finds the creation under way", () => {
+  test("is matched to the pending creation when it arrives before the response", () => {
     const { vips, cluster, queued } = stage();
     cluster.load();
     beginCreation(cluster.allocations, ip("10.0.0.1"), "default/web");
@@ -93,7 +93,7 @@ describe("the echo of an own write", () => {
     expect(queued()).not.toContain("service:default/web");
   });
 
-  test("an address that another one has been given meanwhile is looked at by both", () => {
+  test("enqueues both Services when the address has meanwhile gone to another one", () => {
     const { vips, cluster, queued } = stage();
     cluster.load();
     beginCreation(cluster.allocations, ip("10.0.0.1"), "default/web");
@@ -102,7 +102,7 @@ describe("the echo of an own write", () => {
     expect(queued()).toContain("service:default/other");
   });
 
-  test("of a Service that leaves a shared address is looked at by who stays there alone", () => {
+  test("enqueues the only remaining Service when one leaves a shared address", () => {
     const { vips, cluster, queued } = stage();
     const shared = vipOf("10.0.0.1", web);
     vips.set("10.0.0.1", { ...shared, services: [...shared.services, ...vipOf("10.0.0.1", other).services] });
@@ -115,7 +115,7 @@ describe("the echo of an own write", () => {
     expect(queued()).toContain("service:default/other");
   });
 
-  test("of a VirtualIP that a foreign host uses is looked at by its Service too", () => {
+  test("also enqueues the Service when a foreign host uses the address", () => {
     const { vips, cluster, queued } = stage();
     const message = "02:aa:00:00:00:01, a host outside the cluster, replies for 10.0.0.1";
     const conditions = parseConditions([{ type: "Conflict", status: "True", reason: "ForeignHost", message }]);
@@ -128,7 +128,7 @@ describe("the echo of an own write", () => {
     expect(queued()).toContain("service:default/web");
   });
 
-  test("a VirtualIP that goes is looked at by its Service", () => {
+  test("enqueues the Service when its VirtualIP is deleted", () => {
     const { vips, cluster, queued } = stage();
     vips.set("10.0.0.1", vipOf("10.0.0.1", web));
     cluster.load();
@@ -139,7 +139,7 @@ describe("the echo of an own write", () => {
   });
 });
 
-test("a VirtualIP without Services is looked at when the status that kept it does not list it any more", () => {
+test("enqueues a VirtualIP without Services when the last status stops listing its address", () => {
   const { services, vips, cluster, queued } = stage();
   services.set("default/web", serviceOf("web", { ingress: ["10.0.0.1"] }));
   vips.set("10.0.0.1", vipOf("10.0.0.1", undefined));
@@ -150,7 +150,7 @@ test("a VirtualIP without Services is looked at when the status that kept it doe
   expect(queued()).toContain("vip:10.0.0.1");
 });
 
-test("who has an address is looked at when the status of another Service does not list it any more", () => {
+test("enqueues an address's owner when another Service's status stops listing it", () => {
   const { services, vips, cluster, queued } = stage();
   services.set("default/web", serviceOf("web", { ingress: ["10.0.0.1"] }));
   vips.set("10.0.0.1", vipOf("10.0.0.1", other));
@@ -162,7 +162,7 @@ test("who has an address is looked at when the status of another Service does no
 });
 
 describe("an edited pool", () => {
-  test("is looked at by its own Services and by those whose pool does not have their address", () => {
+  test("enqueues its own Services and those whose address is outside their pool", () => {
     const { vips, pools, cluster, queued } = stage();
     pools.set("first", poolOf("first", ["10.0.0.0/24"]));
     pools.set("second", poolOf("second", ["10.0.1.0/24"]));

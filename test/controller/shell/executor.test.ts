@@ -37,14 +37,14 @@ function build() {
   return { store, deps, seen, current };
 }
 
-describe("a VirtualIP that somebody else has changed since the plan", () => {
+describe("a VirtualIP that changed after the plan was made", () => {
   /** Adds a second Service to the address, as another worker would. */
   function join(store: ScriptedApi): void {
     const joined = [...spec.services, { ...spec.services[0], name: "b", uid: "v" }];
     store.call({ verb: "patch", path: `${PATH}/${NAME}`, body: { spec: { services: joined } }, patch: "merge" });
   }
 
-  test("is left alone, and the pass begins again with it", async () => {
+  test("is not overwritten, and the reconcile restarts with the new version", async () => {
     const { store, deps, seen, current } = build();
     const { name, uid, resourceVersion } = current().meta;
     join(store);
@@ -67,7 +67,7 @@ describe("a VirtualIP that somebody else has changed since the plan", () => {
     expect(store.get("virtualips", NAME)).toBeUndefined();
   });
 
-  test("one that is gone is learned as gone", async () => {
+  test("is recorded as deleted if it no longer exists", async () => {
     const { store, deps, seen, current } = build();
     const { name, uid, resourceVersion } = current().meta;
     store.call({ verb: "delete", path: `${PATH}/${NAME}` });
@@ -76,7 +76,7 @@ describe("a VirtualIP that somebody else has changed since the plan", () => {
     expect(seen).toEqual([{ type: "vip", name: NAME, vip: undefined }]);
   });
 
-  test("the version of the plan is written to", async () => {
+  test("is written if it still has the planned version", async () => {
     const { deps, current } = build();
     const { name, uid, resourceVersion } = current().meta;
     const update: Effect = { type: "update-vip", name, uid, resourceVersion, spec: { ...spec, pool: "second" } };

@@ -67,7 +67,7 @@ function build(first?: IPPool) {
   };
 }
 
-test("who takes over goes on from what its predecessor has written", async () => {
+test("a new leader uses the last valid spec that its predecessor stored", async () => {
   const [old, young] = [build(poolOf({ addresses: GOOD, generation: 1 })), build()];
   old.controller.begin();
   old.has(poolOf({ addresses: BAD, generation: 2 }));
@@ -79,7 +79,7 @@ test("who takes over goes on from what its predecessor has written", async () =>
   expect(await young.status()).toEqual([]);
 });
 
-test("the second process has seen the valid spec as well: an edit while nobody led is no loss", async () => {
+test("a standby that saw the valid spec keeps it through an edit made while there was no leader", async () => {
   const standby = build();
   standby.has(poolOf({ addresses: GOOD, generation: 1 }));
   standby.has(poolOf({ addresses: BAD, generation: 2 }));
@@ -87,7 +87,7 @@ test("the second process has seen the valid spec as well: an edit while nobody l
   expect((await standby.status())[0]?.status).toMatchObject({ lastValidSpec: { addresses: GOOD }, totalIPv4: 14 });
 });
 
-test("one that leads again after another did goes by what stands there now", async () => {
+test("a controller that leads again uses the stored spec rather than its own memory", async () => {
   const { controller, has, status } = build(poolOf({ addresses: GOOD, generation: 1 }));
   controller.begin();
   controller.end();
@@ -98,7 +98,7 @@ test("one that leads again after another did goes by what stands there now", asy
   expect(written?.status).not.toHaveProperty("lastValidSpec");
 });
 
-test("a store went back meanwhile: the same generation of the same object has another spec", async () => {
+test("handles an etcd restore after which the same generation has a different spec", async () => {
   const { controller, has, status } = build(poolOf({ addresses: GOOD, generation: 2 }));
   controller.begin();
   expect((await status())[0]?.status).toMatchObject({ totalIPv4: 14 });
@@ -108,7 +108,7 @@ test("a store went back meanwhile: the same generation of the same object has an
   expect((await status())[0]?.status).toMatchObject({ totalIPv4: 254 });
 });
 
-test("a status that was written late is read, and is not overwritten by who has not read it", async () => {
+test("reads a status that was written late instead of overwriting it", async () => {
   const { controller, has, status } = build(poolOf({ addresses: BAD, generation: 2 }));
   controller.begin();
   const [blind] = await status();
@@ -123,7 +123,7 @@ test("a status that was written late is read, and is not overwritten by who has 
   expect(seeing?.metadata).not.toHaveProperty("resourceVersion");
 });
 
-test("a spec that would make the object too large is not kept there", async () => {
+test("does not store a spec that would make the object too large", async () => {
   const { controller, has, status } = build();
   const namespaces = Array.from(
     { length: 5_000 },

@@ -38,7 +38,7 @@ const notFound = () => {
   throw new KubeError("not-found", "not found", { status: 404 });
 };
 
-describe("holders", () => {
+describe("holder checker", () => {
   const clock = { ms: 0, monotonicMs: () => clock.ms };
   const lease = (version: string): Json => ({ metadata: { name: "berth-speaker-n1", resourceVersion: version } });
 
@@ -57,7 +57,7 @@ describe("holders", () => {
     return { found, calls };
   }
 
-  test("a Lease that is not renewed for 10 s", async () => {
+  test("treats a holder as gone when its Lease is not renewed for 10 s", async () => {
     const { found, calls } = await findings(
       (_, path) => (path.includes("leases") ? lease("5") : {}),
       [0, 2000, 4000, 6000, 8000, 10_000],
@@ -69,7 +69,7 @@ describe("holders", () => {
     ]);
   });
 
-  test("one that is renewed holds for ever", async () => {
+  test("treats a holder as alive while its Lease is renewed", async () => {
     let version = 0;
     const { found } = await findings(
       (_, path) => (path.includes("leases") ? lease(String(version++)) : {}),
@@ -78,11 +78,11 @@ describe("holders", () => {
     expect(new Set(found)).toEqual(new Set(["holding"]));
   });
 
-  test("a Node that is gone", async () => {
+  test("treats a holder as gone when its Node is deleted", async () => {
     expect((await findings(notFound, [0])).found).toEqual(["node-gone"]);
   });
 
-  test("many addresses of one node ask once in two seconds", async () => {
+  test("reads once every two seconds for all addresses of a node", async () => {
     const { calls } = await findings(
       (_, path) => (path.includes("leases") ? lease("5") : {}),
       [0, 100, 200, 1000, 2000],
@@ -90,7 +90,7 @@ describe("holders", () => {
     expect(calls).toHaveLength(4);
   });
 
-  test("a read that fails is no evidence, and is asked again", async () => {
+  test("draws no conclusion from a failed read, and retries it", async () => {
     const { api, calls } = scripted(() => {
       throw new KubeError("api-timeout", "no answer");
     });
@@ -138,7 +138,7 @@ describe("controller", () => {
   const old = serviceOf("old", { created: "2026-01-01T00:00:00Z" });
   const done = serviceOf("zz", { created: "2026-01-09T00:00:00Z", ingress: ["10.0.0.5"] });
 
-  test("begins with the Services that have addresses, then the older ones", () => {
+  test("starts with the Services that have addresses, then the oldest", () => {
     const { controller, queue } = build([young, old, done], []);
     controller.begin();
     expect(queue.filter((key) => key.startsWith("service:"))).toEqual([
@@ -148,7 +148,7 @@ describe("controller", () => {
     ]);
   });
 
-  test("who waits for a VirtualIP that another Service makes is looked at again, also if nothing comes of it", async () => {
+  test("requeues a Service that waits for another Service's VirtualIP, even if the creation fails", async () => {
     const published = { ingress: ["10.0.0.5"], conditions: [assigned("10.0.0.5 from IPPool first (shared)")] };
     const [one, two] = [serviceOf("one", published), serviceOf("two", published)];
     const { controller, queue, calls } = build([one, two], [], (verb) => {
@@ -164,7 +164,7 @@ describe("controller", () => {
     expect(queue).toContain("freed");
   });
 
-  test("does nothing before it leads and nothing afterwards", async () => {
+  test("does nothing before or after it leads", async () => {
     const { controller, calls, queue, leader } = build([old], []);
     controller.onService("default/old");
     expect(queue).toEqual([]);
@@ -178,7 +178,7 @@ describe("controller", () => {
     expect(calls).toEqual([]);
   });
 
-  test("a status that somebody goes on overwriting is set right once a second", async () => {
+  test("repairs a repeatedly overwritten status at most once a second", async () => {
     const published = { conditions: [assigned("10.0.0.2 from IPPool first")] };
     const service = serviceOf("web", { ...published, ingress: ["192.0.2.1"] });
     const raw: Json = {
@@ -198,7 +198,7 @@ describe("controller", () => {
     expect(calls).toHaveLength(2);
   });
 
-  test("the status of a pool is written at most once a second", async () => {
+  test("writes a pool's status at most once a second", async () => {
     const { controller, calls, clock } = build([], []);
     controller.begin();
     expect(await controller.reconcile("pool:first")).toEqual({ type: "done" });
@@ -208,7 +208,7 @@ describe("controller", () => {
   });
 });
 
-test("a warning that cannot be written disturbs nobody", async () => {
+test("carries on when a warning event cannot be written", async () => {
   const { api, calls } = scripted(() => {
     throw new KubeError("api-refused", "the namespace is being terminated", { status: 403 });
   });
@@ -232,7 +232,7 @@ test("a warning that cannot be written disturbs nobody", async () => {
   expect(calls).toEqual(["create /apis/events.k8s.io/v1/namespaces/default/events"]);
 });
 
-test("what is told again, by whatever process, goes on in the event that is there", async () => {
+test("adds a repeated warning to the existing event, even from another process", async () => {
   const events = new Map<string, Json>();
   const { api, calls } = scripted((verb, path, body) => {
     const name = asText(fields(fields(body)["metadata"])["name"]) ?? path.slice(path.lastIndexOf("/") + 1);
@@ -275,11 +275,11 @@ describe("flags", () => {
         .configureOutput({ writeErr: () => {} }),
     );
 
-  test("defaults", () => {
+  test("have defaults", () => {
     expect(read()).toMatchObject({ classLess: true, concurrency: 32, healthPort: 7472, logLevel: "info" });
   });
 
-  test("as given", () => {
+  test("take the given values", () => {
     expect(read("--class-less=false", "--concurrency", "4", "--health-port", "8080")).toMatchObject({
       classLess: false,
       concurrency: 4,
@@ -295,12 +295,12 @@ describe("flags", () => {
     ["--log-level=loud", "Allowed choices"],
     ["--namespace=", "must not be empty"],
     ["--nonsense", "unknown option"],
-  ])("%s is refused by name", (flag, text) => {
+  ])("rejects %s and names the flag", (flag, text) => {
     expect(() => read(flag)).toThrow(text);
     expect(() => read(flag)).toThrow(flag.split("=")[0] ?? "");
   });
 
-  test("each is documented with its environment variable", () => {
+  test("are all documented with their environment variable", () => {
     for (const option of controllerCommand().options.filter(({ long }) => long !== "--version"))
       expect([option.long, option.envVar, option.description.length > 10]).toEqual([
         option.long,

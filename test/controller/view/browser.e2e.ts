@@ -16,7 +16,7 @@ afterAll(() => browser.close());
 const READY = "document.getElementById('main')?.hidden === false";
 const text = (selector: string): string => `document.querySelector(${JSON.stringify(selector)}).innerText`;
 
-test("a move arrives in the open page, and is marked", async () => {
+test("shows and highlights a move without a reload", async () => {
   shown = await show(WELL);
   await browser.open(shown.url, { width: 1440 });
   await browser.until(READY);
@@ -29,7 +29,7 @@ test("a move arrives in the open page, and is marked", async () => {
   expect(await browser.ask(text("#moves"))).toContain("n1 → n2 (first-holder)");
 });
 
-test("what users write stays text, and nothing is fetched from elsewhere", async () => {
+test("renders user input as text and fetches nothing from other origins", async () => {
   const evil = "<img src=x onerror=document.title='taken'><b>";
   const told = ["PoolExhausted", evil] as const;
   shown = await show({
@@ -51,7 +51,7 @@ test("what users write stays text, and nothing is fetched from elsewhere", async
   expect(await browser.ask(origins)).toBe(true);
 });
 
-test("by keyboard: a part is gone to, an address is found", async () => {
+test("supports jumping to a section and searching for an address by keyboard", async () => {
   const names = ["web", "dns", "mail"];
   shown = await show({ ...WELL, virtualips: names.map((name, index) => vip(`10.0.0.1${index}`, name)) });
   await browser.open(shown.url, { width: 360 });
@@ -70,7 +70,7 @@ test("by keyboard: a part is gone to, an address is found", async () => {
   expect(await browser.ask(visible)).toBe(1);
 });
 
-test("nothing yet: it says what to do next", async () => {
+test("suggests the next step when the cluster is empty", async () => {
   shown = await show({ ...WELL, ippools: [], virtualips: [], services: [] });
   await browser.open(shown.url, { width: 360 });
   await browser.until(READY);
@@ -99,30 +99,27 @@ test.each([
   [360, "dark"],
   [1440, "light"],
   [1440, "dark"],
-] as const)(
-  "500 addresses, 30 pools and long names at %i px, %s: all within the window, and readable",
-  async (width, scheme) => {
-    const long = "a-name-as-long-as-kubernetes-allows-it-to-be-which-is-63-letters";
-    shown = await show({
-      ...WELL,
-      ippools: Array.from({ length: 30 }, (_, index) =>
-        pool(`${long}-${index}`, [`10.${index}.0.0/24`, `fd00:${index}::/64`]),
+] as const)("fits 500 addresses, 30 pools and long names readably in %i px, %s", async (width, scheme) => {
+  const long = "a-name-as-long-as-kubernetes-allows-it-to-be-which-is-63-letters";
+  shown = await show({
+    ...WELL,
+    ippools: Array.from({ length: 30 }, (_, index) =>
+      pool(`${long}-${index}`, [`10.${index}.0.0/24`, `fd00:${index}::/64`]),
+    ),
+    virtualips: Array.from({ length: 500 }, (_, index) =>
+      vip(
+        `10.${index % 30}.0.${1 + Math.floor(index / 30)}`,
+        index % 9 === 0 ? long : "web",
+        index % 7 === 0 ? {} : { holder: index % 5 === 0 ? long : "n1" },
       ),
-      virtualips: Array.from({ length: 500 }, (_, index) =>
-        vip(
-          `10.${index % 30}.0.${1 + Math.floor(index / 30)}`,
-          index % 9 === 0 ? long : "web",
-          index % 7 === 0 ? {} : { holder: index % 5 === 0 ? long : "n1" },
-        ),
-      ),
-      nodes: [node("n1"), node(long)],
-      services: [service("web", { told: ["PoolExhausted", long] })],
-    });
-    shown.change("virtualips", vip("10.1.0.1", long, { holder: "n2", epoch: 2 }));
-    await browser.open(shown.url, { width, scheme });
-    await browser.until(READY);
-    expect(await browser.ask("document.querySelectorAll('#addresses tr').length")).toBe(500);
-    expect(await browser.ask("document.documentElement.scrollWidth")).toBe(width);
-    expect(await browser.ask(CONTRAST)).toBeGreaterThan(4.5);
-  },
-);
+    ),
+    nodes: [node("n1"), node(long)],
+    services: [service("web", { told: ["PoolExhausted", long] })],
+  });
+  shown.change("virtualips", vip("10.1.0.1", long, { holder: "n2", epoch: 2 }));
+  await browser.open(shown.url, { width, scheme });
+  await browser.until(READY);
+  expect(await browser.ask("document.querySelectorAll('#addresses tr').length")).toBe(500);
+  expect(await browser.ask("document.documentElement.scrollWidth")).toBe(width);
+  expect(await browser.ask(CONTRAST)).toBeGreaterThan(4.5);
+});

@@ -12,7 +12,7 @@ async function stateOf({ url }: Shown): Promise<PageState> {
   return (await (await fetch(`${url}state`)).json()) as PageState;
 }
 
-test("the same as the status of the command, in the order in which people look", async () => {
+test("serves the same data as the status command, sorted for display", async () => {
   shown = await show({
     ...WELL,
     ippools: [pool("large", ["10.1.0.0/24", "fd00::/64"]), pool("lan", ["10.0.0.9-10.0.0.10"])],
@@ -38,7 +38,7 @@ test("the same as the status of the command, in the order in which people look",
   });
 });
 
-test("a move is listed, and its address marked; one that changed otherwise has not moved", async () => {
+test("lists a move and highlights its address, and ignores other changes", async () => {
   const [web, dns] = [vip("10.0.0.10", "web", { holder: "n1" }), vip("10.0.0.11", "dns", { holder: "n1" })];
   shown = await show({ ...WELL, virtualips: [web, dns] });
   shown.change("virtualips", vip("10.0.0.10", "web", { holder: "n2", epoch: 2 }));
@@ -54,7 +54,7 @@ test("a move is listed, and its address marked; one that changed otherwise has n
   ]);
 });
 
-test("while the API server is silent, nobody is taken for dead", async () => {
+test("shows no node as dead while the API server is unresponsive", async () => {
   shown = await show(WELL);
   shown.silence(300_000);
   const old = [speaker("n1", 300_000), speaker("n2", 300_000)];
@@ -64,7 +64,7 @@ test("while the API server is silent, nobody is taken for dead", async () => {
   ]);
 });
 
-test("who asks for what", async () => {
+test("responds according to the request's path, method and host", async () => {
   shown = await show(WELL);
   const { url } = shown;
   const answers = await Promise.all([

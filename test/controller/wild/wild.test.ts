@@ -85,7 +85,7 @@ async function comeToRest(wild: Wild, watch: Watch, who: "new" | "last"): Promis
   checkSharing(wild);
 }
 
-describe("everything at once", () => {
+describe("upholds the allocation invariants under random edits and faults", () => {
   async function run(seed: number): Promise<void> {
     const wild = createWild(seed);
     const watch: Watch = {

@@ -155,22 +155,22 @@ describe("the chart", () => {
     return objectsOf(stdout);
   }
 
-  test("passes helm lint, strictly", async () => {
+  test("passes helm lint --strict", async () => {
     const { code, stdout } = await helm("lint", "--strict", chartPath);
     expect(stdout).toContain("1 chart(s) linted, 0 chart(s) failed");
     expect(code).toBe(0);
   });
 
-  test("is the plain manifest, whatever namespace its release lives in", async () => {
+  test("renders the plain manifest, whatever the release's namespace", async () => {
     expect(await render([])).toEqual(plain);
     expect(await render([], "--namespace", "berth-system")).toEqual(plain);
   });
 
-  test.each(effects)("$set changes what it is for", async ({ set, changes }) => {
+  test.each(effects)("$set has exactly the intended effect", async ({ set, changes }) => {
     expect(differences(plain, await render([set]))).toEqual(changes);
   });
 
-  test("every value has an effect that is tried here", () => {
+  test("every value is covered by a test", () => {
     const values = leavesOf(load(readFileSync(join(chartPath, "values.yaml"), "utf8"))).map(([path]) => path);
     const isTried = (path: string) => OWN.test(path) || effects.some(({ set }) => set.startsWith(path));
     expect(values.filter((path) => !isTried(path))).toEqual([]);
@@ -184,7 +184,7 @@ describe("the chart", () => {
     { set: "speaker.announceEvery=often", says: ["/speaker/announceEvery", "want integer"] },
     { set: "crds.keep=yes", says: ["/crds/keep", "want boolean"] },
     { set: "image.repository=", says: ["/image/repository", "want 1"] },
-  ])("$set is refused with the key and what is expected", async ({ set, says }) => {
+  ])("$set is rejected with the key and the expected value", async ({ set, says }) => {
     const { code, stderr } = await template([set]);
     expect(code).toBe(1);
     for (const part of says) expect(stderr).toContain(part);
@@ -223,7 +223,7 @@ describe("the chart", () => {
     expect(addressOf("10.0.0.7", endpoint?.relabelings)).toBe("10.0.0.7:7474");
   });
 
-  test("the controller may reach the API server behind the port that is told, and is reached where it is probed", async () => {
+  test("the network policy lets the controller reach the API server's configured port, and admits its probes", async () => {
     const objects = await render(["networkpolicies.enabled=true", "networkpolicies.apiPort=16443"]);
     const port = controllerCommand().getOptionValue("healthPort");
     expect(objects["NetworkPolicy berth-controller"]).toMatchObject({

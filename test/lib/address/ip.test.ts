@@ -42,7 +42,7 @@ const SPELLINGS = [
   },
 ];
 
-describe("spelling", () => {
+describe("canonical form", () => {
   test.each(SPELLINGS)("$text", ({ text, canonical, name, bytes }) => {
     const parsed = ip(text);
     expect(formatIp(parsed)).toBe(canonical);
@@ -53,7 +53,7 @@ describe("spelling", () => {
   });
 });
 
-describe("refused texts", () => {
+describe("rejects invalid text", () => {
   const TEXTS = [
     "",
     " 10.0.0.1",
@@ -78,11 +78,11 @@ describe("refused texts", () => {
     expect(parseIp(text).ok).toBe(false);
   });
 
-  test("a zone is refused with a way out", () => {
+  test("rejects a zone and suggests a remedy", () => {
     expect(parseIp("fe80::1%eth0")).toEqual({ ok: false, reason: expect.stringContaining('remove "%') });
   });
 
-  test("only 4 or 16 bytes are an address", () => {
+  test("accepts only 4 or 16 bytes as an address", () => {
     for (const length of [0, 3, 5, 15, 17]) expect(() => ipFromBytes(new Uint8Array(length))).toThrow(RangeError);
   });
 });

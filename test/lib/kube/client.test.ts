@@ -70,7 +70,7 @@ describe("requests", () => {
     expect(seen?.headers).toMatchObject({ "content-type": contentType, "user-agent": "berth-test/0" });
   });
 
-  test("the other verbs", async () => {
+  test("sends the other HTTP verbs", async () => {
     const { server, api } = await start((_, response) => json(response, 201, {}));
     await api.get("/a");
     await api.create("/a", { b: 1 });
@@ -86,7 +86,7 @@ describe("requests", () => {
     expect(server.seen[1]?.headers["content-type"]).toBe("application/json");
   });
 
-  test("an answer that would take all memory is not read to its end", async () => {
+  test("stops reading an oversized response", async () => {
     const { api } = await start((_, response) => {
       const more = (): void => {
         while (!response.destroyed && response.write("x".repeat(1_048_576)));
@@ -97,7 +97,7 @@ describe("requests", () => {
     await expect(api.get("/a")).rejects.toMatchObject({ code: "api-too-long" });
   });
 
-  test("whatever becomes of a call, the token that it was made with is not logged", async () => {
+  test("never logs the token, whatever the outcome of the request", async () => {
     const { server, api } = await start(
       ({ url }, response) => {
         if (url === "/refused") json(response, 401, status(401, "Unauthorized"));
@@ -138,12 +138,12 @@ describe("requests", () => {
     });
   });
 
-  test("an answer of a proxy that is no Status still says the number", async () => {
+  test("reports the HTTP status of a proxy response that is not a Status object", async () => {
     const { api } = await start((_, response) => response.writeHead(502).end("<html>"));
     await expect(api.get("/x")).rejects.toMatchObject({ code: "api-refused", status: 502, reason: "" });
   });
 
-  test("no answer in time is api-timeout, nobody there is api-unreachable", async () => {
+  test("reports api-timeout for a late response and api-unreachable when nothing listens", async () => {
     const { server, api } = await start(() => {});
     await expect(api.get("/x", { timeoutMs: 50 })).rejects.toMatchObject({ code: "api-timeout", status: undefined });
     await server.close();
@@ -157,7 +157,7 @@ describe("requests", () => {
 });
 
 describe("credentials", () => {
-  test("a token that rotated is read again after a 401 and after the connections were closed", async () => {
+  test("rereads a rotated token after a 401 and after the connections were closed", async () => {
     const directory = mkdtempSync(join(tmpdir(), "berth-token-"));
     const tokenFile = join(directory, "token");
     try {
@@ -184,7 +184,7 @@ describe("credentials", () => {
     }
   });
 
-  test("name and password, and a plain token", async () => {
+  test("supports basic authentication and a static token", async () => {
     const basic = await start((_, response) => json(response, 200, {}), { username: "me", password: "pw" });
     await basic.api.get("/a");
     expect(basic.server.seen[0]?.headers["authorization"]).toBe(`Basic ${btoa("me:pw")}`);
@@ -197,7 +197,7 @@ describe("credentials", () => {
 });
 
 describe("watch", () => {
-  test("events in order, then one end without an error when the server closes", async () => {
+  test("delivers events in order, then ends once without an error when the server closes", async () => {
     const { server, api } = await start((_, response) => {
       response.writeHead(200);
       response.write(event("ADDED", { a: 1 }));
@@ -213,7 +213,7 @@ describe("watch", () => {
     expect(server.seen[0]?.url).toBe("/api/v1/services?watch=true&resourceVersion=5&allowWatchBookmarks=true");
   });
 
-  test("an ERROR event reaches the handler as such", async () => {
+  test("passes an ERROR event to the handler", async () => {
     const { api } = await start((_, response) => response.writeHead(200).end(event("ERROR", status(410, "Expired"))));
     const one = watch(api);
     await one.ended;
@@ -223,19 +223,19 @@ describe("watch", () => {
   test.each([
     [410, "gone"],
     [403, "api-refused"],
-  ])("a refusal with %i ends it with %s", async (code, expected) => {
+  ])("ends on HTTP status %i with %s", async (code, expected) => {
     const { api } = await start((_, response) => json(response, code, status(code, "X")));
     expect(await watch(api).ended).toMatchObject({ code: expected, status: code });
   });
 
-  test("a refusal says what the server says, and when to come again", async () => {
+  test("reports the server's message and Retry-After when rejected", async () => {
     const refusal = status(429, "TooManyRequests");
     const { api } = await start((_, response) => json(response, 429, refusal, { "retry-after": "3" }));
     const said = { message: "said TooManyRequests", reason: "TooManyRequests", retryAfterMs: 3000 };
     expect(await watch(api).ended).toMatchObject({ code: "api-refused", status: 429, ...said });
   });
 
-  test("however its bytes are cut, the events are the same", async () => {
+  test("delivers the same events however the stream is chunked", async () => {
     const { api } = await start(async (_, response) => {
       response.writeHead(200);
       const bytes = Buffer.from(event("ADDED", { name: "Grüße, 世界" }) + event("MODIFIED", { b: 2 }));
@@ -253,7 +253,7 @@ describe("watch", () => {
     ]);
   });
 
-  test("a line that cannot be read ends it: what was in it is lost", async () => {
+  test("ends on an unparsable line, because its event is lost", async () => {
     const { api } = await start((_, response) => {
       response.writeHead(200).write(`${event("ADDED", {})}{"type":\n${event("ADDED", { late: true })}`);
     });
@@ -263,7 +263,7 @@ describe("watch", () => {
     expect(one.ends).toHaveLength(1);
   });
 
-  test("a reset connection ends it with api-unreachable", async () => {
+  test("ends with api-unreachable when the connection is reset", async () => {
     const { api } = await start((_, response) => {
       response.writeHead(200).write(event("ADDED", {}));
       setImmediate(() => response.socket?.resetAndDestroy());
@@ -271,7 +271,7 @@ describe("watch", () => {
     expect(await watch(api).ended).toMatchObject({ code: "api-unreachable" });
   });
 
-  test("nothing heard for watchIdleMs ends it with api-timeout", async () => {
+  test("ends with api-timeout after watchIdleMs without data", async () => {
     // Long enough for the event to arrive on a machine under load.
     const { api } = await start((_, response) => response.writeHead(200).write(event("ADDED", {})), undefined, 1_000);
     const one = watch(api);
@@ -279,7 +279,7 @@ describe("watch", () => {
     expect(one.events).toHaveLength(1);
   });
 
-  test("close ends it once, and the server sees it go", async () => {
+  test("ends once on close and disconnects from the server", async () => {
     const gone = Promise.withResolvers<void>();
     const { api } = await start((_, response) => {
       response.on("close", gone.resolve);

@@ -40,7 +40,7 @@ const until = async (condition: () => boolean): Promise<void> => {
 };
 
 describe("connections", () => {
-  test("requests one after the other share one", async () => {
+  test("reuses one connection for sequential requests", async () => {
     const sockets = new Set<unknown>();
     const one = await server((_, response) => {
       sockets.add(response.socket);
@@ -54,7 +54,7 @@ describe("connections", () => {
     expect(sockets.size).toBe(1);
   });
 
-  test("there are at most 272; what is too much waits and is not lost", async () => {
+  test("opens at most 272 and queues further requests", async () => {
     const waiting: (() => void)[] = [];
     const one = await server((_, response) => waiting.push(() => json(response, 200, {})));
     const api = client(one);
@@ -69,7 +69,7 @@ describe("connections", () => {
     expect(await Promise.all(all)).toHaveLength(284);
   });
 
-  test("a request that waits for one is ended with the others", async () => {
+  test("aborts queued requests together with the active ones", async () => {
     const one = await server(() => {});
     const api = client(one);
     const all = Array.from({ length: 274 }, () => api.get("/a").catch((error: { code: string }) => error.code));
@@ -79,7 +79,7 @@ describe("connections", () => {
     await until(() => one.connections.size === 0);
   });
 
-  test("the path of the server goes before the path of a call", async () => {
+  test("prefixes request paths with the server URL's path", async () => {
     const one = await server(good);
     const config = one.config();
     Object.assign(config.clusters[0] ?? {}, { server: `${config.clusters[0]?.server}/k8s/clusters/c-1/` });
@@ -89,7 +89,7 @@ describe("connections", () => {
 });
 
 describe("TLS", () => {
-  test("a server whose authority is trusted is spoken to, and no other", async () => {
+  test("connects only to a server with a trusted CA", async () => {
     const one = await server(good, certificate("old-server"));
     expect(await client(one, {}, { caFile: fixture("old-ca.pem") }).get("/a")).toEqual({ good: true });
     const stranger = client(one, {}, { caFile: fixture("new-ca.pem") });
@@ -100,7 +100,7 @@ describe("TLS", () => {
     await expect(named.get("/a")).rejects.toMatchObject({ code: "api-unreachable" });
   });
 
-  test("a client certificate is shown, in watches too", async () => {
+  test("presents the client certificate, also for watches", async () => {
     const names: unknown[] = [];
     const tls = { ...certificate("old-server"), ca: readFileSync(fixture("old-ca.pem")), requestCert: true };
     const one = await server((_, response) => {
@@ -116,7 +116,7 @@ describe("TLS", () => {
     expect(names).toEqual(["berth-test-client", "berth-test-client"]);
   });
 
-  test("an authority that rotated is trusted from the next reading on; what is under way ends in peace", async () => {
+  test("trusts a rotated CA after reloading, and lets active requests finish", async () => {
     const directory = mkdtempSync(join(tmpdir(), "berth-ca-"));
     undo.push(() => rmSync(directory, { recursive: true }));
     const caFile = join(directory, "ca.pem");
@@ -143,7 +143,7 @@ describe("TLS", () => {
     expect(await api.get("/a")).toEqual({ good: true });
   });
 
-  test("one on which nothing was heard in time is not used again", async () => {
+  test("does not reuse a connection that timed out", async () => {
     const used: unknown[] = [];
     const one = await server((request, response) => {
       used.push(response.socket);
@@ -156,7 +156,7 @@ describe("TLS", () => {
     expect(used.map((socket) => used.indexOf(socket))).toEqual([0, 0, 2]);
   });
 
-  test("a server that never finishes the handshake does not hold a request longer than it may take", async () => {
+  test("times out a request whose handshake never finishes", async () => {
     const sockets = new Set<Socket>();
     const mute = createServer((socket) => sockets.add(socket));
     await new Promise<void>((resolve) => mute.listen(0, "127.0.0.1", resolve));

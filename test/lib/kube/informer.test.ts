@@ -53,7 +53,7 @@ async function relistAs(resourceVersion: string, ...items: Json[]): Promise<void
 }
 
 describe("the informer", () => {
-  test("before the first list it is empty and not synced; then all keys are told, sorted, and synced once", async () => {
+  test("is empty and unsynced until the first list, then reports all keys sorted and syncs once", async () => {
     informer.start();
     expect([informer.synced, informer.list()]).toEqual([false, []]);
     expect(api.last).toMatchObject({
@@ -69,7 +69,7 @@ describe("the informer", () => {
     expect(watch().query).toMatchObject({ labelSelector: "a=b", resourceVersion: "10", allowWatchBookmarks: "true" });
   });
 
-  test("a list after a doubt that hangs is given up after 10 s, and asked for again with the time of any list", async () => {
+  test("abandons a hanging staleness relist after 10 s and retries with the normal timeout", async () => {
     await synced(widget("a", "1", "red"));
     informer.relistIfStale();
     const doubted = api.last;
@@ -80,7 +80,7 @@ describe("the informer", () => {
     expect(api.last.options).toMatchObject({ timeoutMs: 30_000 });
   });
 
-  test("events change the cache and are told", async () => {
+  test("applies events to the cache and reports them", async () => {
     await synced(widget("a", "1", "red"));
     const { onEvent } = watch().handlers;
     onEvent("ADDED", widget("b", "11", "blue"));
@@ -90,7 +90,7 @@ describe("the informer", () => {
     expect([informer.list(), told]).toEqual([["grey"], ["ns/b", "ns/a", "ns/b"]]);
   });
 
-  test("the same state again is not told, a deletion of the unknown neither, a bookmark neither", async () => {
+  test("does not report unchanged objects, deletions of unknown objects or bookmarks", async () => {
     await synced(widget("a", "1", "red"));
     const { onEvent } = watch().handlers;
     onEvent("ADDED", widget("b", "11", "blue"));
@@ -108,14 +108,14 @@ describe("the informer", () => {
     expect(informer.list()).not.toBe(before);
   });
 
-  test("a relist finds what came, changed and went, and tells nothing of the rest", async () => {
+  test("reports only added, changed and deleted objects after a relist", async () => {
     await synced(widget("gone", "1", "red"), widget("kept", "2", "red"), widget("new", "3", "red"));
     await relistAs("30", widget("kept", "2", "red"), widget("new", "25", "blue"), widget("more", "26", "pink"));
     expect(told).toEqual(["ns/gone", "ns/more", "ns/new"]);
     expect([informer.get("ns/gone"), informer.get("ns/new")]).toEqual([undefined, "blue"]);
   });
 
-  test("an object deleted and made again under its name is told", async () => {
+  test("reports an object that was deleted and recreated with the same name", async () => {
     await synced(widget("a", "1", "red"));
     await relistAs("30", {
       ...fields(widget("a", "1", "blue")),
@@ -124,14 +124,14 @@ describe("the informer", () => {
     expect([told, informer.get("ns/a")]).toEqual([["ns/a"], "blue"]);
   });
 
-  test("after a rollback the older state is what counts", async () => {
+  test("accepts the older state after a rollback", async () => {
     await synced(widget("a", "9", "red"), widget("b", "8", "red"));
     await relistAs("5", widget("a", "4", "blue"));
     expect([told, informer.list()]).toEqual([["ns/a", "ns/b"], ["blue"]]);
     expect(watch().query["resourceVersion"]).toBe("5");
   });
 
-  test("an object that cannot be read is counted, and its last readable state stays", async () => {
+  test("counts an unparsable object and keeps its last valid state", async () => {
     const name = 'berth_informer_unreadable_total{resource="widgets"}';
     const count = async () => {
       const line = (await renderMetrics()).split("\n").find((one) => one.startsWith(name));
@@ -148,7 +148,7 @@ describe("the informer", () => {
     expect([informer.list(), told]).toEqual([["green"], ["ns/a"]]);
   });
 
-  test("pages are put together", async () => {
+  test("combines the pages of a list", async () => {
     informer.start();
     await api.last.answer({ metadata: { resourceVersion: "10", continue: "t" }, items: [widget("a", "1", "red")] });
     expect([informer.synced, api.last.options?.query?.["continue"]]).toEqual([false, "t"]);
@@ -156,7 +156,7 @@ describe("the informer", () => {
     expect([informer.synced, informer.list()]).toEqual([true, ["red", "blue"]]);
   });
 
-  test("410 inside the watch lists again; later events of that watch do not count", async () => {
+  test("relists on a 410 in the watch and ignores that watch's later events", async () => {
     await synced(widget("a", "1", "red"));
     const first = watch();
     first.handlers.onEvent("ERROR", { kind: "Status", code: 410, reason: "Expired" });
@@ -180,7 +180,7 @@ describe("the informer", () => {
     expect([api.watches.length, watch().query["resourceVersion"], api.calls.length]).toEqual([2, "15", 1]);
   });
 
-  test("retryNow ends a back-off, and a list that failed is made again", async () => {
+  test("retryNow ends a back-off and repeats a failed list", async () => {
     informer.start();
     await api.last.refuse(new KubeError("api-unreachable", "refused"));
     expect(api.calls).toHaveLength(1);
@@ -188,7 +188,7 @@ describe("the informer", () => {
     expect(api.calls).toHaveLength(2);
   });
 
-  test("a silent watch is given up after 90 s, by time alone", async () => {
+  test("abandons a watch after 90 s without data", async () => {
     await synced();
     await time.advance(60_000);
     watch().handlers.onEvent("BOOKMARK", { metadata: { resourceVersion: "20" } });
@@ -206,7 +206,7 @@ describe("the informer", () => {
     expect(informer.list()).toEqual(["red"]);
   });
 
-  test("a handler that calls back into the informer is served in its turn, one that throws costs nobody an event", async () => {
+  test("queues re-entrant calls from handlers, and loses no event when a handler throws", async () => {
     await synced();
     const broken = createInformer<string>(
       api,

@@ -34,17 +34,17 @@ describe("loadKubeConfig", () => {
     );
   });
 
-  test("where a person works another program may log in, and nothing else", () => {
+  test("allows only exec login plugins, and only for interactive use", () => {
     const at = { isInteractive: true };
     expect(loadKubeConfig(write({ exec: { command: "log-me-in" } }), at).getCurrentUser()).toMatchObject({ name: "u" });
     expect(() => loadKubeConfig(write({ "auth-provider": { name: "oidc" } }), at)).toThrow("with auth-provider oidc");
   });
 
-  test("a kubeconfig that is not there is bad-config", () => {
+  test("reports a missing kubeconfig as bad-config", () => {
     expect(() => loadKubeConfig("/nonexistent/kubeconfig")).toThrow(expect.objectContaining({ code: "bad-config" }));
   });
 
-  test("without any, and outside of a pod, the way out is told", () => {
+  test("suggests a remedy when there is no kubeconfig outside a pod", () => {
     const before = process.env;
     process.env = { HOME: directory };
     try {
@@ -56,7 +56,7 @@ describe("loadKubeConfig", () => {
     }
   });
 
-  test("a mistake in it is told by its place, and no line of the file is logged", () => {
+  test("reports the position of a syntax error without logging the file's content", () => {
     const file = join(directory, "kubeconfig");
     writeFileSync(file, "users:\n- name: u\n  user:\n    token: hunter2\n   client: bad\n");
     const lines: string[] = [];
@@ -70,7 +70,7 @@ describe("loadKubeConfig", () => {
     expect(lines.join("")).not.toContain("hunter2");
   });
 
-  test("of several in KUBECONFIG the earlier ones count, as for kubectl; one that is not there is left out", () => {
+  test("prefers earlier files in KUBECONFIG, as kubectl does, and skips missing ones", () => {
     const named = (name: string, cluster: string): string => {
       const file = join(directory, name);
       const clusters = [{ name: "c", cluster: { server: `http://${cluster}` } }];
@@ -95,7 +95,7 @@ describe("loadKubeConfig", () => {
     }
   });
 
-  test("one whose token file is not there is bad-config, too", () => {
+  test("reports a missing token file as bad-config", () => {
     const file = write({ tokenFile: "token" });
     const said = expect.stringContaining(join(directory, "token"));
     expect(() => loadKubeConfig(file)).toThrow(expect.objectContaining({ code: "bad-config", message: said }));
@@ -127,15 +127,15 @@ describe("a user's tokenFile", () => {
   }
   const logins = ["Bearer first", "Bearer first", "Bearer second"];
 
-  test("is read, from the kubeconfig's folder on, and again when it changes", async () => {
+  test("is resolved relative to the kubeconfig and reread when it changes", async () => {
     expect(await loginsOf({ tokenFile: "secrets/token" }, loadKubeConfig)).toEqual(logins);
   });
 
-  test("counts before a token beside it", async () => {
+  test("takes precedence over an inline token", async () => {
     expect(await loginsOf({ token: "old", tokenFile: "secrets/token" }, loadKubeConfig)).toEqual(logins);
   });
 
-  test("of a file that KUBECONFIG names, too", async () => {
+  test("also works for a file named in KUBECONFIG", async () => {
     const before = process.env["KUBECONFIG"];
     const load = (file: string) => {
       process.env["KUBECONFIG"] = file;

@@ -4,7 +4,7 @@ import { LineSplitter, MAX_LINE_BYTES } from "../../../lib/kube/lines.ts";
 const split = (splitter: LineSplitter, text: string) => splitter.push(Buffer.from(text));
 
 describe("LineSplitter", () => {
-  test("gives lines when their end has come, and nothing for empty ones", () => {
+  test("returns complete lines and skips empty ones", () => {
     const splitter = new LineSplitter();
     expect(split(splitter, "one\ntw")).toEqual({ ok: true, value: ["one"] });
     expect(split(splitter, "")).toEqual({ ok: true, value: [] });
@@ -13,14 +13,14 @@ describe("LineSplitter", () => {
     expect(split(splitter, "five\r\n")).toEqual({ ok: true, value: ["five\r"] });
   });
 
-  test("a character cut in two is whole again", () => {
+  test("reassembles a character split across chunks", () => {
     const splitter = new LineSplitter();
     const bytes = Buffer.from("世\n");
     expect(splitter.push(bytes.subarray(0, 2))).toEqual({ ok: true, value: [] });
     expect(splitter.push(bytes.subarray(2))).toEqual({ ok: true, value: ["世"] });
   });
 
-  test("keeps no more than its bound, and a line of just that length", () => {
+  test("limits its buffer, and accepts a line of exactly the limit", () => {
     const most = new LineSplitter();
     expect(split(most, "x".repeat(MAX_LINE_BYTES))).toEqual({ ok: true, value: [] });
     const whole = split(most, "\n");

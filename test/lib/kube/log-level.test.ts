@@ -11,7 +11,7 @@ function program(level: LogLevel = "info") {
   return { log, child, said, follow: createLogLevelHandler(log, "n1") };
 }
 
-test("the annotation counts while it is there, for parts that were made before as well; then the flag does", () => {
+test("the annotation overrides the flag while it is set, also for existing loggers", () => {
   const { log, child, said, follow } = program();
   child.debug({}, "not yet");
   follow("n1", undefined);
@@ -28,14 +28,14 @@ test("the annotation counts while it is there, for parts that were made before a
   expect([log.level, ...said()]).toEqual(["info", "info Log level set"]);
 });
 
-test("to say less is told before it counts", () => {
+test("logs a change to a quieter level before applying it", () => {
   const { child, said, follow } = program();
   follow("n1", "error");
   child.warn({}, "no");
   expect(said()).toEqual(["info Log level set"]);
 });
 
-test("a value that is no level is told with those that are, and changes nothing", () => {
+test("ignores an invalid level and logs the valid ones", () => {
   const { log, said, follow } = program("error");
   follow("n1", "verbose");
   expect([log.level, ...said()]).toEqual([

@@ -43,8 +43,8 @@ function setUp(concurrency = 2, name = "test") {
 const done: Outcome = { type: "done" };
 const retry: Outcome = { type: "retry", error: new BerthError("conflict", "again") };
 
-describe("the loop", () => {
-  test("nothing runs before start, then as many as allowed", async () => {
+describe("the reconcile loop", () => {
+  test("runs nothing before start, then up to the concurrency limit", async () => {
     const { loop, keys, run } = setUp();
     for (const key of ["a", "b", "c"]) loop.add(key);
     expect(keys()).toEqual([]);
@@ -54,7 +54,7 @@ describe("the loop", () => {
     expect([keys(), loop.size]).toEqual([["a", "b", "c"], 2]);
   });
 
-  test("a key added while it runs runs once more, never beside itself", async () => {
+  test("reruns a key that is added while it runs, but never concurrently", async () => {
     const { loop, keys, run } = setUp();
     loop.start();
     loop.add("a");
@@ -66,7 +66,7 @@ describe("the loop", () => {
     expect([keys(), loop.size]).toEqual([["a", "a"], 0]);
   });
 
-  test("requeue looks again after its time", async () => {
+  test("reruns a requeued key after its delay", async () => {
     const { loop, keys, run, time } = setUp();
     loop.start();
     loop.add("a");
@@ -77,7 +77,7 @@ describe("the loop", () => {
     expect(keys()).toEqual(["a", "a"]);
   });
 
-  test("retry backs off, what is thrown too, and done starts the back-off again", async () => {
+  test("backs off on retry and on exceptions, and resets the back-off on done", async () => {
     const { loop, run, time, keys } = setUp();
     loop.start();
     loop.add("a");
@@ -94,7 +94,7 @@ describe("the loop", () => {
     expect(keys()).toHaveLength(5);
   });
 
-  test("a server that asks to wait is not asked before", async () => {
+  test("honours the server's Retry-After", async () => {
     const { loop, run, time, keys } = setUp();
     loop.start();
     loop.add("a");
@@ -119,7 +119,7 @@ describe("the loop", () => {
     expect(keys()).toEqual(["a", "a"]);
   });
 
-  test("a delay that ends while all workers are busy is served when one is free", async () => {
+  test("runs a delayed key once a worker is free", async () => {
     const { loop, run, time, keys } = setUp(1);
     loop.start();
     loop.add("busy");
@@ -130,7 +130,7 @@ describe("the loop", () => {
     expect(keys()).toEqual(["busy", "late"]);
   });
 
-  test("stop begins nothing more and waits for what is under way", async () => {
+  test("stop starts no more runs and waits for the active ones", async () => {
     const { loop, run, time, keys } = setUp(1);
     loop.start();
     loop.add("a");

@@ -12,21 +12,21 @@ const first = { ...whole, last: false };
 const last = { ...whole, first: false };
 
 describe("a list that replaces everything", () => {
-  test("an object of a known version is not read again", () => {
+  test("does not parse an object again if its version is known", () => {
     const cache = new ObjectCache(textOf);
     cache.apply({ ...whole, items: [thing("a", "5", "old")] });
     const change = cache.apply({ ...whole, items: [thing("a", "5", "new")] });
     expect([change.changed, cache.get("a")]).toEqual([[], "old"]);
   });
 
-  test("after a rollback a known version may be something else", () => {
+  test("parses a known version again after a rollback", () => {
     const cache = new ObjectCache(textOf);
     cache.apply({ ...whole, items: [thing("a", "5", "old")] });
     const change = cache.apply({ ...whole, items: [thing("a", "5", "new")], rolledBack: true });
     expect([change.changed, cache.get("a")]).toEqual([["a"], "new"]);
   });
 
-  test("each page is narrowed as it comes, and counts when the last one is there", () => {
+  test("parses each page on arrival and applies them after the last", () => {
     const read: string[] = [];
     const cache = new ObjectCache((raw) => {
       const text = textOf(raw);
@@ -40,7 +40,7 @@ describe("a list that replaces everything", () => {
     expect(cache.list()).toEqual(["old", "new"]);
   });
 
-  test("the pages of a list that was given up are forgotten", () => {
+  test("discards the pages of an abandoned list", () => {
     const cache = new ObjectCache(textOf);
     cache.apply({ ...first, items: [thing("gone", "1", "old")] });
     cache.apply({ ...first, items: [thing("a", "2", "new")] });

@@ -64,53 +64,53 @@ function run(inputs: readonly At[], seed = 1) {
 
 const rows: readonly [name: string, before: readonly At[], last: At, effects: readonly string[], phase: string][] = [
   ["start lists without a resourceVersion", [], start, ["list 1 limit=500"], "listing"],
-  ["start twice is once", [start], start, [], "listing"],
+  ["ignores a second start", [start], start, [], "listing"],
   [
-    "the last page is delivered and watched from",
+    "delivers the last page and watches from its version",
     [start],
     [0, listed(1, "100")],
     ["replace 1", "watch 2 from 100"],
     "watching",
   ],
   [
-    "a page that is not the last is delivered at once, and the next one asked for",
+    "delivers the first page at once and requests the next",
     [start],
     [0, listed(1, "100", [a], "t")],
     ["first page 1", "list 2 limit=500&continue=t"],
     "listing",
   ],
   [
-    "so is one in the middle",
+    "delivers a middle page at once and requests the next",
     [start, [0, listed(1, "100", [a], "t")]],
     [0, listed(2, "100", [a, b], "u")],
     ["page 2", "list 3 limit=500&continue=u"],
     "listing",
   ],
   [
-    "the last page says that it is",
+    "marks the last page as last",
     [start, [0, listed(1, "100", [a], "t")]],
     [0, listed(2, "100", [b])],
     ["last page 1", "watch 3 from 100"],
     "watching",
   ],
   [
-    "a list that began anew begins with a first page",
+    "marks the first page of a restarted list as first",
     [start, [0, listed(1, "100", [a], "t")], [5, { type: "relist" }]],
     [6, listed(3, "100", [b])],
     ["replace 1", "watch 4 from 100"],
     "watching",
   ],
   ["an empty list is delivered too", [start], [0, listed(1, "100", [])], ["replace 0", "watch 2 from 100"], "watching"],
-  ["an answer to an older request is ignored", [start, [0, { type: "relist" }]], [0, listed(1, "100")], [], "listing"],
+  ["ignores the response to an older request", [start, [0, { type: "relist" }]], [0, listed(1, "100")], [], "listing"],
   [
-    "a page that is too long: smaller ones, from the first",
+    "restarts with smaller pages when a page is too large",
     [start, [0, listed(1, "100", [a], "t")]],
     [0, { type: "list-failed", request: 2, failure: { kind: "too-long", retryAfterMs: undefined } }],
     ["too-long", "list 3 limit=63"],
     "listing",
   ],
   [
-    "a token that expired between pages: everything at once",
+    "lists without paging when the continue token expires",
     [start, [0, listed(1, "100", [a], "t")]],
     [0, { type: "list-failed", request: 2, failure: expired }],
     ["expired", "list 3"],
@@ -124,7 +124,7 @@ const rows: readonly [name: string, before: readonly At[], last: At, effects: re
     "waiting",
   ],
   [
-    "a list that is not answered backs off",
+    "backs off when a list gets no response",
     [start],
     [0, { type: "list-failed", request: 1, failure: unanswered }],
     ["unanswered wait"],
@@ -138,14 +138,14 @@ const rows: readonly [name: string, before: readonly At[], last: At, effects: re
     "waiting",
   ],
   [
-    "after the wait it lists again",
+    "lists again after the back-off",
     [start, [0, { type: "list-failed", request: 1, failure: refused }]],
     [100, { type: "tick" }],
     ["list 2 limit=500"],
     "listing",
   ],
   [
-    "before the wait is over it does not",
+    "does not list before the back-off ends",
     [start, [0, { type: "list-failed", request: 1, failure: refused }]],
     [49, { type: "tick" }],
     [],
@@ -178,14 +178,14 @@ const rows: readonly [name: string, before: readonly At[], last: At, effects: re
     "watching",
   ],
   [
-    "closed at once without a word is no watch",
+    "backs off when a watch closes at once without events",
     watching,
     [999, { type: "watch-ended", watch: 2, failure: undefined }],
     ["short-watch wait"],
     "waiting",
   ],
   [
-    "closed early with an event is a watch",
+    "resumes at once when a watch closes early after an event",
     [...watching, [5, event(2, "101")]],
     [6, { type: "watch-ended", watch: 2, failure: undefined }],
     ["closed", "watch 3 from 101"],
@@ -199,7 +199,7 @@ const rows: readonly [name: string, before: readonly At[], last: At, effects: re
     "listing",
   ],
   [
-    "410 as the watch's answer lists at once",
+    "relists at once when the watch request returns 410",
     watching,
     [5, { type: "watch-ended", watch: 2, failure: expired }],
     ["expired", "list 3 limit=500"],
@@ -213,63 +213,63 @@ const rows: readonly [name: string, before: readonly At[], last: At, effects: re
     "listing",
   ],
   [
-    "410 again without an event between waits",
+    "backs off on a second 410 without an event in between",
     [...watching, [5, { type: "event-error", watch: 2, failure: expired }], [6, listed(3, "100")]],
     [7, { type: "event-error", watch: 4, failure: expired }],
     ["close 4", "expired wait"],
     "waiting",
   ],
   [
-    "a reset connection waits",
+    "backs off when the connection is reset",
     watching,
     [5, { type: "watch-ended", watch: 2, failure: unanswered }],
     ["unanswered wait"],
     "waiting",
   ],
   [
-    "and then watches from the last version, without a list",
+    "resumes from the last version after a reset, without a list",
     [...watching, [5, event(2, "101")], [5, { type: "watch-ended", watch: 2, failure: unanswered }]],
     [105, { type: "tick" }],
     ["watch 3 from 101"],
     "watching",
   ],
   [
-    "another error event closes and waits",
+    "closes the watch and backs off on any other error event",
     watching,
     [5, { type: "event-error", watch: 2, failure: refused }],
     ["close 2", "refused wait"],
     "waiting",
   ],
   [
-    "429 waits as long as it was told",
+    "waits for Retry-After on a 429",
     watching,
     [5, { type: "watch-ended", watch: 2, failure: throttled }],
     ["throttled wait"],
     "waiting",
   ],
   [
-    "nothing for 90 s: half-open, quiet, or above a rolled-back server. Its version is asked for",
+    "checks the server's version after 90 s idle: the watch may be half-open or the server rolled back",
     watching,
     [WATCH_IDLE_MS, { type: "tick" }],
     ["close 2", "idle", "list 3 limit=1"],
     "listing",
   ],
   [
-    "the watch goes on from where it was, and the one object that came is not taken for all there are",
+    "resumes the watch after the version check, and does not treat its one object as a full list",
     [...watching, [WATCH_IDLE_MS, { type: "tick" }]],
     [WATCH_IDLE_MS, listed(3, "170", [b], "t")],
     ["watch 4 from 100"],
     "watching",
   ],
   [
-    "a lower version than before lists",
+    "relists when the version check returns a lower version",
     [...watching, [WATCH_IDLE_MS, { type: "tick" }]],
     [WATCH_IDLE_MS, listed(3, "90", [b], "t")],
     ["list 4 limit=500"],
     "listing",
   ],
   [
-    "and so does a question that is not answered, after its back-off",
+    "relists after a back-off when the version check gets no response",
     [
       ...watching,
       [WATCH_IDLE_MS, { type: "tick" }],
@@ -279,16 +279,16 @@ const rows: readonly [name: string, before: readonly At[], last: At, effects: re
     ["list 4 limit=500"],
     "listing",
   ],
-  ["one millisecond before it does not", watching, [WATCH_IDLE_MS - 1, { type: "tick" }], [], "watching"],
+  ["does not check the version one millisecond early", watching, [WATCH_IDLE_MS - 1, { type: "tick" }], [], "watching"],
   [
-    "a bookmark starts the 90 s again",
+    "restarts the 90 s idle timer on a bookmark",
     [...watching, [60_000, event(2, "150", "BOOKMARK")]],
     [WATCH_IDLE_MS, { type: "tick" }],
     [],
     "watching",
   ],
   [
-    "rolled back: a list with a lower version is delivered as such",
+    "marks a list with a lower version as rolled back",
     [...watching, [5, { type: "relist" }]],
     [6, listed(3, "90", [])],
     ["replace 0 rolled back", "rolled-back", "watch 4 from 90"],
@@ -302,106 +302,106 @@ const rows: readonly [name: string, before: readonly At[], last: At, effects: re
     "watching",
   ],
   [
-    "rolled back: an event with a lower version is not delivered but lists",
+    "relists instead of delivering an event with a lower version",
     watching,
     [5, event(2, "99")],
     ["close 2", "rolled-back", "list 3 limit=500"],
     "listing",
   ],
   [
-    "a version that is no number is not compared",
+    "does not compare a non-numeric version",
     [start, [0, listed(1, "x9")]],
     [5, event(2, "x1")],
     ["upsert"],
     "watching",
   ],
   [
-    "the relist command in a watch",
+    "relist closes the watch and lists",
     watching,
     [5, { type: "relist" }],
     ["close 2", "commanded", "list 3 limit=500"],
     "listing",
   ],
   [
-    "the relist command in a list starts it again",
+    "relist restarts a list in progress",
     [start],
     [5, { type: "relist" }],
     ["commanded", "list 2 limit=500"],
     "listing",
   ],
   [
-    "a doubt in a watch lists, and waits for that less long: its connection may be as dead as the watch's",
+    "a staleness check relists with a short timeout, because its connection may be dead too",
     watching,
     [5, { type: "relist-if-stale" }],
     ["close 2", "commanded", "list 3 limit=500 within 10 s"],
     "listing",
   ],
   [
-    "for the next page as well",
+    "the short timeout also applies to the next page",
     [...watching, [5, { type: "relist-if-stale" }]],
     [9, listed(3, "101", [a], "t")],
     ["first page 1", "list 4 limit=500&continue=t within 10 s"],
     "listing",
   ],
   [
-    "but for the list after it as long as for any",
+    "the list after a staleness relist has the normal timeout",
     [...watching, [5, { type: "relist-if-stale" }], [10_005, { type: "list-failed", request: 3, failure: unanswered }]],
     [10_105, { type: "tick" }],
     ["list 4 limit=500"],
     "listing",
   ],
   [
-    "after which a doubt waits as long, too",
+    "a further staleness check then has the normal timeout too",
     [...watching, [5, { type: "relist-if-stale" }], [10_005, { type: "list-failed", request: 3, failure: unanswered }]],
     [10_006, { type: "relist-if-stale" }],
     ["commanded", "list 4 limit=500"],
     "listing",
   ],
   [
-    "and where the last list took long: a slow server must not be asked for each of them twice",
+    "a staleness check has the normal timeout after a slow list, so that a slow server is not listed twice",
     [start, [3_000, listed(1, "100", [a], "t")], [5_000, listed(2, "100", [b])]],
     [5_005, { type: "relist-if-stale" }],
     ["close 3", "commanded", "list 4 limit=500"],
     "listing",
   ],
-  ["a doubt in a list lets it go on", [start], [5, { type: "relist-if-stale" }], [], "listing"],
+  ["a staleness check does not interrupt a list", [start], [5, { type: "relist-if-stale" }], [], "listing"],
   [
-    "a doubt while only the version is asked for lists",
+    "a staleness check during a version check relists",
     [...watching, [WATCH_IDLE_MS, { type: "tick" }]],
     [WATCH_IDLE_MS, { type: "relist-if-stale" }],
     ["commanded", "list 4 limit=500 within 10 s"],
     "listing",
   ],
   [
-    "a doubt between two pages lets them come",
+    "a staleness check between pages does not interrupt the list",
     [start, [0, listed(1, "100", [a], "t")], [5, { type: "relist-if-stale" }]],
     [6, listed(2, "100", [b])],
     ["last page 1", "watch 3 from 100"],
     "watching",
   ],
   [
-    "a doubt in a back-off does not wait",
+    "a staleness check ends a back-off",
     [...watching, [5, { type: "watch-ended", watch: 2, failure: unanswered }]],
     [6, { type: "relist-if-stale" }],
     ["commanded", "list 3 limit=500 within 10 s"],
     "listing",
   ],
   [
-    "the relist command in a back-off does not wait",
+    "relist ends a back-off",
     [...watching, [5, { type: "watch-ended", watch: 2, failure: unanswered }]],
     [6, { type: "relist" }],
     ["commanded", "list 3 limit=500"],
     "listing",
   ],
   [
-    "but it does when the server asked for it",
+    "relist honours the server's Retry-After",
     [...watching, [5, { type: "watch-ended", watch: 2, failure: throttled }]],
     [6, { type: "relist" }],
     [],
     "waiting",
   ],
   [
-    "and lists when that time is over",
+    "relist runs once Retry-After has passed",
     [...watching, [5, { type: "watch-ended", watch: 2, failure: throttled }], [6, { type: "relist" }]],
     [7_005, { type: "tick" }],
     ["list 3 limit=500"],
@@ -415,7 +415,7 @@ const rows: readonly [name: string, before: readonly At[], last: At, effects: re
     "watching",
   ],
   [
-    "retry-now does not end what the server asked for",
+    "retry-now honours the server's Retry-After",
     [...watching, [5, { type: "watch-ended", watch: 2, failure: throttled }]],
     [6, { type: "retry-now" }],
     [],
@@ -423,8 +423,8 @@ const rows: readonly [name: string, before: readonly At[], last: At, effects: re
   ],
   ["retry-now leaves a watch alone", watching, [6, { type: "retry-now" }], [], "watching"],
   ["stop closes the watch", watching, [5, { type: "stop" }], ["close 2"], "stopped"],
-  ["stop in a list", [start], [5, { type: "stop" }], [], "stopped"],
-  ["after stop an answer is ignored", [start, [5, { type: "stop" }]], [6, listed(1, "100")], [], "stopped"],
+  ["stop abandons a list", [start], [5, { type: "stop" }], [], "stopped"],
+  ["ignores a response after stop", [start, [5, { type: "stop" }]], [6, listed(1, "100")], [], "stopped"],
   ["after stop a relist is ignored", [start, [5, { type: "stop" }]], [6, { type: "relist" }], [], "stopped"],
   [
     "start after stop lists",
@@ -441,7 +441,7 @@ describe("the reflector", () => {
     expect([result.lines, result.state.phase.type]).toEqual([effects, phase]);
   });
 
-  test("each kind of input occurs in the table", () => {
+  test("the table covers every input type", () => {
     const kinds = new Set(rows.flatMap(([, before, last]) => [...before, last].map(([, input]) => input.type)));
     const all = [
       "event",
@@ -459,7 +459,7 @@ describe("the reflector", () => {
     expect([...kinds].sort()).toEqual(all);
   });
 
-  test("back-off doubles from 0.1 s to 30 s, of which half to all is waited", () => {
+  test("back-off doubles from 0.1 s to 30 s, with a jitter of 50 to 100 %", () => {
     const delays: number[] = [];
     let state = run(watching, 42).state;
     let now = 0;
@@ -478,7 +478,7 @@ describe("the reflector", () => {
     expect(new Set(delays.map((delay, attempt) => (delay / 2 ** attempt).toFixed(3))).size).toBeGreaterThan(5);
   });
 
-  test("an event ends the row of failures, a list alone does not", () => {
+  test("an event resets the failure count, but a list alone does not", () => {
     const failed = run([...watching, [5, { type: "watch-ended", watch: 2, failure: unanswered }]]);
     expect(failed.state.failures).toBe(1);
     const relisted = run([
@@ -506,12 +506,12 @@ describe("the reflector", () => {
     expect(result.lines).toEqual(["list 5 limit=500"]);
   });
 
-  test("Retry-After is the least that is waited, and the wake time says so", () => {
+  test("waits at least for Retry-After and sets the wake time accordingly", () => {
     const result = run([...watching, [5, { type: "watch-ended", watch: 2, failure: throttled }]]);
     expect(result.wakeAt).toBe(7_005);
   });
 
-  test("watches ask for bookmarks and a random life of 240 to 480 s", () => {
+  test("watches request bookmarks and a random timeout of 240 to 480 s", () => {
     const seconds = [1, 2, 3, 4, 5].map((seed) => {
       const effect = run(watching, seed).effects[1];
       if (effect?.type !== "open-watch") throw new Error("no watch");

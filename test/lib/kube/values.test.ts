@@ -44,7 +44,7 @@ describe("resource versions", () => {
     ["6", "6", true, true],
     ["7", "6", true, false],
     ["6", "", true, false],
-  ])("%s after %s, to another object: %s; the store was put back: %s", (version, seen, isOther, expected) => {
+  ])("%s after %s, different object: %s; etcd was restored: %s", (version, seen, isOther, expected) => {
     expect(indicatesEtcdRestore(version, seen, isOther)).toBe(expected);
   });
 

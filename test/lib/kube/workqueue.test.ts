@@ -3,14 +3,14 @@ import { WorkQueue } from "../../../lib/kube/workqueue.ts";
 import { type Random, seededRandom } from "../../../lib/runtime/random.ts";
 
 describe("the work queue", () => {
-  test("keys come out in the order they came in, each once", () => {
+  test("returns keys in FIFO order without duplicates", () => {
     const queue = new WorkQueue();
     for (const key of ["b", "a", "b", "c"]) queue.add(key, 0);
     const keys = [queue.dequeue(1)?.key, queue.dequeue(1)?.key, queue.dequeue(1)?.key, queue.dequeue(1)?.key];
     expect(keys).toEqual(["b", "a", "c", undefined]);
   });
 
-  test("namespaces take turns, each in its order; keys without one have a turn together", () => {
+  test("alternates between namespaces, and treats keys without one as a single namespace", () => {
     const queue = new WorkQueue();
     const keys = ["s:loud/1", "s:loud/2", "s:loud/3", "vip:1", "s:quiet/1", "vip:2", "s:quiet/2"];
     for (const key of keys) queue.add(key, 0);
@@ -22,7 +22,7 @@ describe("the work queue", () => {
     expect(queue.dequeue(1)).toBeUndefined();
   });
 
-  test("a key that is worked on is not given out again, and once more when it was added meanwhile", () => {
+  test("withholds a key while it is processed, and returns it again if it was added meanwhile", () => {
     const queue = new WorkQueue();
     queue.add("a", 0);
     expect(queue.dequeue(5)).toEqual({ key: "a", waitedMs: 5 });
@@ -35,7 +35,7 @@ describe("the work queue", () => {
     expect(queue.dequeue(10)).toBeUndefined();
   });
 
-  test("add-after waits its time, the earlier of two counts, and the wait is measured from when it was due", () => {
+  test("add-after uses the earlier of two delays, and measures queue latency from the due time", () => {
     const queue = new WorkQueue();
     queue.addAfter("a", 100, 0);
     queue.addAfter("a", 50, 10);
@@ -45,7 +45,7 @@ describe("the work queue", () => {
     expect(queue.wakeAt()).toBeUndefined();
   });
 
-  test("what is due comes out earliest first; no delay is now", () => {
+  test("returns due keys earliest first, and treats a zero delay as due", () => {
     const queue = new WorkQueue();
     queue.addAfter("late", 20, 0);
     queue.addAfter("early", 10, 0);
@@ -60,7 +60,7 @@ describe("the work queue", () => {
     expect(queue.wakeAt()).toBe(90);
   });
 
-  test("a delay that ends while the key is worked on is not lost", () => {
+  test("keeps a delay that expires while the key is processed", () => {
     const queue = new WorkQueue();
     queue.add("a", 0);
     queue.dequeue(0);
@@ -88,7 +88,7 @@ describe("the work queue", () => {
     expect(queue.retry("c", 0, 1)).toBe(100);
   });
 
-  test("finish of a key that is not worked on does nothing", () => {
+  test("ignores finish for a key that is not being processed", () => {
     const queue = new WorkQueue();
     queue.add("a", 0);
     queue.finish("a");
@@ -169,7 +169,7 @@ function take(queue: WorkQueue, model: Model, now: number): void {
   model.running.add(taken.key);
 }
 
-test.each(Array.from({ length: 50 }, (_, seed) => seed))("against a model, seed %i", (seed) => {
+test.each(Array.from({ length: 50 }, (_, seed) => seed))("matches the reference model, seed %i", (seed) => {
   const random = seededRandom(seed);
   const queue = new WorkQueue();
   const model = new Model();

@@ -47,7 +47,7 @@ describe.each([
   });
 });
 
-test("decoding keeps to types", () => {
+test("decoding checks types", () => {
   expect([asInteger(1.5), asInteger("1"), asInteger(2 ** 53), asInteger(-3)]).toEqual([
     undefined,
     undefined,
@@ -59,7 +59,7 @@ test("decoding keeps to types", () => {
   expect(texts(["a", 1, null, "b"])).toEqual(["a", "b"]);
 });
 
-test("metadata", () => {
+test("parses metadata", () => {
   const raw = {
     metadata: {
       namespace: "default",
@@ -80,7 +80,7 @@ test("metadata", () => {
   });
 });
 
-test("a Node", () => {
+test("parses a Node", () => {
   const node = parseNode({
     metadata: { name: "n1", labels: { "node.kubernetes.io/exclude-from-external-load-balancers": "" } },
     spec: { taints: [{ key: "node.kubernetes.io/out-of-service", value: "nodeshutdown", effect: "NoExecute" }] },
@@ -125,18 +125,18 @@ describe("EndpointSlice", () => {
     expect(slice).toMatchObject({ service: "web", addressType: "IPv6", endpoints: [{ nodeName: "n1", ...expected }] });
   });
 
-  test.each([[[]], [null]])("with the ports %j nothing reaches its endpoints", (ports) => {
+  test.each([[[]], [null]])("with the ports %j its endpoints get no traffic", (ports) => {
     const endpoints = [{ addresses: ["10.0.0.1"], nodeName: "n1", conditions: { ready: true } }];
     const slice = parseEndpointSlice({ metadata: { name: "web-x" }, addressType: "IPv4", ports, endpoints });
     expect(slice?.endpoints).toEqual([]);
   });
 
-  test("of no known address type", () => {
+  test("handles an unknown address type", () => {
     expect(parseEndpointSlice({ metadata: { name: "x" }, addressType: "IPX" })).toBeUndefined();
   });
 });
 
-test("a Service", () => {
+test("parses a Service", () => {
   const service = parseService({
     metadata: { namespace: "default", name: "web" },
     spec: {
@@ -164,10 +164,10 @@ test("a Service", () => {
   });
 });
 
-describe("a VirtualIP whose parts are missing decides nothing", () => {
+describe("rejects a VirtualIP with missing parts", () => {
   const spec = { address: "10.0.0.1", pool: "first", services: [] };
   test.each([
-    ["as it should be", { spec }, true],
+    ["a valid object is accepted", { spec }, true],
     ["released", { spec, status: { holder: { node: "", epoch: 4 } } }, true],
     ["no address", { spec: { ...spec, address: null } }, false],
     ["a holder without an epoch", { spec, status: { holder: { node: "n1" } } }, false],
@@ -188,7 +188,7 @@ test.each([
   ["02:00:00:00:00", ""],
   ["junk", ""],
   ["", ""],
-])("a holder with the MAC %j is asked for by %j", (mac, read) => {
+])("a holder's MAC %j is read as %j", (mac, read) => {
   const spec = { address: "10.0.0.1", services: [] };
   const status = { holder: { node: "n1", epoch: 4, mac } };
   expect(parseVirtualIP({ metadata: { name: "10.0.0.1" }, spec, status })?.holder?.mac).toBe(read);
@@ -197,19 +197,23 @@ test.each([
 describe("selectors", () => {
   const LABELS: Labels = { rack: "a", edge: "" };
   test.each([
-    ["nothing takes everything", {}, true],
+    ["an empty selector matches everything", {}, true],
     ["a label", { matchLabels: { rack: "a" } }, true],
     ["another value", { matchLabels: { rack: "b" } }, false],
     ["every label", { matchLabels: { rack: "a", zone: "z" } }, false],
     ["In", { matchExpressions: [{ key: "rack", operator: "In", values: ["b", "a"] }] }, true],
-    ["In, not there", { matchExpressions: [{ key: "zone", operator: "In", values: ["z"] }] }, false],
+    ["In, label missing", { matchExpressions: [{ key: "zone", operator: "In", values: ["z"] }] }, false],
     ["NotIn", { matchExpressions: [{ key: "rack", operator: "NotIn", values: ["a"] }] }, false],
-    ["NotIn, not there", { matchExpressions: [{ key: "zone", operator: "NotIn", values: ["z"] }] }, true],
+    ["NotIn, label missing", { matchExpressions: [{ key: "zone", operator: "NotIn", values: ["z"] }] }, true],
     ["Exists, empty value", { matchExpressions: [{ key: "edge", operator: "Exists" }] }, true],
-    ["Exists, a name that every object has", { matchExpressions: [{ key: "constructor", operator: "Exists" }] }, false],
+    [
+      "Exists, a key that is a property of every JavaScript object",
+      { matchExpressions: [{ key: "constructor", operator: "Exists" }] },
+      false,
+    ],
     ["DoesNotExist", { matchExpressions: [{ key: "edge", operator: "DoesNotExist" }] }, false],
     [
-      "both must hold",
+      "labels and expressions must both match",
       { matchLabels: { rack: "a" }, matchExpressions: [{ key: "edge", operator: "DoesNotExist" }] },
       false,
     ],
@@ -219,7 +223,7 @@ describe("selectors", () => {
     expect(matchesSelector(selector, LABELS)).toBe(expected);
   });
 
-  test("no selector takes everything, one that cannot be read takes the whole block", () => {
+  test("a missing selector matches everything, and an invalid one invalidates its whole block", () => {
     expect(matchesSelector(undefined, LABELS)).toBe(true);
     expect(parseL2Rules({ nodeSelector: { matchExpressions: [{ operator: "In" }] } })).toBeUndefined();
     expect(parseL2Rules({ preferred: [{ weight: 1, selector: { matchExpressions: [{}] } }] })).toBeUndefined();
@@ -228,7 +232,7 @@ describe("selectors", () => {
     expect(parseL2Rules(undefined)).toEqual({ interfaces: [], nodeSelector: undefined, preferred: [] });
   });
 
-  test("a node's preference is the sum of the weights that take it", () => {
+  test("a node's preference is the sum of the matching weights", () => {
     const rules = parseL2Rules({
       preferred: [
         { weight: 50, selector: { matchLabels: { rack: "a" } } },
@@ -242,7 +246,7 @@ describe("selectors", () => {
     ]);
   });
 
-  test("rules read back as they were written", () => {
+  test("rules survive serialising and parsing", () => {
     const raw = {
       interfaces: ["eth*"],
       nodeSelector: { matchLabels: { a: "b" }, matchExpressions: [{ key: "c", operator: "Exists" }] },
@@ -263,7 +267,7 @@ describe("conditions", () => {
     { status: "True" },
   ]);
 
-  test("those that can be read", () => {
+  test("keeps only the valid conditions", () => {
     expect(old.map((condition) => condition.type)).toEqual(["A"]);
   });
 

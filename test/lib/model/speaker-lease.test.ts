@@ -70,7 +70,7 @@ describe("the Lease of a speaker", () => {
     expect(again?.meta).toMatchObject({ name: "berth-speaker-n1", labels: { "berth.dev/component": "speaker" } });
   });
 
-  test("a released one has no holder, and no mark is written empty", () => {
+  test("a released Lease has no holder, and empty annotations are omitted", () => {
     const released = parseSpeakerLease(raw({}));
     expect(released).toMatchObject({
       instance: "",
@@ -108,7 +108,7 @@ describe("the Lease of a speaker", () => {
     ["a name that ends in the prefix", raw({}, {}, "berth-speaker-")],
     ["no metadata", {}],
     ["no object", "x"],
-  ])("%s is none", (_, object) => {
+  ])("%s is not a speaker Lease", (_, object) => {
     expect(parseSpeakerLease(object)).toBeUndefined();
   });
 
@@ -131,7 +131,7 @@ describe("the Lease of a speaker", () => {
       ],
     ],
     [
-      "a subnet that is none is left out",
+      "an invalid subnet is left out",
       '[{"name":"b","mac":"02:00:00:00:00:0a","subnets":["10.0.0.0/24","x",7],"carrier":true}]',
       [
         {
@@ -160,14 +160,14 @@ describe("the Lease of a speaker", () => {
         },
       ],
     ],
-    ["a name that no link has leaves the interface out", JSON.stringify([{ ...eth0, name: "x".repeat(16) }]), []],
-    ["a MAC that is none leaves it out", JSON.stringify([{ ...eth0, mac: "02:00:00:00:00" }]), []],
+    ["an interface with an invalid name is left out", JSON.stringify([{ ...eth0, name: "x".repeat(16) }]), []],
+    ["an interface with an invalid MAC is left out", JSON.stringify([{ ...eth0, mac: "02:00:00:00:00" }]), []],
     [
-      "a MAC of a bond that is none is left out",
+      "an invalid bond MAC is left out",
       JSON.stringify([{ ...eth0, bondMacs: ["eth1", 7, "02:00:00:00:00:0C"] }]),
       [{ ...eth0, bondMacs: ["02:00:00:00:00:0c"] }],
     ],
-  ])("facts: %s", (_, text, expected) => {
+  ])("node info: %s", (_, text, expected) => {
     expect(interfacesOf(text)).toEqual(expected);
   });
 
@@ -175,20 +175,20 @@ describe("the Lease of a speaker", () => {
     ["junk", "junk", "", ""],
     ["of the other family", "fe80::1", "fe80::1", ""],
     ["IPv4", "10.0.0.1", "", "10.0.0.1"],
-    ["no link-local one", "2001:db8::1", "", ""],
+    ["not link-local", "2001:db8::1", "", ""],
     ["just before fe80::/10", "fe7f:ffff::1", "", ""],
-    ["just behind it", "fec0::1", "", ""],
+    ["just after fe80::/10", "fec0::1", "", ""],
     ["its last", "febf:ffff:ffff:ffff:ffff:ffff:ffff:ffff", "febf:ffff:ffff:ffff:ffff:ffff:ffff:ffff", ""],
     ["with a zone", "fe80::1%eth0", "", ""],
     ["not in canonical form", "FE80:0::1", "fe80::1", ""],
-    ["no address of four bytes", "10.0.0.256", "", ""],
+    ["an invalid IPv4 address", "10.0.0.256", "", ""],
     ["three numbers", "10.0.1", "", ""],
-  ])("an own address that is %s is taken only where it fits", (_, text, linkLocal, address4) => {
+  ])("validates a node address that is %s", (_, text, linkLocal, address4) => {
     const read = interfacesOf(JSON.stringify([{ ...eth0, linkLocal: text, address4: text }]));
     expect(read).toEqual([{ ...eth0, linkLocal, address4 }]);
   });
 
-  test("own addresses in canonical form, 64 of them at most; none from an older speaker", () => {
+  test("reads at most 64 node addresses in canonical form, and none from an older speaker", () => {
     const read = (addresses?: Json) => interfacesOf(JSON.stringify([{ ...eth0, addresses }]))?.[0]?.addresses;
     expect(read(["10.0.0.1", "FD00::0:1", "junk", 7])).toEqual(["10.0.0.1", "fd00::1"]);
     expect([read(), read("10.0.0.1")]).toEqual([[], []]);
@@ -202,13 +202,13 @@ describe("the Lease of a speaker", () => {
     expect(JSON.parse(serializeInterfaces({ interfaces: many }))).toHaveLength(64);
   });
 
-  test("the node's own order of its interfaces is kept, of two of them and of too many", () => {
+  test("keeps the node's interface order, also when the list is truncated", () => {
     const many = Array.from({ length: 100 }, (_, index) => ({ ...eth0, name: `eth${100 - index}` }));
     const read = interfacesOf(serializeInterfaces({ interfaces: many }));
     expect(read?.map((one) => one.name)).toEqual(many.slice(0, 64).map((one) => one.name));
   });
 
-  test("at most 1,000 addresses that the kernel answers for are written, and read; what is no list says nothing", () => {
+  test("writes and reads at most 1,000 addresses that the kernel replies for, and ignores a non-list", () => {
     const many = Array.from({ length: 1_200 }, (_, index) => `10.0.${index >> 8}.${index & 255}`);
     const written = nodeInfoAnnotations({
       interfaces: [],
@@ -224,7 +224,7 @@ describe("the Lease of a speaker", () => {
     expect([read(JSON.stringify(many))?.length, read("{"), read('["a",1]')]).toEqual([1_000, [], ["a"]]);
   });
 
-  test("equal facts give equal text, whatever the order of the subnets", () => {
+  test("serialises equal node info identically, whatever the order of the subnets", () => {
     const turned = { ...eth0, subnets: [...eth0.subnets].reverse() };
     expect(serializeInterfaces({ interfaces: [turned] })).toBe(serializeInterfaces({ interfaces: [eth0] }));
     expect(serializeInterfaces({ interfaces: [eth0] })).not.toBe(
@@ -243,7 +243,7 @@ describe("the Lease of a speaker", () => {
     expect(isSamePod(left, right)).toBe(expected);
   });
 
-  test("names", () => {
+  test("builds the Lease name and the instance ID", () => {
     expect([speakerLeaseName("n1"), instanceId("pod", "x")]).toEqual(["berth-speaker-n1", "pod/x"]);
   });
 });

@@ -11,13 +11,13 @@ import { joinWithLimit, MESSAGE_MAX_BYTES, truncateToBytes } from "../../../lib/
 
 const bytesOf = (text: string) => Buffer.byteLength(text);
 
-describe("a text within so many bytes", () => {
+describe("truncation to a byte limit", () => {
   test.each([
-    ["what fits stays as it is", "abc", "abc"],
-    ["what fits to the byte too", "0123456789", "0123456789"],
-    ["one more is cut", "0123456789a", "0123456…"],
-    ["two bytes each", "éééééé", "ééé…"],
-    ["four bytes each: no half of a pair is left", "😀😀😀", "😀…"],
+    ["keeps text below the limit", "abc", "abc"],
+    ["keeps text of exactly the limit", "0123456789", "0123456789"],
+    ["truncates text one byte over the limit", "0123456789a", "0123456…"],
+    ["counts two-byte characters", "éééééé", "ééé…"],
+    ["does not split a surrogate pair", "😀😀😀", "😀…"],
   ])("%s", (_, text, expected) => {
     expect(truncateToBytes(text, 10)).toBe(expected);
     expect(bytesOf(truncateToBytes(text, 10))).toBeLessThanOrEqual(10);
@@ -29,11 +29,11 @@ test.each([
   [["a", "b", "c", "d"], ", ", "a, b and 2 more"],
   [["a", "b", "c", "d"], "; ", "a; b; and 2 more"],
   [[], ", ", ""],
-] as const)("the first two of %j", (texts, separator, expected) => {
+] as const)("lists the first two of %j", (texts, separator, expected) => {
   expect(joinWithLimit(texts, 2, separator)).toBe(expected);
 });
 
-test("a condition whose message does not fit is written once: what stands says the same", () => {
+test("does not rewrite a condition whose message was truncated", () => {
   const claim: DesiredCondition = { type: "Ready", status: "False", reason: "Overlap", message: "é".repeat(40_000) };
   const at = { nowText: "2026-11-01T00:00:00Z", observedGeneration: 1 };
   const written = stampCondition([], claim, at);

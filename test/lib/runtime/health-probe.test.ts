@@ -3,7 +3,7 @@ import { startHealthServer } from "../../../lib/runtime/health.ts";
 import { probeHealth } from "../../../lib/runtime/health-probe.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
 
-test("the status of a health endpoint, and refused where nobody listens", async () => {
+test("returns a health endpoint's status, or refused when nothing listens", async () => {
   const server = await startHealthServer({
     port: 0,
     host: "127.0.0.1",

@@ -44,7 +44,7 @@ describe("startHealthServer", () => {
     expect((await ask(server, "/metrics", "POST"))[0]).toBe(405);
   });
 
-  test("two processes share one port (a surge pod), and the one that stays answers", async () => {
+  test("two processes share the port during a surge update, and the remaining one responds", async () => {
     const first = await start();
     const second = await start({}, first.port);
     expect(second.port).toBe(first.port);
@@ -52,7 +52,7 @@ describe("startHealthServer", () => {
     expect(await ask(second, "/healthz")).toEqual([200, "ok\n"]);
   });
 
-  test("a host that is not ours is named in the error", async () => {
+  test("names a non-local bind address in the error", async () => {
     const wrong = startHealthServer({
       port: 8080,
       host: "192.0.2.1",

@@ -37,7 +37,7 @@ describe("createLogger", () => {
     expect(parsed()[0].error).toMatchObject({ code: "os", message: "no socket", cause: { message: "EPERM" } });
   });
 
-  test("a time-out is a line of its message, what nobody foresaw has its stack", () => {
+  test("logs a timeout as its message only, and an unexpected error with its stack", () => {
     const { log, parsed } = capture("info");
     const timeout = new DOMException("The operation was aborted due to timeout", "TimeoutError");
     log.warn({ error: new BerthError("api-timeout", "PATCH /x: timeout", { cause: timeout }) }, "call failed");

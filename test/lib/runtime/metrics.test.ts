@@ -13,7 +13,7 @@ test("counters add up per label value", async () => {
   expect(await series("berth_test_moves_total{")).toEqual(['berth_test_moves_total{reason="carrier"} 3']);
 });
 
-test("a gauge series goes when it is removed", async () => {
+test("a removed gauge series disappears", async () => {
   const held = gauge("berth_test_held", "Held.", ["interface"]);
   held.set({ interface: "eth0" }, 4);
   held.set({ interface: "eth1" }, 5);
@@ -31,7 +31,7 @@ test("a histogram counts into its buckets", async () => {
   ]);
 });
 
-test("the same name gives the same metric, another kind is refused, and so is a foreign prefix", async () => {
+test("returns the same metric for the same name, and rejects another type or prefix", async () => {
   counter("berth_test_same_total", "Same.").inc({});
   counter("berth_test_same_total", "Same.").inc({});
   expect(await series("berth_test_same_total")).toEqual(["berth_test_same_total 2"]);
@@ -39,7 +39,7 @@ test("the same name gives the same metric, another kind is refused, and so is a 
   expect(() => counter("test_total", "Wrong.")).toThrow("must start with berth_");
 });
 
-test("the process tells its memory, CPU time and start", async () => {
+test("exports the process's memory, CPU time and start time", async () => {
   for (const name of ["resident_memory_bytes", "cpu_seconds_total", "cpu_seconds", "start_time_seconds"]) {
     const [line] = await series(`berth_process_${name} `);
     expect(Number(line?.split(" ")[1])).toBeGreaterThan(0);

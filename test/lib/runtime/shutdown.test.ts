@@ -33,7 +33,7 @@ test("the handler runs once and the exit waits for it", async () => {
   expect([seen, target.exits]).toEqual([["SIGTERM"], [0]]);
 });
 
-test("a second signal leaves at once", () => {
+test("a second signal exits at once", () => {
   const target = new FakeProcess();
   onShutdown(() => new Promise(() => {}), silentLogger, target);
   target.emit("SIGTERM", "SIGTERM");

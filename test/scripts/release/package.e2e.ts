@@ -32,7 +32,7 @@ function copyToRepository(): void {
 
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-test("npm pack takes what is needed and leaves the working tree as it was", () => {
+test("npm pack includes the required files and leaves the working tree unchanged", () => {
   const status = () => run(root, "git", "status", "--porcelain");
   const before = status();
   run(root, "npm", "pack", "--pack-destination", directory);
@@ -68,7 +68,7 @@ describe.each([
     run(home, "npm", "install", ...source());
   }, installTimeoutMs);
 
-  test("is installed alone", () => {
+  test("installs no other packages", () => {
     expect(readdirSync(join(home, "node_modules")).filter((entry) => !entry.startsWith("."))).toEqual(["berth"]);
     expect(readdirSync(bin).sort()).toEqual(["berth-controller", "berth-speaker", "kubectl-berth"]);
   });
@@ -79,7 +79,7 @@ describe.each([
       expect(run(home, join(bin, program), "--version")).toBe(`${packageVersion}\n`);
     });
 
-    test("says what to do where there is no cluster", () => {
+    test("explains what to do when there is no cluster", () => {
       // Run in a network namespace without interfaces, so that it cannot reach anything.
       const command = ["--net", join(bin, program), ...flags];
       const { status, stdout } = spawnSync("unshare", command, {

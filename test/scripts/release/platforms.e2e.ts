@@ -76,7 +76,7 @@ beforeAll(async () => {
 
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-test("the index lists both platforms, and each image says the same of itself", () => {
+test("the index lists both platforms, and each image's config agrees", () => {
   expect(manifests.map(({ platform }) => platform)).toEqual([
     { architecture: "amd64", os: "linux" },
     { architecture: "arm64", os: "linux" },
@@ -86,7 +86,7 @@ test("the index lists both platforms, and each image says the same of itself", (
   }
 });
 
-test.each(["amd64", "arm64"])("all native code for %s is for that processor", (architecture) => {
+test.each(["amd64", "arm64"])("all native code in the %s image is for that architecture", (architecture) => {
   const files = globSync("**/*", { cwd: tree(architecture) }).map((path) => join(tree(architecture), path));
   const found = files.filter((path) => lstatSync(path).isFile()).map(machineOf);
   const native = found.filter((machine) => machine !== undefined);

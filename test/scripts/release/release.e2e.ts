@@ -21,7 +21,7 @@ const build = () => buildRelease(wanted, parsePlatforms("") ?? [], createdAt, di
 beforeAll(build, 300_000);
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-test("has everything, under its checksum", () => {
+test("contains every artefact, with its checksum", () => {
   const files = readdirSync(dist)
     .filter((file) => file !== "SHA256SUMS")
     .sort();
@@ -33,7 +33,7 @@ test("has everything, under its checksum", () => {
   );
 });
 
-test("the manifests name the image as the archive and a registry have it", () => {
+test("the manifests use the image names of the archive and of a registry", () => {
   const index = run(["tar", "--extract", "--to-stdout", "--file", join(dist, "berth-image-1.2.3.tar"), "index.json"]);
   const [image] = (JSON.parse(index) as Index).manifests;
   const named = (file: string) => [...text(file).matchAll(/^\s+image: (.*)$/gm)].map(([, name]) => name);
@@ -50,7 +50,7 @@ test("the npm package installs with the release's version", () => {
   expect(run([process.execPath, command, "--version"])).toBe("1.2.3\n");
 });
 
-test("built again it has the same bytes", async () => {
+test("is reproducible byte for byte", async () => {
   const sums = text("SHA256SUMS");
   await build();
   expect(text("SHA256SUMS")).toBe(sums);

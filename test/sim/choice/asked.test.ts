@@ -22,8 +22,8 @@ const prefer = (cluster: Cluster, node: string): void => {
   cluster.api.putVip({ ...vip, l2: { ...vip.l2, preferred } });
 };
 
-describe("an address is to go to another node", () => {
-  test("it goes at once, without a gap, and stays, though the pool prefers the former one", () => {
+describe("a requested move", () => {
+  test("happens at once without a gap, and lasts although the pool prefers the previous holder", () => {
     const { cluster, holder, others } = settled();
     prefer(cluster, holder);
     cluster.run(1_000);
@@ -38,7 +38,7 @@ describe("an address is to go to another node", () => {
     expectSound(cluster);
   });
 
-  test("its new speaker crashes: the pool's preference counts again", () => {
+  test("gives way to the pool's preference when the target's speaker crashes", () => {
     const { cluster, holder, others } = settled();
     prefer(cluster, holder);
     const to = others[1] ?? "";
@@ -51,7 +51,7 @@ describe("an address is to go to another node", () => {
     expectSound(cluster);
   });
 
-  test("its new node dies: the next one has it, and the wish is no more", () => {
+  test("no longer applies after the target node dies and the next candidate takes over", () => {
     const { cluster, others } = settled();
     const to = others[1] ?? "";
     askFor(cluster, to);
@@ -69,7 +69,7 @@ describe("an address is to go to another node", () => {
     ["power", 500, 500],
     ["crash", 500, 3_000],
   ] as const)(
-    "its first-time holder fails with the API server (%s after %i ms) and is replaced",
+    "to a first-time holder that fails together with the API server (%s after %i ms) ends in a take-over",
     (fault, afterMs, gapMs) => {
       const { cluster, others } = settled();
       const to = others[0] ?? "";
@@ -88,9 +88,9 @@ describe("an address is to go to another node", () => {
   );
 
   test.each([
-    ["a node that may not have it", "n9", undefined],
-    ["a record that is no more", "n1", 0],
-  ])("%s: nothing moves", (_, node, epoch) => {
+    ["to an ineligible node", "n9", undefined],
+    ["for an outdated epoch", "n1", 0],
+  ])("%s is ignored", (_, node, epoch) => {
     const { cluster, holder, others } = settled();
     const before = cluster.moves.length;
     askFor(cluster, node === "n1" && holder === "n1" ? (others[0] ?? "") : node, epoch);
@@ -100,8 +100,8 @@ describe("an address is to go to another node", () => {
   });
 });
 
-describe("a node is drained of addresses", () => {
-  test("they go at once, without a gap, and stay away, through its restart too", () => {
+describe("a drained node", () => {
+  test("hands over at once without a gap, and gets nothing back even after a restart", () => {
     const { cluster, holder } = settled(6);
     const before = cluster.moves.length;
     cluster.api.putNode(holder, nodeObject({ drained: true }));
@@ -114,23 +114,26 @@ describe("a node is drained of addresses", () => {
     expectSound(cluster);
   });
 
-  test.each([true, false])("all others have the exclude label (it too: %s): they go at once", (excluded) => {
-    const { cluster, holder, others } = settled();
-    for (const node of others) cluster.api.putNode(node, nodeObject({ excluded: true }));
-    cluster.run(1_000);
-    cluster.api.putNode(holder, nodeObject({ excluded }));
-    cluster.run(1_000);
-    const before = cluster.moves.length;
-    cluster.api.putNode(holder, nodeObject({ excluded, drained: true }));
-    cluster.run(1_500);
-    expect(others).toContain(cluster.holder(ADDRESS));
-    cluster.run(60_000);
-    expect(reasons(cluster, before)).toEqual(["hand-over-drained"]);
-    expect(cluster.invariants.longestGapMs).toBe(0);
-    expectSound(cluster);
-  });
+  test.each([true, false])(
+    "hands over at once even if all other nodes have the exclude label (it has the label too: %s)",
+    (excluded) => {
+      const { cluster, holder, others } = settled();
+      for (const node of others) cluster.api.putNode(node, nodeObject({ excluded: true }));
+      cluster.run(1_000);
+      cluster.api.putNode(holder, nodeObject({ excluded }));
+      cluster.run(1_000);
+      const before = cluster.moves.length;
+      cluster.api.putNode(holder, nodeObject({ excluded, drained: true }));
+      cluster.run(1_500);
+      expect(others).toContain(cluster.holder(ADDRESS));
+      cluster.run(60_000);
+      expect(reasons(cluster, before)).toEqual(["hand-over-drained"]);
+      expect(cluster.invariants.longestGapMs).toBe(0);
+      expectSound(cluster);
+    },
+  );
 
-  test("an address that was moved there leaves, even if it had no endpoints during the drain", () => {
+  test("gives up an address that was moved to it, even if that had no endpoints during the drain", () => {
     const {
       cluster,
       others: [to = ""],
@@ -147,7 +150,7 @@ describe("a node is drained of addresses", () => {
     expect(cluster.holder(ADDRESS)).not.toBe(to);
   });
 
-  test("a request to move an address there is not carried out", () => {
+  test("is refused as the target of a requested move", () => {
     const {
       cluster,
       holder,
@@ -160,7 +163,7 @@ describe("a node is drained of addresses", () => {
     expect(cluster.holder(ADDRESS)).toBe(holder);
   });
 
-  test("all others are out of service: it answers", () => {
+  test("announces if all other nodes are out of service", () => {
     const { cluster, holder, others } = settled();
     cluster.api.putNode(holder, nodeObject({ drained: true }));
     cluster.run(3_000);

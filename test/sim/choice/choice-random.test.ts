@@ -55,7 +55,7 @@ function run(seed: number): Run {
   return { seed, wrong: wrong.length === 0 ? [] : [...planned.lines, ...wrong] };
 }
 
-test(`${SEEDS} of the seeds: nothing breaks, and the preferred node has everything in the end`, () => {
+test(`the invariants hold and the preferred node ends up with every address (seeds: ${SEEDS})`, () => {
   const bad: Run[] = [];
   for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
     const done = run(seed);

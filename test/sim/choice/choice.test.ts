@@ -18,7 +18,7 @@ function editPool(cluster: Cluster, changes: Partial<L2Rules>, isOf = (_address:
 const PREFER_EDGE: Partial<L2Rules> = { preferred: [{ weight: 10, selector: SELECTOR }] };
 
 describe("the pool prefers a node", () => {
-  test("first holders are preferred ones", () => {
+  test("new addresses go to the preferred node", () => {
     const cluster = new Cluster({ seed: 3, nodes: 3, addresses: 10 });
     editPool(cluster, PREFER_EDGE);
     cluster.api.putNode("n2", nodeObject({ labels: EDGE }));
@@ -27,7 +27,7 @@ describe("the pool prefers a node", () => {
     expectSound(cluster);
   });
 
-  test("E13: a live edit moves what there is by hand-over, 30 s later, without a gap; unlabelled it stays", () => {
+  test("a new preference hands addresses over after 30 s without a gap, and they stay when the label is removed", () => {
     const { cluster, others } = settled(20);
     const [preferred = ""] = others;
     const before = cluster.moves.length;
@@ -65,7 +65,7 @@ describe("the pool prefers a node", () => {
     expectSound(cluster);
   });
 
-  test("47: of two pools one prefers a node: its address moves there, and the other's stays", () => {
+  test("with two pools, only the address of the pool with the preference moves", () => {
     const { cluster, holder } = settled(2);
     const other = "10.0.0.101";
     const before = cluster.holder(other);
@@ -78,7 +78,7 @@ describe("the pool prefers a node", () => {
     expectSound(cluster);
   });
 
-  test("49: two entries that prefer a node each: one of the two answers, and no other", () => {
+  test("with two equally preferred nodes, one of them holds the address", () => {
     const { cluster, others } = settled();
     const [one = "", two = ""] = others;
     const rack = { matchLabels: { rack: "a" }, matchExpressions: [] };
@@ -100,7 +100,7 @@ describe("the pool prefers a node", () => {
     expectSound(cluster);
   });
 
-  test("a preferred node that dies is replaced at once, and gets it back when it has been there for its time", () => {
+  test("a preferred node that dies is replaced at once, and gets the address back after the back-off", () => {
     const { cluster, others } = settled();
     const [preferred = ""] = others;
     editPool(cluster, PREFER_EDGE);
@@ -123,7 +123,7 @@ describe("the pool prefers a node", () => {
     expectSound(cluster);
   });
 
-  test("a preferred node that was not heard when it was handed the address gets it later, though nothing else happens", () => {
+  test("a failed hand-over to the preferred node is retried later without any further event", () => {
     const { cluster, others } = settled();
     const [preferred = ""] = others;
     const before = cluster.moves.length;
@@ -143,26 +143,29 @@ describe("the pool prefers a node", () => {
   });
 
   test.each([
-    ["6, 42: excluded by its label", { excluded: true }, 2_000, 65_000],
-    ["5: without a network", { networkUnavailable: true }, 40_000, 300_000],
-  ])("%s, a preferred node loses it by hand-over, and gets it back when that ends", (_, change, withinMs, backMs) => {
-    const { cluster, others } = settled();
-    const [preferred = ""] = others;
-    editPool(cluster, PREFER_EDGE);
-    cluster.api.putNode(preferred, nodeObject({ labels: EDGE }));
-    cluster.run(35_000);
-    expect(cluster.holder(ADDRESS)).toBe(preferred);
-    cluster.api.putNode(preferred, nodeObject({ labels: EDGE, ...change }));
-    cluster.run(withinMs);
-    expect(cluster.holder(ADDRESS)).not.toBe(preferred);
-    cluster.api.putNode(preferred, nodeObject({ labels: EDGE }));
-    cluster.run(backMs);
-    expect(cluster.holder(ADDRESS)).toBe(preferred);
-    expect(cluster.invariants.longestGapMs).toBe(0);
-    expectSound(cluster);
-  });
+    ["the exclude label", { excluded: true }, 2_000, 65_000],
+    ["NetworkUnavailable", { networkUnavailable: true }, 40_000, 300_000],
+  ])(
+    "a preferred node with %s hands the address over, and gets it back when that ends",
+    (_, change, withinMs, backMs) => {
+      const { cluster, others } = settled();
+      const [preferred = ""] = others;
+      editPool(cluster, PREFER_EDGE);
+      cluster.api.putNode(preferred, nodeObject({ labels: EDGE }));
+      cluster.run(35_000);
+      expect(cluster.holder(ADDRESS)).toBe(preferred);
+      cluster.api.putNode(preferred, nodeObject({ labels: EDGE, ...change }));
+      cluster.run(withinMs);
+      expect(cluster.holder(ADDRESS)).not.toBe(preferred);
+      cluster.api.putNode(preferred, nodeObject({ labels: EDGE }));
+      cluster.run(backMs);
+      expect(cluster.holder(ADDRESS)).toBe(preferred);
+      expect(cluster.invariants.longestGapMs).toBe(0);
+      expectSound(cluster);
+    },
+  );
 
-  test("44, 45: the nodeSelector is the harder rule: who is preferred outside of it gets nothing", () => {
+  test("a preferred node outside the nodeSelector gets nothing", () => {
     const { cluster, holder, others } = settled();
     const [outside = "", inside = ""] = others;
     const selected = { zone: "a" };
@@ -180,7 +183,7 @@ describe("the pool prefers a node", () => {
     expectSound(cluster);
   });
 
-  test("a preferred node that comes and goes every minute gets the address back once or twice, then no more", () => {
+  test("a preferred node that comes and goes every minute gets the address back at most twice", () => {
     const { cluster, others } = settled();
     const [preferred = ""] = others;
     editPool(cluster, PREFER_EDGE);
@@ -198,7 +201,7 @@ describe("the pool prefers a node", () => {
     expect(cluster.invariants.violations).toEqual([]);
   });
 
-  test("the API server is away: preference waits, and a death meanwhile does not", () => {
+  test("during an API outage, a voluntary move waits but a failover does not", () => {
     const { cluster, holder, others } = settled();
     const [preferred = ""] = others;
     cluster.api.putNode(preferred, nodeObject({ labels: EDGE }));
@@ -219,11 +222,11 @@ describe("the pool prefers a node", () => {
   });
 });
 
-describe("a pool that nobody can serve", () => {
+describe("a pool without any eligible node", () => {
   test.each([
     ["interfaces that no node has", { interfaces: ["bond*"] }, "InterfaceNotFound"],
-    ["a selector that takes nobody", { nodeSelector: SELECTOR }, "NoNodeSelected"],
-  ] as const)("33, 39: %s: silence, and the reason; mended it is announced again", (_, change, reason) => {
+    ["a selector that matches no node", { nodeSelector: SELECTOR }, "NoNodeSelected"],
+  ] as const)("%s: withdraws the address, reports the reason, and announces again once fixed", (_, change, reason) => {
     const { cluster } = settled();
     const { l2 } = cluster.api.vips.get(ADDRESS) ?? { l2: undefined };
     editPool(cluster, change);
@@ -236,7 +239,7 @@ describe("a pool that nobody can serve", () => {
     expect(cluster.api.vips.get(ADDRESS)?.conditions).toMatchObject([{ type: "Announced", status: "True" }]);
   });
 
-  test("37, 39: a selector that takes nobody, then one node after another: silence, then the address moves there", () => {
+  test("withdraws while the selector matches no node, then follows the label from node to node", () => {
     const { cluster } = settled();
     editPool(cluster, { nodeSelector: SELECTOR });
     cluster.run(5_000);

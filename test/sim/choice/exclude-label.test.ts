@@ -22,13 +22,13 @@ function controlPlanes(nodes: number): Cluster {
 }
 
 describe("every node has the label", () => {
-  test.each([1, 3])("%i: each address is answered", (nodes) => {
+  test.each([1, 3])("every address is announced (nodes: %i)", (nodes) => {
     const cluster = controlPlanes(nodes);
     expect([...cluster.api.vips.values()].filter((vip) => (vip.holder?.node ?? "") === "")).toEqual([]);
     expectSound(cluster);
   });
 
-  test("the holder dies: another one takes over as ever", () => {
+  test("another node takes over as usual when the holder dies", () => {
     const cluster = controlPlanes(3);
     cluster.invariants.resetGaps();
     begin(cluster, "power", cluster.holder(ADDRESS) ?? "", 1_000_000);
@@ -37,7 +37,7 @@ describe("every node has the label", () => {
     expectSound(cluster);
   });
 
-  test("all get it at once: nothing moves for long", () => {
+  test("nothing moves when all nodes get the label at once", () => {
     const { cluster } = settled(5);
     label(cluster, cluster.names);
     cluster.run(10_000);
@@ -51,9 +51,9 @@ describe("every node has the label", () => {
 
 describe("some nodes have the label", () => {
   test.each([
-    ["one that is well", {}],
-    ["one that is not Ready, before a labelled one that is", { ready: false }],
-  ])("the holder gets it and hands over at once, without a gap: to %s", (_, changes) => {
+    ["a healthy node", {}],
+    ["an unlabelled NotReady node rather than a labelled Ready one", { ready: false }],
+  ])("a holder that gets the label hands over at once, without a gap, to %s", (_, changes) => {
     const { cluster, holder, others } = settled();
     const [free = "", labelled = ""] = others;
     cluster.api.putNode(free, nodeObject(changes));
@@ -68,7 +68,7 @@ describe("some nodes have the label", () => {
     expectSound(cluster);
   });
 
-  test("the last one without it dies: a labelled one answers within half a second, and gives it back after half a minute", () => {
+  test("a labelled node takes over from the last unlabelled one within 500 ms, and hands back 30 s after it returns", () => {
     const { cluster, holder, others } = settled();
     label(cluster, others);
     cluster.run(5_000);
@@ -89,7 +89,7 @@ describe("some nodes have the label", () => {
     expectSound(cluster);
   });
 
-  test("what is wrong with the only node without it moves nothing to those that have it", () => {
+  test("a node fault on the only unlabelled node moves nothing to the labelled ones", () => {
     const { cluster, holder, others } = settled();
     label(cluster, others);
     for (const process of cluster.processes.get(holder) ?? []) process.post({ type: "uplink", lost: ["eth0"] });
@@ -99,7 +99,7 @@ describe("some nodes have the label", () => {
     expectSound(cluster);
   });
 
-  test("it stops: a labelled one is its successor, without a gap", () => {
+  test("the only unlabelled node hands over to a labelled one without a gap when it shuts down", () => {
     const { cluster, holder, others } = settled();
     label(cluster, others);
     cluster.run(1_000);
@@ -110,7 +110,7 @@ describe("some nodes have the label", () => {
     expectSound(cluster);
   });
 
-  test("a labelled holder's speaker is updated: nothing moves", () => {
+  test("a rolling update of a labelled holder moves nothing", () => {
     const cluster = controlPlanes(3);
     const moves = cluster.moves.length;
     begin(cluster, "rolling-update", cluster.holder(ADDRESS) ?? "", 0);

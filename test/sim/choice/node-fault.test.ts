@@ -4,8 +4,8 @@ import type { Cluster } from "../world/cluster.ts";
 import { nodeObject } from "../world/objects.ts";
 import { ADDRESS, expectSound, reasons, settled } from "./settled.ts";
 
-describe("the network of the holder's node is not available", () => {
-  test("for 20 s, as when a network plugin starts: nothing moves", () => {
+describe("the holder's Node reports NetworkUnavailable", () => {
+  test("nothing moves if it lasts 20 s, as when a network plugin starts", () => {
     const { cluster, holder } = settled(5);
     const moves = cluster.moves.length;
     cluster.api.putNode(holder, nodeObject({ networkUnavailable: true }));
@@ -16,7 +16,7 @@ describe("the network of the holder's node is not available", () => {
     expectSound(cluster);
   });
 
-  test("it hands over after half a minute, and nothing moves back", () => {
+  test("the holder hands over after 30 s, and nothing moves back", () => {
     const { cluster, holder } = settled(5);
     const before = cluster.moves.length;
     cluster.api.putNode(holder, nodeObject({ networkUnavailable: true }));
@@ -31,7 +31,7 @@ describe("the network of the holder's node is not available", () => {
     expectSound(cluster);
   });
 
-  test("E9: everybody's, within two seconds: nothing moves", () => {
+  test("nothing moves if all Nodes report it within two seconds", () => {
     const { cluster } = settled(5);
     const moves = cluster.moves.length;
     for (const name of cluster.names) {
@@ -51,7 +51,7 @@ function setUplink(cluster: Cluster, node: string, lost: readonly string[]): voi
 }
 
 describe("the uplink check", () => {
-  test("a holder whose gateway is silent hands over to one whose gateway answers, without a gap; nothing moves back", () => {
+  test("a holder whose gateway is unresponsive hands over without a gap, and nothing moves back", () => {
     const { cluster, holder } = settled(5);
     const before = cluster.moves.length;
     const held = [...cluster.api.vips.values()].filter((vip) => vip.holder?.node === holder).length;
@@ -67,7 +67,7 @@ describe("the uplink check", () => {
     expectSound(cluster);
   });
 
-  test("the router itself dies and comes back: everybody finds it within a second or two, and nothing moves", () => {
+  test("nothing moves when the router itself fails and all nodes notice within two seconds", () => {
     const { cluster } = settled(5);
     const moves = cluster.moves.length;
     for (const lost of [["eth0"], []]) {
@@ -81,7 +81,7 @@ describe("the uplink check", () => {
     expectSound(cluster);
   });
 
-  test("who has lost its uplink takes over last, but it does when nobody else is left", () => {
+  test("a node without an uplink takes over only if no other node is left", () => {
     const { cluster, holder, others } = settled();
     const [one = "", two = ""] = others;
     setUplink(cluster, one, ["eth0"]);

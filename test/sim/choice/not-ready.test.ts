@@ -27,20 +27,23 @@ function heldBy(cluster: Cluster, node: string): number {
 }
 
 describe("the holder's Node is not Ready", () => {
-  test.each([1, 2, 3])("Local: handed over before its endpoints go, without a gap (seed %i)", (seed) => {
-    const { cluster, holder, others } = story("Local", seed);
-    const held = heldBy(cluster, holder);
-    notReady(cluster, [holder]);
-    cluster.run(250);
-    cluster.api.putEndpoints(SERVICE, endpointsOn(others));
-    cluster.run(5_000);
-    expect(cluster.moves.map(({ reason }) => reason)).toEqual(Array(held).fill("hand-over-node-not-ready"));
-    expect(heldBy(cluster, holder)).toBe(0);
-    expect(cluster.invariants.longestGapMs).toBe(0);
-    expect(unsound(cluster)).toEqual([]);
-  });
+  test.each([1, 2, 3])(
+    "with policy Local, hands over without a gap before its endpoints are removed (seed %i)",
+    (seed) => {
+      const { cluster, holder, others } = story("Local", seed);
+      const held = heldBy(cluster, holder);
+      notReady(cluster, [holder]);
+      cluster.run(250);
+      cluster.api.putEndpoints(SERVICE, endpointsOn(others));
+      cluster.run(5_000);
+      expect(cluster.moves.map(({ reason }) => reason)).toEqual(Array(held).fill("hand-over-node-not-ready"));
+      expect(heldBy(cluster, holder)).toBe(0);
+      expect(cluster.invariants.longestGapMs).toBe(0);
+      expect(unsound(cluster)).toEqual([]);
+    },
+  );
 
-  test("Local, without an endpoint elsewhere: it stays", () => {
+  test("with policy Local, keeps the address if no other node has an endpoint", () => {
     const { cluster, holder } = story("Local");
     cluster.api.putEndpoints(SERVICE, endpointsOn([holder]));
     cluster.run(1_000);
@@ -52,7 +55,7 @@ describe("the holder's Node is not Ready", () => {
     expect(cluster.invariants.answering(ADDRESS)).toEqual([holder]);
   });
 
-  test("Cluster: it answers, and its traffic flows; nothing moves", () => {
+  test("with policy Cluster, keeps announcing", () => {
     const { cluster, holder } = story("Cluster");
     notReady(cluster, [holder]);
     cluster.run(900);
@@ -60,7 +63,7 @@ describe("the holder's Node is not Ready", () => {
     expect(cluster.invariants.longestGapMs).toBe(0);
   });
 
-  test("E9: Local, and nobody's Node is Ready: everybody's at once costs no answer", () => {
+  test("with policy Local, there is no gap when all Nodes turn NotReady at once", () => {
     const { cluster } = story("Local");
     notReady(cluster, cluster.names);
     cluster.run(900);

@@ -34,7 +34,7 @@ const large: readonly Options[] = [
   { nodes: 300, addresses: 500, onOne: true },
 ];
 
-describe("E6: one node dies, the API server is away, and every other node looks for itself", () => {
+describe("the probe rate stays bounded while every node detects a dead node without the API server", () => {
   test.each(IS_FULL ? [...small, ...large] : small)("%j", (options) => {
     const world = new Detectors(options, 1);
     world.run(1_500);
@@ -71,11 +71,11 @@ describe("E6: one node dies, the API server is away, and every other node looks 
   });
 });
 
-describe("E5, E6: a fifth of all frames lost each way between all of thirty nodes, for a minute", () => {
+describe("20 % frame loss each way between thirty nodes, for a minute", () => {
   /** Per node. Thirty are steady probes. The rest are bursts, half of them triggered by other nodes' alarms. */
   const MEAN_MAX = 130;
 
-  test("no verdict, and no more than 130 questions a second and node", () => {
+  test("causes no verdict and at most 130 probes a second per node", () => {
     const nodes = 30;
     const world = new Detectors({ nodes, addresses: 300, loss: 0.2 }, 1);
     const seconds = IS_FULL ? 60 : 5;

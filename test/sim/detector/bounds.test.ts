@@ -121,10 +121,10 @@ const SERVICES_MAX = 60;
  */
 const NODES_MAX = 55;
 
-describe("questions of a node in any second, both families together", () => {
+describe("a node's probes per second are bounded, counting both families together", () => {
   const large = [[300, 6_000, 12]] as const;
   test.each([[3, 500, 20], [30, 3_000, 12], ...(IS_FULL ? large : [])] as const)(
-    "E6: %i nodes, %i addresses",
+    "%i nodes, %i addresses",
     (nodes, addresses, seconds) => {
       const segment = new Segment(nodes, addresses);
       segment.timeline.runUntil(seconds * 1_000, () => {});

@@ -56,7 +56,7 @@ function verdictsIn(
   return { all: kinds.length, gone: kinds.filter((kind) => kind === "gone").length };
 }
 
-describe("E5: false verdicts in hours of one stream, as many as the arithmetic says", () => {
+describe("the measured rate of false verdicts matches the formula", () => {
   test.each([
     ["45 % lost each way, one address", 0.45, 1, 10],
     ["45 % lost each way, four addresses", 0.45, 4, 10],
@@ -76,7 +76,7 @@ describe("E5: false verdicts in hours of one stream, as many as the arithmetic s
     }
   });
 
-  test("a fifth of all frames lost each way: one in eight days of a stream, and one that moves anything in two and a half years", () => {
+  test("at 20 % loss each way, a stream has one false verdict in eight days, and one that moves an address in 2.5 years", () => {
     const { all, gone } = arithmetic(0.2, 4);
     expect(1 / all / 24).toBeGreaterThan(8);
     expect(1 / gone / 24 / 365).toBeGreaterThan(2.5);

@@ -28,14 +28,14 @@ function holderOf(sides: Readonly<Record<string, number>>): { readonly cluster: 
   return { cluster, holder: cluster.holder(ADDRESS) ?? "" };
 }
 
-describe("E3", () => {
-  test("the segments in the Leases: one name for those who hear each other", () => {
+describe("nodes that have never reached each other", () => {
+  test("nodes that reach each other publish the same segment name in their Leases", () => {
     const cluster = sites({ n1: 0, n2: 0, n3: 1, n4: 1 }, 5);
     const names = [...cluster.api.leases.values()].map((lease) => `${lease.node} ${lease.nodeInfo.segments["eth0"]}`);
     expect(names.sort()).toEqual(["n1 n1", "n2 n1", "n3 n3", "n4 n3"]);
   });
 
-  test("a holder that is cut off from the API only is left to the one beside it, who hears that it answers", () => {
+  test("a holder without API access is left to the node at its site, which still gets its replies", () => {
     const all = ["n1", "n2", "n3", "n4"];
     const { holder } = holderOf({ n1: 0, n2: 0, n3: 0, n4: 0 });
     const beside = all.find((node) => node !== holder) ?? "";
@@ -51,7 +51,7 @@ describe("E3", () => {
     expect(cluster.invariants.answering(ADDRESS)).toEqual([beside]);
   });
 
-  test("with nobody left beside the holder, the other site acts by the Lease", () => {
+  test("the other site takes over on Lease expiry if no node is left at the holder's site", () => {
     const all = ["n1", "n2", "n3", "n4"];
     const { holder } = holderOf({ n1: 0, n2: 0, n3: 0, n4: 0 });
     const beside = all.find((node) => node !== holder) ?? "";
@@ -65,7 +65,7 @@ describe("E3", () => {
     expect(cluster.moves.at(-1)?.reason).toBe("holder-lease-expired");
   });
 
-  test("a private VLAN, where nobody hears anybody: the Lease decides, in the order of the candidates", () => {
+  test("in a private VLAN, candidates take over in order on Lease expiry", () => {
     const cluster = sites({ n1: 1, n2: 2, n3: 3 }, 5);
     const holder = cluster.holder(ADDRESS) ?? "";
     cluster.kill(holder);
@@ -76,7 +76,7 @@ describe("E3", () => {
   });
 });
 
-test("in a private VLAN, where no node hears another, a dead holder is replaced by its Lease alone", () => {
+test("in a private VLAN, a dead holder is replaced only when its Lease expires", () => {
   const cluster = new Cluster({ seed: 7, nodes: 3, addresses: 1 });
   cluster.wire.isolated = true;
   cluster.run(5_000);

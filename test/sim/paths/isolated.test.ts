@@ -14,27 +14,27 @@ import { nodeObject, serviceAddress, virtualIP } from "../world/objects.ts";
 
 const FAULTS = ["dead-port", "mute", "deaf"] as const;
 
-describe.each(FAULTS)("E1: %s", (fault) => {
-  test("its holder may not hold an address any more: it goes to the one that hears", () => {
+describe.each(FAULTS)("a standby node is isolated (%s)", (fault) => {
+  test("an ineligible holder hands over to the connected node", () => {
     expect(stories.handedOn(fault)(HONEST)).toEqual([]);
   });
 
-  test("its holder leaves: as well", () => {
+  test("a holder that shuts down is replaced by the connected node", () => {
     expect(stories.left(fault)(HONEST)).toEqual([]);
   });
 
-  test("the first addresses ever come to those that hear", () => {
+  test("the first addresses go to connected nodes", () => {
     expect(stories.firstEver(fault)(HONEST)).toEqual([]);
   });
 
   test.each([0, 500, 2_000, 4_000, 6_000])(
-    "broken %i ms before it is handed an address: hosts are answered within ten seconds all the same",
+    "clients recover within ten seconds if the fault begins %i ms before a hand-over",
     (beforeMs) => {
       expect(stories.brokenBefore(fault, beforeMs)(HONEST)).toEqual([]);
     },
   );
 
-  test("the pool prefers it: nothing moves there before it hears again", () => {
+  test("a preferred node gets no address until it is connected again", () => {
     const { cluster, others } = settled({ addresses: 6 });
     const [broken = ""] = others;
     begin(cluster, fault, broken, 120_000);
@@ -52,15 +52,15 @@ describe.each(FAULTS)("E1: %s", (fault) => {
   });
 });
 
-test("E1, E10: the Lease of a holder runs out that answers on, and a node with a dead port does not find it silent", () => {
+test("a node with a dead port does not take over from a working holder whose Lease expired", () => {
   expect(stories.leaseRunsOut(HONEST)).toEqual([]);
 });
 
-test("named by a holder that cannot know yet, it declines", () => {
+test("an isolated node declines a hand-over from a holder that does not know of the isolation yet", () => {
   expect(stories.namedTooEarly(HONEST)).toEqual([]);
 });
 
-describe("where nobody is better off all is as ever", () => {
+describe("isolation changes nothing when no better node exists", () => {
   /** Isolates all nodes from each other, as when a private VLAN is switched on. There is no router. */
   function allIsolated() {
     const story = settled({ gateway: false, addresses: 3 });
@@ -69,14 +69,14 @@ describe("where nobody is better off all is as ever", () => {
     return story;
   }
 
-  test("nobody hears anybody: nothing moves", () => {
+  test("nothing moves when all nodes are isolated", () => {
     const { cluster } = allIsolated();
     cluster.run(60_000);
     expect(told(cluster)).toBe("");
     expect(stories.hostsAnsweredWithin(cluster, 0)).toEqual([]);
   });
 
-  test("and new addresses, a node that goes, and one that dies are as before", () => {
+  test("new addresses, a node that leaves and a node that dies are handled as usual when all nodes are isolated", () => {
     const { cluster, holder } = allIsolated();
     const before = cluster.timeline.now;
     cluster.api.putVip(virtualIP(serviceAddress(10), 0));
@@ -93,7 +93,7 @@ describe("where nobody is better off all is as ever", () => {
     expect(stories.hostsAnsweredWithin(cluster, 13_300)).toEqual([]);
   });
 
-  test("a private VLAN from the start, without a router: the first address ever is answered", () => {
+  test("the first address is announced in a private VLAN without a router", () => {
     const cluster = new Cluster({ seed: 7, nodes: 3, addresses: 0, gateway: false });
     cluster.wire.isolated = true;
     cluster.run(12_000);
@@ -106,7 +106,7 @@ describe("where nobody is better off all is as ever", () => {
     expect(unsound(cluster)).toEqual([]);
   });
 
-  test("a lone node without a router: the first address ever at once", () => {
+  test("a single node without a router announces its first address at once", () => {
     const cluster = new Cluster({ seed: 7, nodes: 1, addresses: 0, gateway: false });
     cluster.run(12_000);
     cluster.api.putVip(virtualIP(serviceAddress(0), 0));
@@ -114,21 +114,18 @@ describe("where nobody is better off all is as ever", () => {
     expect(unsound(cluster)).toEqual([]);
   });
 
-  test.each([1, 2, 3])(
-    "the first addresses of all, many at once: each is taken by who is first in line (seed %i)",
-    (seed) => {
-      const cluster = new Cluster({ seed, nodes: 8, addresses: 0, drift: 0.01 });
-      cluster.run(12_000);
-      const all = Array.from({ length: 12 }, (_, index) => serviceAddress(index));
-      for (const address of all) cluster.api.putVip(virtualIP(address, 0));
-      cluster.run(3_000);
-      const nodes = [...cluster.processes.keys()];
-      expect(all.map((address) => cluster.holder(address))).toEqual(all.map((one) => rendezvousOrder(one, nodes)[0]));
-      expect(cluster.moves).toHaveLength(all.length);
-    },
-  );
+  test.each([1, 2, 3])("many first addresses created at once each go to their first candidate (seed %i)", (seed) => {
+    const cluster = new Cluster({ seed, nodes: 8, addresses: 0, drift: 0.01 });
+    cluster.run(12_000);
+    const all = Array.from({ length: 12 }, (_, index) => serviceAddress(index));
+    for (const address of all) cluster.api.putVip(virtualIP(address, 0));
+    cluster.run(3_000);
+    const nodes = [...cluster.processes.keys()];
+    expect(all.map((address) => cluster.holder(address))).toEqual(all.map((one) => rendezvousOrder(one, nodes)[0]));
+    expect(cluster.moves).toHaveLength(all.length);
+  });
 
-  test("two nodes and a router: the other one cannot hold it, so the broken one does, as well as it can", () => {
+  test("an isolated node holds the address if the only other node is ineligible", () => {
     const { cluster, holder, others } = settled({ nodes: 2 });
     begin(cluster, "dead-port", others[0] ?? "", FOR_LONG_MS);
     cluster.run(stories.KNOWN_MS);
@@ -139,7 +136,7 @@ describe("where nobody is better off all is as ever", () => {
   });
 
   test.each([1, 2, 3])(
-    "both others lose their power at once: the one that is left takes by their Leases (seed %i)",
+    "the last node takes over on Lease expiry when both others lose power at once (seed %i)",
     (seed) => {
       const { cluster, others } = settled({ seed, gateway: false, addresses: 6 });
       for (const node of others) begin(cluster, "power", node, FOR_LONG_MS);

@@ -48,9 +48,9 @@ function mostMoves(cluster: Cluster): number {
   return Math.max(0, ...counts);
 }
 
-describe("others hear both ends", () => {
+describe("other nodes reach both ends", () => {
   test.each(SEEDS.flatMap((seed) => [3, 4, 9].map((nodes) => [seed, nodes] as const)))(
-    "an address moves once at most, and never back (seed %i, %i nodes)",
+    "an address moves at most once, and never back (seed %i, %i nodes)",
     (seed, nodes) => {
       const { cluster } = brokenPath(seed, nodes);
       cluster.run(3 * MINUTE_MS);
@@ -59,7 +59,7 @@ describe("others hear both ends", () => {
     },
   );
 
-  test.each(SEEDS)("the one that has taken dies: the others take from it as fast as from anybody (seed %i)", (seed) => {
+  test.each(SEEDS)("failover is as fast as usual when the new holder dies (seed %i)", (seed) => {
     const broken = brokenPath(seed, 3);
     const { cluster, third } = broken;
     cluster.run(20_000);
@@ -73,7 +73,7 @@ describe("others hear both ends", () => {
     expect(unsound(cluster)).toEqual([]);
   });
 
-  test.each(SEEDS)("so it is while the API server is away (seed %i)", (seed) => {
+  test.each(SEEDS)("failover is as fast as usual when the new holder dies during an API outage (seed %i)", (seed) => {
     const broken = brokenPath(seed, 3);
     const { cluster } = broken;
     cluster.run(20_000);
@@ -88,7 +88,7 @@ describe("others hear both ends", () => {
   });
 
   test.each(SEEDS)(
-    "the path breaks while the API server is away: the record that comes when it is back decides (seed %i)",
+    "if the path breaks during an API outage, the record written afterwards decides (seed %i)",
     (seed) => {
       const { cluster, holder, others } = settled({ seed, addresses: 3 });
       cluster.setApi(false);
@@ -105,7 +105,7 @@ describe("others hear both ends", () => {
     },
   );
 
-  longTest("a third one dies that only one of the ends watches: nobody goes back and forth", () => {
+  longTest("no address flaps when a third node dies that only one end watches", () => {
     for (const seed of SEEDS) {
       const { cluster, third } = brokenPath(seed, 5);
       cluster.run(20_000);
@@ -127,9 +127,9 @@ function toldBroken(cluster: Cluster): readonly string[] {
     .sort();
 }
 
-describe("an operator is told", () => {
+describe("a broken path is reported", () => {
   test.each(SEEDS.flatMap((seed) => [2, 3, 4].map((nodes) => [seed, nodes] as const)))(
-    "by each end that was taken from, until the path carries again (seed %i, %i nodes)",
+    "by each end that lost addresses, until the path is repaired (seed %i, %i nodes)",
     (seed, nodes) => {
       const broken = brokenPath(seed, nodes);
       const { cluster, ends } = broken;
@@ -144,7 +144,7 @@ describe("an operator is told", () => {
     },
   );
 
-  test.each(SEEDS)("nothing of a node that was off, or whose peer dies at once (seed %i)", (seed) => {
+  test.each(SEEDS)("not for a node that was off, or whose peer dies at once (seed %i)", (seed) => {
     const { cluster, holder } = settled({ seed, addresses: 3 });
     begin(cluster, "power", holder, 5_000);
     cluster.run(1_000);
@@ -156,7 +156,7 @@ describe("an operator is told", () => {
   });
 });
 
-test.each(SEEDS)("the one that has taken is another process by then: it is found anew (seed %i)", (seed) => {
+test.each(SEEDS)("the broken path is detected again after the new holder's process is replaced (seed %i)", (seed) => {
   const broken = brokenPath(seed, 3);
   const { cluster } = broken;
   cluster.run(20_000);
@@ -167,7 +167,7 @@ test.each(SEEDS)("the one that has taken is another process by then: it is found
 });
 
 test.each(SEEDS)(
-  "the one that has taken dies, and the only other candidate hears nobody: who was taken from takes again (seed %i)",
+  "the previous holder takes over again if the new holder dies and the only other candidate is isolated (seed %i)",
   (seed) => {
     const { cluster } = settled({ seed, nodes: 6, addresses: 2 });
     // These nodes are witnesses, but not candidates.
@@ -194,20 +194,17 @@ test.each(SEEDS)(
   },
 );
 
-describe("two nodes and a gateway: nobody else could take", () => {
-  longTest.each(SEEDS)(
-    "they leave each other alone for half a minute, and twice as long each time (seed %i)",
-    (seed) => {
-      const { cluster } = brokenPath(seed, 2);
-      cluster.run(25_000);
-      expect(mostMoves(cluster)).toBe(1);
-      cluster.run(HOUR_MS);
-      expect(mostMoves(cluster)).toBeLessThanOrEqual(14);
-      expect(unsound(cluster)).toEqual([]);
-    },
-  );
+describe("two nodes and a gateway, with no other candidate", () => {
+  longTest.each(SEEDS)("the two back off for 30 s, doubling each time (seed %i)", (seed) => {
+    const { cluster } = brokenPath(seed, 2);
+    cluster.run(25_000);
+    expect(mostMoves(cluster)).toBe(1);
+    cluster.run(HOUR_MS);
+    expect(mostMoves(cluster)).toBeLessThanOrEqual(14);
+    expect(unsound(cluster)).toEqual([]);
+  });
 
-  test.each(SEEDS)("the one that has taken dies: its Lease misses a renewal (seed %i)", (seed) => {
+  test.each(SEEDS)("a dead new holder is replaced once its Lease misses a renewal (seed %i)", (seed) => {
     const broken = brokenPath(seed, 2);
     const { cluster } = broken;
     cluster.run(20_000);
@@ -218,20 +215,23 @@ describe("two nodes and a gateway: nobody else could take", () => {
     expect(unsound(cluster)).toEqual([]);
   });
 
-  test.each(SEEDS)("its port dies, and its Lease is renewed another way: half a minute at most (seed %i)", (seed) => {
-    const broken = brokenPath(seed, 2);
-    const { cluster } = broken;
-    cluster.run(20_000);
-    const dead = taker(broken);
-    cluster.wire.deaf.add(dead);
-    cluster.wire.mute.add(dead);
-    cluster.run(32_000);
-    expect(heldBy(cluster, dead)).toBe(0);
-  });
+  test.each(SEEDS)(
+    "a new holder with a dead port that still renews its Lease is replaced within 30 s (seed %i)",
+    (seed) => {
+      const broken = brokenPath(seed, 2);
+      const { cluster } = broken;
+      cluster.run(20_000);
+      const dead = taker(broken);
+      cluster.wire.deaf.add(dead);
+      cluster.wire.mute.add(dead);
+      cluster.run(32_000);
+      expect(heldBy(cluster, dead)).toBe(0);
+    },
+  );
 });
 
 test.each(SEEDS.flatMap((seed) => [2, 3].map((nodes) => [seed, nodes] as const)))(
-  "the path is mended, and then one end dies: all is as before (seed %i, %i nodes)",
+  "failover is as fast as usual after the path is repaired (seed %i, %i nodes)",
   (seed, nodes) => {
     const broken = brokenPath(seed, nodes);
     const { cluster } = broken;

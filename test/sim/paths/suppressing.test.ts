@@ -16,28 +16,34 @@ function settled(seed: number) {
   return { cluster, holder };
 }
 
-describe("E12: a switch answers in the name of the holder", () => {
-  test.each([1, 2, 3, 4, 5])("the holder dies: its Lease decides, not the switch (seed %i)", (seed) => {
-    const { cluster, holder } = settled(seed);
-    begin(cluster, "power", holder, 60_000);
-    cluster.run(20_000);
-    expect(cluster.invariants.longestGapMs).toBeLessThan(13_000);
-    expect(cluster.moves.map(({ reason }) => reason)).toEqual(["holder-lease-expired"]);
-    expectSound(cluster);
-  });
+describe("a switch replies on behalf of the holder", () => {
+  test.each([1, 2, 3, 4, 5])(
+    "a dead holder is replaced when its Lease expires, despite the switch's replies (seed %i)",
+    (seed) => {
+      const { cluster, holder } = settled(seed);
+      begin(cluster, "power", holder, 60_000);
+      cluster.run(20_000);
+      expect(cluster.invariants.longestGapMs).toBeLessThan(13_000);
+      expect(cluster.moves.map(({ reason }) => reason)).toEqual(["holder-lease-expired"]);
+      expectSound(cluster);
+    },
+  );
 
-  test.each([1, 2, 3, 4, 5])("one that comes to wait on the dead holder's node renews nothing (seed %i)", (seed) => {
-    const { cluster, holder } = settled(seed);
-    cluster.kill(holder);
-    cluster.run(6_000);
-    // The Lease names another pod, which the new process cannot know to be dead, so it registers as the next instance.
-    cluster.start(holder);
-    cluster.run(14_000);
-    expect(cluster.invariants.longestGapMs).toBeLessThan(13_000);
-    expectSound(cluster);
-  });
+  test.each([1, 2, 3, 4, 5])(
+    "a new process that waits on the dead holder's node does not renew the Lease (seed %i)",
+    (seed) => {
+      const { cluster, holder } = settled(seed);
+      cluster.kill(holder);
+      cluster.run(6_000);
+      // The Lease names another pod, which the new process cannot know to be dead, so it registers as the next instance.
+      cluster.start(holder);
+      cluster.run(14_000);
+      expect(cluster.invariants.longestGapMs).toBeLessThan(13_000);
+      expectSound(cluster);
+    },
+  );
 
-  test.each([1, 2, 3, 4, 5])("E10: the holder is cut off from the API only, and nothing moves (seed %i)", (seed) => {
+  test.each([1, 2, 3, 4, 5])("nothing moves when the holder loses only API access (seed %i)", (seed) => {
     const { cluster, holder } = settled(seed);
     cluster.wire.loss = 0.1;
     cluster.setReach(holder, false);

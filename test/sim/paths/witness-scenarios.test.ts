@@ -20,7 +20,7 @@ function reasonsOf(cluster: Cluster): readonly string[] {
 }
 
 describe("a node that died long ago", () => {
-  test.each([1, 2, 3])("one of three: the next death is found by the wire as ever (seed %i)", (seed) => {
+  test.each([1, 2, 3])("does not delay the next failover in a cluster of three (seed %i)", (seed) => {
     const { cluster, holder, others } = settled({ seed, addresses: 4 });
     dieLongAgo(cluster, [others[0]]);
     begin(cluster, "power", holder, FOR_LONG_MS);
@@ -30,7 +30,7 @@ describe("a node that died long ago", () => {
     expect(unsound(cluster)).toEqual([]);
   });
 
-  test("without a gateway: as of two nodes, the Lease must miss a renewal", () => {
+  test("leaves two nodes without a gateway, which must also wait for a missed renewal", () => {
     const { cluster, holder, others } = settled({ gateway: false });
     dieLongAgo(cluster, [others[0]]);
     begin(cluster, "power", holder, FOR_LONG_MS);
@@ -40,7 +40,7 @@ describe("a node that died long ago", () => {
     expect(unsound(cluster)).toEqual([]);
   });
 
-  test("is forgotten by a node whose own port dies as well, and that hears nobody: nothing moves", () => {
+  test("does not let a node with a dead port take over", () => {
     const { cluster, others } = settled({ gateway: false });
     dieLongAgo(cluster, [others[0]]);
     begin(cluster, "dead-port", others[1] ?? "", 30_000);
@@ -49,7 +49,7 @@ describe("a node that died long ago", () => {
     expect(unsound(cluster)).toEqual([]);
   });
 
-  test("stays without a say while the API server is away, and when it is back", () => {
+  test("stays out of the quorum during and after an API outage", () => {
     const { cluster, holder, others } = settled({ addresses: 4 });
     dieLongAgo(cluster, [others[0]]);
     cluster.setApi(false);
@@ -62,7 +62,7 @@ describe("a node that died long ago", () => {
     expect(unsound(cluster)).toEqual([]);
   });
 
-  test("has a say again when it is back: with it there are two against one", () => {
+  test("counts towards the quorum again when it returns", () => {
     const { cluster, holder, others } = settled({ gateway: false });
     begin(cluster, "power", others[0] ?? "", 60_000);
     cluster.run(75_000);
@@ -74,7 +74,7 @@ describe("a node that died long ago", () => {
     expect(unsound(cluster)).toEqual([]);
   });
 
-  test("five seconds before the holder: its Lease runs out first", () => {
+  test("delays failover until its Lease expires if it died only five seconds before the holder", () => {
     const { cluster, holder, others } = settled();
     begin(cluster, "power", others[0] ?? "", FOR_LONG_MS);
     cluster.run(5_000);
@@ -85,7 +85,7 @@ describe("a node that died long ago", () => {
     expect(unsound(cluster)).toEqual([]);
   });
 
-  test("one that lives, with its cable out here, is as one that is off", () => {
+  test("is treated the same as a live node that is unplugged from this segment", () => {
     const { cluster, holder, others } = settled({ addresses: 4 });
     begin(cluster, "unplug", others[0] ?? "", FOR_LONG_MS);
     cluster.run(20_000);
@@ -96,7 +96,7 @@ describe("a node that died long ago", () => {
     expect(unsound(cluster)).toEqual([]);
   });
 
-  test.each([1, 2, 3])("three of five: found by the wire all the same (seed %i)", (seed) => {
+  test.each([1, 2, 3])("does not delay failover even if three of five nodes are dead (seed %i)", (seed) => {
     const { cluster, holder, others } = settled({ seed, nodes: 5, addresses: 2 });
     dieLongAgo(cluster, others.slice(0, 3));
     begin(cluster, "power", cluster.holder(ADDRESS) ?? holder, FOR_LONG_MS);
@@ -107,7 +107,7 @@ describe("a node that died long ago", () => {
 });
 
 describe("a gateway that is off", () => {
-  test("for a minute and more is no sign of a split: two of three nodes take at once", () => {
+  test("for over a minute does not suggest a partition, so two of three nodes fail over at once", () => {
     const { cluster, holder } = settled({ addresses: 4 });
     cluster.wire.hasGateway = false;
     cluster.run(90_000);
@@ -118,7 +118,7 @@ describe("a gateway that is off", () => {
     expect(unsound(cluster)).toEqual([]);
   });
 
-  test("since the holder is: it may be where the holder lives, and waiting proves nothing else", () => {
+  test("for as long as the holder is unreachable suggests a partition, so nothing moves however long it lasts", () => {
     const { cluster, others } = settled();
     // The clients and the router are on the holder's side.
     for (const node of others) cluster.wire.sides.set(node, 1);
@@ -130,7 +130,7 @@ describe("a gateway that is off", () => {
   });
 });
 
-describe("split in two with one API, some nodes being off: never do both sides take (E1)", () => {
+describe("in a partition with API access and some nodes off, the two sides never both take over", () => {
   /**
    * Every way to split four nodes into two sides, with the gateway on the first. Without a gateway the sides are
    * symmetric.
@@ -155,7 +155,7 @@ describe("split in two with one API, some nodes being off: never do both sides t
     }
   });
 
-  test("nor where a node without a speaker answers on each side", () => {
+  test("with a node on each side whose kernel replies but whose speaker is dead", () => {
     const { cluster } = settled({ nodes: 6, addresses: 6, gateway: false });
     const [left, right] = [cluster.names.slice(0, 3), cluster.names.slice(3)];
     for (const node of [left[0], right[0]]) begin(cluster, "crash", node ?? "", FOR_LONG_MS);

@@ -42,7 +42,7 @@ const FOUND_MS = 1_000;
 
 const CASES: readonly Case<Healing>[] = [
   {
-    name: "put back",
+    name: "etcd restored",
     holds: ({ isPutBack }) => isPutBack,
     ms: RENEWAL_MS + LEASE_MS,
     says: "the API server's store was put back | 13 s",
@@ -55,19 +55,19 @@ const CASES: readonly Case<Healing>[] = [
     says: "the recorded process runs | 2.3 s",
   },
   {
-    name: "somebody was believed",
+    name: "another announcer trusted",
     holds: ({ isWatched, wasAnnounced }) => isWatched && wasAnnounced,
     ms: BELIEVED_MS + ASK_MS,
     says: "another node had announced the address | 5.3 s",
   },
   {
-    name: "its speaker is silent",
+    name: "speaker unresponsive",
     holds: ({ isWatched }) => isWatched,
     ms: FOUND_MS + SILENT_MS,
     says: "the wire finds the holder's speaker silent | 3 s",
   },
   {
-    name: "by its Lease",
+    name: "Lease expiry",
     holds: () => true,
     ms: CALL_MS + LEASE_MS + ASK_MS,
     says: "only the Lease can tell | 12.3 s, and 1 s for each earlier candidate",
@@ -78,5 +78,5 @@ export const ANSWER_BOUNDS: readonly Bound[] = CASES;
 
 export function answerBoundOf(healing: Healing): Bound {
   const found = caseOf(CASES, healing);
-  return found.name === "by its Lease" ? { ...found, ms: found.ms + healing.turns * TURN_MS } : found;
+  return found.name === "Lease expiry" ? { ...found, ms: found.ms + healing.turns * TURN_MS } : found;
 }

@@ -150,7 +150,9 @@ export class Continuity {
     const lastedMs = this.#world.now() - sinceMs;
     const isUndecided = this.#world.now() - (this.#undecidedMs.get(address) ?? NEVER) <= WHOLE_MS;
     if (lastedMs <= (this.#isWhole(this.#world.wireOf(address)) && !isUndecided ? MOMENT_MS : RULE_Y_MS)) return;
-    this.#world.protest(`S4: ${process.node} could answer for ${address} and does not, for ${Math.round(lastedMs)} ms`);
+    this.#world.protest(
+      `gap: ${process.node} was able to announce ${address} but did not for ${Math.round(lastedMs)} ms`,
+    );
     this.#debts.delete(address);
   }
 

@@ -23,37 +23,45 @@ const HEALTHY: Occasion = {
 };
 const BROKEN: Occasion = { ...HEALTHY, isBroken: true };
 
-test.each([...BOUNDS, ...ANSWER_BOUNDS])("$name: in the words of election.md, with its time", ({ says, ms }) => {
+test.each([...BOUNDS, ...ANSWER_BOUNDS])("$name: election.md states the bound and its time", ({ says, ms }) => {
   expect(promised).toContain(says);
   // Two bounds have no number: "never", and the one that equals the watch lag.
   const words = [`${ms} ms`, `${ms / 1_000} s`, ms === 1_000 ? "a second" : `${ms} ms`];
   expect(ms === 0 || words.some((word) => says.includes(word))).toBe(true);
 });
 
-describe("two answers at once", () => {
+describe("the overlap allowed between two announcing nodes", () => {
   test.each([
-    ["never in a healthy network", HEALTHY, 0],
-    ["though a frame was lost", { ...HEALTHY, isLossy: true }, 0],
-    ["1.2 s in a hand-over", { ...HEALTHY, isHandOver: true }, 1_200],
-    ["1.2 s after a fault", BROKEN, 1_200],
-    ["two rounds more where frames get lost", { ...BROKEN, isLossy: true }, 1_200 + 2_200],
-    ["as much more as the watches are late", { ...HEALTHY, isHandOver: true, lateMs: 2_000 }, 1_200 + 2_000],
-    ["by the worker alone, for as long as it is alone", { ...BROKEN, stuckMs: 300 }, 1_200 + 300],
-    ["and until it must yield where it stays alone", { ...BROKEN, stuckMs: 9_000 }, 1_200 + 50 + 1_500 + 1_100],
+    ["is zero in a healthy network", HEALTHY, 0],
+    ["stays zero if the only problem is a lost frame", { ...HEALTHY, isLossy: true }, 0],
+    ["is 1.2 s in a hand-over", { ...HEALTHY, isHandOver: true }, 1_200],
+    ["is 1.2 s after a fault", BROKEN, 1_200],
+    ["grows by two announcement rounds with frame loss", { ...BROKEN, isLossy: true }, 1_200 + 2_200],
+    ["grows by the watch lag", { ...HEALTHY, isHandOver: true, lateMs: 2_000 }, 1_200 + 2_000],
+    ["grows by the length of a main thread stall", { ...BROKEN, stuckMs: 300 }, 1_200 + 300],
+    [
+      "grows during a long main thread stall only until the worker must withdraw",
+      { ...BROKEN, stuckMs: 9_000 },
+      1_200 + 50 + 1_500 + 1_100,
+    ],
   ] as const)("%s", (_, occasion, ms) => {
     expect(boundOf(occasion).ms).toBe(ms);
   });
 });
 
-describe("after a healing an address is answered", () => {
+describe("after faults are cleared an address must be announced", () => {
   const gone = { isThere: false, isWatched: false, wasAnnounced: false, turns: 0, isPutBack: false };
   test.each([
-    ["within 2.3 s by the recorded process", { ...gone, isThere: true }, 2_300],
-    ["within 3 s where its speaker is found silent", { ...gone, isWatched: true }, 3_000],
-    ["5.3 s where another one was believed", { ...gone, isWatched: true, wasAnnounced: true }, 5_300],
-    ["by the Lease where nobody has ever heard it", gone, 12_300],
-    ["a second later by the next in line", { ...gone, turns: 1 }, 13_300],
-    ["when all have found that the store was put back", { ...gone, isThere: true, isPutBack: true }, 13_000],
+    ["within 2.3 s if the recorded process is running", { ...gone, isThere: true }, 2_300],
+    ["within 3 s if the holder's speaker is detected as unresponsive", { ...gone, isWatched: true }, 3_000],
+    [
+      "within 5.3 s if another node's announcement was trusted",
+      { ...gone, isWatched: true, wasAnnounced: true },
+      5_300,
+    ],
+    ["after Lease expiry if no peer has ever had a reply from the holder", gone, 12_300],
+    ["one second later by the second candidate", { ...gone, turns: 1 }, 13_300],
+    ["once all nodes have noticed an etcd restore", { ...gone, isThere: true, isPutBack: true }, 13_000],
   ] as const)("%s", (_, healing, ms) => {
     expect(answerBoundOf(healing).ms).toBe(ms);
   });
@@ -89,7 +97,7 @@ function blink(cluster: Cluster, breaks: () => void, mends: () => void): void {
 /** Rewrites the holder record as if another node had handed the address to the holder. */
 function handOver({ cluster, holder, others: [from = ""] }: Story): void {
   const vip = cluster.api.vips.get(ADDRESS);
-  if (vip?.holder === undefined) throw new Error("nobody holds it");
+  if (vip?.holder === undefined) throw new Error("the address has no holder");
   const { epoch } = vip.holder;
   cluster.api.compareAndSet(
     vip.meta.name,
@@ -137,7 +145,7 @@ const HAPPENS: Readonly<Record<string, { readonly ms: number; readonly happens: 
         },
       ),
   },
-  "hand-over or fault, by the worker alone": {
+  "hand-over or fault, with a stalled main thread": {
     ms: 1_200 + 300,
     happens: ({ cluster, others: [other = ""] }) => begin(cluster, "stuck-main", other, 300),
   },
@@ -149,10 +157,10 @@ function runWith(name: string, forMs: number): readonly string[] {
   HAPPENS[name]?.happens(story);
   answersToo(cluster, others[0] ?? "", forMs);
   cluster.run(forMs + 100);
-  return cluster.invariants.violations.filter((one) => one.includes("S2:"));
+  return cluster.invariants.violations.filter((one) => one.includes("overlap:"));
 }
 
-describe("a run in which two answer for longer than promised is found", () => {
+describe("an overlap longer than its bound is reported", () => {
   test.each(Object.entries(HAPPENS).map(([name, { ms }]) => [name, ms] as const))("%s: %i ms", (name, ms) => {
     expect(ms === 0 ? [] : runWith(name, ms)).toEqual([]);
     const [found = ""] = runWith(name, 1.05 * ms + SLACK_MS);
@@ -160,7 +168,7 @@ describe("a run in which two answer for longer than promised is found", () => {
     expect(found).toContain(`, ${name}: ${ms} ms`);
   });
 
-  test("what the record says of a hand-over counts for as long as a hand-over takes", () => {
+  test("a hand-over in the record excuses an overlap only for the duration of a hand-over", () => {
     const story = settled();
     handOver(story);
     story.cluster.run(1_200);
@@ -169,7 +177,7 @@ describe("a run in which two answer for longer than promised is found", () => {
     expect(story.cluster.invariants.violations[0]).toContain(", healthy: 0 ms");
   });
 
-  test("two takers that never hear each other: 1200 ms", () => {
+  test("two new holders that miss each other's announcements may overlap for 1200 ms", () => {
     // Neither node reaches the API server or receives announcements. The second candidate starts 100 ms after the
     // first.
     const { cluster, holder } = settled({ sabotage: { deaf: true } });
@@ -190,22 +198,22 @@ describe("a run in which two answer for longer than promised is found", () => {
  */
 const SILENCES: Readonly<Record<string, { readonly ms: number; readonly happens: (story: Story) => void }>> = {
   "the recorded process runs": { ms: 2_300, happens: () => {} },
-  "its speaker is silent": { ms: 3_000, happens: ({ cluster, holder }) => cluster.kill(holder) },
+  "speaker unresponsive": { ms: 3_000, happens: ({ cluster, holder }) => cluster.kill(holder) },
   // Of the two other nodes, the second candidate may be the one that takes over.
-  "by its Lease": {
+  "Lease expiry": {
     ms: 12_300 + 1_000,
     happens: ({ cluster, holder }) => {
       cluster.setApi(false);
       cluster.kill(holder);
     },
   },
-  "put back": {
+  "etcd restored": {
     ms: 13_000,
     happens: ({ cluster }) => cluster.api.rollBack(cluster.api.store.revisionAt(cluster.timeline.now), false),
   },
 };
 
-describe("a run in which nobody answers for longer than promised after a healing is found", () => {
+describe("a recovery slower than its bound is reported", () => {
   test.each(Object.entries(SILENCES).map(([name, { ms }]) => [name, ms] as const))("%s: %i ms", (name, ms) => {
     const story = settled();
     story.cluster.run(5_000);
@@ -214,11 +222,12 @@ describe("a run in which nobody answers for longer than promised after a healing
       () => SILENCES[name]?.happens(story),
       () => story.cluster.heal(),
     );
-    const late = (): readonly string[] => story.cluster.invariants.violations.filter((one) => one.includes("L1:"));
+    const late = (): readonly string[] =>
+      story.cluster.invariants.violations.filter((one) => one.includes("recovery:"));
     for (const { worker } of [...story.cluster.processes.values()].flat()) worker.answers = () => false;
     story.cluster.run(ms);
     expect(late()).toEqual([]);
     story.cluster.run(0.05 * ms + 2 * SLACK_MS);
-    expect(late()[0]).toContain(`after a healing, ${name}: ${ms} ms`);
+    expect(late()[0]).toContain(`after faults were cleared, ${name}: ${ms} ms`);
   });
 });

@@ -58,7 +58,7 @@ const LATE: Bound = {
   says: "added where watches are late, or the store was put back | as late as they are",
 };
 const STUCK: Bound = {
-  name: "by the worker alone",
+  name: "with a stalled main thread",
   // Capped at the length of the stall, because the main thread then acts on its queued messages.
   ms: WORKER_MS + NEW_MS + ROUND_MS,
   says: "added while the main thread of one stands still | 2.65 s",

@@ -131,7 +131,7 @@ export class Doubles {
     if (lastedMs <= ms * DRIFT + slackMs || overlap.told) return;
     overlap.told = true;
     protest(
-      `S2: ${left} and ${right} answer for ${address} at once for ${Math.round(lastedMs)} ms, ${name}: ${Math.round(ms)} ms`,
+      `overlap: ${left} and ${right} announce ${address} at once for ${Math.round(lastedMs)} ms, ${name}: ${Math.round(ms)} ms`,
     );
   }
 

@@ -50,7 +50,9 @@ export class Flaps {
   #judge(address: string, { length }: readonly number[]): boolean {
     const changes = this.#happened.changesSince(this.#now() - WINDOW_MS - AFTERMATH_MS);
     if (length <= MOVES_MAX + changes) return true;
-    this.#protest(`S5: ${address} has moved ${length} times in ${WINDOW_MS / 1_000} s, for ${changes} reasons`);
+    this.#protest(
+      `flapping: ${address} moved ${length} times in ${WINDOW_MS / 1_000} s, with ${changes} possible causes`,
+    );
     return false;
   }
 }

@@ -108,7 +108,7 @@ export class Invariants {
     if (holder === undefined) return;
     this.doubles.onRecord(after.address);
     if (old !== undefined && holder.epoch <= old.epoch) {
-      this.protest(`S1: ${by} wrote epoch ${holder.epoch} of ${after.address} over ${old.epoch}`);
+      this.protest(`epoch: ${by} wrote epoch ${holder.epoch} of ${after.address} over ${old.epoch}`);
     }
   }
 
@@ -191,7 +191,7 @@ export class Invariants {
       const lastedMs = this.#now() - since;
       if (lastedMs <= this.#limits.cacheMs + this.#lossyMs()) continue;
       this.protest(
-        `C1: ${host.name} sends to ${node} for ${vip.address}, which ${holder} alone answers, ${Math.round(lastedMs)} ms`,
+        `stale cache: ${host.name} sends to ${node} for ${vip.address} instead of ${holder} for ${Math.round(lastedMs)} ms`,
       );
       this.#wrongSince.set(key, Number.POSITIVE_INFINITY);
     }
@@ -226,8 +226,10 @@ export class Invariants {
     return [...this.#api.vips.values()].flatMap((vip) => {
       const nodes = this.answering(vip.address);
       if (nodes.length === 1 && nodes[0] === vip.holder?.node) return [];
-      const holder = vip.holder === undefined ? "nobody" : `${vip.holder.node} at epoch ${vip.holder.epoch}`;
-      return [`L1: ${nodes.join(" and ") || "nobody"} answers for ${vip.address}, the record names ${holder}`];
+      const holder = vip.holder === undefined ? "no node" : `${vip.holder.node} at epoch ${vip.holder.epoch}`;
+      return [
+        `not converged: ${nodes.join(" and ") || "no node"} announces ${vip.address}, the record names ${holder}`,
+      ];
     });
   }
 

@@ -85,7 +85,7 @@ export class Liveness {
     if (lastedMs <= bound.ms * DRIFT + callMs || silence.told) return;
     silence.told = true;
     protest(
-      `L1: nobody answers for ${address} for ${Math.round(lastedMs)} ms after a healing, ${bound.name}: ${bound.ms} ms`,
+      `recovery: ${address} unannounced for ${Math.round(lastedMs)} ms after faults were cleared, ${bound.name}: ${bound.ms} ms`,
     );
   }
 

@@ -71,7 +71,7 @@ export function wrongStarts(
     const former = before.addresses.get(name);
     if (one.announcing === undefined || former === undefined || former.announcing !== undefined) return [];
     const why = wrongStart(former, one, after.node, heard, now);
-    return why === undefined ? [] : [`S2: ${after.node} starts to answer for ${one.address} ${why}`];
+    return why === undefined ? [] : [`overlap: ${after.node} starts to announce ${one.address} ${why}`];
   });
 }
 
@@ -89,15 +89,15 @@ function wrongStart(
     const { task } = former;
     if (task.kind !== "probe" || task.reason !== "resume-without-api") return undefined;
     const other = heard.otherSince(address, task.sinceMs, own);
-    return other === undefined ? undefined : `as it comes back, though ${other} has answered its question`;
+    return other === undefined ? undefined : `on resuming, although ${other} replied to its probe`;
   }
   const holder = record?.node ?? "";
   const announcer = heard.announcerOf(address);
   const isBelieved = announcer !== undefined && announcer.atMs >= recordSeenMs && now < announcer.atMs + BELIEVED_MS;
   if (isBelieved && announcer.node !== own && announcer.node !== holder)
-    return `${Math.round(now - announcer.atMs)} ms after ${announcer.node} has announced it`;
+    return `${Math.round(now - announcer.atMs)} ms after ${announcer.node} announced it`;
   // A node that is shutting down keeps announcing until it sees the new holder announce.
   if (taken.from !== "") return undefined;
   const sinceMs = now - heard.answeredMs(address, holder);
-  return sinceMs < ALIVE_MS ? `${Math.round(sinceMs)} ms after ${holder}, its holder, has answered for it` : undefined;
+  return sinceMs < ALIVE_MS ? `${Math.round(sinceMs)} ms after its holder ${holder} replied for it` : undefined;
 }

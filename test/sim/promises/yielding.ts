@@ -25,14 +25,14 @@ export function expectSilence(
     const { announcing, record } = before.addresses.get(vip.meta.name) ?? {};
     if (announcing === undefined || epoch <= (record?.epoch ?? 0)) continue;
     const isLoud = (): boolean => answersUnder(vip, process.state.addresses.get(vip.meta.name));
-    const wrong = `S1: ${process.node} answers for ${vip.address}, though it was told of ${node} at epoch ${epoch}`;
+    const wrong = `withdrawal: ${process.node} announces ${vip.address} after seeing holder ${node} at epoch ${epoch}`;
     if (isLoud()) protest(wrong);
     // The previous holder in a hand-over keeps announcing and stops later.
     else if (process.state.addresses.get(vip.meta.name)?.announcing === undefined)
       time.quietly(WORKER_MS, () => {
         const after = process.state.addresses.get(vip.meta.name);
         if (after?.announcing === undefined && process.worker.answers(vip.address))
-          protest(`${wrong}: its worker goes on`);
+          protest(`${wrong}: its worker still replies`);
       });
   }
 }

@@ -53,6 +53,6 @@ export function outageLine({ fault, client, newcomer, moved }: Outages): string 
 }
 
 export const OUTAGE_HEAD = [
-  "Fault of the holder, 15 s; simulated ms without an answer: a client that knows the address, one that resolves anew",
+  "Outage in simulated ms for a 15 s fault of the holder: client with a cached entry (left), new client (right)",
   `${"".padEnd(18)}${["p50", "p99", "max", "p50", "p99", "max", "moved"].map((name) => name.padStart(7)).join("")}`,
 ].join("\n");

@@ -14,7 +14,7 @@ function durations(first: Fault, second: Fault | undefined): readonly number[] {
   return [(FAULTS.indexOf(first) + FAULTS.indexOf(second)) % 2 === 0 ? 400 : 14_000];
 }
 
-describe("every fault, and every pair of faults", () => {
+describe("the invariants hold for every fault and every pair of faults", () => {
   test.each(FAULTS)("%s first", (fault) => {
     const wrong: string[] = [];
     for (const second of SECONDS) {

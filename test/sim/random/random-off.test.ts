@@ -1,7 +1,7 @@
 import { describe } from "@jest/globals";
 import { testRandomFaults } from "./random-seeds.ts";
 
-describe("random faults among nodes of which some are off for good (E16, E17)", () => {
+describe("the invariants hold under random faults when some nodes are permanently off", () => {
   testRandomFaults([
     {
       name: "four nodes, one off",

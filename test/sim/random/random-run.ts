@@ -48,7 +48,7 @@ export function randomRun(options: RunOptions): RunReport {
   // A healthy cluster moves nothing. In particular, a node that returned does not reclaim its addresses.
   const moves = cluster.moves.length;
   events += cluster.run(12_000);
-  if (cluster.moves.length !== moves) wrong.push(`${cluster.moves.length - moves} moves at rest`);
+  if (cluster.moves.length !== moves) wrong.push(`${cluster.moves.length - moves} moves after convergence`);
   const digest = cluster.transcript?.digest ?? "";
   return { seed: options.seed, wrong, planned: planned.lines, events, moves, digest, longest: longestOf(cluster) };
 }
@@ -56,8 +56,8 @@ export function randomRun(options: RunOptions): RunReport {
 function longestOf({ invariants }: Cluster): ReadonlyMap<string, number> {
   const { doubles, liveness } = invariants;
   return new Map([
-    ...[...doubles.longest].map(([name, ms]) => [`two answers, ${name}`, ms] as const),
-    ...[...liveness.longest].map(([name, ms]) => [`after a healing, ${name}`, ms] as const),
+    ...[...doubles.longest].map(([name, ms]) => [`overlap, ${name}`, ms] as const),
+    ...[...liveness.longest].map(([name, ms]) => [`recovery, ${name}`, ms] as const),
   ]);
 }
 

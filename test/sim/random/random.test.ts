@@ -2,7 +2,7 @@ import { describe, expect, test } from "@jest/globals";
 import { randomRun } from "./random-run.ts";
 import { testRandomFaults } from "./random-seeds.ts";
 
-describe("random faults", () => {
+describe("the invariants hold under random faults", () => {
   testRandomFaults([
     { name: "three nodes, five faults", first: 1, count: 20, options: { nodes: 3, addresses: 3, faults: 5 } },
     { name: "two nodes, six faults", first: 30_001, count: 10, options: { nodes: 2, addresses: 2, faults: 6 } },

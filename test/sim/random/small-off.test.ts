@@ -9,8 +9,8 @@ import { runSequence, STEPS, sequences } from "./small-world.ts";
 /** One step shorter than in the other files, because each sequence takes longer. */
 const LENGTH_MAX = IS_FULL ? 3 : 1;
 
-describe.each(STEPS)("two of five are off: $fault $node", (first) => {
-  test(`every sequence of up to ${LENGTH_MAX} that begins with it`, () => {
+describe.each(STEPS)("two of five nodes are off, first step: $fault $node", (first) => {
+  test(`the invariants hold for every sequence of up to ${LENGTH_MAX} steps`, () => {
     const wrong: string[] = [];
     for (let length = 1; length <= LENGTH_MAX; length++) {
       for (const steps of sequences(first, length)) wrong.push(...runSequence(steps, 2));

@@ -5,7 +5,7 @@
 import { describe, expect, test } from "@jest/globals";
 import { LENGTH_MAX, runSequence, SEQUENCES_MIN, STEPS, sequences } from "./small-world.ts";
 
-describe("the small world", () => {
+describe("the invariants hold for every short fault sequence", () => {
   const firsts = STEPS.filter(({ fault }) => fault === "partition");
   test.each(firsts)("$fault of $node first", (first) => {
     const wrong: string[] = [];

@@ -22,7 +22,7 @@ test("a stall does not cancel the announcements that are still queued", () => {
   expect(cluster.longestOutageMs).toBeLessThan(1_000);
 });
 
-test("stalls alone move nothing", () => {
+test("stalls alone move no address", () => {
   const { cluster } = settled({ addresses: 4, addresses6: 2 });
   for (const node of cluster.names) stallRepeatedly(cluster, node);
   cluster.run(IS_FULL ? 600_000 : 30_000);
@@ -31,7 +31,7 @@ test("stalls alone move nothing", () => {
   expect(unsound(cluster)).toEqual([]);
 });
 
-test("one of many addresses that is answered again within the grace period stays", () => {
+test("an address that gets replies again within the grace period stays with its holder", () => {
   const { cluster, holder, others } = settled({ nodes: 2, addresses: 80, hosts: false });
   const [watcher] = cluster.processes.get(others[0] ?? "") ?? [];
   cluster.wire.unanswered.add(`${holder} ${ADDRESS}`);
@@ -42,7 +42,7 @@ test("one of many addresses that is answered again within the grace period stays
   expect(cluster.moves).toEqual([]);
 });
 
-test("without the API server, a taker that replies is not probed, so a stall cannot cost it the address", () => {
+test("without the API server, a new holder that replies is not probed, so a stall cannot cost it the address", () => {
   const { cluster, holder } = settled();
   const probe = jest.spyOn(cluster.wire, "probe");
   cluster.setApi(false);

@@ -37,7 +37,7 @@ const silentWithoutApi: Sabotage = {
   },
 };
 
-describe("each story ends well by the rules", () => {
+describe("each scenario passes without a mutation", () => {
   test.each([...new Set(ALL.map(({ story }) => story))].map((story) => [story.name, story] as const))(
     "%s",
     (_, story) => {
@@ -46,17 +46,17 @@ describe("each story ends well by the rules", () => {
   );
 });
 
-describe("a rule broken on purpose is found", () => {
+describe("breaking a rule is detected", () => {
   test.each(ALL)("$rule", ({ sabotage, story }) => {
     expect(withTimes(sabotage.times, () => story(sabotage))).not.toEqual([]);
   });
 
   /** These need no dedicated scenario, because random faults expose them. */
   longTest.each([
-    ["never yields", 10, { neverYields: true }],
-    ["deaf", 60, { deaf: true }],
-    ["silent without the API (S4)", 10, silentWithoutApi],
-  ] as const)("%s: by random faults within %i seeds", (_, seeds, sabotage) => {
+    ["never withdraws", 10, { neverYields: true }],
+    ["ignores announcements", 60, { deaf: true }],
+    ["withdraws without the API server", 10, silentWithoutApi],
+  ] as const)("%s: detected by random faults within %i seeds", (_, seeds, sabotage) => {
     const found = Array.from({ length: seeds }, (_unused, index) => 50_001 + index).some(
       (seed) => randomRun({ seed, nodes: 3, addresses: 2, faults: 8, sabotage }).wrong.length > 0,
     );

@@ -29,7 +29,7 @@ const isQuiet = (cluster: Cluster, forMs: number): boolean => {
   return cluster.api.store.next - before <= Math.ceil(forMs / 2_400) * cluster.names.length;
 };
 
-test("a living host is found within a few seconds of the pool, by one speaker, and named with its MAC; the nodes themselves are none", () => {
+test("one speaker publishes a foreign host and its MAC within seconds, and ignores the nodes' own addresses", () => {
   const { cluster } = settled();
   cluster.wire.strangers.set(serviceAddress(7), HOST);
   tellNext(cluster);
@@ -40,13 +40,13 @@ test("a living host is found within a few seconds of the pool, by one speaker, a
   expect([told(cluster), unsound(cluster)]).toEqual([[], []]);
 });
 
-test("where nobody answers nothing is written", () => {
+test("nothing is written if no host replies", () => {
   const { cluster } = settled();
   tellNext(cluster);
   expect([isQuiet(cluster, 30_000), told(cluster), unsound(cluster)]).toEqual([true, [], []]);
 });
 
-test("before the first Service of all the speakers listen where the pool is", () => {
+test("the pool's addresses are scanned even before the first Service exists", () => {
   const { cluster } = settled({ addresses: 0 });
   cluster.wire.strangers.set(serviceAddress(1), HOST);
   tellNext(cluster);
@@ -57,7 +57,7 @@ test("before the first Service of all the speakers listen where the pool is", ()
   expect([cluster.api.vips.get(serviceAddress(2))?.holder?.epoch, unsound(cluster)]).toEqual([1, []]);
 });
 
-test("the first Services of all go to the same nodes as without a pool that was asked for", () => {
+test("scanning does not change which nodes get the first addresses", () => {
   const holdersOf = (isAsked: boolean): readonly (string | undefined)[] => {
     const { cluster } = settled({ addresses: 0 });
     if (isAsked) tellNext(cluster);
@@ -71,7 +71,7 @@ test("the first Services of all go to the same nodes as without a pool that was 
   expect([holders, new Set(holders).size]).toEqual([holdersOf(false), 3]);
 });
 
-test("another speaker goes on when the one that asked dies", () => {
+test("another speaker continues the scan when the scanning one dies", () => {
   const { cluster } = settled();
   cluster.wire.strangers.set(serviceAddress(7), HOST);
   tellNext(cluster);
@@ -82,7 +82,7 @@ test("another speaker goes on when the one that asked dies", () => {
   expect(told(cluster)).toHaveLength(2);
 });
 
-test("unanswered probes are published when a host answers only for an address that is already assigned", () => {
+test("unanswered probes are published when a host replies only for an address that is already assigned", () => {
   const { cluster } = settled({ addresses: 0 });
   tellNext(cluster);
   cluster.run(4_000);

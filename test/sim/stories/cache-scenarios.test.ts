@@ -34,7 +34,7 @@ function watchCaches(cluster: Cluster): { readonly longestMs: number } {
 
 const MIXED = { addresses: 3, addresses6: 3 } as const;
 
-describe("a planned move costs a client nothing, and no cache names a node that does not answer", () => {
+describe("a planned move causes no client outage and no stale cache entry", () => {
   const seeds = IS_FULL ? [1, 2, 3, 4, 5] : [1];
 
   test.each(["sigterm", "rolling-update"] as const)("%s", (fault: Fault) => {
@@ -51,7 +51,7 @@ describe("a planned move costs a client nothing, and no cache names a node that 
     }
   });
 
-  test("the label that excludes a node", () => {
+  test("the holder gets the exclude label", () => {
     for (const seed of seeds) {
       const { cluster, holder } = settled({ seed, ...MIXED });
       const caches = watchCaches(cluster);
@@ -81,7 +81,7 @@ describe("a planned move costs a client nothing, and no cache names a node that 
   });
 });
 
-test("F9: handed to a process that has given its place to the next one: that one says so, and every cache follows", () => {
+test("a new process that inherits a hand-over from its predecessor announces it, and all caches follow", () => {
   const { cluster, holder, others } = settled({ nodes: 2, ...MIXED });
   const [other = ""] = others;
   const [old] = cluster.processes.get(other) ?? [];
@@ -102,7 +102,7 @@ test("F9: handed to a process that has given its place to the next one: that one
 /** Few seeds in `make check`, which must finish within a minute. */
 const SEEDS = IS_FULL ? 40 : 2;
 
-describe("a dead node costs a client less than half a second, whatever its kernel knows", () => {
+describe("a dead holder causes a client outage of under half a second, whatever the state of the cache", () => {
   test.each(["power", "unplug", "dead-port", "partition"] as const)("%s, over many seeds", (fault: Fault) => {
     const outages: number[] = [];
     for (let seed = 1; seed <= SEEDS; seed++) {
@@ -117,8 +117,8 @@ describe("a dead node costs a client less than half a second, whatever its kerne
   });
 });
 
-describe("W1, W6: every announcement is taken at once", () => {
-  test("a client that resolved a moment ago: no lock time keeps it at the old MAC", () => {
+describe("clients accept every announcement at once", () => {
+  test("the lock time does not keep a recently updated entry at the old MAC", () => {
     const { cluster, holder } = settled(MIXED);
     begin(cluster, "power", holder, 3_000);
     cluster.run(1_000);
@@ -131,7 +131,7 @@ describe("W1, W6: every announcement is taken at once", () => {
     expect(cachedNodes(cluster)).toEqual([cluster.holder(ADDRESS)]);
   });
 
-  test("a fifth of all frames lost: the rounds repeat it", () => {
+  test("repeated rounds make up for 20 % frame loss", () => {
     const { cluster, holder } = settled({ addresses: 10, addresses6: 10 });
     cluster.wire.loss = 0.2;
     begin(cluster, "power", holder, 100_000);
@@ -142,8 +142,8 @@ describe("W1, W6: every announcement is taken at once", () => {
   });
 });
 
-describe("the hosts were on the other side", () => {
-  test("of a split, with the holder: after the healing the taker tells everybody", () => {
+describe("the clients were on the other side of a partition", () => {
+  test("the new holder announces again when the partition heals", () => {
     const { cluster, holder } = settled(MIXED);
     cluster.wire.sides.set(holder, 1);
     for (const host of cluster.hosts) cluster.wire.sides.set(host.name, 1);
@@ -154,7 +154,7 @@ describe("the hosts were on the other side", () => {
     expect(unsound(cluster)).toEqual([]);
   });
 
-  test("a router that comes and goes all the time makes nobody announce all the time", () => {
+  test("a flapping router does not cause continuous announcements", () => {
     const { cluster } = settled({ addresses: 1 });
     let announced = 0;
     const announce = cluster.wire.announce.bind(cluster.wire);
@@ -174,7 +174,7 @@ describe("the hosts were on the other side", () => {
     expect(cluster.moves).toEqual([]);
   });
 
-  test("with the router and the holder, which died there: the taker hears the router again, and tells everybody", () => {
+  test("if the holder died on their side, the new holder announces again when it reaches the router", () => {
     const { cluster, holder, others } = settled(MIXED);
     for (const node of others) cluster.wire.sides.set(node, 1);
     cluster.run(500);

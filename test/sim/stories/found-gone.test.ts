@@ -67,18 +67,18 @@ const NODES = IS_FULL ? [3, 4, 6] : [3];
 const EVERY = NODES.flatMap((nodes) => SEEDS.map((seed) => [seed, nodes] as const));
 
 describe.each([
-  ["cable out, in", CABLE],
-  ["cable out, in, and the API server is behind it", withApi(CABLE)],
-  ["split and mended", SPLIT],
-  ["split and mended, and the API server is behind it", withApi(SPLIT)],
+  ["unplugged and plugged in", CABLE],
+  ["unplugged and plugged in, losing API access too", withApi(CABLE)],
+  ["partitioned and healed", SPLIT],
+  ["partitioned and healed, losing API access too", withApi(SPLIT)],
   ["paused and resumed", PAUSE],
-])("%s, then the taker dies", (_, happens) => {
-  test.each(EVERY)("found as fast as without the history (seed %i, %i nodes)", (seed, nodes) => {
+])("%s, then the new holder dies", (_, happens) => {
+  test.each(EVERY)("failover is as fast as the baseline (seed %i, %i nodes)", (seed, nodes) => {
     const gapMs = gapOf(happens, { seed, nodes }, 4_000);
     expect(gapMs).toBeLessThan(gapOf(happens, { seed, nodes, sabotage: WITHOUT }, 4_000) + 50);
   });
 
-  test.each(SEEDS)("so it is with two nodes and a gateway (seed %i)", (seed) => {
+  test.each(SEEDS)("failover is just as fast with two nodes and a gateway (seed %i)", (seed) => {
     const gapMs = gapOf(happens, { seed, nodes: 2 }, 4_000);
     expect(gapMs).toBeLessThan(gapOf(happens, { seed, nodes: 2, sabotage: WITHOUT }, 4_000) + 50);
   });

@@ -9,12 +9,12 @@ function holders(cluster: Cluster, addresses: readonly string[]): readonly (stri
   return addresses.map((address) => cluster.holder(address));
 }
 
-describe("E11", () => {
+describe("nodes with two interfaces", () => {
   test.each([
-    ["its cable is pulled", "cable", 1_000],
-    ["its port is dead, with carrier", "port", 500],
-    ["its port is dead, and the API server slow", "slow", 500],
-  ] as const)("an interface of a node that answers on the other one: %s", (_, how, gapMsMax) => {
+    ["it is unplugged", "cable", 1_000],
+    ["its port is dead but has a carrier", "port", 500],
+    ["its port is dead and the API server is slow", "slow", 500],
+  ] as const)("only the addresses of a failed interface move: %s", (_, how, gapMsMax) => {
     const { cluster, node, wire } = twoSegments({});
     const [here, beside] = [heldOn(cluster, node, 0), heldOn(cluster, node, 1)];
     if (how === "slow") cluster.api.slowMs = 2_000;
@@ -34,7 +34,7 @@ describe("E11", () => {
     expect(holders(cluster, here)).toEqual(here.map(() => node));
   });
 
-  test("whoever is deaf on one interface finds nobody dead there, though it hears well on the other", () => {
+  test("a node that is isolated on one interface takes over nothing there, although the other interface works", () => {
     const { cluster, node, wire } = twoSegments({});
     const other = cluster.names.find((name) => name !== node) ?? "";
     const before = [...cluster.api.vips.keys()].filter((address) => cluster.holder(address) !== other);
@@ -48,7 +48,7 @@ describe("E11", () => {
     expect(unsound(cluster)).toEqual([]);
   });
 
-  test("a whole node that dies is found on each segment by itself", () => {
+  test("a dead node is detected on each segment separately", () => {
     const { cluster, node } = twoSegments({});
     cluster.kill(node);
     cluster.wire.off.add(node);
@@ -58,7 +58,7 @@ describe("E11", () => {
     expect(unsound(cluster)).toEqual([]);
   });
 
-  test("one segment alone has no second interface", () => {
+  test("a cluster with one segment has no second interface", () => {
     expect([...settled().cluster.wires.keys()]).toEqual(["eth0"]);
   });
 });

@@ -16,13 +16,16 @@ const SLOW_RECORDS = 300;
 /** More than the hundred addresses that a successor takes over in one batch. */
 const TWO_LOTS = 250;
 
-describe("F5: a node leaves", () => {
-  longTest("hundreds of addresses, an API of two seconds a call: nothing is lost, and the process ends in time", () => {
-    expect(leftWithSlowApi(HONEST, SLOW_RECORDS)).toEqual([]);
-  });
+describe("a node shuts down", () => {
+  longTest(
+    "hundreds of addresses move without a gap and the process exits in time, although API calls take two seconds",
+    () => {
+      expect(leftWithSlowApi(HONEST, SLOW_RECORDS)).toEqual([]);
+    },
+  );
 
   test.each(IS_FULL ? [20, TWO_LOTS] : [20])(
-    "%i addresses move without a gap, each once, and never two answer for a second",
+    "%i addresses move once each, without a gap and with an overlap of under a second",
     (addresses) => {
       const cluster = manyLeave({ addresses, slowMs: 0 });
       cluster.run(6_000);
@@ -35,7 +38,7 @@ describe("F5: a node leaves", () => {
     },
   );
 
-  test("and the one that took them leaves a while later: each goes back by one move", () => {
+  test("each address moves back once when the successor shuts down later", () => {
     const cluster = manyLeave({ addresses: 20, slowMs: 0 });
     cluster.run(6_000);
     // Otherwise the third node would take them.
@@ -53,7 +56,7 @@ describe("F5: a node leaves", () => {
 });
 
 test.each([3, 20, 36])(
-  "F5: an answer of the one that leaves was under way: its successor goes on, with an API of two seconds a call (seed %i)",
+  "a successor ignores a reply in flight from the node that shuts down, although API calls take two seconds (seed %i)",
   (seed) => {
     const { cluster, holder } = settled({ seed });
     cluster.api.slowMs = 2_000;
@@ -65,7 +68,7 @@ test.each([3, 20, 36])(
 );
 
 longTest.each([1, 2])(
-  "F9: the next process comes to wait after the mark: what nobody has begun to answer stays (seed %i)",
+  "if a new process registers after the leaving mark, addresses that were not taken over yet stay (seed %i)",
   (seed) => {
     const cluster = allOnFirst({ seed, addresses: 220 });
     cluster.api.putNode("n3", nodeObject({ outOfService: true }));
@@ -100,9 +103,9 @@ function leaveToDead(seed: number) {
   return { cluster, holder, other, pod };
 }
 
-describe("F10: the only successor does not run", () => {
+describe("the only successor is not running", () => {
   test.each([1, 2, 3, 4, 5])(
-    "the one that leaves takes the address back, and has it until that Lease has run out (seed %i)",
+    "the node that shuts down takes the address back and keeps it until the successor's Lease expires (seed %i)",
     (seed) => {
       const { cluster, holder } = leaveToDead(seed);
       cluster.run(4_000);
@@ -117,7 +120,7 @@ describe("F10: the only successor does not run", () => {
     },
   );
 
-  test.each([1, 2, 3, 4, 5])("its next process takes the address over as soon as it runs (seed %i)", (seed) => {
+  test.each([1, 2, 3, 4, 5])("the successor's next process takes over as soon as it starts (seed %i)", (seed) => {
     const { cluster, holder, other, pod } = leaveToDead(seed);
     cluster.run(3_000);
     cluster.start(other, pod);
@@ -128,7 +131,7 @@ describe("F10: the only successor does not run", () => {
     expect(unsound(cluster)).toEqual([]);
   });
 
-  test("it runs, and the one that leaves does not hear it: that one goes after its second, and takes nothing back", () => {
+  test("if the successor runs but its announcement is lost, the old holder exits after a second and takes nothing back", () => {
     const { cluster, holder, others } = settled({ nodes: 2 });
     cluster.wire.blocked.add(`${others[0]}>${holder}`);
     begin(cluster, "sigterm", holder, FOR_LONG_MS);
@@ -138,7 +141,7 @@ describe("F10: the only successor does not run", () => {
     expect(unsound(cluster)).toEqual([]);
   });
 
-  test("there is none at all: it goes at once", () => {
+  test("without any successor, the process exits at once", () => {
     const { cluster, holder } = settled({ nodes: 1 });
     begin(cluster, "sigterm", holder, FOR_LONG_MS);
     cluster.run(500);

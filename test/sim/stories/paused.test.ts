@@ -7,9 +7,9 @@ import { ADDRESS, cachedNodes, FOR_LONG_MS, settled, unsound } from "./story.ts"
 
 const SEEDS = [4, 6, 7];
 
-describe("meanwhile the holder died and another one took over", () => {
+describe("the holder died and was replaced while a standby node was paused", () => {
   test.each(SEEDS)(
-    "first in line, it finds the holder gone, and that its address is answered instead (seed %i)",
+    "the resumed first candidate sees that another node replies and does not take over (seed %i)",
     (seed) => {
       const { cluster, holder, others } = settled({ seed, nodes: 4 });
       const [first = ""] = rendezvousOrder(ADDRESS, others);
@@ -33,9 +33,9 @@ describe("meanwhile the holder died and another one took over", () => {
   );
 });
 
-describe("meanwhile its address was taken, by a process that is another one by now", () => {
+describe("a paused holder was replaced, and the new holder's process has changed since", () => {
   test.each(["crash-and-restart", "rolling-update"] as const)(
-    "%s: it is heard by the question of every second",
+    "%s: the once-a-second probe finds the resumed node, which withdraws",
     (fault) => {
       for (const seed of [1, 2, 3, 4, 5]) {
         const { cluster, holder } = settled({ seed });
@@ -58,7 +58,7 @@ describe("meanwhile its address was taken, by a process that is another one by n
   );
 });
 
-test("frozen, it comes back while the API is away, and the server answers again within a second or two: neither is confirmed in time, and one of the two goes on", () => {
+test("if a frozen holder resumes during a short API outage and neither node is confirmed in time, one of them continues", () => {
   const { cluster, holder } = settled({ seed: 62 });
   const [process] = cluster.processes.get(holder) ?? [];
   cluster.setApi(false);
@@ -79,7 +79,7 @@ test("frozen, it comes back while the API is away, and the server answers again 
   expect(unsound(cluster)).toEqual([]);
 });
 
-test("its main thread alone stood still, and reads in one go that the holder is gone and who has taken the address since: it takes nothing", () => {
+test("a stalled main thread that reads a verdict and the new holder's announcement together takes over nothing", () => {
   // For one of these timings, the verdict comes before the worker fences itself (3 s) and the announcement after.
   for (let beforeMs = 2_700; beforeMs <= 3_100; beforeMs += 50) {
     const { cluster, holder, others } = settled({ seed: 1 });
@@ -97,7 +97,7 @@ test("its main thread alone stood still, and reads in one go that the holder is 
   }
 });
 
-test("a machine that is paused while the main thread stands still goes on as before, and answers again when that does", () => {
+test("a machine paused during a main thread stall announces again once the main thread resumes", () => {
   const { cluster, holder } = settled({ seed: 1, nodes: 1 });
   const [process] = cluster.processes.get(holder) ?? [];
   process?.stick();
@@ -134,7 +134,7 @@ test("among 30 nodes, a paused holder that resumes without the API server withdr
   }
 });
 
-test.each(SEEDS)("a holder that hung for five seconds is a successor again soon after (seed %i)", (seed) => {
+test.each(SEEDS)("a holder that hung for five seconds can be a successor again soon afterwards (seed %i)", (seed) => {
   const { cluster, holder, others } = settled({ seed, nodes: 2, addresses: 8 });
   begin(cluster, "freeze", holder, 5_000);
   cluster.run(8_000);

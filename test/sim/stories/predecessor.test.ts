@@ -8,7 +8,7 @@ import { nodeObject } from "../world/objects.ts";
 import { ADDRESS, settled, unsound } from "./story.ts";
 
 test.each([1, 2, 3, 4, 5])(
-  "without the API: taken by who had handed it over long ago, and its holder, who could not be heard, yields to it (seed %i)",
+  "without the API server, a holder withdraws when the node that handed over to it long ago takes over (seed %i)",
   (seed) => {
     const { cluster, holder: from } = settled({ seed });
     cluster.api.putNode(from, nodeObject({ outOfService: true }));

@@ -35,15 +35,15 @@ function setProxy(cluster: Cluster, node: string, ready: boolean): void {
   cluster.processes.get(node)?.[0]?.post({ type: "proxy", ready });
 }
 
-describe("named sequences", () => {
-  test("first holders are shared out, and are the ones the records name", () => {
+describe("basic scenarios", () => {
+  test("new addresses are spread over the nodes and announced by their recorded holders", () => {
     const { cluster } = settled({ addresses: 30 });
     expectSound(cluster);
     expect(new Set([...cluster.api.vips.values()].map((vip) => vip.holder?.node)).size).toBe(3);
     expect(cluster.moves.every((move) => move.reason === "first-holder")).toBe(true);
   });
 
-  test("a holder whose speaker is gone is replaced, since the wire says so", () => {
+  test("a holder whose speaker died is replaced by failure detection", () => {
     const { cluster, holder } = settled();
     cluster.kill(holder);
     cluster.run(20_000);
@@ -52,7 +52,7 @@ describe("named sequences", () => {
     expect(cluster.moves.at(-1)?.reason).toBe("holder-speaker-silent");
   });
 
-  test("sticky: who comes back takes nothing back", () => {
+  test("a node that returns does not reclaim its addresses", () => {
     const { cluster, holder } = settled();
     cluster.kill(holder);
     cluster.run(20_000);
@@ -63,7 +63,7 @@ describe("named sequences", () => {
     expectSound(cluster);
   });
 
-  test("S4: the API server is gone for two minutes and nothing moves", () => {
+  test("nothing moves during a two-minute API outage", () => {
     const { cluster, holder } = settled({ addresses: 5 });
     const moves = cluster.moves.length;
     begin(cluster, "api-down", holder, 120_000);
@@ -73,7 +73,7 @@ describe("named sequences", () => {
     expectSound(cluster);
   });
 
-  test("E9: every node turns NotReady and nothing moves", () => {
+  test("nothing moves when every Node turns NotReady", () => {
     const { cluster } = settled({ addresses: 5 });
     const moves = cluster.moves.length;
     for (const name of cluster.names) cluster.api.putNode(name, nodeObject({ ready: false, networkUnavailable: true }));
@@ -82,7 +82,7 @@ describe("named sequences", () => {
     expect(cluster.invariants.longestGapMs).toBe(0);
   });
 
-  test("E10: cut off from the API only: nothing moves until the Node is NotReady, then the holder yields to the announcement", () => {
+  test("a holder without API access keeps the address until its Node is NotReady, then withdraws for the new holder", () => {
     const { cluster, holder } = settled();
     cluster.setReach(holder, false);
     cluster.run(35_000);
@@ -94,7 +94,7 @@ describe("named sequences", () => {
     expectSound(cluster);
   });
 
-  test("F8: a container that is killed and restarted wins its own addresses back by a new epoch, at home", () => {
+  test("a restarted container reclaims its node's addresses with a new epoch", () => {
     const { cluster, holder } = settled();
     begin(cluster, "crash-and-restart", holder, 0);
     cluster.run(5_000);
@@ -104,33 +104,30 @@ describe("named sequences", () => {
     expectSound(cluster);
   });
 
-  test.each([1, 3])(
-    "the power fails everywhere, and comes back: each of %i nodes answers for its own at once",
-    (nodes) => {
-      const { cluster } = settled({ nodes, addresses: 4 });
-      const offMs = 120_000;
-      cluster.setApi(false);
-      for (const node of cluster.names) {
-        // After a boot the kubelet starts the same pods again.
-        const pod = cluster.processes.get(node)?.[0]?.instance.split("/")[0];
-        cluster.kill(node);
-        cluster.unplug(node);
-        cluster.timeline.after(offMs, () => {
-          cluster.plug(node);
-          cluster.start(node, pod);
-        });
-      }
-      cluster.timeline.after(offMs - 1_000, () => cluster.setApi(true));
-      cluster.run(offMs);
-      cluster.resetOutages();
-      cluster.run(10_000);
-      expect(cluster.moves.slice(4).map(({ reason }) => reason)).toEqual(Array(4).fill("same-node-restart"));
-      expect(cluster.longestOutageMs).toBeLessThanOrEqual(1_100);
-      expectSound(cluster);
-    },
-  );
+  test.each([1, 3])("after a total power failure, each of %i nodes announces its own addresses at once", (nodes) => {
+    const { cluster } = settled({ nodes, addresses: 4 });
+    const offMs = 120_000;
+    cluster.setApi(false);
+    for (const node of cluster.names) {
+      // After a boot the kubelet starts the same pods again.
+      const pod = cluster.processes.get(node)?.[0]?.instance.split("/")[0];
+      cluster.kill(node);
+      cluster.unplug(node);
+      cluster.timeline.after(offMs, () => {
+        cluster.plug(node);
+        cluster.start(node, pod);
+      });
+    }
+    cluster.timeline.after(offMs - 1_000, () => cluster.setApi(true));
+    cluster.run(offMs);
+    cluster.resetOutages();
+    cluster.run(10_000);
+    expect(cluster.moves.slice(4).map(({ reason }) => reason)).toEqual(Array(4).fill("same-node-restart"));
+    expect(cluster.longestOutageMs).toBeLessThanOrEqual(1_100);
+    expectSound(cluster);
+  });
 
-  test("F9: a rolling update of every speaker moves nothing, writes no record, leaves no gap", () => {
+  test("a rolling update of every speaker moves nothing, writes no record and leaves no gap", () => {
     const { cluster } = settled({ addresses: 5 });
     const before = [...cluster.api.vips.values()].map((vip) => vip.holder);
     for (let round = 0; round < 2; round++) {
@@ -145,7 +142,7 @@ describe("named sequences", () => {
     expectSound(cluster);
   });
 
-  test("F10: SIGTERM hands every address over without a gap, and the process ends", () => {
+  test("on SIGTERM the process hands every address over without a gap and exits", () => {
     const { cluster, holder } = settled({ addresses: 20 });
     begin(cluster, "sigterm", holder, 60_000);
     cluster.run(5_000);
@@ -155,7 +152,7 @@ describe("named sequences", () => {
     expectSound(cluster);
   });
 
-  test("F10: a successor that is not heard is passed over, the address taken back by a higher epoch", () => {
+  test("if a successor does not announce, the holder skips it and takes the address back with a higher epoch", () => {
     const { cluster, holder, others } = settled({ nodes: 2 });
     const [other = ""] = others;
     // The successor reads the record, but its announcements never reach the holder.
@@ -169,7 +166,7 @@ describe("named sequences", () => {
     expect(cluster.api.vips.get(ADDRESS)?.holder?.epoch).toBe(3);
   });
 
-  test("F12: ETP Local: the last local ready endpoint turns terminating, the address goes where a ready one is", () => {
+  test("with policy Local, the address moves to a node with a ready endpoint when the last local one starts terminating", () => {
     const { cluster, holder, others } = settled();
     const vip = cluster.api.vips.get(ADDRESS);
     if (vip === undefined) throw new Error("the address is missing");
@@ -192,7 +189,7 @@ describe("named sequences", () => {
     expect(cluster.invariants.violations).toEqual([]);
   });
 
-  test("the holder's cable is pulled: another answers at once, and the cable's return moves nothing", () => {
+  test("another node takes over at once when the holder is unplugged, and nothing moves back", () => {
     const { cluster, holder } = settled();
     cluster.unplug(holder);
     cluster.run(2_000);
@@ -205,7 +202,7 @@ describe("named sequences", () => {
     expectSound(cluster);
   });
 
-  test("S3: a holder frozen for 30 s answers nothing when it thaws, since another has its address", () => {
+  test("a holder that was frozen for 30 s and replaced sends no reply when it resumes", () => {
     const { cluster, holder } = settled();
     begin(cluster, "freeze", holder, 30_000);
     cluster.run(29_900);
@@ -215,7 +212,7 @@ describe("named sequences", () => {
     expectSound(cluster);
   });
 
-  test("A1: a VirtualIP that is deleted is silent before its record says so", () => {
+  test("a deleted VirtualIP is withdrawn before its release is recorded", () => {
     const { cluster, holder } = settled();
     const vip = cluster.api.vips.get(ADDRESS);
     if (vip === undefined) throw new Error("the address is missing");
@@ -227,7 +224,7 @@ describe("named sequences", () => {
     expect(holder).not.toBe("");
   });
 
-  test("A1: deleted and created anew for somebody else while the holder cannot see it", () => {
+  test("a VirtualIP is recreated for another Service while the holder cannot see it", () => {
     const { cluster, holder } = settled();
     const vip = cluster.api.vips.get(ADDRESS);
     if (vip === undefined) throw new Error("the address is missing");
@@ -241,7 +238,7 @@ describe("named sequences", () => {
     expectSound(cluster);
   });
 
-  test.each([0, 1])("E14: no successor where kube-proxy does not answer, whichever of the two it is (%i)", (index) => {
+  test.each([0, 1])("a node without a healthy kube-proxy is not chosen as successor (standby %i)", (index) => {
     const { cluster, holder, others } = settled({ addresses: 5 });
     setProxy(cluster, others[index] ?? "", false);
     const moves = cluster.moves.length;
@@ -259,7 +256,7 @@ describe("named sequences", () => {
     }
   });
 
-  test("E14: without kube-proxy anywhere what nobody answers is taken all the same", () => {
+  test("an unannounced address is taken over even if no node has a healthy kube-proxy", () => {
     const { cluster, holder } = settled();
     for (const node of cluster.names) setProxy(cluster, node, false);
     cluster.run(10_000);
@@ -273,7 +270,7 @@ describe("named sequences", () => {
     expect(lone.holder(ADDRESS)).toBe("n1");
   });
 
-  test("E12: kernels that have the address are no candidates, the condition says why, and strictARP brings it back", () => {
+  test("nodes whose kernel has the address are ineligible, the condition says why, and strictARP fixes it", () => {
     const { cluster, holder } = settled();
     const ipvs0 = { ...link("n0", false), index: 9, name: "kube-ipvs0", broadcast: false };
     const bound = { ...ipvs0, addresses: [{ address: ADDRESS, prefixLength: 32, metric: 0 }] };
@@ -300,7 +297,7 @@ describe("named sequences", () => {
     expectSound(cluster);
   });
 
-  test("nobody is a candidate: one speaker says so, once", () => {
+  test("exactly one speaker reports, once, that there is no candidate", () => {
     const { cluster } = settled();
     for (const name of cluster.names) cluster.api.putNode(name, nodeObject({ outOfService: true }));
     cluster.run(5_000);
@@ -315,7 +312,7 @@ describe("named sequences", () => {
     expect(cluster.api.revision - revision).toBeLessThanOrEqual(renewals());
   });
 
-  test("at rest an address costs the API server nothing", () => {
+  test("in the steady state an address causes no API traffic", () => {
     const { cluster } = settled({ addresses: 20 });
     cluster.run(5_000);
     const versions = () => [...cluster.api.vips.values()].map((vip) => vip.meta.resourceVersion);

@@ -5,26 +5,29 @@ import { begin } from "../random/faults.ts";
 import { endpointsOn, nodeObject, SERVICE } from "../world/objects.ts";
 import { allOnFirst, FOR_LONG_MS, settled, unsound } from "./story.ts";
 
-describe("a speaker that was found silent, and holds others now, keeps them", () => {
-  test.each([1, 2, 3, 4])("its endpoints went and came (externalTrafficPolicy Local), seed %i", (seed) => {
-    const { cluster, holder } = settled({ seed, nodes: 4, addresses: 8 });
-    for (const vip of cluster.api.vips.values()) {
-      const services = vip.services.map((one) => ({ ...one, externalTrafficPolicy: "Local" as const }));
-      cluster.api.putVip({ ...vip, services });
-    }
-    const [back = "", ...rest] = cluster.names.filter((name) => name !== holder);
-    cluster.run(500);
-    cluster.api.putEndpoints(SERVICE, endpointsOn([holder, ...rest]));
-    cluster.run(3_000);
-    const held = [...cluster.api.vips.values()].filter((vip) => vip.holder?.node === holder).length;
-    cluster.moves.length = 0;
-    cluster.api.putEndpoints(SERVICE, endpointsOn([back, ...rest], [holder, back, ...rest]));
-    cluster.run(15_000);
-    expect(cluster.moves.map(({ reason }) => reason)).toEqual(Array(held).fill("hand-over-no-endpoint"));
-    expect(unsound(cluster)).toEqual([]);
-  });
+describe("a speaker that was found unresponsive keeps the addresses that it gets later", () => {
+  test.each([1, 2, 3, 4])(
+    "after its endpoints are removed and restored (externalTrafficPolicy Local), seed %i",
+    (seed) => {
+      const { cluster, holder } = settled({ seed, nodes: 4, addresses: 8 });
+      for (const vip of cluster.api.vips.values()) {
+        const services = vip.services.map((one) => ({ ...one, externalTrafficPolicy: "Local" as const }));
+        cluster.api.putVip({ ...vip, services });
+      }
+      const [back = "", ...rest] = cluster.names.filter((name) => name !== holder);
+      cluster.run(500);
+      cluster.api.putEndpoints(SERVICE, endpointsOn([holder, ...rest]));
+      cluster.run(3_000);
+      const held = [...cluster.api.vips.values()].filter((vip) => vip.holder?.node === holder).length;
+      cluster.moves.length = 0;
+      cluster.api.putEndpoints(SERVICE, endpointsOn([back, ...rest], [holder, back, ...rest]));
+      cluster.run(15_000);
+      expect(cluster.moves.map(({ reason }) => reason)).toEqual(Array(held).fill("hand-over-no-endpoint"));
+      expect(unsound(cluster)).toEqual([]);
+    },
+  );
 
-  test("one of two comes back under a new record, and is not asked for in its first second: it keeps that one", () => {
+  test("when one of two addresses returns under a new record and is not probed in its first second", () => {
     const cluster = allOnFirst({ seed: 1, addresses: 2 });
     const [vip, other] = [...cluster.api.vips.values()];
     if (vip?.holder === undefined || other === undefined) throw new Error("an address is missing");
@@ -43,8 +46,8 @@ describe("a speaker that was found silent, and holds others now, keeps them", ()
   });
 });
 
-describe("a speaker that stood still for a moment, and answers again within its two seconds, keeps what it holds", () => {
-  longTest.each([900, 1_800])("for %i ms, of eight nodes, of which most look only after an alarm", (stoppedMs) => {
+describe("a speaker that stalls and replies again within its two-second grace period keeps its addresses", () => {
+  longTest.each([900, 1_800])("after %i ms, among eight nodes of which most probe only after an alarm", (stoppedMs) => {
     for (const seed of [1, 2, 3, 4]) {
       const { cluster, holder } = settled({ seed, nodes: 8, addresses: 4 });
       begin(cluster, "freeze", holder, stoppedMs);
@@ -54,7 +57,7 @@ describe("a speaker that stood still for a moment, and answers again within its 
     }
   });
 
-  test("it is given another address just before it is back", () => {
+  test("when it is given another address just before it resumes", () => {
     const cluster = allOnFirst({ seed: 1, addresses: 2 });
     const [vip, other] = [...cluster.api.vips.values()];
     if (vip?.holder === undefined || other === undefined) throw new Error("an address is missing");
@@ -69,7 +72,7 @@ describe("a speaker that stood still for a moment, and answers again within its 
     expect(unsound(cluster)).toEqual([]);
   });
 
-  test("another node's cable is out as it comes back", () => {
+  test("when another node is unplugged as it resumes", () => {
     const cluster = allOnFirst({ seed: 1, addresses: 2 });
     for (const { address } of cluster.api.vips.values()) cluster.wire.unanswered.add(`n1 ${address}`);
     cluster.run(1_000);
@@ -83,7 +86,7 @@ describe("a speaker that stood still for a moment, and answers again within its 
 });
 
 test.each([1, 2, 3])(
-  "one of its addresses is silent, and then the node dies: the others are taken at once (seed %i)",
+  "if one address is unresponsive and the node then dies, its other addresses are taken over at once (seed %i)",
   (seed) => {
     const cluster = allOnFirst({ seed, addresses: 4 });
     const [silent = "", ...others] = cluster.api.vips.keys();

@@ -19,7 +19,7 @@ function afterAMove() {
   return { ...story, revision };
 }
 
-test("F4: a condition is written every few milliseconds as the holder dies: answered and recorded all the same", () => {
+test("a take-over is announced and recorded although a condition is written every few milliseconds", () => {
   const { cluster, holder } = settled();
   cluster.unplug(holder);
   for (let ran = 0; ran < 1_000; ran += 5) {
@@ -41,8 +41,8 @@ test("F4: a condition is written every few milliseconds as the holder dies: answ
   expect(unsound(cluster)).toEqual([]);
 });
 
-describe("F6: epochs that go back", () => {
-  test("a reconnect to a server that lags three seconds makes nobody yield", () => {
+describe("epochs that go backwards", () => {
+  test("reconnecting to a server that lags by three seconds makes no holder withdraw", () => {
     const { cluster } = settled({ addresses: 5 });
     for (const node of cluster.names) {
       cluster.api.putNode(node, { ...cluster.api.nodes.get(node), labels: { some: "change" } } as never);
@@ -57,7 +57,7 @@ describe("F6: epochs that go back", () => {
     expect(unsound(cluster)).toEqual([]);
   });
 
-  test("the store is put back behind a move: the record wins, and one node answers within seconds", () => {
+  test("after etcd is restored to before a move, the record wins and one node announces within seconds", () => {
     const { cluster, revision } = afterAMove();
     const epoch = cluster.api.vips.get(ADDRESS)?.holder?.epoch ?? 0;
     cluster.api.rollBack(revision, true);
@@ -69,7 +69,7 @@ describe("F6: epochs that go back", () => {
   });
 
   test.each([1, 2])(
-    "put back in the moment in which the server goes away for a minute: it is found when that is back (seed %i)",
+    "a restore at the start of a one-minute API outage is detected when the server returns (seed %i)",
     (seed) => {
       const { cluster, holder } = settled({ seed, nodes: 2 });
       const { revision } = cluster.api;
@@ -89,7 +89,7 @@ describe("F6: epochs that go back", () => {
     },
   );
 
-  test("put back by less than a renewal, which no resourceVersion shows: who is asked on the wire reads, and yields", () => {
+  test("after a restore that no resourceVersion reveals, a node that is probed reads the record and withdraws", () => {
     const { cluster, holder } = settled({ seed: 1 });
     const revision = cluster.api.revision;
     cluster.kill(holder);
@@ -108,8 +108,8 @@ describe("F6: epochs that go back", () => {
   });
 });
 
-describe("F7: a watch above the server's version stays silent for ever", () => {
-  test("connections that outlive the restore: the next renewal finds it, and everything is listed anew", () => {
+describe("watches that stay open but deliver nothing", () => {
+  test("if connections survive a restore, the next renewal detects it and triggers a relist", () => {
     const { cluster, revision } = afterAMove();
     cluster.api.rollBack(revision, false);
     // A renewal comes every 3 s ± 20 %, followed by a list, a read, a probe and a write.
@@ -117,7 +117,7 @@ describe("F7: a watch above the server's version stays silent for ever", () => {
     expect(unsound(cluster)).toEqual([]);
   });
 
-  test("half-open: the holder's connections carry nothing and do not end; its pulse closes them", () => {
+  test("half-open connections are closed when a Lease renewal times out", () => {
     const { cluster, holder } = settled();
     begin(cluster, "cut-off", holder, 8_000);
     cluster.run(100);
@@ -131,7 +131,7 @@ describe("F7: a watch above the server's version stays silent for ever", () => {
   });
 });
 
-test("F7: half-open watches beside calls that get through: the missing renewal finds them, and all are listed anew", () => {
+test("if calls work but watches are half-open, the undelivered renewal triggers a relist", () => {
   const { cluster, holder } = settled();
   cluster.api.hush(holder);
   cluster.api.putNode(holder, { ...cluster.api.nodes.get(holder), outOfService: true } as never);
@@ -143,7 +143,7 @@ test("F7: half-open watches beside calls that get through: the missing renewal f
 });
 
 test.each([4, 8, 10, 11])(
-  "F7: put back to just before the last renewals, which are given their versions a second time: found all the same (seed %i)",
+  "a restore is detected even if the next renewals get the same resourceVersions again (seed %i)",
   (seed) => {
     const { cluster, holder } = settled({ seed, nodes: 2 });
     const renewed = () => cluster.names.map((node) => Number(cluster.api.leases.get(node)?.meta.resourceVersion));
@@ -163,19 +163,16 @@ test.each([4, 8, 10, 11])(
   },
 );
 
-describe("E4: clocks", () => {
-  longTest(
-    "wall clocks that jump by an hour, and monotonic ones that drift by two parts in a hundred, move nothing",
-    () => {
-      const { cluster } = settled({ addresses: 6, nodes: 5 });
-      for (const node of cluster.names) begin(cluster, "clock-jump", node, 0);
-      cluster.run(120_000);
-      expect(cluster.moves).toEqual([]);
-      expect(unsound(cluster)).toEqual([]);
-    },
-  );
+describe("clocks and Lease ages", () => {
+  longTest("nothing moves when wall clocks jump by an hour and monotonic clocks drift by 2 %", () => {
+    const { cluster } = settled({ addresses: 6, nodes: 5 });
+    for (const node of cluster.names) begin(cluster, "clock-jump", node, 0);
+    cluster.run(120_000);
+    expect(cluster.moves).toEqual([]);
+    expect(unsound(cluster)).toEqual([]);
+  });
 
-  test("the API is away for a minute: the first list shows every Lease unrenewed, and nobody judges anybody dead", () => {
+  test("no node is declared failed after a one-minute API outage, although every Lease looks old", () => {
     const { cluster, holder } = settled({ addresses: 6, nodes: 5 });
     begin(cluster, "api-down", holder, 60_000);
     cluster.run(90_000);
@@ -185,7 +182,7 @@ describe("E4: clocks", () => {
   });
 });
 
-test("S3: a main thread that hangs for a minute answers for nothing after three seconds, and another node takes over", () => {
+test("if the main thread hangs, the worker stops replying after three seconds and another node takes over", () => {
   const { cluster, holder } = settled({ addresses: 3 });
   begin(cluster, "stuck-main", holder, 60_000);
   cluster.run(3_600);
@@ -196,7 +193,7 @@ test("S3: a main thread that hangs for a minute answers for nothing after three 
   expect(unsound(cluster)).toEqual([]);
 });
 
-test("F2: without the API the taker tells the paused machine, and does not yield to answers that were under way", () => {
+test("without the API server, the new holder announces to the resumed machine and ignores its replies in flight", () => {
   const { cluster, holder } = settled({ addresses: 4 });
   cluster.setApi(false);
   cluster.run(10_000);

@@ -8,7 +8,7 @@ import { begin } from "../random/faults.ts";
 import { ADDRESS, allOnFirst, FOR_LONG_MS, settled, unsound } from "./story.ts";
 
 longTest.each([1, 2, 3])(
-  "F5, E7: 200 addresses, an API of two seconds a call: one of the two goes on answering (seed %i)",
+  "with 200 addresses and API calls of two seconds, one of the two nodes keeps announcing (seed %i)",
   (seed) => {
     const cluster = allOnFirst({ seed, addresses: 200 });
     cluster.api.slowMs = 2_000;
@@ -22,7 +22,7 @@ longTest.each([1, 2, 3])(
   },
 );
 
-test("E7: a round of the lost holder between two of its taker's: a third that cannot read the record believes the taker, who spoke last", () => {
+test("if the failed holder announces between the new holder's rounds, a third node without API access trusts the last announcer", () => {
   const { cluster, holder } = settled();
   const { wire } = cluster;
   const order = cluster.processes.get(holder)?.[0]?.state.placements.get(ADDRESS)?.ordered ?? [];
@@ -48,7 +48,7 @@ test("E7: a round of the lost holder between two of its taker's: a third that ca
 });
 
 test.each([1, 2, 3, 5, 6])(
-  "E7, F3: one that is cut off from the API takes what a record has given to another since; it lets that one for a moment, and no longer than a second after they hear each other (seed %i)",
+  "a node without API access that took over an address recorded for another withdraws within a second of seeing it (seed %i)",
   (seed) => {
     const { cluster, holder } = settled({ seed });
     const { wire } = cluster;

@@ -34,14 +34,14 @@ describe("before the first use", () => {
     cluster.run(1_000);
   });
 
-  test("a host that has the address already is told of at once", () => {
+  test("a foreign host that already has the address is reported at once", () => {
     comesUp(cluster, NEW, false);
     cluster.api.putVip(virtualIP(NEW, 0));
     cluster.run(2_000);
     expect([says(cluster, NEW), says(cluster, NEW, "Announced")]).toEqual(["True ForeignHost", "False NoEndpoint"]);
   });
 
-  test("one that was asleep is told of when it speaks; when it is gone that is told as well", () => {
+  test("a sleeping foreign host is reported when it announces, and the report is cleared when it is gone", () => {
     cluster.api.putVip(virtualIP(NEW, 0));
     cluster.run(30_000);
     expect(says(cluster, NEW)).toBe("");
@@ -53,7 +53,7 @@ describe("before the first use", () => {
     expect(says(cluster, NEW)).toBe("False NoConflict");
   });
 
-  test("what is said and not answered tells nothing", () => {
+  test("an announcement is not reported unless the host also replies to a probe", () => {
     cluster.api.putVip(virtualIP(NEW, 0));
     cluster.run(30_000);
     comesUp(cluster, NEW);
@@ -63,8 +63,8 @@ describe("before the first use", () => {
   });
 });
 
-describe("after a time without endpoints", () => {
-  test("whoever answers again asks first: a host that has taken the address keeps it until it is gone", () => {
+describe("after a period without endpoints", () => {
+  test("the holder probes first, and leaves the address to a foreign host until that is gone", () => {
     const { cluster, holder } = settled();
     scale(cluster, []);
     cluster.run(20_000);
@@ -84,7 +84,7 @@ describe("after a time without endpoints", () => {
     expect([cluster.names.includes(holder), unsound(cluster)]).toEqual([true, []]);
   });
 
-  test("Conflict says already while there are none that a host has taken it", () => {
+  test("the Conflict condition reports a foreign host even while there are no endpoints", () => {
     const { cluster, holder } = settled();
     scale(cluster, []);
     cluster.run(20_000);
@@ -94,8 +94,8 @@ describe("after a time without endpoints", () => {
   });
 
   test.each([
-    ["the question alone is lost, and nothing moves", 20_000, 600],
-    ["a pod that is only restarted costs no question", 3_000, 150],
+    ["the holder resumes after only the probe delay, and nothing moves", 20_000, 600],
+    ["a short pod restart needs no probe", 3_000, 150],
   ])("%s", (_, idleMs, withinMs) => {
     const { cluster, holder } = settled({ addresses: 20 });
     scale(cluster, []);
@@ -107,7 +107,7 @@ describe("after a time without endpoints", () => {
     expect([cluster.moves.filter((move) => move.epoch > 1), unsound(cluster)]).toEqual([[], []]);
   });
 
-  test("policy Local, a pod that comes up on another node: the address follows after one question", () => {
+  test("with policy Local, the address follows a pod to another node after one probe", () => {
     const { cluster, holder, others } = settled();
     const vip = cluster.api.vips.get(ADDRESS);
     if (vip === undefined) throw new Error("there is no such address");
@@ -123,7 +123,7 @@ describe("after a time without endpoints", () => {
     expect(unsound(cluster)).toEqual([]);
   });
 
-  test("hundreds of addresses at once: the others do not take for dead who asks for them one after the other", () => {
+  test("a holder that probes hundreds of addresses in turn is not declared failed", () => {
     const cluster = new Cluster({ seed: 5, nodes: 3, addresses: 400, hosts: false });
     cluster.run(15_000);
     cluster.moves.length = 0;

@@ -24,19 +24,16 @@ function expectSound(cluster: Cluster): void {
 const FOR_LONG_MS = 60_000;
 
 describe("a node that dies", () => {
-  test.each([1, 2, 3, 4, 5, 6, 7, 8])(
-    "is found by the wire and answered for within half a second (seed %i)",
-    (seed) => {
-      const { cluster, holder } = settled({ seed, addresses: 6 });
-      begin(cluster, "power", holder, FOR_LONG_MS);
-      cluster.run(3_000);
-      expect(cluster.invariants.longestGapMs).toBeLessThan(500);
-      expect(new Set(cluster.moves.map(({ reason }) => reason))).toEqual(new Set(["holder-unreachable"]));
-      expectSound(cluster);
-    },
-  );
+  test.each([1, 2, 3, 4, 5, 6, 7, 8])("is detected and replaced within half a second (seed %i)", (seed) => {
+    const { cluster, holder } = settled({ seed, addresses: 6 });
+    begin(cluster, "power", holder, FOR_LONG_MS);
+    cluster.run(3_000);
+    expect(cluster.invariants.longestGapMs).toBeLessThan(500);
+    expect(new Set(cluster.moves.map(({ reason }) => reason))).toEqual(new Set(["holder-unreachable"]));
+    expectSound(cluster);
+  });
 
-  test("E7: the first in line dies with it, and the next one acts a tenth of a second later", () => {
+  test("is replaced by the second candidate 100 ms later if the first candidate dies too", () => {
     const { cluster, holder, others } = settled({ nodes: 5, addresses: 10 });
     begin(cluster, "power", holder, FOR_LONG_MS);
     begin(cluster, "power", others[0] ?? "", FOR_LONG_MS);
@@ -46,7 +43,7 @@ describe("a node that dies", () => {
   });
 
   longTest.each([500])(
-    "%i addresses of one node are answered again within two seconds, by as few records at a time as there are",
+    "is replaced within two seconds in a cluster with %i addresses, despite the limit on concurrent writes",
     (addresses) => {
       const { cluster, holder, others } = settled({ addresses, seed: 3 });
       for (const node of others) expect(cluster.names).toContain(node);
@@ -57,7 +54,7 @@ describe("a node that dies", () => {
     },
   );
 
-  test("E15: of two nodes without a gateway the Lease must miss a renewal as well", () => {
+  test("must also miss a Lease renewal if there are two nodes and no gateway", () => {
     const { cluster, holder } = settled({ nodes: 2, gateway: false });
     begin(cluster, "power", holder, FOR_LONG_MS);
     cluster.run(9_000);
@@ -66,7 +63,7 @@ describe("a node that dies", () => {
     expectSound(cluster);
   });
 
-  test("two nodes and a gateway: the gateway bears witness", () => {
+  test("is replaced with the gateway as witness if there are two nodes", () => {
     const { cluster, holder } = settled({ nodes: 2 });
     begin(cluster, "power", holder, FOR_LONG_MS);
     cluster.run(3_000);
@@ -74,7 +71,7 @@ describe("a node that dies", () => {
     expectSound(cluster);
   });
 
-  test("while the API is away: on the evidence of the wire alone, recorded afterwards", () => {
+  test("is replaced during an API outage, and the take-over is recorded afterwards", () => {
     const { cluster, holder } = settled({ addresses: 4 });
     cluster.setApi(false);
     cluster.run(8_000);
@@ -88,7 +85,7 @@ describe("a node that dies", () => {
     expectSound(cluster);
   });
 
-  test("F5: with an API of two seconds a call the answer does not wait for the record", () => {
+  test("is replaced without waiting for the record when API calls take two seconds", () => {
     const { cluster, holder } = settled({ addresses: 20 });
     cluster.api.slowMs = 2_000;
     begin(cluster, "power", holder, 8_000);
@@ -101,8 +98,8 @@ describe("a node that dies", () => {
   });
 });
 
-describe("E1: who does not hear takes nothing", () => {
-  test.each(["dead-port", "mute"] as const)("%s of a node that holds nothing moves nothing", (fault) => {
+describe("an isolated node takes over nothing", () => {
+  test.each(["dead-port", "mute"] as const)("%s on a node without addresses moves nothing", (fault) => {
     const { cluster, others } = settled({ addresses: 1 });
     begin(cluster, fault, others[0] ?? "", 30_000);
     cluster.run(40_000);
@@ -111,7 +108,7 @@ describe("E1: who does not hear takes nothing", () => {
     expectSound(cluster);
   });
 
-  test("the holder's own port dies with carrier up: the others, who hear each other, take over", () => {
+  test("the other nodes take over when the holder's port dies with its carrier up", () => {
     const { cluster, holder } = settled();
     begin(cluster, "dead-port", holder, 20_000);
     cluster.run(2_000);
@@ -121,7 +118,7 @@ describe("E1: who does not hear takes nothing", () => {
     expectSound(cluster);
   });
 
-  test("split in two with one API: only the side with more than half of the stations takes", () => {
+  test("in a partition with API access, only the side with more than half of the hosts takes over", () => {
     const { cluster, holder, others } = settled({ nodes: 5, addresses: 5 });
     // The holder and one other node are on one side, three nodes and the gateway on the other.
     cluster.wire.sides.set(holder, 1);
@@ -136,8 +133,8 @@ describe("E1: who does not hear takes nothing", () => {
   });
 });
 
-describe("a speaker that falls silent on a node that lives", () => {
-  test("E2: restarted within two seconds it keeps its address on the node", () => {
+describe("an unresponsive speaker on a live node", () => {
+  test("keeps its address if it restarts within two seconds", () => {
     const { cluster, holder } = settled();
     begin(cluster, "crash-and-restart", holder, 0);
     cluster.run(20_000);
@@ -146,7 +143,7 @@ describe("a speaker that falls silent on a node that lives", () => {
     expectSound(cluster);
   });
 
-  test("it stays away: another node takes over after two seconds", () => {
+  test("is replaced after two seconds if it stays down", () => {
     const { cluster, holder } = settled();
     begin(cluster, "crash", holder, FOR_LONG_MS);
     cluster.run(5_000);
@@ -155,17 +152,20 @@ describe("a speaker that falls silent on a node that lives", () => {
     expectSound(cluster);
   });
 
-  test.each([1_000, 5_000, 60_000])("S3, F1: frozen for %i ms it answers nothing that another has taken", (lastMs) => {
-    const { cluster, holder } = settled({ addresses: 5 });
-    begin(cluster, "freeze", holder, lastMs);
-    cluster.run(lastMs + 10_000);
-    expect(cluster.invariants.longestMs).toBeLessThanOrEqual(150);
-    if (lastMs === 1_000) expect(cluster.moves).toEqual([]);
-    expectSound(cluster);
-  });
+  test.each([1_000, 5_000, 60_000])(
+    "does not reply for an address that was taken over while it was frozen for %i ms",
+    (lastMs) => {
+      const { cluster, holder } = settled({ addresses: 5 });
+      begin(cluster, "freeze", holder, lastMs);
+      cluster.run(lastMs + 10_000);
+      expect(cluster.invariants.longestMs).toBeLessThanOrEqual(150);
+      if (lastMs === 1_000) expect(cluster.moves).toEqual([]);
+      expectSound(cluster);
+    },
+  );
 });
 
-describe("the holder does not run for a second, and its addresses are announced meanwhile", () => {
+describe("the holder's addresses are announced while it is frozen for a second", () => {
   const announced = (mac: string, withApi: boolean) => {
     const { cluster, holder, others } = settled();
     cluster.setApi(withApi);
@@ -188,7 +188,7 @@ describe("the holder does not run for a second, and its addresses are announced 
   test.each([
     ["with the API", true],
     ["without the API", false],
-  ])("A4: by a stranger: it answers on and says so, %s", (_, withApi) => {
+  ])("by a foreign host: the holder keeps announcing and reports it, %s", (_, withApi) => {
     const { cluster, holder, defended } = announced("02:00:00:00:00:ee", withApi);
     expect(cluster.invariants.longestGapMs).toBe(0);
     expect(cluster.moves).toEqual([]);
@@ -198,7 +198,7 @@ describe("the holder does not run for a second, and its addresses are announced 
     expectSound(cluster);
   });
 
-  test("by a peer, in error: it is silent until a read says that nobody has taken them", () => {
+  test("by a peer, in error: the holder withdraws until a read confirms its record", () => {
     const { cluster, holder } = announced("", true);
     expect(cluster.invariants.longestGapMs).toBeGreaterThan(0);
     expect(cluster.invariants.longestGapMs).toBeLessThan(500);
@@ -209,7 +209,7 @@ describe("the holder does not run for a second, and its addresses are announced 
 });
 
 test.each([1, 2, 3])(
-  "rule Y with an API of three seconds a call: back within a second if nobody else has it (seed %i)",
+  "with API calls of three seconds, a holder that withdrew resumes within a second if no other node has the address (seed %i)",
   (seed) => {
     const { cluster, holder, others } = settled({ seed });
     cluster.api.slowMs = 3_000;
@@ -225,11 +225,11 @@ test.each([1, 2, 3])(
   },
 );
 
-describe("F2: a machine that is paused and shows no gap in any clock", () => {
+describe("a paused machine whose clocks show no gap", () => {
   test.each([
     ["with the API", false, 150],
     // The new holder's next probe within a second, then 200 ms for a read that times out, with 2 % clock drift.
-    ["without the API, which the taker lost too", true, 1_230],
+    ["when neither it nor the new holder has API access", true, 1_230],
   ])("learns that it has lost its addresses, %s", (_, withoutApi, withinMs) => {
     const { cluster, holder } = settled({ addresses: 4 });
     begin(cluster, "pause", holder, 15_000);
@@ -243,7 +243,7 @@ describe("F2: a machine that is paused and shows no gap in any clock", () => {
   });
 });
 
-test("F3: the API away, the switch split and healed: two holders, and one of them yields at once", () => {
+test("when a partition heals during an API outage, one of the two holders withdraws at once", () => {
   const { cluster, holder } = settled({ addresses: 4 });
   cluster.setApi(false);
   cluster.run(10_000);
@@ -258,7 +258,7 @@ test("F3: the API away, the switch split and healed: two holders, and one of the
   expectSound(cluster);
 });
 
-longTest("E5: a fifth of all frames lost moves nothing in five minutes", () => {
+longTest("20 % frame loss moves nothing in five minutes", () => {
   const { cluster } = settled({ addresses: 6 });
   cluster.wire.loss = 0.2;
   cluster.run(300_000);
@@ -266,7 +266,7 @@ longTest("E5: a fifth of all frames lost moves nothing in five minutes", () => {
   expectSound(cluster);
 });
 
-longTest("E6: with nine nodes each asks and answers at most thirty times a second", () => {
+longTest("with nine nodes, each sends and receives about thirty probes a second", () => {
   const { cluster } = settled({ nodes: 9, addresses: 60 });
   const asked = new Map<string, number>();
   const ask = cluster.wire.ask.bind(cluster.wire);

@@ -238,7 +238,7 @@ export class SimProcess {
       case "compare-and-set": {
         const { name, uid, fromEpoch, resourceVersion, holder } = effect;
         if (givesUpLoudly(this, name, holder))
-          this.#options.onProtest(`${node} gives ${name} up while its worker still answers`);
+          this.#options.onProtest(`${node} releases ${name} while its worker still replies`);
         this.#records.call(
           () => api.compareAndSet(name, uid, fromEpoch, resourceVersion, holder, node),
           (result) => this.post({ type: "written", name, epoch: holder.epoch, result: result ?? { kind: "unknown" } }),

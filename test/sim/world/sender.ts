@@ -58,7 +58,8 @@ export class SimSender {
       const wire = wires.get(on);
       if (wire === undefined || wire.unplugged.has(node)) continue;
       // As in the real sender, withdrawn addresses must already have been removed from the announcer.
-      if (!answers(address)) onProtest(`S3: ${node} announces ${address}, which it must not`);
+      if (!answers(address))
+        onProtest(`stray frame: ${node} sends an announcement for ${address} while not announcing it`);
       wire.announce(node, address, form);
     }
   }

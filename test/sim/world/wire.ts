@@ -151,7 +151,8 @@ export class SimWire {
 
   /** Checks that a frame for a Service address comes from a worker that currently announces it. */
   #leaves(worker: SimWorker, address: string): void {
-    if (!worker.answers(address)) this.#onStray(`S5: ${worker.node} answers for ${address}, which it must not`);
+    if (!worker.answers(address))
+      this.#onStray(`stray frame: ${worker.node} replies for ${address} while not announcing it`);
   }
 
   /** Broadcasts a node's gratuitous ARP or unsolicited NA. */

@@ -21,25 +21,37 @@ const OWN = [at("10.0.0.1", 24), at("fd99::1", 64)];
 const V4 = "10.0.0.100";
 const V6 = "fd99::100";
 
-describe("what the kernel answers for by itself", () => {
+describe("addresses that the kernel itself replies for", () => {
   test.each<[string, string, readonly Link[], Readonly<Record<string, number>>, boolean]>([
-    ["nobody has it", V4, [link("eth0", 1, OWN)], { eth0: 0 }, false],
-    ["kube-ipvs0 has it", V4, [link("eth0", 1, OWN), link("kube-ipvs0", 2, [at(V4, 32)], false)], { eth0: 0 }, true],
+    ["no interface has the address", V4, [link("eth0", 1, OWN)], { eth0: 0 }, false],
+    [
+      "kube-ipvs0 has the address",
+      V4,
+      [link("eth0", 1, OWN), link("kube-ipvs0", 2, [at(V4, 32)], false)],
+      { eth0: 0 },
+      true,
+    ],
     ["strictARP", V4, [link("eth0", 1, OWN), link("kube-ipvs0", 2, [at(V4, 32)], false)], { eth0: 1 }, false],
     ["arp_ignore 2", V4, [link("eth0", 1, OWN), link("kube-ipvs0", 2, [at(V4, 32)], false)], { eth0: 2 }, false],
     ["arp_ignore not known", V4, [link("eth0", 1, OWN), link("lo", 2, [at(V4, 32)], false)], {}, true],
-    ["kube-ipvs0 has another", V4, [link("eth0", 1, OWN), link("x", 2, [at("10.0.0.101", 32)], false)], {}, false],
+    [
+      "kube-ipvs0 has a different address",
+      V4,
+      [link("eth0", 1, OWN), link("x", 2, [at("10.0.0.101", 32)], false)],
+      {},
+      false,
+    ],
     ["IPv6 on another device", V6, [link("eth0", 1, OWN), link("kube-ipvs0", 2, [at(V6, 128)], false)], {}, false],
     ["on the interface, whatever arp_ignore", V4, [link("eth0", 1, [...OWN, at(V4, 32)])], { eth0: 8 }, true],
     ["IPv6 on the interface", V6, [link("eth0", 1, [...OWN, at(V6, 128)])], { eth0: 0 }, true],
     [
-      "one of two interfaces of the subnet answers",
+      "one of two interfaces in the subnet replies",
       V4,
       [link("eth0", 1, OWN), link("eth1", 2, OWN), link("lo", 3, [at(V4, 32)], false)],
       { eth0: 1, eth1: 0 },
       true,
     ],
-    ["no interface would carry it", V4, [link("lo", 3, [at(V4, 32)], false)], {}, false],
+    ["no interface is in the address's subnet", V4, [link("lo", 3, [at(V4, 32)], false)], {}, false],
   ])("%s (%s)", (_name, address, links, ignore, answered) => {
     const facts = {
       interfaces: withParsedSubnets(usableInterfaces(links)),
@@ -50,7 +62,7 @@ describe("what the kernel answers for by itself", () => {
     expect(findKernelAnsweredAddresses([virtualIP(address, 1)], facts)).toEqual(answered ? [address] : []);
   });
 
-  test("sorted, whatever the order of the objects", () => {
+  test("sorts the result, whatever the input order", () => {
     const links = [link("eth0", 1, [...OWN, at("10.0.0.103", 32), at("10.0.0.102", 32)])];
     const facts = {
       interfaces: withParsedSubnets(usableInterfaces(links)),
@@ -72,16 +84,20 @@ describe("local routes", () => {
   const CONNECTED = network("10.0.0.0", "/24 link UNICAST");
 
   test.each<[string, string, readonly string[]]>([
-    ["addresses and their networks are none", trie("Main", CONNECTED, ADDRESS) + trie("Local", CONNECTED, ADDRESS), []],
-    ["nor is the loopback network", trie("Local", network("127.0.0.0", "/8 host LOCAL")), []],
+    [
+      "ignores interface addresses and their networks",
+      trie("Main", CONNECTED, ADDRESS) + trie("Local", CONNECTED, ADDRESS),
+      [],
+    ],
+    ["ignores the loopback network", trie("Local", network("127.0.0.0", "/8 host LOCAL")), []],
     ["one address", trie("Local", ADDRESS, network(V4, "/32 host LOCAL")), [`${V4}/32`]],
     [
-      "a network, beside other routes to it",
+      "finds a local network among other routes to it",
       trie("Main", network("10.0.0.96", "/32 link BROADCAST", "/28 host LOCAL")),
       ["10.0.0.96/28"],
     ],
     [
-      "the default route of a transparent proxy is for what it has marked",
+      "ignores a transparent proxy's default route, which is only for marked packets",
       trie("Id 2004", network("0.0.0.0", "/0 host LOCAL")),
       [],
     ],
@@ -96,7 +112,7 @@ describe("local routes", () => {
     [V4, "10.0.0.96/28", 1, false],
     [V4, "10.0.0.0/28", 0, false],
     [V6, "10.0.0.96/28", 0, false],
-  ])("%s is answered by a local route to %s, with arp_ignore %i: %s", (address, route, ignore, answered) => {
+  ])("the kernel replies for %s with a local route to %s and arp_ignore %i: %s", (address, route, ignore, answered) => {
     const facts = {
       interfaces: withParsedSubnets(usableInterfaces([link("eth0", 1, OWN)])),
       local: localAddresses([link("eth0", 1, OWN)]),
@@ -109,9 +125,9 @@ describe("local routes", () => {
 
 test.each<[string, Readonly<Record<string, string>>, readonly [string, number][]]>([
   ["its own", { all: "0\n", eth0: "1\n" }, [["eth0", 1]]],
-  ["that of all", { all: "2\n", eth0: "0\n" }, [["eth0", 2]]],
+  ["the value of all", { all: "2\n", eth0: "0\n" }, [["eth0", 2]]],
   ["an interface that is gone", { all: "1\n" }, []],
-])("arp_ignore: %s counts", (_name, files, expected) => {
+])("arp_ignore: handles %s", (_name, files, expected) => {
   const read = (path: string): string => {
     const text = files[path.split("/").at(-2) ?? ""];
     if (text === undefined) throw new Error("ENOENT");

@@ -77,16 +77,21 @@ const local = (ready: readonly string[], serving: readonly string[] = ready): Ad
 });
 const selector = { matchLabels: { zone: "a" }, matchExpressions: [] };
 
-describe("hard rules: each exclusion has its name", () => {
+describe("hard rules report the reason for each exclusion", () => {
   test.each<[string, Changes, Partial<AddressInfo>, string]>([
     ["a plain node", {}, {}, "candidate"],
     ["no Service", {}, { endpoints: { ...CLUSTER, hasServices: false } }, "no-service"],
     ["no endpoint anywhere", {}, { endpoints: { ...CLUSTER, hasAny: false } }, "no-endpoint"],
     ["no Node object", { node: null }, {}, "node-unknown"],
     ["out of service", { node: { outOfService: true } }, {}, "out-of-service"],
-    ["labelled, and strict", { node: { excluded: true }, speaker: { answersExcluded: false } }, {}, "exclude-label"],
-    ["labelled, and nobody else may", { node: { excluded: true } }, {}, "candidate"],
-    ["labelled, without a speaker", { node: { excluded: true }, speaker: null }, {}, "no-speaker"],
+    [
+      "exclude label, strictly applied",
+      { node: { excluded: true }, speaker: { answersExcluded: false } },
+      {},
+      "exclude-label",
+    ],
+    ["exclude label, with no other eligible node", { node: { excluded: true } }, {}, "candidate"],
+    ["exclude label, without a speaker", { node: { excluded: true }, speaker: null }, {}, "no-speaker"],
     ["not selected", {}, { l2: { interfaces: [], nodeSelector: selector, preferred: [] } }, "node-selector"],
     [
       "selected",
@@ -97,8 +102,18 @@ describe("hard rules: each exclusion has its name", () => {
     ["no speaker", { speaker: null }, {}, "no-speaker"],
     ["Lease expired", { speaker: { expired: true } }, {}, "speaker-lease-expired"],
     ["leaving", { speaker: { leaving: true } }, {}, "speaker-leaving"],
-    ["its kernel has it", { speaker: { kernelAnswers: new Set(["10.0.0.100"]) } }, {}, "answered-by-kernel"],
-    ["its kernel has another", { speaker: { kernelAnswers: new Set(["10.0.0.101"]) } }, {}, "candidate"],
+    [
+      "its kernel replies for the address",
+      { speaker: { kernelAnswers: new Set(["10.0.0.100"]) } },
+      {},
+      "answered-by-kernel",
+    ],
+    [
+      "its kernel replies for a different address",
+      { speaker: { kernelAnswers: new Set(["10.0.0.101"]) } },
+      {},
+      "candidate",
+    ],
     ["no interface in the subnet", { interfaces: [{ ...eth0, subnets: ["10.9.0.0/24"] }] }, {}, "no-interface"],
     [
       "no interface of that name",
@@ -107,7 +122,7 @@ describe("hard rules: each exclusion has its name", () => {
       "no-such-interface",
     ],
     [
-      "named, without an address there",
+      "the named interface has no address in the subnet",
       { interfaces: [{ ...eth0, subnets: [] }] },
       { l2: { interfaces: ["eth?"], nodeSelector: undefined, preferred: [] } },
       "candidate",
@@ -118,8 +133,8 @@ describe("hard rules: each exclusion has its name", () => {
     ["ETP Local, terminating here", {}, { endpoints: local(["n2"], ["n1", "n2"]) }, "local-endpoint-terminating"],
     ["not ready", { node: { ready: false } }, {}, "demoted"],
     ["kube-proxy not ready", { speaker: { proxyReady: false } }, {}, "demoted"],
-    ["its gateway does not answer it", { speaker: { uplinkLost: new Set(["eth0"]) } }, {}, "demoted"],
-    ["the gateway of another interface does not", { speaker: { uplinkLost: new Set(["eth1"]) } }, {}, "candidate"],
+    ["its gateway is unresponsive", { speaker: { uplinkLost: new Set(["eth0"]) } }, {}, "demoted"],
+    ["another interface's gateway is unresponsive", { speaker: { uplinkLost: new Set(["eth1"]) } }, {}, "candidate"],
     ["network unavailable", { node: { networkUnavailable: true } }, {}, "demoted"],
   ])("%s", (_name, changes, facts, verdict) => {
     const { ordered, excluded } = rankCandidates(address(facts), [node("n1", changes)]);
@@ -129,13 +144,13 @@ describe("hard rules: each exclusion has its name", () => {
   });
 });
 
-describe("who hears nobody (E1)", () => {
+describe("an isolated node", () => {
   const hearing = (name: string, eth: boolean | undefined, changes: Changes = {}) =>
     node(name, { ...changes, speaker: { connectivity: eth === undefined ? {} : { eth0: eth } } });
   const order = (...nodes: readonly ClusterNode[]) => rankCandidates(address(), nodes).ordered.map((one) => one.node);
   const [first = "", second = "", third = ""] = rendezvousOrder("10.0.0.100", ["n1", "n2", "n3"]);
 
-  test("comes last while another one hears, behind those that are demoted for something else", () => {
+  test("comes last if another node is connected, behind nodes demoted for other reasons", () => {
     const notReady = { node: { ready: false } };
     const nodes = [hearing(first, false), hearing(second, true, notReady), hearing(third, undefined)];
     expect(order(...nodes)).toEqual([third, second, first]);
@@ -148,16 +163,16 @@ describe("who hears nobody (E1)", () => {
   });
 
   test.each<[string, readonly (boolean | undefined)[]]>([
-    ["nobody hears anybody", [false, false, false]],
-    ["of the others nothing is known, as of older speakers", [false, undefined, undefined]],
+    ["all nodes are isolated", [false, false, false]],
+    ["the others' connectivity is unknown, as with older speakers", [false, undefined, undefined]],
     ["all hear", [true, true, true]],
-  ])("the order is as ever: %s", (_, told) => {
+  ])("keeps its normal position when %s", (_, told) => {
     const nodes = [first, second, third].map((name, at) => hearing(name, told[at]));
     expect(order(...nodes)).toEqual([first, second, third]);
     expect(rankCandidates(address(), nodes).ordered.filter(({ demoted }) => demoted)).toEqual([]);
   });
 
-  test("whoever may not hold it does not count as one that hears", () => {
+  test("is not demoted in favour of a connected node that is ineligible", () => {
     const excluded = { node: { outOfService: true } };
     expect(order(hearing(first, false), hearing(second, true, excluded), hearing(third, undefined))).toEqual([
       first,
@@ -165,7 +180,7 @@ describe("who hears nobody (E1)", () => {
     ]);
   });
 
-  test("another interface of its own says nothing", () => {
+  test("is judged only by the interface that would carry the address", () => {
     const other = node(first, { speaker: { connectivity: { eth1: false } } });
     expect(order(other, hearing(second, true))).toEqual([first, second]);
   });
@@ -175,7 +190,7 @@ describe("two rules at once", () => {
   const zone = { node: { labels: { zone: "a" } } };
   const eth1 = { ...eth0, name: "eth1" };
 
-  test("35: selector and interface: both must fit, and that interface is the one", () => {
+  test("selector and interface must both match, and the named interface is used", () => {
     const facts = address({ l2: { interfaces: ["eth1"], nodeSelector: selector, preferred: [] } });
     const { ordered, excluded } = rankCandidates(facts, [
       node("n1", { ...zone, interfaces: [eth0, eth1] }),
@@ -189,7 +204,7 @@ describe("two rules at once", () => {
     ]);
   });
 
-  test("38: selector and ETP Local: of the selected nodes the one with the endpoint", () => {
+  test("with a selector and ETP Local, only the selected node with an endpoint is a candidate", () => {
     const facts = address({
       l2: { interfaces: [], nodeSelector: selector, preferred: [] },
       endpoints: local(["n2", "n3"]),
@@ -203,7 +218,7 @@ describe("two rules at once", () => {
 describe("order", () => {
   const names = ["n1", "n2", "n3", "n4"];
 
-  test("soft rules demote behind everybody, and silence nobody", () => {
+  test("soft rules move a node to the end but never exclude it", () => {
     const all = names.map((name) => node(name, { node: { ready: name === "n3" } }));
     expect(rankCandidates(address(), all).ordered.map((one) => one.node)[0]).toBe("n3");
     const none = names.map((name) => node(name, { node: { ready: false } }));
@@ -211,7 +226,7 @@ describe("order", () => {
     expect(order).toEqual(rendezvousOrder("10.0.0.100", names));
   });
 
-  test("the exclude label puts a node behind those without it, whatever is wrong with them, but for who hears nobody", () => {
+  test("the exclude label puts a node behind all unlabelled nodes except isolated ones", () => {
     const [first = "", second = "", third = "", fourth = ""] = rendezvousOrder("10.0.0.100", names);
     const excluded = { excluded: true };
     const all = [
@@ -223,7 +238,7 @@ describe("order", () => {
     expect(rankCandidates(address(), all).ordered.map((one) => one.node)).toEqual([fourth, first, second, third]);
   });
 
-  test("among nodes that all have the exclude label the order is as ever", () => {
+  test("the order is unchanged when all nodes have the exclude label", () => {
     const preferred = [{ weight: 9, selector: { matchLabels: { edge: "yes" }, matchExpressions: [] } }];
     const facts = address({ l2: { interfaces: [], nodeSelector: undefined, preferred } });
     const order = rendezvousOrder("10.0.0.100", names);
@@ -234,7 +249,7 @@ describe("order", () => {
     expect(rankCandidates(facts, all).ordered.map((one) => one.node)).toEqual([last, ...order.slice(0, -1)]);
   });
 
-  test("the pool's preference comes before the hash, behind the soft rules, and weights add up", () => {
+  test("the pool's summed preference weights rank above the hash and below the soft rules", () => {
     const labels: Record<string, Readonly<Record<string, string>>> = {
       n1: { edge: "yes" },
       n2: { rack: "a" },
@@ -254,14 +269,14 @@ describe("order", () => {
     expect(order("n3")).toEqual(["n1 50", "n2 40", "n4 0", "n3 90"]);
   });
 
-  test("nobody preferred is present: the order is the plain one", () => {
+  test("the order is unchanged when no preferred node is present", () => {
     const preferred = [{ weight: 9, selector: { matchLabels: { edge: "no" }, matchExpressions: [] } }];
     const facts = address({ l2: { interfaces: [], nodeSelector: undefined, preferred } });
     const all = names.map((name) => node(name));
     expect(rankCandidates(facts, all).ordered.map((one) => one.node)).toEqual(rendezvousOrder("10.0.0.100", names));
   });
 
-  test("the same on every node, whatever the order of the input", () => {
+  test("is the same on every node, whatever the input order", () => {
     const forward = rankCandidates(
       address(),
       names.map((name) => node(name)),
@@ -270,7 +285,7 @@ describe("order", () => {
     expect(backward).toEqual(forward);
   });
 
-  test("a node that goes moves only its own addresses", () => {
+  test("removing a node moves only its own addresses", () => {
     const left = names.filter((name) => name !== "n2");
     for (let index = 0; index < 200; index++) {
       const order = rendezvousOrder(`10.0.1.${index}`, names);
@@ -295,7 +310,7 @@ describe("order", () => {
     }
   });
 
-  test("address and node do not run into each other", () => {
+  test("the hash keeps the address and the node name separate", () => {
     expect(rendezvousWeight("10.0.0.1", "1n")).not.toBe(rendezvousWeight("10.0.0.11", "n"));
   });
 });

@@ -21,15 +21,15 @@ function link(name: string, index: number, changes: Partial<Link> = {}): Link {
   return { index, name, mac, carrier: true, master: "", kind: "", broadcast: true, addresses, ...changes };
 }
 
-describe("interfaceFacts", () => {
+describe("the interfaces that a node publishes", () => {
   test.each<[string, readonly Link[], readonly string[]]>([
     [
-      "by metric, then by index",
+      "sorts by metric, then by index",
       [link("c", 3), link("b", 2), link("a", 5, { addresses: [{ address: "10.0.5.7", prefixLength: 24, metric: 1 }] })],
       ["a", "b", "c"],
     ],
     [
-      "a link-local address has no say in the metric",
+      "ignores link-local addresses for the metric",
       [
         link("a", 1, {
           addresses: [
@@ -46,9 +46,13 @@ describe("interfaceFacts", () => {
       [link("br0", 2, { kind: "bridge" }), link("eth0", 1, { master: "br0" })],
       ["br0"],
     ],
-    ["no broadcast, no use", [link("lo", 1, { broadcast: false }), link("tun0", 2, { broadcast: false })], []],
     [
-      "the ends of pods' cables are not published, a node's own veth is",
+      "skips interfaces without broadcast",
+      [link("lo", 1, { broadcast: false }), link("tun0", 2, { broadcast: false })],
+      [],
+    ],
+    [
+      "skips the host ends of pod veths, but keeps a node's own veth",
       [
         link("cali1", 1, { kind: "veth", addresses: [{ address: "fe80::ecee", prefixLength: 64, metric: 0 }] }),
         link("vethd2", 2, { kind: "veth", addresses: [{ address: "10.244.0.1", prefixLength: 32, metric: 0 }] }),
@@ -57,12 +61,12 @@ describe("interfaceFacts", () => {
       ],
       ["eth0"],
     ],
-    ["without addresses last", [link("x", 1, { addresses: [] }), link("y", 2)], ["y", "x"]],
+    ["puts interfaces without addresses last", [link("x", 1, { addresses: [] }), link("y", 2)], ["y", "x"]],
   ])("%s", (_name, links, names) => {
     expect(usableInterfaces(links).map((one) => one.name)).toEqual(names);
   });
 
-  test("subnets without host bits, sorted; the link-local address apart", () => {
+  test("lists subnets sorted and without host bits, and the link-local address separately", () => {
     const addresses = [
       { address: "fd99::7", prefixLength: 64, metric: 0 },
       { address: "fe80::1", prefixLength: 64, metric: 0 },
@@ -75,7 +79,7 @@ describe("interfaceFacts", () => {
     ]);
   });
 
-  test("every own address that lasts is told, sorted, once, 64 of them at most; those of kube-ipvs0 and lo are not", () => {
+  test("lists up to 64 permanent addresses, sorted and unique, except those of kube-ipvs0 and lo", () => {
     const own = (address: string, prefixLength: number, more: Partial<LinkAddress> = {}): LinkAddress => ({
       ...{ address, prefixLength, metric: 0 },
       ...more,
@@ -150,7 +154,7 @@ describe("endpoints", () => {
   test.each<[string, [string, boolean, boolean, boolean][], [boolean, string[], string[]]]>([
     ["ready", [["n1", true, true, false]], [true, ["n1"], ["n1"]]],
     ["terminating, still serving", [["n1", false, true, true]], [true, [], ["n1"]]],
-    ["terminating, published all the same", [["n1", true, true, true]], [true, [], ["n1"]]],
+    ["terminating, but published as ready", [["n1", true, true, true]], [true, [], ["n1"]]],
     ["starting", [["n1", false, false, false]], [false, [], []]],
     ["outside the cluster", [["", true, true, false]], [true, [], []]],
   ])("%s", (_name, endpoints, [anywhere, ready, serving]) => {
@@ -160,7 +164,7 @@ describe("endpoints", () => {
   });
 });
 
-describe("placeOf", () => {
+describe("the placement of an address", () => {
   const vip = (policy: "Cluster" | "Local", services = ["web"]): VirtualIP => ({
     meta: meta("10.0.1.100", 1),
     address: "10.0.1.100",
@@ -204,7 +208,7 @@ describe("placeOf", () => {
     ["no-local-endpoint", "Local", false],
     ["out-of-service", "Cluster", true],
   ] as const)(
-    "a node whose kernel has the address is a rival when it is excluded as %s",
+    "a node whose kernel has the address is reported as a conflict when it is excluded as %s",
     (reason, policy, outOfService) => {
       const nodes = new Map([["n2", { ...nodeObject(), outOfService }]]);
       const others = listClusterNodes(cluster({ node: "n2", nodes, kernelAnswers: new Set(["10.0.1.100"]) }), []);
@@ -215,7 +219,7 @@ describe("placeOf", () => {
     },
   );
 
-  test("this node by what it sees itself", () => {
+  test("uses local information for this node", () => {
     expect(at(vip("Local"))).toMatchObject({
       ordered: [{ node: "n1", instance: "i1", interface: "eth0" }],
       eligibility: { exclusion: undefined, usable: [{ interface: "eth0" }], unusable: undefined },
@@ -223,7 +227,7 @@ describe("placeOf", () => {
     });
   });
 
-  test("every node chooses the interface that a node would choose itself, over its Lease (W3)", () => {
+  test("every node derives from a peer's Lease the interface that the peer itself chooses", () => {
     const here = link("zeta", 1, { addresses: [{ address: "10.0.1.7", prefixLength: 24, metric: 0 }] });
     const spare = link("alpha", 2, { addresses: [{ address: "10.0.1.8", prefixLength: 24, metric: 0 }] });
     const own = usableInterfaces([spare, here]);
@@ -262,7 +266,7 @@ describe("placeOf", () => {
     expect(at({ ...vip("Cluster"), address: "fd99::100" })?.eligibility.exclusion).toBe("no-endpoint");
   });
 
-  test("nobody can, so the only speaker says so; an address that cannot be read has no place", () => {
+  test("the only speaker reports an address without candidates, and an invalid address has no placement", () => {
     const unplugged = withParsedSubnets(usableInterfaces([link("eth0", 1, { carrier: false })]));
     expect(at(vip("Cluster"), { interfaces: unplugged })).toMatchObject({
       ordered: [],

@@ -11,16 +11,16 @@ import { startProxyMonitor } from "../../../speaker/shell/host/proxy-monitor.ts"
 
 type Round = readonly [atMs: number, ...answers: ProxyCheckResult[]];
 
-describe("whether kube-proxy translates", () => {
+describe("kube-proxy readiness", () => {
   test.each<[string, readonly Round[], boolean]>([
-    ["nothing was asked yet", [], false],
+    ["not ready before the first check", [], false],
     ["200", [[0, 200, "refused"]], true],
     ["200 on the node's address alone", [[0, "refused", "refused", 200]], true],
     ["503: it has not synced", [[0, 503, "refused"]], false],
-    ["no answer in time", [[0, "failed", "refused"]], false],
-    ["refused just after the start: it is still to come", [[59_000, "refused", "refused"]], false],
+    ["not ready after a timeout", [[0, "failed", "refused"]], false],
+    ["not ready when refused just after startup, since it may still start", [[59_000, "refused", "refused"]], false],
     [
-      "refused for a minute: there is none",
+      "assumed absent after a minute of refused connections",
       [
         [0, "refused"],
         [60_000, "refused"],
@@ -28,7 +28,7 @@ describe("whether kube-proxy translates", () => {
       true,
     ],
     [
-      "there was none, and then it comes",
+      "appears after being assumed absent",
       [
         [60_000, "refused"],
         [65_000, 503],
@@ -36,7 +36,7 @@ describe("whether kube-proxy translates", () => {
       false,
     ],
     [
-      "it comes and gets ready",
+      "appears and becomes ready",
       [
         [0, 503],
         [5_000, 200],
@@ -44,7 +44,7 @@ describe("whether kube-proxy translates", () => {
       true,
     ],
     [
-      "it crashes again and again: it is started every five minutes",
+      "crash-loops with a restart every five minutes",
       [
         [0, 200],
         [100_000, "refused"],
@@ -55,7 +55,7 @@ describe("whether kube-proxy translates", () => {
       false,
     ],
     [
-      "it was taken away, as with a move to Cilium",
+      "is removed, as in a migration to Cilium",
       [
         [0, 200],
         [300_000, "refused"],
@@ -64,7 +64,7 @@ describe("whether kube-proxy translates", () => {
       true,
     ],
     [
-      "silent for a minute is not absent",
+      "is not assumed absent after a minute of timeouts",
       [
         [0, "failed"],
         [60_000, "failed"],
@@ -77,7 +77,7 @@ describe("whether kube-proxy translates", () => {
   });
 
   test.each<[string, readonly Round[], boolean]>([
-    ["refused: there was none, or it is being restarted", [[0, "refused"]], true],
+    ["connection refused: it is absent or restarting", [[0, "refused"]], true],
     ["it listens and has not synced", [[0, 503]], false],
     [
       "it was being restarted",
@@ -88,12 +88,12 @@ describe("whether kube-proxy translates", () => {
       ],
       false,
     ],
-  ])("the speaker before this one was ready a moment ago: %s", (_name, rounds, ready) => {
+  ])("the previous speaker was ready a moment ago: %s", (_name, rounds, ready) => {
     const start = assumeProxyReady(initialProxyHealth(0));
     expect(rounds.reduce((state, [at, ...answers]) => stepProxyHealth(state, answers, at), start).ready).toBe(ready);
   });
 
-  test("asked at once and then every 5 s; told at the start and on changes", async () => {
+  test("checks at once and then every 5 s, and reports the first result and changes", async () => {
     const delays: number[] = [];
     const told: boolean[] = [];
     const asked: string[] = [];

@@ -28,15 +28,20 @@ function droppedClients(routes: readonly string[], filters: Readonly<Record<stri
 }
 
 test.each<[string, readonly string[], Readonly<Record<string, number>>, Readonly<Record<string, ReversePathDrop>>]>([
-  ["one interface hears everybody", WIRE, { eth0: 1 }, {}],
+  ["a single interface drops no clients", WIRE, { eth0: 1 }, {}],
   [
-    "wire and Wi-Fi in one network: the slower one is deaf",
+    "with wired and Wi-Fi in one network, the higher metric drops all clients",
     [...WIRE, ...WIFI],
     { eth0: 1, wlan0: 1 },
     { wlan0: "everybody" },
   ],
-  ["in whatever order the kernel lists them", [...WIFI, ...WIRE], { eth0: 1, wlan0: 1 }, { wlan0: "everybody" }],
-  ["of equal metrics the first", [network("b", HOME, 0), network("a", HOME, 0)], { a: 1, b: 1 }, { a: "everybody" }],
+  ["the order of the routes does not matter", [...WIFI, ...WIRE], { eth0: 1, wlan0: 1 }, { wlan0: "everybody" }],
+  [
+    "the first route wins among equal metrics",
+    [network("b", HOME, 0), network("a", HOME, 0)],
+    { a: 1, b: 1 },
+    { a: "everybody" },
+  ],
   [
     "a second network without a router",
     [...WIRE, network("eth1", FACTORY, 101)],
@@ -69,7 +74,7 @@ test("the remedy for an unnumbered interface turns off both settings that apply 
   );
 });
 
-test("the user is told the command that mends it, and on which node", () => {
+test("the message names the node and the command that fixes it", () => {
   expect(reversePathDropMessage("routed", { node: "n1", interface: "eth1" })).toMatch(
     /^the kernel on node n1 drops packets from clients behind a router on eth1.*sysctl -w net\.ipv4\.conf\.eth1\.rp_filter=2/,
   );

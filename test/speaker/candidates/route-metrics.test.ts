@@ -21,29 +21,29 @@ function link(name: string, index: number, ...addresses: readonly (readonly [str
 }
 
 test.each<[string, readonly string[], readonly string[], readonly number[]]>([
-  ["the route to the network has it", [route4("eth0", HOME, 100)], [route6("eth0", "00000064")], [100, 100]],
+  ["uses the metric of the subnet route", [route4("eth0", HOME, 100)], [route6("eth0", "00000064")], [100, 100]],
   [
-    "the lowest of several",
+    "uses the lowest of several metrics",
     [route4("eth0", HOME, 100), route4("eth0", HOME, 50)],
     [route6("eth0", "00000400")],
     [50, 1024],
   ],
-  ["none at all is lowest", [route4("eth0", HOME, 0)], [route6("eth0", "00000100")], [0, 256]],
-  ["that of another interface says nothing", [route4("eth1", HOME, 100)], [route6("eth1", "00000064")], [NONE, NONE]],
+  ["a route without a metric is lowest", [route4("eth0", HOME, 0)], [route6("eth0", "00000100")], [0, 256]],
+  ["ignores routes of other interfaces", [route4("eth1", HOME, 100)], [route6("eth1", "00000064")], [NONE, NONE]],
   [
-    "nor one by a router, one that is down, one to a part of the network",
+    "ignores routes through a router, routes that are down and routes to part of the subnet",
     [route4("eth0", HOME, 1, "0003"), route4("eth0", HOME, 1, "0000"), route4("eth0", HOME, 1, "0001", "80FFFFFF")],
     [route6("eth0", "00000001", "00000003")],
     [NONE, NONE],
   ],
-  ["tables that cannot be read", ["x", ""], ["a b c"], [NONE, NONE]],
+  ["ignores unparsable tables", ["x", ""], ["a b c"], [NONE, NONE]],
 ])("%s", (_, four, six, expected) => {
   const eth0 = link("eth0", 2, ["192.168.1.7", 24, 0], ["2001:db8::7", 64, 0]);
   const [found] = withRouteMetrics([eth0], [HEAD, ...four].join("\n"), six.join("\n"));
   expect(found?.addresses.map((own) => own.metric)).toEqual(expected);
 });
 
-test("wire and Wi-Fi in one network: the wire comes first, also where the kernel made the routes of IPv6", () => {
+test("prefers wired to Wi-Fi in one network, even if the kernel created the IPv6 routes", () => {
   const wifi = link("wlan0", 2, ["192.168.1.7", 24, 0], ["2001:db8::7", 64, 0]);
   const wire = link("eth0", 3, ["192.168.1.8", 24, 0], ["2001:db8::8", 64, 0]);
   const routes4 = [HEAD, route4("wlan0", HOME, 600), route4("eth0", HOME, 100)].join("\n");
@@ -53,7 +53,7 @@ test("wire and Wi-Fi in one network: the wire comes first, also where the kernel
   expect(names(withRouteMetrics([wifi, wire], routes4, routes6))).toEqual(["eth0", "wlan0"]);
 });
 
-test("the metric that comes with the address is that of the kernel's own route", () => {
+test("treats an address's own metric as that of the kernel's route", () => {
   const [found] = withRouteMetrics(
     [link("eth0", 2, ["192.168.1.7", 24, 202])],
     `${HEAD}\n${route4("eth0", HOME, 9)}`,

@@ -34,8 +34,8 @@ describe("segments", () => {
   const apart = [iface("eth0", ["10.0.0.0/24"]), iface("eth1", ["10.1.0.0/24"]), iface("eth2", [])];
 
   test.each<[string, readonly InterfaceInfo[], string, readonly (readonly [string, string])[], readonly string[]]>([
-    ["other subnets, nothing heard", apart, "192.0.2.9", [], ["eth0", "eth1", "eth2"]],
-    ["one has heard the other", apart, "192.0.2.9", [["eth0", "eth2"]], ["eth0 eth2", "eth1"]],
+    ["different subnets and no frames seen between them", apart, "192.0.2.9", [], ["eth0", "eth1", "eth2"]],
+    ["one interface received another's frame", apart, "192.0.2.9", [["eth0", "eth2"]], ["eth0 eth2", "eth1"]],
     [
       "two pairs are one segment",
       apart,
@@ -48,13 +48,13 @@ describe("segments", () => {
     ],
     ["one subnet", [iface("eth0", ["10.0.0.0/24"]), iface("eth1", ["10.0.0.0/24"])], "192.0.2.9", [], ["eth0 eth1"]],
     [
-      "both connected to the address, by other masks",
+      "both subnets contain the address, with different masks",
       [iface("eth0", ["10.0.0.0/24"]), iface("eth1", ["10.0.0.0/16"])],
       "10.0.0.9",
       [],
       ["eth0 eth1"],
     ],
-    ["a pair of others", apart.slice(0, 2), "192.0.2.9", [["eth1", "eth2"]], ["eth0", "eth1"]],
+    ["a pair with an unrelated interface", apart.slice(0, 2), "192.0.2.9", [["eth1", "eth2"]], ["eth0", "eth1"]],
   ])("%s", (_, facts, address, pairs, expected) => {
     expect(
       segments(facts, address, pairs)
@@ -63,7 +63,7 @@ describe("segments", () => {
     ).toEqual([...expected].sort());
   });
 
-  test("the best of a segment stays the first", () => {
+  test("the best interface of a segment stays first", () => {
     expect(segments(apart, "192.0.2.9", [["eth1", "eth2"]])).toEqual([["eth0"], ["eth1", "eth2"]]);
   });
 
@@ -73,7 +73,7 @@ describe("segments", () => {
     ["without carrier", { carrier: false }, 0],
     ["another MAC", { mac: "02:00:00:00:99:99" }, 0],
     ["gone", undefined, 0],
-  ])("what was heard is forgotten with the cable: %s", (_, changes, left) => {
+  ])("observed pairs last until carrier, MAC or interface is lost: %s", (_, changes, left) => {
     const joined = addSameSegmentPair(NO_SAME_SEGMENT_PAIRS, ["eth0", "eth1"]);
     const before = [iface("eth0", []), iface("eth1", [])];
     const after = changes === undefined ? [iface("eth0", [])] : [iface("eth0", []), iface("eth1", [], changes)];
@@ -81,24 +81,24 @@ describe("segments", () => {
   });
 });
 
-describe("the name of a segment (E3)", () => {
+describe("the name of a segment", () => {
   const all = () => true;
 
-  test("the first by name of those that were heard there, this node included", () => {
+  test("is the lowest name among this node and the peers that replied there", () => {
     const met = new Set(["n5 eth0", "n2 eth0", "n1 eth1", "n9 eth2"]);
     expect(segmentNames("n3", ["eth0", "eth1", "eth2"], met, all)).toEqual({ eth0: "n2", eth1: "n1", eth2: "n3" });
   });
 
-  test("who hears nobody has its own, and an interface that is not in use has none", () => {
+  test("is the node's own name if no peer replied, and absent for an unused interface", () => {
     expect(segmentNames("n3", ["eth0"], new Set(["n1 eth1"]), all)).toEqual({ eth0: "n3" });
   });
 
-  test("a node whose Lease is gone gives no name any more", () => {
+  test("ignores a node whose Lease is gone", () => {
     const met = new Set(["n1 eth0", "n2 eth0"]);
     expect(segmentNames("n3", ["eth0"], met, (node) => node !== "n1")).toEqual({ eth0: "n2" });
   });
 
-  test("a node that was removed is forgotten an hour later, and heard anew when it comes again", () => {
+  test("forgets a removed node after an hour, and detects it again when it returns", () => {
     const lease = (node: string, revision: number): SpeakerInput => ({
       type: "lease",
       input: { type: "lease", lease: speakerLease(node, `i-${node}`, revision) },
@@ -119,7 +119,7 @@ describe("the name of a segment (E3)", () => {
     expect([...on(on(after, 3_603_010, lease("n0", 5)), 3_603_020, heard).reachedPaths]).toEqual(["n0 eth0"]);
   });
 
-  test("who was heard is forgotten with the carrier", () => {
+  test("forgets the peers when carrier is lost", () => {
     const met = new Set(["n1 eth0", "n1 eth1"]);
     const after = [iface("eth0", []), iface("eth1", [], { carrier: false })];
     expect([...reachedPathsWithCarrier(met, after)]).toEqual(["n1 eth0"]);
@@ -184,11 +184,11 @@ describe("an address whose pool names two interfaces", () => {
   const both = on(undefined, ...KNOWN);
   const oneSegment = worker({ type: "one-segment", interfaces: ["eth0", "eth1"] });
 
-  test("34: is answered on both, and announced on both", () => {
+  test("gets replies and announcements on both", () => {
     expect(told(both)).toEqual(["table eth0 eth1", "announce eth0", "announce eth1"]);
   });
 
-  test("30 to 32: the pool names the other one: silence on the old one at once, then a record with the new one and its MAC, and answers there", () => {
+  test("when the pool switches interface, stops on the old one at once, records the new one and its MAC, then announces there", () => {
     const only = { ...vip, l2: { ...vip.l2, interfaces: ["eth0"] } };
     const moved = { ...vip, meta: { ...vip.meta, resourceVersion: "11" }, l2: { ...vip.l2, interfaces: ["eth1"] } };
     const before = on(undefined, ...KNOWN.slice(0, -1), { type: "virtual-ip", name: ADDRESS, vip: only });
@@ -208,26 +208,26 @@ describe("an address whose pool names two interfaces", () => {
     expect(told(answering)).toEqual(["table eth1", "announce eth1"]);
   });
 
-  test("on the recorded one alone when they turn out to be one segment, and said again there", () => {
+  test("is announced again, on the recorded interface only, when both turn out to share a segment", () => {
     const merged = on(both, oneSegment);
     expect(told(merged)).toEqual(["table eth0", "announce eth0"]);
     expect(merged.state.addresses.get(ADDRESS)?.record?.epoch).toBe(3);
     expect(told(on(merged, oneSegment))).toEqual([]);
   });
 
-  test("an interface that joins is announced on, nothing else is; one that goes is not talked about", () => {
+  test("is announced only on an interface that is added, and not when one is removed", () => {
     const alone = on(both, worker({ type: "links", links: links(false) }));
     expect(told(alone)).toEqual(["table eth0"]);
     expect(told(on(alone, worker({ type: "links", links: links() })))).toEqual(["table eth0 eth1", "announce eth1"]);
   });
 
-  test("what was found to be one segment holds until a cable was out", () => {
+  test("treats both as one segment until carrier is lost", () => {
     const merged = on(both, oneSegment);
     const out = on(merged, worker({ type: "links", links: links(false) }));
     expect(told(on(out, worker({ type: "links", links: links() })))).toEqual(["table eth0 eth1", "announce eth1"]);
   });
 
-  test("defence and every later announcement go out on both", () => {
+  test("is defended and re-announced on both", () => {
     const stranger = worker({
       type: "heard",
       address: ADDRESS,

@@ -23,23 +23,23 @@ function judge(outcomes: string, gateway = "10.0.0.254", before?: Uplink): reado
   return [said, state];
 }
 
-describe("whether the way out works", () => {
+describe("uplink state", () => {
   test.each([
-    ["never answered: many routers do not", "----------", ".........."],
-    ["four misses in a row", "+----", "....!"],
-    ["three are none", "+---+---+", "........."],
-    ["back after four answers in a row", "+-----++++", "....!!!!!."],
-    ["three answers are no way back", "+----+++-+++", "....!!!!!!!!"],
+    ["is not lost if the gateway never replied, as many routers do not", "----------", ".........."],
+    ["is lost after four consecutive misses", "+----", "....!"],
+    ["is not lost after three misses", "+---+---+", "........."],
+    ["recovers after four consecutive replies", "+-----++++", "....!!!!!."],
+    ["does not recover after three replies", "+----+++-+++", "....!!!!!!!!"],
   ])("%s", (_, outcomes, said) => {
     expect(judge(outcomes)[0]).toBe(said);
   });
 
-  test("another gateway begins anew", () => {
+  test("is reset when the gateway changes", () => {
     const [, lost] = judge("+----");
     expect(judge("----------", "10.0.0.253", lost)[0]).toBe("..........");
   });
 
-  test("only interfaces that addresses may stand on, IPv4 first", () => {
+  test("checks only interfaces that can carry addresses, preferring IPv4", () => {
     const gateways = new Map([
       ["eth0", { address4: "10.0.0.254", linkLocal: "fe80::1" }],
       ["eth1", { address4: "", linkLocal: "fe80::2" }],
@@ -101,7 +101,7 @@ describe("the monitor", () => {
     { interface: "eth1", gateway: "fe80::2" },
   ];
 
-  test("tells changes only, and asks each gateway through its own interface", async () => {
+  test("reports only changes, and pings each gateway through its own interface", async () => {
     const { told, asked, answers, stop, round } = monitor(() => BOTH);
     await round(2);
     expect(asked.slice(0, 2)).toEqual(["10.0.0.254%eth0", "fe80::2%eth1"]);
@@ -121,7 +121,7 @@ describe("the monitor", () => {
     expect(asked).toHaveLength(count);
   });
 
-  test("what is lost stays lost while its gateway is not in the routes, until the interface is gone", async () => {
+  test("keeps an uplink lost while its gateway has no route, until the interface is removed", async () => {
     let targets: readonly UplinkTarget[] = BOTH;
     let interfaces = ["eth0", "eth1"];
     const { told, answers, round } = monitor(
@@ -143,7 +143,7 @@ describe("the monitor", () => {
     expect(told).toEqual([["eth1"], []]);
   });
 
-  test("what the process before this one found lost is lost from the start, until the gateway answers", async () => {
+  test("inherits a lost uplink from the previous process until the gateway replies", async () => {
     const { told, answers, round } = monitor(() => BOTH, ["eth1"]);
     expect(told).toEqual([["eth1"]]);
     answers.set("eth1", fail("timeout"));
@@ -155,7 +155,7 @@ describe("the monitor", () => {
     expect(told).toEqual([["eth1"], []]);
   });
 
-  test("without the right to ask nobody is judged", async () => {
+  test("marks no uplink as lost without permission to ping", async () => {
     const { told, answers, round } = monitor(() => BOTH);
     await round(1);
     answers.set("eth0", fail("not-permitted"));

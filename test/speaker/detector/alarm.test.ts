@@ -1,10 +1,10 @@
 import { describe, expect, test } from "@jest/globals";
 import { GATEWAY, macOf, planOf, station, TARGETS, world } from "./world.ts";
 
-describe("the alarm (E6)", () => {
+describe("the alarm (a broadcast probe)", () => {
   const bystander = [station("a", { vips: TARGETS }), station("b"), GATEWAY];
 
-  test("the fifth question of a burst and the last three go to everybody, for different addresses", () => {
+  test("the fifth and the last three probes of a burst are broadcast, for different addresses", () => {
     const { segment, silent } = world();
     segment.run(2_000);
     silent.add("a");
@@ -16,7 +16,7 @@ describe("the alarm (E6)", () => {
     expect(new Set(toAll.slice(1).map((place) => burst[place]?.probe.address)).size).toBe(3);
   });
 
-  test("whoever hears it looks for itself, tells once and sleeps", () => {
+  test("a node that receives it probes the target itself, reports once and stops", () => {
     const { segment, silent } = world({ stations: bystander });
     segment.run(3_000);
     silent.add("a");
@@ -33,7 +33,7 @@ describe("the alarm (E6)", () => {
   });
 
   test.each(["silent", "addresses"] as const)(
-    "%s: it sleeps, and asks three times before the two seconds of the speaker are over; an answer ends the verdict",
+    "%s: pauses, then probes three times within the speaker's two-second grace period; a reply ends the verdict",
     (kind) => {
       for (const isBack of [true, false]) {
         const { segment, silent } = world({ stations: bystander });
@@ -55,7 +55,7 @@ describe("the alarm (E6)", () => {
     },
   );
 
-  test("silent, and given another address meanwhile: it asks all the same", () => {
+  test("still probes an unresponsive speaker that was given another address meanwhile", () => {
     const { segment, silent } = world({ stations: bystander });
     const given = (targets: readonly string[]) => station("a", { vips: targets });
     segment.input({ type: "plan", plan: planOf(given(TARGETS.slice(0, 2)), ...bystander.slice(1)) });
@@ -71,10 +71,10 @@ describe("the alarm (E6)", () => {
   });
 
   test.each([
-    ["of a stranger", "10.0.0.101", "de:ad:00:00:00:01"],
-    ["of the judged station itself", "10.0.0.101", macOf("a")],
-    ["for an address that nobody holds", "10.0.0.111", macOf("b")],
-  ])("one %s is none", (_, address, mac) => {
+    ["from a foreign host", "10.0.0.101", "de:ad:00:00:00:01"],
+    ["from the suspect target itself", "10.0.0.101", macOf("a")],
+    ["for an address without a holder", "10.0.0.111", macOf("b")],
+  ])("is ignored when it comes %s", (_, address, mac) => {
     const { segment, silent } = world({ stations: bystander });
     segment.run(3_000);
     silent.add("a");
@@ -84,7 +84,7 @@ describe("the alarm (E6)", () => {
     expect(segment.asked.filter(({ probe }) => TARGETS.includes(probe.address))).toEqual([]);
   });
 
-  test("a holder that answers ends the burst at once, and the pair has one burst a second", () => {
+  test("a reply from the holder ends the burst, and bursts are limited to one a second per pair", () => {
     const { segment } = world({ stations: bystander });
     segment.run(3_000);
     segment.asked.length = 0;
@@ -97,9 +97,9 @@ describe("the alarm (E6)", () => {
   });
 
   test.each([
-    ["another node answers it: that one has taken the address, and the verdict comes all the same", "b", [macOf("b")]],
+    ["a reply from another node marks it as the new holder and does not prevent the verdict", "b", [macOf("b")]],
     ["nobody", "", []],
-    ["a stranger, who takes nothing", "s", []],
+    ["a reply from a foreign host marks no new holder", "s", []],
   ])("%s", (_, other, takers) => {
     const { segment, silent } = world();
     segment.run(2_000);
@@ -115,7 +115,7 @@ describe("the alarm (E6)", () => {
     expect(segment.verdicts.map(({ kind }) => kind)).toEqual(["gone"]);
   });
 
-  test("whoever looks for itself asks the station alone: only the three watchers ask everybody", () => {
+  test("only the three watchers broadcast; nodes that react to an alarm use unicast", () => {
     const { segment, silent } = world({ stations: bystander });
     segment.run(3_000);
     silent.add("a");
@@ -128,15 +128,15 @@ describe("the alarm (E6)", () => {
   });
 });
 
-describe("the witnesses of a burst (E6)", () => {
+describe("the witnesses of a burst", () => {
   const known = [station("a", { vips: TARGETS, watched: true }), station("b"), GATEWAY];
   const questionsTo = (node: string, { asked }: ReturnType<typeof world>["segment"]) =>
     asked.filter(({ probe }) => probe.address === station(node).address4).length;
 
   test.each([
     ["answers: once", false, 1],
-    ["is silent: three times", true, 3],
-  ])("one that %s", (_, isSilent, times) => {
+    ["is unresponsive is probed three times", true, 3],
+  ])("a witness that %s", (_, isSilent, times) => {
     const { segment, silent } = world({ stations: known });
     // Start right after its periodic background probe.
     for (segment.run(2_000), segment.asked.length = 0; questionsTo("b", segment) === 0; ) segment.run(10);
@@ -148,7 +148,7 @@ describe("the witnesses of a burst (E6)", () => {
     expect(questionsTo("b", segment)).toBe(times + 1);
   });
 
-  test("none before the fifth question: most bursts end before it", () => {
+  test("no witness is probed before the fifth probe, since most bursts end earlier", () => {
     const { segment, silent } = world({ stations: known });
     for (segment.run(2_000), segment.asked.length = 0; questionsTo("b", segment) === 0; ) segment.run(10);
     segment.asked.length = 0;

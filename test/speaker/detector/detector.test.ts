@@ -12,8 +12,8 @@ function dieAfter(seed: number): number {
   return (segment.told[0]?.at ?? Number.NaN) - from;
 }
 
-describe("at rest", () => {
-  test("one question every 100 ms, unicast, through all addresses by turns (E2, E6)", () => {
+describe("in steady state", () => {
+  test("sends one unicast probe every 100 ms, rotating through all addresses", () => {
     const { segment } = world();
     segment.run(60_000);
     const targets = segment.asked.filter(({ probe }) => TARGETS.includes(probe.address));
@@ -26,7 +26,7 @@ describe("at rest", () => {
     expect(segment.told).toEqual([]);
   });
 
-  test("whose bond answers with the MAC of another member at times is heard, where its Lease names that (balance-alb)", () => {
+  test("accepts replies from any bond member MAC listed in the target's Lease (balance-alb)", () => {
     const other = "02:00:00:00:00:bb";
     for (const bondMacs of [[other], []]) {
       const stations = [station("a", { vips: TARGETS, watched: true, bondMacs }), station("b"), GATEWAY];
@@ -39,14 +39,14 @@ describe("at rest", () => {
     }
   });
 
-  test("a solicitation goes to the link-local address of the station, from the own one (W2)", () => {
+  test("sends solicitations from its own link-local address to the target's", () => {
     const { segment } = world();
     segment.run(1_000);
     const probe = segment.asked.find((one) => one.probe.address === "fd00::1")?.probe;
     expect(probe).toMatchObject({ source: "fe80::9", destination: "fe80::97", mac: macOf("a") });
   });
 
-  test("stations that it does not watch are asked for a target once, then for their own address, every three seconds", () => {
+  test("probes unwatched targets once for a VIP, then for their node address every three seconds", () => {
     const { segment } = world({ stations: [station("a", { vips: TARGETS }), station("b")] });
     segment.run(60_000);
     expect(segment.asked.length).toBeLessThanOrEqual(44);
@@ -54,7 +54,7 @@ describe("at rest", () => {
     expect(segment.asked.filter(({ probe }) => TARGETS.includes(probe.address))).toHaveLength(1);
   });
 
-  test("who answers for the first time is told once, the gateway and who is silent never (E3)", () => {
+  test("reports a peer's first reply once, and never reports the gateway or an unresponsive peer", () => {
     const gateway = station("b", { node: "", mac: "", address4: "10.0.0.254" });
     const { segment, silent } = world({ stations: [station("a", { vips: TARGETS }), station("b"), gateway] });
     silent.add("b");
@@ -65,7 +65,7 @@ describe("at rest", () => {
     expect(segment.met).toEqual(["a on eth0", "b on eth0"]);
   });
 
-  test("300 stations cost no more than ten such questions a second", () => {
+  test("sends at most ten background probes a second for 300 targets", () => {
     const many = Array.from({ length: 300 }, (_, index) =>
       station("b", {
         node: `n${index}`,
@@ -83,7 +83,7 @@ describe("at rest", () => {
 });
 
 describe("verdicts", () => {
-  test("gone: its addresses and its own one are silent; told again every second, and back at the first answer", () => {
+  test("gone: no reply for VIPs or node address; repeated every second and ended by the first reply", () => {
     const { segment, silent } = world();
     segment.run(2_000);
     silent.add("a");
@@ -107,7 +107,7 @@ describe("verdicts", () => {
     expect(segment.told).toEqual([]);
   });
 
-  test("silent: its node answers; an answer of the node is no return, one of its speaker is", () => {
+  test("silent: only the node address replies; ended by a reply from the speaker but not from the node", () => {
     const { segment, silent } = world();
     segment.run(2_000);
     for (const address of TARGETS) silent.add(address);
@@ -118,7 +118,7 @@ describe("verdicts", () => {
     expect(segment.told.some(({ effect }) => effect.type === "back")).toBe(true);
   });
 
-  test("silent, and given another address: that one is missed before it is told", () => {
+  test("silent: a newly assigned address is reported only after it has missed probes", () => {
     const [first = "", second = ""] = TARGETS;
     const before = station("a", { vips: [first, second], watched: true });
     const { segment, silent } = world({ stations: [before, station("b"), GATEWAY] });
@@ -134,7 +134,7 @@ describe("verdicts", () => {
     expect(segment.verdicts.at(-1)).toMatchObject({ kind: "silent", addresses: [...TARGETS].sort() });
   });
 
-  test("silent becomes gone when its node falls silent as well", () => {
+  test("silent becomes gone when the node stops replying too", () => {
     const { segment, silent } = world();
     segment.run(2_000);
     for (const address of TARGETS) silent.add(address);
@@ -144,7 +144,7 @@ describe("verdicts", () => {
     expect(segment.verdicts.at(-1)?.kind).toBe("gone");
   });
 
-  test("one silent address is that address only (E2), and no more when it is answered again", () => {
+  test("one unresponsive address affects only that address, until it replies again", () => {
     const { segment, silent } = world();
     segment.run(2_000);
     silent.add("10.0.0.101");
@@ -159,14 +159,14 @@ describe("verdicts", () => {
     expect(segment.told.at(-1)?.effect.type).toBe("back");
   });
 
-  test("a station that never answered here is not judged (E3)", () => {
+  test("gives no verdict on a target that never replied", () => {
     const { segment, silent } = world();
     silent.add("a");
     segment.run(20_000);
     expect(segment.told).toEqual([]);
   });
 
-  test("nor is one whose addresses were never heard: the network may let no such answer through (E3)", () => {
+  test("gives no verdict if the target's VIPs never replied, since the network may filter those replies", () => {
     const { segment, silent } = world();
     for (const address of TARGETS) silent.add(address);
     segment.run(20_000);
@@ -177,7 +177,7 @@ describe("verdicts", () => {
     expect(segment.verdicts[0]?.kind).toBe("gone");
   });
 
-  test("an answer with another MAC does not count (E12)", () => {
+  test("ignores a reply from a different MAC", () => {
     const { segment } = world();
     segment.run(2_000);
     segment.answer = (probe) => (probe.address === GATEWAY.address4 ? macOf("g") : macOf("b"));
@@ -185,7 +185,7 @@ describe("verdicts", () => {
     expect(segment.verdicts[0]?.kind).toBe("gone");
   });
 
-  test("who hears nobody says so (E1): answers from before the first miss prove nothing", () => {
+  test("an isolated node counts no witnesses: replies from before the first miss prove nothing", () => {
     const { segment } = world();
     segment.run(2_000);
     segment.answer = () => undefined;
@@ -194,7 +194,7 @@ describe("verdicts", () => {
     expect(segment.verdicts.every(({ seen, stations }) => seen === 1 && stations === 4)).toBe(true);
   });
 
-  test("a plan without its addresses ends the verdict without a word", () => {
+  test("drops the verdict without a report when the plan no longer has the target's addresses", () => {
     const { segment, silent } = world();
     segment.run(2_000);
     silent.add("a");
@@ -205,7 +205,7 @@ describe("verdicts", () => {
     expect(segment.told).toEqual([]);
   });
 
-  test("an address that it holds no more is not told any longer, and when it is given back it is not silent", () => {
+  test("stops reporting an address that the target no longer holds, and starts afresh if it returns", () => {
     const { segment, silent } = world();
     segment.run(2_000);
     silent.add("10.0.0.101");
@@ -224,8 +224,8 @@ describe("verdicts", () => {
   });
 });
 
-describe("what does not count", () => {
-  test("late steps delay a verdict but do not prevent it (E5)", () => {
+describe("stalls, delays and loss", () => {
+  test("late steps delay a verdict but do not prevent it", () => {
     const { segment, silent } = world();
     segment.run(2_000);
     silent.add("a");
@@ -235,7 +235,7 @@ describe("what does not count", () => {
     expect(segment.verdicts[0]?.kind).toBe("gone");
   });
 
-  test("a gap begins the count anew of what is under way", () => {
+  test("a stall resets the count of lost probes", () => {
     const { segment, silent } = world();
     segment.run(2_000);
     silent.add("a");
@@ -246,7 +246,7 @@ describe("what does not count", () => {
     expect(segment.told).toEqual([]);
   });
 
-  test("a station that was away for a while is told of, judged or not (F2)", () => {
+  test("reports a target that returns after an absence, with or without a verdict", () => {
     const { segment, silent } = world();
     segment.run(10_000);
     silent.add("b");
@@ -257,7 +257,7 @@ describe("what does not count", () => {
     expect(segment.told.map(({ effect }) => effect)).toEqual([{ type: "back", node: "b", interface: "eth0" }]);
   });
 
-  test("an answer that this node itself left waiting does not: a dead station is found as soon as ever", () => {
+  test("a reply delayed by this node's own stall does not slow down detection", () => {
     const { segment, silent } = world();
     segment.run(2_000);
     for (let round = 0; round < 50; round++) {
@@ -271,7 +271,7 @@ describe("what does not count", () => {
     expect((segment.told[0]?.at ?? Number.NaN) - from).toBeLessThanOrEqual(350);
   });
 
-  test("a slow station stretches its own window, and is not taken for gone", () => {
+  test("extends the timeout for a slow target and does not declare it gone", () => {
     const { segment } = world();
     segment.run(2_000);
     segment.delayMs = 200;
@@ -282,7 +282,7 @@ describe("what does not count", () => {
     expect(segment.told).toEqual([]);
   });
 
-  longTest("20 % of the frames lost each way: no verdict in an hour of one stream; at 45 % there are some", () => {
+  longTest("gives no verdict in an hour at 20 % loss each way, but some at 45 %", () => {
     const bad = world({ seed: 7, loss: 0.2 });
     bad.segment.run(3_600_000);
     expect(bad.segment.verdicts).toEqual([]);
@@ -292,7 +292,7 @@ describe("what does not count", () => {
   });
 });
 
-test("a dead station is found within 350 ms, whatever the phase", () => {
+test("detects a dead target within 350 ms, whatever the phase", () => {
   const found = Array.from({ length: 200 }, (_, seed) => dieAfter(seed)).sort((left, right) => left - right);
   expect(found.at(-1)).toBeLessThanOrEqual(350);
   expect(found[0]).toBeGreaterThanOrEqual(230);

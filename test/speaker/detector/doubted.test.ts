@@ -17,7 +17,7 @@ function doubt(segment: Segment): void {
   segment.input({ type: "plan", plan: plan(true) });
 }
 
-test("it is asked for its own address at once, and that it answers is told", () => {
+test("probes the peer's node address at once and reports the reply", () => {
   const { segment } = world();
   doubt(segment);
   segment.run(1);
@@ -25,7 +25,7 @@ test("it is asked for its own address at once, and that it answers is told", () 
   expect(segment.met).toEqual(["a on eth0"]);
 });
 
-test("it is asked once a second until it answers, and no other one for its sake", () => {
+test("probes only that peer, once a second, until it replies", () => {
   const { segment, silent } = world();
   segment.run(1_000);
   silent.add("a");
@@ -40,7 +40,7 @@ test("it is asked once a second until it answers, and no other one for its sake"
   expect(new Set(segment.met)).toEqual(new Set(["a on eth0"]));
 });
 
-test("the answer of one that is not doubted any more is nothing to tell", () => {
+test("does not report a reply once the path is no longer suspect", () => {
   const { segment } = world();
   doubt(segment);
   segment.run(100);

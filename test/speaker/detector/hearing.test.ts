@@ -18,15 +18,15 @@ function silentAll(options: { readonly stations?: readonly TargetPlan[]; readonl
   return { segment, silent, sinceMs: segment.now };
 }
 
-describe("somebody is heard", () => {
-  test("told with the first answer, and not again", () => {
+describe("becoming connected", () => {
+  test("is reported once, at the first reply", () => {
     const { segment } = world();
     segment.run(20_000);
     expect(segment.hearing).toEqual([{ at: expect.any(Number), hears: true }]);
     expect(segment.hearing[0]?.at).toBeLessThan(1_100);
   });
 
-  test("nobody ever answers: nothing is told, for nobody can be missed (E3)", () => {
+  test("reports nothing if no host ever replied", () => {
     const { segment, silent } = world({ stations: IDLE });
     for (const one of ["a", "b", "g"]) silent.add(one);
     segment.run(60_000);
@@ -34,9 +34,9 @@ describe("somebody is heard", () => {
   });
 });
 
-describe("nobody is heard any more", () => {
+describe("becoming isolated", () => {
   test.each(Array.from({ length: 12 }, (_, index) => 10_000 + index * 250))(
-    "of stations that are asked every three seconds it is told within 6.2 s (after %i ms)",
+    "is reported within 6.2 s when targets are probed every three seconds (after %i ms)",
     (afterMs) => {
       const { segment, sinceMs } = silentAll({ afterMs });
       segment.run(20_000);
@@ -48,7 +48,7 @@ describe("nobody is heard any more", () => {
     },
   );
 
-  test("and it ends when anybody has answered two questions in a row, also one that does not count", () => {
+  test("ends when any host, even a non-voting one, replies to two consecutive probes", () => {
     const { segment, silent } = silentAll({
       stations: [station("a"), GATEWAY, station("b", { countsForQuorum: false })],
     });
@@ -58,7 +58,7 @@ describe("nobody is heard any more", () => {
     expect(segment.hearing.map(({ hears }) => hears)).toEqual([true, false, true]);
   });
 
-  test("one answer alone does not end it: a port that lets a frame through now and then is none to hold addresses", () => {
+  test("does not end on a single reply, since an intermittent port must not hold addresses", () => {
     const { segment, silent } = silentAll();
     segment.run(10_000);
     const { answer } = segment;
@@ -69,7 +69,7 @@ describe("nobody is heard any more", () => {
     expect(segment.hearing.map(({ hears }) => hears)).toEqual([true, false]);
   });
 
-  test("a switch that learns anew: three seconds of silence are not enough", () => {
+  test("is not reported after three seconds without replies, as when a switch relearns its table", () => {
     const { segment, silent } = silentAll({
       stations: [station("a", { vips: TARGETS, watched: true }), station("b")],
     });
@@ -80,18 +80,21 @@ describe("nobody is heard any more", () => {
   });
 });
 
-describe("what proves nothing", () => {
+describe("does not report isolation", () => {
   test.each<[string, readonly TargetPlan[]]>([
-    ["one other station alone is silent", [station("a")]],
-    ["the others are off by their Leases", [station("a"), station("b", { countsForQuorum: false })]],
-    ["the second one was never heard", [station("a"), station("c")]],
+    ["when the only target is unresponsive", [station("a")]],
+    [
+      "when the other targets are down according to their Leases",
+      [station("a"), station("b", { countsForQuorum: false })],
+    ],
+    ["when the second target never replied", [station("a"), station("c")]],
   ])("%s", (_, stations) => {
     const { segment } = silentAll({ stations });
     segment.run(60_000);
     expect(segment.hearing.map(({ hears }) => hears)).toEqual([true]);
   });
 
-  test("a gateway that has been off for a minute, when the peer falls silent as well (E16)", () => {
+  test("when the peer fails and the gateway has already been down for a minute", () => {
     const { segment, silent } = world({ stations: [station("a"), GATEWAY] });
     segment.run(10_000);
     silent.add("g");
@@ -101,7 +104,7 @@ describe("what proves nothing", () => {
     expect(segment.hearing.map(({ hears }) => hears)).toEqual([true]);
   });
 
-  test("time in which this node did not run: silence is counted from then on", () => {
+  test("for time in which this node was stalled", () => {
     const { segment, sinceMs } = silentAll({
       stations: [station("a", { vips: TARGETS, watched: true }), station("b")],
     });
@@ -117,7 +120,7 @@ describe("what proves nothing", () => {
     expect(sinceMs).toBeLessThan(resumedMs);
   });
 
-  test("a step that comes late: the time until then is not counted", () => {
+  test("for the time by which a step was late", () => {
     const { segment } = silentAll({ stations: [station("a", { vips: TARGETS, watched: true }), station("b")] });
     segment.run(2_500);
     segment.stall(10_000);
@@ -125,16 +128,13 @@ describe("what proves nothing", () => {
     expect(segment.hearing).toHaveLength(1);
   });
 
-  longTest(
-    "a fifth of the frames lost each way, and a holder that is watched: nobody takes himself for isolated in an hour",
-    () => {
-      const { segment } = world({ loss: 0.2 });
-      segment.run(3_600_000);
-      expect(segment.hearing.map(({ hears }) => hears)).toEqual([true]);
-    },
-  );
+  longTest("in an hour at 20 % loss each way while watching a holder", () => {
+    const { segment } = world({ loss: 0.2 });
+    segment.run(3_600_000);
+    expect(segment.hearing.map(({ hears }) => hears)).toEqual([true]);
+  });
 
-  longTest("a hundredth of them lost, and nobody holds anything: nor in a day", () => {
+  longTest("in a day at 1 % loss when no node holds an address", () => {
     const { segment } = world({ loss: 0.01, stations: [station("a"), station("b")] });
     segment.run(86_400_000);
     expect(segment.hearing.map(({ hears }) => hears)).toEqual([true]);

@@ -5,7 +5,7 @@
 import { describe, expect, test } from "@jest/globals";
 import { GATEWAY, planOf, station, TARGETS, world } from "./world.ts";
 
-test("silent: an address that is out of the plan for the first second of its record is not named, and must be missed anew", () => {
+test("silent: an address omitted from the plan in its record's first second is not reported until it misses probes again", () => {
   const [again = "", ...others] = TARGETS;
   const { segment, silent } = world();
   const follow = (targets: readonly string[]): void =>
@@ -29,7 +29,7 @@ test("silent: an address that is out of the plan for the first second of its rec
   expect(segment.verdicts.at(-1)?.addresses).toEqual([...others].sort());
 });
 
-describe("a verdict that was told ends with the first answer, also when it was dropped here in between: the main thread goes on by it", () => {
+describe("the first reply ends a reported verdict even if the detector dropped it, since the main thread still relies on it", () => {
   const [first = "", second = "", ...more] = TARGETS;
   const holding = (targets: readonly string[]) => ({
     type: "plan" as const,
@@ -48,7 +48,7 @@ describe("a verdict that was told ends with the first answer, also when it was d
     return { segment, silent };
   }
 
-  test("silent, and given another address just before it is back", () => {
+  test("when the target is given another address just before it recovers", () => {
     const { segment, silent } = judged("silent");
     segment.input(holding(TARGETS));
     silent.clear();
@@ -56,7 +56,7 @@ describe("a verdict that was told ends with the first answer, also when it was d
     expect(segment.told.map(({ effect }) => effect.type)).toEqual(["back"]);
   });
 
-  test("silent still, and given others again and again: it is told as it would be without", () => {
+  test("a target that stays unresponsive is still reported while its addresses keep changing", () => {
     const { segment } = judged("silent");
     for (const targets of [[second], [first, second], [second, ...more], TARGETS]) {
       segment.input(holding(targets));
@@ -66,7 +66,7 @@ describe("a verdict that was told ends with the first answer, also when it was d
     expect(segment.verdicts.at(-1)).toMatchObject({ kind: "silent", addresses: [...TARGETS].sort() });
   });
 
-  test.each(["silent", "gone"] as const)("%s, without an address for a moment", (how) => {
+  test.each(["silent", "gone"] as const)("%s, and briefly without an address", (how) => {
     const { segment, silent } = judged(how);
     segment.input(holding([]));
     segment.run(500);
@@ -76,7 +76,7 @@ describe("a verdict that was told ends with the first answer, also when it was d
     expect(segment.told.map(({ effect }) => effect.type)).toEqual(["back"]);
   });
 
-  test("one address that it did not hold for a moment; answers for others do not end it", () => {
+  test("for an address that the target briefly did not hold; replies for other addresses do not end it", () => {
     const { segment, silent } = world();
     segment.run(2_000);
     silent.add(first);
@@ -91,7 +91,7 @@ describe("a verdict that was told ends with the first answer, also when it was d
     expect(segment.told.map(({ effect }) => effect.type)).toEqual(["back"]);
   });
 
-  test("after three seconds it is forgotten there: an answer is no news", () => {
+  test("a dropped verdict expires after three seconds, and a later reply is not reported", () => {
     const { segment, silent } = judged("silent");
     segment.input(holding([]));
     segment.run(3_000);
@@ -102,26 +102,29 @@ describe("a verdict that was told ends with the first answer, also when it was d
   });
 });
 
-describe("a verdict of before a stop is not told again before the station was asked again", () => {
-  test.each(["a gap", "a step that comes late"])("%s: it is back, or it is told after one more loss", (how) => {
-    for (const isBack of [true, false]) {
-      const { segment, silent } = world();
-      segment.run(2_000);
-      silent.add("a");
-      segment.run(1_000);
-      segment.told.length = 0;
-      if (isBack) silent.clear();
-      segment.now += 1_500;
-      if (how === "a gap") segment.input({ type: "gap" });
-      const from = segment.now;
-      segment.run(200);
-      expect(segment.told.map(({ effect }) => effect.type)).toEqual([isBack ? "back" : "verdict"]);
-      expect((segment.told[0]?.at ?? 0) - from).toBeLessThanOrEqual(60);
-    }
-  });
+describe("a verdict from before a stall is not repeated until the target has been probed again", () => {
+  test.each(["a gap", "a step that comes late"])(
+    "%s: the target has recovered, or is reported after one more loss",
+    (how) => {
+      for (const isBack of [true, false]) {
+        const { segment, silent } = world();
+        segment.run(2_000);
+        silent.add("a");
+        segment.run(1_000);
+        segment.told.length = 0;
+        if (isBack) silent.clear();
+        segment.now += 1_500;
+        if (how === "a gap") segment.input({ type: "gap" });
+        const from = segment.now;
+        segment.run(200);
+        expect(segment.told.map(({ effect }) => effect.type)).toEqual([isBack ? "back" : "verdict"]);
+        expect((segment.told[0]?.at ?? 0) - from).toBeLessThanOrEqual(60);
+      }
+    },
+  );
 });
 
-test("one address is silent, and a moment later the node is gone: found as soon as without, although the address is not missed anew", () => {
+test("a node that fails just after one of its addresses did is detected without extra delay", () => {
   const [first = ""] = TARGETS;
   for (let phase = 0; phase < 100; phase += 10) {
     const { segment, silent } = world();

@@ -36,23 +36,31 @@ function count(heard: readonly (readonly [TargetPlan, number | undefined])[]) {
 
 const off = { countsForQuorum: false };
 
-describe("what is counted", () => {
+describe("counting witnesses", () => {
   test.each([
     ["nobody else", [], { seen: 1, stations: 2, beside: 0 }],
-    ["one that answers", [[station("b"), NOW]], { seen: 2, stations: 3, beside: 0 }],
-    ["one that is silent as well, by its Lease", [[station("b"), HEARD]], { seen: 1, stations: 3, beside: 0 }],
-    ["one that never answered (E3)", [[station("b"), undefined]], { seen: 1, stations: 2, beside: 0 }],
-    ["one that is off", [[station("b", off), HEARD - 60_000]], { seen: 1, stations: 2, beside: 0 }],
-    ["one without a Lease that answers", [[station("b", off), NOW]], { seen: 1, stations: 2, beside: 1 }],
-    ["a gateway that answers", [[GATEWAY, NOW]], { seen: 2, stations: 3, beside: 0 }],
-    ["one that fell silent with the judged one", [[GATEWAY, HEARD]], { seen: 1, stations: 3, beside: 0 }],
-    ["one that was off", [[GATEWAY, HEARD - ASSUME_OFF_AFTER_MS]], { seen: 1, stations: 2, beside: 0 }],
-    ["one that was off for less", [[GATEWAY, HEARD + 1 - ASSUME_OFF_AFTER_MS]], { seen: 1, stations: 3, beside: 0 }],
+    ["a peer that replies", [[station("b"), NOW]], { seen: 2, stations: 3, beside: 0 }],
+    ["an unresponsive peer with a fresh Lease", [[station("b"), HEARD]], { seen: 1, stations: 3, beside: 0 }],
+    ["a peer that never replied", [[station("b"), undefined]], { seen: 1, stations: 2, beside: 0 }],
+    ["a peer that is down", [[station("b", off), HEARD - 60_000]], { seen: 1, stations: 2, beside: 0 }],
+    ["a peer without a Lease that replies", [[station("b", off), NOW]], { seen: 1, stations: 2, beside: 1 }],
+    ["a gateway that replies", [[GATEWAY, NOW]], { seen: 2, stations: 3, beside: 0 }],
+    [
+      "a gateway that stopped replying together with the suspect",
+      [[GATEWAY, HEARD]],
+      { seen: 1, stations: 3, beside: 0 },
+    ],
+    ["a gateway that was already down", [[GATEWAY, HEARD - ASSUME_OFF_AFTER_MS]], { seen: 1, stations: 2, beside: 0 }],
+    [
+      "a gateway that was down for just under the limit",
+      [[GATEWAY, HEARD + 1 - ASSUME_OFF_AFTER_MS]],
+      { seen: 1, stations: 3, beside: 0 },
+    ],
   ] as const)("%s", (_, heard, expected) => {
     expect(count(heard)).toEqual(expected);
   });
 
-  test("a gateway that fell silent with the judged one counts on, however long both are silent", () => {
+  test("a gateway that stopped replying together with the suspect counts indefinitely", () => {
     const stations = known([
       [station("a"), HEARD - 10 * ASSUME_OFF_AFTER_MS],
       [GATEWAY, HEARD - 10 * ASSUME_OFF_AFTER_MS - 3_000],
@@ -61,7 +69,7 @@ describe("what is counted", () => {
     expect(countWitnessReplies(stations, judged, selectWitnesses(stations, judged), SINCE).stations).toBe(3);
   });
 
-  test("of many those that count are asked first, the gateway before them", () => {
+  test("probes the gateway first, then voting peers", () => {
     const many = Array.from({ length: 80 }, (_, index) => {
       const node = `n${String(index).padStart(2, "0")}`;
       return [
@@ -78,7 +86,7 @@ describe("what is counted", () => {
   });
 });
 
-describe("who is asked of many (E6)", () => {
+describe("choosing witnesses in a large cluster", () => {
   /** The witnesses chosen among `others` responsive peers by the node with the address `by`. */
   function askedBy(others: number, by: string): readonly string[] {
     const many = Array.from({ length: others }, (_, index) => {
@@ -90,18 +98,18 @@ describe("who is asked of many (E6)", () => {
     return selectWitnesses(stations, { ...judged, segment: { ...judged.segment, address4: by } });
   }
 
-  test("up to 45 others: all of them, so that no split has two greater parts", () => {
+  test("up to 45 peers: probes all, so that no partition has two majorities", () => {
     expect(askedBy(45, "10.0.0.9")).toHaveLength(45);
     expect(new Set(askedBy(45, "10.0.0.9")).size).toBe(45);
   });
 
-  test("fewer than 120: everybody asks the same 45", () => {
+  test("fewer than 120 peers: every node probes the same 45", () => {
     const [first, ...rest] = Array.from({ length: 50 }, (_, index) => askedBy(119, `10.0.1.${index}`));
     expect(first).toHaveLength(45);
     for (const one of rest) expect(one).toEqual(first);
   });
 
-  longTest("300: five parts of the nodes with 45 each, none of them asked by two parts", () => {
+  longTest("300 peers: five groups of nodes probe disjoint sets of 45", () => {
     const askers = new Map<string, number>();
     for (let index = 0; index < 300; index++) {
       const asked = askedBy(300, `10.0.${1 + (index >> 7)}.${index & 127}`).join("\n");
@@ -118,7 +126,7 @@ describe("who is asked of many (E6)", () => {
  * on, and for each side whether the gateway was already down. The first node of each side evaluates the first node of
  * the other.
  */
-longTest("E1: whoever is off, the two sides of a split never both see more than half", () => {
+longTest("the two sides of a partition never both see a majority, whichever nodes are down", () => {
   let proven = 0;
   for (let nodes = 2; nodes <= 5; nodes++) {
     const names = Array.from({ length: nodes }, (_, index) => "abcde".charAt(index));

@@ -9,7 +9,7 @@ import { holder, NOW, next, peer, play, sketch, vip } from "./fixtures.ts";
 import { lost, OLD_MS, start, verdict } from "./on-wire.ts";
 
 /** The holder declared this running node gone and has not replied to it since. */
-describe("a holder that this node is apart from (E18)", () => {
+describe("a broken path to the holder", () => {
   const untilMs = NOW + OLD_MS + 20_000;
   const apart = { brokenPath: { untilMs, isRenewingLease: true } };
   const late = { brokenPath: { untilMs, isRenewingLease: false } };
@@ -22,30 +22,30 @@ describe("a holder that this node is apart from (E18)", () => {
   };
 
   test.each([
-    ["is left to the one that hears it", "abc", {}, apart],
-    ["is left alone where there are no others", "ab", {}, apart],
-    ["is left alone where the others are gone", "abc", silent("c"), apart],
-    ["is left alone where the others stand on another segment", "abc", sites, apart],
-    ["is left to the others though its Lease misses a renewal", "abc", {}, late],
+    ["leaves the takeover to a node that can reach the holder", "abc", {}, apart],
+    ["does not take over when there are no other candidates", "ab", {}, apart],
+    ["does not take over when the other candidates are gone", "abc", silent("c"), apart],
+    ["does not take over when the other candidates are on another segment", "abc", sites, apart],
+    ["leaves the takeover to others even if the holder misses a Lease renewal", "abc", {}, late],
   ] as const)("%s", (_, order, world, view) => {
     expect(sketch(start(...lost(order, world, view)))).toBe("silent | ");
   });
 
   test.each([
-    ["that is silent, and no more", "abc", {}, { ...apart, kind: "silent", sinceMs: NOW }],
-    ["whose Lease has run out", "abc", peer("b", { lease: "expired" }), apart],
-    ["whose Lease misses a renewal, where there are no others", "ab", {}, late],
+    ["only the holder's speaker is unresponsive", "abc", {}, { ...apart, kind: "silent", sinceMs: NOW }],
+    ["the holder's Lease has expired", "abc", peer("b", { lease: "expired" }), apart],
+    ["the holder misses a renewal and there are no other candidates", "ab", {}, late],
     [
-      "where the time is over, and there are no others",
+      "the hold-off has ended and there are no other candidates",
       "ab",
       {},
       { brokenPath: { ...apart.brokenPath, untilMs: NOW } },
     ],
-  ] as const)("loses to this node %s", (_, order, world, view) => {
+  ] as const)("takes over when %s", (_, order, world, view) => {
     expect(sketch(start(...lost(order, world, view)))).toContain("answers, claim 4");
   });
 
-  test("and this node looks again when the time is over", () => {
+  test("wakes up when the hold-off ends", () => {
     expect(start(...lost("ab", {}, apart)).wakeAt).toBe(untilMs);
   });
 
@@ -54,17 +54,17 @@ describe("a holder that this node is apart from (E18)", () => {
     return sketch(next(play(vip(holder("a", 3)), {}), { input: { type: "watch-event", vip: vip(record) }, world }));
   };
 
-  test("it is one when a record says that it has taken from this node as from one that is gone", () => {
+  test("is detected from a record that took the address from this node as unreachable", () => {
     expect(takenFromHere("holder-unreachable")).toContain("missed by b");
   });
 
   test.each([
-    ["when the Lease of this node had run out", "holder-lease-expired", {}, {}],
-    ["when its speaker was silent", "holder-speaker-silent", {}, {}],
-    ["by a hand-over", "hand-over-preferred", { from: "a" }, {}],
-    ["when this process had been stopped", "holder-unreachable", {}, { stalledMs: NOW }],
-    ["from a former process", "holder-unreachable", {}, { instance: "ia2" }],
-  ])("not %s", (_, reason, changes, world) => {
+    ["when this node's Lease had expired", "holder-lease-expired", {}, {}],
+    ["when this node's speaker was unresponsive", "holder-speaker-silent", {}, {}],
+    ["from a hand-over", "hand-over-preferred", { from: "a" }, {}],
+    ["when this process had stalled", "holder-unreachable", {}, { stalledMs: NOW }],
+    ["when the address was taken from a previous process", "holder-unreachable", {}, { instance: "ia2" }],
+  ])("is not detected %s", (_, reason, changes, world) => {
     expect(takenFromHere(reason, changes, world)).not.toContain("missed by");
   });
 });

@@ -23,7 +23,7 @@ function moved(from: Play, epoch: number, to: string, reason: string, beat: Beat
 describe("the pool prefers another node", () => {
   const waiting = next(HOLDING, { place: PREFER_B });
 
-  test("it is handed the address when it has been a candidate for 30 s, and not before", () => {
+  test("hands over once that node has been a candidate for 30 s, and not before", () => {
     expect(sketch(waiting)).toBe("answers | ");
     expect(waiting.wakeAt).toBe(waiting.now + 30_000);
     expect(sketch(next(waiting, { place: PREFER_B, afterMs: 29_999 }))).toBe("answers | ");
@@ -32,7 +32,7 @@ describe("the pool prefers another node", () => {
     );
   });
 
-  test("a gap starts the time anew, another process too", () => {
+  test("restarts the delay after an interruption or a new speaker process", () => {
     const gap = next(next(waiting, { place: NONE, afterMs: 29_000 }), { place: PREFER_B, afterMs: 10 });
     expect(sketch(next(gap, { place: PREFER_B, afterMs: 29_999 }))).toBe("answers | ");
     const other = placed("bac", { b: { preference: 10, instance: "ib-2" } });
@@ -41,7 +41,7 @@ describe("the pool prefers another node", () => {
     expect(sketch(next(again, { place: other, afterMs: 30_000 }))).toMatch(/hand-over-preferred$/);
   });
 
-  test("one that comes and goes does not hide one that stays", () => {
+  test("a flapping node does not hide a stable one", () => {
     const both = placed("bca", { b: { preference: 10 }, c: { preference: 5 } });
     const onlyC = placed("ca", { c: { preference: 5 } });
     const seen = next(next(HOLDING, { place: both }), { place: onlyC, afterMs: 20_000 });
@@ -51,7 +51,7 @@ describe("the pool prefers another node", () => {
     );
   });
 
-  test("of two that appear one after the other the better one is waited for, if it has done half of its time", () => {
+  test("waits for a better node that appeared later, if half of its delay has passed", () => {
     const onlyC = placed("ca", { c: { preference: 5 } });
     const both = placed("bca", { b: { preference: 10 }, c: { preference: 5 } });
     const seen = next(next(HOLDING, { place: onlyC }), { place: both, afterMs: 10_000 });
@@ -62,23 +62,23 @@ describe("the pool prefers another node", () => {
   });
 
   test.each<[string, Placement, Beat["world"]]>([
-    ["as much preferred as this one", placed("bac", { a: { preference: 10 }, b: { preference: 10 } }), {}],
-    ["preferred, but demoted", placed("bac", { b: { preference: 10, demoted: true } }), {}],
-    ["preferred, without the API", PREFER_B, { hasApi: false }],
-    ["first by the hash alone", place("bac"), {}],
+    ["the other node is equally preferred", placed("bac", { a: { preference: 10 }, b: { preference: 10 } }), {}],
+    ["the other node is preferred but demoted", placed("bac", { b: { preference: 10, demoted: true } }), {}],
+    ["the API server is unreachable", PREFER_B, { hasApi: false }],
+    ["the other node is first only by hash", place("bac"), {}],
   ])("nothing moves: %s", (_, there, world) => {
     const start = next(HOLDING, { place: there, world: world ?? {} });
     expect(sketch(next(start, { place: there, world: world ?? {}, afterMs: 10 * MINUTE }))).toBe("answers | ");
   });
 
-  test("who is preferred takes nothing from a holder that lives", () => {
+  test("a preferred node does not take the address from a live holder", () => {
     const other = play(vip(holder("b", 3)), { place: placed("abc", { a: { preference: 10 } }) });
     expect(sketch(next(other, { place: placed("abc", { a: { preference: 10 } }), afterMs: 10 * MINUTE }))).toBe(
       "silent | ",
     );
   });
 
-  test("each move of late doubles the time, up to an hour; two hours without one forget them", () => {
+  test("each recent move doubles the delay up to an hour, and two quiet hours reset it", () => {
     const waits: number[] = [];
     let at = HOLDING;
     for (let epoch = 4; epoch < 24; epoch += 2) {
@@ -95,7 +95,7 @@ describe("the pool prefers another node", () => {
     expect(calm.wakeAt - calm.now).toBe(30_000);
   });
 
-  test("a successor that was not heard waits for its full time again", () => {
+  test("a successor that never announced must wait for the full delay again", () => {
     const due = next(waiting, { place: PREFER_B, afterMs: 30_000 });
     const handing = moved(due, 4, "b", "hand-over-preferred", { place: PREFER_B });
     const back = next(handing, { place: PREFER_B, afterMs: 1_000 });
@@ -110,7 +110,7 @@ describe("the pool prefers another node", () => {
     expect(sketch(next(seen, { place: PREFER_B, afterMs: 60_000 }))).toMatch(/hand-over-preferred$/);
   });
 
-  test("an address that nobody answers is never delayed by moves by choice (E13)", () => {
+  test("earlier voluntary moves never delay the takeover of an unannounced address", () => {
     let other = play(vip(holder("b", 3)), {});
     for (let epoch = 4; epoch < 10; epoch++) {
       other = moved(other, epoch, epoch % 2 === 0 ? "c" : "b", "hand-over-preferred");
@@ -120,13 +120,13 @@ describe("the pool prefers another node", () => {
   });
 });
 
-describe("something is wrong with the holder's node", () => {
+describe("the holder's node has a fault", () => {
   const faulty = { a: { demoted: true, fault: "hand-over-uplink-lost" } } as const;
   const unavailable = placed("bca", { a: { demoted: true, fault: "hand-over-network-unavailable" } });
   const THERE = placed("bca", faulty);
   const noticed = next(HOLDING, { place: THERE });
 
-  test("it hands over to one that is better off, after a moment in which others may find the same", () => {
+  test("hands over to a healthy node after a short wait, in case others have the same fault", () => {
     expect(sketch(noticed)).toBe("answers | ");
     expect(sketch(next(noticed, { place: THERE, afterMs: 2_999 }))).toBe("answers | ");
     expect(sketch(next(noticed, { place: THERE, afterMs: 3_000 }))).toBe(
@@ -142,13 +142,13 @@ describe("something is wrong with the holder's node", () => {
     );
   });
 
-  test("one fault after another: the second has its own time", () => {
+  test("a second fault gets its own delay", () => {
     const start = next(next(HOLDING, { place: unavailable }), { place: THERE, afterMs: 29_000 });
     expect(sketch(next(start, { place: THERE, afterMs: 2_999 }))).toBe("answers | ");
     expect(sketch(next(start, { place: THERE, afterMs: 3_000 }))).toMatch(/hand-over-uplink-lost$/);
   });
 
-  test("the interface that answers counts, and not the best one", () => {
+  test("looks at the announcing interface and not at the best one", () => {
     const [eth0 = { interface: "", mac: "" }] = place("a").eligibility.usable;
     const best = { interface: "eth9", mac: "02:00:00:00:09:0a" };
     const fault = "hand-over-uplink-lost";
@@ -160,13 +160,13 @@ describe("something is wrong with the holder's node", () => {
     expect(sketch(next(other, { place: ownLost, afterMs: 3_000 }))).toMatch(/hand-over-uplink-lost$/);
   });
 
-  test("nobody passes the soft rules: the holder stays (E9)", () => {
+  test("keeps the address when all nodes are demoted", () => {
     const all = placed("abc", { ...faulty, b: { demoted: true }, c: { demoted: true } });
     const start = next(HOLDING, { place: all });
     expect(sketch(next(start, { place: all, afterMs: 10 * MINUTE }))).toBe("answers | ");
   });
 
-  test("it was everybody's, and one recovers before the others: nothing moves", () => {
+  test("keeps the address when all nodes had the fault and one recovers first", () => {
     const lost = { demoted: true, fault: "hand-over-uplink-lost" } as const;
     const all = placed("abc", { a: lost, b: lost, c: lost });
     const down = next(next(HOLDING, { place: all }), { place: all, afterMs: 10 * MINUTE });
@@ -181,7 +181,7 @@ describe("something is wrong with the holder's node", () => {
     );
   });
 
-  test("not Ready alone moves nothing: it answers, and its traffic flows", () => {
+  test("keeps the address when the node is merely not Ready, since traffic still flows", () => {
     const unready = placed("bca", { a: { demoted: true } });
     const start = next(HOLDING, { place: unready });
     expect(sketch(next(start, { place: unready, afterMs: 10 * MINUTE }))).toBe("answers | ");
@@ -198,13 +198,13 @@ describe("something is wrong with the holder's node", () => {
     };
     const demoted = { demoted: true } as const;
 
-    test("its Node is not Ready, so its endpoints go next: handed over at once", () => {
+    test("hands over at once when the Node is not Ready, since its endpoints will be removed", () => {
       expect(sketch(next(HOLDING, { place: local("bca", { a: demoted }) }))).toBe(
         "answers, hand-over 4 | write b@4 from a hand-over-node-not-ready",
       );
     });
 
-    test("the second time is not a moment later: it is no move by choice", () => {
+    test("does not delay a second hand-over, since it is not voluntary", () => {
       const there = local("bca", { a: demoted });
       const gone = moved(HOLDING, 4, "b", "hand-over-node-not-ready");
       const back = moved(gone, 5, "a", "hand-over-preferred");
@@ -212,23 +212,23 @@ describe("something is wrong with the holder's node", () => {
     });
 
     test.each<[string, Placement]>([
-      ["nobody's Node is Ready (E9)", local("abc", { a: demoted, b: demoted, c: demoted })],
+      ["no Node is Ready", local("abc", { a: demoted, b: demoted, c: demoted })],
       ["no other node has an endpoint", local("a", { a: demoted })],
       ["demoted for another reason", local("bca", { a: demoted }, true)],
-      ["any node can serve it", anywhere("bca", { a: demoted })],
+      ["any node can forward the traffic", anywhere("bca", { a: demoted })],
     ])("nothing moves: %s", (_, there) => {
       const start = next(HOLDING, { place: there });
       expect(sketch(next(start, { place: there, afterMs: 10 * MINUTE }))).toBe("answers | ");
     });
   });
 
-  test("a fault that ends in time moves nothing", () => {
+  test("keeps the address when the fault clears in time", () => {
     const well = next(noticed, { place: NONE, afterMs: 2_000 });
     const again = next(well, { place: THERE, afterMs: 500 });
     expect(sketch(next(again, { place: THERE, afterMs: 2_999 }))).toBe("answers | ");
   });
 
-  test("the second time waits 30 s after the first, the third 60 s", () => {
+  test("delays the second move by 30 s and the third by 60 s", () => {
     let at = HOLDING;
     const waits: number[] = [];
     for (let epoch = 4; epoch < 10; epoch += 2) {

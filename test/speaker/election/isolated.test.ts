@@ -26,15 +26,15 @@ const hearing = (heardMs: number): Partial<SpeakerView> => ({
   connectivity: new Map([["eth0", { connected: false, sinceMs: 0, lastReplyMs: heardMs }]]),
 });
 
-describe("nobody has it, and others hear", () => {
+describe("an address without a holder, while other nodes are connected", () => {
   const lost = { world: peer("b", { lease: "expired" }) };
 
   test.each<[string, ReturnType<typeof vip>, Beat]>([
-    ["the holder's Lease has run out", vip(holder("b", 3)), lost],
+    ["the holder's Lease has expired", vip(holder("b", 3)), lost],
     ["it was released", vip(holder("", 3)), {}],
     ["it is new", vip(), {}],
-    ["its holder leaves", vip(holder("b", 3)), { world: peer("b", { leaving: true }) }],
-  ])("%s: that is theirs to take", (_, address, beat) => {
+    ["its holder is shutting down", vip(holder("b", 3)), { world: peer("b", { leaving: true }) }],
+  ])("%s: an isolated node does not take over", (_, address, beat) => {
     const left = play(address, { ...beat, place: LAST });
     expect(sketch(next(left, { ...beat, place: LAST, afterMs: 60_000 }))).toBe("silent | ");
     // For comparison, the same case with this node connected.
@@ -43,24 +43,24 @@ describe("nobody has it, and others hear", () => {
     expect(sketch(takes)).not.toBe("silent | ");
   });
 
-  test("its question was under way when it found that it hears nobody: no answer says nothing", () => {
+  test("disregards an unanswered probe if the node became isolated meanwhile", () => {
     const asked = play(vip(holder("b", 3)), { ...lost, place: heard("ac", { hasConnectivity: true }) });
     expect(sketch(asked)).toMatch(/probe/);
     const beat: Beat = { ...lost, place: LAST, input: { type: "probed", id: 1, replies: [], sent: true } };
     expect(sketch(next(asked, beat))).toBe("silent | ");
   });
 
-  test("a former process of this node had it: its kernel still forwards, so it goes on all the same (F8)", () => {
+  test("resumes an address of this node's previous process, since its kernel still forwards", () => {
     const former = play(vip(holder("a", 3, { instance: "before" })), { place: LAST });
     expect(sketch(former)).toMatch(/probe \(same-node-restart\)/);
   });
 });
 
-describe("the first addresses, before anybody has answered this process", () => {
+describe("at startup, before any host has replied to this process", () => {
   const unknown = { hasConnectivity: undefined };
   const listening = { connectivity: new Map([["eth0", { connected: undefined, sinceMs: NOW, lastReplyMs: 0 }]]) };
 
-  test("nobody says yet that he hears: it waits two seconds for the first answer, then it takes as ever (E3)", () => {
+  test("waits two seconds for a first reply if no node reports connectivity, then claims as usual", () => {
     const all = heard("ac", unknown, unknown);
     const waits = play(vip(), { place: all, world: listening });
     expect(sketch(waits)).toMatch(/^silent, wait/);
@@ -68,20 +68,20 @@ describe("the first addresses, before anybody has answered this process", () => 
     expect(sketch(next(waits, { place: all, world: listening, afterMs: 2_000 }))).toMatch(/probe/);
   });
 
-  test("it is answered meanwhile: at once", () => {
+  test("claims at once when a reply arrives meanwhile", () => {
     const waits = play(vip(), { place: heard("ac", unknown, unknown), world: listening });
     expect(sketch(next(waits, { place: heard("ac", { hasConnectivity: true }, unknown) }))).toMatch(/probe/);
   });
 
-  test("alone it waits for nobody", () => {
+  test("does not wait when it is the only candidate", () => {
     expect(sketch(play(vip(), { place: heard("a", unknown), world: listening }))).toMatch(/probe/);
   });
 });
 
-describe("named by one that did not know", () => {
+describe("an isolated node that is handed an address", () => {
   const named = vip(holder("a", 4, { from: "b", reason: "hand-over-not-candidate" }));
 
-  test("it leaves its predecessor the time to take it back, and passes it on after that", () => {
+  test("gives the previous holder time to reclaim it, then passes it on", () => {
     const left = play(named, { place: LAST });
     expect(sketch(left)).toBe("silent | ");
     expect(left.wakeAt).toBe(NOW + 1_500);
@@ -89,14 +89,14 @@ describe("named by one that did not know", () => {
   });
 
   test.each<[string, Beat]>([
-    ["nobody else could hold it", { place: heard("a", ISOLATED) }],
-    ["the next one hears nobody either", { place: heard("ca", ISOLATED, ISOLATED) }],
-    ["the API server is away", { place: LAST, world: { hasApi: false } }],
-  ])("it answers all the same: %s", (_, beat) => {
+    ["there is no other candidate", { place: heard("a", ISOLATED) }],
+    ["the next candidate is isolated too", { place: heard("ca", ISOLATED, ISOLATED) }],
+    ["the API server is unreachable", { place: LAST, world: { hasApi: false } }],
+  ])("announces it anyway when %s", (_, beat) => {
     expect(sketch(play(named, beat))).toMatch(/^answers/);
   });
 
-  test("what it has answered under this record it goes on with, after a silence of its own, too (E15)", () => {
+  test("resumes an address that it already announced under this record, even after withdrawing", () => {
     const record = vip(holder("a", 4));
     const held = next(play(record, {}), { place: LAST, afterMs: 60_000 });
     expect(sketch(held)).toBe("answers | ");
@@ -106,10 +106,10 @@ describe("named by one that did not know", () => {
   });
 });
 
-describe("a holder that hears nobody", () => {
+describe("an isolated holder", () => {
   const begun = play(vip(holder("a", 4)), {});
 
-  test("nobody has answered it since it began: it hands over after three seconds, and does not wait to hear the other", () => {
+  test("hands over after three seconds if no host ever replied, without waiting for the successor's announcement", () => {
     const beat: Beat = { place: LAST, world: hearing(NOW - 1) };
     const found = next(begun, beat);
     expect(sketch(next(found, { ...beat, afterMs: 2_999 }))).toBe("answers | ");
@@ -120,12 +120,12 @@ describe("a holder that hears nobody", () => {
     expect(sketch(next(handing, { ...beat, afterMs: 1_000 }))).toBe("silent | yielded hand-over-timeout");
   });
 
-  test("somebody has: others know that it answers, and judge it by the wire; it keeps what it has (E15)", () => {
+  test("keeps the address if a host has replied before, since its peers can then detect a failure", () => {
     const beat: Beat = { place: LAST, world: hearing(NOW + 1) };
     expect(sketch(next(next(begun, beat), { ...beat, afterMs: 600_000 }))).toBe("answers | ");
   });
 
-  test("nobody else hears: it keeps what it has", () => {
+  test("keeps the address if all other nodes are isolated too", () => {
     const beat: Beat = {
       place: heard("ac", { hasConnectivity: false }, { hasConnectivity: false }),
       world: hearing(NOW - 1),

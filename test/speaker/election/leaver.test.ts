@@ -7,34 +7,34 @@ import { answered, type Beat, holder, MACS, NOW, next, peer, place, play, sketch
 const MAC_B = MACS["b"] ?? "";
 const HOLDING = play(vip(holder("a", 3)), {});
 
-describe("a Lease says that its node leaves (F5)", () => {
+describe("the holder's Lease says that it is shutting down", () => {
   const marked: Beat = { world: peer("b", { leaving: true }), place: place("ac") };
   const held = vip(holder("b", 3));
 
-  test("the first in line announces at once, and its record says who still answers", () => {
+  test("the first candidate announces at once, and its record names the previous holder", () => {
     expect(sketch(play(held, marked))).toBe(
       "answers, claim 4 | announce, moved hand-over-shutdown, write a@4 from b hand-over-shutdown",
     );
   });
 
   test.each<[string, Beat]>([
-    ["the second in line", { ...marked, place: place("ca") }],
-    ["without the API", { ...marked, world: { ...marked.world, hasApi: false } }],
-    ["itself about to go", { ...marked, world: { ...marked.world, shutdownRequested: true, handingOverAll: true } }],
-    ["right after a stop of its own", { ...marked, world: { ...marked.world, stalledMs: NOW } }],
+    ["it is the second candidate", { ...marked, place: place("ca") }],
+    ["the API server is unreachable", { ...marked, world: { ...marked.world, hasApi: false } }],
     [
-      "with as many on their way as can be announced",
+      "it is shutting down itself",
+      { ...marked, world: { ...marked.world, shutdownRequested: true, handingOverAll: true } },
+    ],
+    ["it has just stalled", { ...marked, world: { ...marked.world, stalledMs: NOW } }],
+    [
+      "its announce budget is used up",
       { ...marked, world: { ...marked.world, handOversInFlight: new Map([["a", 200]]) } },
     ],
-    [
-      "released since: nobody is about to answer it",
-      { place: place("ac"), world: peer("b", { lease: "expired", leaving: true }) },
-    ],
-  ])("waits: %s", (_, beat) => {
+    ["that Lease has since expired", { place: place("ac"), world: peer("b", { lease: "expired", leaving: true }) }],
+  ])("waits when %s", (_, beat) => {
     expect(sketch(play(held, beat))).not.toMatch(/answers|write/);
   });
 
-  test("another one was heard announcing it: that one has it, or has given up when no record says so within 5 s", () => {
+  test("defers to another node that announced, unless no record names that node within 5 s", () => {
     const heard: Beat = { ...marked, input: { type: "heard", mac: MACS["c"] ?? "", how: "announcement" } };
     const left = play(held, heard);
     expect(sketch(left)).toBe("silent | ");
@@ -43,7 +43,7 @@ describe("a Lease says that its node leaves (F5)", () => {
     expect(sketch(next(left, { ...marked, afterMs: 5_000 }))).toMatch(/^answers, claim 4/);
   });
 
-  test("rounds of the one that leaves were under way: they do not silence the taker, later ones do", () => {
+  test("the new holder ignores the old holder's in-flight announcements, but withdraws on later ones", () => {
     const taken = play(held, marked);
     const round: Beat = { ...marked, input: { type: "heard", mac: MAC_B, how: "announcement" } };
     expect(sketch(next(taken, round))).toBe("answers, claim 4 | ");
@@ -58,7 +58,7 @@ describe("a Lease says that its node leaves (F5)", () => {
     expect(sketch(next(before, { ...marked, input: answered(before, held) }))).toBe("silent | ");
   });
 
-  test("nor does its answer to a question, which it gave before it heard the taker; about a later one the server is asked", () => {
+  test("the new holder ignores the old holder's early probe reply, but reads the record after a later one", () => {
     const answer: Beat = { ...marked, input: { type: "heard", mac: MAC_B, how: "answer" } };
     const taken = play(held, marked);
     expect(sketch(next(taken, answer))).toBe("answers, claim 4 | ");
@@ -67,13 +67,13 @@ describe("a Lease says that its node leaves (F5)", () => {
 
   const ending: Beat = { world: { shutdownRequested: true, handingOverAll: true, leavingPublishedMs: NOW } };
 
-  test("the leaver waits a second for them before it writes records itself", () => {
+  test("the old holder waits a second for the candidates before writing records itself", () => {
     const waiting = next(HOLDING, ending);
     expect(sketch(waiting)).toBe("answers | ");
     expect(sketch(next(waiting, { ...ending, afterMs: 1_000 }))).toMatch(/^answers, hand-over 4/);
   });
 
-  test("it falls silent as it hears a candidate announce, and leaves the record to that one for 5 s", () => {
+  test("the old holder withdraws when a candidate announces, and gives it 5 s to write the record", () => {
     const heard: Beat = { ...ending, input: { type: "heard", mac: MACS["c"] ?? "", how: "announcement" } };
     const silent = next(HOLDING, heard);
     expect(sketch(silent)).toBe("silent | yielded successor-heard");
@@ -85,7 +85,7 @@ describe("a Lease says that its node leaves (F5)", () => {
     expect(sketch(next(HOLDING, { ...heard, place: place("ab") }))).toMatch(/^answers, reads \(peer-announced\)/);
   });
 
-  test("the one that it got the address from counts as well, once its own rounds cannot be under way any more", () => {
+  test("the old holder also accepts its own predecessor, once that node's earlier announcements must have ended", () => {
     const heard: Beat = { ...ending, input: { type: "heard", mac: MACS["c"] ?? "", how: "announcement" } };
     const got = play(vip(holder("a", 3, { from: "c" })), {});
     expect(sketch(next(got, { ...heard, afterMs: 1_499 }))).toMatch(/^answers/);

@@ -20,22 +20,22 @@ import { verdict } from "./on-wire.ts";
 const MAC_B = MACS["b"] ?? "";
 const HOLDING = play(vip(holder("a", 3)), {});
 
-describe("hand-over (F10)", () => {
+describe("hand-over", () => {
   const leaving: Beat = { world: { handingOverAll: true } };
   const passing = next(HOLDING, leaving);
 
-  test("names the best other candidate, with itself as `from`, and answers on", () => {
+  test("records the best other candidate with itself as `from`, and keeps announcing", () => {
     expect(sketch(passing)).toBe("answers, hand-over 4 | write b@4 from a hand-over-shutdown");
     expect(passing.effects[0]).toMatchObject({ holder: { node: "b", instance: "ib", interface: "eth0", mac: MAC_B } });
   });
 
   const handed = next(passing, { ...leaving, input: { type: "watch-event", vip: vip(holder("b", 4, { from: "a" })) } });
 
-  test("the watch may show it before the write is answered", () => {
+  test("copes with the watch event arriving before the write's response", () => {
     expect(sketch(handed)).toBe("answers, handing to b | ");
   });
 
-  test("the successor may be heard before the write is answered: then the answer ends it", () => {
+  test("ends with the write's response if the successor announced before it", () => {
     const early = next(passing, { ...leaving, input: { type: "heard", mac: MAC_B, how: "announcement" } });
     expect(sketch(early)).toMatch(/^answers, /);
     const named = vip(holder("b", 4, { from: "a" }));
@@ -47,7 +47,7 @@ describe("hand-over (F10)", () => {
     expect(sketch(next(other, { ...leaving, input: written }))).toMatch(/^answers.* handing to b/);
   });
 
-  test("not heard: a leaving node tries the next one, another one takes it back; b is passed over for 30 s", () => {
+  test("if the successor never announces, skips it for 30 s and reclaims the address, or tries the next when shutting down", () => {
     expect(sketch(next(handed, { ...leaving, afterMs: 1_000 }))).toBe(
       "silent, hand-over 5 | yielded hand-over-timeout, write c@5 hand-over-shutdown",
     );
@@ -58,7 +58,7 @@ describe("hand-over (F10)", () => {
 
   const only: Beat = { ...leaving, place: place("ab") };
 
-  test("not heard, and nobody else: a leaving node takes it back, and has it until it ends", () => {
+  test("if no successor announces, a node that is shutting down reclaims the address until it exits", () => {
     const written = {
       type: "written",
       epoch: 4,
@@ -74,16 +74,16 @@ describe("hand-over (F10)", () => {
     expect(sketch(next(won, { ...only, afterMs: 9_000 }))).toMatch(/^answers \|/);
   });
 
-  test("not from one that has named itself: it runs, and is not heard here alone", () => {
+  test("does not reclaim from a successor that recorded itself, since that node is running", () => {
     const took = next(HOLDING, { ...only, input: { type: "watch-event", vip: vip(holder("b", 4, { from: "a" })) } });
     expect(sketch(next(took, { ...only, afterMs: 1_000 }))).toBe("silent | yielded hand-over-timeout");
   });
 
-  test("without a successor the address is answered until the end", () => {
+  test("keeps announcing until exit when there is no successor", () => {
     expect(sketch(next(HOLDING, { ...leaving, place: place("a") }))).toBe("answers | ");
   });
 
-  test("the successor starts at once; named by surprise and unable, it gives the other time to take it back", () => {
+  test("the successor starts at once or, if it cannot, gives the previous holder time to reclaim the address", () => {
     const named: Beat = { input: { type: "watch-event", vip: vip(holder("a", 4, { from: "b" })) } };
     expect(sketch(play(vip(holder("b", 3)), {}, named))).toBe("answers | announce, moved first-holder");
     const unable = play(vip(holder("b", 3)), { place: place("c") }, { ...named, place: place("c") });
@@ -114,7 +114,7 @@ describe("no longer a candidate", () => {
     ["silent", true, "c"],
     ["gone", false, "b"],
     ["addresses", true, "b"],
-  ] as const)("the first in line is found %s, proven: %s: handed over to %s", (kind, proven, to) => {
+  ] as const)("the first candidate is found %s, proven: %s: hands over to %s", (kind, proven, to) => {
     const { verdicts } = verdict({ kind, sinceMs: NOW, reportedMs: NOW, actionable: proven });
     const excluded = { place: place("bc", { exclusion: "exclude-label" }), world: { verdicts } } as const;
     expect(sketch(next(HOLDING, excluded))).toBe(`answers, hand-over 4 | write ${to}@4 from a hand-over-not-candidate`);
@@ -125,7 +125,7 @@ describe("no longer a candidate", () => {
     expect(sketch(next(silent, confirmed))).toBe(`silent, hand-over 4 | write ${to}@4 hand-over-no-endpoint`);
   });
 
-  test("what was silenced is given up only when the worker has confirmed the silence", () => {
+  test("releases a withdrawn address only after the worker confirms the withdrawal", () => {
     const gone: Beat = { place: place("b", { exclusion: "no-local-endpoint" }) };
     const silent = next(HOLDING, gone);
     expect(sketch(next(silent, { ...gone, afterMs: 50 }))).toBe("silent | ");
@@ -138,7 +138,7 @@ describe("no longer a candidate", () => {
   });
 
   test.each(["no-endpoint", "no-local-endpoint"] as const)(
-    "%s on any node: the record stays, and the address is answered here again when there is one",
+    "%s on any node: keeps the record and resumes announcing when an endpoint appears",
     (rule) => {
       const nobody: Beat = { place: place("", { exclusion: rule }), world: { appliedGeneration: 8 } };
       const silent = next(next(HOLDING, nobody), nobody);
@@ -150,7 +150,7 @@ describe("no longer a candidate", () => {
     },
   );
 
-  test("carrier lost: handed on without `from`; carrier back before that: read first", () => {
+  test("hands over without `from` when carrier is lost, and reads the record first if carrier returns earlier", () => {
     const out: Beat = { place: place("bc", { exclusion: undefined, usable: [], unusable: "no-carrier" }) };
     const silent = next(HOLDING, out);
     expect(sketch(next(silent, { ...out, world: { appliedGeneration: 8 } }))).toBe(
@@ -160,7 +160,7 @@ describe("no longer a candidate", () => {
     expect(sketch(next(silent, { input: answered(silent, vip(holder("a", 3))) }))).toBe("answers | announce");
   });
 
-  test("the interface has another MAC now: a new epoch says so, and clients are told", () => {
+  test("writes a new epoch and announces when the interface's MAC changes", () => {
     const mac = "02:00:00:00:00:99";
     const changed: Beat = { place: place("abc", { usable: [{ interface: "eth0", mac }] }) };
     const silent = next(HOLDING, changed);
@@ -173,7 +173,7 @@ describe("no longer a candidate", () => {
     expect(told.state.announcing?.mac).toBe(mac);
   });
 
-  test("another interface carries the address now: a new epoch says so", () => {
+  test("writes a new epoch when the address moves to another interface", () => {
     const moved = place("abc", { usable: [{ interface: "eth1", mac: "02:00:00:00:01:0a" }] });
     const silent = next(HOLDING, { place: moved });
     const read = next(silent, { place: moved, input: answered(silent, vip(holder("a", 3))) });
@@ -182,7 +182,7 @@ describe("no longer a candidate", () => {
 });
 
 describe("instances of one node", () => {
-  test("F8: a record of a former instance is nobody's: probed for, and won by a new epoch", () => {
+  test("treats a previous instance's record as unowned: probes, then claims with a new epoch", () => {
     const start = play(vip(holder("a", 3, { instance: "old" })), { place: place("bca") });
     expect(sketch(start)).toBe("silent, probe (same-node-restart) | probe");
     expect(sketch(next(start, { place: place("bca"), input: probed(start, []) }))).toBe(
@@ -190,31 +190,31 @@ describe("instances of one node", () => {
     );
   });
 
-  test("F9: handed over by the former instance it is announced at once, and no move is reported", () => {
+  test("announces at once, and reports no move, when the previous instance handed over", () => {
     expect(sketch(play(vip(holder("a", 3, { instance: "old" })), { world: { adopted: true } }))).toBe(
       "answers | announce",
     );
   });
 
-  test("F8: a former instance's record on a node that is no candidate is handed on", () => {
+  test("passes on a previous instance's record if the node is not a candidate", () => {
     const start = play(vip(holder("a", 3, { instance: "old" })), { place: place("bc") });
     expect(sketch(start)).toBe("silent, hand-over 4 | write b@4 hand-over-not-candidate");
   });
 
-  test("an instance that does not act answers nothing, whatever the record says", () => {
+  test("an inactive instance announces nothing, whatever the record says", () => {
     expect(sketch(play(vip(holder("a", 3)), { world: { acting: false } }))).toMatch(/^silent/);
   });
 
-  test("S3: after a stop a record that only the watch has shown is read before it is believed", () => {
+  test("after a stall, confirms a record from the watch by reading it", () => {
     const named: Beat = { input: { type: "watch-event", vip: vip(holder("a", 4)) }, world: { stalledMs: NOW } };
     expect(sketch(play(vip(holder("b", 3)), {}, named))).toBe("silent, reads (after-withdrawal) | read");
   });
 });
 
-describe("the object goes (A1)", () => {
+describe("deletion of the VirtualIP", () => {
   const deleted = vip(holder("a", 3), { deletionTimestamp: "now" });
 
-  test("silence, its confirmation, then the record that says so; others do nothing", () => {
+  test("the holder withdraws, waits for confirmation, then releases the record; other nodes do nothing", () => {
     const silent = next(HOLDING, { input: { type: "watch-event", vip: deleted } });
     expect(sketch(silent)).toBe("silent | yielded deleted");
     expect(sketch(next(silent, { world: { appliedGeneration: 8 } }))).toBe(
@@ -224,7 +224,7 @@ describe("the object goes (A1)", () => {
     expect(sketch(play(other, { world: peer("b", { lease: "expired" }), place: place("ac") }))).toBe("silent | ");
   });
 
-  test("gone when it is read: silent", () => {
+  test("withdraws when a read finds the object gone", () => {
     const lower = next(HOLDING, { input: { type: "watch-event", vip: vip(holder("b", 2)) } });
     const id = lower.state.pendingRead?.id ?? -1;
     expect(sketch(next(lower, { input: { type: "read", id, result: { kind: "gone" } } }))).toBe(
@@ -234,7 +234,7 @@ describe("the object goes (A1)", () => {
 });
 
 describe("conditions", () => {
-  test("Announced says who answers, once, and only when the worker has confirmed it", () => {
+  test("sets Announced once, naming the holder, after the worker has confirmed", () => {
     expect(HOLDING.effects.some((effect) => effect.type === "condition")).toBe(false);
     const applied: Beat = { world: { appliedGeneration: 8, nextGeneration: 9 } };
     const said = next(HOLDING, applied);
@@ -248,7 +248,7 @@ describe("conditions", () => {
     expect(sketch(next(said, { ...applied, afterMs: 30_000 }))).toBe("answers | Announced=True Announced");
   });
 
-  test("nobody can: the reporter names each node's reason", () => {
+  test("lists each node's reason when there is no candidate", () => {
     const [effect] = play(vip(), { place: place("") }).effects;
     expect(effect).toMatchObject({
       type: "condition",

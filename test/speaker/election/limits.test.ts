@@ -25,10 +25,10 @@ import {
 
 const MAC_B = MACS["b"] ?? "";
 
-describe("a peer that is cut off answers for what it lost (E10)", () => {
+describe("a peer without API access still replies for an address that it lost", () => {
   test.each([
     [
-      "its Node is ready: it may come back",
+      "its Node is Ready, so it may recover",
       { lease: "expired", node: nodeObject() },
       "silent, reads (write-outcome) | ",
     ],
@@ -39,7 +39,7 @@ describe("a peer that is cut off answers for what it lost (E10)", () => {
       "silent, claim 1 | write a@1 first-holder",
     ],
     ["its Node is gone", { lease: "expired", node: undefined }, "silent, claim 1 | write a@1 first-holder"],
-  ] as const)("a first use, %s", (_name, changes, outcome) => {
+  ] as const)("first claim, %s", (_name, changes, outcome) => {
     const beat: Beat = { world: peer("b", changes), place: place("ac") };
     const start = play(vip(), beat);
     expect(sketch(next(start, { ...beat, input: probed(start, [MAC_B]) }))).toBe(outcome);
@@ -49,7 +49,7 @@ describe("a peer that is cut off answers for what it lost (E10)", () => {
 describe("an adopted record", () => {
   const adopted = { world: { adopted: true } };
   const record = vip(holder("a", 3, { instance: "old" }));
-  test("is announced when it comes back after a silence: somebody else may have been believed", () => {
+  test("is announced when it resumes after a withdrawal, since clients may have learned another MAC", () => {
     const silent = next(play(record, adopted), { ...adopted, input: { type: "lost", mac: MAC_B } });
     expect(sketch(silent)).toBe("silent, reads (after-withdrawal) | yielded peer-announced-in-gap, read");
     expect(sketch(next(silent, { ...adopted, input: answered(silent, record) }))).toBe("answers | announce");
@@ -63,7 +63,7 @@ describe("an adopted record", () => {
     expect(sketch(next(waiting, adopted))).toContain("answers | announce");
   });
 
-  test("is announced if it has come since this process began: the one that it names may be gone, and has said nothing", () => {
+  test("is announced if it was written after this process started, since its writer may have died before announcing", () => {
     const start = play(vip(holder("b", 3)), adopted);
     const late: Input = { type: "watch-event", vip: vip(holder("a", 4, { instance: "old" })) };
     expect(sketch(next(start, { ...adopted, input: late }))).toBe("answers | announce, moved first-holder");
@@ -77,7 +77,7 @@ describe("conditions cost a bounded number of writes", () => {
     conditions: [{ ...claim, lastTransitionTime: "", observedGeneration: undefined }],
   });
 
-  test("two reporters that see the nodes differently write once each, not for ever", () => {
+  test("two reporters with different views of the nodes write once each", () => {
     const views = [place(""), { ...place(""), excluded: [{ node: "b", reason: "no-carrier" as const }] }];
     let now: readonly Play[] = views.map((view) => play(vip(), { place: view }));
     let latest = now.flatMap(({ effects }) => conditionsOf(effects));
@@ -93,7 +93,7 @@ describe("conditions cost a bounded number of writes", () => {
     expect(writes).toBe(2);
   });
 
-  test("strangers that take turns cost one condition, and each of them is told off", () => {
+  test("alternating foreign hosts cause one condition write, and each triggers a defence", () => {
     const macs = [FOREIGN, "de:ad:00:00:00:02"];
     let now = play(vip(holder("a", 3)), {});
     const said: string[] = [];
@@ -106,7 +106,7 @@ describe("conditions cost a bounded number of writes", () => {
 });
 
 describe("probes of many addresses at once", () => {
-  test("each of 1,000 is answered by the worker before it is given up and asked again behind all others", () => {
+  test("each of 1,000 probes completes before it times out and is queued again", () => {
     const waiting = play(vip(), {});
     const limitMs = waiting.wakeAt - waiting.now;
     const requests = Array.from({ length: 1_000 }, (_, id) => ({ id, address: `${id}`, interface: "eth0" }));
@@ -121,8 +121,8 @@ describe("probes of many addresses at once", () => {
   });
 });
 
-describe("the past", () => {
-  test("refusals of long ago do not delay the next holder (E13)", () => {
+describe("stale state", () => {
+  test("old rejected writes do not delay the next claim", () => {
     let now = unanswered(play(vip(holder("", 3)), {}, {}));
     for (let epoch = 4; epoch < 24; epoch += 2) {
       now = next(now, { input: { type: "written", epoch, result: { kind: "refused" } }, afterMs: 10_000 });
@@ -134,7 +134,7 @@ describe("the past", () => {
     expect(refused.state.retryAtMs).toBeLessThanOrEqual(refused.now);
   });
 
-  test("A1: a late answer to a write for the former object does not bring it back", () => {
+  test("a late write response for a deleted object does not revive it", () => {
     const writing = unanswered(play(vip(holder("", 3)), {}, {}));
     expect(writing.state.task.kind).toBe("write");
     const anew = next(writing, {

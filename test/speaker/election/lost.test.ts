@@ -16,35 +16,35 @@ const written = (record: Holder): Input => ({
 const heard = (mac: string, how: "announcement" | "answer" = "announcement"): Input => ({ type: "heard", mac, how });
 const TAKEN = "answers, claim 4 | announce, moved holder-unreachable, write a@4 holder-unreachable";
 
-describe("a holder that the wire finds gone", () => {
-  test("the first in line answers at once; the victim's Lease is marked and the record follows", () => {
+describe("the detector declares the holder gone", () => {
+  test("the first candidate announces at once and writes the record afterwards", () => {
     expect(sketch(start(...lost("abc")))).toBe(TAKEN);
   });
 
   test.each([
     ["bac", 0],
     ["cab", 100],
-  ])("in the order %s after %i ms", (order, delayMs) => {
+  ])("in the order %s, takes over after %i ms", (order, delayMs) => {
     const before = start(...lost(order));
     if (delayMs > 0) expect(sketch(before)).toBe("silent | ");
     const after = delayMs === 0 ? before : next(before, { afterMs: delayMs, place: place(order), world: verdict() });
     expect(sketch(after)).toBe(TAKEN);
   });
 
-  test("whoever is found gone as well is not waited for (E7)", () => {
+  test("does not wait for candidates that are gone too", () => {
     const both = { verdicts: new Map([...verdict().verdicts, ...verdict({}, "c").verdicts]) };
     expect(sketch(start(...lost("cab", both)))).toBe(TAKEN);
   });
 
   test.each([
-    ["that this node may not conclude (E1)", "abc", {}, { actionable: false }],
-    ["when this node is on its way out", "abc", { shutdownRequested: true }, {}],
-    ["of an address that this node is no candidate for", "cb", {}, {}],
-  ])("nothing comes of a verdict %s", (_, order, world, view) => {
+    ["that is unproven, since this node may be isolated", "abc", {}, { actionable: false }],
+    ["while this node is shutting down", "abc", { shutdownRequested: true }, {}],
+    ["for an address that this node is not a candidate for", "cb", {}, {}],
+  ])("ignores a verdict %s", (_, order, world, view) => {
     expect(sketch(start(...lost(order, world, view)))).toBe("silent | ");
   });
 
-  test("a record younger than a second is not judged unless its holder was heard (E2)", () => {
+  test("ignores a verdict in a record's first second, unless its holder has been seen announcing", () => {
     const early = start({ afterMs: 400, world: verdict({ sinceMs: NOW }) });
     expect(sketch(early)).toBe("silent | ");
     expect(early.wakeAt).toBe(NOW + 1_000);
@@ -52,7 +52,7 @@ describe("a holder that the wire finds gone", () => {
     expect(known.state.announcing).toBeDefined();
   });
 
-  test("a verdict that was last told before the record, or before its holder was heard, says nothing of it", () => {
+  test("ignores a verdict last reported before the record or before the holder's announcement", () => {
     const old = verdict({ kind: "silent", sinceMs: NOW - 1_000, reportedMs: NOW });
     expect(sketch(start({}, { afterMs: 2_000, world: old }))).toBe("silent | ");
     const again = verdict({ kind: "silent", sinceMs: NOW - 1_000, reportedMs: NOW + 1_500 });
@@ -61,7 +61,7 @@ describe("a holder that the wire finds gone", () => {
     expect(sketch(heardLater)).toBe("silent | ");
   });
 
-  test("somebody else was heard announcing it: believed for five seconds, and then asked for first (E2)", () => {
+  test("defers for five seconds to another node that announced, then probes first", () => {
     const other = start({}, { input: heard(MAC_C), afterMs: 2_000 }, { afterMs: 3_000, world: verdict() });
     expect(sketch(other)).toBe("silent | ");
     const later = next(other, { afterMs: 2_000, world: verdict() });
@@ -72,7 +72,7 @@ describe("a holder that the wire finds gone", () => {
 
   const instead = (mac: string): Input => ({ type: "heard", mac, how: "instead" });
 
-  test("another candidate answers in its place: as if it had been heard announcing", () => {
+  test("treats another candidate's reply as its announcement", () => {
     const other = start({}, { input: instead(MAC_C), afterMs: 2_000 }, { afterMs: 3_000, world: verdict() });
     expect(sketch(other)).toBe("silent | ");
     expect(sketch(next(other, { afterMs: 2_000, world: verdict() }))).toBe(
@@ -80,24 +80,24 @@ describe("a holder that the wire finds gone", () => {
     );
   });
 
-  test("a node that is no candidate answers in its place: its kernel does, and has taken nothing (E12)", () => {
+  test("ignores a reply from a non-candidate, which comes from that node's kernel", () => {
     const beats = [{}, { input: instead(MAC_C), afterMs: 2_000 }].map((beat) => ({ ...beat, place: place("ab") }));
     expect(sketch(start(...beats, { afterMs: 3_000, world: verdict(), place: place("ab") }))).toBe(TAKEN);
   });
 
-  test("another one answered in its place before this one began: it does not yield to that", () => {
+  test("does not withdraw for a reply that another node sent before this one took over", () => {
     expect(sketch(next(start(...lost("abc")), { input: instead(MAC_C), world: verdict() }))).toBe(
       "answers, claim 4 | ",
     );
   });
 
-  test("an address that nobody answers is not delayed by refusals of the past (E13)", () => {
+  test("earlier rejected writes do not delay the takeover", () => {
     const refused = start({}, { afterMs: OLD_MS });
     const state = { ...refused.state, failures: 5, retryAtMs: NOW + 60_000 };
     expect(next({ ...refused, state }, { world: verdict() }).state.announcing).toBeDefined();
   });
 
-  test("a probe of the slow way does not hold it up", () => {
+  test("a pending probe after Lease expiry does not delay the takeover", () => {
     const slow = start(...lost("abc", { ...verdict({ actionable: false }) }));
     const state = {
       ...slow.state,
@@ -108,7 +108,7 @@ describe("a holder that the wire finds gone", () => {
 });
 
 describe("other verdicts", () => {
-  test("a silent speaker has two seconds to come back", () => {
+  test("gives an unresponsive speaker two seconds to recover", () => {
     const silent = start(...lost("abc", {}, { kind: "silent" }));
     expect(sketch(silent)).toBe("silent | ");
     expect(silent.wakeAt).toBe(NOW + OLD_MS + 2_000);
@@ -122,7 +122,7 @@ describe("other verdicts", () => {
     );
   });
 
-  test("one silent address is recorded first, and only that one (E2)", () => {
+  test("for a single unresponsive address, takes over only that one and writes the record first", () => {
     const view = { kind: "addresses", addresses: new Set([ADDRESS]) } as const;
     const one = next(start(...lost("abc", {}, view)), { afterMs: 2_000, world: verdict(view) });
     expect(sketch(one)).toBe("silent, claim 4 | write a@4 holder-address-silent");
@@ -131,26 +131,26 @@ describe("other verdicts", () => {
   });
 });
 
-describe("answered before any record", () => {
+describe("announcing before the record is written", () => {
   const taken = start(...lost("abc"));
 
-  test("recorded: it announces again only when a lost node returns (F2)", () => {
+  test("once recorded, announces again only when a failed node returns", () => {
     const done = next(taken, { input: written(holder("a", 4)), world: verdict() });
     expect(sketch(done)).toBe("answers | ");
     expect(sketch(next(done, { input: { type: "back" }, afterMs: 60_000 }))).toBe("answers | announce");
   });
 
-  test("recorded after a long API outage: it announces again", () => {
+  test("announces again if the record is written after a long API outage", () => {
     const done = next(taken, { input: written(holder("a", 4)), afterMs: 30_000, world: verdict() });
     expect(sketch(done)).toBe("answers | announce");
   });
 
-  test("any record wins: another has taken it", () => {
+  test("withdraws when a record names another node", () => {
     const other = next(taken, { input: { type: "watch-event", vip: vip(holder("c", 4)) }, world: verdict() });
     expect(sketch(other)).toContain("silent");
   });
 
-  test("refused, the record is read, and what it says holds", () => {
+  test("reads and follows the record when its write is rejected", () => {
     const refused = next(taken, {
       input: { type: "written", epoch: 4, result: { kind: "refused" } },
       world: verdict(),
@@ -162,13 +162,13 @@ describe("answered before any record", () => {
     expect(sketch(other)).toContain("silent");
   });
 
-  test("without the API it is answered, and written when the API is there again", () => {
+  test("keeps announcing during an API outage and writes the record afterwards", () => {
     const down = start(...lost("abc", { hasApi: false }));
     expect(sketch(down)).toBe("answers | announce, moved holder-unreachable");
     expect(sketch(next(down, { afterMs: 60_000 }))).toContain("claim 4");
   });
 
-  test("without the API it yields at once to another that announces, and comes back by rank, asking first (rule Y)", () => {
+  test("during an API outage, withdraws when a peer announces, then probes and resumes in rank order", () => {
     const down = { hasApi: false };
     const hears: Beat = { input: heard(MAC_C), afterMs: 1_000, world: { ...verdict(), ...down } };
     const yielded = next(start(...lost("abc", down)), hears);
@@ -179,7 +179,7 @@ describe("answered before any record", () => {
     expect(again.state.announcing).toBeDefined();
   });
 
-  test("two have begun, neither heard the other first: the first in line goes on, the second yields at once (E7)", () => {
+  test("when two nodes take over at once, the first candidate continues and the second withdraws", () => {
     const hears: Beat = { input: heard(MAC_C), world: verdict() };
     expect(sketch(next(taken, hears))).toBe("answers, claim 4 | ");
     const second = start(...lost("cab"), { afterMs: 100, world: verdict(), place: place("cab") });
@@ -194,7 +194,7 @@ describe("answered before any record", () => {
     expect(sketch(next(again, { ...hears, afterMs: 1_000 }))).toContain("reads (peer-announced)");
   });
 
-  test("the one that is let is told once more, when it has had the time to hear of it: whoever goes on after that has a record (E7, rule Y)", () => {
+  test("announces again after ignoring a lower-ranked node, which must have the record if it still continues", () => {
     const down = { ...verdict(), hasApi: false, unrecordedCount: 1 };
     const early = next(start(...lost("abc", down)), { input: heard(MAC_C), afterMs: 300, world: down });
     expect(sketch(early)).toBe("answers | ");
@@ -212,13 +212,13 @@ describe("answered before any record", () => {
     [250, 900, "silent"],
     [5_000, 999, "answers"],
     [5_000, 1_000, "silent"],
-  ])("of %i addresses that were taken at once, the other is heard after %i ms: %s", (taking, afterMs, what) => {
+  ])("with %i addresses taken over at once, the other node announces after %i ms: %s", (taking, afterMs, what) => {
     const down = { ...verdict(), hasApi: false, unrecordedCount: taking };
     const begun = start(...lost("abc", down));
     expect(sketch(next(begun, { input: heard(MAC_C), afterMs, world: down }))).toContain(what);
   });
 
-  test("the holder of the record is heard announcing: it lives, and an unrecorded holder loses", () => {
+  test("withdraws when the recorded holder announces, since it is alive", () => {
     const refused = next(taken, {
       input: { type: "written", epoch: 4, result: { kind: "refused" } },
       world: verdict(),

@@ -20,27 +20,27 @@ function lost(segments: Readonly<Record<"a" | "b" | "c", string>>): Partial<Spea
 const ASKS = "silent, probe (holder-lease-expired) | probe";
 const WAITS = "silent | ";
 
-describe("the holder's Lease has run out", () => {
+describe("the holder's Lease has expired", () => {
   test.each<[string, ReturnType<typeof lost>, string, string]>([
     ["one segment", lost({ a: "x", b: "x", c: "x" }), "ac", ASKS],
-    ["c stands beside the holder, and lives: it is c's to ask", lost({ a: "y", b: "x", c: "x" }), "ac", WAITS],
-    ["c stood beside the holder, and is no candidate any more", lost({ a: "y", b: "x", c: "x" }), "a", ASKS],
-    ["everybody is alone: private VLAN", lost({ a: "a", b: "b", c: "c" }), "ac", ASKS],
-    ["c is on this node's side", lost({ a: "y", b: "x", c: "y" }), "ac", ASKS],
-    ["the holder does not say", lost({ a: "y", b: "-", c: "x" }), "ac", ASKS],
-    ["this node does not know", lost({ a: "-", b: "x", c: "x" }), "ac", ASKS],
+    ["waits for c, which is alive on the holder's segment", lost({ a: "y", b: "x", c: "x" }), "ac", WAITS],
+    ["probes if c is on the holder's segment but no longer a candidate", lost({ a: "y", b: "x", c: "x" }), "a", ASKS],
+    ["probes if every node is alone on its segment (private VLAN)", lost({ a: "a", b: "b", c: "c" }), "ac", ASKS],
+    ["probes if c is on this node's segment", lost({ a: "y", b: "x", c: "y" }), "ac", ASKS],
+    ["probes if the holder's segment is unknown", lost({ a: "y", b: "-", c: "x" }), "ac", ASKS],
+    ["probes if this node's segment is unknown", lost({ a: "-", b: "x", c: "x" }), "ac", ASKS],
   ])("%s", (_, there, order, is) => {
     expect(sketch(play(vip(holder("b", 3)), { world: there, place: place(order) }))).toBe(is);
   });
 
-  test("c stands beside the holder, and hears nobody: it cannot tell, and leaves it to this node (E1)", () => {
+  test("probes if c is on the holder's segment but isolated", () => {
     const there = lost({ a: "y", b: "x", c: "x" });
     const { ordered, ...rest } = place("ac");
     const deaf = ordered.map((one) => (one.node === "c" ? { ...one, hasConnectivity: false, isolated: true } : one));
     expect(sketch(play(vip(holder("b", 3)), { world: there, place: { ...rest, ordered: deaf } }))).toBe(ASKS);
   });
 
-  test("a Node that is gone, or a Lease that was given up, is waited for by nobody", () => {
+  test("does not wait if the holder's Node is gone or its Lease was released", () => {
     const there = lost({ a: "y", b: "x", c: "x" });
     const peers = new Map(there.peers);
     const b = peers.get("b");

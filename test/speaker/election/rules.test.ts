@@ -22,12 +22,12 @@ import {
 const [MAC_B = "", MAC_C = ""] = [MACS["b"], MACS["c"]];
 const HOLDING = play(vip(holder("a", 3)), {});
 
-describe("who waits, and for how long", () => {
+describe("delays before claiming", () => {
   test.each([
     ["abc", 0],
     ["bac", 1_000],
     ["bca", 2_000],
-  ])("first holder in the order %s probes after %i ms", (order, delayMs) => {
+  ])("for a new address in the order %s, probes after %i ms", (order, delayMs) => {
     const start = play(vip(), { place: place(order) });
     expect(next(start, { place: place(order), afterMs: Math.max(0, delayMs - 1) }).state.task.kind).toBe(
       delayMs === 0 ? "probe" : "wait",
@@ -36,13 +36,13 @@ describe("who waits, and for how long", () => {
     if (delayMs > 0) expect(start.wakeAt).toBe(NOW + delayMs);
   });
 
-  test("speakers that start together share: no first claim within two seconds of acting", () => {
+  test("makes no first claim in its first two seconds, so that speakers starting together share the addresses", () => {
     const early = play(vip(), { world: { actingSinceMs: NOW - 500 } });
     expect(sketch(early)).toBe("silent, wait (first-holder) | ");
     expect(early.wakeAt).toBe(NOW + 1_500);
   });
 
-  test("the rank for a dead holder's address does not count the dead one", () => {
+  test("does not count a dead holder when computing the rank", () => {
     const gone = { world: peer("b", { lease: "expired" }), place: place("bac") };
     expect(sketch(play(vip(holder("b", 3)), gone))).toBe("silent, probe (holder-lease-expired) | probe");
   });
@@ -52,12 +52,12 @@ describe("who waits, and for how long", () => {
     ["released", {}, "holder-released"],
     ["none", {}, "holder-node-gone"],
     ["fresh", { node: undefined }, "holder-node-gone"],
-  ] as const)("a holder whose Lease is %s is succeeded with its reason", (lease, changes, why) => {
+  ] as const)("takes over from a holder whose Lease is %s, with the matching reason", (lease, changes, why) => {
     const start = play(vip(holder("b", 3)), { world: peer("b", { lease, ...changes }), place: place("ac") });
     expect(start.state.task).toMatchObject({ kind: "probe", reason: why });
   });
 
-  test("who is no candidate, or has no API, or is leaving, takes nothing", () => {
+  test("claims nothing if it is not a candidate, has no API access or is shutting down", () => {
     const dead = peer("b", { lease: "expired" });
     expect(sketch(play(vip(holder("b", 3)), { world: dead, place: place("c") }))).toBe("silent | ");
     expect(sketch(play(vip(holder("b", 3)), { world: { ...dead, hasApi: false }, place: place("ac") }))).toBe(
@@ -69,40 +69,40 @@ describe("who waits, and for how long", () => {
   });
 });
 
-describe("what a probe's answer means", () => {
+describe("probe results", () => {
   const dead: Beat = { world: peer("b", { lease: "expired" }), place: place("ac") };
   const deadNotReady: Beat = {
     world: peer("b", { lease: "expired", node: nodeObject({ ready: false }) }),
     place: place("ac"),
   };
   test.each([
-    ["first use, silence", undefined, {}, [], "silent, claim 1 | write a@1 first-holder"],
+    ["first use, no reply", undefined, {}, [], "silent, claim 1 | write a@1 first-holder"],
     [
-      "first use, a stranger",
+      "first use, a foreign host replies",
       undefined,
       {},
       [FOREIGN],
       "silent, wait (first-holder) | Announced=False AddressInUse, Conflict=True ForeignHost",
     ],
-    ["first use, a peer", undefined, {}, [MAC_B], "silent, reads (write-outcome) | "],
-    ["dead holder, silence", holder("b", 3), dead, [], "silent, claim 4 | write a@4 holder-lease-expired"],
+    ["first use, a peer replies", undefined, {}, [MAC_B], "silent, reads (write-outcome) | "],
+    ["dead holder, no reply", holder("b", 3), dead, [], "silent, claim 4 | write a@4 holder-lease-expired"],
     [
-      "E10: dead Lease, it answers, Node ready",
+      "expired Lease, the holder replies, Node Ready",
       holder("b", 3),
       dead,
       [MAC_B],
       "silent, probe (holder-lease-expired) | probe",
     ],
     [
-      "E10: it answers, Node not ready",
+      "expired Lease, the holder replies, Node not Ready",
       holder("b", 3),
       deadNotReady,
       [MAC_B],
       "silent, claim 4 | write a@4 holder-lease-expired",
     ],
-    ["dead holder, another peer answers", holder("b", 3), dead, [MAC_C], "silent, reads (write-outcome) | "],
+    ["dead holder, another peer replies", holder("b", 3), dead, [MAC_C], "silent, reads (write-outcome) | "],
     [
-      "dead holder, a stranger answers",
+      "dead holder, a foreign host replies",
       holder("b", 3),
       dead,
       [FOREIGN],
@@ -115,20 +115,20 @@ describe("what a probe's answer means", () => {
   });
 
   test.each([
-    ["E10: it answers its own MAC's question, and nothing moves", [MAC_B], "silent, wait (holder-lease-expired) | "],
+    ["nothing moves if the holder also replies to a unicast probe", [MAC_B], "silent, wait (holder-lease-expired) | "],
     [
-      "E12: it does not; somebody else has answered in its name",
+      "takes over if it does not, since another host replied in its name",
       [],
       "silent, claim 4 | write a@4 holder-lease-expired",
     ],
-  ] as const)("a dead Lease, an answer to what was asked of everybody. %s", (_name, answers, outcome) => {
+  ] as const)("expired Lease and a reply to the broadcast probe: %s", (_name, answers, outcome) => {
     const start = play(vip(holder("b", 3)), dead);
     const again = next(start, { ...dead, input: probed(start, [MAC_B]) });
     expect(again.effects).toMatchObject([{ type: "probe", to: MAC_B }]);
     expect(sketch(next(again, { ...dead, input: probed(again, answers) }))).toBe(outcome);
   });
 
-  test("the words about a stranger do not say that this node answers before it does", () => {
+  test("the conflict message does not claim that this node announces before it does", () => {
     const said = (played: ReturnType<typeof play>) =>
       played.effects.flatMap((one) =>
         one.type === "condition" && one.claim.type === "Conflict" ? [one.claim.message] : [],
@@ -140,12 +140,12 @@ describe("what a probe's answer means", () => {
     expect(said(heard)).toEqual([`${text} as well. Change that host's address`]);
   });
 
-  test("a probe that could not be sent is no silence", () => {
+  test("does not treat an unsent probe as unanswered", () => {
     const start = play(vip(), {});
     expect(sketch(next(start, { input: probed(start, [], false) }))).toBe("silent, wait (first-holder) | ");
   });
 
-  test("an answer to an older probe counts for nothing; a probe without an answer ends after a minute", () => {
+  test("ignores the result of an older probe, and abandons a probe without a result after a minute", () => {
     const start = play(vip(), {});
     expect(next(start, { input: { type: "probed", id: 99, replies: [], sent: true } }).state.task.kind).toBe("probe");
     expect(start.wakeAt).toBe(NOW + 60_000);
@@ -153,7 +153,7 @@ describe("what a probe's answer means", () => {
     expect(again.state.task).toMatchObject({ kind: "probe", id: 2 });
   });
 
-  test("a stranger on a first use is asked again after 5, 10, 20 s … and at most 60 s, and only by the first in line", () => {
+  test("only the first candidate re-probes a foreign host on first use, after 5, 10, 20 s and at most 60 s", () => {
     let now = play(vip(), {});
     const pauses: number[] = [];
     for (let round = 0; round < 6; round++) {
@@ -169,13 +169,13 @@ describe("what a probe's answer means", () => {
   });
 });
 
-describe("what a write's outcome means", () => {
+describe("write results", () => {
   const start = play(vip(holder("", 3)), {}, {});
   const written = (result: Extract<Input, { type: "written" }>["result"]): Beat => ({
     input: { type: "written", epoch: 4, result },
   });
 
-  test("granted: answers and announces at once", () => {
+  test("announces at once when the write succeeds", () => {
     const won = vip(holder("a", 4, { reason: "holder-released" }));
     expect(sketch(next(start, written({ kind: "ok", vip: won })))).toBe("answers | announce, moved holder-released");
   });
@@ -190,7 +190,7 @@ describe("what a write's outcome means", () => {
     );
   });
 
-  test("refused again and again: slower and slower, up to 5 s", () => {
+  test("backs off up to 5 s on repeated rejections", () => {
     let now = start;
     const pauses: number[] = [];
     for (let round = 0; round < 7; round++) {
@@ -205,27 +205,27 @@ describe("what a write's outcome means", () => {
   });
 });
 
-describe("epochs that go back (F6)", () => {
+describe("the epoch decreases", () => {
   const lower = next(HOLDING, { input: { type: "watch-event", vip: vip(holder("b", 2)) }, afterMs: 1_000 });
 
-  test("a lagging event is answered by a read, and the holder goes on", () => {
+  test("the holder reads the record after a lagging event and keeps announcing", () => {
     expect(sketch(lower)).toBe("answers, reads (lower-epoch) | read");
     expect(sketch(next(lower, { input: answered(lower, vip(holder("a", 3))) }))).toBe("answers | ");
   });
 
-  test("confirmed and not named: yields to the record of the restored store", () => {
+  test("withdraws if the record restored from a backup names another node", () => {
     expect(sketch(next(lower, { input: answered(lower, vip(holder("b", 2))) }))).toBe(
       "silent | yielded record-names-other",
     );
   });
 
-  test("confirmed and named: goes on, and writes above all that was ever seen", () => {
+  test("if the restored record names this node, continues and writes an epoch above any seen", () => {
     expect(sketch(next(lower, { input: answered(lower, vip(holder("a", 2))) }))).toBe(
       "answers, claim 4 | write a@4 taken-back",
     );
   });
 
-  test("an answer that is older than what was learned meanwhile is asked for again", () => {
+  test("repeats a read whose response is older than the known record", () => {
     const newer = next(lower, { input: { type: "watch-event", vip: vip(holder("a", 5)) }, afterMs: 5 });
     expect(sketch(next(newer, { input: answered(newer, vip(holder("a", 3))) }))).toBe(
       "answers, reads (lower-epoch) | read",
@@ -233,14 +233,14 @@ describe("epochs that go back (F6)", () => {
   });
 });
 
-describe("rule Y: a known peer announces what is answered here", () => {
+describe("a peer announces an address that this node announces", () => {
   const heard = next(HOLDING, { input: { type: "heard", mac: MAC_B, how: "announcement" }, afterMs: 5_000 });
 
-  test("confirmed by the record: announces once more", () => {
+  test("announces again if the record confirms this node", () => {
     expect(sketch(next(heard, { input: answered(heard, vip(holder("a", 3))) }))).toBe("answers | announce");
   });
 
-  test("confirmed, though an event that goes back has asked for the read anew: announces once more all the same", () => {
+  test("announces again even if an event with a lower epoch restarted the read", () => {
     const lower = next(heard, { input: { type: "watch-event", vip: vip(holder("b", 2)) }, afterMs: 5 });
     expect(sketch(lower)).toBe("answers, reads (peer-announced) | read");
     // A read sent before the event proves nothing about it.
@@ -251,20 +251,20 @@ describe("rule Y: a known peer announces what is answered here", () => {
     expect(sketch(next(lower, { afterMs: 200 }))).toMatch(/yielded peer-heard-without-api$/);
   });
 
-  test("the record names the other: silent", () => {
+  test("withdraws if the record names the peer", () => {
     expect(sketch(next(heard, { input: answered(heard, vip(holder("b", 4))) }))).toBe(
       "silent | yielded record-names-other",
     );
   });
 
-  test("no answer within 200 ms: silent; then the API's word brings it back", () => {
+  test("withdraws if the read takes over 200 ms, and resumes when the response confirms it", () => {
     expect(heard.wakeAt).toBe(heard.now + 200);
     const silent = next(heard, { afterMs: 200 });
     expect(sketch(silent)).toBe("silent, reads (after-withdrawal) | yielded peer-heard-without-api");
     expect(sketch(next(silent, { input: answered(silent, vip(holder("a", 3))) }))).toBe("answers | announce");
   });
 
-  test("no API: silent at once; comes back by a probe that finds nobody, after its rank and a jitter", () => {
+  test("without the API, withdraws at once and resumes after its rank delay, a jitter and an unanswered probe", () => {
     const cut = { world: { hasApi: false } };
     const silent = next(HOLDING, { ...cut, input: { type: "heard", mac: MAC_B, how: "announcement" }, afterMs: 5_000 });
     expect(sketch(silent)).toBe("silent, reads (after-withdrawal) | yielded peer-heard-without-api");
@@ -280,7 +280,7 @@ describe("rule Y: a known peer announces what is answered here", () => {
     );
   });
 
-  test("the predecessor of a hand-over may still be heard, and a successor's rounds do not count against it", () => {
+  test("tolerates announcements from the other party of a recent hand-over", () => {
     const named = play(
       vip(holder("b", 3)),
       {},
@@ -293,7 +293,7 @@ describe("rule Y: a known peer announces what is answered here", () => {
     expect(sketch(late)).toBe("answers, reads (peer-announced) | read");
   });
 
-  test("who once handed it over is heard as anybody else when this node comes back under the same record", () => {
+  test("stops tolerating the previous holder once this node resumes under the same record", () => {
     const cut = { world: { hasApi: false } };
     const heard: Beat = { ...cut, input: { type: "heard", mac: MAC_B, how: "announcement" } };
     const held = play(
@@ -308,7 +308,7 @@ describe("rule Y: a known peer announces what is answered here", () => {
     expect(sketch(next(back, heard))).toBe("silent, reads (after-withdrawal) | yielded peer-heard-without-api");
   });
 
-  test("A4: a stranger never silences, is told off once in ten seconds, and is forgotten after a minute", () => {
+  test("never withdraws for a foreign host, defends once in ten seconds, and forgets it after a minute", () => {
     const stranger: Beat = { input: { type: "heard", mac: FOREIGN, how: "announcement" } };
     const first = next(HOLDING, stranger);
     expect(sketch(first)).toBe("answers | Conflict=True ForeignHost");
@@ -323,7 +323,7 @@ describe("rule Y: a known peer announces what is answered here", () => {
     expect(next(defended, { afterMs: 60_000 }).state.foreignHost).toBeUndefined();
   });
 
-  test("A4: the one announcement comes after all that a host says when it comes up", () => {
+  test("sends its one defence after the announcements that a booting host sends", () => {
     const stranger: Beat = { input: { type: "heard", mac: FOREIGN, how: "announcement" } };
     const last = [1_000, 1_000].reduce(
       (state, afterMs) => next(state, { ...stranger, afterMs }),
@@ -334,7 +334,7 @@ describe("rule Y: a known peer announces what is answered here", () => {
     expect(sketch(next(defended, { afterMs: 10_000 }))).toBe("answers | ");
   });
 
-  test("A4: nothing is defended that went elsewhere meanwhile: the stranger was a node not known yet", () => {
+  test("does not defend an address that has moved, since the foreign host was a node not yet known", () => {
     const stranger: Beat = { input: { type: "heard", mac: FOREIGN, how: "announcement" } };
     const gone = next(next(HOLDING, stranger), { input: { type: "lost", mac: MAC_B } });
     expect(sketch(next(gone, { afterMs: 2_500 }))).not.toContain("announce");

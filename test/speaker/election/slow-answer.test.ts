@@ -6,8 +6,8 @@ const MAC_B = MACS["b"] ?? "";
 const HOLDING = play(vip(holder("a", 3)), {});
 const heard = next(HOLDING, { input: { type: "heard", mac: MAC_B, how: "announcement" }, afterMs: 5_000 });
 
-describe("a peer was heard, and the server has not said within 200 ms who holds", () => {
-  test("it comes back after its rank and a jitter, by a probe that finds nobody, as without the API", () => {
+describe("a peer announced, and reading the record takes over 200 ms", () => {
+  test("resumes after its rank delay, a jitter and an unanswered probe, as without the API", () => {
     const silent = next(heard, { afterMs: 200 });
     expect(silent.wakeAt - silent.now).toBeGreaterThanOrEqual(100);
     const asks = next(silent, { afterMs: 150 });
@@ -19,14 +19,14 @@ describe("a peer was heard, and the server has not said within 200 ms who holds"
     );
   });
 
-  test("the second in line a tenth of a second later", () => {
+  test("the second candidate probes 100 ms later", () => {
     const later = { place: place("bac") };
     const silent = next(heard, { ...later, afterMs: 200 });
     expect(silent.wakeAt - silent.now).toBeGreaterThanOrEqual(200);
     expect(sketch(next(silent, { ...later, afterMs: 150 }))).toBe("silent, reads (after-withdrawal) | ");
   });
 
-  test("the peer answers: it has the address until the server says something else", () => {
+  test("leaves the address to a peer that replies, until the API server says otherwise", () => {
     const asks = next(next(heard, { afterMs: 200 }), { afterMs: 150 });
     const found = next(asks, { input: probed(asks, [MAC_B]), afterMs: 300 });
     expect(sketch(found)).toBe("silent, reads (after-withdrawal) | ");
@@ -35,8 +35,8 @@ describe("a peer was heard, and the server has not said within 200 ms who holds"
 
   test.each<[string, Beat]>([
     ["the worker was fenced", { input: { type: "fenced" } }],
-    ["the process was stopped", { world: { stalledMs: heard.now + 200 } }],
-  ])("not when %s meanwhile: only the answer brings it back (S3)", (_, beat) => {
+    ["the process stalled", { world: { stalledMs: heard.now + 200 } }],
+  ])("resumes only on the read's response if %s meanwhile", (_, beat) => {
     const world = { ...beat.world };
     const silent = next(next(heard, { ...beat, world, afterMs: 200 }), { world, afterMs: 1_000 });
     expect(sketch(silent)).toBe("silent, reads (after-withdrawal) | ");

@@ -16,11 +16,11 @@ const events = {
   "record goes back to b@2": { input: { type: "watch-event", vip: vip(holder("b", 2)) } },
   "another uid": { input: { type: "watch-event", vip: vip(undefined, { uid: "new" }) } },
   deleting: { input: { type: "watch-event", vip: vip(holder("a", 3), { deletionTimestamp: "now" }) } },
-  "b is heard": { input: { type: "heard", mac: MAC_B, how: "announcement" }, afterMs: 10 },
+  "b announces": { input: { type: "heard", mac: MAC_B, how: "announcement" }, afterMs: 10 },
   "b probes": { input: { type: "heard", mac: MAC_B, how: "probe" }, afterMs: 10 },
-  "a stranger is heard": { input: { type: "heard", mac: FOREIGN, how: "announcement" }, afterMs: 10 },
+  "a foreign host announces": { input: { type: "heard", mac: FOREIGN, how: "announcement" }, afterMs: 10 },
   "worker fenced": { input: { type: "fenced" } },
-  "lost in a gap": { input: { type: "lost", mac: MAC_B } },
+  "lost during a stall": { input: { type: "lost", mac: MAC_B } },
   "API lost": { world: { hasApi: false } },
   "Lease lost": { world: { acting: false } },
   stopping: { world: { handingOverAll: true } },
@@ -40,7 +40,7 @@ interface Row {
 }
 
 const table: Record<string, Row> = {
-  "no record, first in line": {
+  "no record, first candidate": {
     start: play(vip()),
     is: "silent | ",
     cells: {
@@ -51,11 +51,11 @@ const table: Record<string, Row> = {
       "record goes back to b@2": "silent | ",
       "another uid": "silent, probe (first-holder) | probe",
       deleting: "silent, release 4 | write nobody@4 holder-released",
-      "b is heard": "silent, probe (first-holder) | probe",
+      "b announces": "silent, probe (first-holder) | probe",
       "b probes": "silent, probe (first-holder) | probe",
-      "a stranger is heard": "silent, probe (first-holder) | probe",
+      "a foreign host announces": "silent, probe (first-holder) | probe",
       "worker fenced": "silent, probe (first-holder) | probe",
-      "lost in a gap": "silent, probe (first-holder) | probe",
+      "lost during a stall": "silent, probe (first-holder) | probe",
       "API lost": "silent | ",
       "Lease lost": "silent | ",
       stopping: "silent | ",
@@ -77,11 +77,11 @@ const table: Record<string, Row> = {
       "record goes back to b@2": "silent | ",
       "another uid": "silent, probe (first-holder) | probe",
       deleting: "silent, release 4 | write nobody@4 holder-released",
-      "b is heard": "silent, probe (first-holder) | ",
+      "b announces": "silent, probe (first-holder) | ",
       "b probes": "silent, probe (first-holder) | ",
-      "a stranger is heard": "silent, probe (first-holder) | ",
+      "a foreign host announces": "silent, probe (first-holder) | ",
       "worker fenced": "silent, probe (first-holder) | probe",
-      "lost in a gap": "silent, probe (first-holder) | ",
+      "lost during a stall": "silent, probe (first-holder) | ",
       "API lost": "silent | ",
       "Lease lost": "silent | ",
       stopping: "silent | ",
@@ -103,11 +103,11 @@ const table: Record<string, Row> = {
       "record goes back to b@2": "silent | ",
       "another uid": "silent, probe (first-holder) | probe",
       deleting: "silent, release 4 | write nobody@4 holder-released",
-      "b is heard": "silent, claim 1 | ",
+      "b announces": "silent, claim 1 | ",
       "b probes": "silent, claim 1 | ",
-      "a stranger is heard": "silent, claim 1 | ",
+      "a foreign host announces": "silent, claim 1 | ",
       "worker fenced": "silent, claim 1 | ",
-      "lost in a gap": "silent, claim 1 | ",
+      "lost during a stall": "silent, claim 1 | ",
       "API lost": "silent, claim 1 | ",
       "Lease lost": "silent, claim 1 | ",
       stopping: "silent, claim 1 | ",
@@ -129,11 +129,11 @@ const table: Record<string, Row> = {
       "record goes back to b@2": "answers, reads (lower-epoch) | read",
       "another uid": "silent, probe (first-holder) | yielded uid-changed, probe",
       deleting: "silent | yielded deleted",
-      "b is heard": "answers, reads (peer-announced) | read",
+      "b announces": "answers, reads (peer-announced) | read",
       "b probes": "answers, reads (peer-probed) | read",
-      "a stranger is heard": "answers | Conflict=True ForeignHost",
+      "a foreign host announces": "answers | Conflict=True ForeignHost",
       "worker fenced": "silent, reads (after-withdrawal) | yielded fenced, read",
-      "lost in a gap": "silent, reads (after-withdrawal) | yielded peer-announced-in-gap, read",
+      "lost during a stall": "silent, reads (after-withdrawal) | yielded peer-announced-in-gap, read",
       "API lost": "answers | ",
       "Lease lost": "silent, reads (after-withdrawal) | yielded lease-lost",
       stopping: "answers, hand-over 4 | write b@4 from a hand-over-shutdown",
@@ -155,11 +155,11 @@ const table: Record<string, Row> = {
       "record goes back to b@2": "answers, handing to b, reads (lower-epoch) | ",
       "another uid": "silent, probe (first-holder) | yielded uid-changed, probe",
       deleting: "answers, handing to b, reads (lower-epoch) | ",
-      "b is heard": "silent | yielded successor-heard",
+      "b announces": "silent | yielded successor-heard",
       "b probes": "answers, handing to b | ",
-      "a stranger is heard": "answers, handing to b | Conflict=True ForeignHost",
+      "a foreign host announces": "answers, handing to b | Conflict=True ForeignHost",
       "worker fenced": "silent, reads (after-withdrawal) | yielded fenced, read",
-      "lost in a gap": "silent, reads (after-withdrawal) | yielded peer-announced-in-gap, read",
+      "lost during a stall": "silent, reads (after-withdrawal) | yielded peer-announced-in-gap, read",
       "API lost": "answers, handing to b | ",
       "Lease lost": "silent | yielded lease-lost",
       stopping: "answers, handing to b | ",
@@ -170,7 +170,7 @@ const table: Record<string, Row> = {
       "1 s later": "silent, claim 5 | yielded hand-over-timeout, write a@5 taken-back",
     },
   },
-  "reading after b was heard": {
+  "reading after b announced": {
     start: next(HOLDING, { input: { type: "heard", mac: MAC_B, how: "announcement" }, afterMs: 5_000 }),
     is: "answers, reads (peer-announced) | read",
     cells: {
@@ -181,11 +181,11 @@ const table: Record<string, Row> = {
       "record goes back to b@2": "answers, reads (peer-announced) | read",
       "another uid": "silent, probe (first-holder) | yielded uid-changed, probe",
       deleting: "silent, reads (peer-announced) | yielded deleted",
-      "b is heard": "answers, reads (peer-announced) | ",
+      "b announces": "answers, reads (peer-announced) | ",
       "b probes": "answers, reads (peer-announced) | ",
-      "a stranger is heard": "answers, reads (peer-announced) | Conflict=True ForeignHost",
+      "a foreign host announces": "answers, reads (peer-announced) | Conflict=True ForeignHost",
       "worker fenced": "silent, reads (after-withdrawal) | yielded fenced, read",
-      "lost in a gap": "silent, reads (after-withdrawal) | yielded peer-announced-in-gap, read",
+      "lost during a stall": "silent, reads (after-withdrawal) | yielded peer-announced-in-gap, read",
       "API lost": "silent, reads (after-withdrawal) | yielded peer-heard-without-api",
       "Lease lost": "silent, reads (after-withdrawal) | yielded lease-lost",
       stopping: "answers, reads (peer-announced) | ",
@@ -196,7 +196,7 @@ const table: Record<string, Row> = {
       "1 s later": "silent, reads (after-withdrawal) | yielded peer-heard-without-api",
     },
   },
-  "silenced by a fence": {
+  "withdrawn by a fence": {
     start: next(HOLDING, { input: { type: "fenced" } }),
     is: "silent, reads (after-withdrawal) | yielded fenced, read",
     cells: {
@@ -207,11 +207,11 @@ const table: Record<string, Row> = {
       "record goes back to b@2": "silent, reads (after-withdrawal) | ",
       "another uid": "silent, probe (first-holder) | probe",
       deleting: "silent, reads (after-withdrawal) | ",
-      "b is heard": "silent, reads (after-withdrawal) | ",
+      "b announces": "silent, reads (after-withdrawal) | ",
       "b probes": "silent, reads (after-withdrawal) | ",
-      "a stranger is heard": "silent, reads (after-withdrawal) | ",
+      "a foreign host announces": "silent, reads (after-withdrawal) | ",
       "worker fenced": "silent, reads (after-withdrawal) | read",
-      "lost in a gap": "silent, reads (after-withdrawal) | ",
+      "lost during a stall": "silent, reads (after-withdrawal) | ",
       "API lost": "silent, reads (after-withdrawal) | ",
       "Lease lost": "silent, reads (after-withdrawal) | ",
       stopping: "silent, reads (after-withdrawal) | ",
@@ -233,11 +233,11 @@ const table: Record<string, Row> = {
       "record goes back to b@2": "silent, reads (lower-epoch) | read",
       "another uid": "silent, probe (first-holder) | probe",
       deleting: "silent, release 4 | write nobody@4 holder-released",
-      "b is heard": "silent | ",
+      "b announces": "silent | ",
       "b probes": "silent | ",
-      "a stranger is heard": "silent | ",
+      "a foreign host announces": "silent | ",
       "worker fenced": "silent | ",
-      "lost in a gap": "silent | ",
+      "lost during a stall": "silent | ",
       "API lost": "silent | ",
       "Lease lost": "silent | ",
       stopping: "silent | ",
@@ -248,7 +248,7 @@ const table: Record<string, Row> = {
       "1 s later": "silent | ",
     },
   },
-  "released, second in line": {
+  "released, second candidate": {
     start: play(vip(holder("", 3)), { place: place("bac") }),
     is: "silent, wait (holder-released) | ",
     cells: {
@@ -259,11 +259,11 @@ const table: Record<string, Row> = {
       "record goes back to b@2": "silent, reads (lower-epoch) | read",
       "another uid": "silent, probe (first-holder) | probe",
       deleting: "silent, release 4 | write nobody@4 holder-released",
-      "b is heard": "silent, probe (holder-released) | probe",
+      "b announces": "silent, probe (holder-released) | probe",
       "b probes": "silent, probe (holder-released) | probe",
-      "a stranger is heard": "silent, probe (holder-released) | probe",
+      "a foreign host announces": "silent, probe (holder-released) | probe",
       "worker fenced": "silent, probe (holder-released) | probe",
-      "lost in a gap": "silent, probe (holder-released) | probe",
+      "lost during a stall": "silent, probe (holder-released) | probe",
       "API lost": "silent | ",
       "Lease lost": "silent | ",
       stopping: "silent | ",
@@ -277,7 +277,7 @@ const table: Record<string, Row> = {
 };
 
 describe.each(Object.entries(table))("%s", (_name, { start, is, cells }) => {
-  test("is what it is called", () => {
+  test("starts in the described state", () => {
     expect(sketch(start)).toBe(is);
   });
 
@@ -285,7 +285,7 @@ describe.each(Object.entries(table))("%s", (_name, { start, is, cells }) => {
     expect(sketch(next(start, events[event]))).toBe(cells[event]);
   });
 
-  test("the state that went in is untouched, and the same step gives the same result", () => {
+  test("is pure: it leaves its input state unchanged and is deterministic", () => {
     const before = structuredClone(start.state);
     for (const event of Object.values(events)) expect(next(start, event)).toEqual(next(start, event));
     expect(start.state).toEqual(before);

@@ -12,7 +12,7 @@ const claims = (played: ReturnType<typeof next>): readonly string[] =>
     one.type === "condition" && one.claim.type === "Unreachable" ? [`${one.claim.status} ${one.claim.message}`] : [],
   );
 
-test("the holder says so, with the way out, and takes it back when it is mended", () => {
+test("the holder sets the condition with a remedy, and clears it once fixed", () => {
   const served: readonly Beat[] = [{ place: deaf(place()) }, { place: deaf(place()), afterMs: 10 }];
   const told = play(vip(holder("a", 3)), ...served);
   const said = play(vip(holder("a", 3)), ...served.slice(0, 1));
@@ -26,17 +26,17 @@ test("the holder says so, with the way out, and takes it back when it is mended"
   expect(claims(mended)).toEqual([expect.stringMatching(/^False Node a accepts traffic/)]);
 });
 
-test("who says that nobody answers takes back what the last holder found", () => {
+test("the node that reports an unannounced address clears the last holder's condition", () => {
   const condition = { type: "Unreachable", status: "True", reason: "ReversePathFilter", message: "" } as const;
   const shown = { ...vip(), conditions: [{ ...condition, lastTransitionTime: "", observedGeneration: 1 }] };
   expect(claims(play(shown, { place: place("") }))).toEqual([expect.stringMatching(/^False No node announces/)]);
 });
 
-test("who does not hold the address says nothing", () => {
+test("a node that is not the holder sets no condition", () => {
   expect(claims(play(vip(holder("b", 3)), { place: deaf(place()) }))).toEqual([]);
 });
 
-test("a node whose kernel has the address, and answers beside the holder, is named with the way out", () => {
+test("names a node whose kernel also replies for the address, with a remedy", () => {
   const rival = { node: "c", reason: "no-local-endpoint" } as const;
   const there = { ...place(), excluded: [rival], kernelAnsweringNodes: ["c"] };
   const told = play(vip(holder("a", 3)), { place: there });
@@ -51,7 +51,7 @@ test("a node whose kernel has the address, and answers beside the holder, is nam
   });
 });
 
-test("a node that does proxy ARP for it is named with the command", () => {
+test("names a node that does proxy ARP for the address, with the command to disable it", () => {
   const told = play(vip(holder("a", 3)), { place: { ...place(), arpProxy: { node: "c", interface: "eth0.7" } } });
   expect(claims(told)).toEqual([expect.stringMatching(/^True .*kernel on node c .*conf\/eth0\.7\/proxy_arp=0/)]);
 });

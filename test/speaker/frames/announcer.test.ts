@@ -34,7 +34,7 @@ function run(start: AnnouncerState, from: number, until = Number.POSITIVE_INFINI
 const plan = (entries: readonly AnnounceRequest[], now = 0, state = createAnnouncer()) =>
   stepAnnouncer(state, { type: "plan", entries }, now).state;
 
-describe("the rounds", () => {
+describe("announcement rounds", () => {
   test("IPv4: request form, then reply form, five times, 1.1 s apart", () => {
     const { sent, state } = run(plan([v4("10.0.0.1")]), 0);
     expect(sent.map(({ form, at }) => [form, at])).toEqual(
@@ -53,7 +53,7 @@ describe("the rounds", () => {
     );
   });
 
-  test("a defence is one round, and none while rounds are under way", () => {
+  test("a defence is one round, and is skipped while rounds are in progress", () => {
     const defence: AnnounceRequest = { ...v4("10.0.0.1"), once: true };
     const alone = run(plan([defence, { ...v6("2001:db8::1"), once: true }]), 0);
     expect(alone.sent.map(({ form, at }) => [form, at])).toEqual([
@@ -68,7 +68,7 @@ describe("the rounds", () => {
     );
   });
 
-  test("announced again in the middle: the rounds begin anew, without doubles", () => {
+  test("announcing again restarts the rounds without duplicates", () => {
     const before = run(plan([v4("10.0.0.1")]), 0, 1500);
     const { sent } = run(plan([v4("10.0.0.1")], 1500, before.state), 1500);
     expect(sent.filter(({ form }) => form === "request").map(({ at }) => at)).toEqual(
@@ -76,7 +76,7 @@ describe("the rounds", () => {
     );
   });
 
-  test("no longer held: not one frame more, the others go on", () => {
+  test("stops at once for an address that is no longer held, and continues the others", () => {
     const before = run(plan([v4("10.0.0.1"), v4("10.0.0.2")]), 0, 2000);
     const held = (entry: AnnounceRequest) => entry.address === "10.0.0.2";
     const { sent } = run(stepAnnouncer(before.state, { type: "keep", held }, 2000).state, 2000);
@@ -91,7 +91,7 @@ describe("the rounds", () => {
     expect(sent.map((frame) => frame.interface)).toEqual(Array(10).fill("eth1"));
   });
 
-  test("a gap ends all of them", () => {
+  test("a stall cancels all rounds", () => {
     const before = run(plan(many(30)), 0, 100);
     expect(run(stepAnnouncer(before.state, { type: "clear" }, 100).state, 100).sent).toEqual([]);
   });
@@ -102,7 +102,7 @@ describe("the rounds", () => {
   });
 });
 
-describe("the pace", () => {
+describe("rate limiting", () => {
   longTest("never more than 1,000 frames in a second and a burst of 10, per interface", () => {
     const { sent } = run(plan([...many(400), ...many(300, "eth1")]), 0);
     for (const name of ["eth0", "eth1"]) {
@@ -113,7 +113,7 @@ describe("the pace", () => {
     expect(sent).toHaveLength(700 * 10);
   });
 
-  test("500 addresses: each is told once before any is told twice, within half a second", () => {
+  test("announces each of 500 addresses once within half a second, before any repeat", () => {
     const { sent } = run(plan(many(500)), 0);
     const first = sent.slice(0, 500);
     expect(new Set(first.map(({ address }) => address)).size).toBe(500);

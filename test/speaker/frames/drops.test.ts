@@ -76,7 +76,7 @@ test.each(Object.entries(FRAMES))("%s", (reason, bytes) => {
   expect(respond(index, eth0, memory, 0, bytes.length, new Uint8Array(MAX_REPLY_BYTES), 0)).toBe(reason);
 });
 
-test("malformed is what no well-behaved station sends", () => {
+test("counts as malformed only what no well-behaved host sends", () => {
   const everyday = Object.keys(FRAMES).filter((reason) => !isMalformed(reason));
   expect(everyday).toEqual([
     "ethernet-type",
@@ -101,7 +101,7 @@ describe("the log", () => {
     );
     return lines;
   };
-  test("says at once what is dropped and who sent it, then once a minute what came since", () => {
+  test("logs the first drop and its sender at once, then a summary once a minute", () => {
     expect(tell(0, { "arp-reply": 9, "unknown-address": 1000 })).toEqual([]);
     expect(tell(10_000, { "arp-reply": 9, "nd-checksum": 3 })).toEqual([
       { frames: { "nd-checksum": 3 }, lastSender: { "nd-checksum": "02:00:00:00:00:66" } },
@@ -119,7 +119,7 @@ describe("the log", () => {
   });
 });
 
-test("each is a label of berth_speaker_frames_total", async () => {
+test("every reason is a label of berth_speaker_frames_total", async () => {
   new FrameCounters().update(Object.fromEntries(Object.keys(FRAMES).map((reason, place) => [reason, place + 1])));
   const shown = (await renderMetrics()).split("\n").filter((line) => line.startsWith("berth_speaker_frames_total{"));
   expect(shown).toEqual([

@@ -2,7 +2,7 @@ import { expect, test } from "@jest/globals";
 import { createMacSet, hasMac } from "../../../speaker/frames/mac-set.ts";
 import { hex } from "../packet/fixtures.ts";
 
-test("a MAC is found by all its six bytes, at any place of a frame", () => {
+test("matches all six bytes of a MAC at any offset in a frame", () => {
   const set = createMacSet([
     "02:00:00:00:00:0a",
     "06:00:00:00:00:0a",

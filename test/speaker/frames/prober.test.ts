@@ -48,14 +48,14 @@ const ends = (seen: readonly (readonly [number, ProberEffect])[]) =>
   seen.flatMap(([at, e]) => (e.type === "probed" ? [{ at, id: e.id, answers: e.answers, sent: e.sent }] : []));
 
 describe("the prober", () => {
-  test("asks three times, 100 ms apart, and ends 100 ms after the last", () => {
+  test("probes three times, 100 ms apart, and ends 100 ms after the last", () => {
     const { seen, state } = play([[50, { type: "probe", requests: [request(1, "10.0.0.1")] }]]);
     expect(asks(seen)).toEqual([50, 150, 250]);
     expect(ends(seen)).toEqual([{ at: 350, id: 1, answers: [], sent: true }]);
     expect(state.probes.size).toBe(0);
   });
 
-  test("ends with the first answer, with all MACs that came together, each once", () => {
+  test("ends at the first reply, with all distinct MACs of that batch", () => {
     const { seen } = play([
       [0, { type: "probe", requests: [request(1, "10.0.0.1")] }],
       [120, { type: "answers", answers: [answer("10.0.0.1", B), answer("10.0.0.1", A), answer("10.0.0.1", B)] }],
@@ -68,7 +68,7 @@ describe("the prober", () => {
     ["for another address", answer("10.0.0.2", A)],
     ["on another interface", answer("10.0.0.1", A, "eth1")],
   ];
-  test.each(STRANGERS)("takes no answer %s", (_what, stranger) => {
+  test.each(STRANGERS)("ignores a reply %s", (_what, stranger) => {
     const { seen } = play([
       [0, { type: "probe", requests: [request(1, "10.0.0.1")] }],
       [10, { type: "answers", answers: [stranger] }],
@@ -76,7 +76,7 @@ describe("the prober", () => {
     expect(ends(seen)).toEqual([{ at: 300, id: 1, answers: [], sent: true }]);
   });
 
-  test("E12: one station alone is asked six times, and what answers the detector is no sign of it", () => {
+  test("probes a single host six times, and ignores replies meant for the detector", () => {
     const start: [number, ProberInput] = [0, { type: "probe", requests: [{ ...request(1, "10.0.0.1"), to: A }] }];
     const toDetector = { type: "answers", answers: [answer("10.0.0.1", A, "eth0", true)] } as const;
     const { seen } = play([start, [210, toDetector]]);
@@ -96,7 +96,7 @@ describe("the prober", () => {
     expect(ends(everybody.seen)).toEqual([{ at: 210, id: 1, answers: [A], sent: true }]);
   });
 
-  test("an answer after the end changes nothing", () => {
+  test("ignores a reply after the probe has ended", () => {
     const { seen } = play([
       [0, { type: "probe", requests: [request(1, "10.0.0.1")] }],
       [301, { type: "answers", answers: [answer("10.0.0.1", A)] }],
@@ -104,7 +104,7 @@ describe("the prober", () => {
     expect(ends(seen)).toEqual([{ at: 300, id: 1, answers: [], sent: true }]);
   });
 
-  test("a failed interface ends its probes as not made, the others go on", () => {
+  test("reports the probes of a failed interface as not sent, and continues the others", () => {
     const { seen } = play([
       [0, { type: "probe", requests: [request(1, "10.0.0.1"), request(2, "10.0.0.2", "eth1")] }],
       [10, { type: "failed", interface: "eth1" }],
@@ -115,7 +115,7 @@ describe("the prober", () => {
     ]);
   });
 
-  test("lost frames end every probe as not made", () => {
+  test("reports every probe as not sent when frames were lost", () => {
     const { seen } = play([
       [0, { type: "probe", requests: [request(1, "10.0.0.1"), request(2, "10.0.0.2", "eth1")] }],
       [10, { type: "failed", interface: undefined }],
@@ -123,14 +123,14 @@ describe("the prober", () => {
     expect(ends(seen).map(({ sent }) => sent)).toEqual([false, false]);
   });
 
-  test("a late loop delays questions but never crowds them", () => {
+  test("a late loop delays probes but never bunches them", () => {
     const first = stepProber(createProber(), { type: "probe", requests: [request(1, "10.0.0.1")] }, 0);
     const late = stepProber(first.state, { type: "tick" }, 350);
     expect(late.effects).toEqual([{ type: "send-probe", address: "10.0.0.1", interface: "eth0" }]);
     expect(late.wakeAt).toBe(450);
   });
 
-  test("500 at once: at most 500 questions a second, all made", () => {
+  test("completes 500 simultaneous probes at no more than 500 frames a second", () => {
     const requests = Array.from({ length: 500 }, (_, i) => request(i, `10.0.${i >> 8}.${i & 255}`));
     const { seen } = play([[0, { type: "probe", requests }]]);
     const times = asks(seen);
@@ -140,7 +140,7 @@ describe("the prober", () => {
     expect(ends(seen).filter(({ sent }) => sent)).toHaveLength(500);
   });
 
-  test("more than the bound are refused, not kept", () => {
+  test("rejects probes beyond the limit", () => {
     const requests = Array.from({ length: MAX_CONCURRENT_PROBES + 2 }, (_, id) => request(id, "10.0.0.1"));
     const { state, effects } = stepProber(createProber(), { type: "probe", requests }, 0);
     expect(state.probes.size).toBe(MAX_CONCURRENT_PROBES);

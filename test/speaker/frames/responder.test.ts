@@ -66,7 +66,7 @@ describe("the responder", () => {
     expect(answer(index, receiver, frame(name)).outcome).toBe(outcome);
   });
 
-  test("answers ARP to the asker alone, from the MAC of the receiving interface", () => {
+  test("unicasts the ARP reply from the MAC of the receiving interface", () => {
     const { reply } = answer(HELD, eth0, frame("arp-request"));
     expect(toHex(reply.subarray(0, 14))).toBe("02000000000a02000000000c0806");
     const packet = { operation: "reply", senderMac: ME, senderIp: "192.0.2.20", targetMac: A, targetIp: "192.0.2.10" };
@@ -78,7 +78,7 @@ describe("the responder", () => {
     ["ns-unicast-nud", "02000000000a", "fe80::ff:fe00:a", true],
     ["ns-dad", "333300000001", "ff02::1", false],
   ];
-  test.each(NA)("answers %s with R = 0 and O = 1 to %s", (name, mac, destination, solicited) => {
+  test.each(NA)("replies to %s with R = 0 and O = 1 to %s", (name, mac, destination, solicited) => {
     const { reply } = answer(HELD, eth0, frame(name));
     expect(toHex(reply.subarray(0, 6))).toBe(mac);
     expect(decodeNd(reply, 14, 86)).toMatchObject({
@@ -87,7 +87,7 @@ describe("the responder", () => {
   });
 
   const MANGLED: readonly (readonly [string, string, string, number, number])[] = [
-    ["ARP of another hardware", "arp-request", "arp-hardware-type", 15, 6],
+    ["ARP with another hardware type", "arp-request", "arp-hardware-type", 15, 6],
     ["a group address as Ethernet source", "arp-request", "ethernet-source", 6, 0x33],
     ["a group address as ARP sender", "arp-request", "arp-sender-mac", 22, 1],
     ["an unknown EtherType", "arp-request", "ethernet-type", 13, 0],
@@ -100,7 +100,7 @@ describe("the responder", () => {
     expect(answer(HELD, eth0, bytes).outcome).toBe(reason);
   });
 
-  test("does not tell another node's kernel who holds an IPv6 address; its speaker, its probes and hosts are answered (W7)", () => {
+  test("does not reply to solicitations from a peer's kernel, but does to its speaker, its DAD probes and other hosts", () => {
     const entries = on("eth0", "192.0.2.20", "2001:db8::20", "2001:db8::99");
     const of = (mac: string) =>
       buildIndex({ entries, listened: [], probed: [], lost: NONE, peers: createMacSet([mac]) }).index;
@@ -134,7 +134,7 @@ describe("the responder", () => {
     expect(answer(HELD, eth0, new Uint8Array(13)).outcome).toBe("ethernet-short");
   });
 
-  test("never throws and answers only what is whole, whatever bytes come", () => {
+  test("never throws and replies only to complete frames, for any input", () => {
     const random = mulberry(7);
     const names = ["arp-request", "ns-multicast", "ns-dad-nonce", "na-unsolicited"];
     for (let run = 0; run < 4000; run++) {
@@ -156,7 +156,7 @@ function mulberry(seed: number): () => number {
   };
 }
 
-describe("hearing", () => {
+describe("observing other hosts' frames", () => {
   const rows: readonly (readonly [string, typeof HELD, string, string, string])[] = [
     ["arp-gratuitous-request", HELD, "192.0.2.99", "announcement", A],
     ["arp-gratuitous-reply", HELD, "192.0.2.99", "announcement", A],
@@ -182,7 +182,7 @@ describe("hearing", () => {
     );
   });
 
-  test("a question of the detector from a node without an IPv4 address is answered, and tells nothing unless it goes to all", () => {
+  test("replies to a detector probe from a node without an IPv4 address, and reports it only if broadcast", () => {
     const asked = { interface: "eth0", address: "192.0.2.20", source: "0.0.0.0", destination: "" };
     const outcomes = [ME, ""].map((mac) => {
       const out = new Uint8Array(100);
@@ -195,7 +195,7 @@ describe("hearing", () => {
     ]);
   });
 
-  test("E12: what answers a probe to one station is told from what answers the detector", () => {
+  test("distinguishes replies to a unicast probe from replies to the detector", () => {
     const heard = (address: string, write: (out: Uint8Array) => number) => {
       const out = new Uint8Array(100);
       const { outcome, reply } = answer(HELD, eth0, out.subarray(0, write(out)));
@@ -210,7 +210,7 @@ describe("hearing", () => {
     expect(heard(v6.address, (out) => writeLivenessProbe(v6, A, out, 0))).toEqual(["na-reply", true]);
   });
 
-  test("an advertisement without a link-layer option speaks for its Ethernet source", () => {
+  test("attributes an advertisement without a link-layer option to its Ethernet source", () => {
     const bytes = frame("na-unsolicited").slice(0, 78);
     bytes[19] = 24;
     writeChecksum(bytes, 14);
@@ -218,7 +218,7 @@ describe("hearing", () => {
     expect(detectClaim(HELD, bytes, 0, bytes.length)).toMatchObject({ how: "announcement", mac: "02:00:00:00:00:77" });
   });
 
-  test("a malformed announcement is not heard", () => {
+  test("ignores a malformed announcement", () => {
     const bytes = frame("na-unsolicited");
     bytes[21] = 64;
     expect(detectClaim(HELD, bytes, 0, bytes.length)).toBeUndefined();
@@ -226,7 +226,7 @@ describe("hearing", () => {
   });
 });
 
-describe("the frames sent unasked", () => {
+describe("outgoing announcements and probes", () => {
   const written = (write: (out: Uint8Array) => number) => {
     const out = new Uint8Array(128);
     return toHex(out.subarray(0, write(out)));
@@ -254,7 +254,7 @@ describe("the frames sent unasked", () => {
 });
 
 describe("the index", () => {
-  test("names what is no address and keeps the rest", () => {
+  test("reports invalid addresses and keeps the rest", () => {
     const { index, invalid } = buildIndex({
       entries: on("eth0", "192.0.2.20", "nonsense"),
       listened: ["::1%1"],
@@ -264,7 +264,7 @@ describe("the index", () => {
     expect(invalid).toEqual(["::1%1", "nonsense"]);
     expect(answer(index, eth0, frame("arp-request")).outcome).toBe("arp-reply");
   });
-  test("does not answer for what is lost, and hears it", () => {
+  test("does not reply for a lost address, but still observes it", () => {
     const { index } = buildIndex({
       entries: on("eth0", "192.0.2.20"),
       listened: [],
@@ -274,13 +274,13 @@ describe("the index", () => {
     expect(answer(index, eth0, frame("arp-request")).outcome).toBe("not-held-here");
     expect(detectClaim(index, frame("arp-reply"), 0, 42)?.how).toBe("answer");
   });
-  test("an address held on two segments is answered on both", () => {
+  test("replies on both segments for an address held on two", () => {
     const entries = [...on("eth0", "192.0.2.20"), ...on("eth1", "192.0.2.20")];
     const { index } = buildIndex({ entries, listened: [], probed: [], lost: NONE });
     for (const receiver of [eth0, eth1])
       expect(answer(index, receiver, frame("arp-request")).outcome).toBe("arp-reply");
   });
-  test("finds each of many IPv6 addresses and none beside them", () => {
+  test("finds each of many IPv6 addresses and none of their neighbours", () => {
     const addresses = Array.from({ length: 2000 }, (_, i) => `2001:db8::${(i * 2 + 1).toString(16)}`);
     const { index } = buildIndex({ entries: on("eth0", ...addresses), listened: [], probed: [], lost: NONE });
     const request = frame("ns-multicast");

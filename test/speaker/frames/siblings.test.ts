@@ -17,12 +17,12 @@ function frameFrom(mac: string, at = 0): Uint8Array {
 }
 
 describe("siblings", () => {
-  test("the others in use, but for one that has the same MAC", () => {
+  test("are the other interfaces in use, except those with the same MAC", () => {
     expect(findSiblings(eth0, [eth0, eth1, vlan]).map((one) => one.name)).toEqual(["eth1"]);
     expect(findSiblings(eth0, [eth0])).toEqual([]);
   });
 
-  test("two others with one MAC are none: a VLAN on eth0 and eth0 itself cannot be told apart from eth1", () => {
+  test("exclude two interfaces that share a MAC, since eth1 cannot distinguish eth0 from its VLAN", () => {
     expect(findSiblings(eth1, [eth0, eth1, vlan])).toEqual([]);
   });
 
@@ -37,7 +37,7 @@ describe("siblings", () => {
   });
 });
 
-describe("two interfaces on one segment (W3)", () => {
+describe("two interfaces on one segment", () => {
   function listening() {
     const told: FromWorker[] = [];
     const asked: string[] = [];
@@ -50,7 +50,7 @@ describe("two interfaces on one segment (W3)", () => {
     return { told, asked, frames, news: new SameSegmentDetector({ send }, (message) => told.push(message)) };
   }
 
-  test("are told once, when each has heard the other, and again after the links changed", () => {
+  test("are reported once when each has received the other's frame, and again after a link change", () => {
     const { told, asked, news } = listening();
     news.onSiblingFrame("eth1", "eth0", 1_000);
     expect([told, asked]).toEqual([[], ["eth1"]]);
@@ -65,21 +65,21 @@ describe("two interfaces on one segment (W3)", () => {
     expect(told).toHaveLength(2);
   });
 
-  test("whoever forges a frame of one on the segment of the other joins nothing, and is asked once a second", () => {
+  test("are not inferred from a forged frame, which triggers at most one probe a second", () => {
     const { told, asked, news } = listening();
     for (let now = 0; now < 3_000; now += 10) news.onSiblingFrame("eth1", "eth0", now);
     expect(told).toEqual([]);
     expect(asked).toEqual(["eth1", "eth1", "eth1"]);
   });
 
-  test("two frames that are far apart say nothing about each other", () => {
+  test("are not inferred from two frames far apart in time", () => {
     const { told, news } = listening();
     news.onSiblingFrame("eth1", "eth0", 0);
     news.onSiblingFrame("eth0", "eth1", 1_000);
     expect(told).toEqual([]);
   });
 
-  test("the question is an ARP probe to everybody, for no address", () => {
+  test("are checked with a broadcast ARP probe for no address", () => {
     const out = new Uint8Array(64);
     const { frames, news } = listening();
     news.onSiblingFrame("eth1", "eth0", 0);

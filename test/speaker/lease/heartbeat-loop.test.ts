@@ -49,7 +49,7 @@ describe("the heartbeat's shell", () => {
     return { heartbeat, news };
   }
 
-  test("reads, creates, renews; each with its time-out", async () => {
+  test("reads, creates and renews the Lease, each with its timeout", async () => {
     const { heartbeat, news } = setUp();
     expect(api.last).toMatchObject({ verb: "get", path: `${LEASES}/berth-speaker-n1`, options: { timeoutMs: 2_000 } });
     await api.last.refuse(notFound());
@@ -70,7 +70,7 @@ describe("the heartbeat's shell", () => {
     expect((api.last.body as Json[])[0]).toEqual({ op: "test", path: "/spec/holderIdentity", value: "pod/1" });
   });
 
-  test("no answer closes every connection before it is told; a refusal does not", async () => {
+  test("closes all connections before reporting a missing response, but not a rejection", async () => {
     const { news } = setUp();
     await api.last.refuse(new KubeError("api-timeout", "slow"));
     expect([api.closings, news]).toEqual([1, ["pulse-lost"]]);
@@ -79,7 +79,7 @@ describe("the heartbeat's shell", () => {
     expect([api.closings, news]).toEqual([1, ["pulse-lost", "api-responded"]]);
   });
 
-  test("the watch, shutdown and release reach the machine", async () => {
+  test("passes watch events, shutdown and release to the state machine", async () => {
     const { heartbeat, news } = setUp();
     await api.last.refuse(notFound());
     await api.last.answer(lease("berth-speaker-n1", "5", "pod/1"));
@@ -103,7 +103,7 @@ describe("the heartbeat's shell", () => {
     expect([news.at(-1), heartbeat.role, time.pending]).toEqual(["ended", "ended", 0]);
   });
 
-  test("an answer that is no Lease is a refusal, not a crash", async () => {
+  test("treats a response that is not a Lease as a rejection", async () => {
     const { heartbeat, news } = setUp();
     await api.last.answer({ kind: "Status" });
     expect([heartbeat.role, news]).toEqual(["waiting", ["api-responded"]]);

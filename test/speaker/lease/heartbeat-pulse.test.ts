@@ -3,8 +3,8 @@ import { FENCED_BY_ANNOTATION, type SpeakerNodeInfo } from "../../../lib/model/s
 import { initialHeartbeat, stepHeartbeat } from "../../../speaker/lease/heartbeat.ts";
 import { acting, annotate, facts, role, World } from "./heartbeat-world.ts";
 
-describe("the pulse", () => {
-  test("no answer is a lost pulse, asked again after about 1 s; no role changes", () => {
+describe("Lease renewal", () => {
+  test("reports a renewal without a response as lost, retries after about 1 s and keeps its role", () => {
     const { world, old } = acting();
     old.link = "down";
     world.run(60_000);
@@ -17,7 +17,7 @@ describe("the pulse", () => {
     expect([old.state.apiStatus, role(old)]).toEqual(["reachable", "acting"]);
   });
 
-  test("the first answer after an outage says so", () => {
+  test("reports the first response after an outage", () => {
     const state = initialHeartbeat("n1", "a/1", 1);
     const started = stepHeartbeat(state, { type: "start" }, 0).state;
     const failed = stepHeartbeat(started, { type: "failed", request: 1 }, 10);
@@ -27,7 +27,7 @@ describe("the pulse", () => {
     expect(answered.effects).toContainEqual({ type: "api-responded", restored: true });
   });
 
-  test("a request without any outcome counts as failed after 3 s, and its late answer for nothing", () => {
+  test("fails a request after 3 s and ignores its late response", () => {
     const started = stepHeartbeat(initialHeartbeat("n1", "a/1", 1), { type: "start" }, 0);
     expect(started.wakeAt).toBe(3_000);
     const failed = stepHeartbeat(started.state, { type: "tick" }, 3_000);
@@ -37,7 +37,7 @@ describe("the pulse", () => {
     );
   });
 
-  test("a refusal is an answer: no pulse is lost, and it is asked slower and slower", () => {
+  test("backs off on rejections without reporting an outage", () => {
     const { world, old } = acting();
     const sent = old.sent.length;
     const patch = world.server.patch.bind(world.server);
@@ -47,7 +47,7 @@ describe("the pulse", () => {
     expect(old.sent.length - sent).toBeLessThan(60);
   });
 
-  test("a store that was put back is a rollback, once, and the one that acts goes on acting", () => {
+  test("reports an etcd restore once as a rollback, and the active process stays active", () => {
     const { world, old } = acting();
     world.server.save();
     world.run(60_000);
@@ -57,7 +57,7 @@ describe("the pulse", () => {
     expect(world.lease().instance).toBe("old/1");
   });
 
-  test("put back to just before its last renewal: the next one is given the same version a second time, and shows it", () => {
+  test("detects a restore to just before the last renewal, since a version is issued twice", () => {
     const { world, old } = acting();
     world.server.save();
     const version = () => world.lease().meta.resourceVersion;
@@ -71,7 +71,7 @@ describe("the pulse", () => {
     expect(old.news).toEqual(["acting", "rollback"]);
   });
 
-  test("put back to when an older process acted: it is taken back, not lost", () => {
+  test("reclaims the Lease after a restore to when an older process was active", () => {
     const { world, old } = acting();
     world.server.save();
     old.alive = false;
@@ -83,7 +83,7 @@ describe("the pulse", () => {
     expect([role(again), world.lease().instance]).toEqual(["acting", "old/2"]);
   });
 
-  test("put back to before there was a Lease", () => {
+  test("recreates the Lease after a restore to before it existed", () => {
     const world = new World();
     world.server.save();
     const process = world.boot("a/1");
@@ -95,8 +95,8 @@ describe("the pulse", () => {
   });
 });
 
-describe("facts and marks", () => {
-  test("changed facts are written at once, a flapping link at most every 200 ms", () => {
+describe("node info and annotations", () => {
+  test("writes changed node info at once, but at most every 200 ms for a flapping link", () => {
     const { world, old } = acting();
     world.run(1_000);
     world.input(old, { type: "facts", nodeInfo: facts(false) });
@@ -112,7 +112,7 @@ describe("facts and marks", () => {
     expect(world.lease().nodeInfo).toEqual(facts(false));
   });
 
-  test("that somebody is heard for the first time is written at once; the end of it, and its return, with the next renewal", () => {
+  test("writes first connectivity at once, and later changes with the next renewal", () => {
     const { world, old } = acting();
     world.run(1_000);
     const hears = (eth0: boolean): SpeakerNodeInfo => ({ ...facts(), hearing: { eth0 } });
@@ -130,7 +130,7 @@ describe("facts and marks", () => {
     }
   });
 
-  test("the same facts again are not written", () => {
+  test("does not write unchanged node info", () => {
     const { world, old } = acting();
     const before = old.sent.length;
     world.input(old, { type: "facts", nodeInfo: facts() });

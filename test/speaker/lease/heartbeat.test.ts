@@ -3,8 +3,8 @@ import type { Json } from "../../../lib/model/decode.ts";
 import { initialHeartbeat } from "../../../speaker/lease/heartbeat.ts";
 import { acting, annotate, facts, PATH, type Process, role, World } from "./heartbeat-world.ts";
 
-describe("who acts for a node", () => {
-  test("no Lease: it is made, with the facts, and nothing is adopted", () => {
+describe("which process is active on a node", () => {
+  test("creates a missing Lease with the node info, and adopts nothing", () => {
     const { world, old } = acting();
     expect(old.news).toEqual(["acting"]);
     expect(old.sent.slice(0, 2)).toEqual(["read", "create"]);
@@ -12,7 +12,7 @@ describe("who acts for a node", () => {
     expect(world.lease().meta.labels).toEqual({ "berth.dev/component": "speaker" });
   });
 
-  test("without facts it only reads, and does not spin", () => {
+  test("only reads, without spinning, until it has node info", () => {
     const world = new World();
     const process = world.boot("a/1");
     process.state = initialHeartbeat("n1", "a/1", 1);
@@ -36,7 +36,7 @@ describe("who acts for a node", () => {
     expect(Math.abs(renewals.length - 100)).toBeLessThan(5);
   });
 
-  test("another that renews: the new one queues and waits; after SIGTERM it gets the Lease and may adopt", () => {
+  test("a new process waits for a renewing one, then gets the Lease after its SIGTERM and may adopt its addresses", () => {
     const { world, old } = acting();
     const fresh = world.boot("new/1", 2);
     world.run(30_000);
@@ -57,7 +57,7 @@ describe("who acts for a node", () => {
     expect([role(old), role(fresh)]).toEqual(["ended", "acting"]);
   });
 
-  test("without a watch the waiting one finds the hand-over by its own reads", () => {
+  test("without a watch, the waiting process finds the hand-over by reading", () => {
     const { world, old } = acting();
     const fresh = world.boot("new/1", 2);
     world.run(10_000);
@@ -66,7 +66,7 @@ describe("who acts for a node", () => {
     expect([role(old), fresh.news]).toEqual(["ended", ["queued", "acting old/1"]]);
   });
 
-  test("the watch may show the own hand-over before its answer, and the answer may be lost: both are a hand-over", () => {
+  test("recognises its own hand-over from the watch, even if the response is late or lost", () => {
     const { world, old } = acting();
     const fresh = world.boot("new/1", 2);
     world.run(10_000);
@@ -80,7 +80,7 @@ describe("who acts for a node", () => {
     expect(old.news).not.toContain("lost new/1");
   });
 
-  test("the same, found by a read", () => {
+  test("recognises its own hand-over from a read", () => {
     const { world, old } = acting();
     const fresh = world.boot("new/1", 2);
     world.run(10_000);
@@ -93,7 +93,7 @@ describe("who acts for a node", () => {
     expect([role(old), role(fresh)]).toEqual(["ended", "acting"]);
   });
 
-  test("an old one that dies is replaced 10 s after its last renewal, whoever comes to wait meanwhile, or marks it", () => {
+  test("replaces a dead process 10 s after its last renewal, despite other writes to the Lease", () => {
     const { world, old } = acting();
     world.run(10_000);
     const fresh = world.boot("new/1", 2);
@@ -109,7 +109,7 @@ describe("who acts for a node", () => {
     expect(world.lease().instance).toBe("new/1");
   });
 
-  test("an old one that dies is replaced after 10 s without a renewal, and nothing is adopted", () => {
+  test("replaces a dead process after 10 s without a renewal, and adopts nothing", () => {
     const { world, old } = acting();
     const fresh = world.boot("new/1", 2);
     world.run(10_000);
@@ -121,7 +121,7 @@ describe("who acts for a node", () => {
     expect(world.lease()).toMatchObject({ instance: "new/1", previousInstance: "", nextInstance: "", transitions: 1 });
   });
 
-  test("E4: after an outage one that waits takes nothing from an old one that lives and could not renew either", () => {
+  test("after an outage, a waiting process does not replace a live one that could not renew", () => {
     const { world, old } = acting();
     const fresh = world.boot("new/1", 2);
     world.run(5_000);
@@ -133,7 +133,7 @@ describe("who acts for a node", () => {
     expect([role(old), role(fresh)]).toEqual(["acting", "waiting"]);
   });
 
-  test("the same pod's earlier process is dead: taken at once", () => {
+  test("takes the Lease at once from an earlier process of the same pod", () => {
     const { world, old } = acting();
     old.alive = false;
     const again = world.boot("old/2", 2);
@@ -161,7 +161,7 @@ describe("who acts for a node", () => {
     expect([fresh.news, world.lease().leaving]).toEqual([["acting"], false]);
   });
 
-  test("a process that was frozen while another took over is lost, for good", () => {
+  test("a process that was frozen while another took over never becomes active again", () => {
     const { world, old } = acting();
     const fresh = world.boot("new/1", 2);
     world.run(5_000);
@@ -177,7 +177,7 @@ describe("who acts for a node", () => {
     expect(old.news.at(-1)).toBe("ended");
   });
 
-  test("the watch tells of a take-over before the next renewal", () => {
+  test("learns of a takeover from the watch before the next renewal", () => {
     const { world, old } = acting();
     world.server.edit(PATH, (object) => {
       object["spec"] = { holderIdentity: "new/1" };
@@ -186,7 +186,7 @@ describe("who acts for a node", () => {
     expect(old.news.at(-1)).toBe("lost new/1");
   });
 
-  test("a watch that lags behind tells nothing", () => {
+  test("ignores a lagging watch", () => {
     const { world, old } = acting();
     const before = world.lease();
     world.run(10_000);
@@ -194,7 +194,7 @@ describe("who acts for a node", () => {
     expect(role(old)).toBe("acting");
   });
 
-  test("two that wait do not write against each other; the newest is next", () => {
+  test("two waiting processes do not overwrite each other, and the newest is next", () => {
     const { world } = acting();
     const first = world.boot("first/1", 2);
     world.run(5_000);
@@ -208,7 +208,7 @@ describe("who acts for a node", () => {
     expect(Math.max(queued(first), queued(second))).toBe(2);
   });
 
-  test("of two that find a dead one's Lease exactly one takes it", () => {
+  test("exactly one of two processes takes a dead process's Lease", () => {
     const { world, old } = acting();
     const first = world.boot("first/1", 2);
     const second = world.boot("second/1", 3);
@@ -218,7 +218,7 @@ describe("who acts for a node", () => {
     expect([role(first), role(second)].sort()).toEqual(["acting", "waiting"]);
   });
 
-  test("a deleted Lease is made again by the one that acts", () => {
+  test("the active process recreates a deleted Lease", () => {
     const { world, old } = acting();
     world.server.delete(PATH);
     world.input(old, { type: "observed", lease: undefined });
@@ -229,7 +229,7 @@ describe("who acts for a node", () => {
     expect([role(old), world.lease().instance, old.news]).toEqual(["acting", "old/1", ["acting"]]);
   });
 
-  test("annotations that somebody stripped are written again", () => {
+  test("rewrites annotations that were removed", () => {
     const { world, old } = acting();
     world.server.edit(PATH, (object) => {
       const { annotations: _, ...metadata } = object["metadata"] as { [key: string]: Json };
@@ -241,7 +241,7 @@ describe("who acts for a node", () => {
 });
 
 describe("shutdown", () => {
-  test("nobody is next: leaving is written, the heart beats on until release", () => {
+  test("without a successor, marks the Lease as leaving and renews it until release", () => {
     const { world, old } = acting();
     world.input(old, { type: "shutdown" });
     world.run(100);
@@ -254,7 +254,7 @@ describe("shutdown", () => {
     expect([old.news.at(-1), world.lease().instance]).toEqual(["ended", ""]);
   });
 
-  test("a next one that the answer of the leaving write shows gets the Lease after all", () => {
+  test("hands the Lease to a successor that appears in the response to the leaving write", () => {
     const { world, old } = acting();
     annotate(world, "berth.dev/next-instance", "new/1");
     world.input(old, { type: "shutdown" });
@@ -263,7 +263,7 @@ describe("shutdown", () => {
     expect(world.lease()).toMatchObject({ instance: "new/1", previousInstance: "old/1", leaving: false });
   });
 
-  test("a release whose answer is lost is not undone", () => {
+  test("does not undo a release whose response is lost", () => {
     const { world, old } = acting();
     world.input(old, { type: "shutdown" });
     world.run(100);
@@ -275,7 +275,7 @@ describe("shutdown", () => {
     expect([old.news.at(-1), role(old), world.lease().instance]).toEqual(["ended", "ended", ""]);
   });
 
-  test("one that waits takes its name back and ends; one that left no trace ends at once", () => {
+  test("a waiting process removes its annotation and exits, or exits at once if it wrote none", () => {
     const { world, old } = acting();
     const fresh = world.boot("new/1", 2);
     world.run(100);

@@ -84,8 +84,8 @@ function atRest(): Observer {
   return observer;
 }
 
-describe("the Leases of the others", () => {
-  test("who renews is fresh, who was never seen is absent", () => {
+describe("peer Leases", () => {
+  test("a renewed Lease is fresh, and one never seen is absent", () => {
     const observer = atRest();
     expect([observer.verdict("n1"), observer.verdict("n2"), observer.verdict("nx")]).toEqual([
       "fresh",
@@ -95,7 +95,7 @@ describe("the Leases of the others", () => {
     expect(observer.effects).toEqual([]);
   });
 
-  test("expired after 10 s without a change, and a renewal missing before that", () => {
+  test("a Lease misses a renewal first, and expires after 10 s without one", () => {
     const observer = atRest();
     observer.run(4_500, "n1", "n3");
     expect([hasMissedRenewal(observer.state, "n2", observer.now), observer.verdict("n2")]).toEqual([false, "fresh"]);
@@ -107,7 +107,7 @@ describe("the Leases of the others", () => {
     expect([observer.verdict("n2"), observer.verdict("n3")]).toEqual(["expired", "fresh"]);
   });
 
-  test("it wakes when the first one may have expired", () => {
+  test("wakes when the first Lease may have expired", () => {
     const observer = atRest();
     const last = observer.now;
     observer.now += 1_000;
@@ -115,7 +115,7 @@ describe("the Leases of the others", () => {
     expect(observer.wakeAt).toBe(last + LEASE_EXPIRY_MS);
   });
 
-  test("the same version again is no sign of life", () => {
+  test("the same version again is not a renewal", () => {
     const observer = atRest();
     const same = observer.state.peers.get("n2")?.lease as SpeakerLease;
     for (let second = 0; second < 11; second++) {
@@ -126,7 +126,7 @@ describe("the Leases of the others", () => {
     expect(observer.verdict("n2")).toBe("expired");
   });
 
-  test("what another process writes in it is no sign of life: the name of one that waits, a mark", () => {
+  test("annotations written by another process are not a renewal", () => {
     const observer = atRest();
     const last = Number(observer.state.peers.get("n2")?.lease.meta.resourceVersion);
     observer.run(9_000, "n1", "n3");
@@ -137,7 +137,7 @@ describe("the Leases of the others", () => {
     expect(observer.verdict("n2")).toBe("expired");
   });
 
-  test("any other time is a renewal, an earlier one as well: a clock was set, or the store put back; and so is another process", () => {
+  test("any different renewTime is a renewal, even an earlier one after a clock change or restore, and so is a new process", () => {
     const observer = atRest();
     observer.run(9_000, "n1", "n3");
     observer.input({ type: "lease", lease: lease("n2", 9_000, { renewal: 1 }) });
@@ -148,7 +148,7 @@ describe("the Leases of the others", () => {
     expect(observer.verdict("n2")).toBe("fresh");
   });
 
-  test("E4: after an outage of the observer nobody is dead; the ages start at its own first renewal", () => {
+  test("after the observer's outage no Lease is expired, and ages restart at its first renewal", () => {
     const observer = atRest();
     observer.now += 3_000;
     observer.input({ type: "pulse-lost" });
@@ -166,7 +166,7 @@ describe("the Leases of the others", () => {
     expect([observer.verdict("n2"), observer.verdict("n3")]).toEqual(["expired", "fresh"]);
   });
 
-  test("a process that was frozen for a minute judges nobody by it", () => {
+  test("a process that was frozen for a minute expires no Lease because of that", () => {
     const observer = atRest();
     observer.now += 60_000;
     observer.input({ type: "tick" });
@@ -177,7 +177,7 @@ describe("the Leases of the others", () => {
     expect(observer.verdict("n2")).toBe("fresh");
   });
 
-  test("what was expired before an outage is judged anew after it", () => {
+  test("a Lease that expired before an outage is evaluated again afterwards", () => {
     const observer = atRest();
     observer.run(12_000, "n1", "n3");
     expect(observer.verdict("n2")).toBe("expired");
@@ -190,7 +190,7 @@ describe("the Leases of the others", () => {
     expect(observer.verdict("n2")).toBe("expired");
   });
 
-  test("one that has just started judges nobody for 10 s", () => {
+  test("a newly started process expires no Lease for 10 s", () => {
     const observer = new Observer();
     observer.renewed("n2");
     expect(observer.verdict("n2")).toBe("unknown");
@@ -199,7 +199,7 @@ describe("the Leases of the others", () => {
     expect(observer.verdict("nx")).toBe("absent");
   });
 
-  test("own renewals that succeed but do not come through the watch: nothing is judged, and the watch is dead", () => {
+  test("expires nothing and reports a stale watch when its own renewals do not appear in it", () => {
     const observer = atRest();
     observer.now += 1_000;
     observer.input({ type: "renewed", resourceVersion: "9001" });
@@ -216,7 +216,7 @@ describe("the Leases of the others", () => {
     expect([observer.effects, observer.verdict("n2")]).toEqual([["watch-dead"], "unknown"]);
   });
 
-  test("own renewals that come through in time are nothing", () => {
+  test("reports nothing when its own renewals appear in time", () => {
     const observer = atRest();
     for (let round = 0; round < 20; round++) {
       observer.now += 3_000;
@@ -235,14 +235,14 @@ describe("the Leases of the others", () => {
     expect(observer.effects).toEqual([]);
   });
 
-  test("a released one is known at once, also in an outage", () => {
+  test("recognises a released Lease at once, even in an outage", () => {
     const observer = atRest();
     observer.input({ type: "lease", lease: lease("n2", 9_000, { instance: "" }) });
     observer.input({ type: "pulse-lost" });
     expect(observer.verdict("n2")).toBe("released");
   });
 
-  test("one that was deleted expires like one that does not change, and may come back", () => {
+  test("a deleted Lease expires like an unchanged one, and may return", () => {
     const observer = atRest();
     observer.input({ type: "gone", node: "n2" });
     expect(observer.verdict("n2")).toBe("unknown");
@@ -265,7 +265,7 @@ describe("known MACs", () => {
     return observer;
   }
 
-  test("in a Lease: known, for however long this node has been in an outage", () => {
+  test("a MAC in a Lease stays known however long this node's outage lasts", () => {
     const observer = withMac();
     observer.now += 10 * 3_600_000;
     observer.input({ type: "tick" });
@@ -275,14 +275,14 @@ describe("known MACs", () => {
     ]).toEqual(["n2", undefined]);
   });
 
-  test("that of another member of its bond is the node's as well, also when it joins later", () => {
+  test("a bond member's MAC belongs to the node, even if the member is added later", () => {
     const observer = withMac();
     expect(findMacOwner(observer.state, OTHER, observer.now)).toBeUndefined();
     observer.input({ type: "lease", lease: lease("n2", 9_001, { macs: [MAC], bondMacs: [OTHER] }) });
     expect([MAC, OTHER].map((mac) => findMacOwner(observer.state, mac, observer.now))).toEqual(["n2", "n2"]);
   });
 
-  test("in a Lease that nobody renews for an hour: foreign, for its machine may be used elsewhere", () => {
+  test("a MAC becomes foreign when its Lease is not renewed for an hour, since the machine may be reused", () => {
     const observer = withMac();
     const end = observer.now + 3_600_000;
     while (observer.now < end - 4_000) {
@@ -297,7 +297,7 @@ describe("known MACs", () => {
     expect(findMacOwner(observer.state, MAC, observer.now)).toBe("n2");
   });
 
-  test("an hour longer than it was there, by time alone, and then it is foreign and forgotten", () => {
+  test("a MAC removed from a Lease stays known for an hour", () => {
     const observer = withMac();
     observer.now += 3_600_000;
     observer.input({ type: "lease", lease: lease("n2", 9_001, { macs: [OTHER] }) });
@@ -312,7 +312,7 @@ describe("known MACs", () => {
     expect([...observer.state.macs.keys()]).toEqual([OTHER]);
   });
 
-  test("a Lease that is gone keeps its MACs for an hour, and is forgotten after it", () => {
+  test("a deleted Lease's MACs stay known for an hour", () => {
     const observer = withMac();
     observer.input({ type: "gone", node: "n2" });
     observer.now += 3_599_999;

@@ -10,7 +10,7 @@ import { type MldQuery, RECORDS_PER_REPORT } from "../../../speaker/packet/mld.t
 import { OLDER, range, SOURCE, settled, UP, World } from "./listener-world.ts";
 
 describe("changes", () => {
-  test("a join is told at once and once more within a second, in one report each", () => {
+  test("reports a join at once and again within a second", () => {
     const world = new World();
     world.join(1, 2);
     expect(world.times).toEqual([0]);
@@ -24,7 +24,7 @@ describe("changes", () => {
     expect(world.times[1]).toBeLessThanOrEqual(1000);
     expect(world.wakeAt).toBe(Number.POSITIVE_INFINITY);
   });
-  test("the second time differs from listener to listener", () => {
+  test("randomises the time of the repeat", () => {
     const second = (seed: number) => {
       const world = new World(seed);
       world.join(1);
@@ -33,7 +33,7 @@ describe("changes", () => {
     };
     expect(new Set(range(20).map(second)).size).toBe(20);
   });
-  test("leaves are gathered for a tenth of a second, and told twice", () => {
+  test("batches leaves for 100 ms and reports them twice", () => {
     const world = settled([1, 2, 3]);
     world.leave(1);
     world.until(60_050);
@@ -45,7 +45,7 @@ describe("changes", () => {
     expect(world.times[0]).toBe(60_100);
     expect((world.times[1] ?? 0) - 60_100).toBeLessThan(1000);
   });
-  test("at the end of the process what fits into one step is left at once", () => {
+  test("at shutdown, leaves at once as many groups as fit into one step", () => {
     const world = settled(range(3));
     world.give({ type: "end" });
     expect([world.records, world.wakeAt]).toEqual([["left 0", "left 1", "left 2"], Number.POSITIVE_INFINITY]);
@@ -53,7 +53,7 @@ describe("changes", () => {
     many.give({ type: "end" });
     expect(many.sent).toHaveLength(BURST_FRAMES);
   });
-  test("the later of two changes of a group is the one that is told again", () => {
+  test("repeats only the later of two changes to a group", () => {
     const world = new World();
     world.join(1);
     world.leave(1);
@@ -64,7 +64,7 @@ describe("changes", () => {
     world.until(120_000);
     expect(world.records).toEqual(["joined 1", "joined 1"]);
   });
-  test("as often as the querier's robustness says, twice at least", () => {
+  test("repeats as often as the querier's robustness requires, and at least twice", () => {
     for (const [robustness, times] of [
       [undefined, 2],
       [1, 2],
@@ -82,7 +82,7 @@ describe("changes", () => {
 });
 
 describe("queries", () => {
-  test("about all: one report of all groups, at a random time within the maximum response delay", () => {
+  test("answers a general query with all groups, at a random time within the maximum response delay", () => {
     const answeredAt = (seed: number) => {
       const world = settled([1, 2, 3], seed);
       world.ask();
@@ -95,12 +95,12 @@ describe("queries", () => {
     expect(Math.max(...times)).toBeLessThan(10_000);
     expect(Math.max(...times) - Math.min(...times)).toBeGreaterThan(5000);
   });
-  test("one with no delay is answered at once", () => {
+  test("answers a query without a delay at once", () => {
     const world = settled([1]);
     world.ask({ maxResponseMs: 0 });
     expect([world.records, world.times]).toEqual([["listening 1"], [60_000]]);
   });
-  test("a second one changes nothing of an answer that is due sooner, and hastens one that is not", () => {
+  test("a second query can bring a pending report forward but not postpone it", () => {
     const world = settled([1]);
     world.ask({ maxResponseMs: 1_000_000 });
     const first = world.wakeAt;
@@ -114,15 +114,15 @@ describe("queries", () => {
   });
   test.each<[string, Partial<MldQuery>, string[]]>([
     ["one group", { group: 2 }, ["listening 2"]],
-    ["a group that is not listened to", { group: 9 }, []],
-    ["a group that is no solicited-node group", { group: "other" }, []],
-  ])("about %s", (_what, query, records) => {
+    ["a group that it has not joined", { group: 9 }, []],
+    ["a group that is not a solicited-node group", { group: "other" }, []],
+  ])("handles a query for %s", (_what, query, records) => {
     const world = settled([1, 2, 3]);
     world.ask(query);
     world.until(200_000);
     expect(world.records).toEqual(records);
   });
-  test("about several groups and then all: told once", () => {
+  test("sends one report for several group queries followed by a general query", () => {
     const world = settled([1, 2, 3]);
     world.ask({ group: 1, maxResponseMs: 1_000_000 });
     world.ask({ group: 2, maxResponseMs: 1_000_000 });
@@ -131,19 +131,19 @@ describe("queries", () => {
     world.until(2_000_000);
     expect(world.records).toEqual(["listening 1", "listening 2", "listening 3"]);
   });
-  test("what was left meanwhile is not told as listened to", () => {
+  test("omits groups that were left meanwhile", () => {
     const world = settled([1, 2]);
     world.ask();
     world.leave(1);
     world.until(200_000);
     expect(world.records.filter((one) => one.startsWith("listening"))).toEqual(["listening 2"]);
   });
-  test("nobody who listens to nothing answers", () => {
+  test("does not respond when it has no groups", () => {
     const world = new World();
     world.ask();
     expect(world.wakeAt).toBe(Number.POSITIVE_INFINITY);
   });
-  test("frames that were lost may have been one: all groups are told within ten seconds", () => {
+  test("reports all groups within ten seconds after lost frames, which may have included a query", () => {
     const world = settled([1, 2]);
     for (const _ of range(20)) world.give({ type: "missed" });
     world.until(70_000);
@@ -154,7 +154,7 @@ describe("queries", () => {
 describe("the link", () => {
   const link = (change: Partial<Extract<ListenerInput, { type: "link" }>>): ListenerInput =>
     ({ ...UP, ...change }) as ListenerInput;
-  test("while it is down nothing is sent and nothing is due; when it is back all is told anew", () => {
+  test("sends nothing while the link is down, and reports all groups when it returns", () => {
     const world = settled([1, 2]);
     world.leave(2);
     world.give(link({ up: false }));
@@ -168,10 +168,10 @@ describe("the link", () => {
     expect(world.records).toEqual(["joined 1", "joined 3", "joined 1", "joined 3"]);
   });
   test.each<[string, ListenerInput, string]>([
-    ["it has another link-local address", link({ source: "fe80::2" }), "fe80::2"],
-    ["it has none any more", link({ source: "::" }), "::"],
-    ["it was down and up unseen, or moved to another port", link({ rejoins: 1 }), SOURCE],
-  ])("%s: all is told anew, twice", (_what, input, source) => {
+    ["the link-local address changes", link({ source: "fe80::2" }), "fe80::2"],
+    ["the link-local address is removed", link({ source: "::" }), "::"],
+    ["the link flapped unnoticed or moved to another port", link({ rejoins: 1 }), SOURCE],
+  ])("%s: reports all groups again, twice", (_what, input, source) => {
     const world = settled([1]);
     world.give(input);
     world.until(120_000);
@@ -180,7 +180,7 @@ describe("the link", () => {
       [source, [{ kind: "joined", group: 1 }]],
     ]);
   });
-  test("the same again: nothing", () => {
+  test("sends nothing for an unchanged link", () => {
     const world = settled([1]);
     world.give(UP);
     world.until(120_000);
@@ -188,15 +188,15 @@ describe("the link", () => {
   });
 });
 
-describe("a querier of version 1", () => {
-  test("is answered in its version, one group in a report", () => {
+describe("an MLDv1 querier", () => {
+  test("gets MLDv1 reports with one group each", () => {
     const world = settled([1, 2]);
     world.ask({}, OLDER);
     world.until(75_000);
     expect(world.records).toEqual(["listening 1", "listening 2"]);
     expect(world.sent.map(({ effect }) => effect.version)).toEqual([1, 1]);
   });
-  test("hears of joins and leaves in its version", () => {
+  test("gets joins and leaves as MLDv1", () => {
     const world = settled([1]);
     world.ask({ group: 9 }, OLDER);
     world.join(2);
@@ -207,7 +207,7 @@ describe("a querier of version 1", () => {
       new Set(["1 1"]),
     );
   });
-  test("is taken to be there for two intervals and a response after its last query; one of version 2 does not end that", () => {
+  test("is assumed present for two query intervals plus the response time, even after an MLDv2 query", () => {
     const versionAt = (ms: number, queries: (world: World) => void) => {
       const world = settled([1]);
       queries(world);
@@ -237,7 +237,7 @@ describe("many groups", () => {
   const mostInASecond = (times: readonly number[]) =>
     Math.max(...times.map((at) => times.filter((other) => other >= at && other < at + 1000).length));
 
-  test("are told in as few reports as there may be, and no more than 1,000 frames leave in a second", () => {
+  test("are packed into as few reports as possible, at no more than 1,000 frames a second", () => {
     const world = new World();
     world.join(...range(MANY));
     world.until(60_000);
@@ -246,7 +246,7 @@ describe("many groups", () => {
     expect(new Set(world.records).size).toBe(MANY);
     expect(world.times[frames - 1]).toBeLessThan(200);
   });
-  test("to a querier of version 1 at the same pace, a change before what was asked for", () => {
+  test("are reported to an MLDv1 querier at the same rate, changes first", () => {
     const world = settled(range(MANY));
     world.ask({ maxResponseMs: 0 }, OLDER);
     world.until(61_000);
@@ -257,7 +257,7 @@ describe("many groups", () => {
     expect(world.records.filter((one) => one.startsWith("listening"))).toHaveLength(MANY);
     expect(mostInASecond(world.times.slice(0, 3000))).toBeLessThanOrEqual(FRAMES_PER_SECOND + BURST_FRAMES);
   });
-  test("asked for one by one beyond the bound: all are told instead", () => {
+  test("are all reported when group queries exceed the limit", () => {
     const world = settled(range(MANY));
     for (const group of range(MAX_SPECIFIC_QUERIES + 50)) world.ask({ group, maxResponseMs: 5000 });
     expect(world.state.specificResponseAt.size).toBeLessThanOrEqual(MAX_SPECIFIC_QUERIES);
@@ -265,7 +265,7 @@ describe("many groups", () => {
     world.until(120_000);
     expect(new Set(world.records).size).toBe(MANY);
   });
-  test("a forger who asks without end gets no more than the pace", () => {
+  test("a flood of forged queries cannot exceed the rate limit", () => {
     const world = settled(range(MANY));
     for (let ms = 0; ms < 3000; ms++) {
       world.ask({ maxResponseMs: 0 });

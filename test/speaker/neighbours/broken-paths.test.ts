@@ -77,34 +77,34 @@ const one = (apart: BrokenPaths): BrokenPath | undefined => apart.get(KEY);
 
 /** Cases in which no reply can arrive, so a missing reply proves nothing. */
 const UNASKED: readonly (readonly [string, Changes])[] = [
-  ["the own cable is out", { carrier: false }],
-  ["its cable is out", { peerInterface: { carrier: false } }],
-  ["it is on no network of this node", { peerInterface: { subnets: ["10.9.0.0/24"] } }],
-  ["it has no address there that could be asked for", { peerInterface: { address4: "", linkLocal: "" } }],
-  ["nothing is answered on this interface", { listening: [] }],
-  ["its Lease has run out", { lease: "expired" }],
-  ["its Lease is given up", { lease: "released" }],
+  ["this node has no carrier", { carrier: false }],
+  ["the peer has no carrier", { peerInterface: { carrier: false } }],
+  ["the peer shares no subnet with this node", { peerInterface: { subnets: ["10.9.0.0/24"] } }],
+  ["the peer has no address to probe", { peerInterface: { address4: "", linkLocal: "" } }],
+  ["this interface is not in use", { listening: [] }],
+  ["the peer's Lease has expired", { lease: "expired" }],
+  ["the peer's Lease was released", { lease: "released" }],
 ];
 
-describe("a peer that has taken from this node", () => {
-  test("is apart from it until it is heard, on this interface", () => {
+describe("the path to a peer that took over from this node", () => {
+  test("is broken until the peer replies on this interface", () => {
     expect(later(TIMES.brokenPathBackoffMaxMs, later(TIMES.brokenPathReportMs)).size).toBe(1);
     expect(withoutPath(MISSED, KEY).size).toBe(0);
     expect(withoutPath(MISSED, "n2 eth1")).toBe(MISSED);
   });
 
-  test.each(UNASKED)("is not where %s", (_, changes) => {
+  test.each(UNASKED)("is not broken when %s", (_, changes) => {
     expect(missed(new Map(), changes).size).toBe(0);
     expect(later(1_000, MISSED, changes).size).toBe(0);
   });
 
-  test("is not once another process acts for it", () => {
+  test("is not broken once the peer runs a new process", () => {
     expect(later(1_000, MISSED, { instance: "i-n2-next" }).size).toBe(0);
   });
 });
 
-describe("an operator is told", () => {
-  test("of a peer that has not answered for five seconds while its Lease is renewed", () => {
+describe("reporting to the operator", () => {
+  test("reports a peer that has not replied for five seconds while its Lease is renewed", () => {
     const told = (apart: BrokenPaths): readonly string[] =>
       reportedBrokenPaths(apart, isolatedInterfaces(stateOf(apart)));
     expect(told(later(TIMES.brokenPathReportMs - 1))).toEqual([]);
@@ -115,7 +115,7 @@ describe("an operator is told", () => {
     ]);
   });
 
-  test("not where this node hears nobody: its own port may be dead", () => {
+  test("reports nothing while this node is isolated, since its own port may be dead", () => {
     const verdict = {
       node: "n2",
       interface: "eth0",
@@ -132,12 +132,12 @@ describe("an operator is told", () => {
   });
 });
 
-describe("how long it is left alone where nobody else could take", () => {
-  test("many addresses are one loss; it goes on from where it was", () => {
+describe("the hold-off when no other node can take over", () => {
+  test("counts many addresses as one loss and does not restart", () => {
     expect(missed(MISSED, {}, NOW + 20_000)).toEqual(MISSED);
   });
 
-  test("twice as long each time that it takes again after that, up to an hour", () => {
+  test("doubles each time the peer takes over again, up to an hour", () => {
     const pauses: number[] = [];
     let [apart, at] = [MISSED, 0];
     for (let times = 0; times < 9; times++) {

@@ -49,61 +49,61 @@ function once(...inputs: readonly SpeakerInput[]): {
   return { state, told };
 }
 
-describe("the Lease says", () => {
-  test("nothing before anybody has answered, then whether anybody does, on each change", () => {
+describe("the connectivity in the Lease", () => {
+  test("is absent until the first reply, then follows each change", () => {
     expect(connectivityToPublish(once().state)).toEqual({});
     const { told } = once(hears(true), hears(true), hears(false, 3_000), hears(true));
     expect(told).toEqual([{ eth0: true }, { eth0: false }, { eth0: true }]);
   });
 
-  test("with the cable nothing more: it may go into another switch", () => {
+  test("is cleared when carrier is lost, since the cable may go into another switch", () => {
     const { told } = once(hears(true), linked(false), linked(true));
     expect(told.at(-1)).toEqual({});
   });
 
-  test("that nobody is heard also after a restart, until somebody is: no restart mends a port", () => {
+  test("stays isolated across a restart until a host replies, since a restart does not fix a port", () => {
     const { state } = once(ownLease({ eth0: false }));
     expect(connectivityToPublish(state)).toEqual({ eth0: false });
     const later = once(ownLease({ eth0: false }), hears(true));
     expect(connectivityToPublish(later.state)).toEqual({ eth0: true });
   });
 
-  test("and never that somebody is heard because a former process did", () => {
+  test("is never inherited as connected from a previous process", () => {
     expect(connectivityToPublish(once(ownLease({ eth0: true })).state)).toEqual({});
   });
 });
 
-describe("of itself the node holds", () => {
-  test("that it is isolated as soon as it knows it", () => {
+describe("the node's own view", () => {
+  test("is isolated as soon as the detector reports it", () => {
     expect(connectivityForElection(once(ownLease({ eth0: true }), hears(true), hears(false, 3_000)).state)).toEqual({
       eth0: false,
     });
   });
 
-  test("and until the others can know that it is no longer: else it would come first for itself, and last for them", () => {
+  test("stays isolated until peers can see the recovery, so that all nodes agree on the order", () => {
     const recovered = [hears(true), ownLease({ eth0: true }), hears(false), ownLease({ eth0: false }), hears(true)];
     expect(connectivityForElection(once(...recovered).state)).toEqual({ eth0: false });
     expect(connectivityForElection(once(...recovered, ownLease({ eth0: true })).state)).toEqual({ eth0: true });
   });
 
-  test("and its candidates are put in order anew when its Lease says it, though nothing else has changed", () => {
+  test("recomputes the candidate order when only its Lease's connectivity changes", () => {
     const ownOf = (state: SpeakerState) => state.placements.get(ADDRESS)?.ordered.map((one) => one.hasConnectivity);
     const back = [hears(true), hears(false), ownLease({ eth0: false }), hears(true)];
     expect(ownOf(once(...back).state)).toEqual([false]);
     expect(ownOf(once(...back, ownLease({ eth0: true })).state)).toEqual([true]);
   });
 
-  test("when anybody was last heard, by the clock of the main thread", () => {
+  test("keeps the time of the last reply on the main thread's clock", () => {
     const { state } = once(hears(true), hears(false, 150));
     expect(state.connectivity.get("eth0")).toEqual({ connected: false, sinceMs: 1_000, lastReplyMs: 1_050 });
   });
 
-  test("the metric counts the interface, verdict or not", () => {
+  test("counts the isolated interface in the metric, even without a verdict", () => {
     expect(isolatedInterfaces(once(hears(true)).state)).toEqual([]);
     expect(isolatedInterfaces(once(hears(true), hears(false)).state)).toEqual(["eth0"]);
   });
 
-  test("what is told of an interface that nothing is asked on any more is late", () => {
+  test("ignores a late report for an interface that is no longer probed", () => {
     expect(connectivityToPublish(once(linked(false), hears(true)).state)).toEqual({});
   });
 });

@@ -49,7 +49,7 @@ function observer(): Observer {
   return one;
 }
 
-test("a fresh Lease counts, one that has run out does not, and does again when it is renewed", () => {
+test("a peer counts while its Lease is fresh, not once it expires, and again when it is renewed", () => {
   const one = observer();
   expect(one.counts).toEqual(["fresh", true]);
   one.goOn(LEASE_EXPIRY_MS + 3_000);
@@ -58,14 +58,14 @@ test("a fresh Lease counts, one that has run out does not, and does again when i
   expect(one.counts).toEqual(["fresh", true]);
 });
 
-test("a Lease that was given up does not count", () => {
+test("a released Lease does not count", () => {
   const one = observer();
   one.now += 1_000;
   one.renew("n2", "");
   expect(one.counts).toEqual(["released", false]);
 });
 
-test("one that had run out before the API server was lost does not count in the outage, nor when ages are counted anew", () => {
+test("a Lease that expired before an API outage does not count during it, or when ages restart afterwards", () => {
   const one = observer();
   one.goOn(LEASE_EXPIRY_MS + 3_000);
   one.tell({ type: "pulse-lost" });
@@ -78,7 +78,7 @@ test("one that had run out before the API server was lost does not count in the 
   expect(one.look()).toBe(false);
 });
 
-test("what another node writes in the Lease of one that had run out does not make it count again", () => {
+test("another node's write to an expired Lease does not make it count again", () => {
   const one = observer();
   one.goOn(LEASE_EXPIRY_MS + 3_000);
   one.tell({ type: "pulse-lost" });
@@ -92,7 +92,7 @@ test("what another node writes in the Lease of one that had run out does not mak
   expect(one.counts).toEqual(["fresh", false]);
 });
 
-test("one that was fresh before counts on in the outage, whatever has become of its node", () => {
+test("a Lease that was fresh before an outage counts throughout it", () => {
   const one = observer();
   one.tell({ type: "pulse-lost" });
   one.now += 30_000;

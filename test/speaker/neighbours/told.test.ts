@@ -25,20 +25,20 @@ function stateOf(...messages: readonly FromWorker[]): SpeakerState {
 const plugged: FromWorker = { type: "links", links: [link("n1", true)] };
 const unplugged: FromWorker = { type: "links", links: [link("n1", false)] };
 
-describe("what was found on a wire is forgotten with the own cable", () => {
-  test("it is kept while the cable is in", () => {
+describe("a verdict and this node's own carrier", () => {
+  test("the verdict is kept while there is carrier", () => {
     expect(stateOf(plugged, VERDICT, plugged).verdicts.size).toBe(1);
   });
 
-  test("and does not come back with the cable", () => {
+  test("the verdict is discarded on carrier loss and does not return with the carrier", () => {
     expect(stateOf(plugged, VERDICT, unplugged, plugged).verdicts.size).toBe(0);
   });
 
-  test("nor does one that was told before the detector knew of it", () => {
+  test("a verdict reported before the detector noticed the carrier loss is discarded too", () => {
     expect(stateOf(plugged, unplugged, VERDICT, plugged).verdicts.size).toBe(0);
   });
 
-  test("the end of the interface itself is one as well", () => {
+  test("removing the interface discards the verdict", () => {
     expect(stateOf(plugged, VERDICT, { type: "links", links: [] }, plugged).verdicts.size).toBe(0);
   });
 });

@@ -66,41 +66,53 @@ function stateOf({ kind = "gone", seen, stations, lease = "fresh", ...rest }: Ca
   };
 }
 
-describe("what proves a verdict", () => {
+describe("whether a verdict is proven", () => {
   test.each<readonly [string, Case, boolean]>([
-    ["another station answered, and more than half are seen", { seen: 3, stations: 4 }, true],
-    ["half of them is not more than half: the other side of a split may see as many", { seen: 2, stations: 4 }, false],
-    ["less than half while the Lease is fresh", { seen: 2, stations: 5 }, false],
-    ["less than half, but the Lease has run out", { seen: 2, stations: 5, lease: "expired" }, true],
-    ["less than half without the API: nobody else can be told", { seen: 2, stations: 5, apiUp: false }, true],
-    ["less than half while the watch shows nothing", { seen: 2, stations: 5, judging: false }, true],
-    ["nobody else heard: isolated", { seen: 1, stations: 4 }, false],
-    ["nobody else heard, whatever the Lease says", { seen: 1, stations: 4, lease: "expired" }, false],
-    ["two stations and nothing else, the Lease renewed a second ago", { seen: 1, stations: 2 }, false],
-    ["two stations and nothing else, a renewal is missing", { seen: 1, stations: 2, unchangedMs: 4_700 }, true],
-    ["whose Lease is not fresh proves the hearing, not the side", { seen: 1, stations: 4, beside: 3 }, false],
+    ["yes: a witness replied and a majority is reachable", { seen: 3, stations: 4 }, true],
+    ["no: exactly half is reachable, as it may be on the other side of a partition", { seen: 2, stations: 4 }, false],
+    ["no: a minority is reachable and the Lease is fresh", { seen: 2, stations: 5 }, false],
+    ["yes: a minority is reachable but the Lease has expired", { seen: 2, stations: 5, lease: "expired" }, true],
+    ["yes: a minority is reachable and the API server is not", { seen: 2, stations: 5, apiUp: false }, true],
+    ["yes: a minority is reachable and the watch is stale", { seen: 2, stations: 5, judging: false }, true],
+    ["no: this node is isolated", { seen: 1, stations: 4 }, false],
+    ["no: this node is isolated, even though the Lease has expired", { seen: 1, stations: 4, lease: "expired" }, false],
+    ["no: only two hosts, and the Lease was renewed a second ago", { seen: 1, stations: 2 }, false],
+    ["yes: only two hosts, and a renewal is missing", { seen: 1, stations: 2, unchangedMs: 4_700 }, true],
+    ["no: non-voting witnesses prove connectivity but not a majority", { seen: 1, stations: 4, beside: 3 }, false],
     [
-      "its hearing is enough when the judged Lease has run out",
+      "yes: a non-voting witness replied and the suspect's Lease has expired",
       { seen: 1, stations: 4, beside: 1, lease: "expired" },
       true,
     ],
-    ["its hearing is enough without the API", { seen: 1, stations: 2, beside: 1, apiUp: false, judging: false }, true],
-    ["two that count, another heard: as of two stations", { seen: 1, stations: 2, beside: 1 }, false],
-    ["the same, a renewal is missing", { seen: 1, stations: 2, beside: 1, unchangedMs: 4_700 }, true],
-    ["a silent speaker's node answers: that is hearing enough", { kind: "silent", seen: 1, stations: 4 }, true],
-    ["one silent address, the others answered", { kind: "addresses", seen: 1, stations: 2 }, true],
+    [
+      "yes: a non-voting witness replied and the API server is unreachable",
+      { seen: 1, stations: 2, beside: 1, apiUp: false, judging: false },
+      true,
+    ],
+    ["no: two voting hosts, a non-voting witness and a fresh Lease", { seen: 1, stations: 2, beside: 1 }, false],
+    [
+      "yes: two voting hosts, a non-voting witness and a missing renewal",
+      { seen: 1, stations: 2, beside: 1, unchangedMs: 4_700 },
+      true,
+    ],
+    [
+      "yes: the unresponsive speaker's node replies, which proves connectivity",
+      { kind: "silent", seen: 1, stations: 4 },
+      true,
+    ],
+    ["yes: one address is unresponsive and the others reply", { kind: "addresses", seen: 1, stations: 2 }, true],
   ])("%s", (_, one, proven) => {
     expect(evaluateVerdicts(stateOf(one), NOW).get(KEY)?.actionable).toBe(proven);
   });
 });
 
-test("one that is not told again for three seconds has ended", () => {
+test("a verdict expires unless it is repeated within three seconds", () => {
   const state = stateOf({ seen: 3, stations: 4 });
   expect(evaluateVerdicts(state, NOW - 500 + VERDICT_TTL_MS).size).toBe(1);
   expect(evaluateVerdicts(state, NOW - 499 + VERDICT_TTL_MS).size).toBe(0);
 });
 
-test("another process of that node was not judged", () => {
+test("a verdict does not apply to a new process on that node", () => {
   const state = stateOf({ seen: 3, stations: 4 });
   const before = state.peers.get("n2");
   if (before?.speaker === undefined) throw new Error("the peer is missing");
@@ -108,7 +120,7 @@ test("another process of that node was not judged", () => {
   expect(evaluateVerdicts({ ...state, peers: new Map([["n2", restarted]]) }, NOW).size).toBe(0);
 });
 
-test("isolated: by interface, only where somebody else could have answered", () => {
+test("isolation is per interface, and only where another host could have replied", () => {
   expect(isolatedInterfaces(stateOf({ seen: 1, stations: 4 }))).toEqual(["eth0"]);
   expect(isolatedInterfaces(stateOf({ seen: 2, stations: 4 }))).toEqual([]);
   expect(isolatedInterfaces(stateOf({ seen: 1, stations: 2 }))).toEqual([]);

@@ -4,7 +4,7 @@ import { initialSpeakerState } from "../../../speaker/node/initial.ts";
 import type { SpeakerInput } from "../../../speaker/node/state.ts";
 import { stepSpeaker } from "../../../speaker/node/step.ts";
 
-test("the Leases each time, everything else once a minute: a server that is late could do nothing else", () => {
+test("relists Leases every time but other resources once a minute, so as not to overload a slow server", () => {
   let state = initialSpeakerState("n1", "i-n1", 0);
   const doubts: (readonly [number, boolean])[] = [];
   for (let now = 1_000; now <= 70_000; now += 1_000) {

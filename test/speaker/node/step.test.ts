@@ -25,8 +25,8 @@ const names = (effects: readonly SpeakerEffect[]): readonly string[] =>
 
 const HOLDING = run([...KNOWN, seen(record("n1", 3))]);
 
-describe("what goes to the worker", () => {
-  test("nothing before everything is known: a half-read world excludes the wrong nodes", () => {
+describe("messages to the worker", () => {
+  test("sends nothing until synced, since partial data would exclude the wrong nodes", () => {
     for (let missing = 0; missing < KNOWN.length; missing++) {
       const input = KNOWN[missing];
       if (input?.type !== "synced" && input?.type !== "own-lease" && input?.type !== "worker") continue;
@@ -35,14 +35,14 @@ describe("what goes to the worker", () => {
     }
   });
 
-  test("the interfaces to listen on, the table, and then what is announced under it", () => {
+  test("sends the interfaces to listen on, then the table, then the announcements", () => {
     expect(names(HOLDING.effects)).toEqual(["facts", "listen", "table", "announce", "moved", "watch"]);
     expect(HOLDING.effects[2]).toMatchObject({
       message: { generation: 1, entries: [{ address: ADDRESS, interface: "eth0" }] },
     });
   });
 
-  test("at rest nothing: renewals of others, ticks, nodes that did not change", () => {
+  test("sends nothing for peer renewals, ticks or unchanged nodes", () => {
     const quiet = on(
       HOLDING.state,
       HOLDING.now + 500,
@@ -55,7 +55,7 @@ describe("what goes to the worker", () => {
     expect(quiet.state.generation).toBe(1);
   });
 
-  test("endpoints of Services without an address, however many change: nothing is decided, and nothing sent", () => {
+  test("ignores endpoint changes of Services without an address", () => {
     const changed = Array.from({ length: 5_000 }, (_, at): SpeakerInput => {
       return { type: "endpoints", service: `loud/s${at}`, endpoints: endpointsOn([`n${1 + (at % 2)}`]) };
     });
@@ -65,12 +65,12 @@ describe("what goes to the worker", () => {
     expect(flooded.state.placements).toBe(HOLDING.state.placements);
   });
 
-  test("the condition waits for the worker's word", () => {
+  test("writes the condition only after the worker confirms", () => {
     const applied = on(HOLDING.state, HOLDING.now + 1, worker({ type: "applied", generation: 1 }));
     expect(applied.effects).toMatchObject([{ type: "condition", claim: { type: "Announced", status: "True" } }]);
   });
 
-  test("an address that is gone leaves the table, and the state of it goes too", () => {
+  test("removes a deleted address from the table and drops its state", () => {
     const gone = on(HOLDING.state, HOLDING.now + 1, seen(undefined));
     expect(gone.effects).toMatchObject([
       { type: "worker", message: { type: "listen", interfaces: [] } },
@@ -81,7 +81,7 @@ describe("what goes to the worker", () => {
     expect([gone.state.addresses.size, gone.state.placements.size, gone.state.vipNames.size]).toEqual([0, 0, 0]);
   });
 
-  test("begun and ended in one batch: nothing is announced, and yet the generation moves on", () => {
+  test("announces nothing for an address started and stopped in one batch, but advances the generation", () => {
     const both = run([...KNOWN, seen(record("n2", 3))], [seen(record("n1", 4)), seen(record("n2", 5))]);
     expect(names(both.effects)).toEqual(["table", "yielded"]);
     expect(both.state.table).toEqual([]);
@@ -92,7 +92,7 @@ describe("what goes to the worker", () => {
     expect(names(both.effects)).toEqual(["listen", "watch"]);
   });
 
-  test("fenced: an empty table first, then the resume, then a read of each record; what is confirmed is answered", () => {
+  test("after a fence, sends an empty table, resumes, reads each record and announces the confirmed ones", () => {
     const fenced = on(
       HOLDING.state,
       HOLDING.now + 1,
@@ -105,7 +105,7 @@ describe("what goes to the worker", () => {
     expect(names(on(fenced.state, HOLDING.now + 5, read).effects)).toEqual(["table", "announce"]);
   });
 
-  test("probes of all addresses have numbers of the node, and their answers find the address", () => {
+  test("gives probes node-wide IDs and routes each result to its address", () => {
     const other = { ...virtualIP("10.0.0.101", 11) };
     const start = run(KNOWN, [
       seen(undefined),
@@ -126,18 +126,18 @@ describe("what goes to the worker", () => {
   });
 });
 
-describe("how a speaker goes", () => {
+describe("shutdown", () => {
   const shutdown = on(HOLDING.state, HOLDING.now + 1, { type: "shutdown" });
   const event = (name: "leaving" | "handed-over" | "successor-acting" | "ended"): SpeakerInput => ({
     type: "lease-event",
     event: name,
   });
 
-  test("the heartbeat is asked which way; nothing is given up before", () => {
+  test("consults the heartbeat before giving anything up", () => {
     expect(shutdown.effects).toEqual([{ type: "heartbeat", input: "shutdown" }]);
   });
 
-  test("leaving: waits for those who read that in the Lease, then hands over, waits for the silence, gives the Lease up, ends", () => {
+  test("waits for peers to see the leaving mark, hands over, waits for the withdrawal, releases the Lease and exits", () => {
     const marked = on(shutdown.state, HOLDING.now + 2, event("leaving"));
     expect(marked.effects).toEqual([]);
     const leaving = on(marked.state, HOLDING.now + 1_002, { type: "tick" });
@@ -165,7 +165,7 @@ describe("how a speaker goes", () => {
     expect(ended.effects).toEqual([{ type: "exit", reason: "handed-over" }]);
   });
 
-  test("leaving: a successor that is heard ends it, without a record by this process", () => {
+  test("exits without writing a record when a successor announces", () => {
     const marked = on(shutdown.state, HOLDING.now + 2, event("leaving"));
     const heard = on(
       marked.state,
@@ -177,7 +177,7 @@ describe("how a speaker goes", () => {
     expect(silent.effects).toEqual([{ type: "heartbeat", input: "release" }]);
   });
 
-  test("the next instance takes over: answers on for a second after it acts, and writes nothing", () => {
+  test("keeps replying for a second after the next instance becomes active, and writes nothing", () => {
     const given = on(shutdown.state, HOLDING.now + 2, event("handed-over"));
     // A process that has handed over its Lease does not take over addresses either.
     expect(given.state.view.shutdownRequested).toBe(true);
@@ -190,7 +190,7 @@ describe("how a speaker goes", () => {
     ]);
   });
 
-  test("the next instance comes to wait after the mark: it gets everything all the same, and nothing is passed on", () => {
+  test("gives everything to a next instance that appears after the leaving mark", () => {
     const marked = on(shutdown.state, HOLDING.now + 2, event("leaving"));
     const given = on(marked.state, HOLDING.now + 600, event("handed-over"));
     const acting = on(given.state, HOLDING.now + 700, event("successor-acting"), event("ended"));
@@ -204,8 +204,8 @@ describe("how a speaker goes", () => {
 
   test.each([
     ["no API", [{ type: "api", up: false } as SpeakerInput]],
-    ["a hand-over nobody answers", []],
-  ])("%s: ends after ten seconds all the same", (_name, inputs) => {
+    ["an unanswered hand-over", []],
+  ])("%s: still exits after ten seconds", (_name, inputs) => {
     let done = on(shutdown.state, HOLDING.now + 2, ...inputs);
     const reasons: string[] = [];
     for (let afterMs = 250; afterMs <= 13_000; afterMs += 250) {
@@ -217,13 +217,13 @@ describe("how a speaker goes", () => {
     expect(reasons).toEqual(["deadline 10250"]);
   });
 
-  test("another instance in the Lease: silent, and out", () => {
+  test("withdraws and exits when the Lease names another instance", () => {
     const lost = on(HOLDING.state, HOLDING.now + 1, { type: "own-lease", phase: "lost", adopted: false });
     expect(names(lost.effects)).toEqual(["exit", "table", "yielded"]);
     expect(lost.state.table).toEqual([]);
   });
 
-  test("a process that only waited goes without a word", () => {
+  test("a process that was only waiting exits without sending anything", () => {
     const waiting = run(KNOWN.filter((one) => one.type !== "own-lease"));
     const asked = on(waiting.state, waiting.now + 1, { type: "shutdown" });
     expect(on(asked.state, waiting.now + 50, event("ended")).effects).toEqual([
@@ -235,8 +235,8 @@ describe("how a speaker goes", () => {
   });
 });
 
-describe("a stop of the process (S3)", () => {
-  test("a record that waited in the watch meanwhile is read before it is answered", () => {
+describe("after a stall", () => {
+  test("reads a record that was queued in the watch before announcing it", () => {
     const idle = run([...KNOWN, seen(record("n2", 3))]);
     const late = on(idle.state, idle.now + 20_000, seen(record("n1", 4, "n2")));
     expect(names(late.effects)).toEqual(["read"]);

@@ -4,7 +4,7 @@ import { initialAddressState } from "../../../speaker/election/state.ts";
 import { announceHeldAddressesOnce } from "../../../speaker/node/table.ts";
 import { virtualIP } from "../../sim/world/objects.ts";
 
-test("each address that the node holds by record, wherever it is answered; none that is on its way", () => {
+test("re-announces each address that the record gives this node, on all its interfaces, but none that is moving", () => {
   const holder = { instance: "i", interface: "eth0", mac: "", epoch: 1, from: "", since: "", reason: "first-holder" };
   const one = (address: string, node: string) =>
     initialAddressState({ ...virtualIP(address, 1), holder: { ...holder, node } }, 0);

@@ -18,7 +18,7 @@ import {
 
 describe("the ring of watchers", () => {
   test.each([2, 3, 4, 30, 300])(
-    "of %i nodes each watches three and is watched by three, or by all of fewer",
+    "with %i nodes, each watches and is watched by three, or by all others if there are fewer",
     (count) => {
       const names = Array.from({ length: count }, (_, index) => `node-${index}`);
       const watchers = new Map<string, number>(names.map((name) => [name, 0]));
@@ -36,7 +36,7 @@ describe("the ring of watchers", () => {
   );
 });
 
-describe("the ring, some being no part of it (E17)", () => {
+describe("the ring with non-members", () => {
   const names = Array.from({ length: 30 }, (_, index) => `node-${index}`);
   const [living, idle] = [names.slice(0, 12), names.slice(12)];
   const watchedOf = (name: string, beside: readonly string[]) =>
@@ -46,11 +46,11 @@ describe("the ring, some being no part of it (E17)", () => {
       beside,
     );
 
-  test.each(idle)("%s is watched by three of those that are", (one) => {
+  test.each(idle)("%s is watched by three members", (one) => {
     expect(living.filter((name) => watchedOf(name, [one]).has(one))).toHaveLength(WATCHERS_PER_NODE);
   });
 
-  test("those that are watch each other as if the rest were not there", () => {
+  test("members watch each other as if the non-members did not exist", () => {
     for (const name of living) {
       const alone = watchedOf(name, []);
       const both = watchedOf(name, idle);
@@ -59,12 +59,12 @@ describe("the ring, some being no part of it (E17)", () => {
     }
   });
 
-  test("one alone watches three of many", () => {
+  test("a sole member watches three of many non-members", () => {
     expect(nodesWatchedBy("node-0", [], idle).size).toBe(MAX_WATCHED_NON_VOTERS);
   });
 });
 
-describe("a speaker's plan among nodes that are off", () => {
+describe("a speaker's plan when some nodes are down", () => {
   const NAMES = ["n1", "n2", "n3", "n4", "n5"];
 
   function planAfter(end: (cluster: Cluster, node: string) => void) {
@@ -81,16 +81,16 @@ describe("a speaker's plan among nodes that are off", () => {
 
   test.each([
     ["off", (cluster: Cluster, node: string) => cluster.retire(node)],
-    ["without a speaker", (cluster: Cluster, node: string) => cluster.kill(node)],
-    ["with its cable out here", (cluster: Cluster, node: string) => cluster.unplug(node)],
-  ])("%s: it is a station still, does not count, and is not in the ring", (_, end) => {
+    ["a node without a speaker", (cluster: Cluster, node: string) => cluster.kill(node)],
+    ["a node without carrier on this segment", (cluster: Cluster, node: string) => cluster.unplug(node)],
+  ])("%s is still a target, but does not count and is not in the ring", (_, end) => {
     const stations = planAfter(end);
     expect(stations.map((one) => [one.node, one.countsForQuorum, one.watched])).toEqual(
       NAMES.slice(1).map((node) => [node, node !== "n5", node !== "n5"]),
     );
   });
 
-  test("all of them living, each counts", () => {
+  test("every node counts when all are alive", () => {
     const stations = planAfter(() => {});
     expect(stations.map((one) => one.countsForQuorum)).toEqual([true, true, true, true]);
   });
@@ -101,7 +101,7 @@ describe("the plan of a speaker", () => {
   cluster.run(8_000);
   const planOf = (node: string) => JSON.parse(cluster.processes.get(node)?.[0]?.state.sentWatchPlan.text ?? "{}");
 
-  test("every address of a node is asked for by the two others, with the MAC of the record, and nobody watches itself", () => {
+  test("the two other nodes probe each address of a node at the record's MAC, and no node watches itself", () => {
     for (const node of cluster.names) {
       const [segment] = planOf(node).segments;
       const held = cluster.names
@@ -116,13 +116,13 @@ describe("the plan of a speaker", () => {
     }
   });
 
-  test("the gateway is a station without targets", () => {
+  test("the gateway is a target without VIPs", () => {
     const gateway = planOf("n1").segments[0].targets.at(-1);
     expect(gateway).toMatchObject({ node: "", address4: "10.0.0.254", vips: [], watched: false });
   });
 });
 
-describe("the plan where the interface has no IPv4 address and no network", () => {
+describe("the plan for an interface without an IPv4 address or subnet", () => {
   const NODES = ["n1", "n2", "n3", "n4", "n5", "n6"];
   const vip = virtualIP("10.0.0.100", 10);
   const held = {
@@ -179,7 +179,7 @@ describe("the plan where the interface has no IPv4 address and no network", () =
     return JSON.parse(state.sentWatchPlan.text).segments.flatMap((one: { targets: readonly unknown[] }) => one.targets);
   }
 
-  test("the ring has every node whose interface has the same name, and three of them watch the holder (E6)", () => {
+  test("the ring has every node with the same interface name, and three of them watch the holder", () => {
     const others = NODES.filter((node) => node !== "n1");
     for (const node of NODES) {
       const stations = stationsOf(node, () => "eth0").map((one) => one.node);
@@ -189,16 +189,16 @@ describe("the plan where the interface has no IPv4 address and no network", () =
     expect(watchers).toHaveLength(WATCHERS_PER_NODE);
   });
 
-  test("an alternative name is one as well", () => {
+  test("an alternative interface name matches too", () => {
     const stations = stationsOf("n2", () => "enp1s0", ["eth0"]).map((one) => one.node);
     expect(stations).toEqual(NODES.filter((other) => other !== "n2"));
   });
 
-  test("each is known by the MACs of its bond too, as its Lease has them", () => {
+  test("each target also has the bond MACs from its Lease", () => {
     expect(stationsOf("n2", () => "eth0").map((one) => one.bondMacs)).toEqual(NODES.slice(1).map(() => bondMacs));
   });
 
-  test("another name tells nothing; the holder is a station whatever it is called", () => {
+  test("a different name does not match, but the holder is a target whatever its interface is called", () => {
     const names = (other: string) => (other === "n1" || other === "n3" ? "eth9" : "eth0");
     expect(stationsOf("n2", names).map((one) => one.node)).toEqual(["n1", "n4", "n5", "n6"]);
   });

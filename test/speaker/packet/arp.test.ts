@@ -51,12 +51,12 @@ const RECORDED: readonly (readonly [string, string, ArpPacket])[] = [
 
 describe.each(RECORDED)("the recorded frame %s", (name, destination, packet) => {
   const bytes = frame(name);
-  test("is read", () => {
+  test("is decoded", () => {
     const header = decodeEthernet(bytes, 0, bytes.length);
     expect(header).toEqual({ ok: true, value: { destination, source: packet.senderMac, etherType: ETHER_TYPE_ARP } });
     expect(decodeArp(bytes, 14, bytes.length)).toEqual({ ok: true, value: packet });
   });
-  test("is written, up to its padding", () => {
+  test("is encoded identically, apart from padding", () => {
     const out = new Uint8Array(64).fill(0xee);
     const at = encodeEthernet({ destination, source: packet.senderMac, etherType: ETHER_TYPE_ARP }, out, 3);
     expect(encodeArp(packet, out, at)).toBe(3 + 14 + ARP_BYTES);
@@ -80,18 +80,18 @@ const BROKEN: readonly (readonly [string, string, string])[] = [
   ["sender MAC multicast", "arp-sender-mac", GOOD.replace("02000000000a", "01005e000001")],
 ];
 
-describe("broken ARP", () => {
-  test("the table begins with a good packet", () => {
+describe("malformed ARP", () => {
+  test("the packet that the cases modify is valid", () => {
     expect(validateArp(hex(GOOD), 0, 28)).toBeUndefined();
   });
   test.each(BROKEN)("%s is %s", (_what, reason, text) => {
     const bytes = hex(text);
     expect(decodeArp(bytes, 0, bytes.length)).toEqual({ ok: false, reason });
   });
-  test("a frame without a whole Ethernet header", () => {
+  test("drops a frame without a complete Ethernet header", () => {
     expect(decodeEthernet(new Uint8Array(13), 0, 13)).toEqual({ ok: false, reason: "ethernet-short" });
   });
-  test("every truncation of a recorded frame is a named drop", () => {
+  test("drops every truncation of a recorded frame with a reason", () => {
     const bytes = frame("arp-request");
     for (let end = 14; end < 42; end++) expect(validateArp(bytes, 14, end)).toBe("arp-short");
   });
@@ -103,7 +103,7 @@ test("the reply to a recorded request is byte for byte what the kernel sent", ()
   expect(toHex(out.subarray(8))).toBe(toHex(frame("arp-reply")));
 });
 
-test("the reply to a probe goes to the asker, with 0.0.0.0 as its target address", () => {
+test("the reply to a probe goes to its sender, with 0.0.0.0 as the target address", () => {
   const out = new Uint8Array(42);
   writeArpReply(frame("arp-probe"), 14, hex(B), out, 0);
   expect(toHex(out.subarray(0, 6))).toBe("02000000000a");

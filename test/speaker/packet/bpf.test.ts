@@ -16,7 +16,7 @@ const ARP: readonly Case[] = [
   ["a probe", "arp-probe", BROADCAST, OWN, true],
   ["an announcement", "arp-gratuitous-reply", BROADCAST, OWN, true],
   ["a flooded unicast, or another VLAN", "arp-request", OTHERHOST, OWN, false],
-  ["a frame that leaves", "arp-request", OUTGOING, OWN, false],
+  ["an outgoing frame", "arp-request", OUTGOING, OWN, false],
   ["a looped frame", "arp-request", LOOPBACK, OWN, false],
   ["a frame of our own on another interface", "arp-request", BROADCAST, [...OWN, SENDER], false],
   ["a request with no own MAC known", "arp-request", BROADCAST, [], true],
@@ -29,7 +29,7 @@ const ND: readonly Case[] = [
   ["an advertisement", "na-solicited", HOST, OWN, true],
   ["an advertisement to all nodes", "na-unsolicited", MULTICAST, OWN, true],
   ["a flooded unicast", "ns-unicast-nud", OTHERHOST, OWN, false],
-  ["a frame that leaves", "ns-multicast", OUTGOING, OWN, false],
+  ["an outgoing frame", "ns-multicast", OUTGOING, OWN, false],
   ["a frame of our own on another interface", "ns-multicast", MULTICAST, [SENDER, ...OWN], false],
   ["ARP", "arp-request", BROADCAST, OWN, false],
 ];
@@ -38,10 +38,10 @@ const MLD: readonly Case[] = [
   ["a query", "mld-v2-query", MULTICAST, OWN, true],
   ["a query about a group", "mld-v2-group-query", MULTICAST, OWN, true],
   ["a query of version 1", "mld-v1-query", MULTICAST, OWN, true],
-  ["a query to this station", "mld-v2-query", HOST, OWN, true],
+  ["a query to this host", "mld-v2-query", HOST, OWN, true],
   ["a query of a bridge of this node", "mld-v2-query", HOST, [...OWN, "02:00:00:00:00:0b"], true],
-  ["a query that leaves", "mld-v2-query", OUTGOING, OWN, false],
-  ["a flooded query for another station", "mld-v2-query", OTHERHOST, OWN, false],
+  ["an outgoing query", "mld-v2-query", OUTGOING, OWN, false],
+  ["a flooded query for another host", "mld-v2-query", OTHERHOST, OWN, false],
   ["a report", "mld-v2-joined", MULTICAST, OWN, false],
   ["a report of version 1", "mld-v1-report", MULTICAST, OWN, false],
   ["done", "mld-v1-done", MULTICAST, OWN, false],
@@ -53,10 +53,10 @@ test.each(MLD)("ND filter, listener discovery: %s (%s)", (_what, name, type, own
 test.each([
   ["another next header", 20, 60],
   ["hop limit 2", 21, 2],
-  ["TCP behind the options", 54, 6],
+  ["TCP after the options", 54, 6],
   ["longer options", 55, 1],
-  ["an echo behind the options", 62, 128],
-  ["a solicitation behind the options", 62, 135],
+  ["an echo after the options", 62, 128],
+  ["a solicitation after the options", 62, 135],
 ])("a query with %s is dropped", (_what, at, value) => {
   expect(runBpf(ndFilter(ETH0, OWN), frame("mld-v2-query").with(at, value), MULTICAST, ETH0)).toBe(0);
 });
@@ -68,7 +68,7 @@ test.each(ND)("ND filter: %s (%s)", (_what, name, type, own, passes) => {
   expect(runBpf(ndFilter(ETH0, own), frame(name), type, ETH0) > 0).toBe(passes);
 });
 
-test("what the kernel has handed on to a device on top of this interface (VLAN, macvlan, bond) is dropped", () => {
+test("drops frames that the kernel passed to an upper device (VLAN, macvlan, bond)", () => {
   for (const [filter, name, type] of [
     [arpFilter(ETH0, OWN), "arp-request", BROADCAST],
     [ndFilter(ETH0, OWN), "ns-multicast", MULTICAST],
@@ -102,7 +102,7 @@ describe("fields", () => {
     bytes[at] = value;
     expect(runBpf(filter, bytes, MULTICAST, ETH0)).toBe(0);
   });
-  test("an own MAC only inside the ARP packet is dropped too", () => {
+  test("drops a frame with a local MAC only in the ARP payload", () => {
     const bytes = frame("arp-request");
     bytes.set(hex(OWN[0] ?? ""), 22);
     expect(runBpf(arpFilter(ETH0, OWN), bytes, BROADCAST, ETH0)).toBe(0);
@@ -112,7 +112,7 @@ describe("fields", () => {
       expect(runBpf(arpFilter(ETH0, []), frame("arp-request").subarray(0, length), BROADCAST, ETH0)).toBe(0);
     }
   });
-  test("each of as many own MACs as there may be is dropped, their neighbours are not", () => {
+  test("drops each of the maximum number of local MACs, but not adjacent MACs", () => {
     const macs = Array.from({ length: MAX_OWN_MACS }, (_, i) => `02:00:00:00:01:${i.toString(16).padStart(2, "0")}`);
     const bytes = frame("arp-request");
     const passes = Array.from({ length: MAX_OWN_MACS + 1 }, (_, i) => {

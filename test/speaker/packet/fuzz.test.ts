@@ -79,7 +79,7 @@ const index = buildIndex({
 }).index;
 
 describe("decoders", () => {
-  test("Ethernet: a header or too short, and what was decoded is encoded the same", () => {
+  test("Ethernet: returns a header that round-trips, or too short", () => {
     each(
       (dice) => spoiled(dice, frames),
       (input) => {
@@ -94,7 +94,7 @@ describe("decoders", () => {
     );
   });
 
-  test("ARP: a value or a known reason, and a value is encoded to the bytes that it came from", () => {
+  test("ARP: returns a packet that round-trips, or a known drop reason", () => {
     each(
       (dice) => spoiled(dice, payloads),
       (input) => {
@@ -108,7 +108,7 @@ describe("decoders", () => {
     );
   });
 
-  test("neighbour discovery: a value or a known reason, and a value stays the same through encoding and decoding", () => {
+  test("neighbour discovery: returns a message that round-trips, or a known drop reason", () => {
     each(
       (dice) => spoiledFrame(dice, frames).slice(14),
       (input) => {
@@ -123,7 +123,7 @@ describe("decoders", () => {
     );
   });
 
-  test("redirects: one or none, and one says where its target stands", () => {
+  test("redirects: returns nothing, or a redirect with the offset of its target", () => {
     const redirect = recorded.get("redirect") as Uint8Array;
     let read = 0;
     each(
@@ -142,7 +142,7 @@ describe("decoders", () => {
     expect(read).toBeGreaterThan(RUNS / 10);
   });
 
-  test("echo: an answer or none, whatever the lengths in its header say", () => {
+  test("echo: returns a result whatever the lengths in the header", () => {
     const echoes: readonly Echo[] = [4, 6].map((family) => ({
       family: family as 4 | 6,
       identifier: 0x1234,
@@ -178,7 +178,7 @@ describe("the responder", () => {
     alarm: answered(bytes, at, end).outcome === "not-held-here" ? detectAlarm(index, bytes, at, end) : undefined,
   });
 
-  test("answers a spoiled frame only with a whole, valid reply in its place, for an address of its own", () => {
+  test("replies to a mutated frame only with a complete, valid frame for an address that it holds", () => {
     const seen = new Set<string>();
     each(
       (dice) => spoiledFrame(dice, frames),
@@ -242,7 +242,7 @@ describe("the responder", () => {
     }
   });
 
-  longTest("one wrong bit in an IPv6 packet, and it says nothing: the checksum covers it, or a check does", () => {
+  longTest("ignores an IPv6 packet with one flipped bit, caught by the checksum or by validation", () => {
     // The Ethernet header, traffic class and flow label are not protected.
     const unprotected = (bit: number) => bit < 14 * 8 || (bit >= 14 * 8 + 4 && bit < 18 * 8);
     for (const [name, whole] of recorded) {
@@ -257,7 +257,7 @@ describe("the responder", () => {
     }
   });
 
-  test("every value of the payload length of a solicitation but the right one is dropped", () => {
+  test("drops a solicitation with any wrong payload length", () => {
     const whole = recorded.get("ns-multicast") as Uint8Array;
     const right = ((whole[18] as number) << 8) | (whole[19] as number);
     for (let value = 0; value <= 0xffff; value++) {
@@ -268,7 +268,7 @@ describe("the responder", () => {
     }
   });
 
-  test("every length of an option but the right one is dropped", () => {
+  test("drops a solicitation with any wrong option length", () => {
     const whole = recorded.get("ns-multicast") as Uint8Array;
     for (let value = 0; value <= 0xff; value++) {
       const bytes = whole.slice();

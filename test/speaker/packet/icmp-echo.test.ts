@@ -8,7 +8,7 @@ const IP_HEADER = "4500001c000040004001b6d5c0000214c000020a";
 const REPLY4 = `${IP_HEADER}0000edc412340007`;
 const REPLY6 = "8100000012340007";
 
-test("requests, ICMP with its checksum, ICMPv6 without", () => {
+test("encodes requests with a checksum for ICMP and without one for ICMPv6", () => {
   expect(toHex(encodeEchoRequest(V4))).toBe("0800e5c412340007");
   expect(toHex(encodeEchoRequest(V6))).toBe("8000000012340007");
 });

@@ -19,7 +19,7 @@ const MLD_DROPS: Record<MldDrop, true> = {
 };
 const recorded = recordedFrames();
 
-test("a query or a known reason; every kind of query is come by", () => {
+test("returns a query or a known drop reason, and reaches every kind of query", () => {
   const queries = [...recorded].flatMap(([name, one]) => (name.includes("query") ? [one] : []));
   const seen = new Set<string>();
   each(
@@ -43,7 +43,7 @@ test("a query or a known reason; every kind of query is come by", () => {
     expect([one, seen.has(one)]).toEqual([one, true]);
 });
 
-test("one wrong bit, and it is no query; padding of the options, which no checksum covers, apart", () => {
+test("rejects a query with one flipped bit, except in option padding, which no checksum covers", () => {
   for (const [name, whole] of recorded) {
     if (!name.includes("query")) continue;
     const right = decodeMldQuery(whole, 14, whole.length);

@@ -25,7 +25,7 @@ const written = (write: (out: Uint8Array) => number) => {
 };
 const decoded = (bytes: Uint8Array) => decodeMldQuery(bytes, IP, bytes.length);
 
-describe("what the kernel sends of its own groups, byte for byte", () => {
+describe("encodes the same bytes as the kernel does for its own groups", () => {
   test.each([
     ["mld-v2-joined", (out: Uint8Array) => writeMld2Report([{ kind: "joined", group: 0x55 }], LINK_LOCAL, MAC, out, 0)],
     ["mld-v2-left", (out: Uint8Array) => writeMld2Report([{ kind: "left", group: 0x55 }], LINK_LOCAL, MAC, out, 0)],
@@ -37,18 +37,18 @@ describe("what the kernel sends of its own groups, byte for byte", () => {
 });
 
 describe("reports", () => {
-  test("an answer has the record type MODE_IS_EXCLUDE, in version 1 it is a report", () => {
+  test("a response has the record type MODE_IS_EXCLUDE, and is a plain report in version 1", () => {
     const answer = written((out) => writeMld2Report([{ kind: "listening", group: 0xabcdef }], LINK_LOCAL, MAC, out, 0));
     expect(answer.slice(-40)).toBe("02000000ff0200000000000000000001ffabcdef");
     const older = (kind: "listening" | "joined") =>
       written((out) => writeMld1Message({ kind, group: 0xabcdef }, LINK_LOCAL, MAC, out, 0));
     expect(older("listening")).toBe(older("joined"));
   });
-  test("from :: while there is no link-local address", () => {
+  test("uses the source :: while there is no link-local address", () => {
     const bytes = hex(written((out) => writeMld2Report([{ kind: "joined", group: 1 }], "::", MAC, out, 0)));
     expect([toHex(bytes.subarray(22, 38)), icmpv6Checksum(bytes, IP, 8)]).toEqual(["0".repeat(32), 0]);
   });
-  test("as many records as 1,280 bytes hold, in their order", () => {
+  test("holds as many records as fit into 1,280 bytes, in order", () => {
     const records = Array.from({ length: RECORDS_PER_REPORT }, (_, i) => ({ kind: "joined", group: i }) as const);
     const bytes = hex(written((out) => writeMld2Report(records, LINK_LOCAL, MAC, out, 0)));
     expect([RECORDS_PER_REPORT, bytes.length - IP, bytes.length]).toEqual([61, 1276, MAX_MLD_FRAME_BYTES]);
@@ -57,7 +57,7 @@ describe("reports", () => {
   });
 });
 
-test("what nobody who is well sends is told in the log", () => {
+test("logs the drop reasons that no well-behaved host causes", () => {
   const reasons = ["mld-short", "mld-router-alert", "mld-hop-limit", "mld-source", "mld-checksum", "mld-sources"];
   expect([...reasons, "mld-query", "mld-reports-sent"].filter(isMalformed)).toEqual(reasons);
 });
@@ -80,12 +80,16 @@ describe("queries", () => {
       { robustness: undefined, queryIntervalMs: undefined },
     ],
     ["a reserved bit and S", changed("mld-v2-query", [[MLD + 24, 0xfa]]), {}],
-    ["a code that nobody reads", changed("mld-v2-query", [[MLD + 1, 7]]), {}],
-    ["the largest plain response", changed("mld-v2-query", [[MLD + 4, 0x7f, 0xff]]), { maxResponseMs: 32_767 }],
-    ["the least floating one", changed("mld-v2-query", [[MLD + 4, 0x80, 0]]), { maxResponseMs: 32_768 }],
-    ["the largest one", changed("mld-v2-query", [[MLD + 4, 0xff, 0xff]]), { maxResponseMs: 8_387_584 }],
-    ["the least floating interval", changed("mld-v2-query", [[MLD + 25, 0x80]]), { queryIntervalMs: 128_000 }],
-    ["the largest one", changed("mld-v2-query", [[MLD + 25, 0xff]]), { queryIntervalMs: 31_744_000 }],
+    ["a non-zero code, which is ignored", changed("mld-v2-query", [[MLD + 1, 7]]), {}],
+    ["the largest linear response delay", changed("mld-v2-query", [[MLD + 4, 0x7f, 0xff]]), { maxResponseMs: 32_767 }],
+    [
+      "the smallest floating-point response delay",
+      changed("mld-v2-query", [[MLD + 4, 0x80, 0]]),
+      { maxResponseMs: 32_768 },
+    ],
+    ["the largest response delay", changed("mld-v2-query", [[MLD + 4, 0xff, 0xff]]), { maxResponseMs: 8_387_584 }],
+    ["the smallest floating-point interval", changed("mld-v2-query", [[MLD + 25, 0x80]]), { queryIntervalMs: 128_000 }],
+    ["the largest interval", changed("mld-v2-query", [[MLD + 25, 0xff]]), { queryIntervalMs: 31_744_000 }],
     [
       "another group",
       changed("mld-v2-group-query", [
@@ -99,7 +103,7 @@ describe("queries", () => {
       changed("mld-v2-group-query", [[38, 0xff, 2, ...zeros(13), 1]]),
       { maxResponseMs: 1000, group: 0x55 },
     ],
-    ["to this station alone", changed("mld-v2-query", [[38, 0xfe, 0x80, ...zeros(13), 9]]), {}],
+    ["unicast to this host", changed("mld-v2-query", [[38, 0xfe, 0x80, ...zeros(13), 9]]), {}],
     [
       "with a source",
       changed(
@@ -113,8 +117,8 @@ describe("queries", () => {
       { maxResponseMs: 1000, group: 0x55 },
     ],
     ["padding before the router alert", changed("mld-v2-query", [[56, 0, 5, 2, 0, 0, 0]]), {}],
-    ["with bytes behind it", changed("mld-v2-query", [[18, 0, 40]], [1, 2, 3, 4]), {}],
-    ["with padding of Ethernet", Uint8Array.of(...frame("mld-v2-query"), 1, 2, 3), {}],
+    ["with trailing bytes", changed("mld-v2-query", [[18, 0, 40]], [1, 2, 3, 4]), {}],
+    ["with Ethernet padding", Uint8Array.of(...frame("mld-v2-query"), 1, 2, 3), {}],
   ])("%s", (_what, bytes, query) => {
     expect(decoded(bytes)).toEqual({ ok: true, value: { ...v2, ...query } });
   });
@@ -129,14 +133,14 @@ describe("queries", () => {
     "mld-version": [["IPv4", changed("mld-v2-query", [[14, 0x45]])]],
     "mld-hop-by-hop": [
       ["none", changed("mld-v2-query", [[20, 58]])],
-      ["TCP behind it", changed("mld-v2-query", [[54, 6]])],
+      ["followed by TCP", changed("mld-v2-query", [[54, 6]])],
       ["16 bytes", changed("mld-v2-query", [[55, 1]])],
       ["an option beyond its end", changed("mld-v2-query", [[56, 30, 5]])],
     ],
     "mld-router-alert": [
       ["padding alone", changed("mld-v2-query", [[56, 1, 4, 0, 0, 0, 0]])],
       ["for RSVP", changed("mld-v2-query", [[58, 0, 1]])],
-      ["of no length", changed("mld-v2-query", [[56, 5, 0, 0, 0, 0, 0]])],
+      ["of length zero", changed("mld-v2-query", [[56, 5, 0, 0, 0, 0, 0]])],
     ],
     "mld-hop-limit": [["2", changed("mld-v2-query", [[21, 2]])]],
     "mld-source": [
@@ -151,7 +155,9 @@ describe("queries", () => {
       ["all routers", changed("mld-v2-query", [[53, 2]])],
       ["another group", changed("mld-v2-group-query", [[53, 0x56]])],
     ],
-    "mld-sources": [["more than there are", changed("mld-v2-group-query", [[MLD + 26, 0xff, 0xff]])]],
+    "more sources declared than present": [
+      ["more than there are", changed("mld-v2-group-query", [[MLD + 26, 0xff, 0xff]])],
+    ],
   };
   test.each(
     Object.entries(BROKEN).flatMap(([reason, cases]) => cases.map(([what, bytes]) => [reason, what, bytes] as const)),

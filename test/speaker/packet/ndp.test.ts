@@ -84,13 +84,13 @@ const READ_ONLY: readonly (readonly [string, NdMessage])[] = [
   ["ns-dad-nonce", { type: "solicitation", source: "::", destination: "ff02::1:ff00:98", target: "2001:db8::98" }],
 ];
 
-test.each([...RECORDED, ...READ_ONLY])("the recorded frame %s is read", (name, message) => {
+test.each([...RECORDED, ...READ_ONLY])("decodes the recorded frame %s", (name, message) => {
   const bytes = frame(name);
   expect(decodeEthernet(bytes, 0, bytes.length)).toMatchObject({ ok: true, value: { etherType: ETHER_TYPE_IPV6 } });
   expect(decodeNd(bytes, 14, bytes.length)).toEqual({ ok: true, value: message });
 });
 
-test.each(RECORDED)("the recorded frame %s is written", (name, message) => {
+test.each(RECORDED)("encodes the recorded frame %s", (name, message) => {
   const bytes = frame(name);
   const out = new Uint8Array(100).fill(0xee);
   expect(encodeNd(message, out, 5)).toBe(5 + bytes.length - 14);
@@ -130,10 +130,10 @@ const BROKEN: readonly (readonly [string, string, string, Break])[] = [
   ["an option cut in the middle", "nd-option-length", solicited, set([5, 28])],
   ["DAD sent to a host", "nd-dad-destination", dad, set([24, 0x20])],
   ["DAD sent to all nodes", "nd-dad-destination", dad, set([35, 0], [36, 0])],
-  ["an advertisement to a group that says solicited", "nd-solicited-multicast", "na-dad-defence", set([44, 0x60])],
+  ["a multicast advertisement with the solicited flag", "nd-solicited-multicast", "na-dad-defence", set([44, 0x60])],
 ];
 
-describe("broken neighbour messages", () => {
+describe("malformed neighbour messages", () => {
   test.each(BROKEN)("%s is %s", (_what, reason, base, breakIt) => {
     const bytes = frame(base).slice(14);
     expect(validateNd(bytes, 0, bytes.length)).toBeUndefined();
@@ -142,7 +142,7 @@ describe("broken neighbour messages", () => {
     expect(decodeNd(bytes, 0, bytes.length)).toEqual({ ok: false, reason });
   });
 
-  test("an option of length 2 that should be a MAC", () => {
+  test("rejects a link-layer option of length 2", () => {
     const bytes = new Uint8Array(80);
     bytes.set(frame(solicited).slice(14));
     bytes[5] = 40;
@@ -151,7 +151,7 @@ describe("broken neighbour messages", () => {
     expect(decodeNd(bytes, 0, 80)).toEqual({ ok: false, reason: "nd-option-address" });
   });
 
-  test("DAD that tells its link-layer address", () => {
+  test("rejects DAD with a source link-layer address", () => {
     const out = new Uint8Array(80);
     const message: NdMessage = {
       type: "solicitation",
@@ -173,14 +173,14 @@ describe("broken neighbour messages", () => {
     }
   });
 
-  test("every truncation of a recorded frame is a named drop", () => {
+  test("drops every truncation of a recorded frame with a reason", () => {
     const bytes = frame("ns-dad-nonce").slice(14);
     for (let end = 0; end < 40; end++) expect(validateNd(bytes, 0, end)).toBe("ip6-short");
     for (let end = 40; end < bytes.length; end++) expect(validateNd(bytes, 0, end)).toBe("ip6-length");
   });
 });
 
-test("the checksum of a message with an odd length", () => {
+test("computes the checksum of a message with an odd length", () => {
   // The last byte counts as the high half of a word (RFC 1071 section 1).
   const bytes = new Uint8Array(41);
   bytes[5] = 1;
@@ -188,16 +188,16 @@ test("the checksum of a message with an odd length", () => {
   expect(icmpv6Checksum(bytes, 0)).toBe(~(0x1200 + 1 + 58) & 0xffff);
 });
 
-describe("the answer to a solicitation", () => {
+describe("the reply to a solicitation", () => {
   const answer = (request: Uint8Array) => {
     const out = new Uint8Array(86);
     expect(writeSolicitedAdvertisement(request, 14, hex(B), out, 0)).toBe(86);
     return out;
   };
-  test("of the kernel is byte for byte what the kernel sent", () => {
+  test("from the kernel is identical to the kernel's own reply", () => {
     expect(toHex(answer(frame("ns-multicast")))).toBe(toHex(frame("na-solicited")));
   });
-  test("to a recorded unicast one goes to its source, solicited", () => {
+  test("sent by unicast goes to its source, with the solicited flag", () => {
     expect(decodeNd(answer(frame("ns-unicast-nud")), 14, 86)).toEqual({
       ok: true,
       value: {
@@ -228,7 +228,7 @@ describe("the answer to a solicitation", () => {
     request.set(hex("333300000001"), 14 + 66);
     expect(toHex(answer(request).subarray(0, 6))).toBe("02000000000a");
   });
-  test("to DAD goes to all nodes, unsolicited", () => {
+  test("for DAD goes to all nodes, without the solicited flag", () => {
     const out = answer(frame("ns-dad"));
     expect(toHex(out.subarray(0, 6))).toBe("333300000001");
     expect(decodeNd(out, 14, 86)).toEqual({

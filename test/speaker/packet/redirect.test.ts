@@ -3,14 +3,14 @@ import { addressText } from "../../../speaker/packet/bytes.ts";
 import { readRedirect } from "../../../speaker/packet/redirect.ts";
 import { frame } from "./fixtures.ts";
 
-test("whom the kernel has sent where", () => {
+test("decodes which client the kernel redirected, and where to", () => {
   const bytes = frame("redirect");
   const redirect = readRedirect(bytes, 0, bytes.length);
   expect(redirect).toMatchObject({ mac: "02:00:00:00:00:c1", address: "2001:db8::9" });
   expect(addressText(bytes, redirect?.targetOffset ?? 0, 16)).toBe("2001:db8::100");
 });
 
-test("one to a router, another message and a short frame are none", () => {
+test("ignores a redirect to a router, other messages and short frames", () => {
   const bytes = frame("redirect");
   expect(readRedirect(bytes, 0, 93)).toBeUndefined();
   const toRouter = bytes.slice();

@@ -51,8 +51,8 @@ function run(forMs: number): void {
   now = untilMs;
 }
 
-describe("the questions", () => {
-  test("a new pool at once and quickly, then each address once in eight to ten minutes, a few a second", () => {
+describe("probing", () => {
+  test("scans a new pool quickly, then each address every eight to ten minutes, a few a second", () => {
     aim(targets(1_024));
     run(30_000);
     expect(log.map((one) => one.address)).toEqual(targets(1_024).map((one) => one.address));
@@ -70,7 +70,7 @@ describe("the questions", () => {
     expect(Math.max(...[...Map.groupBy(log, (one) => one.atMs).values()].map((one) => one.length))).toBe(10);
   });
 
-  test("what comes into the list is asked for at once, what is there already is not asked again; a Service's address is nobody's to ask", () => {
+  test("probes newly listed addresses at once, but not known ones or those of a Service", () => {
     aim(targets(100));
     run(10_000);
     log = [];
@@ -80,7 +80,7 @@ describe("the questions", () => {
     expect(log.map((one) => one.address)).toEqual(targets(49, 101).map((one) => one.address));
   });
 
-  test("what could not be sent is asked for again after ten seconds, and says nothing", () => {
+  test("retries an unsent probe after ten seconds and draws no conclusion from it", () => {
     hosts = { "10.0.0.1": HOST };
     isSent = false;
     aim(targets(3));
@@ -91,15 +91,15 @@ describe("the questions", () => {
     expect([log.length, scan.hosts]).toEqual([6, { "10.0.0.1": HOST }]);
   });
 
-  test("nothing to ask for, nothing to wake up for", () => {
+  test("sets no wake time when there is nothing to probe", () => {
     aim([]);
     run(1_000);
     expect(scan.wakeAt).toBe(Number.POSITIVE_INFINITY);
   });
 });
 
-describe("what is told of the answers", () => {
-  test("address and MAC, until the host is silent: it is asked for once a minute", () => {
+describe("published results", () => {
+  test("lists a host's address and MAC, and probes it once a minute until it stops replying", () => {
     hosts = { "10.0.0.1": HOST, "10.0.0.2": OTHER };
     aim(targets(5));
     run(1_000);
@@ -112,7 +112,7 @@ describe("what is told of the answers", () => {
     expect(scan.hosts).toBe(before);
   });
 
-  test("of a host that answers for everything three, and 256 in all", () => {
+  test("lists three addresses of a host that replies for everything, and 256 in total", () => {
     hosts = Object.fromEntries(targets(300).map((one) => [one.address, HOST]));
     aim(targets(300));
     run(20_000);
@@ -124,7 +124,7 @@ describe("what is told of the answers", () => {
     expect(Object.keys(scan.hosts)).toEqual(targets(256).map((one) => one.address));
   });
 
-  test("every address of a host while others go unanswered, and still when Services have taken those", () => {
+  test("lists all of a host's addresses while others get no reply, even after Services take those", () => {
     hosts = Object.fromEntries(targets(60).map((one) => [one.address, HOST]));
     aim(targets(70));
     run(5_000);
@@ -141,7 +141,7 @@ describe("what is told of the answers", () => {
     expect([Object.keys(scan.hosts).length, scan.unanswered]).toEqual([3, []]);
   });
 
-  test("what is not given next any more is forgotten", () => {
+  test("forgets addresses that are no longer next to be allocated", () => {
     hosts = { "10.0.0.1": HOST };
     aim(targets(5));
     run(1_000);

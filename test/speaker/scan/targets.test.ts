@@ -52,8 +52,8 @@ const askers = (pools: readonly NextAddresses[], cluster?: Cluster): readonly Na
   return NAMES.filter((name) => all[name].length > 0);
 };
 
-describe("who asks", () => {
-  test("one node, for all addresses in their order, each from an own address beside it", () => {
+describe("choosing the scanning node", () => {
+  test("one node probes all addresses in order, each from its own address in that subnet", () => {
     const all = asked(LAN);
     const [only, ...others] = askers(LAN);
     expect(others).toEqual([]);
@@ -72,19 +72,19 @@ describe("who asks", () => {
     ]);
   });
 
-  test("the same one as the addresses are given away; of many pools each node has some", () => {
+  test("the node stays the same as addresses are allocated, and pools are spread over the nodes", () => {
     const later = next({ pool: "lan", ranges: ["10.0.0.77-10.0.0.99"] });
     expect(askers(later)).toEqual(askers(LAN));
     const pools = Array.from({ length: 20 }, (_, at) => next({ pool: `p${at}`, ranges: ["10.0.0.20-10.0.0.22"] }));
     expect(new Set(pools.flatMap((pool) => askers(pool)))).toEqual(new Set(NAMES));
   });
 
-  test("one on each segment; where the segments are not known each that may be the first", () => {
+  test("one node probes on each segment", () => {
     expect(askers(LAN, { segments: { a: "a", b: "b", c: "b" } })).toHaveLength(2);
     expect(askers(LAN, { segments: { a: "a", b: "b", c: "c" } })).toEqual(NAMES);
   });
 
-  test("only where the pool is announced: its nodes, its interfaces, its subnet, with a cable", () => {
+  test("probes only on the pool's nodes, interfaces and subnet, and only with carrier", () => {
     const nodeSelector = { matchLabels: { rack: "b" } };
     expect(askers(next({ pool: "lan", l2: { nodeSelector }, ranges: ["10.0.0.20-10.0.0.22"] }))).toEqual(["b"]);
     expect(askers(next({ pool: "lan", l2: { interfaces: ["eth1"] }, ranges: ["10.0.0.20-10.0.0.22"] }))).toEqual([]);
@@ -94,12 +94,12 @@ describe("who asks", () => {
     expect(askers(LAN, { objects: { a: { outOfService: true }, b: { outOfService: true } } })).toEqual(["c"]);
   });
 
-  test("without an own address beside it the question has no sender", () => {
+  test("the probe has no source address if the node has none in that subnet", () => {
     const named = next({ pool: "lan", l2: { interfaces: ["eth*"] }, ranges: ["10.9.0.20-10.9.0.20"] });
     expect(Object.values(asked(named)).flat()).toMatchObject([{ address: "10.9.0.20", from: undefined }]);
   });
 
-  test("no more than can be asked for in time, whatever somebody wrote", () => {
+  test("limits the targets to what can be probed in time, however long the list", () => {
     const wide = Array.from({ length: 9 }, (_, at) => `fd00::${at + 1}:0-fd00::${at + 1}:ffff`);
     const all = Object.values(asked(next({ pool: "lan", ranges: wide }))).flat();
     expect(all).toHaveLength(MAX_SCAN_TARGETS);

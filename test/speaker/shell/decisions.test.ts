@@ -86,7 +86,7 @@ async function holding(level: LogLevel = "info"): Promise<Speaker> {
   return speaker;
 }
 
-test("an address is given its first holder", async () => {
+test("logs an address getting its first holder", async () => {
   const speaker = new Speaker("info");
   await speaker.told(...KNOWN, { type: "virtual-ip", name: ADDRESS, vip: virtualIP(ADDRESS, 10) });
   await speaker.unanswered();
@@ -97,7 +97,7 @@ test("an address is given its first holder", async () => {
   ]);
 });
 
-test("a node is drained: each of its addresses goes to another node", async () => {
+test("logs each address that moves off a drained node", async () => {
   const speaker = await holding();
   speaker.lines();
   await speaker.told({ type: "node", name: "n1", node: nodeObject({ drained: true }) });
@@ -110,7 +110,7 @@ test("a node is drained: each of its addresses goes to another node", async () =
   ]);
 });
 
-test("a host outside the cluster answers for the address as well", async () => {
+test("logs a foreign host that also replies for the address", async () => {
   const speaker = await holding();
   speaker.lines();
   await speaker.told(worker({ type: "heard", address: ADDRESS, interface: "eth0", mac: FOREIGN, how: "announcement" }));
@@ -119,7 +119,7 @@ test("a host outside the cluster answers for the address as well", async () => {
   ]);
 });
 
-test("a station falls silent, which is repeated every second, and is heard again", async () => {
+test("logs a peer becoming unresponsive and recovering, but not each repeat of the verdict", async () => {
   const speaker = await holding();
   speaker.lines();
   const verdict: FromWorker = {
@@ -133,7 +133,7 @@ test("a station falls silent, which is repeated every second, and is heard again
   expect(speaker.said()).toEqual(["info gone: Probed host is no longer unresponsive"]);
 });
 
-test("at debug: what the frame worker hears, and who may hold each address, also when nothing changes", async () => {
+test("at debug level, logs received frames and each address's candidates, even when nothing changes", async () => {
   const speaker = await holding();
   speaker.lines();
   speaker.log.level = "debug";

@@ -11,7 +11,7 @@ import { vipOf } from "../../controller/objects.ts";
 
 const BROKEN: BrokenPath = { instance: "i-n2", sinceMs: 0, untilMs: 30_000, count: 0, isReported: false };
 
-test("a broken path: by peer and interface, and their number", async () => {
+test("reports broken paths by peer and interface, and counts them", async () => {
   const lines: string[] = [];
   const say = (level: string) => (fields: Record<string, unknown>, message: string) =>
     void lines.push(`${level} ${String(fields["peer"])} ${String(fields["interface"])}: ${message}`);
@@ -36,7 +36,7 @@ test("a broken path: by peer and interface, and their number", async () => {
   ]);
 });
 
-test("addresses that a foreign host answers for as well count while this node holds them", async () => {
+test("counts addresses in conflict with a foreign host while this node holds them", async () => {
   const foreign = { mac: "02:aa:00:00:00:01", sinceMs: 0 };
   const serving = { interface: "eth0", mac: "02:00:00:00:00:01", generation: 1, sinceMs: 0, lastResort: 0 } as const;
   const held = { ...initialAddressState(vipOf("10.0.0.1", undefined), 0), announcing: serving, foreignHost: foreign };
@@ -49,7 +49,7 @@ test("addresses that a foreign host answers for as well count while this node ho
   expect(await renderMetrics()).toMatch(/^berth_speaker_addresses_contested 1$/m);
 });
 
-test("how long a dead node was silent: from its last answer until its address is answered again", () => {
+test("measures an outage from the dead node's last reply until its address is announced again", () => {
   const held = vipOf("10.0.0.1", undefined, { holder: { node: "n2", epoch: 3 } });
   const verdicts = onVerdict(
     { ...initialSpeakerState("n1", "i-n1", 0), linksLoaded: false },

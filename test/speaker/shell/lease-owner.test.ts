@@ -22,7 +22,7 @@ const lease = (uid: string, holderIdentity = "me"): SpeakerLease => {
 };
 const node = (uid: string) => ({ metadata: { name: "n1", uid } });
 
-test("the Lease gets the Node of now as its owner, once", async () => {
+test("sets the current Node as the Lease's owner, once", async () => {
   owner.observeLease(lease("l1"));
   expect(api.last).toMatchObject({ verb: "get", path: "/api/v1/nodes/n1" });
   await api.last.answer(node("u1"));
@@ -45,7 +45,7 @@ test("the Lease gets the Node of now as its owner, once", async () => {
   expect(api.calls).toHaveLength(2);
 });
 
-test("a Lease that was collected with its Node and made again gets the new Node", async () => {
+test("sets the new Node as owner of a Lease that was garbage-collected and recreated", async () => {
   owner.observeLease(lease("l1"));
   await api.last.answer(node("u1"));
   await api.last.answer({});
@@ -56,7 +56,7 @@ test("a Lease that was collected with its Node and made again gets the new Node"
   expect(api.last.body).toMatchObject([{ value: "l2" }, { value: [{ uid: "u2" }] }]);
 });
 
-test("a Node that is gone, or a refusal, is tried again after ten minutes and not before", async () => {
+test("retries after ten minutes if the Node is missing or the request is rejected", async () => {
   owner.observeLease(lease("l1"));
   await api.last.refuse(new KubeError("not-found", "no such Node"));
   await time.advance(OWNER_ATTEMPT_INTERVAL_MS - 1);
@@ -67,7 +67,7 @@ test("a Node that is gone, or a refusal, is tried again after ten minutes and no
   expect(api.calls).toHaveLength(2);
 });
 
-test("a Lease that another process acts by is left to that one", () => {
+test("does not touch a Lease held by another process", () => {
   owner.observeLease(lease("l1", "other"));
   expect(api.calls).toEqual([]);
 });

@@ -13,7 +13,7 @@ async function otherProgram(): Promise<{ readonly server: Server; readonly port:
   return { server, port: typeof address === "object" && address !== null ? address.port : 0 };
 }
 
-test("the speaker goes on, says so on its pod once in fifty minutes, and serves as soon as the port is free", async () => {
+test("keeps running, emits a pod event every fifty minutes, and serves metrics once the port is free", async () => {
   const { server, port } = await otherProgram();
   const said: { readonly path: string; readonly event: Json }[] = [];
   const served = Promise.withResolvers<HealthServer>();

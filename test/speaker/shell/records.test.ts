@@ -75,7 +75,7 @@ describe("compare-and-set", () => {
     ]);
   });
 
-  test("goes to the status subresource, and the object comes back", async () => {
+  test("patches the status subresource and returns the object", async () => {
     const { api, calls } = scripted(object);
     const reply = await writeRecord(api, effect(), NOW);
     expect(reply.result).toMatchObject({ kind: "ok", vip: { holder: { node: "a", epoch: 4 } } });
@@ -95,7 +95,7 @@ describe("compare-and-set", () => {
     expect((await writeRecord(api, effect(), NOW)).result).toEqual({ kind });
   });
 
-  test("an answer that cannot be read leaves the outcome unknown", async () => {
+  test("an unparsable response leaves the outcome unknown", async () => {
     expect((await writeRecord(scripted({}).api, effect(), NOW)).result).toEqual({ kind: "unknown" });
   });
 });
@@ -109,7 +109,7 @@ describe("read", () => {
     expect((await readRecord(scripted(new KubeError(code, "no")).api, "x")).result).toEqual({ kind });
   });
 
-  test("asks for the newest state: no resourceVersion in the query", async () => {
+  test("requests the latest state, without a resourceVersion", async () => {
     const { api, calls } = scripted(object);
     expect((await readRecord(api, "10.0.0.100")).result.kind).toBe("found");
     expect(calls).toEqual([
@@ -118,7 +118,7 @@ describe("read", () => {
   });
 });
 
-test("a condition is applied alone, by the manager of its type, to the object of this uid", async () => {
+test("applies each condition separately, with its type's field manager and the object's uid", async () => {
   const { api, calls } = scripted({});
   const claim = { type: "Announced", status: "True", reason: "Announced", message: "m" } as const;
   const { conditions } = vip();

@@ -8,8 +8,8 @@ import {
 } from "../../../speaker/shell/move-events.ts";
 import { vip } from "../election/fixtures.ts";
 
-describe("Limiter", () => {
-  test("so many at a time, the rest in order, also after one that fails", async () => {
+describe("the concurrency limiter", () => {
+  test("limits concurrent calls and runs the rest in order, even after a failure", async () => {
     const limiter = new ConcurrencyLimiter(2);
     const gates = Array.from({ length: 4 }, () => Promise.withResolvers<void>());
     const begun: number[] = [];
@@ -29,7 +29,7 @@ describe("Limiter", () => {
     expect(begun).toEqual([0, 1, 2, 3]);
   });
 
-  test("when a node dies its hundreds of records are written 32 at a time (election.md section 5)", () => {
+  test("writes a dead node's hundreds of records 32 at a time", () => {
     const records = new ConcurrencyLimiter(CONCURRENT_RECORD_CALLS_MAX);
     let begun = 0;
     const neverAnswered = (): Promise<void> => {
@@ -41,8 +41,8 @@ describe("Limiter", () => {
   });
 });
 
-describe("Limiter, when calls hang", () => {
-  test("however often the same is asked for, it waits once, in its place and as it was said last", async () => {
+describe("the concurrency limiter, when calls hang", () => {
+  test("queues a repeated call once, in its original position and in its latest version", async () => {
     const limiter = new ConcurrencyLimiter(1);
     const gate = Promise.withResolvers<void>();
     const made: string[] = [];
@@ -58,7 +58,7 @@ describe("Limiter, when calls hang", () => {
   });
 });
 
-describe("events of moves", () => {
+describe("events for moves", () => {
   const service = { namespace: "shop", name: "web", uid: "s", externalTrafficPolicy: "Cluster", ports: [] } as const;
   const event = {
     vip: { ...vip(), services: [service] },
@@ -69,7 +69,7 @@ describe("events of moves", () => {
   } as const;
   const at = { nowText: "2026-01-02T03:04:05.678Z", instance: "pod", serial: "1f" };
 
-  test("one on the VirtualIP, one on the Service, with names of their own", () => {
+  test("emits one on the VirtualIP and one on the Service, with distinct names", () => {
     const made = buildMoveEvents(event, at);
     expect(made).toMatchObject([
       {
@@ -102,14 +102,14 @@ describe("events of moves", () => {
     }
   });
 
-  test("a shared address: each Service is warned, and the first alone is told of a move", () => {
+  test("for a shared address, warns every Service but reports a move only to the first", () => {
     const shared = { ...event.vip, services: [service, { ...service, namespace: "mail", name: "smtp" }] };
     const claim = { type: "Announced", status: "False", reason: "NoCarrier", message: "" } as const;
     expect(buildWarningEvents(shared, claim, at).map((one) => one.namespace)).toEqual(["default", "shop", "mail"]);
     expect(buildMoveEvents({ ...event, vip: shared }, at)).toHaveLength(2);
   });
 
-  test("more Services than the budget has are all told, and paid for afterwards", () => {
+  test("emits to all Services even beyond the budget, and charges the excess afterwards", () => {
     const { budget, admitted } = spendEventBudget(initialEventBudget, 0, 64);
     expect([admitted, spendEventBudget(budget, 14_000).admitted, spendEventBudget(budget, 15_000).admitted]).toEqual([
       true,
@@ -118,7 +118,7 @@ describe("events of moves", () => {
     ]);
   });
 
-  test("fifty at once, then one a second", () => {
+  test("allows a burst of fifty, then one a second", () => {
     let budget = initialEventBudget;
     let admitted = 0;
     const ask = (now: number): void => {

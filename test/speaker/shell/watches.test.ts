@@ -5,7 +5,7 @@ import { seededRandom } from "../../../lib/runtime/random.ts";
 import { createWatches } from "../../../speaker/shell/watches.ts";
 import { FakeApi, FakeTime } from "../../lib/kube/fakes.ts";
 
-test("a doubt lists the Leases, or everything, but nothing that is being listed; a rollback lists all from the start", async () => {
+test("a staleness check relists Leases or everything, except lists in progress; a rollback restarts all lists", async () => {
   const api = new FakeApi();
   const time = new FakeTime();
   const deps = { clock: time, random: seededRandom(1), log: silentLogger, scheduler: time };

@@ -34,7 +34,7 @@ function shell() {
   return { made, lost, tell: (message: FromWorker) => tell(message) };
 }
 
-test("the worker has ended: the process ends at once, for its Lease would go on promising answers", () => {
+test("exits at once when the worker ends, since its Lease would otherwise still be renewed", () => {
   const { made, lost, tell } = shell();
   tell({ type: "failed", message: "the frame worker ended", fatal: true });
   expect(lost).toEqual(["lost"]);
@@ -42,7 +42,7 @@ test("the worker has ended: the process ends at once, for its Lease would go on 
   expect(made.notReady()).toMatch("the frame worker ended");
 });
 
-test("an interface without sockets: not ready until it is mended, and nobody is killed for it", () => {
+test("is not ready, but stays live, while an interface has no sockets", () => {
   const { made, lost, tell } = shell();
   const before = made.notReady();
   tell({ type: "failed", message: "eth1: bind", fatal: false });

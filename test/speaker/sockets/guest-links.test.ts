@@ -21,7 +21,7 @@ const used = (state: LinksState) => usableInterfaces(listLinks(state) ?? []).map
 
 describe("in the dump", () => {
   const state = having();
-  test("VLAN sub-interfaces, bonds, bridges and macvlans are used, and so is what they stand on", () => {
+  test("uses VLAN sub-interfaces, bonds, bridges, macvlans and their parent devices", () => {
     expect(used(state)).toEqual(expect.arrayContaining(["eth0", "eth0.7", "bond0", "bond0.30", "br0", "mv0", "wlan0"]));
     expect([link(state, "eth0.7")?.kind, link(state, "bond0")?.kind, link(state, "mv0")?.kind]).toEqual([
       "vlan",
@@ -29,11 +29,11 @@ describe("in the dump", () => {
       "macvlan",
     ]);
   });
-  test("slaves of a bond and ports of a bridge are not", () => {
+  test("does not use bond members or bridge ports", () => {
     expect(["eth1", "eth2", "eth3"].map((name) => link(state, name)?.master)).toEqual(["bond0", "bond0", "br0"]);
     expect(used(state).filter((name) => ["eth1", "eth2", "eth3"].includes(name))).toEqual([]);
   });
-  test("nor is the monitor of a radio, which is no Ethernet", () => {
+  test("does not use a wireless monitor interface, which is not Ethernet", () => {
     expect([link(state, "hwsim0")?.broadcast, used(state).includes("hwsim0")]).toEqual([false, false]);
   });
   test("each has the subnets of its own addresses", () => {
@@ -49,37 +49,37 @@ describe("in the dump", () => {
 });
 
 describe("events", () => {
-  test("the active slave of a bond loses its cable: the bond and its VLAN go on with the same MAC", () => {
+  test("a bond and its VLAN keep their MAC when the active member loses carrier", () => {
     const state = having("bond-slave-lost");
     expect(link(state, "eth1")).toMatchObject({ carrier: false, master: "bond0" });
     for (const name of ["bond0", "bond0.30"])
       expect(link(state, name)).toMatchObject({ carrier: true, mac: "02:00:00:00:01:0a" });
   });
-  test("and both, whose switch port is another now, have to be made known to switches again (IFLA_EVENT)", () => {
+  test("both must be announced to switches again after the failover (IFLA_EVENT)", () => {
     const state = having("bond-slave-lost");
     const moved = [...state.rejoins.keys()].map((index) => listLinks(state)?.find((one) => one.index === index)?.name);
     expect(moved.sort()).toEqual(["bond0", "bond0.30"]);
   });
-  test("the last slave with a cable is released: no carrier on the bond, nor on its VLAN; the slave has its own MAC again", () => {
+  test("releasing the last member with carrier takes carrier from the bond and its VLAN, and restores the member's MAC", () => {
     const state = having("bond-slave-lost", "bond-slave-released");
     expect(["bond0", "bond0.30"].map((name) => link(state, name)?.carrier)).toEqual([false, false]);
     expect(link(state, "eth2")).toMatchObject({ master: "", mac: "02:00:00:00:02:0a" });
   });
-  test("what a VLAN and a macvlan stand on goes down: no carrier on them", () => {
+  test("a VLAN and a macvlan lose carrier when their parent goes down", () => {
     const state = having("vlan-parent-down");
     expect(["eth0", "eth0.7", "mv0"].map((name) => link(state, name)?.carrier)).toEqual([false, false, false]);
   });
   test("a VLAN is removed", () => {
     expect(used(having("vlan-parent-down", "vlan-removed"))).not.toContain("eth0.7");
   });
-  test("news of a radio (IFLA_WIRELESS) hold nothing about the link, and change nothing", () => {
+  test("ignores wireless events (IFLA_WIRELESS), which carry no link state", () => {
     expect(recorded("wireless-scanned")).toEqual([{ type: "other" }]);
     expect(link(having("wireless-scanned"), "wlan0")).toEqual(link(having(), "wlan0"));
     expect(link(having(), "wlan0")?.mac).toBe("02:00:00:00:00:00");
   });
 });
 
-test("an ARP request for VLAN 7 reaches the sockets of eth0 too; the filter leaves it to eth0.7, and VLAN 8 to nobody", () => {
+test("the filter leaves a request for VLAN 7 to eth0.7 although eth0 sees it, and drops one for VLAN 8", () => {
   const sockets = lines("vlan-frames").map((line) => line.split(" "));
   expect(sockets.filter(([kind]) => kind === "filter")).toEqual([
     ["filter", "eth0", toHex(arpFilter(10, []))],
@@ -98,11 +98,11 @@ test("an ARP request for VLAN 7 reaches the sockets of eth0 too; the filter leav
   ]);
 });
 
-describe("the frame worker ran in the guest and was asked by ARP from the other end of its cables", () => {
+describe("recorded ARP replies of the frame worker in the VM", () => {
   const [answers, after] = ["answers", "answers-after-failover"].map((name) => lines(name));
   const ETH0 = "02:00:00:00:00:0a";
   const BOND = "02:00:00:00:01:0a";
-  test("each interface answers for what it holds with its own MAC, and what comes with another tag is not answered", () => {
+  test("each interface replies for its addresses with its own MAC, and ignores other VLAN tags", () => {
     expect(answers).toEqual([
       `192.0.2.100 eth0 eth0 ${ETH0}`,
       "192.0.2.100 eth0 eth0.7 none",
@@ -116,12 +116,12 @@ describe("the frame worker ran in the guest and was asked by ARP from the other 
       "198.51.100.200 br0 eth3 02:00:00:00:03:0a",
     ]);
   });
-  test("when the active slave had lost its cable the bond answered through the other, with the same MAC", () => {
+  test("the bond replies through the other member, with the same MAC, after the active one loses carrier", () => {
     expect(after).toEqual([`203.0.113.100 bond0 eth2 ${BOND}`, `203.0.113.200 bond0.30 eth2.30 ${BOND}`]);
   });
 });
 
-test("what is wireless is told by sysfs, for rtnetlink does not say it", () => {
+test("detects wireless interfaces from sysfs, since rtnetlink does not report them", () => {
   const marks = new Map(
     lines("sysfs")
       .map((line) => line.split(" "))

@@ -51,7 +51,7 @@ function linksAfter(...inputs: readonly (readonly LinksInput[])[]) {
   return listLinks(play(createLinks(), [{ type: "resync" }, ...inputs.flat(), ...done]).state) ?? [];
 }
 
-test("a bond, and what has its MAC on top of it, may be heard by the MACs of all members, those that they came with too", () => {
+test("a bond and upper devices with its MAC list the current and permanent MACs of all members", () => {
   const [A, B, C, D] = ["a", "b", "c", "d"].map((last) => `02:00:00:00:00:0${last}`) as [
     string,
     string,
@@ -75,7 +75,7 @@ test("a bond, and what has its MAC on top of it, may be heard by the MACs of all
   ]);
 });
 
-test("every alternative name of an interface is read, and names of before are forgotten", () => {
+test("reads every alternative name of an interface, and forgets previous ones", () => {
   const names = (...all: readonly string[]): Attribute => [
     // NLA_F_NESTED.
     IFLA.PROP_LIST | 0x8000,

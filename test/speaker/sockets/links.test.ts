@@ -45,7 +45,7 @@ test.each([
   ["Ethernet", 0x1_1043, true],
   ["without ARP, as kube-ipvs0 and every dummy", 0x82, false],
   ["without ARP, up", 0x1_10c3, false],
-])("a link %s: %#x may carry answers: %s", (_name, flags, broadcast) => {
+])("a link %s: %#x can send replies: %s", (_name, flags, broadcast) => {
   const input: LinksInput = {
     type: "link",
     index: 9,
@@ -68,7 +68,7 @@ test.each([
   expect(listLinks(play(state, [sequence(0), sequence(1)]).state)?.map((one) => one.broadcast)).toEqual([broadcast]);
 });
 
-test("a member of a VRF has its own traffic, a port of a bridge has not", () => {
+test("a VRF member is usable, but a bridge port is not", () => {
   const like = {
     type: "link",
     altNames: [],
@@ -122,7 +122,7 @@ describe("a recorded dump", () => {
     ]);
   });
 
-  test("is asked for in two parts and told when both are there", () => {
+  test("is requested in two parts and reported when both have arrived", () => {
     const begun = play(createLinks(), [resync]);
     expect(begun.effects).toEqual([{ type: "dump-links", sequence: 2 }]);
     const half = play(begun.state, messages("dump-links"));
@@ -134,12 +134,12 @@ describe("a recorded dump", () => {
     ]);
   });
 
-  test("that was interrupted begins again", () => {
+  test("restarts if it was interrupted", () => {
     const inputs = messages("dump-links").map((m): LinksInput => (m.type === "done" ? { ...m, interrupted: true } : m));
     expect(play(createLinks(), [resync, ...inputs]).effects.at(-1)).toEqual({ type: "dump-links", sequence: 4 });
   });
 
-  test("whose first message alone says so begins again at its end, once", () => {
+  test("restarts once, at its end, if only its first message is flagged as interrupted", () => {
     const inputs = datagrams("dump-links").flatMap((bytes, index) => {
       const parsed = parseNetlink(index === 0 ? bytes.with(6, (bytes[6] ?? 0) | 0x10) : bytes);
       return parsed.ok ? parsed.value : [];
@@ -151,13 +151,13 @@ describe("a recorded dump", () => {
     ]);
   });
 
-  test("that the kernel refused begins again", () => {
+  test("restarts if the kernel rejected it", () => {
     const refused: LinksInput = { type: "error", sequence: 2, errno: 16 };
     expect(play(createLinks(), [resync, refused]).effects.at(-1)).toEqual({ type: "dump-links", sequence: 4 });
     expect(play(dumped, [refused]).effects).toEqual([]);
   });
 
-  test("after lost events removes what is gone and keeps what was told meanwhile", () => {
+  test("after lost events, removes missing links and keeps changes reported meanwhile", () => {
     const [first, ...rest] = messages("dump-links");
     const relabelled = (inputs: readonly LinksInput[], sequence: number) =>
       inputs.map((m): LinksInput => (m.type === "done" ? { ...m, sequence } : m));
@@ -188,17 +188,17 @@ describe("recorded events", () => {
   test("renamed", () => {
     expect(link(having("renamed"), 6)?.name).toBe("lan2");
   });
-  test("enslaved and released; messages of the bridge itself are no links", () => {
+  test("enslaved and released; the bridge's own port messages are ignored", () => {
     expect(link(having("enslaved"), 5)?.master).toBe("br0");
     expect(link(having("port-released"), 3)?.master).toBe("");
     expect(link(having("port-released"), 4)?.carrier).toBe(false);
   });
-  test("a flap, and a MAC: what came back has to be made known to switches again, and only that", () => {
+  test("a flap or MAC change marks only the affected link for re-announcement to switches", () => {
     expect([...having("carrier-lost").rejoins, ...having("mac-changed").rejoins, ...dumped.rejoins]).toEqual([]);
     expect([...having("carrier-lost", "carrier-back", "carrier-lost", "carrier-back").rejoins]).toEqual([[2, 2]]);
     expect([...having("carrier-lost", "carrier-back", "removed").rejoins]).toEqual([]);
   });
-  test("an address under duplicate address detection, or that has failed it, says so; none other does", () => {
+  test("marks only addresses that are undergoing or have failed duplicate address detection", () => {
     const [recorded = new Uint8Array()] = datagrams("address-added");
     // IFA_FLAGS begins at 48; without it the eight bits of the fixed part count.
     for (const [at, flag, tentative] of [
@@ -222,7 +222,7 @@ describe("recorded events", () => {
       }
     }
   });
-  test("the flag of a temporary IPv6 address is read; of an IPv4 one it says that it is not the first of its subnet", () => {
+  test("reads the temporary flag for IPv6 only, since for IPv4 it means secondary", () => {
     const flagged = datagrams("dump-addresses").map(withFirstFlag);
     const inputs = flagged.flatMap((bytes) => {
       const parsed = parseNetlink(bytes);
@@ -246,7 +246,7 @@ describe("recorded events", () => {
   });
 });
 
-describe("broken netlink", () => {
+describe("malformed netlink", () => {
   const good = datagrams("address-added")[0] ?? new Uint8Array();
   const changed = (...pairs: [number, number][]) => {
     const bytes = good.slice();

@@ -25,7 +25,7 @@ const messages = names.flatMap(datagrams).flatMap((datagram) => {
 });
 const REASONS = ["netlink-short", "netlink-length", "netlink-attribute"];
 
-test("a spoiled message is refused with a reason or read, within its bounds; the links stay a list that can be worked with", () => {
+test("a mutated message is rejected with a reason or read within bounds, and the link list stays valid", () => {
   const dice = new Dice(SEED);
   let [state, refused, read] = [createLinks(), 0, 0];
   for (let run = 0; run < RUNS; run++) {

@@ -48,7 +48,7 @@ async function conclusions(bondMacs: readonly string[]): Promise<readonly string
   return peer.messages.slice(from).flatMap((one) => (one.type === "verdict" ? [one.kind] : []));
 }
 
-test("a peer that knows the members' MACs goes on hearing it; one that does not finds it gone", async () => {
+test("a peer that knows the members' MACs accepts the replies, and one that does not declares the node gone", async () => {
   expect(await conclusions([MEMBER])).toEqual([]);
   expect((await conclusions([]))[0]).toBe("gone");
 });

@@ -14,7 +14,7 @@ beforeAll(() => {
 });
 afterAll(removeNamespaces);
 
-test("the speaker knows of it as long as the kernel answers, until `ip route del local`", async () => {
+test("the speaker reports the local route while the kernel replies for it, until `ip route del local`", async () => {
   const isAnswered = () =>
     !attempt(`ip netns exec ${CLIENT_NS} arping -c 1 -w 1 -i eth0 ${VIP4}`).includes("0 packets received");
   const agent = new Speaking<KernelSaid>(NODE_NS, "test/speaker/wire/kernel-agent.ts", [], true);

@@ -9,8 +9,8 @@ beforeAll(buildNamespaces);
 afterAll(removeNamespaces);
 
 test.each([
-  ["a radio hears everything for as long as the speaker listens there", " radio", 1],
-  ["a wired interface does not", "", 0],
+  ["a wireless interface is promiscuous while the speaker listens on it", " radio", 1],
+  ["a wired interface is not made promiscuous", "", 0],
 ])("%s", (_, argument, open) => {
   const script = new URL("radio-once.ts", import.meta.url).pathname;
   const said = run(`ip netns exec ${NODE_NS} ${process.execPath} ${script}${argument}`);

@@ -93,12 +93,12 @@ afterAll(async () => {
   await closeWire();
 });
 
-test("it keeps solicitations from who told it nothing", async () => {
+test("the bridge withholds solicitations from a port that reported no group", async () => {
   expect(await solicit()).toEqual([]);
 });
 
 describe("version 2", () => {
-  test("the group of a held address is reported at once, with the node's link-local address, and asked for by the device alone", async () => {
+  test("reports a held address's group at once from the link-local address, and joins it only at device level", async () => {
     const from = tap.messages.length;
     await hold([VIP4, VIP6]);
     await becomes(() => portsOf(GROUP), ["p0"]);
@@ -107,14 +107,14 @@ describe("version 2", () => {
     await becomes(() => records(from, 4).length >= 2, true);
     expect(run(`ip netns exec ${NODE_NS} cat /proc/net/igmp6`)).not.toContain(GROUP_HEX);
   });
-  test("queries are answered, for longer than the switch remembers", async () => {
+  test("responds to queries for longer than the switch's membership timeout", async () => {
     const from = tap.messages.length;
     await rest(2 * FORGOTTEN_MS);
     expect(portsOf(GROUP)).toEqual(["p0"]);
     expect(await answered()).toEqual([NODE_MAC]);
     expect(records(from, 2).length).toBeGreaterThanOrEqual(3);
   });
-  test("a process that stands still is forgotten; when it goes on it is known again", async () => {
+  test("the membership expires while the process is stopped, and returns when it continues", async () => {
     agent.signal("SIGSTOP");
     await rest(FORGOTTEN_MS);
     await becomes(() => portsOf(GROUP), []);
@@ -122,14 +122,14 @@ describe("version 2", () => {
     await becomes(() => portsOf(GROUP), ["p0"]);
     expect(await answered()).toEqual([NODE_MAC]);
   });
-  test("a link flap, after which the switch knows nothing", async () => {
+  test("reports again after a link flap clears the switch's table", async () => {
     run(`ip -n ${NODE_NS} link set eth0 down`);
     await becomes(() => portsOf(GROUP), []);
     run(`ip -n ${NODE_NS} link set eth0 up`);
     await becomes(() => portsOf(GROUP), ["p0"]);
     expect(await answered()).toEqual([NODE_MAC]);
   });
-  test("a flap that is over before the process looks", async () => {
+  test("reports again after a flap that ended before the process noticed", async () => {
     agent.signal("SIGSTOP");
     await rest(50);
     run(`ip -n ${NODE_NS} link set eth0 down`);
@@ -140,7 +140,7 @@ describe("version 2", () => {
     await becomes(() => records(from, 4).length > 0, true);
     await becomes(() => portsOf(GROUP), ["p0"]);
   });
-  test("without a link-local address that is more than tentative it is reported from ::, and again when there is one", async () => {
+  test("reports from :: while the link-local address is tentative or missing, and again once it is valid", async () => {
     const source = "fe80::ff:fe00:1";
     const from = tap.messages.length;
     run(`ip -n ${NODE_NS} addr del ${source}/64 dev eth0`);
@@ -154,7 +154,7 @@ describe("version 2", () => {
     expect(JSON.stringify(agent.messages.findLast((m) => m.type === "links"))).not.toContain("tentative");
     run(`ip netns exec ${NODE_NS} sysctl -qw net.ipv6.conf.eth0.accept_dad=0`);
   });
-  test("what is no longer held is left", async () => {
+  test("leaves the group of an address that is no longer held", async () => {
     const from = tap.messages.length;
     await hold([VIP4]);
     await becomes(() => portsOf(GROUP), []);
@@ -162,7 +162,7 @@ describe("version 2", () => {
     await becomes(() => records(from, 3).length, 2);
     expect(await solicit()).toEqual([]);
   });
-  test("not told: a leave while the successor of this process is in the group", async () => {
+  test("sends no leave while this process's successor is in the group", async () => {
     await hold([VIP4, VIP6]);
     await becomes(() => portsOf(GROUP), ["p0"]);
     successor = new Speaking<{ type: string }>(NODE_NS, "test/speaker/wire/agent.ts", [], true);
@@ -181,7 +181,7 @@ describe("version 2", () => {
   });
 });
 
-test("a thousand addresses at once are a few dozen reports, and the switch knows them all", async () => {
+test("reports a thousand addresses in a few dozen frames, and the switch learns them all", async () => {
   const many = Array.from({ length: 1000 }, (_, i) => `2001:db8:1::${(0x1000 + i).toString(16)}`);
   const from = tap.messages.length;
   await holdEntries(many.map((address) => ({ address, interface: "eth0" })));
@@ -202,7 +202,7 @@ test("a thousand addresses at once are a few dozen reports, and the switch knows
   expect(leaves.length).toBeLessThan(80);
 });
 
-test("a querier of version 1 is answered in version 1, and told when an address goes", async () => {
+test("uses MLDv1 for reports and leaves when the querier does", async () => {
   setBridge("mcast_mld_version 1");
   await rest(1500);
   const from = tap.messages.length;
@@ -218,8 +218,8 @@ test("a querier of version 1 is answered in version 1, and told when an address 
   setBridge("mcast_mld_version 2");
 });
 
-describe("devices on top", () => {
-  test("a macvlan is shown the group once its own device has joined, and answers", async () => {
+describe("upper devices", () => {
+  test("a macvlan receives solicitations once it has joined the group, and replies", async () => {
     run(`ip -n ${NODE_NS} link add mv0 link eth0 address 02:00:00:00:00:56 type macvlan mode bridge`);
     run(`ip -n ${NODE_NS} link set mv0 up`);
     run(`ip -n ${SWITCH_NS} link set p0 type bridge_slave mcast_flood on`);
@@ -239,7 +239,7 @@ describe("devices on top", () => {
     await hold([VIP4]);
     run(`ip -n ${NODE_NS} link del mv0`);
   });
-  test("a bridge of the node that snoops, and asks itself, is told as well as the switch behind it", async () => {
+  test("reports both to a snooping querier bridge on the node and to the switch behind it", async () => {
     run(`ip -n ${NODE_NS} link add br9 address 02:00:00:00:00:b9 type bridge ${SNOOPING} mcast_querier 1`);
     run(`ip -n ${NODE_NS} link set br9 up`);
     run(`ip -n ${NODE_NS} link set eth0 master br9`);
@@ -254,6 +254,6 @@ describe("devices on top", () => {
   });
 });
 
-test("nothing went wrong in the worker", () => {
+test("the worker reported no failures", () => {
   expect(agent.messages.filter((m) => m.type === "failed")).toEqual([]);
 });

@@ -56,7 +56,7 @@ async function story(gateway: string, family: 4 | 6): Promise<void> {
   attempt(`ip -n ${NODE_NS} ${version} route del default`);
 }
 
-test("a gateway with an IPv4 address: lost when its echoes end, found when they are back", () => story("192.0.2.9", 4));
+test("detects loss and recovery of an IPv4 gateway", () => story("192.0.2.9", 4));
 
-test("a gateway with a link-local address alone, asked through its interface", () =>
+test("detects loss and recovery of a link-local gateway, pinged through its interface", () =>
   story(linkLocalOf(CLIENT_NS, "eth0"), 6));

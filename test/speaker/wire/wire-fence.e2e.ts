@@ -42,7 +42,7 @@ describe("fencing", () => {
   };
   const fenced = (from: number) => agent.heard((m) => m.type === "fenced", from) as Promise<Of<"fenced">>;
 
-  test("frozen for 1 s: what was asked meanwhile is never answered, what comes after is", async () => {
+  test("frozen for 1 s: drops the requests that queued up, and replies to later ones", async () => {
     const said = agent.messages.length;
     const from = await frozen(1000, () => {
       for (let i = 0; i < 50; i++) station.tell(arpRequest(VIP4));
@@ -77,7 +77,7 @@ describe("fencing", () => {
   const announced = (address: string, mac: string) =>
     frameOf((out) => writeAnnouncement("reply", address, mac, out, 0));
 
-  test("frozen while another node announced one address: that one is lost until a new table, the rest goes on", async () => {
+  test("frozen while a peer announced one address: drops only that address, until a new table", async () => {
     const said = agent.messages.length;
     watch(PEER);
     await rest(50);
@@ -91,7 +91,7 @@ describe("fencing", () => {
     watch();
   });
 
-  test("A4: frozen while a stranger announced all: nothing is lost, and the main thread is told whom to answer", async () => {
+  test("frozen while a foreign host announced all addresses: keeps them and reports the host to the main thread", async () => {
     const said = agent.messages.length;
     const stranger = "02:00:00:00:00:ee";
     watch(PEER);
@@ -141,7 +141,7 @@ describe("fencing", () => {
     expect(await askArp(VIP4)).toHaveLength(1);
   });
 
-  test("main thread blocked for 7 s: answers go on for 3 s, then stop, until resumed", async () => {
+  test("main thread blocked for 7 s: replies continue for 3 s, then stop until resumed", async () => {
     const said = agent.messages.length;
     say({ block: 7000 });
     await rest(1500);
@@ -156,7 +156,7 @@ describe("fencing", () => {
     expect(await askArp(VIP4)).toHaveLength(1);
   });
 
-  test("a known peer announces an address: the worker gives it up alone while the main thread is blocked, and only then", async () => {
+  test("withdraws on its own for a peer's announcement only while the main thread is blocked", async () => {
     watch(PEER);
     // Wait until the address is no longer new. Until then its previous holder may still announce it.
     await rest(1_600);
@@ -180,7 +180,7 @@ describe("fencing", () => {
 });
 
 describe("links that change", () => {
-  test("carrier lost and back", async () => {
+  test("replies again after carrier is lost and restored", async () => {
     const said = agent.messages.length;
     run(`ip -n ${NODE_NS} link set eth0 down`);
     await agent.heard((m) => m.type === "links" && m.links.some((l) => l.name === "eth0" && !l.carrier), said);
@@ -190,7 +190,7 @@ describe("links that change", () => {
     await rest(200);
     expect(await askArp(VIP4)).toHaveLength(1);
   });
-  test("another MAC: the answers carry it, and it is not foreign", async () => {
+  test("uses a changed MAC in replies and does not treat it as foreign", async () => {
     run(`ip -n ${NODE_NS} link set eth0 address 02:00:00:00:00:77`);
     await rest(200);
     expect((await askArp(VIP4)).map((f) => f.hex.slice(44, 56))).toEqual(["020000000077"]);
@@ -199,7 +199,7 @@ describe("links that change", () => {
     await rest(300);
     expect(agent.messages.slice(said).filter((m) => m.type === "heard")).toEqual([]);
   });
-  test("removed and made anew: answered again, its groups joined again", async () => {
+  test("replies and rejoins its groups after the interface is recreated", async () => {
     run(`ip -n ${NODE_NS} link del eth0`);
     await rest(200);
     expect(await askArp(VIP4)).toEqual([]);
@@ -209,14 +209,14 @@ describe("links that change", () => {
     expect(await askArp(VIP4)).toHaveLength(1);
     expect(run(`ip netns exec ${NODE_NS} cat /proc/net/dev_mcast`)).toContain("3333ff000100");
   });
-  test("the second interface, too, has sockets: an address moved there is answered there", async () => {
+  test("replies on the second interface for an address moved there", async () => {
     await holdEntries([{ address: VIP4, interface: "eth1" }]);
     expect((await askArp(VIP4)).map((f) => f.hex.slice(44, 56))).toEqual([NODE_MAC_2.replaceAll(":", "")]);
     await hold(ALL);
   });
 });
 
-test("nothing went wrong in the worker, and it counted what it did", () => {
+test("the worker reported no failures and counted its frames", () => {
   // The interface that was removed may have gone while a socket was being bound to it.
   const isGone = (text: string): boolean => text.endsWith("bind(AF_PACKET): ENODEV");
   expect(agent.messages.filter((m) => m.type === "failed" && !isGone(m.message))).toEqual([]);

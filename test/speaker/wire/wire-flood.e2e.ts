@@ -115,7 +115,7 @@ const told = (from: number, type: "heard" | "announced") => {
   return new Map([...Map.groupBy(addresses, (address) => address)].map(([address, all]) => [address, all.length]));
 };
 
-test("a flood of hostile frames: answers go on, so does the main thread, and it is told little; each reason is counted, one line logged", async () => {
+test("under a flood, keeps replying, keeps the main thread responsive, limits reports, counts each reason and logs once", async () => {
   expect(await answersAll(0)).toBe(true);
   // Baseline: flood the loopback interface, to measure the CPU that the flooder and other processes use.
   const beside = await flooded("lo");

@@ -50,14 +50,14 @@ const linked = (from: number, carrier: boolean) =>
 const nd = () => askNd(solicitation(NODE_MAC, { source: "2001:db8::9", target: VIP6, destination: VIP6 }));
 
 describe("multicast listener reports", () => {
-  test("with the table", async () => {
+  test("are sent when the table is applied", async () => {
     await hold([]);
     await rest(100);
     const from = station.messages.length;
     await hold(ALL);
     await reported(from);
   });
-  test("with the first question of a probe, before the address is held, and kept until the table could come", async () => {
+  test("are sent with the first probe, before the address is held, and the group is kept until a table can arrive", async () => {
     const from = station.messages.length;
     say({ type: "probe", id: 1, address: FREE6, interface: "eth0" });
     await reported(from, FREE_GROUP);
@@ -66,7 +66,7 @@ describe("multicast listener reports", () => {
     await rest(4500);
     expect(members()).not.toContain(macOf(FREE_GROUP));
   });
-  test("again after a link flap", async () => {
+  test("are sent again after a link flap", async () => {
     const [said, from] = [agent.messages.length, station.messages.length];
     run(`ip -n ${NODE_NS} link set eth0 down`);
     await linked(said, false);
@@ -74,7 +74,7 @@ describe("multicast listener reports", () => {
     await reported(from);
     expect(await nd()).toHaveLength(1);
   });
-  test("for 450 groups, more than fit on one socket as Berth counts", async () => {
+  test("are sent for 450 groups, more than Berth puts on one socket", async () => {
     const addresses = Array.from({ length: 450 }, (_, i) => `2001:db8:1::${(i + 1).toString(16)}`);
     await holdEntries(addresses.map((address) => ({ address, interface: "eth0" })));
     const last = `3333ff${(450).toString(16).padStart(6, "0")}`;
@@ -84,8 +84,8 @@ describe("multicast listener reports", () => {
   });
 });
 
-describe("an interface that is made anew under its old name, index and MAC, while nobody looks", () => {
-  test("has sockets and groups again, and what it holds is announced", async () => {
+describe("an interface that is recreated unnoticed with the same name, index and MAC", () => {
+  test("gets its sockets and groups back, and its addresses are announced", async () => {
     const index = Number(/^(\d+):/.exec(run(`ip -n ${NODE_NS} -o link show eth0`))?.[1]);
     agent.signal("SIGSTOP");
     await rest(20);
@@ -106,7 +106,7 @@ describe("an interface that is made anew under its old name, index and MAC, whil
 });
 
 describe("an interface that becomes a port of a bridge", () => {
-  test("is silent at once, without a word from the main thread; the bridge answers when it is told to, and back", async () => {
+  test("stops replying at once without the main thread; the bridge replies once it is in the table, and vice versa", async () => {
     run(`ip -n ${NODE_NS} link add br9 address 02:00:00:00:00:b9 type bridge mcast_snooping 0`);
     run(`ip -n ${NODE_NS} link set br9 up`);
     const said = agent.messages.length;
@@ -124,7 +124,7 @@ describe("an interface that becomes a port of a bridge", () => {
   });
 });
 
-test("an alternative name is told as soon as the interface has it, and no longer", async () => {
+test("reports an alternative name as soon as it is added or removed", async () => {
   const named = (names: string, from: number) =>
     agent.heard(
       (m) => m.type === "links" && m.links.some((one) => one.name === "eth0" && one.altNames?.join() === names),
@@ -139,7 +139,7 @@ test("an alternative name is told as soon as the interface has it, and no longer
 });
 
 describe("a device on top of the interface", () => {
-  test("a macvlan answers with its own MAC for what it holds, the interface below for nothing of it", async () => {
+  test("a macvlan replies for its addresses with its own MAC, and its parent does not", async () => {
     const macvlan = "02:00:00:00:00:55";
     run(`ip -n ${NODE_NS} link add mv0 link eth0 address ${macvlan} type macvlan mode bridge`);
     run(`ip -n ${NODE_NS} link set mv0 up`);
@@ -154,7 +154,7 @@ describe("a device on top of the interface", () => {
   });
 });
 
-test("nothing went wrong in the worker", () => {
+test("the worker reported no failures", () => {
   // An interface may be removed between the link dump and the bind. The worker then reports a failure and a recovery.
   expect(agent.messages.filter((m) => m.type === "failed" && !m.message.endsWith("ENODEV"))).toEqual([]);
 });

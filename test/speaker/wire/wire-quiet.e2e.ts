@@ -44,13 +44,13 @@ async function typesAfterAsking(destination: string): Promise<readonly string[]>
 
 const loudOf = (types: readonly string[]) => [...new Set(types.flatMap((type) => LOUD[type] ?? []))].sort();
 
-test("asked at its link-local address, the holder answers each question, and its kernel says nothing", async () => {
+test("probes sent to the link-local address all get a reply, and the holder's kernel sends nothing", async () => {
   const types = await typesAfterAsking(linkLocalOf(NODE_NS, "eth0"));
   expect(types.filter((type) => type === ADVERTISEMENT)).toHaveLength(QUESTIONS);
   expect(loudOf(types)).toEqual([]);
 });
 
-test("asked at the address itself, its kernel would forward the question, ask for the address, and complain", async () => {
+test("probes sent to the VIP itself would make the kernel forward them, solicit the address and send errors", async () => {
   const types = await typesAfterAsking(VIP6);
   expect(loudOf(types)).toContain("solicitation");
   expect(loudOf(types).length).toBeGreaterThan(1);

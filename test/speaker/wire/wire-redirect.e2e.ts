@@ -60,7 +60,7 @@ async function stray(client: ChildProcess): Promise<void> {
   await rest(1_000);
 }
 
-test("a client that the kernel turned to the former holder is turned back at once", async () => {
+test("at once corrects a client that the kernel redirected to the previous holder", async () => {
   const client = await orphaned();
 
   // Long after the last announcement the worker does not read redirects. This shows that they do affect the client.
@@ -79,7 +79,7 @@ test("a client that the kernel turned to the former holder is turned back at onc
   expect(station.messages.slice(from).filter(({ hex }) => isAdvertisement(hex)).length).toBeGreaterThanOrEqual(1);
 });
 
-test("while nothing may be answered, a redirect that waits to be read does not keep the loop turning", async () => {
+test("an unread redirect does not make the loop spin while the worker is fenced", async () => {
   const client = await orphaned();
   say({ type: "announce", address: VIP6, interface: "eth0", reason: "holder-unreachable" });
   await rest(1_500);

@@ -33,15 +33,15 @@ beforeAll(() => ensurePackages(console.log), 600_000);
 beforeAll(openWire);
 afterAll(closeWire);
 
-describe("who is answered", () => {
+describe("which requests get a reply", () => {
   const CLIENT = `ip netns exec ${CLIENT_NS}`;
-  test("arping: addresses of the table, with the MAC of the interface; no others", () => {
+  test("arping gets the interface's MAC for addresses in the table, and no reply for others", () => {
     const held = attempt(`${CLIENT} arping -c 2 -w 3 -i eth0 ${VIP4}`);
     expect(held).toContain(`from ${NODE_MAC}`);
     expect(held).toContain("2 packets received");
     expect(attempt(`${CLIENT} arping -c 1 -w 1 -i eth0 ${FREE4}`)).toContain("0 packets received");
   });
-  test("ndisc6: the same", () => {
+  test("ndisc6 gets the interface's MAC for addresses in the table, and no reply for others", () => {
     expect(attempt(`${CLIENT} ndisc6 -1 -r 2 -w 500 ${VIP6} eth0`).toLowerCase()).toContain(NODE_MAC);
     expect(attempt(`${CLIENT} ndisc6 -1 -r 1 -w 500 ${FREE6} eth0`)).not.toContain("link-layer");
   });
@@ -55,14 +55,14 @@ describe("who is answered", () => {
   test("a unicast request is answered", async () => {
     expect(await askArp(VIP4, arpRequest(VIP4, NODE_MAC))).toHaveLength(1);
   });
-  test("a flooded unicast request for another station is not", async () => {
+  test("ignores a flooded unicast request for another host", async () => {
     expect(await askArp(VIP4, arpRequest(VIP4, "02:00:00:00:00:ee"))).toHaveLength(0);
   });
-  test("a request tagged for another VLAN is not", async () => {
+  test("ignores a request tagged for another VLAN", async () => {
     const plain = arpRequest(VIP4);
     expect(await askArp(VIP4, `${plain.slice(0, 24)}81000007${plain.slice(24)}`)).toHaveLength(0);
   });
-  test("a unicast request to the macvlan on top of the interface is not, though the interface's sockets are shown it", async () => {
+  test("ignores a unicast request to a macvlan on the interface, although its sockets receive it", async () => {
     const macvlan = "02:00:00:00:00:55";
     run(`ip -n ${NODE_NS} link add mv0 link eth0 address ${macvlan} type macvlan mode bridge`);
     run(`ip -n ${NODE_NS} link set mv0 up`);
@@ -71,7 +71,7 @@ describe("who is answered", () => {
     expect(await askArp(VIP4)).toHaveLength(1);
     run(`ip -n ${NODE_NS} link del mv0`);
   });
-  test("one broadcast has one answer, though two interfaces hear it", async () => {
+  test("replies once to a broadcast that two interfaces receive", async () => {
     const replies = await askArp(VIP4);
     expect(replies.map((f) => f.hex.slice(0, 24))).toEqual([`${CLIENT_MAC}${NODE_MAC}`.replaceAll(":", "")]);
   });
@@ -89,13 +89,13 @@ describe("neighbour solicitations", () => {
       { solicited: true, destination: "2001:db8::9" },
     ],
     [
-      "NUD, unicast without one",
+      "NUD, unicast without a link-layer option",
       solicitation(NODE_MAC, { ...peers, destination: VIP6 }),
       client,
       { solicited: true, destination: "2001:db8::9" },
     ],
     [
-      "multicast without one",
+      "multicast without a link-layer option",
       solicitation("33:33:ff:00:01:00", { ...peers, destination: "ff02::1:ff00:100" }),
       client,
       { solicited: true, destination: "2001:db8::9" },
@@ -111,7 +111,7 @@ describe("neighbour solicitations", () => {
     const answers = (await askNd(frame)).filter(({ message }) => message.target === VIP6);
     expect(answers).toEqual([{ to, message: { type: "advertisement", ...advertised, ...expected } }]);
   });
-  test("for another address: silence", async () => {
+  test("ignores a solicitation for another address", async () => {
     const frame = solicitation("33:33:ff:00:02:00", {
       source: "2001:db8::9",
       target: FREE6,
@@ -128,7 +128,7 @@ describe("announcements", () => {
     frameOf((out) => writeAnnouncement("reply", VIP4, NODE_MAC, out, 0)),
     frameOf((out) => writeAnnouncement("advertisement", VIP6, NODE_MAC, out, 0)),
   ];
-  test("are the right bytes, five rounds of them, and not heard as foreign on the second interface", async () => {
+  test("have the right bytes, come in five rounds, and are not reported as foreign on the second interface", async () => {
     const heardFrom = agent.messages.length;
     const from = station.messages.length;
     for (const address of [VIP4, VIP6]) say({ type: "announce", address, interface: "eth0", reason: "first-holder" });
@@ -145,7 +145,7 @@ describe("announcements", () => {
     );
     expect(agent.messages.slice(heardFrom).filter((m) => m.type === "heard")).toEqual([]);
   });
-  test("of a client that has the old MAC are believed at once", () => {
+  test("update a client that has the old MAC at once", () => {
     for (const address of [VIP4, VIP6])
       run(`ip -n ${CLIENT_NS} neigh replace ${address} lladdr 02:00:00:00:00:dd dev eth0 nud reachable`);
     for (const address of [VIP4, VIP6]) say({ type: "announce", address, interface: "eth0", reason: "taken-back" });
@@ -153,13 +153,13 @@ describe("announcements", () => {
     for (const address of [VIP4, VIP6])
       expect(run(`ip -n ${CLIENT_NS} neigh show ${address}`)).toContain(`lladdr ${NODE_MAC}`);
   });
-  test("of an address that is not held are not sent", async () => {
+  test("are not sent for an address that is not held", async () => {
     const from = station.messages.length;
     say({ type: "announce", address: FREE4, interface: "eth0", reason: "first-holder" });
     await rest(300);
     expect(station.messages.slice(from).filter((f) => f.hex?.includes("c00002c8"))).toEqual([]);
   });
-  test("by another station are heard, with its MAC", async () => {
+  test("from another host are reported with its MAC", async () => {
     const from = agent.messages.length;
     station.tell(frameOf((out) => writeAnnouncement("request", VIP4, CLIENT_MAC, out, 0)));
     station.tell(frameOf((out) => writeAnnouncement("advertisement", VIP6, CLIENT_MAC, out, 0)));
@@ -178,13 +178,13 @@ describe("probes", () => {
   test.each([
     [1, "192.0.2.9"],
     [2, "2001:db8::9"],
-  ])("%i: the owner of %s answers", async (id, address) => {
+  ])("%i: the owner of %s replies", async (id, address) => {
     expect(await probe(id, address)).toMatchObject({ answers: [CLIENT_MAC], sent: true });
   });
   test.each([
     [3, FREE4],
     [4, FREE6],
-  ])("%i: nobody has %s", async (id, address) => {
+  ])("%i: no host has %s", async (id, address) => {
     expect(await probe(id, address)).toMatchObject({ answers: [], sent: true });
   });
   test.each([
@@ -192,7 +192,7 @@ describe("probes", () => {
     [8, "2001:db8::9", CLIENT_MAC, [CLIENT_MAC]],
     [9, "192.0.2.9", "02:00:00:00:00:99", []],
     [10, "2001:db8::9", "02:00:00:00:00:99", []],
-  ])("%i: whether %s is answered is asked of %s alone", async (id, address, to, answers) => {
+  ])("%i: probes %s by unicast to %s", async (id, address, to, answers) => {
     expect(await probe(id, address, to)).toMatchObject({ answers, sent: true });
   });
   test.each([
@@ -200,11 +200,11 @@ describe("probes", () => {
     [12, "2001:db8::9", linkLocalOf, [CLIENT_MAC]],
     [13, FREE4, "192.0.2.1", []],
     [14, FREE6, linkLocalOf, []],
-  ])("%i: whether anybody has %s is asked as a neighbour asks", async (id, address, source, answers) => {
+  ])("%i: probes %s with an ordinary request from a source address", async (id, address, source, answers) => {
     const from = typeof source === "string" ? source : source(NODE_NS, "eth0");
     expect(await probe(id, address, undefined, from)).toMatchObject({ answers, sent: true });
   });
-  test("a host that is just coming up keeps its address when a neighbour asks for it, and gives it up to who wants it", async () => {
+  test("a host running DAD keeps its address after an ordinary solicitation, but gives it up after a DAD probe", async () => {
     run(`ip netns exec ${CLIENT_NS} sysctl -qw net.ipv6.conf.eth0.accept_dad=1`);
     const comesUp = async (id: number, from?: string) => {
       const address = `2001:db8::a:${id}`;
@@ -215,7 +215,7 @@ describe("probes", () => {
     };
     expect([await comesUp(15, linkLocalOf(NODE_NS, "eth0")), await comesUp(16)]).toEqual([false, true]);
   });
-  test("somebody else who asks at the same time is no answer", async () => {
+  test("another host's simultaneous probe is not a reply", async () => {
     const probed = probe(5, FREE4);
     for (let i = 0; i < 3; i++) {
       station.tell(arpRequest(FREE4, undefined, "0.0.0.0"));
@@ -223,14 +223,14 @@ describe("probes", () => {
     }
     expect(await probed).toMatchObject({ answers: [], sent: true });
   });
-  test("on an interface that does not exist: not made", async () => {
+  test("reports a probe on a missing interface as not sent", async () => {
     say({ type: "probe", id: 6, address: FREE4, interface: "nowhere" });
     expect(await agent.heard((m) => m.type === "probed" && m.id === 6)).toMatchObject({ answers: [], sent: false });
   });
 });
 
-describe("yielding", () => {
-  test("after `applied` no answer leaves for what is no longer held, though it is asked all the time", async () => {
+describe("withdrawal", () => {
+  test("sends no reply for a withdrawn address after `applied`, despite continuous requests", async () => {
     const asking = setInterval(() => station.tell(arpRequest(VIP4)), 1);
     await rest(200);
     expect(repliesFor(VIP4, 0).length).toBeGreaterThan(0);
@@ -254,8 +254,8 @@ describe("yielding", () => {
   });
 });
 
-describe("two interfaces on one segment (W3)", () => {
-  test("an announcement on one is heard on the other, and told once", async () => {
+describe("two interfaces on one segment", () => {
+  test("an announcement on one is received on the other, and reported once", async () => {
     const from = agent.messages.length;
     say({ type: "announce", address: VIP4, interface: "eth0", reason: "first-holder" });
     await rest(500);
@@ -263,13 +263,13 @@ describe("two interfaces on one segment (W3)", () => {
     expect(told[0]).toEqual({ type: "one-segment", interfaces: ["eth0", "eth1"] });
     expect(agent.messages.slice(from).filter((m) => m.type === "heard" || m.type === "announced")).toEqual([]);
   });
-  test("what this node asks through one is not answered through the other", () => {
+  test("this node's probe on one gets no reply from the other", () => {
     const asked = attempt(`ip netns exec ${NODE_NS} arping -0 -c 2 -w 3 -i eth1 ${VIP4}`);
     expect(asked).toContain("0 packets received");
   });
 });
 
-test("raw-socket pings the client over both families, and says when nobody answers", () => {
+test("raw-socket pings the client over both families, and reports a missing reply", () => {
   const output = run(
     `ip netns exec ${NODE_NS} ${process.execPath} test/speaker/wire/ping-once.ts 192.0.2.9 2001:db8::9 ${FREE4}`,
   );
@@ -277,7 +277,7 @@ test("raw-socket pings the client over both families, and says when nobody answe
   expect([v4?.ok, v6?.ok, free?.ok, free?.reason]).toEqual([true, true, false, "timeout"]);
 });
 
-test("through an interface: a link-local address is found there, and what is not behind it is not", () => {
+test("a ping bound to an interface reaches a link-local address there, but not hosts on other interfaces", () => {
   const address = linkLocalOf(CLIENT_NS, "eth0");
   run(`ip -n ${NODE_NS} link set lo up`);
   const output = run(
@@ -289,7 +289,7 @@ test("through an interface: a link-local address is found there, and what is not
   expect([loopback?.ok, none]).toEqual([false, { ok: false, reason: "send-failed" }]);
 });
 
-test("nothing went wrong in the worker, and it counted what it did", () => {
+test("the worker reported no failures and counted its frames", () => {
   expect(agent.messages.filter((m) => m.type === "failed")).toEqual([]);
   const counters = agent.messages.filter((m) => m.type === "counters").at(-1) as Of<"counters">;
   for (const name of ["arp-reply", "na-reply", "unknown-address"]) {

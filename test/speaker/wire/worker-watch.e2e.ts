@@ -32,14 +32,14 @@ afterAll(() => {
   for (const child of children) child.kill("SIGKILL");
 });
 
-test("the worker hangs: the process says so and ends, though no thread can be ended", async () => {
+test("logs and exits when the worker hangs, although the thread cannot be terminated", async () => {
   const { child, messages } = start(new URL("hung-worker.ts", HERE).href);
   expect(await once(child, "exit")).toEqual([1, null]);
   expect(messages().map(({ type }) => type)).toEqual(["ready", "failed"]);
   expect(messages()[1]).toEqual({ type: "failed", message: expect.stringContaining("hangs"), fatal: true });
 });
 
-test("stopped for longer than a worker may be silent: it goes on", async () => {
+test("keeps running after the whole process was stopped for longer than the watchdog's limit", async () => {
   const { child, messages } = start();
   await rest(3_000);
   child.kill("SIGSTOP");

@@ -47,7 +47,7 @@ const CASES: readonly (readonly [string, readonly Timed[], readonly object[], bo
   ["a gap of 150 ms", [[150, TURN]], [], true],
   ["a gap of 151 ms, until the queue is read", [[151, TURN]], [DRAIN], false],
   [
-    "a gap of 151 ms, after",
+    "a gap of 151 ms, after the queue is read",
     [
       [151, TURN],
       [152, drained()],
@@ -56,7 +56,7 @@ const CASES: readonly (readonly [string, readonly Timed[], readonly object[], bo
     true,
   ],
   [
-    "a gap in which another announced",
+    "a gap in which a peer announced",
     [
       [1000, TURN],
       [1001, drained(0, LOST)],
@@ -92,7 +92,7 @@ const CASES: readonly (readonly [string, readonly Timed[], readonly object[], bo
     false,
   ],
   [
-    "a gap with both kinds of evidence",
+    "a gap with both a peer's announcement and dropped frames",
     [
       [200, TURN],
       [201, drained(9, LOST)],
@@ -100,10 +100,10 @@ const CASES: readonly (readonly [string, readonly Timed[], readonly object[], bo
     [DRAIN, { type: "lost", addresses: LOST }, fenced(1, "drops", 200)],
     false,
   ],
-  ["a main thread silent for 3 s", healthy(0, 3000, false), [], true],
-  ["a main thread silent for more", healthy(0, 9000, false), [fenced(1, "main-silent", 3050)], false],
+  ["a main thread unresponsive for 3 s", healthy(0, 3000, false), [], true],
+  ["a main thread unresponsive for longer", healthy(0, 9000, false), [fenced(1, "main-silent", 3050)], false],
   [
-    "its return alone",
+    "the main thread's return does not lift the fence",
     [...healthy(0, 4000, false), [4010, SIGN], ...healthy(4050, 5000)],
     [fenced(1, "main-silent", 3050)],
     false,
@@ -115,7 +115,7 @@ const CASES: readonly (readonly [string, readonly Timed[], readonly object[], bo
     true,
   ],
   [
-    "both threads frozen for 4 s: silence counts only while it could be heard",
+    "both threads frozen for 4 s: only time in which the worker ran counts against the main thread",
     [
       [4000, TURN],
       [4001, drained()],
@@ -125,7 +125,7 @@ const CASES: readonly (readonly [string, readonly Timed[], readonly object[], bo
     true,
   ],
   [
-    "frozen for 4 s, and then no sign either",
+    "frozen for 4 s, and then no signal from the main thread",
     [[4000, TURN], [4001, drained()], ...healthy(4050, 7050, false)],
     [DRAIN, fenced(1, "main-silent", 3050)],
     false,
@@ -143,7 +143,7 @@ const CASES: readonly (readonly [string, readonly Timed[], readonly object[], bo
     false,
   ],
   [
-    "a resume after a second silence",
+    "a resume after the main thread was unresponsive a second time",
     [...healthy(0, 4000, false), [4010, SIGN], ...healthy(4050, 7100, false), [7110, { type: "resume", fence: 1 }]],
     [fenced(1, "main-silent", 3050), fenced(2, "main-silent", 3040)],
     false,
@@ -163,16 +163,16 @@ describe("a batch in flight", () => {
     [101, true],
     [250, true],
     [251, false],
-  ])("at %i ms may leave: %s", (now, inTime) => {
+  ])("at %i ms may be sent: %s", (now, inTime) => {
     expect(isInTime(state.loopAt, now)).toBe(inTime);
   });
 });
 
-describe("a plain turn", () => {
+describe("an ordinary loop iteration", () => {
   const states: readonly (readonly [string, FenceState])[] = [
     ["at the start", createFence(0)],
-    ["fenced by silence", play(healthy(0, 4000, false)).state],
-    ["fenced by silence and signed", play([...healthy(0, 4000, false), [4000, SIGN]]).state],
+    ["fenced by an unresponsive main thread", play(healthy(0, 4000, false)).state],
+    ["fenced by a main thread that has since signalled", play([...healthy(0, 4000, false), [4000, SIGN]]).state],
     [
       "fenced by drops",
       play([
@@ -182,7 +182,7 @@ describe("a plain turn", () => {
     ],
     ["after a minute", play(healthy(0, 60_000)).state],
   ];
-  test.each(states)("%s: changes the time of the loop alone, and any other turn more", (_name, state) => {
+  test.each(states)("%s: updates only the loop time, and every other iteration has an effect", (_name, state) => {
     let plain = 0;
     // Calling `expect` for each iteration would take ten times as long as the iterations.
     const wrong: unknown[] = [];

@@ -18,8 +18,8 @@ function holding(forMs: number) {
   return { now: forMs, news, table, told, held: () => entries.map(({ address }) => table.isHeld(address, "eth0")) };
 }
 
-describe("what had queued up in a gap", () => {
-  test("what a peer has announced is taken over, each address by the last one who said so; no stranger's word counts (A4)", () => {
+describe("frames that queued up during a stall", () => {
+  test("each address is lost to the last peer that announced it, and foreign hosts are ignored", () => {
     const { now, news, told, held } = holding(NEW_ADDRESS_GRACE_MS);
     news.beginBacklog();
     news.onClaim({ ...said, mac: "02:00:00:00:00:03" }, "announcement", true, now);
@@ -34,7 +34,7 @@ describe("what had queued up in a gap", () => {
     expect(held()).toEqual([true, true]);
   });
 
-  test("a flood of announcements hides none from the one who reads the gap", () => {
+  test("a flood of announcements hides none of them", () => {
     const { now, news } = holding(NEW_ADDRESS_GRACE_MS);
     news.beginBacklog();
     for (let count = 0; count < 50; count++)
@@ -43,7 +43,7 @@ describe("what had queued up in a gap", () => {
     expect(news.endBacklog()).toEqual([{ address: ADDRESS, mac: said.mac }]);
   });
 
-  test("it ends: what comes after it is not taken for what was in it", () => {
+  test("frames that arrive later are not attributed to the stall", () => {
     const { now, news } = holding(NEW_ADDRESS_GRACE_MS);
     news.beginBacklog();
     expect(news.endBacklog()).toEqual([]);
@@ -54,8 +54,8 @@ describe("what had queued up in a gap", () => {
   });
 });
 
-describe("a known peer announces what this node answers for", () => {
-  test("the main thread does not answer: that address is given up, and no other", () => {
+describe("a peer announces an address that this node holds", () => {
+  test("withdraws only that address if the main thread does not respond", () => {
     const { now, news, told, held } = holding(NEW_ADDRESS_GRACE_MS);
     expect(news.onClaim(said, "announcement", true, now)).toBe(true);
     expect(news.wakeAt).toBe(now + MAIN_ACK_TIMEOUT_MS);
@@ -70,14 +70,14 @@ describe("a known peer announces what this node answers for", () => {
     expect(news.wakeAt).toBe(Number.POSITIVE_INFINITY);
   });
 
-  test("the first of several announcements sets the time", () => {
+  test("the first of several announcements sets the deadline", () => {
     const { now, news } = holding(NEW_ADDRESS_GRACE_MS);
     news.onClaim(said, "announcement", true, now);
     news.onClaim(said, "announcement", true, now + 40);
     expect(news.wakeAt).toBe(now + MAIN_ACK_TIMEOUT_MS);
   });
 
-  test("it answers in time: it decides", () => {
+  test("leaves the decision to a main thread that responds in time", () => {
     const { now, news, held } = holding(NEW_ADDRESS_GRACE_MS);
     news.onClaim(said, "announcement", true, now);
     news.onMainThreadAlive();
@@ -86,18 +86,18 @@ describe("a known peer announces what this node answers for", () => {
   });
 
   test.each([
-    ["a stranger (A4)", NEW_ADDRESS_GRACE_MS, "announcement", false],
-    ["a peer that asks", NEW_ADDRESS_GRACE_MS, "probe", true],
-    ["a peer that answers", NEW_ADDRESS_GRACE_MS, "answer", true],
-    ["the predecessor, a moment after", NEW_ADDRESS_GRACE_MS - 1, "announcement", true],
-  ] as const)("nothing is given up for %s", (_, forMs, how, isPeer) => {
+    ["a foreign host", NEW_ADDRESS_GRACE_MS, "announcement", false],
+    ["a peer's probe", NEW_ADDRESS_GRACE_MS, "probe", true],
+    ["a peer's reply", NEW_ADDRESS_GRACE_MS, "answer", true],
+    ["the previous holder, just after the move", NEW_ADDRESS_GRACE_MS - 1, "announcement", true],
+  ] as const)("does not withdraw for %s", (_, forMs, how, isPeer) => {
     const { now, news, held } = holding(forMs);
     expect(news.onClaim(said, how, isPeer, now)).toBe(true);
     expect(news.tick(now + 1_000)).toBe(false);
     expect(held()).toEqual([true, true]);
   });
 
-  test("an address keeps its age over tables, and a new one has none", () => {
+  test("an address keeps its age across tables, and a new one starts at zero", () => {
     const { now, news } = holding(NEW_ADDRESS_GRACE_MS);
     news.onTableChanged([{ address: ADDRESS, interface: "eth0" }], now);
     news.onTableChanged(

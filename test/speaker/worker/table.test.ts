@@ -28,7 +28,7 @@ const table = (addresses: readonly string[], lossSeen?: number) => ({
 
 describe("the table", () => {
   const holds = (held: AddressTable) => [A, B].filter((address) => held.isHeld(address, "eth0"));
-  test("a new generation replaces the whole", () => {
+  test("a new generation replaces the whole table", () => {
     const held = new AddressTable();
     held.replace(table([A]));
     expect(holds(held)).toEqual([A]);
@@ -36,7 +36,7 @@ describe("the table", () => {
     expect(holds(held)).toEqual([B]);
     expect(held.isHeld(B, "eth1")).toBe(false);
   });
-  test("a lost address comes back only by a table that was made in the knowledge of the loss", () => {
+  test("a lost address returns only with a table built after the loss was reported", () => {
     const held = new AddressTable();
     held.replace(table([A, B]));
     expect(held.markLost([lost(A)])).toBe(1);
@@ -55,14 +55,14 @@ describe("the table", () => {
     held.replace(table([A]));
     expect([...held.interfaces()].sort()).toEqual(["eth0", "eth1"]);
   });
-  test("texts that are no address are told once and held by nobody", () => {
+  test("reports invalid addresses once and does not hold them", () => {
     const held = new AddressTable();
     held.replace(table(["10.0.0.256", A]));
     expect(held.takeInvalid()).toEqual(["10.0.0.256"]);
     expect(held.takeInvalid()).toEqual([]);
     expect(held.isHeld("10.0.0.256", "eth0")).toBe(false);
   });
-  test("a probed address is known while the probe lasts, and not told of", () => {
+  test("indexes a probed address during the probe, without reporting its frames", () => {
     const held = new AddressTable();
     held.addProbes([{ id: 1, ...entry(A) }]);
     expect([...held.index.v4.values()]).toMatchObject([{ address: A, reportAnnouncements: false, interfaces: [] }]);
@@ -71,7 +71,7 @@ describe("the table", () => {
   });
 });
 
-test("of many messages in one turn the last table and listen set count, and every generation is confirmed", () => {
+test("applies the last table and listen set of an iteration, and confirms every generation", () => {
   const inbox = new Inbox();
   inbox.add({ type: "table", generation: 1, entries: [entry(A)] });
   inbox.add({ type: "announce", address: A, interface: "eth0", reason: "first-holder" });
@@ -85,7 +85,7 @@ test("of many messages in one turn the last table and listen set count, and ever
   expect([inbox.resumedFences, inbox.stop]).toEqual([[3], false]);
 });
 
-test("a turn takes all messages that wait, up to its limit, and leaves the rest for the next", () => {
+test("an iteration takes queued messages up to its limit, and leaves the rest for the next", () => {
   const waiting = [1, 2, 3].map((generation) => ({ type: "table", generation, entries: [] }) as const);
   const next = () => waiting.shift();
   expect(Inbox.gather(next, 2)?.generations).toEqual([1, 2]);
@@ -111,7 +111,7 @@ describe("solicited-node groups", () => {
     expect(plan.join.map(({ key }) => key)).toEqual([9, 8, 7]);
     expect([plan.leave.map(({ key }) => key), plan.hasMore]).toEqual([[1], true]);
   });
-  test("what devices let through is read from the kernel's list, solicited-node groups only", () => {
+  test("reads the devices' multicast filters from the kernel, keeping only solicited-node groups", () => {
     const text = [
       "2    eth0            1     0     01005e000001",
       "2    eth0            1     0     333300000001",
@@ -122,7 +122,7 @@ describe("solicited-node groups", () => {
     expect([...unusedGroups(2, [0xfedcba, 0x0a], text)]).toEqual([0x0a]);
     expect([...unusedGroups(2, [0xfedcba], "")]).toEqual([0xfedcba]);
   });
-  test("at most 200 to a socket; freed places are used again", () => {
+  test("puts at most 200 groups on a socket, and reuses freed slots", () => {
     const joined = new Map<number, number>();
     const apply = (wanted: ReadonlySet<number>) => {
       for (let turns = 0; turns < 100; turns++) {
@@ -146,7 +146,7 @@ describe("solicited-node groups", () => {
   });
 });
 
-test("the group of a probed address is wanted with the first question, and for 3 s after the probe", () => {
+test("keeps a probed address's group from the first probe until 3 s after the probe ends", () => {
   const held = new AddressTable();
   const keys = () => [...held.groupKeys({ getInterface: (name) => (name === "eth0" ? { index: 2 } : undefined) })];
   const key = groupKey(2, hex("20010db8000000000000000000000001"));
@@ -161,7 +161,7 @@ test("the group of a probed address is wanted with the first question, and for 3
   expect([held.expireFinishedProbes(4000), keys()]).toEqual([true, []]);
 });
 
-test("announcements that are told: one of a MAC in a second, and a forger's within the limits", () => {
+test("reports one announcement per MAC a second, and limits forged ones", () => {
   const counters = new Counters();
   const announcements = new ObservedAnnouncements(counters);
   const add = (address: string, mac: string, now: number) =>
@@ -176,7 +176,7 @@ test("announcements that are told: one of a MAC in a second, and a forger's with
   expect(counters.takeReport(10_000)).toEqual({ "heard-not-told": 98_000 });
 });
 
-test("who announces again after another one is told again: the last one heard is believed", () => {
+test("reports a host again after another host announced, since the last announcement counts", () => {
   const announcements = new ObservedAnnouncements(new Counters());
   const [one, other] = ["02:00:00:00:00:0a", "02:00:00:00:00:0b"];
   for (const mac of [one, other, one, one]) announcements.add({ ...entry(A), mac }, true, 0);
@@ -191,8 +191,8 @@ test("who announces again after another one is told again: the last one heard is
   ]);
 });
 
-describe("what is told of what was heard", () => {
-  test("ten times a second for each address, a thousand in all", () => {
+describe("the rate limit on reports of received frames", () => {
+  test("allows ten a second per address, and a thousand in total", () => {
     const limit = new ReportLimiter(HELD_LIMITS);
     const tell = (key: string, now: number) => limit.tryAcquire(key, "announcement", false, now);
     expect(tell(A, 0)).toBe(true);

@@ -5,13 +5,13 @@ const turns = (watch: WorkerWatchdog, count: number): readonly boolean[] =>
   Array.from({ length: count }, () => watch.tick());
 const NONE = (count: number): readonly boolean[] => Array.from({ length: count }, () => false);
 
-test("a worker that falls silent is given up, once, after so many turns without a word", () => {
+test("reports an unresponsive worker once, after a fixed number of checks without a message", () => {
   const watch = new WorkerWatchdog();
   watch.onWorkerMessage();
   expect(turns(watch, MAX_MISSED_TICKS + 5)).toEqual([...NONE(MAX_MISSED_TICKS - 1), true, ...NONE(5)]);
 });
 
-test("any word begins the count anew", () => {
+test("any message resets the count", () => {
   const watch = new WorkerWatchdog();
   for (let round = 0; round < 5; round++) {
     watch.onWorkerMessage();
@@ -19,6 +19,6 @@ test("any word begins the count anew", () => {
   }
 });
 
-test("one that has not begun yet, on a machine however slow, is waited for", () => {
+test("waits indefinitely for a worker that has not started yet", () => {
   expect(turns(new WorkerWatchdog(), 100)).toEqual(NONE(100));
 });

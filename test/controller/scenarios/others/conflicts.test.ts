@@ -16,7 +16,7 @@ async function served(addresses: readonly string[], wish: ServiceWish = {}): Pro
 }
 
 describe("before the first announcement", () => {
-  test("the Service gets another address, the used one is put aside, and Service and pool say so", async () => {
+  test("assigns another address, quarantines the conflicting one, and reports it on the Service and the pool", async () => {
     const scene = await served(["10.0.0.1-10.0.0.9"]);
     foreignHost(scene, "10.0.0.1");
     await scene.settle();
@@ -35,7 +35,7 @@ describe("before the first announcement", () => {
     expect(scene.says("asks")).toMatch(/^AddressInUse: 10.0.0.1 is quarantined until 2026-06-01T00:10/);
   });
 
-  test("ten minutes, then twenty: twice as long each time", async () => {
+  test("doubles the quarantine each time: ten minutes, then twenty", async () => {
     const scene = await served(["10.0.0.1-10.0.0.2"]);
     foreignHost(scene, "10.0.0.1");
     await scene.settle();
@@ -58,7 +58,7 @@ describe("before the first announcement", () => {
     expect(scene.table()).toHaveLength(1);
   });
 
-  test("the gauge of what is put aside follows it, by pool, and goes with the pool", async () => {
+  test("tracks quarantined addresses in a gauge per pool, and removes it with the pool", async () => {
     // Other tests in this process have left series for other pools.
     const own = /^berth_addresses_quarantined\{pool="(first|second)"/;
     const shown = async () =>
@@ -83,7 +83,7 @@ describe("before the first announcement", () => {
     expect(await shown()).toEqual([]);
   });
 
-  test("the gauges of a pool's size and use, by family", async () => {
+  test("exports gauges for a pool's size and usage, by family", async () => {
     const scene = await served(["10.0.0.1-10.0.0.9", "fd00::8-fd00::9"]);
     const shown = async () =>
       (await renderMetrics()).split("\n").filter((line) => /^berth_pool_addresses.*pool="first"/.test(line));
@@ -97,7 +97,7 @@ describe("before the first announcement", () => {
     expect(await shown()).toEqual([]);
   });
 
-  test("it lasts through a restart", async () => {
+  test("keeps the quarantine across a restart", async () => {
     const scene = await served(["10.0.0.1-10.0.0.2"]);
     foreignHost(scene, "10.0.0.1");
     await scene.settle();
@@ -108,7 +108,7 @@ describe("before the first announcement", () => {
     expect(scene.table()).toHaveLength(1);
   });
 
-  test("who asks for just this address keeps it, and is told", async () => {
+  test("warns a Service that requests this exact address, and lets it keep it", async () => {
     const scene = await served(["10.0.0.1-10.0.0.9"], { annotations: { "berth.dev/ips": "10.0.0.1" } });
     foreignHost(scene, "10.0.0.1");
     await scene.settle();
@@ -118,7 +118,7 @@ describe("before the first announcement", () => {
     );
   });
 
-  test("Services that share the address go together to another one", async () => {
+  test("moves Services that share the address to another one together", async () => {
     const annotations = { "berth.dev/sharing-key": "edge" };
     const scene = await served(["10.0.0.1-10.0.0.9"], { annotations });
     scene.service("more", { annotations, ports: [81] });
@@ -129,7 +129,7 @@ describe("before the first announcement", () => {
     expect(scene.vips()[0]?.quarantine).toMatchObject({ times: 1 });
   });
 
-  test("a pool without another address: the Service stays, is told, and moves when there is one", async () => {
+  test("warns the Service while the pool has no other address, and moves it once there is one", async () => {
     const scene = await served(["10.0.0.1/32"]);
     foreignHost(scene, "10.0.0.1");
     await scene.settle();
@@ -143,8 +143,8 @@ describe("before the first announcement", () => {
   });
 });
 
-describe("excluding what hosts outside use, as the condition advises", () => {
-  test("ends the quarantine at once: the pool speaks of these addresses no more", async () => {
+describe("excluding the conflicting addresses, as the condition advises", () => {
+  test("ends the quarantine immediately and removes it from the pool's status", async () => {
     const scene = await served(["10.0.0.1-10.0.0.9"]);
     foreignHost(scene, "10.0.0.1");
     await scene.settle();
@@ -158,7 +158,7 @@ describe("excluding what hosts outside use, as the condition advises", () => {
     expect(scene.poolStatus("first")).toMatchObject({ totalIPv4: 8, assignedIPv4: 1, availableIPv4: 7 });
   });
 
-  test("makes room for others: the Service that could not be moved is", async () => {
+  test("makes room in the quarantine for a Service that could not be moved", async () => {
     const scene = await served(["10.0.0.1-10.0.0.20"]);
     for (let at = 1; at <= 5; at++) {
       foreignHost(scene, `10.0.0.${at}`, `02:aa:00:00:00:0${at}`);
@@ -173,7 +173,7 @@ describe("excluding what hosts outside use, as the condition advises", () => {
 });
 
 describe("limits", () => {
-  test("one host that answers for three addresses does proxy ARP: the third is kept, and said", async () => {
+  test("treats a host that replies for three addresses as proxy ARP, keeps the third and reports it", async () => {
     const scene = await served(["10.0.0.1-10.0.0.9"]);
     for (const address of ["10.0.0.1", "10.0.0.2", "10.0.0.3"]) {
       foreignHost(scene, address);
@@ -183,7 +183,7 @@ describe("limits", () => {
     expect(scene.says("web")).toMatch(/^ProxyARP: 10.0.0.3 from IPPool first; The host with MAC .* suggests proxy ARP/);
   });
 
-  test("four addresses of a small pool at most", async () => {
+  test("quarantines at most four addresses of a small pool", async () => {
     const scene = await served(["10.0.0.1-10.0.0.20"]);
     for (let at = 1; at <= 5; at++) {
       foreignHost(scene, `10.0.0.${at}`, `02:aa:00:00:00:0${at}`);
@@ -195,7 +195,7 @@ describe("limits", () => {
     );
   });
 
-  test("a pool that is deleted does not wait for them", async () => {
+  test("does not delay a pool's deletion for quarantined addresses", async () => {
     const scene = await served(["10.0.0.1-10.0.0.9"]);
     foreignHost(scene, "10.0.0.1");
     await scene.settle();
@@ -206,7 +206,7 @@ describe("limits", () => {
   });
 });
 
-test("an address that was released for a host that took it while there were no endpoints stays with its Service", async () => {
+test("keeps an address assigned when a foreign host took it while the Service had no endpoints", async () => {
   const scene = await served(["10.0.0.1-10.0.0.9"]);
   foreignHost(scene, "10.0.0.1", MAC, { node: "", epoch: 2 });
   await scene.settle();
@@ -216,7 +216,7 @@ test("an address that was released for a host that took it while there were no e
   );
 });
 
-test("after the first announcement nothing is taken away, only told", async () => {
+test("only reports a conflict after the first announcement, and keeps the address", async () => {
   const scene = await served(["10.0.0.1-10.0.0.9"]);
   foreignHost(scene, "10.0.0.1", MAC, { node: "n1", epoch: 1 });
   await scene.settle();

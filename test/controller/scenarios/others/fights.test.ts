@@ -120,7 +120,7 @@ const FIGHTS: readonly Fight[] = [
   },
 ];
 
-test.each(FIGHTS)("fought over while it says $state: set right once a second", async (fight) => {
+test.each(FIGHTS)("repairs a repeatedly overwritten status at most once a second in state $state", async (fight) => {
   const scene = new Scene();
   await fight.set(scene);
   expect(scene.says("web")).toMatch(new RegExp(`^${fight.state}: `));
@@ -143,7 +143,7 @@ test.each(FIGHTS)("fought over while it says $state: set right once a second", a
   expect(scene.says("web")).toMatch(new RegExp(`^${fight.state}: `));
 });
 
-describe("who writes there as well is named on the Service", () => {
+describe("names the other writer in a warning on the Service", () => {
   const overwritten = async (scene: Scene, manager: string, addresses: readonly string[]): Promise<void> => {
     const fieldsV1 = { "f:status": { "f:loadBalancer": { "f:ingress": {} } } };
     const managedFields = addresses.length === 0 ? [] : [{ manager, subresource: "status", fieldsV1 }];
@@ -162,7 +162,7 @@ describe("who writes there as well is named on the Service", () => {
     ["kube-vip-cloud-provider", /kube-vip.*svc_enable/],
     ["cilium-operator-generic", /Cilium.*ciliumloadbalancerippools/],
     ["acme-cloud-controller-manager", /cloud controller manager.*berth\.dev\/l2/],
-  ])("%s at once, with the way out", async (manager, message) => {
+  ])("names %s immediately, with a remedy", async (manager, message) => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.3"]);
     scene.service("web");
@@ -173,9 +173,9 @@ describe("who writes there as well is named on the Service", () => {
   });
 
   test.each([
-    ["a program that Berth does not know", ["192.168.1.10"], /"somebody".*stop that program/],
-    ["who leaves the list empty, so that nobody is named", [], /clearing the addresses.*--disable=servicelb/],
-  ] as const)("%s: the second time, for once may be a slip", async (_, addresses, message) => {
+    ["an unknown program", ["192.168.1.10"], /"somebody".*stop that program/],
+    ["a writer that clears the list and so cannot be identified", [], /clearing the addresses.*--disable=servicelb/],
+  ] as const)("reports %s only the second time, since once may be an accident", async (_, addresses, message) => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.3"]);
     scene.service("web");

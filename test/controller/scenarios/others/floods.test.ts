@@ -20,7 +20,7 @@ const wish = (at: number): Readonly<Record<string, string>> => {
   return at % 2 === 0 ? { "berth.dev/renumber": nonce } : { "berth.dev/pool": `pool-${nonce}-${"x".repeat(240)}` };
 };
 
-test("thousands of Services that change all the time: another tenant is served as soon as without them", async () => {
+test("serves another tenant without delay while thousands of Services keep changing", async () => {
   const scene = new Scene();
   scene.pool("first", ["10.0.0.0/16"], { quota: 10 });
   await scene.settle();
@@ -44,7 +44,7 @@ test("thousands of Services that change all the time: another tenant is served a
   expect(had.length).toBeLessThanOrEqual(10);
 });
 
-test("an address becomes free: the oldest Service has it, and the next one is not the same tenant's", async () => {
+test("assigns a freed address to the oldest Service, and the next one to a different tenant", async () => {
   const scene = new Scene();
   scene.pool("first", ["10.0.0.1-10.0.0.2"]);
   for (const name of ["a", "b"]) scene.service(name);
@@ -63,13 +63,13 @@ test("an address becomes free: the oldest Service has it, and the next one is no
   ).toEqual(["loud/s0", "quiet/web"]);
 });
 
-describe("annotations that fill an object", () => {
+describe("very large annotations", () => {
   test.each([
-    ["a text of somebody else", { "example.com/notes": LONG }],
-    ["a pool of that name", { "berth.dev/pool": LONG }],
+    ["an unrelated annotation", { "example.com/notes": LONG }],
+    ["a very long pool name", { "berth.dev/pool": LONG }],
     ["thousands of addresses", { "berth.dev/ips": MANY }],
-    ["thousands of names that do not exist", MISSPELT],
-  ])("%s: little of it is kept, and the answer names the mistake", async (_, annotations) => {
+    ["thousands of misspelt annotations", MISSPELT],
+  ])("%s: caches little of it and names the mistake", async (_, annotations) => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.0/24"]);
     scene.service("web", { annotations });

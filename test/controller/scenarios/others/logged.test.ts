@@ -24,7 +24,7 @@ function logged(level: LogLevel) {
   return { scene, said, lines, warn };
 }
 
-test("an address is given, refused, exchanged, given up, and free again", async () => {
+test("logs when an address is assigned, refused, changed, released and freed", async () => {
   const { scene, said } = logged("info");
   scene.pool("first", ["10.0.0.1-10.0.0.2"]);
   scene.service("web");
@@ -45,7 +45,7 @@ test("an address is given, refused, exchanged, given up, and free again", async 
   expect(await said()).toEqual(["released 10.0.0.2: Released address"]);
 });
 
-test("at debug: what every look at a Service came to, and nothing that only its owner should read", async () => {
+test("logs the outcome of every reconcile at debug level, without private Service data", async () => {
   const { scene, said, lines, warn } = logged("debug");
   scene.pool("first", ["10.0.0.1/32"]);
   const secret = "hunter2";

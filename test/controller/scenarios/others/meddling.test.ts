@@ -38,15 +38,15 @@ function withMessage(scene: Scene, name: string, message: string): void {
   patchStatus(scene, name, { conditions: JSON.parse(JSON.stringify(conditions)) });
 }
 
-describe("what is for people, and what a cloud would write", () => {
-  test.each(["nobody/else", ""])("the column SERVICES of a VirtualIP: %j", async (usedBy) => {
+describe("display fields, and status that a cloud controller would write", () => {
+  test.each(["nobody/else", ""])("repairs the SERVICES column of a VirtualIP set to %j", async (usedBy) => {
     const scene = await served();
     scene.editVip("10.0.0.1", { spec: { usedBy } });
     await scene.settle();
     expect(scene.vips()[0]?.usedBy).toBe("default/web");
   });
 
-  test("ports in the status of a Service", async () => {
+  test("handles ports written into a Service's status", async () => {
     const scene = await served();
     const ports = [{ port: 80, protocol: "TCP", error: "NoSuchThing" }];
     patchStatus(scene, "web", { loadBalancer: { ingress: [{ ip: "10.0.0.1", ipMode: "VIP", ports }] } });
@@ -54,7 +54,7 @@ describe("what is for people, and what a cloud would write", () => {
     expect(ingress(scene)).toEqual([{ ip: "10.0.0.1", ipMode: "VIP" }]);
   });
 
-  test("what another controller has written beside Berth's address stays whole when Berth lets go", async () => {
+  test("preserves another controller's status entries when Berth releases its address", async () => {
     const scene = await served();
     const others = { ip: "192.0.2.9", ports: [{ port: 80, protocol: "TCP" }] };
     scene.edit("web", { spec: { loadBalancerClass: "example.com/lb" } });
@@ -64,28 +64,25 @@ describe("what is for people, and what a cloud would write", () => {
   });
 });
 
-describe("marks of berth.dev/renumber", () => {
+describe("recorded values of berth.dev/renumber", () => {
   test.each([
-    { name: "a Service that never asked", annotations: {}, stays: "" },
-    { name: "one whose wish is fulfilled", annotations: { [RENUMBER]: "today" }, stays: "today" },
-  ])(
-    "a mark in the VirtualIP that somebody changes is no wish, and is undone: $name",
-    async ({ annotations, stays }) => {
-      const scene = await served(annotations);
-      for (const text of ["evil", ""]) {
-        mark(scene, text);
-        await scene.settle();
-        expect(scene.table()).toEqual(["10.0.0.1 of first: default/web"]);
-        expect(scene.vips()[0]?.services[0]?.renumber ?? "").toBe(stays);
-        scene.restart();
-      }
-      scene.annotate("web", { [RENUMBER]: "tomorrow" });
+    { name: "a Service that was never renumbered", annotations: {}, stays: "" },
+    { name: "a Service that was already renumbered", annotations: { [RENUMBER]: "today" }, stays: "today" },
+  ])("reverts an edited value in the VirtualIP without renumbering: $name", async ({ annotations, stays }) => {
+    const scene = await served(annotations);
+    for (const text of ["evil", ""]) {
+      mark(scene, text);
       await scene.settle();
-      expect(scene.addresses("web")).toEqual(["10.0.0.2"]);
-    },
-  );
+      expect(scene.table()).toEqual(["10.0.0.1 of first: default/web"]);
+      expect(scene.vips()[0]?.services[0]?.renumber ?? "").toBe(stays);
+      scene.restart();
+    }
+    scene.annotate("web", { [RENUMBER]: "tomorrow" });
+    await scene.settle();
+    expect(scene.addresses("web")).toEqual(["10.0.0.2"]);
+  });
 
-  test("the record of a Service that somebody takes away or changes is no wish either", async () => {
+  test("does not renumber when the record on the Service is removed or edited", async () => {
     const scene = await served({ [RENUMBER]: "today, (at) noon; 100 %" });
     expect(scene.says("web")).toBe(
       "Assigned: 10.0.0.1 from IPPool first (renumber today%2C%20%28at%29%20noon%3B%20100%20%25)",
@@ -104,9 +101,9 @@ describe("marks of berth.dev/renumber", () => {
   });
 
   test.each([
-    { name: "the first one", annotations: {}, stays: "", noted: "" },
-    { name: "another one", annotations: { [RENUMBER]: "one" }, stays: "one", noted: " (renumber one)" },
-  ])("a wish that waits goes on waiting, whatever is done to the VirtualIP: $name", async (had) => {
+    { name: "the first request", annotations: {}, stays: "", noted: "" },
+    { name: "a later request", annotations: { [RENUMBER]: "one" }, stays: "one", noted: " (renumber one)" },
+  ])("keeps a renumber request pending whatever happens to the VirtualIP: $name", async (had) => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1/32"]);
     scene.service("web", { annotations: had.annotations });
@@ -132,9 +129,9 @@ describe("marks of berth.dev/renumber", () => {
   });
 
   test.each([
-    { name: "as they are", meddle: () => {} },
-    { name: "with a VirtualIP that is deleted before", meddle: (scene: Scene) => scene.deleteVip("10.0.0.1") },
-  ])("objects of a controller that had the mark in the VirtualIP alone: $name", async ({ meddle }) => {
+    { name: "unchanged", meddle: () => {} },
+    { name: "with the VirtualIP deleted first", meddle: (scene: Scene) => scene.deleteVip("10.0.0.1") },
+  ])("accepts objects from a version that recorded the value only in the VirtualIP: $name", async ({ meddle }) => {
     const scene = await served({ [RENUMBER]: "today" });
     withMessage(scene, "web", "10.0.0.1 from IPPool first");
     meddle(scene);
@@ -144,7 +141,7 @@ describe("marks of berth.dev/renumber", () => {
     expect(scene.says("web")).toBe("Assigned: 10.0.0.1 from IPPool first (renumber today)");
   });
 
-  test("beside an address that is asked for by name it is void, also when that request is taken back", async () => {
+  test("ignores renumber for an explicitly requested address, even after that request is removed", async () => {
     const scene = await served({ "berth.dev/ips": "10.0.0.5" });
     scene.annotate("web", { [RENUMBER]: "today" });
     await scene.settle();
@@ -156,7 +153,7 @@ describe("marks of berth.dev/renumber", () => {
     expect(scene.table()).toEqual(["10.0.0.1 of first: default/web"]);
   });
 
-  test("an address is two writes with a mark as well", async () => {
+  test("still assigns an address in two writes when the annotation is set", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
     await scene.settle();
@@ -168,20 +165,20 @@ describe("marks of berth.dev/renumber", () => {
   });
 });
 
-describe("Services that were edited apart keep their address when the VirtualIP is lost", () => {
+describe("Services that became incompatible keep their shared address when the VirtualIP is lost", () => {
   const NO_KEY = { metadata: { annotations: { "berth.dev/sharing-key": null } } };
   const cases = [
     { name: "the key", change: NO_KEY },
     { name: "a port", change: PORT_80 },
     { name: "the policy", change: { spec: { externalTrafficPolicy: "Local" } } },
   ].flatMap((one) => [
-    { ...one, name: `${one.name} of the younger`, who: "b" },
-    { ...one, name: `${one.name} of the older`, who: "a" },
+    { ...one, name: `${one.name} of the newer Service changed`, who: "b" },
+    { ...one, name: `${one.name} of the older Service changed`, who: "a" },
   ]);
   const LOSSES: readonly (readonly [string, (scene: Scene) => void])[] = [
     ["deleted", (scene) => scene.deleteVip("10.0.0.1")],
     [
-      "deleted, with the finalizer that earlier versions gave it",
+      "deleted with the finalizer of an earlier version",
       (scene) => {
         scene.editVip("10.0.0.1", { metadata: { finalizers: ["berth.dev/held"] } });
         scene.deleteVip("10.0.0.1");
@@ -191,7 +188,7 @@ describe("Services that were edited apart keep their address when the VirtualIP 
   ];
 
   test.each(cases.flatMap((one) => LOSSES.map(([how, lose]) => ({ ...one, how, lose }))))(
-    "$name, $how",
+    "$name, VirtualIP $how",
     async ({ change, who, lose }) => {
       const scene = new Scene();
       scene.pool("first", ["10.0.0.1-10.0.0.9"]);
@@ -218,7 +215,7 @@ describe("Services that were edited apart keep their address when the VirtualIP 
     },
   );
 
-  test("the note goes when they are aligned again, and when one is alone", async () => {
+  test("removes the shared note when the Services are compatible again or only one is left", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
     for (const [name, port] of [
@@ -241,7 +238,7 @@ describe("Services that were edited apart keep their address when the VirtualIP 
     expect(scene.says("a")).toBe(assigned);
   });
 
-  test("a status that was copied is no reason to share, and its Service is told without a VirtualIP as well", async () => {
+  test("does not share because of a copied status, and warns that Service even without a VirtualIP", async () => {
     const scene = await served();
     const { status } = JSON.parse(JSON.stringify(scene.api.get("services", "default/web")));
     scene.service("copy");
@@ -257,8 +254,8 @@ describe("Services that were edited apart keep their address when the VirtualIP 
   });
 });
 
-describe("what a VirtualIP that comes again knows of the one before", () => {
-  test("that the address was in use: a foreign host that answers then is told, and nothing taken away", async () => {
+describe("what a recreated VirtualIP retains", () => {
+  test("remembers that the address was in use, so a foreign host is reported and the address is kept", async () => {
     const scene = await served();
     expect(scene.vips()[0]?.inUseBefore).toBeUndefined();
     scene.vipStatus("10.0.0.1", { holder: { node: "", epoch: 2 } });
@@ -275,7 +272,7 @@ describe("what a VirtualIP that comes again knows of the one before", () => {
 
   const RULES = { l2: { interfaces: ["eth7"] } };
 
-  test("where it may be announced: a pool that is invalid, with a controller that has never seen it valid", async () => {
+  test("keeps the l2 rules of an invalid pool, even if this controller never saw it valid", async () => {
     const scene = await served({}, RULES);
     scene.editPool("first", { addresses: ["10.0.0.9-10.0.0.1"] });
     scene.restart();
@@ -286,7 +283,7 @@ describe("what a VirtualIP that comes again knows of the one before", () => {
     expect(scene.vips()[0]?.l2.interfaces).toEqual(["eth7"]);
   });
 
-  test("where it may be announced: a pool that is being deleted, as long as it is there", async () => {
+  test("keeps the l2 rules of a pool that is being deleted, while it exists", async () => {
     const scene = await served({}, RULES);
     scene.editPoolMeta("first", { finalizers: ["example.com/hold"] });
     scene.deletePool("first");
@@ -296,7 +293,7 @@ describe("what a VirtualIP that comes again knows of the one before", () => {
     expect(scene.vips()[0]?.l2.interfaces).toEqual(["eth7"]);
   });
 
-  test("a pool that is gone takes its rules along, and the address stays", async () => {
+  test("drops the l2 rules of a deleted pool and keeps the address", async () => {
     const scene = await served({}, RULES);
     scene.deletePool("first");
     await scene.settle();

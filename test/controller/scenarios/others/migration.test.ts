@@ -5,7 +5,7 @@ import { addressesOf, Scene } from "../scene.ts";
 
 const KEY = "metallb.universe.tf/allow-shared-ip";
 
-describe("addresses that MetalLB gave stay", () => {
+describe("keeps addresses that MetalLB assigned", () => {
   /** Creates two pairs of Services with the same key on two addresses, since their ports collide. */
   function shared(scene: Scene): void {
     const annotations = { [KEY]: "edge" };
@@ -18,7 +18,7 @@ describe("addresses that MetalLB gave stay", () => {
   }
   const HAD = { a: ["10.0.0.2"], b: ["10.0.0.2"], c: ["10.0.0.1"], d: ["10.0.0.1"], e: ["10.0.0.3"] };
 
-  test("shared ones too, the pool being there first", async () => {
+  test("keeps shared addresses when the pool already exists", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
     shared(scene);
@@ -30,7 +30,7 @@ describe("addresses that MetalLB gave stay", () => {
     expect(scene.warnings.map(({ reason }) => reason)).toEqual(Array(4).fill("NotShared"));
   });
 
-  test("and while there is no pool yet", async () => {
+  test("keeps shared addresses while there is no pool yet", async () => {
     const scene = new Scene();
     shared(scene);
     await scene.settle();
@@ -44,7 +44,7 @@ describe("addresses that MetalLB gave stay", () => {
     expect(scene.table()).toHaveLength(3);
   });
 
-  test("an address that no pool has is left alone while there is no other, and is another's when there is one", async () => {
+  test("leaves an address outside all pools in place until a replacement is available", async () => {
     const scene = new Scene();
     scene.service("web");
     scene.overwrite("web", ["10.0.9.9"]);
@@ -57,7 +57,7 @@ describe("addresses that MetalLB gave stay", () => {
     expect(scene.addresses("web")).toEqual(["10.0.1.1"]);
   });
 
-  test("of several namespaces, where the pool lets them share; where not, the second is told what to write", async () => {
+  test("keeps an address shared across namespaces if the pool allows it, and otherwise suggests the setting", async () => {
     for (const sharing of ["AcrossNamespaces", "SameNamespace"]) {
       const scene = new Scene();
       scene.pool("first", ["10.0.0.1-10.0.0.9"], { sharing });
@@ -79,7 +79,7 @@ describe("addresses that MetalLB gave stay", () => {
     }
   });
 
-  test("an address of two Services without a key stays with the older one", async () => {
+  test("leaves an address with the older of two Services that have no sharing key", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
     scene.service("a");
@@ -91,7 +91,7 @@ describe("addresses that MetalLB gave stay", () => {
   });
 });
 
-test("a host that answers for an address from before Berth, such as a MetalLB speaker that still runs, is told, and takes nothing away", async () => {
+test("reports a host that replies for an adopted address, such as a leftover MetalLB speaker, and keeps the address", async () => {
   const scene = new Scene();
   scene.pool("first", ["10.0.0.1-10.0.0.9"]);
   for (const name of ["old", "new"]) scene.service(name);
@@ -109,8 +109,8 @@ test("a host that answers for an address from before Berth, such as a MetalLB sp
   expect(scene.says("old")).toBe("Assigned: 10.0.0.5 from IPPool first");
 });
 
-describe("the addresses of nodes, which k3s's own load balancer writes into every Service", () => {
-  test("are not taken over: the Service gets another one, as a new one would", async () => {
+describe("node addresses that k3s ServiceLB writes into every Service", () => {
+  test("are not adopted, and the Service gets a new address", async () => {
     const scene = new Scene();
     scene.node("n1", "10.0.0.1", "fd99::11");
     scene.node("n2", "10.0.0.2");
@@ -126,7 +126,7 @@ describe("the addresses of nodes, which k3s's own load balancer writes into ever
     expect(scene.poolSays("first")).toMatch(/^True Valid: /);
   });
 
-  test("stay in the status while there is nothing else, and are not announced", async () => {
+  test("stay in the status, unannounced, while no other address is available", async () => {
     const scene = new Scene();
     scene.node("n1", "10.0.0.1");
     scene.pool("first", ["10.0.0.1/32"]);
@@ -141,7 +141,7 @@ describe("the addresses of nodes, which k3s's own load balancer writes into ever
     expect(scene.addresses("web")).toEqual(["10.0.0.2"]);
   });
 
-  test("what is taken over though the pool leaves it out: the ends of subnets, and what another load balancer put on an interface", async () => {
+  test("adopts reserved addresses that are subnet ends or that another load balancer put on an interface", async () => {
     const scene = new Scene();
     scene.speaker("n1", ["10.0.0.0/24"], "10.0.0.11", ["10.0.0.11", "10.0.0.50"]);
     scene.pool("first", ["10.0.0.0/24"]);
@@ -157,21 +157,25 @@ describe("the addresses of nodes, which k3s's own load balancer writes into ever
   });
 });
 
-describe("requests as MetalLB takes them", () => {
+describe("accepts requests in the forms that MetalLB accepts", () => {
   test.each([
-    ["blanks and another order", { "metallb.io/loadBalancerIPs": " fd99::A ,10.0.0.7 " }, ["10.0.0.7", "fd99::a"]],
+    ["spaces and a different order", { "metallb.io/loadBalancerIPs": " fd99::A ,10.0.0.7 " }, ["10.0.0.7", "fd99::a"]],
     [
       "upper case and leading zeroes in IPv6",
       { "metallb.universe.tf/loadBalancerIPs": "FD99:0:0:0::000B" },
       ["10.0.0.1", "fd99::b"],
     ],
     [
-      "the old and the new annotation with one meaning",
+      "the old and the new annotation with equivalent values",
       { "metallb.universe.tf/loadBalancerIPs": "FD99::0b,10.0.0.8", "metallb.io/loadBalancerIPs": "10.0.0.8, fd99::b" },
       ["10.0.0.8", "fd99::b"],
     ],
-    ["IPv4 in IPv6 form", { "metallb.io/loadBalancerIPs": "::ffff:10.0.0.9" }, ["10.0.0.9", "fd99::1"]],
-    ["an empty one", { "metallb.io/loadBalancerIPs": "", "metallb.io/address-pool": " " }, ["10.0.0.1", "fd99::1"]],
+    ["an IPv4-mapped IPv6 address", { "metallb.io/loadBalancerIPs": "::ffff:10.0.0.9" }, ["10.0.0.9", "fd99::1"]],
+    [
+      "empty annotations",
+      { "metallb.io/loadBalancerIPs": "", "metallb.io/address-pool": " " },
+      ["10.0.0.1", "fd99::1"],
+    ],
   ] as const)("%s", async (_, annotations, ips) => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.9", "fd99::1-fd99::f"]);
@@ -197,7 +201,7 @@ describe("requests as MetalLB takes them", () => {
       { [KEY]: "x", "metallb.io/allow-shared-ip": "y" },
       /allow-shared-ip sets sharing key "y", but .* sets "x"\. Remove one/,
     ],
-  ])("refused: %j", async (annotations, says) => {
+  ])("rejects %j", async (annotations, says) => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.9", "fd99::1-fd99::f"]);
     scene.service("web", { families: ["IPv4", "IPv6"], annotations: annotations as Record<string, string> });
@@ -207,7 +211,7 @@ describe("requests as MetalLB takes them", () => {
   });
 });
 
-test("a Service that goes to another class takes nothing of that class's controller with it", async () => {
+test("preserves the new controller's status when a Service moves to another class", async () => {
   const scene = new Scene();
   scene.pool("first", ["10.0.0.1-10.0.0.9"]);
   scene.service("web");

@@ -84,7 +84,7 @@ function patchStatus(scene: Scene, name: string, status: JsonObject): void {
   scene.api.call({ verb: "patch", path, body: JSON.parse(JSON.stringify({ status })), patch: "merge" });
 }
 
-describe("what somebody writes into the status of a Service that waits is undone, and given to nobody", () => {
+describe("reverts an address written into a pending Service's status and does not assign it", () => {
   test.each(REFUSALS.flatMap((one) => FOREIGN.map((foreign) => ({ ...one, foreign }))))(
     "$says, and $foreign is written",
     async ({ foreign, ...refusal }) => {
@@ -98,7 +98,7 @@ describe("what somebody writes into the status of a Service that waits is undone
     },
   );
 
-  test.each(REFUSALS)("$says, and while no controller runs", async (refusal) => {
+  test.each(REFUSALS)("$says, and it is written while no controller runs", async (refusal) => {
     const scene = await waiting(refusal);
     const table = scene.table();
     scene.overwrite("web", FOREIGN);
@@ -108,7 +108,7 @@ describe("what somebody writes into the status of a Service that waits is undone
     expect(scene.table()).toEqual(table);
   });
 
-  test("the other family of a Service that has one: the quota holds for it", async () => {
+  test("enforces the quota on an address written for the Service's second family", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.9", "fd99::1-fd99::9"], { quota: 1 });
     scene.service("web", { families: ["IPv4", "IPv6"] });
@@ -120,7 +120,7 @@ describe("what somebody writes into the status of a Service that waits is undone
     expect(scene.table()).toEqual(["10.0.0.1 of first: default/web"]);
   });
 
-  test("an address that the Service asks for by name and may not have", async () => {
+  test("does not adopt a requested address that the Service may not have", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
     scene.pool("others", ["10.0.1.1-10.0.1.9"], OTHERS);
@@ -134,7 +134,7 @@ describe("what somebody writes into the status of a Service that waits is undone
     expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
   });
 
-  test("both families of one that must have both or none", async () => {
+  test("does not adopt both families written for a RequireDualStack Service", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
     scene.service("web", { families: ["IPv4", "IPv6"], policy: "RequireDualStack" });
@@ -145,7 +145,7 @@ describe("what somebody writes into the status of a Service that waits is undone
     expect(scene.table()).toEqual([]);
   });
 
-  test("an address that is free by then is given by the rules", async () => {
+  test("applies the normal allocation rules once an address is free", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1/32"]);
     scene.service("first-come");
@@ -158,7 +158,7 @@ describe("what somebody writes into the status of a Service that waits is undone
   });
 });
 
-describe("what stood there before stays", () => {
+describe("keeps the status from before Berth", () => {
   /** Creates two Services with addresses from another load balancer that are not in Berth's pools. */
   async function migrated(): Promise<Scene> {
     const scene = new Scene();
@@ -172,7 +172,7 @@ describe("what stood there before stays", () => {
     return scene;
   }
 
-  test("the condition notes it, whoever leads, and nothing is added to it", async () => {
+  test("records the prior status in the condition across leader changes, and never extends it", async () => {
     const scene = await migrated();
     const says = scene.says("web");
     expect(says).toMatch(/^PoolNotAllowed: .* \(before: 10.0.0.5\)$/);
@@ -191,7 +191,7 @@ describe("what stood there before stays", () => {
     }
   });
 
-  test("and is taken over as it is by the pool that comes to have it, whatever its rules", async () => {
+  test("adopts the address when a pool comes to contain it, regardless of the pool's rules", async () => {
     const scene = await migrated();
     scene.pool("first", ["10.0.0.1-10.0.0.9"], OTHERS);
     await scene.settle();
@@ -199,7 +199,7 @@ describe("what stood there before stays", () => {
     expect(scene.says("web")).toBe("Assigned: 10.0.0.5 from IPPool first");
   });
 
-  test("what somebody takes out of it does not come back", async () => {
+  test("does not restore an entry that was removed", async () => {
     const scene = await migrated();
     scene.overwrite("web", []);
     await scene.settle();
@@ -209,7 +209,7 @@ describe("what stood there before stays", () => {
     expect(scene.addresses("web")).toEqual([]);
   });
 
-  test("while there is no IPPool at all, the other load balancer goes on: nothing of its is undone", async () => {
+  test("does not revert the other load balancer's writes while there is no IPPool", async () => {
     const scene = new Scene();
     scene.service("web");
     await scene.settle();
@@ -223,7 +223,7 @@ describe("what stood there before stays", () => {
     expect(scene.table()).toEqual(["10.0.0.5 of first: default/web"]);
   });
 
-  test("of so many entries that the condition cannot name them nothing is taken away", async () => {
+  test("removes nothing when there are too many entries to record in the condition", async () => {
     const scene = new Scene();
     scene.pool("others", ["10.9.0.0/24"], OTHERS);
     const all = Array.from({ length: 400 }, (_, at) => `172.16.${at >> 8}.${at & 255}`);

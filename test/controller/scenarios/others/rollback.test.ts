@@ -27,8 +27,8 @@ async function lost(versions: "go on" | "go back"): Promise<Scene> {
   return scene;
 }
 
-describe.each(["go on", "go back"] as const)("a store that goes back, versions %s", (versions) => {
-  test("what was written, and lost before a watch brought it, is written again at once, the same", async () => {
+describe.each(["go on", "go back"] as const)("after etcd is restored and resource versions %s", (versions) => {
+  test("immediately repeats writes that were lost before a watch delivered them", async () => {
     const scene = await lost(versions);
     expect(addressesOf(scene, "a", "b")).toEqual({ a: [], b: [] });
     await scene.settle(SOON_MS);
@@ -36,7 +36,7 @@ describe.each(["go on", "go back"] as const)("a store that goes back, versions %
     expect(scene.table()).toEqual(["10.0.0.1 of first: default/a", "10.0.0.2 of first: default/b"]);
   });
 
-  test("an address whose giving was lost is free for who comes now", async () => {
+  test("frees an address whose allocation was lost for a new Service", async () => {
     const scene = await lost(versions);
     for (const name of ["a", "b"]) scene.delete(name);
     scene.service("c", { annotations: { "berth.dev/ips": "10.0.0.2" } });
@@ -46,7 +46,7 @@ describe.each(["go on", "go back"] as const)("a store that goes back, versions %
 });
 
 test.each(["go on", "go back"] as const)(
-  "a wish whose publication is lost in the middle of its pass is fulfilled all the same, versions %s",
+  "completes a renumbering whose status write is lost mid-reconcile when resource versions %s",
   async (versions) => {
     const scene = new Scene();
     const key = { "berth.dev/sharing-key": "edge" };
@@ -79,9 +79,9 @@ test.each(["go on", "go back"] as const)(
 );
 
 describe.each(["go on", "go back"] as const)(
-  "a store that goes back while a pass is under way, versions %s",
+  "when etcd is restored during a reconcile and resource versions %s",
   (versions) => {
-    test("an address whose VirtualIP is lost by that is not published before it has one again", async () => {
+    test("does not publish an address until its lost VirtualIP is recreated", async () => {
       const scene = new Scene();
       scene.pool("first", ["10.0.0.1-10.0.0.9", "fd99::1-fd99::9"]);
       await scene.settle();
@@ -107,7 +107,7 @@ describe.each(["go on", "go back"] as const)(
       expect(addressesOf(scene, "a")).toEqual({ a: ["10.0.0.1", "fd99::1"] });
     });
 
-    test("a Service that is gone by that is given nothing, though the answer about it comes later", async () => {
+    test("allocates nothing to a Service that the restore removed, even if a response about it arrives later", async () => {
       const scene = new Scene();
       scene.pool("first", ["10.0.0.1/32"]);
       scene.service("b");

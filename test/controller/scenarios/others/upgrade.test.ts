@@ -22,7 +22,7 @@ function finalizersOf(objects: readonly JsonObject[]): readonly unknown[] {
   return objects.flatMap((one) => items(fields(one["metadata"])["finalizers"]));
 }
 
-test("the first controller of this version takes them off, and nothing else changes", async () => {
+test("removes the old finalizers and changes nothing else", async () => {
   const scene = await former();
   const before = scene.table();
   scene.restart();
@@ -37,7 +37,7 @@ test("the first controller of this version takes them off, and nothing else chan
   expect(scene.api.events.slice(from)).toEqual([]);
 });
 
-test("what was being deleted goes on its way: the address is free when its holder is silent", async () => {
+test("completes pending deletions and frees the address once its holder has withdrawn", async () => {
   const scene = await former();
   scene.speaker("n1", []);
   scene.vipStatus("10.0.0.1", { holder: { node: "n1", epoch: 1 } });

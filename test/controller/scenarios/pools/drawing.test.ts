@@ -2,8 +2,8 @@
 import { describe, expect, test } from "@jest/globals";
 import { addressesOf, Scene } from "../scene.ts";
 
-describe("who draws from which pool", () => {
-  test("the lower priority number comes first, a pool without one last, equal ones by name", async () => {
+describe("pool selection", () => {
+  test("orders pools by ascending priority, then by name, with unset priority last", async () => {
     const scene = new Scene();
     scene.pool("a-none", ["10.0.3.1/32"]);
     scene.pool("b-twenty", ["10.0.2.1/32"], { priority: 20 });
@@ -21,7 +21,7 @@ describe("who draws from which pool", () => {
     });
   });
 
-  test("namespaces and priority together: 10 before 20 before none, for the namespaces of the pool alone", async () => {
+  test("applies priorities only among the pools that allow the namespace", async () => {
     const scene = new Scene();
     scene.pool("none", ["10.0.3.1-10.0.3.9"], { namespaces: ["shop"] });
     scene.pool("twenty", ["10.0.2.1/32"], { namespaces: ["shop"], priority: 20 });
@@ -40,7 +40,7 @@ describe("who draws from which pool", () => {
     expect(scene.says("other")).toMatch(/^PoolNotAllowed: IPPool "ten" does not allow namespace "default"/);
   });
 
-  test("a pool for some comes before a pool for all of the same priority", async () => {
+  test("prefers a restricted pool to an unrestricted one of the same priority", async () => {
     const scene = new Scene();
     scene.pool("a-all", ["10.0.1.1/32"]);
     scene.pool("b-shop", ["10.0.2.1/32"], { namespaces: ["shop"] });
@@ -51,7 +51,7 @@ describe("who draws from which pool", () => {
     expect(scene.addresses("web")).toEqual(["10.0.1.1"]);
   });
 
-  test("namespaces and namespaceSelector: one of the two is enough", async () => {
+  test("allows a namespace that matches either namespaces or namespaceSelector", async () => {
     const scene = new Scene();
     scene.namespace("by-label", { team: "edge" });
     scene.namespace("by-name", {});
@@ -67,7 +67,7 @@ describe("who draws from which pool", () => {
     expect(scene.says("web", "neither")).toMatch(/^PoolNotAllowed/);
   });
 
-  test("serviceSelector: the labels of the Service decide", async () => {
+  test("matches serviceSelector against the Service's labels", async () => {
     const scene = new Scene();
     scene.pool("public", ["10.0.1.0/28"], { serviceSelector: { matchLabels: { expose: "public" } } });
     scene.service("yes", { labels: { expose: "public" } });
@@ -80,7 +80,7 @@ describe("who draws from which pool", () => {
     expect(scene.addresses("no")).toEqual(["10.0.1.1"]);
   });
 
-  test("47: two pools by serviceSelector: each address is announced by the rules of its own pool", async () => {
+  test("gives each address the l2 rules of the pool that its serviceSelector chose", async () => {
     const scene = new Scene();
     const weight = { weight: 10, selector: { matchLabels: { edge: "yes" } } };
     scene.pool("public", ["10.0.1.0/28"], {
@@ -95,7 +95,7 @@ describe("who draws from which pool", () => {
     expect(Object.fromEntries(rules)).toEqual({ "10.0.1.0": [10], "10.0.2.0": [] });
   });
 
-  test("51: an expression with In: one of its values is enough", async () => {
+  test("matches an In expression on any of its values", async () => {
     const scene = new Scene();
     const expression = { key: "expose", operator: "In", values: ["public", "partner"] };
     scene.pool("shown", ["10.0.1.0/28"], { serviceSelector: { matchExpressions: [expression] } });
@@ -106,7 +106,7 @@ describe("who draws from which pool", () => {
     expect(scene.says("private")).toMatch(/^PoolNotAllowed: .*serviceSelector/);
   });
 
-  test("namespace and Service rule together: both must hold", async () => {
+  test("requires both the namespace rule and the Service rule to match", async () => {
     const scene = new Scene();
     scene.pool("both", ["10.0.1.0/28"], {
       namespaces: ["shop"],
@@ -121,7 +121,7 @@ describe("who draws from which pool", () => {
     expect(scene.says("web")).toMatch(/does not allow namespace "default"/);
   });
 
-  test("relabelling a namespace: the next Service draws from the better pool, the first keeps its address", async () => {
+  test("uses the preferred pool for new Services after a namespace is relabelled, and keeps existing addresses", async () => {
     const scene = new Scene();
     scene.namespace("shop", { tier: "low" });
     scene.pool("low", ["10.0.2.0/28"], { priority: 20, namespaceSelector: { matchLabels: { tier: "low" } } });
@@ -135,7 +135,7 @@ describe("who draws from which pool", () => {
     expect(scene.addresses("second", "shop")).toEqual(["10.0.1.0"]);
   });
 
-  test("a served Service that loses the label which the pool asks for keeps its address, also through a restart", async () => {
+  test("keeps the address of a Service that loses the required label, even across a restart", async () => {
     const scene = new Scene();
     scene.pool("public", ["10.0.1.0/28"], {
       priority: 1,
@@ -161,7 +161,7 @@ describe("who draws from which pool", () => {
     expect(scene.addresses("web")).toEqual(["10.0.2.0"]);
   });
 
-  test("the rules hold also for who names the pool or the address; autoAssign does not", async () => {
+  test("applies access rules, but not autoAssign, to a Service that requests the pool or an address", async () => {
     const scene = new Scene();
     scene.pool("shop", ["10.0.1.0/28"], { namespaces: ["shop"], autoAssign: false });
     scene.service("by-pool", { annotations: { "berth.dev/pool": "shop" } });
@@ -175,7 +175,7 @@ describe("who draws from which pool", () => {
     expect(scene.says("unasked", "shop")).toMatch(/^NoPool: No IPPool with autoAssign/);
   });
 
-  test("quota: a namespace holds so many addresses of the pool and no more, until one is free again", async () => {
+  test("limits a namespace to its quota until one of its addresses is released", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.0/28"], { quota: 2 });
     for (const name of ["a", "b", "c"]) scene.service(name);
@@ -193,7 +193,7 @@ describe("who draws from which pool", () => {
     expect(scene.addresses(waiting[0] ?? "")).toHaveLength(1);
   });
 
-  test("quota: who is at it may still change to another address of the pool", async () => {
+  test("lets a Service change address within the pool when the quota is used up", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.0/28"], { quota: 1 });
     scene.service("web");

@@ -16,8 +16,8 @@ beforeEach(async () => {
   await scene.settle();
 });
 
-describe("a living host in a pool", () => {
-  test("nobody gets its address, and the pool names it with its MAC", async () => {
+describe("a foreign host inside a pool's range", () => {
+  test("does not allocate its address, and lists it with its MAC in the pool's status", async () => {
     scene.renew("n1", { "10.0.0.10": HOST, "10.0.0.12": OTHER });
     scene.service("first");
     scene.service("second");
@@ -28,7 +28,7 @@ describe("a living host in a pool", () => {
     );
   });
 
-  test("who asks for just this address is told, and gets it when the host is gone", async () => {
+  test("warns a Service that requests the address, and assigns it once the host is gone", async () => {
     scene.renew("n1", { "10.0.0.10": HOST });
     scene.service("web", { annotations: { "berth.dev/ips": "10.0.0.10" } });
     await scene.settle();
@@ -41,7 +41,7 @@ describe("a living host in a pool", () => {
     expect(scene.addresses("web")).toEqual(["10.0.0.10"]);
   });
 
-  test("costs the controller no write of its own, and who has an address keeps it", async () => {
+  test("causes no extra writes and leaves assigned addresses in place", async () => {
     scene.service("web");
     await scene.settle();
     const before = scene.api.events.length;
@@ -51,7 +51,7 @@ describe("a living host in a pool", () => {
     expect([scene.addresses("web"), scene.poolSays("lan")]).toEqual([["10.0.0.10"], expect.stringMatching(/^True /)]);
   });
 
-  test("a new controller knows of it as well", async () => {
+  test("is also known to a restarted controller", async () => {
     scene.renew("n1", { "10.0.0.10": HOST });
     await scene.settle();
     scene.restart();
@@ -61,8 +61,8 @@ describe("a living host in a pool", () => {
   });
 });
 
-describe("what must not empty a pool", () => {
-  test("a host that answers for three addresses or more: it does proxy ARP", async () => {
+describe("ignores reports that could wrongly exhaust a pool", () => {
+  test("a host that replies for three or more addresses, which indicates proxy ARP", async () => {
     scene.renew("n1", { "10.0.0.10": HOST, "10.0.0.11": HOST, "10.0.0.12": HOST, "10.0.0.13": OTHER });
     for (const name of ["a", "b", "c", "d"]) scene.service(name);
     await scene.settle();
@@ -71,14 +71,14 @@ describe("what must not empty a pool", () => {
     ]);
   });
 
-  test("what another process has left in the Lease, as before an older speaker was put back", async () => {
+  test("a report left in the Lease by another process, as after a speaker downgrade", async () => {
     scene.renew("n1", { "10.0.0.10": HOST }, "pod/1", "older/2");
     scene.service("web");
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.10"]);
   });
 
-  test("a speaker that renews its Lease no more, until it does again", async () => {
+  test("a speaker that has stopped renewing its Lease, until it resumes", async () => {
     const renew = async (times: number): Promise<void> => {
       for (let at = 0; at < times; at++) {
         scene.renew("n1", { "10.0.0.10": HOST });
@@ -97,7 +97,7 @@ describe("what must not empty a pool", () => {
     expect(scene.addresses("second")).toEqual(["10.0.0.12"]);
   });
 
-  test("a Node that is gone, and texts that are none", async () => {
+  test("a deleted Node, and malformed reports", async () => {
     scene.speaker("n2", ["10.0.0.0/24"]);
     scene.renew("n2", { "10.0.0.11": HOST });
     scene.renew("n1", { "10.0.0.10": "no MAC", nonsense: HOST });
@@ -110,7 +110,7 @@ describe("what must not empty a pool", () => {
   });
 });
 
-describe("what the speakers are told to ask for", () => {
+describe("the addresses that speakers are asked to probe", () => {
   const text = () => scene.process.leaseNotes()["berth.dev/next-addresses"] ?? "";
   const next = () => {
     return parseNextAddresses(text()).map(({ pool, l2, ranges }) => {
@@ -122,7 +122,7 @@ describe("what the speakers are told to ask for", () => {
     });
   };
 
-  test("the free addresses of each pool, lowest first, with those that a foreign host uses: is it still there?", async () => {
+  test("include each pool's lowest free addresses and those that a foreign host uses", async () => {
     scene.pool("named", ["10.0.1.0/24", "fd00::1:0/112"], { l2: { interfaces: ["eth1"] }, autoAssign: false });
     scene.renew("n1", { "10.0.0.11": HOST });
     scene.service("first");
@@ -134,7 +134,7 @@ describe("what the speakers are told to ask for", () => {
     ]);
   });
 
-  test("what was put aside: it is known in time whether the host is still there", async () => {
+  test("include quarantined addresses, to learn in time whether the host is still there", async () => {
     scene.service("first");
     await scene.settle();
     foreignHost(scene, "10.0.0.10", HOST);
@@ -150,17 +150,17 @@ describe("what the speakers are told to ask for", () => {
     expect(scene.addresses("second")).toEqual(["10.0.0.12"]);
   });
 
-  test("an empty list with --probe-free-addresses=false", () => {
+  test("are empty with --probe-free-addresses=false", () => {
     expect(scene.process.leaseNotes(false)).toEqual({ "berth.dev/next-addresses": "[]" });
   });
 
-  test("nothing of a pool that is full", async () => {
+  test("include nothing from a full pool", async () => {
     for (let at = 0; at < 6; at++) scene.service(`web-${at}`);
     await scene.settle();
     expect(next()).toEqual([]);
   });
 
-  test("as much as the Lease may hold, of each pool the first addresses", async () => {
+  test("are cut to fit the Lease, keeping the first addresses of each pool", async () => {
     for (let at = 0; at < 250; at++) scene.pool(`p${String(at).padStart(3, "0")}`, [`10.1.${at}.0/24`]);
     await scene.settle();
     expect(text().length).toBeLessThanOrEqual(16_384);

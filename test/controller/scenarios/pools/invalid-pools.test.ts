@@ -23,8 +23,8 @@ function writeStatus(scene: Scene, lastValidSpec: object): void {
   scene.api.call({ verb: "patch", path, body: { status: { lastValidSpec: { ...lastValidSpec } } }, patch: "merge" });
 }
 
-describe("a pool that was valid", () => {
-  test("a controller that starts while it is invalid gives from its last valid spec", async () => {
+describe("a pool that was once valid", () => {
+  test("allocates from the last valid spec after a restart", async () => {
     const scene = await broken();
     expect(scene.poolStatus("first")).toMatchObject({ lastValidSpec: GOOD });
     scene.restart();
@@ -39,7 +39,7 @@ describe("a pool that was valid", () => {
     expect(status && violations(status, scene.poolStatus("first"))).toEqual([]);
   });
 
-  test("restarts and further edits that cannot be followed change nothing of it, and write it once", async () => {
+  test("stores the last valid spec once and keeps it through restarts and further invalid edits", async () => {
     const scene = await broken();
     for (let round = 0; round < 3; round++) {
       scene.restart();
@@ -55,7 +55,7 @@ describe("a pool that was valid", () => {
     expect(scene.poolStatus("first")).toMatchObject({ lastValidSpec: GOOD, totalIPv4: 9 });
   });
 
-  test("it goes with the fault: what is corrected holds, and is what the next fault falls back to", async () => {
+  test("drops the stored spec when the pool is fixed, and falls back to the fixed spec next time", async () => {
     const scene = await broken();
     scene.restart();
     scene.editPool("first", { addresses: ["10.0.0.1-10.0.0.3"], autoAssign: true });
@@ -72,7 +72,7 @@ describe("a pool that was valid", () => {
     });
   });
 
-  test("it is in the very write that says Ready is False", async () => {
+  test("stores the last valid spec in the same write that sets Ready to False", async () => {
     const scene = new Scene();
     scene.pool("first", GOOD.addresses);
     await scene.settle();
@@ -86,7 +86,7 @@ describe("a pool that was valid", () => {
   });
 });
 
-describe("a pool that never was valid", () => {
+describe("a pool that was never valid", () => {
   test("has nothing to fall back to, before and after a restart", async () => {
     const scene = new Scene();
     scene.pool("first", [BACKWARDS]);
@@ -98,7 +98,7 @@ describe("a pool that never was valid", () => {
     expect(scene.poolStatus("first")).not.toHaveProperty("lastValidSpec");
   });
 
-  test("nor has another one of the same name", async () => {
+  test("does not inherit the spec of an earlier pool with the same name", async () => {
     const scene = await broken();
     scene.delete("a");
     await scene.settle();
@@ -110,15 +110,12 @@ describe("a pool that never was valid", () => {
   });
 });
 
-describe("what somebody else writes there", () => {
+describe("a last valid spec written by another client", () => {
   test.each([
     ["no addresses", { autoAssign: true }],
-    [
-      "a selector that cannot be read",
-      { ...GOOD, serviceSelector: { matchExpressions: [{ key: "a", operator: "Is" }] } },
-    ],
-    ["addresses that cannot be followed either", { addresses: ["10.0.0.9-10.0.0.1"] }],
-  ])("%s: counts as none", async (_, spec) => {
+    ["an invalid selector", { ...GOOD, serviceSelector: { matchExpressions: [{ key: "a", operator: "Is" }] } }],
+    ["invalid addresses", { addresses: ["10.0.0.9-10.0.0.1"] }],
+  ])("is ignored if it has %s", async (_, spec) => {
     const scene = new Scene();
     scene.pool("first", [BACKWARDS]);
     writeStatus(scene, spec);
@@ -129,7 +126,7 @@ describe("what somebody else writes there", () => {
     expect(scene.says("a")).toMatch(/^PoolNotReady/);
   });
 
-  test("beside a valid spec it is taken away", async () => {
+  test("is removed when the current spec is valid", async () => {
     const scene = new Scene();
     scene.pool("first", GOOD.addresses);
     await scene.settle();
@@ -140,7 +137,7 @@ describe("what somebody else writes there", () => {
     expect(scene.poolStatus("first")).not.toHaveProperty("lastValidSpec");
   });
 
-  test("while the spec is invalid it is set right: what is in force counts", async () => {
+  test("is corrected to the spec in effect while the current spec is invalid", async () => {
     const scene = await broken();
     writeStatus(scene, { addresses: ["10.9.9.0/24"] });
     await scene.settle();

@@ -2,8 +2,8 @@
 import { describe, expect, test } from "@jest/globals";
 import { Scene } from "../scene.ts";
 
-describe("addresses that nobody gets", () => {
-  test("those of Nodes and the ends of the speakers' subnets; the pool says which", async () => {
+describe("reserved addresses", () => {
+  test("skips Node addresses and the ends of the speakers' subnets, and lists them in the pool's status", async () => {
     const scene = new Scene();
     scene.node("n1", "10.0.0.1", "fd99::11", "n1.example");
     scene.speaker("n2", ["10.0.0.0/29", "fd99::/64"], "10.0.0.2");
@@ -24,7 +24,7 @@ describe("addresses that nobody gets", () => {
     expect(scene.poolStatus("first")).toMatchObject({ totalIPv4: 4, assignedIPv4: 4, availableIPv4: 0 });
   });
 
-  test("the first address of an IPv6 /64; a few are named, many are counted", async () => {
+  test("skips the first address of each IPv6 /64, listing a few and counting many", async () => {
     const scene = new Scene();
     scene.speaker("n1", ["fd98:0:0:1::/64"]);
     scene.pool("one", ["fd99::/64"]);
@@ -43,7 +43,7 @@ describe("addresses that nobody gets", () => {
     ]);
   });
 
-  test("of more than 16 the message names the first, and how many there are besides", async () => {
+  test("lists the first 16 reserved addresses and counts the rest", async () => {
     const scene = new Scene();
     for (let at = 1; at <= 20; at++) scene.node(`n${at}`, `10.0.0.${at}`);
     scene.pool("first", ["10.0.0.1-10.0.0.50"]);
@@ -51,7 +51,7 @@ describe("addresses that nobody gets", () => {
     expect(scene.poolSays("first")).toMatch(/, 10.0.0.16 \(an address of node n16\) and 4 more$/);
   });
 
-  test("nor who asks for one of them by name", async () => {
+  test("refuses an explicit request for a reserved address", async () => {
     const scene = new Scene();
     scene.node("n1", "10.0.0.1");
     scene.pool("first", ["10.0.0.0/29"]);
@@ -62,7 +62,7 @@ describe("addresses that nobody gets", () => {
     );
   });
 
-  test("a Node that comes with an address in use takes nothing away; the pool says it", async () => {
+  test("keeps an assigned address that a new Node also has, and reports it on the pool", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.0/29"]);
     scene.service("web");
@@ -80,8 +80,8 @@ describe("addresses that nobody gets", () => {
   });
 });
 
-describe("further addresses of a node, which its Node object does not name", () => {
-  test("nobody gets them, whatever their family; the pool says whose they are", async () => {
+describe("additional node addresses that the Node object does not list", () => {
+  test("are skipped in both families, and the pool's status names their node", async () => {
     const scene = new Scene();
     scene.node("n1", "10.0.0.1");
     scene.speaker("n1", ["10.0.0.0/24"], "10.0.0.1", ["10.0.0.1", "10.0.0.2", "fd99::1"]);
@@ -109,7 +109,7 @@ describe("further addresses of a node, which its Node object does not name", () 
     return scene;
   }
 
-  test("one that moves from node to node, as keepalived's do, is never given; one that is taken down is", async () => {
+  test("stay reserved while they move between nodes, as with keepalived, and are allocated once removed", async () => {
     const scene = await keepalived();
     expect(scene.addresses("web")).toEqual([]);
     scene.speaker("n2", ["10.0.0.0/24"], "10.0.0.12", ["10.0.0.12", "10.0.0.1"]);
@@ -124,7 +124,7 @@ describe("further addresses of a node, which its Node object does not name", () 
     expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
   });
 
-  test("one that no Node has any more is held back for ten seconds: it may be on its way to another", async () => {
+  test("stay reserved for ten seconds after removal, since they may be moving to another node", async () => {
     const scene = await keepalived();
     // n1 has lost the address, and n2 reports it three seconds later.
     scene.speaker("n1", ["10.0.0.0/24"], "10.0.0.11", ["10.0.0.11"]);
@@ -144,7 +144,7 @@ describe("further addresses of a node, which its Node object does not name", () 
     expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
   });
 
-  test("nor when its Node object does not name it any more, but not when the Node is gone", async () => {
+  test("the same delay applies to an address removed from a Node object, but not when the Node is deleted", async () => {
     for (const [left, has] of [
       ["10.0.0.9", []],
       [undefined, ["10.0.0.1"]],
@@ -162,7 +162,7 @@ describe("further addresses of a node, which its Node object does not name", () 
     }
   });
 
-  test("what a Service has already it keeps, and the pool reports it", async () => {
+  test("stay with a Service that already has them, and the pool reports it", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1/32"]);
     scene.service("web");
@@ -176,8 +176,8 @@ describe("further addresses of a node, which its Node object does not name", () 
   });
 });
 
-describe("a Node that is gone", () => {
-  test("its addresses and the ends of its subnets are given out, though the Lease of its speaker stays", async () => {
+describe("a deleted Node", () => {
+  test("frees its addresses and subnet ends even though its speaker's Lease remains", async () => {
     const scene = new Scene();
     scene.speaker("n5", ["10.0.0.0/29"], "10.0.0.5");
     scene.pool("first", ["10.0.0.0/29"]);
@@ -198,7 +198,7 @@ describe("a Node that is gone", () => {
     );
   });
 
-  test("nor does its Lease count for a controller that starts later", async () => {
+  test("has its Lease ignored by a controller that starts later", async () => {
     const scene = new Scene();
     scene.speaker("n5", ["10.0.0.0/29"], "10.0.0.5");
     scene.deleteNode("n5");
@@ -210,7 +210,7 @@ describe("a Node that is gone", () => {
     expect(scene.addresses("web")).toEqual(["10.0.0.0"]);
   });
 
-  test("when the last one that told its subnets goes, what may be an end of a subnet is kept back again", async () => {
+  test("makes likely subnet ends reserved again if it was the last to report subnets", async () => {
     const scene = new Scene({ isBlind: true });
     scene.speaker("n5", ["172.16.0.0/16"]);
     scene.pool("first", ["10.0.0.0/29"]);
@@ -223,8 +223,8 @@ describe("a Node that is gone", () => {
   });
 });
 
-describe("before the first speaker has told its subnets", () => {
-  test("what may be the network or the broadcast address is not given, until more is known", async () => {
+describe("before any speaker has reported its subnets", () => {
+  test("withholds likely network and broadcast addresses until the subnets are known", async () => {
     const scene = new Scene({ isBlind: true });
     scene.pool("first", ["10.0.0.252/30", "10.0.0.9-10.0.0.9"]);
     for (const name of ["a", "b", "c", "d"]) scene.service(name);
@@ -243,7 +243,7 @@ describe("before the first speaker has told its subnets", () => {
     );
   });
 
-  test("a range that no subnet begins or ends with is given from the first to the last", async () => {
+  test("allocates all of a range that contains no likely subnet end", async () => {
     const scene = new Scene({ isBlind: true });
     scene.pool("first", ["10.0.0.1-10.0.0.4", "10.0.1.0/31", "10.0.1.4-10.0.1.6"], { excluded: ["10.0.1.4/32"] });
     await scene.settle();
@@ -251,7 +251,7 @@ describe("before the first speaker has told its subnets", () => {
     expect(scene.poolStatus("first")).toMatchObject({ availableIPv4: 8 });
   });
 
-  test("who asks for it by name, or had it, has it; told as a fault only when it is known", async () => {
+  test("assigns a likely subnet end that is requested or was already held, and warns only once it is confirmed", async () => {
     const scene = new Scene({ isBlind: true });
     scene.pool("first", ["10.0.0.240/28"]);
     scene.service("last", { annotations: { "berth.dev/ips": "10.0.0.255" } });
@@ -267,7 +267,7 @@ describe("before the first speaker has told its subnets", () => {
     );
   });
 
-  test("in a range that no speaker is connected to it is given when all have told theirs", async () => {
+  test("allocates a likely subnet end outside all subnets once every speaker has reported", async () => {
     const scene = new Scene({ isBlind: true });
     scene.pool("first", ["10.0.0.0/28"]);
     scene.speaker("n1", ["172.16.0.0/16"]);
@@ -277,8 +277,8 @@ describe("before the first speaker has told its subnets", () => {
   });
 });
 
-describe("while a Node's speaker has not told its subnets", () => {
-  test("that may be its subnet is not given out whole; what others have told is known", async () => {
+describe("while one Node's speaker has not reported its subnets", () => {
+  test("withholds likely ends of that Node's subnet and uses what other speakers reported", async () => {
     const scene = new Scene({ isBlind: true });
     scene.speaker("n1", ["172.16.0.0/16"]);
     scene.node("n2", "10.0.0.3");
@@ -301,7 +301,7 @@ describe("while a Node's speaker has not told its subnets", () => {
     );
   });
 
-  test("nothing is held back any more when the Node goes that has never told", async () => {
+  test("stops withholding addresses when that Node is deleted", async () => {
     const scene = new Scene();
     scene.node("other-system");
     scene.pool("first", ["10.0.0.0/30"]);

@@ -14,7 +14,7 @@ async function usedPool(): Promise<Scene> {
 
 const IN_USE = ["10.0.0.1 of first: default/a", "10.0.0.2 of first: default/b"];
 
-test("a pool in use is gone at once; its addresses stay as they are, and say so", async () => {
+test("deletes a pool in use immediately, keeps its addresses and marks them as outside a pool", async () => {
   const scene = await usedPool();
   expect(items(fields(fields(scene.api.get("ippools", "first"))["metadata"])["finalizers"])).toEqual([]);
   scene.deletePool("first");
@@ -29,7 +29,7 @@ test("a pool in use is gone at once; its addresses stay as they are, and say so"
   expect(scene.addresses("late")).toEqual([]);
 });
 
-test("a pool applied anew under that name has them again", async () => {
+test("adopts the addresses into a pool recreated under the same name", async () => {
   const scene = await usedPool();
   scene.deletePool("first");
   await scene.settle();
@@ -43,7 +43,7 @@ test("a pool applied anew under that name has them again", async () => {
   expect(scene.poolStatus("first")).toMatchObject({ assignedIPv4: 1, availableIPv4: 8 });
 });
 
-test("a burst writes the status of its pool once a second", async () => {
+test("writes a pool's status at most once a second during a burst of allocations", async () => {
   const scene = new Scene();
   scene.pool("first", ["10.0.0.1-10.0.0.99"]);
   await scene.settle(100);

@@ -2,8 +2,8 @@
 import { describe, expect, test } from "@jest/globals";
 import { addressesOf, count, Scene } from "../scene.ts";
 
-describe("pools that overlap", () => {
-  test("both say so and name the winner: the one that is drawn from first", async () => {
+describe("overlapping pools", () => {
+  test("both report the overlap and name the winner, which is the pool that is used first", async () => {
     const scene = new Scene();
     scene.pool("a", ["10.0.0.0/28"]);
     scene.pool("b", ["10.0.0.8-10.0.0.20"], { priority: 1 });
@@ -20,8 +20,8 @@ describe("pools that overlap", () => {
   });
 });
 
-describe("a pool that must be asked for, inside a general one", () => {
-  test("keeps its addresses, whatever the names", async () => {
+describe("a pool without autoAssign inside a general pool", () => {
+  test("owns its addresses regardless of the pool names", async () => {
     const scene = new Scene();
     scene.pool("general", ["10.0.0.8-10.0.0.11"]);
     scene.pool("reserved", ["10.0.0.8-10.0.0.9"], { autoAssign: false });
@@ -32,7 +32,7 @@ describe("a pool that must be asked for, inside a general one", () => {
     expect(scene.poolSays("reserved")).toMatch(/^True Valid/);
   });
 
-  test("takes nothing from a smaller one, or from one of a better priority", async () => {
+  test("takes no addresses from a smaller pool or one with a better priority", async () => {
     const scene = new Scene();
     scene.pool("a", ["10.0.0.8-10.0.0.9"]);
     scene.pool("b", ["10.0.0.8-10.0.0.11"], { autoAssign: false });
@@ -44,8 +44,8 @@ describe("a pool that must be asked for, inside a general one", () => {
   });
 });
 
-describe("nothing moves without a wish", () => {
-  test("growing a pool, deleting another Service, restarting: every address stays", async () => {
+describe("addresses change only on request", () => {
+  test("keeps every address when a pool grows, another Service is deleted or the controller restarts", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.4-10.0.0.6"]);
     for (const name of ["a", "b", "c"]) scene.service(name);
@@ -60,7 +60,7 @@ describe("nothing moves without a wish", () => {
     expect(addressesOf(scene, "b", "c")).toEqual(before);
   });
 
-  test("a pool that is shrunk keeps what is in use, and says what; the address is not given again", async () => {
+  test("keeps and reports addresses in use when a pool shrinks, and does not allocate them again", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.2"]);
     scene.service("a");
@@ -88,7 +88,7 @@ describe("nothing moves without a wish", () => {
     expect(scene.poolSays("first", "Retained")).toBe("");
   });
 
-  test("a pool that somebody's finalizer holds while it is being deleted gives nothing more, and says what it keeps", async () => {
+  test("stops allocating from a pool whose deletion a finalizer delays, and reports the addresses still in use", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.2"]);
     scene.service("a");
@@ -109,7 +109,7 @@ describe("nothing moves without a wish", () => {
     expect(scene.poolExists("first")).toBe(false);
   });
 
-  test("a pool that nobody uses can be deleted without Berth", async () => {
+  test("lets an unused pool be deleted while Berth is not running", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.2"]);
     scene.service("a");
@@ -120,7 +120,7 @@ describe("nothing moves without a wish", () => {
     expect(scene.poolExists("first")).toBe(false);
   });
 
-  test("a pool that is replaced by one with another name hands its addresses over as they are", async () => {
+  test("moves addresses unchanged to a replacement pool with another name", async () => {
     const scene = new Scene();
     scene.pool("old", ["10.0.0.1-10.0.0.2"]);
     scene.service("a");
@@ -133,7 +133,7 @@ describe("nothing moves without a wish", () => {
     expect(scene.poolExists("old")).toBe(false);
   });
 
-  test("each new value of the annotation berth.dev/renumber is one wish for another address", async () => {
+  test("renumbers once for each new value of berth.dev/renumber", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.3"]);
     scene.service("a", { annotations: { "berth.dev/renumber": "at birth" } });
@@ -152,7 +152,7 @@ describe("nothing moves without a wish", () => {
     expect(scene.table()).toEqual(["10.0.0.2 of first: default/a"]);
   });
 
-  test("a wish that cannot be had leaves the address, says why, and is fulfilled later", async () => {
+  test("keeps the address and gives the reason while renumbering is impossible, then renumbers later", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1/32"]);
     scene.service("a");
@@ -169,8 +169,8 @@ describe("nothing moves without a wish", () => {
   });
 });
 
-describe("the counters of a pool", () => {
-  test("on creation, use, growth, release; what somebody writes there by hand is undone", async () => {
+describe("pool counters", () => {
+  test("track creation, allocation, growth and release, and manual edits are reverted", async () => {
     const scene = new Scene();
     const counts = () => {
       const status = scene.poolStatus("first");
@@ -200,7 +200,7 @@ describe("the counters of a pool", () => {
   });
 });
 
-test("the status has the ranges in normal form, however they were typed", async () => {
+test("the status lists the ranges in normalised form", async () => {
   const scene = new Scene();
   scene.pool("typed", ["10.0.0.1 - 3\n", "10.0.1.0/30,10.0.2.5", "FD99::1"]);
   await scene.settle();

@@ -2,8 +2,8 @@
 import { describe, expect, test } from "@jest/globals";
 import { addressesOf, Scene } from "../scene.ts";
 
-describe("pools that are removed", () => {
-  test("all pools removed: the addresses stay, and a pool applied anew has them again", async () => {
+describe("deleted pools", () => {
+  test("keeps the addresses when all pools are deleted, and a recreated pool adopts them", async () => {
     const scene = new Scene();
     const had = { a: ["10.0.0.1"], b: ["10.0.1.1", "fd99::1:1"], c: ["10.0.0.2"] };
     scene.pool("first", ["10.0.0.1-10.0.0.2"]);
@@ -31,7 +31,7 @@ describe("pools that are removed", () => {
     expect(scene.poolStatus("second")).toMatchObject({ assignedIPv4: 2, assignedIPv6: 1 });
   });
 
-  test("a pool removed beside another: no address changes to the other by itself, it does for who asks", async () => {
+  test("moves a Service to a remaining pool only on request", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.2"]);
     scene.pool("second", ["10.0.1.1-10.0.1.2"]);

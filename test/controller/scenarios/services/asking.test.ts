@@ -16,7 +16,7 @@ function scene(spec: JsonObject = {}): Scene {
 }
 
 describe.each(METALLB_POOL)("a list of pools in %s", (annotation) => {
-  test("means what it means in berth.dev/pool: for each family the first that has an address of it", async () => {
+  test("works like berth.dev/pool: each family uses the first pool that has an address for it", async () => {
     const world = scene({ autoAssign: false });
     world.service("web", { ...BOTH, annotations: { [annotation]: "v4, v6, both" } });
     await world.settle();
@@ -24,7 +24,7 @@ describe.each(METALLB_POOL)("a list of pools in %s", (annotation) => {
     expect(world.says("web")).toBe("Assigned: 10.0.0.1 from IPPool v4, fd99::1 from IPPool v6");
   });
 
-  test("may stand beside the same list in berth.dev/pool, and not beside another order of it", async () => {
+  test("may be combined with the same list in berth.dev/pool, but not in a different order", async () => {
     const world = scene();
     world.service("same", { annotations: { [annotation]: "both,v4", "berth.dev/pool": "both, v4" } });
     world.service("other", { annotations: { [annotation]: "v4,both", "berth.dev/pool": "both,v4" } });
@@ -35,7 +35,7 @@ describe.each(METALLB_POOL)("a list of pools in %s", (annotation) => {
     );
   });
 
-  test("that is empty asks for nothing, as in MetalLB", async () => {
+  test("requests nothing when empty, as in MetalLB", async () => {
     const world = scene();
     world.service("web", { annotations: { [annotation]: " " } });
     await world.settle();
@@ -43,14 +43,14 @@ describe.each(METALLB_POOL)("a list of pools in %s", (annotation) => {
   });
 });
 
-describe("Berth's own annotation that is empty is a mistake, and told", () => {
+describe("reports an empty Berth annotation as an error", () => {
   test.each([
     ["berth.dev/pool", "BadRequest: annotation berth.dev/pool is empty. Specify a pool, or remove the annotation"],
     [
       "berth.dev/ips",
       'BadRequest: annotation berth.dev/ips: "" contains no address: use an address such as 10.0.0.200',
     ],
-  ])("%s: nothing is given, and what a Service has it keeps", async (annotation, says) => {
+  ])("%s: allocates nothing and keeps existing addresses", async (annotation, says) => {
     const world = scene();
     world.service("had");
     await world.settle();
@@ -66,21 +66,21 @@ describe("Berth's own annotation that is empty is a mistake, and told", () => {
 });
 
 describe("spec.loadBalancerIP for one family and an annotation for the other", () => {
-  test("are one request for both", async () => {
+  test("combines them into one request", async () => {
     const world = scene();
     world.service("web", { ...BOTH, loadBalancerIP: "10.0.0.3", annotations: { "berth.dev/ips": "fd99::1:2" } });
     await world.settle();
     expect(world.says("web")).toBe("Assigned: 10.0.0.3 from IPPool v4, fd99::1:2 from IPPool both");
   });
 
-  test("the field alone leaves the other family to the pools", async () => {
+  test("allocates the other family automatically when only the field is set", async () => {
     const world = scene();
     world.service("web", { ...BOTH, loadBalancerIP: "fd99::3" });
     await world.settle();
     expect(world.says("web")).toBe("Assigned: 10.0.1.1 from IPPool both, fd99::3 from IPPool v6");
   });
 
-  test("two of one family that differ cannot be followed", async () => {
+  test("rejects two different addresses of the same family", async () => {
     const world = scene();
     world.service("web", { loadBalancerIP: "10.0.0.3", annotations: { "metallb.io/loadBalancerIPs": "10.0.0.4" } });
     await world.settle();

@@ -25,8 +25,8 @@ function leaseOf(cluster: Scene, node: string): void {
   cluster.speaker(node, []);
 }
 
-describe("type", () => {
-  test("LoadBalancer, ClusterIP and back before anybody looked: the address stays", async () => {
+describe("changing the type", () => {
+  test("keeps the address when the type changes to ClusterIP and back before a reconcile", async () => {
     const cluster = scene();
     cluster.service("web");
     await cluster.settle();
@@ -37,7 +37,7 @@ describe("type", () => {
     expect(addressesOf(cluster, "web", "next")).toEqual({ web: ["10.0.0.1"], next: ["10.0.0.2"] });
   });
 
-  test("and back while the old address is still being released: the same, by the record of its holder", async () => {
+  test("keeps the address and its holder when the type changes back during the release", async () => {
     const cluster = scene(["10.0.0.1-10.0.0.2"]);
     leaseOf(cluster, "n1");
     cluster.service("web");
@@ -56,12 +56,12 @@ describe("type", () => {
   });
 });
 
-describe("the only address of a Service that is deleted", () => {
+describe("the only address of a deleted Service", () => {
   test.each([
-    ["its address is asked for by name", { "berth.dev/ips": "10.0.0.1" }],
-    ["it has a sharing key", KEY],
-    ["it asks for nothing", {}],
-  ] as const)("is another one's when its holder has fallen silent: %s", async (_, annotations) => {
+    ["with an explicit address request", { "berth.dev/ips": "10.0.0.1" }],
+    ["with a sharing key", KEY],
+    ["with no request", {}],
+  ] as const)("goes to another Service once its holder has withdrawn: %s", async (_, annotations) => {
     const cluster = scene(["10.0.0.1/32"]);
     leaseOf(cluster, "n1");
     cluster.service("web", { annotations });
@@ -79,7 +79,7 @@ describe("the only address of a Service that is deleted", () => {
     expect(cluster.vips().map((vip) => vip.services.map((one) => one.uid))).toEqual([[cluster.found("next").meta.uid]]);
   });
 
-  test("shared, and made anew at once: the new one is served, the old entry is gone", async () => {
+  test("goes to a sharing Service that is recreated immediately, and the old entry is removed", async () => {
     const cluster = scene();
     cluster.service("web", { annotations: KEY });
     await cluster.settle();
@@ -96,7 +96,7 @@ describe("the only address of a Service that is deleted", () => {
 });
 
 describe("requests", () => {
-  test("there and back again: the address that is being released is taken back", async () => {
+  test("reuses an address that is still being released when the request is reverted", async () => {
     const cluster = scene();
     leaseOf(cluster, "n1");
     cluster.service("web", { annotations: { "berth.dev/ips": "10.0.0.1" } });
@@ -110,7 +110,7 @@ describe("requests", () => {
     expect(cluster.table()).toEqual(["10.0.0.1 of first: default/web"]);
   });
 
-  test("two that want each other's address: one goes to a third for a moment, then both have what they want", async () => {
+  test("lets two Services swap addresses by way of a third address", async () => {
     const cluster = scene();
     cluster.service("a", { annotations: { "berth.dev/ips": "10.0.0.1" } });
     cluster.service("b", { annotations: { "berth.dev/ips": "10.0.0.2" } });
@@ -134,7 +134,7 @@ describe("requests", () => {
     expect(addressesOf(cluster, "a", "b")).toEqual({ a: ["10.0.0.2"], b: ["10.0.0.1"] });
   });
 
-  test("both families by name, one of them in use: both or none where both are required", async () => {
+  test("while one of two requested addresses is in use, assigns the other with PreferDualStack and neither with RequireDualStack", async () => {
     for (const policy of ["RequireDualStack", "PreferDualStack"] as const) {
       const cluster = scene();
       cluster.service("other", { annotations: { "berth.dev/ips": "10.0.0.5" } });
@@ -151,8 +151,8 @@ describe("requests", () => {
   });
 });
 
-describe("a request for both families by a Service that has both", () => {
-  test("a family that it has none of yet has what was asked for at once", async () => {
+describe("a request for both families by a Service that already has an address", () => {
+  test("immediately assigns the requested address of a newly added family", async () => {
     const cluster = scene();
     cluster.service("web");
     cluster.service("other", { annotations: { "berth.dev/ips": "10.0.0.5" } });
@@ -165,8 +165,8 @@ describe("a request for both families by a Service that has both", () => {
   });
 });
 
-describe("who shares", () => {
-  test("a Service that takes its key back stays, and nobody comes to it any more", async () => {
+describe("sharing", () => {
+  test("keeps the address of a Service that removes its key, and lets no other Service join", async () => {
     const cluster = scene();
     cluster.service("a", { annotations: KEY });
     await cluster.settle();
@@ -189,7 +189,7 @@ describe("who shares", () => {
     expect(cluster.says("b")).toBe("Assigned: 10.0.0.1 from IPPool first");
   });
 
-  test("a key that moves away and comes back", async () => {
+  test("handles a key that is changed and changed back", async () => {
     const cluster = scene();
     cluster.service("a", { annotations: KEY });
     await cluster.settle();
@@ -205,7 +205,7 @@ describe("who shares", () => {
 });
 
 describe("families", () => {
-  test("both, one, both with the policy going back and forth, and a controller that dies in between", async () => {
+  test("switches from two families to one and back, across a controller crash", async () => {
     const cluster = scene();
     cluster.service("web");
     await cluster.settle();
@@ -222,7 +222,7 @@ describe("families", () => {
   });
 });
 
-test("a pool that was edited while no controller ran: what is in use stays, nothing new is given, and it says what it would be", async () => {
+test("keeps addresses, allocates none and reports why after an invalid pool edit while no controller ran", async () => {
   const cluster = scene(["10.0.0.1-10.0.0.9"]);
   cluster.service("web");
   await cluster.settle();

@@ -14,7 +14,7 @@ function scene(classLess: boolean): Scene {
 }
 
 describe("--class-less=false", () => {
-  test("Services without a class are left alone, those with Berth's are served", async () => {
+  test("ignores Services without a class and manages those with Berth's class", async () => {
     const world = scene(false);
     world.service("plain");
     world.overwrite("plain", ["192.0.2.9"]);
@@ -30,7 +30,7 @@ describe("--class-less=false", () => {
     expect(world.says("plain")).toBe("");
   });
 
-  test("an address of a pool that another load balancer has given to a Service without a class is given to nobody", async () => {
+  test("does not allocate a pool address that another load balancer assigned to a Service without a class", async () => {
     const world = scene(false);
     world.service("plain");
     world.overwrite("plain", ["10.0.0.1"]);
@@ -40,7 +40,7 @@ describe("--class-less=false", () => {
     expect(addressesOf(world, "plain", "ours")).toEqual({ plain: ["10.0.0.1"], ours: ["10.0.0.2"] });
   });
 
-  test("a flag that turns false releases what was Berth's, and nothing of Berth's own class", async () => {
+  test("releases only the addresses of Services without a class when the flag is turned off", async () => {
     const world = scene(true);
     world.service("plain");
     world.service("ours", OURS);
@@ -54,7 +54,7 @@ describe("--class-less=false", () => {
     expect({ says: world.says("plain"), held: world.found("plain").meta.finalizers }).toEqual({ says: "", held: [] });
   });
 
-  test("a flag that turns true serves them", async () => {
+  test("assigns addresses to Services without a class when the flag is turned on", async () => {
     const world = scene(false);
     world.service("plain");
     await world.settle();
@@ -65,7 +65,7 @@ describe("--class-less=false", () => {
   });
 });
 
-test("a VirtualIP that somebody emptied goes, although a Service of another class lists its address", async () => {
+test("deletes an emptied VirtualIP even though a Service of another class lists its address", async () => {
   const world = scene(true);
   world.service("ours");
   world.service("others", OTHERS);

@@ -7,7 +7,7 @@ const BOTH = ["IPv4", "IPv6"] as const;
 const SIX_FIRST = ["IPv6", "IPv4"] as const;
 
 describe("PreferDualStack", () => {
-  test("a pool with both families comes before pools with one", async () => {
+  test("prefers a dual-stack pool to single-family pools", async () => {
     const scene = new Scene();
     scene.pool("a-four", ["10.0.0.1/32"]);
     scene.pool("b-six", ["fd99::1/128"]);
@@ -17,7 +17,7 @@ describe("PreferDualStack", () => {
     expect(scene.addresses("web")).toEqual(["10.0.1.1", "fd99::1:1"]);
   });
 
-  test("one pool of IPv4 only: its address, and the reason why the other is missing", async () => {
+  test("assigns IPv4 from an IPv4-only pool and explains the missing family", async () => {
     const scene = new Scene();
     scene.pool("four", ["10.0.0.1/32"]);
     scene.service("web", { families: BOTH });
@@ -26,7 +26,7 @@ describe("PreferDualStack", () => {
     expect(scene.says("web")).toMatch(/^PartlyAssigned: 10.0.0.1 from IPPool four; No IPPool .* has IPv6 addresses/);
   });
 
-  test("two pools of one family each: one address from each, in the order of ipFamilies", async () => {
+  test("assigns one address from each of two single-family pools, in the order of ipFamilies", async () => {
     const scene = new Scene();
     scene.pool("four", ["10.0.0.1-10.0.0.9"]);
     scene.pool("six", ["fd99::1-fd99::9"]);
@@ -37,7 +37,7 @@ describe("PreferDualStack", () => {
     expect(scene.addresses("six-first")).toEqual(["fd99::2", "10.0.0.2"]);
   });
 
-  test("where one address is all there is to have, the first family of the Service decides which", async () => {
+  test("prefers the Service's first family when it can have only one address", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.9", "fd99::1-fd99::9"], { quota: 1 });
     scene.service("web", { namespace: "six", families: SIX_FIRST });
@@ -54,7 +54,7 @@ describe("PreferDualStack", () => {
     ]);
   });
 
-  test("a pool that gets the other family: the second address is added, the first stays", async () => {
+  test("adds the second address and keeps the first when the pool gains a family", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.5-10.0.0.9"]);
     scene.service("web", { families: BOTH });
@@ -65,7 +65,7 @@ describe("PreferDualStack", () => {
     expect(scene.says("web")).toBe("Assigned: 10.0.0.5 from IPPool first, fd99::1 from IPPool first");
   });
 
-  test("a new pool with both families: no address jumps there, only the missing one comes from it", async () => {
+  test("takes only the missing family from a new dual-stack pool", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.5-10.0.0.9"]);
     scene.service("web", { families: BOTH });
@@ -75,7 +75,7 @@ describe("PreferDualStack", () => {
     expect(scene.addresses("web")).toEqual(["10.0.0.5", "fd99::1"]);
   });
 
-  test("a pool with both that loses one of them while another has both: what is in use stays, and the pool says it", async () => {
+  test("keeps and reports an address when its pool loses that family, even if another pool has both", async () => {
     const scene = new Scene();
     scene.pool("a", ["10.0.0.1/32", "fd99::1/128"]);
     scene.pool("b", ["10.0.1.1/32", "fd99::1:1/128"]);
@@ -102,7 +102,7 @@ describe("a list of pools in the annotation", () => {
     { list: "v6, v4, both", gets: ["10.0.0.1", "fd99::1"] },
     { list: "v4,both,v6", gets: ["10.0.0.1", "fd99::2:1"] },
     { list: "both,v4,v6", gets: ["10.0.2.1", "fd99::2:1"] },
-  ])("$list: each family from the first pool of the list that has one", async ({ list, gets }) => {
+  ])("$list: allocates each family from the first listed pool that has it", async ({ list, gets }) => {
     for (const policy of ["PreferDualStack", "RequireDualStack"] as const) {
       const cluster = scene();
       cluster.service("web", { families: BOTH, policy, annotations: { "berth.dev/pool": list } });
@@ -111,7 +111,7 @@ describe("a list of pools in the annotation", () => {
     }
   });
 
-  test("the pool at its end helps out with the family that the others have no more of", async () => {
+  test("falls back to the last pool for a family that the others have run out of", async () => {
     const cluster = scene();
     for (const name of ["a", "b"]) {
       cluster.service(name, { families: BOTH, annotations: { "berth.dev/pool": "v4,v6,both" } });
@@ -122,7 +122,7 @@ describe("a list of pools in the annotation", () => {
 });
 
 describe("RequireDualStack", () => {
-  test("both from one pool, or from two", async () => {
+  test("allocates both families from one pool or from two", async () => {
     const scene = new Scene();
     scene.pool("both", ["10.0.0.1/32", "fd99::1/128"]);
     scene.pool("four", ["10.0.1.1/32"]);
@@ -135,7 +135,7 @@ describe("RequireDualStack", () => {
     expect(scene.addresses("b")).toEqual(["fd99::1:1", "10.0.1.1"]);
   });
 
-  test("none while one is missing, both when it comes", async () => {
+  test("assigns nothing until both families are available", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1/32"]);
     scene.service("web", { families: BOTH, policy: "RequireDualStack" });
@@ -148,7 +148,7 @@ describe("RequireDualStack", () => {
     expect(scene.addresses("web")).toEqual(["10.0.0.1", "fd99::1"]);
   });
 
-  test("Prefer, Require, Prefer on a pool of one family: 1, 0, 1 addresses", async () => {
+  test("has 1, 0 and 1 addresses as the policy goes Prefer, Require, Prefer on a single-family pool", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1/32"]);
     scene.service("web", { families: BOTH });
@@ -162,7 +162,7 @@ describe("RequireDualStack", () => {
     expect(seen).toEqual([1, 0, 1]);
   });
 
-  test("both stay when the policy changes, and when the pool loses a family", async () => {
+  test("keeps both addresses when the policy changes or the pool loses a family", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1/32", "fd99::1/128"]);
     scene.service("web", { families: BOTH });
@@ -174,8 +174,8 @@ describe("RequireDualStack", () => {
   });
 });
 
-describe("families that come and go", () => {
-  test("a second family is added beside the first, and given back alone", async () => {
+describe("adding and removing families", () => {
+  test("adds and releases a second family without changing the first", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.4-10.0.0.9", "fd99::4-fd99::9"]);
     scene.service("web");
@@ -219,34 +219,31 @@ describe("a request for two addresses", () => {
       taken: "fd99::1:3",
       says: /; 10.0.0.1 is kept until fd99::1:3 is also available; fd99::1:3 is in use by default\/other/,
     },
-  ])(
-    "of which $taken is another's: both stay as they are, and both change when it is free",
-    async ({ taken, says }) => {
-      const cluster = await served(taken);
-      const from = cluster.api.events.length;
-      cluster.annotate("web", ASKED);
-      await cluster.settle();
-      cluster.restart();
-      await cluster.settle();
-      expect(cluster.addresses("web")).toEqual(["10.0.0.1", "fd99::1"]);
-      expect(cluster.says("web")).toMatch(/^RequestNotMet: 10.0.0.1 from IPPool first, fd99::1 from IPPool first; /);
-      expect(cluster.says("web")).toMatch(says);
-      expect(cluster.table()).toHaveLength(3);
-      cluster.delete("other");
-      await cluster.settle();
-      expect(cluster.says("web")).toBe("Assigned: 10.0.1.3 from IPPool second, fd99::1:3 from IPPool second");
-      expect(cluster.table()).toHaveLength(2);
-      // The status never mixed a new address with an old one.
-      const seen = cluster.api.events.slice(from).flatMap(({ key, object }) => {
-        const { status } = JSON.parse(JSON.stringify(object ?? {}));
-        const ips = (status?.loadBalancer?.ingress ?? []).map((entry: { ip: string }) => entry.ip);
-        return key === "default/web" ? [ips.join()] : [];
-      });
-      expect([...new Set(seen)]).toEqual(["10.0.0.1,fd99::1", "10.0.1.3,fd99::1:3"]);
-    },
-  );
+  ])("changes neither address while $taken is in use, and both once it is free", async ({ taken, says }) => {
+    const cluster = await served(taken);
+    const from = cluster.api.events.length;
+    cluster.annotate("web", ASKED);
+    await cluster.settle();
+    cluster.restart();
+    await cluster.settle();
+    expect(cluster.addresses("web")).toEqual(["10.0.0.1", "fd99::1"]);
+    expect(cluster.says("web")).toMatch(/^RequestNotMet: 10.0.0.1 from IPPool first, fd99::1 from IPPool first; /);
+    expect(cluster.says("web")).toMatch(says);
+    expect(cluster.table()).toHaveLength(3);
+    cluster.delete("other");
+    await cluster.settle();
+    expect(cluster.says("web")).toBe("Assigned: 10.0.1.3 from IPPool second, fd99::1:3 from IPPool second");
+    expect(cluster.table()).toHaveLength(2);
+    // The status never mixed a new address with an old one.
+    const seen = cluster.api.events.slice(from).flatMap(({ key, object }) => {
+      const { status } = JSON.parse(JSON.stringify(object ?? {}));
+      const ips = (status?.loadBalancer?.ingress ?? []).map((entry: { ip: string }) => entry.ip);
+      return key === "default/web" ? [ips.join()] : [];
+    });
+    expect([...new Set(seen)]).toEqual(["10.0.0.1,fd99::1", "10.0.1.3,fd99::1:3"]);
+  });
 
-  test("that was cut off half-way, when the other address is another's by now: what clients use stays", async () => {
+  test("keeps the published addresses if the change was interrupted and the other address is now in use", async () => {
     const cluster = await served("fd99::1:3");
     const { namespace, name, uid } = cluster.found("web").meta;
     const ports = [{ name: "p80-tcp", protocol: "TCP", port: 80 }];
@@ -261,7 +258,7 @@ describe("a request for two addresses", () => {
     expect(cluster.addresses("web")).toEqual(["10.0.1.3", "fd99::1:3"]);
   });
 
-  test("holds nobody at an address that a host outside uses", async () => {
+  test("does not keep a Service on an address that a foreign host uses", async () => {
     const cluster = await served("10.0.1.3");
     cluster.annotate("web", { "berth.dev/ips": "10.0.1.3" });
     foreignHost(cluster, "fd99::1");
@@ -269,7 +266,7 @@ describe("a request for two addresses", () => {
     expect(cluster.addresses("web")).toEqual(["10.0.0.1", "fd99::2"]);
   });
 
-  test("a new Service has the one that can be had meanwhile; a list of pools holds for each family by itself", async () => {
+  test("gives a new Service the available address meanwhile, and applies a pool list to each family separately", async () => {
     const cluster = await served("10.0.1.3");
     cluster.service("new", { families: BOTH, annotations: ASKED });
     cluster.editPool("second", { addresses: ["10.0.1.3/32", "fd99::1:1-fd99::1:3"] });

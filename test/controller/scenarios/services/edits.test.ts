@@ -23,7 +23,7 @@ const METALLB_KEY = { "metallb.universe.tf/allow-shared-ip": "edge" };
 
 const STORIES: readonly Story[] = [
   {
-    name: "a pool is split, and the Service names the pool that it came from",
+    name: "a pool is split, and the Service requests its original pool",
     before: [
       (scene) => scene.pool("old", ["10.0.0.1-10.0.0.9"]),
       (scene) => scene.service("web", { annotations: { "berth.dev/pool": "old" } }),
@@ -40,7 +40,7 @@ const STORIES: readonly Story[] = [
     },
   },
   {
-    name: "a pool is split under two that share, and one of them names it",
+    name: "a pool is split while two Services share an address, and one of them requests the pool",
     before: [
       (scene) => scene.pool("old", ["10.0.0.1-10.0.0.9"]),
       (scene) => scene.service("a", { annotations: { ...KEY, "berth.dev/pool": "old" } }),
@@ -54,7 +54,7 @@ const STORIES: readonly Story[] = [
     stay: { "default/a": ["10.0.0.1"], "default/b": ["10.0.0.1"] },
   },
   {
-    name: "another pool with the same addresses comes first, by priority and by name, and goes",
+    name: "a pool with the same addresses takes precedence by priority and by name, then is deleted",
     before: [
       (scene) => scene.pool("m", ["10.0.0.1-10.0.0.9"]),
       (scene) => scene.service("web", { annotations: { "metallb.io/address-pool": "m" } }),
@@ -70,7 +70,7 @@ const STORIES: readonly Story[] = [
     end: (scene) => expect(scene.poolExists("a")).toBe(false),
   },
   {
-    name: "a pool that is named is deleted and another one has its addresses: the Service decides when it changes",
+    name: "a requested pool is deleted and another has its addresses: nothing changes until the Service does",
     before: [
       (scene) => scene.pool("old", ["10.0.0.1-10.0.0.9"]),
       (scene) => scene.pool("third", ["10.0.3.1-10.0.3.9"]),
@@ -91,7 +91,7 @@ const STORIES: readonly Story[] = [
     },
   },
   {
-    name: "a pool is deleted and created again under its name, while its addresses are in use",
+    name: "a pool is deleted and recreated while its addresses are in use",
     before: [(scene) => scene.pool("first", ["10.0.0.1-10.0.0.9"]), (scene) => scene.service("web")],
     edits: [
       (scene) => {
@@ -108,7 +108,7 @@ const STORIES: readonly Story[] = [
     end: (scene) => expect(scene.table()).toEqual(["10.0.0.1 of first: default/web"]),
   },
   {
-    name: "autoAssign, avoidBuggyIPs, excluded, quota, namespaces, serviceSelector, sharing: under addresses in use",
+    name: "autoAssign, avoidBuggyIPs, excluded, quota, namespaces, serviceSelector and sharing change on a pool in use",
     before: [
       (scene) => scene.pool("first", ["10.0.0.254-10.0.1.3", "fd99::1-fd99::9"], { sharing: "AcrossNamespaces" }),
       (scene) => scene.service("a", { families: ["IPv4", "IPv6"] }),
@@ -136,7 +136,7 @@ const STORIES: readonly Story[] = [
     },
   },
   {
-    name: "an edit that cannot be followed, and a spec that never could, under addresses in use",
+    name: "a pool in use gets several invalid edits and is then fixed",
     before: [(scene) => scene.pool("first", ["10.0.0.1-10.0.0.9"]), (scene) => scene.service("web")],
     edits: [
       (scene) => scene.editPool("first", { addresses: ["10.0.0.1-10.0.0.9", "fd99::9-fd99::1"] }),
@@ -148,7 +148,7 @@ const STORIES: readonly Story[] = [
     end: (scene) => expect(scene.poolSays("first")).toMatch(/^True Valid/),
   },
   {
-    name: "ports of Services that share: renamed, and exchanged",
+    name: "the ports of sharing Services are renamed and swapped",
     before: [
       (scene) => scene.pool("first", ["10.0.0.1-10.0.0.9"]),
       (scene) => scene.service("a", { annotations: KEY, ports: [80] }),
@@ -172,7 +172,7 @@ const STORIES: readonly Story[] = [
     },
   },
   {
-    name: "the sharing key of all who share becomes another one, one Service after the other",
+    name: "sharing Services change to a new key one after the other",
     before: [
       (scene) => scene.pool("first", ["10.0.0.1-10.0.0.9"]),
       (scene) => scene.service("a", { annotations: METALLB_KEY }),
@@ -192,7 +192,7 @@ const STORIES: readonly Story[] = [
     },
   },
   {
-    name: "somebody writes another sharing key, other ports and another pool into a shared VirtualIP",
+    name: "another client changes the sharing key, ports and pool in a shared VirtualIP",
     before: [
       (scene) => scene.pool("first", ["10.0.0.1-10.0.0.9"]),
       (scene) => scene.service("a", { annotations: KEY }),
@@ -211,7 +211,7 @@ const STORIES: readonly Story[] = [
     },
   },
   {
-    name: "two Services that ask for each other's address: neither goes first, and both say who is in the way and the way out",
+    name: "two Services request each other's address: neither moves, and both report the other and a remedy",
     before: [
       (scene) => scene.pool("first", ["10.0.0.1-10.0.0.9"]),
       (scene) => scene.service("a", { annotations: { "berth.dev/ips": "10.0.0.1" } }),

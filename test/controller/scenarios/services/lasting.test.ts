@@ -8,7 +8,7 @@ function told(scene: Scene, name: string): readonly string[] {
   return scene.warnings.flatMap((one) => (one.meta.name === name ? [`${one.reason}: ${one.message}`] : []));
 }
 
-describe("an annotation that nobody reads is told with the nearest one that exists", () => {
+describe("reports an unknown annotation and suggests the closest valid one", () => {
   test.each([
     ["berth.dev/ip", 'Unknown annotation "berth.dev/ip". Closest match: berth.dev/ips'],
     ["berth.dev/address", "Closest match: berth.dev/ips"],
@@ -37,7 +37,7 @@ describe("an annotation that nobody reads is told with the nearest one that exis
     expect(told(scene, "web")[0]).toContain(says);
   });
 
-  test("as a label", async () => {
+  test("reports an annotation that was set as a label", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
     scene.service("web", { labels: { "berth.dev/pool": "first" } });
@@ -47,7 +47,7 @@ describe("an annotation that nobody reads is told with the nearest one that exis
     ]);
   });
 
-  test("not what is read, what others note, and what kube-vip noted of the address that the Service has", async () => {
+  test("ignores supported annotations, other tools' bookkeeping, and kube-vip's record of the current address", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
     const annotations = {
@@ -65,8 +65,8 @@ describe("an annotation that nobody reads is told with the nearest one that exis
   });
 });
 
-describe("a state that lasts is told again before its event is gone", () => {
-  test("a Service without an address, also by another controller; nothing more when it has one", async () => {
+describe("repeats an ongoing warning before its event expires", () => {
+  test("repeats it for a pending Service, even after a restart, until it has an address", async () => {
     const scene = new Scene();
     scene.pool("small", ["10.0.0.1/32"]);
     scene.service("first");
@@ -89,7 +89,7 @@ describe("a state that lasts is told again before its event is gone", () => {
     expect(told(scene, "first")).toEqual([]);
   });
 
-  test("two Services with one key that do not go together: both are told why they have two addresses", async () => {
+  test("explains to both incompatible Services with the same key why they have separate addresses", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
     const annotations = { "berth.dev/sharing-key": "home" };
@@ -108,7 +108,7 @@ describe("a state that lasts is told again before its event is gone", () => {
   });
 });
 
-describe("speakers cannot tell that there is none", () => {
+describe("the controller warns when no speaker is running", () => {
   const missing = expect.stringMatching(/^NoSpeaker: 10\.0\.0\.1 .*kubectl -n berth-system describe/);
 
   function cluster(): Scene {
@@ -127,13 +127,13 @@ describe("speakers cannot tell that there is none", () => {
     }
   }
 
-  test("none has ever started", async () => {
+  test("warns when no speaker has ever started", async () => {
     const scene = cluster();
     await scene.settle(MINUTE_MS);
     expect(told(scene, "web")).toEqual([missing]);
   });
 
-  test("the last one ends: told until one is back", async () => {
+  test("warns from when the last speaker stops until one is back", async () => {
     const scene = cluster();
     scene.speaker("n1", ["10.0.0.0/24"]);
     await renewFor(scene, 2);
@@ -147,7 +147,7 @@ describe("speakers cannot tell that there is none", () => {
 });
 
 describe("spec.externalIPs", () => {
-  test("an address there is given to nobody else, and its owner is told how to ask for it", async () => {
+  test("reserves the address and explains to its owner how to request it", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.4-10.0.0.6"]);
     scene.service("dns", { externalIPs: ["10.0.0.5"] });
@@ -168,7 +168,7 @@ describe("spec.externalIPs", () => {
   });
 });
 
-test("a pool of nothing but a node's own address is Empty, and says what works", async () => {
+test("marks a pool that has only a node's address as Empty and suggests an alternative", async () => {
   const scene = new Scene();
   scene.node("n2", "10.0.0.12");
   scene.pool("own", ["10.0.0.12/32"]);

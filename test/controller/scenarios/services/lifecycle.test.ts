@@ -3,9 +3,9 @@ import { describe, expect, test } from "@jest/globals";
 import { fields, items } from "../../../../lib/model/decode.ts";
 import { addressesOf, Scene } from "../scene.ts";
 
-describe("coming and going", () => {
+describe("creating and deleting Services", () => {
   test.each(["becomes ClusterIP", "is deleted"])(
-    "a pool of one address: the second Service waits until the first %s",
+    "with a single address, keeps the second Service pending until the first %s",
     async (how) => {
       const scene = new Scene();
       scene.pool("first", ["10.0.0.1/32"]);
@@ -23,7 +23,7 @@ describe("coming and going", () => {
     },
   );
 
-  test("a crowd waits for the same: each address that comes free goes to the oldest, also behind one that wants another", async () => {
+  test("assigns each freed address to the oldest pending Service, skipping one that requests something else", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.3"]);
     for (const name of ["a", "b", "c"]) scene.service(name);
@@ -44,7 +44,7 @@ describe("coming and going", () => {
     expect(crowd.filter((name) => scene.addresses(name).length === 0)).toEqual([]);
   });
 
-  test("five restarts with two served and two waiting Services on two addresses: nothing changes", async () => {
+  test("changes nothing over five restarts with two assigned and two pending Services", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.2"]);
     for (const name of ["a", "b", "c", "d"]) {
@@ -61,7 +61,7 @@ describe("coming and going", () => {
     expect(scene.api.events.slice(from)).toEqual([]);
   });
 
-  test("nothing of it has a finalizer, and nothing of Berth's is left when it is of another type", async () => {
+  test("adds no finalizers and leaves nothing behind when the type changes", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1/32"]);
     scene.service("web");
@@ -75,7 +75,7 @@ describe("coming and going", () => {
     expect(scene.table()).toEqual([]);
   });
 
-  test("two writes give an address, and success has no event", async () => {
+  test("assigns an address in two writes and emits no event on success", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.2"]);
     await scene.settle();
@@ -91,8 +91,8 @@ describe("coming and going", () => {
   });
 });
 
-describe("whose Service it is", () => {
-  test("a class of somebody else is not touched, Berth's own is served", async () => {
+describe("which Services Berth manages", () => {
+  test("ignores another class and manages Berth's own", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.2"]);
     scene.service("foreign", { loadBalancerClass: "example.com/lb" });
@@ -113,7 +113,7 @@ describe("whose Service it is", () => {
     expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
   });
 
-  test("an address that another controller gave and a pool of Berth's has is taken over as it is", async () => {
+  test("adopts an address from another controller if it is in a Berth pool", async () => {
     const scene = new Scene();
     scene.service("migrated");
     scene.overwrite("migrated", ["10.0.0.7"]);
@@ -124,7 +124,7 @@ describe("whose Service it is", () => {
   });
 });
 
-describe("what others write is undone", () => {
+describe("reverts writes by other clients", () => {
   async function served(): Promise<Scene> {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
@@ -134,7 +134,7 @@ describe("what others write is undone", () => {
   }
   const AS_IT_WAS = ["10.0.0.1 of first: default/web"];
 
-  test("a status that was overwritten or emptied", async () => {
+  test("repairs a status that was overwritten or cleared", async () => {
     const scene = await served();
     scene.overwrite("web", ["192.0.2.1"]);
     await scene.settle();
@@ -146,7 +146,7 @@ describe("what others write is undone", () => {
 
   test.each([
     { name: "without its Services", spec: { services: [] } },
-    { name: "of another pool", spec: { pool: "nowhere" } },
+    { name: "with another pool", spec: { pool: "nowhere" } },
     { name: "with other rules", spec: { l2: { interfaces: ["eth9"] } } },
     {
       name: "with another Service",
@@ -154,7 +154,7 @@ describe("what others write is undone", () => {
         services: [{ namespace: "default", name: "other", uid: "x", externalTrafficPolicy: "Cluster", ports: [] }],
       },
     },
-  ])("a VirtualIP that was rewritten: $name", async ({ spec }) => {
+  ])("repairs a VirtualIP rewritten $name", async ({ spec }) => {
     const scene = await served();
     scene.service("other");
     await scene.settle();
@@ -165,7 +165,7 @@ describe("what others write is undone", () => {
     expect(addressesOf(scene, "web", "other")).toEqual({ web: ["10.0.0.1"], other: ["10.0.0.2"] });
   });
 
-  test("a VirtualIP that was deleted comes again with the same address, also without its pool", async () => {
+  test("recreates a deleted VirtualIP with the same address, even if its pool is gone", async () => {
     const scene = await served();
     scene.editPool("first", { addresses: ["10.0.0.5-10.0.0.9"] });
     scene.deleteVip("10.0.0.1");
@@ -174,7 +174,7 @@ describe("what others write is undone", () => {
     expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
   });
 
-  test("a VirtualIP that somebody made for nobody is removed", async () => {
+  test("deletes a hand-made VirtualIP that lists no Service", async () => {
     const scene = await served();
     scene.createVip("10.0.0.2", { address: "10.0.0.2", pool: "first", services: [] });
     await scene.settle();
@@ -183,7 +183,7 @@ describe("what others write is undone", () => {
     expect(scene.table()).toEqual([...AS_IT_WAS, "10.0.0.2 of first: default/next"]);
   });
 
-  test("a VirtualIP that somebody made for a Service that is not there is removed at once", async () => {
+  test("immediately deletes a hand-made VirtualIP for a Service that does not exist", async () => {
     const scene = await served();
     const ghost = { namespace: "default", name: "ghost", uid: "g", externalTrafficPolicy: "Cluster", ports: [] };
     scene.createVip("10.0.0.2", { address: "10.0.0.2", pool: "first", services: [ghost] });
@@ -192,7 +192,7 @@ describe("what others write is undone", () => {
   });
 });
 
-test("of two Services with one address the VirtualIP decides, and the other one is told of its loss", async () => {
+test("lets the VirtualIP decide between two Services with the same address, and warns the loser", async () => {
   const scene = new Scene();
   scene.pool("first", ["10.0.0.1-10.0.0.9"]);
   scene.service("a");
@@ -208,8 +208,8 @@ test("of two Services with one address the VirtualIP decides, and the other one 
   ]);
 });
 
-describe("Berth's own marks on a Service", () => {
-  test("a condition that somebody takes away comes back, and the address stays", async () => {
+describe("Berth's condition and events on a Service", () => {
+  test("restores a removed condition and keeps the address", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
     scene.service("web");
@@ -224,7 +224,7 @@ describe("Berth's own marks on a Service", () => {
     expect(scene.table()).toEqual(["10.0.0.1 of first: default/web"]);
   });
 
-  test("another controller's condition and finalizer are left as they are", async () => {
+  test("preserves another controller's condition and finalizer", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
     scene.service("web");
@@ -245,7 +245,7 @@ describe("Berth's own marks on a Service", () => {
     expect(scene.found("web").meta.finalizers).toEqual(["example.com/keep"]);
   });
 
-  test("the same warning is not sent for every look at a Service that waits", async () => {
+  test("does not repeat the same warning on every reconcile of a pending Service", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1/32"]);
     scene.service("a");

@@ -20,7 +20,7 @@ async function expectFit(scene: Scene, ...pools: readonly string[]): Promise<voi
   expect(scene.writes("ippools", from)).toBe(0);
 }
 
-test("400 pools that overlap: the first of them are named, and how many more there are", () => {
+test("lists the first of 400 overlapping pools and counts the rest", () => {
   const small = Array.from({ length: 400 }, (_, at) =>
     poolOf(`a-pool-with-a-rather-long-name-${at}`, [`10.0.${at % 256}.${at < 256 ? 0 : 128}/25`]),
   );
@@ -34,7 +34,7 @@ test("400 pools that overlap: the first of them are named, and how many more the
   expect(conditionsOf(status)[0]).toMatchObject({ message: expect.stringMatching(/^10\.0\.0\.0-.*; and 384 more$/) });
 });
 
-test("256 ranges that repeat each other", async () => {
+test("fits the status for 256 duplicate ranges", async () => {
   const scene = new Scene();
   scene.pool("first", Array<string>(256).fill("fd99::1111:2222:3333:4444-fd99::1111:2222:3333:5555"));
   await scene.settle();
@@ -42,7 +42,7 @@ test("256 ranges that repeat each other", async () => {
   await expectFit(scene, "first");
 });
 
-test("256 ranges that cannot be read, and 256 that stay in force", async () => {
+test("fits the status for 256 invalid ranges and 256 that stay in effect", async () => {
   const scene = new Scene();
   const good = Array.from({ length: 256 }, (_, at) => `10.0.${at}.1-10.0.${at}.100`);
   scene.pool("first", good);
@@ -55,7 +55,7 @@ test("256 ranges that cannot be read, and 256 that stay in force", async () => {
   await expectFit(scene, "first");
 });
 
-test("what is wrong comes before what is only worth knowing, however much of that there is", async () => {
+test("lists errors before informational notes, however many notes there are", async () => {
   const scene = new Scene();
   scene.pool("last", ["10.0.0.0/24", ...Array<string>(100).fill("10.0.0.0/24")]);
   scene.pool("best", ["10.0.0.1/32"], { priority: 1 });
@@ -65,7 +65,7 @@ test("what is wrong comes before what is only worth knowing, however much of tha
   );
 });
 
-test("a request of any length is answered in a text that fits, the same by every controller", async () => {
+test("bounds the message for a request of any length, identically on every controller", async () => {
   const scene = new Scene();
   scene.pool("first", ["10.0.0.1/32"]);
   scene.service("web", { annotations: { "berth.dev/pool": "ü".repeat(100_000) } });

@@ -16,43 +16,43 @@ interface Case {
   readonly says: string;
 }
 
-describe("a Service without an address", () => {
+describe("explains why a Service has no address", () => {
   test.each<Case>([
     {
-      name: "a quota of one address and two families, both or none",
+      name: "RequireDualStack with a quota of one address",
       addresses: ["10.0.0.1-10.0.0.9", "fd99::1-fd99::9"],
       spec: { quota: 1 },
       wish: { families: BOTH, policy: "RequireDualStack" },
       says: 'QuotaExceeded: IPv4 address not assigned until the other IP family has one too (ipFamilyPolicy: RequireDualStack); namespace "default" has reached its quota of 1 addresses in IPPool "first". Delete a Service, or raise the quota',
     },
     {
-      name: "the same, the pool being named",
+      name: "RequireDualStack with a quota of one address and a requested pool",
       addresses: ["10.0.0.1-10.0.0.9", "fd99::1-fd99::9"],
       spec: { quota: 1 },
       wish: { families: BOTH, policy: "RequireDualStack", annotations: { "berth.dev/pool": "first" } },
       says: 'QuotaExceeded: IPv4 address not assigned until the other IP family has one too (ipFamilyPolicy: RequireDualStack); namespace "default" has reached its quota of 1 addresses in IPPool "first". Delete a Service, or raise the quota',
     },
     {
-      name: "a quota of one address and two of them asked for by name",
+      name: "two requested addresses with a quota of one",
       addresses: ["10.0.0.1-10.0.0.9", "fd99::1-fd99::9"],
       spec: { quota: 1 },
       wish: { families: BOTH, policy: "RequireDualStack", annotations: { "berth.dev/ips": "10.0.0.1,fd99::1" } },
       says: 'QuotaExceeded: IPv4 address not assigned until the other IP family has one too (ipFamilyPolicy: RequireDualStack); namespace "default" has reached its quota of 1 addresses in IPPool "first". Delete a Service, or raise the quota',
     },
     {
-      name: "the first address of an IPv6 subnet, asked for by name",
+      name: "a request for the first address of an IPv6 subnet",
       addresses: ["fd99::/60"],
       wish: { families: ["IPv6"], annotations: { "berth.dev/ips": "fd99:0:0:3::" } },
       says: "AddressReserved: fd99:0:0:3:: is the subnet-router anycast address of fd99:0:0:3::/64 and cannot be assigned to a Service. Request a different address",
     },
     {
-      name: "the same, of the pool's first subnet",
+      name: "a request for the first address of the pool's first IPv6 subnet",
       addresses: ["fd99::/60"],
       wish: { families: ["IPv6"], annotations: { "berth.dev/ips": "fd99::" } },
       says: "AddressReserved: fd99:: is the subnet-router anycast address of fd99::/64 and cannot be assigned to a Service. Request a different address",
     },
     {
-      name: "an address that avoidBuggyIPs leaves out, asked for by name",
+      name: "a request for an address that avoidBuggyIPs excludes",
       addresses: ["10.0.0.0/24"],
       spec: { avoidBuggyIPs: true },
       wish: { annotations: { "berth.dev/ips": "10.0.0.255" } },
@@ -74,7 +74,7 @@ describe("a Service without an address", () => {
     expect(scene.warnings.map(({ reason, message }) => `${reason}: ${message}`)).toEqual([says]);
   });
 
-  test("a quota of one address and two families, one of them enough: told once, and truly", async () => {
+  test("PreferDualStack with a quota of one address gets a single, accurate warning", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.9", "fd99::1-fd99::9"], { quota: 1 });
     scene.service("web", { families: BOTH, policy: "PreferDualStack" });
@@ -90,10 +90,10 @@ describe("a Service without an address", () => {
   });
 });
 
-describe("a pool that has addresses and can give out none of them", () => {
+describe("a pool with addresses of which none can be allocated", () => {
   const BARE: readonly { name: string; arrange: (scene: Scene) => void; since: string; family?: "IPv4" | "IPv6" }[] = [
     {
-      name: "another one comes first and has them",
+      name: "an overlapping pool owns them",
       arrange: (scene) => {
         scene.pool("a", ["10.0.0.1-10.0.0.9"]);
         scene.pool("b", ["10.0.0.0/24"], { priority: 1, autoAssign: false });
@@ -101,7 +101,7 @@ describe("a pool that has addresses and can give out none of them", () => {
       since: 'IPPool "b" contains them and takes precedence',
     },
     {
-      name: "it is a Node's",
+      name: "they belong to a Node",
       arrange: (scene) => {
         scene.speaker("n1", ["192.0.2.0/24"], "10.0.0.1");
         scene.pool("a", ["10.0.0.1/32"]);
@@ -109,7 +109,7 @@ describe("a pool that has addresses and can give out none of them", () => {
       since: "10.0.0.1 is an address of node n1",
     },
     {
-      name: "both, each of some of them",
+      name: "some belong to another pool and some to a Node",
       arrange: (scene) => {
         scene.node("n1", "fd99::1");
         scene.pool("a", ["fd99::1-fd99::2", "10.0.0.1/32"]);
@@ -119,23 +119,26 @@ describe("a pool that has addresses and can give out none of them", () => {
       family: "IPv6",
     },
     {
-      name: "they are left out",
+      name: "they are excluded",
       arrange: (scene) => scene.pool("a", ["10.0.0.1/32", "fd99::1/128"], { excluded: ["10.0.0.0/24"] }),
       since: "spec.excluded or spec.avoidBuggyIPs excludes them all",
     },
   ];
 
-  test.each(BARE)("$name: who names it is told so, and who names none", async ({ arrange, since, family = "IPv4" }) => {
-    const scene = new Scene();
-    arrange(scene);
-    scene.service("named", { families: [family], annotations: { "berth.dev/pool": "a" } });
-    scene.service("any", { families: [family] });
-    await scene.settle();
-    const says = `PoolExhausted: IPPool "a" has no allocatable ${family} addresses: ${since}. Add other addresses, or request a different pool`;
-    expect([scene.says("named"), scene.says("any")]).toEqual([says, says]);
-  });
+  test.each(BARE)(
+    "$name: gives the cause whether or not the Service requests the pool",
+    async ({ arrange, since, family = "IPv4" }) => {
+      const scene = new Scene();
+      arrange(scene);
+      scene.service("named", { families: [family], annotations: { "berth.dev/pool": "a" } });
+      scene.service("any", { families: [family] });
+      await scene.settle();
+      const says = `PoolExhausted: IPPool "a" has no allocatable ${family} addresses: ${since}. Add other addresses, or request a different pool`;
+      expect([scene.says("named"), scene.says("any")]).toEqual([says, says]);
+    },
+  );
 
-  test("one that has none of the family, or is for others, says just that", async () => {
+  test("gives the simpler reason when the pool lacks the family or does not allow the Service", async () => {
     const scene = new Scene();
     scene.pool("none", ["fd99::1/128"]);
     scene.pool("others", ["10.0.0.1/32"], { namespaces: ["shop"] });
@@ -154,18 +157,18 @@ describe("a pool that has addresses and can give out none of them", () => {
 describe("a pool that is not Ready", () => {
   test.each<Omit<Case, "wish">>([
     {
-      name: "nothing left by avoidBuggyIPs",
+      name: "avoidBuggyIPs excludes every address",
       addresses: ["10.0.0.0/32", "10.0.0.255/32"],
       spec: { avoidBuggyIPs: true },
       says: "False Empty: spec.avoidBuggyIPs: every IPv4 address in the pool ends in .0 or .255. Add other addresses, or set it to false",
     },
     {
-      name: "nothing but the routers' address of an IPv6 subnet",
+      name: "it has only the subnet-router anycast address",
       addresses: ["fd99::/128"],
       says: "False Empty: spec.addresses: every IPv6 address in the pool is a subnet-router anycast address (the first of its /64) and cannot be assigned to a Service. Add other addresses",
     },
     {
-      name: "nothing left by excluded",
+      name: "excluded covers every address",
       addresses: ["10.0.0.1/32"],
       spec: { excluded: ["10.0.0.0/24"] },
       says: "False Empty: spec.excluded: excludes every address in the pool",
@@ -176,12 +179,12 @@ describe("a pool that is not Ready", () => {
       says: "False UnusableAddresses: spec.addresses[0]: 0.0.0.0-255.255.255.255 contains unspecified addresses (0.0.0.0-0.255.255.255); spec.addresses[1]: ::-ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff contains unspecified addresses (::-::)",
     },
     {
-      name: "an entry that cannot be read beside one that can",
+      name: "it has an invalid entry beside a valid one",
       addresses: ["10.0.0.1-10.0.0.9", "fd99::9-fd99::1"],
       says: 'False InvalidRange: spec.addresses[1]: "fd99::9-fd99::1" ends before it begins: swap the two addresses',
     },
     {
-      name: "host bits",
+      name: "a CIDR has host bits set",
       addresses: ["10.0.0.200/24"],
       says: 'False InvalidRange: spec.addresses[0]: "10.0.0.200/24" has host bits set: use 10.0.0.0/24 for the whole network or 10.0.0.200/32 for one address',
     },
@@ -195,7 +198,7 @@ describe("a pool that is not Ready", () => {
     ]);
   });
 
-  test("nor is the routers' address given where others begin: after what is excluded, or what another pool has", async () => {
+  test("also skips the subnet-router anycast address right after an exclusion or another pool's range", async () => {
     const scene = new Scene();
     scene.pool("a", ["fd99::/64"], { autoAssign: false });
     scene.pool("b", ["fd99::/60"], { autoAssign: false });
@@ -211,7 +214,7 @@ describe("a pool that is not Ready", () => {
     ]);
   });
 
-  test("one that is being deleted says how its addresses can stay", async () => {
+  test("explains how to keep the addresses of a pool that is being deleted", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1/32"]);
     scene.service("web");

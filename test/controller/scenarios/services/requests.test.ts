@@ -10,7 +10,7 @@ function scene(): Scene {
   return made;
 }
 
-describe("an address", () => {
+describe("requesting an address", () => {
   test.each([
     { by: "berth.dev/ips", wish: { annotations: { "berth.dev/ips": "10.0.1.2" } } },
     { by: "metallb.io/loadBalancerIPs", wish: { annotations: { "metallb.io/loadBalancerIPs": "10.0.1.2" } } },
@@ -23,7 +23,7 @@ describe("an address", () => {
       by: "the field and an annotation that say the same",
       wish: { loadBalancerIP: "10.0.1.2", annotations: { "metallb.io/loadBalancerIPs": "10.0.1.2" } },
     },
-  ])("by $by", async ({ wish }) => {
+  ])("assigns the address requested by $by", async ({ wish }) => {
     const cluster = scene();
     cluster.service("web", wish);
     await cluster.settle();
@@ -31,7 +31,7 @@ describe("an address", () => {
     expect(cluster.addresses("web")).toEqual(["10.0.1.2"]);
   });
 
-  test("one of each family, in the order of the Service's families", async () => {
+  test("assigns one address per family, in the Service's family order", async () => {
     const cluster = scene();
     cluster.service("web", {
       families: ["IPv6", "IPv4"],
@@ -46,7 +46,7 @@ describe("an address", () => {
     { annotations: { "berth.dev/ips": '["10.0.0.3"]\n' } },
     { annotations: { "metallb.universe.tf/loadBalancerIPs": '"10.0.0.3"' } },
     { loadBalancerIP: " 10.0.0.3" },
-  ])("as typed: %j", async (wish) => {
+  ])("accepts the notation %j", async (wish) => {
     const cluster = scene();
     cluster.service("web", wish);
     await cluster.settle();
@@ -57,14 +57,14 @@ describe("an address", () => {
     { loadBalancerIP: "0.0.0.0" },
     { annotations: { "metallb.io/loadBalancerIPs": "0.0.0.0, ::" } },
     { loadBalancerIP: "0.0.0.0", annotations: { "berth.dev/ips": "10.0.0.1" } },
-  ])("0.0.0.0 is any address, as in kube-vip: %j", async (wish) => {
+  ])("treats 0.0.0.0 as any address, as kube-vip does: %j", async (wish) => {
     const cluster = scene();
     cluster.service("web", wish);
     await cluster.settle();
     expect(cluster.addresses("web")).toEqual(["10.0.0.1"]);
   });
 
-  test("the pools of a JSON list, in its order", async () => {
+  test("uses the pools of a JSON list in order", async () => {
     const cluster = scene();
     cluster.service("web", { annotations: { "berth.dev/pool": '["second", "first"]' } });
     await cluster.settle();
@@ -73,12 +73,12 @@ describe("an address", () => {
 
   test.each([
     {
-      name: "two of one family",
+      name: "two addresses of the same family",
       wish: { annotations: { "berth.dev/ips": "10.0.0.1,10.0.0.2" } },
       says: "BadRequest: both 10.0.0.1 and 10.0.0.2 are requested (berth.dev/ips). Request at most one address per IP family",
     },
     {
-      name: "the field and an annotation that differ",
+      name: "a field and an annotation that disagree",
       wish: { loadBalancerIP: "10.0.0.1", annotations: { "metallb.io/loadBalancerIPs": "10.0.0.2" } },
       says: "BadRequest: both 10.0.0.2 and 10.0.0.1 are requested (metallb.io/loadBalancerIPs and spec.loadBalancerIP). Request at most one address per IP family",
     },
@@ -88,21 +88,21 @@ describe("an address", () => {
       says: "BadRequest: fd99::1 is requested (berth.dev/ips), but spec.ipFamilies does not include IPv6. Add it, or request a different address",
     },
     {
-      name: "no address at all",
+      name: "a value that is not an address",
       wish: { annotations: { "berth.dev/ips": "lan" } },
       says: 'BadRequest: annotation berth.dev/ips: "lan" is not an IP address: use an address such as 10.0.0.200',
     },
     {
-      name: "an address of no pool",
+      name: "an address in no pool",
       wish: { annotations: { "berth.dev/ips": "192.0.2.1" } },
       says: "AddressNotInPool: 192.0.2.1 is not in any IPPool. Add it to one (check that spec.excluded and spec.avoidBuggyIPs do not exclude it), or request a different address",
     },
     {
-      name: "an address of another pool than the one asked for",
+      name: "an address outside the requested pool",
       wish: { annotations: { "berth.dev/ips": "10.0.0.1", "berth.dev/pool": "second" } },
       says: 'AddressNotInPool: 10.0.0.1 belongs to IPPool "first", not to the requested second. Request either the address or the pool',
     },
-  ])("refused: $name", async ({ wish, says }) => {
+  ])("rejects $name", async ({ wish, says }) => {
     const cluster = scene();
     cluster.service("web", wish);
     await cluster.settle();
@@ -113,15 +113,18 @@ describe("an address", () => {
   });
 });
 
-describe("a pool", () => {
-  test.each(["berth.dev/pool", "metallb.io/address-pool", "metallb.universe.tf/address-pool"])("by %s", async (by) => {
-    const cluster = scene();
-    cluster.service("before");
-    cluster.service("web", { annotations: { [by]: "second" } });
-    await cluster.settle();
-    expect(cluster.addresses("web")).toEqual(["10.0.1.1"]);
-    expect(cluster.addresses("before")).toEqual(["10.0.0.1"]);
-  });
+describe("requesting a pool", () => {
+  test.each(["berth.dev/pool", "metallb.io/address-pool", "metallb.universe.tf/address-pool"])(
+    "allocates from the pool requested by %s",
+    async (by) => {
+      const cluster = scene();
+      cluster.service("before");
+      cluster.service("web", { annotations: { [by]: "second" } });
+      await cluster.settle();
+      expect(cluster.addresses("web")).toEqual(["10.0.1.1"]);
+      expect(cluster.addresses("before")).toEqual(["10.0.0.1"]);
+    },
+  );
 
   test.each([
     ["IPv4", true, "10.0.1.1"],
@@ -129,7 +132,7 @@ describe("a pool", () => {
     ["IPv6", true, "fd99::1:1"],
     ["IPv6", false, "fd99::1:1"],
   ] as const)(
-    "%s, autoAssign %s: %s, the pool is told, and the Service before stays",
+    "%s, autoAssign %s: assigns %s, names the pool in the condition and leaves the earlier Service unchanged",
     async (family, autoAssign, address) => {
       const cluster = scene();
       cluster.editPool("second", { autoAssign });
@@ -145,7 +148,7 @@ describe("a pool", () => {
     },
   );
 
-  test("the first of a list that has an address, in the order of the list", async () => {
+  test("uses the first listed pool that has a free address", async () => {
     const cluster = scene();
     cluster.pool("third", ["10.0.2.1/32"], { priority: 1 });
     for (const name of ["a", "b", "c"]) cluster.service(name, { annotations: { "berth.dev/pool": "third, second" } });
@@ -153,7 +156,7 @@ describe("a pool", () => {
     expect(["a", "b", "c"].map((name) => cluster.addresses(name)[0])).toEqual(["10.0.2.1", "10.0.1.1", "10.0.1.2"]);
   });
 
-  test("all of them full: every one is named", async () => {
+  test("names every listed pool when all are full", async () => {
     const cluster = new Scene();
     cluster.pool("a", ["10.0.0.1/32"], { autoAssign: false });
     cluster.service("x", { annotations: { "berth.dev/pool": "a" } });
@@ -165,7 +168,7 @@ describe("a pool", () => {
     );
   });
 
-  test("two annotations that differ are refused", async () => {
+  test("rejects two annotations that disagree", async () => {
     const cluster = scene();
     cluster.service("web", { annotations: { "berth.dev/pool": "first", "metallb.io/address-pool": "second" } });
     await cluster.settle();
@@ -175,8 +178,8 @@ describe("a pool", () => {
   });
 });
 
-describe("a request that changes", () => {
-  test("the new address first, then the old one goes: there is no moment without", async () => {
+describe("changing a request", () => {
+  test("assigns the new address before releasing the old one, leaving no gap", async () => {
     const cluster = scene();
     cluster.service("web");
     await cluster.settle();
@@ -197,9 +200,9 @@ describe("a request that changes", () => {
       annotations: { "berth.dev/ips": "10.0.0.2" },
       says: "10.0.0.2 is in use by default/other",
     },
-    { name: "a pool that is not there", annotations: { "berth.dev/pool": "none" }, says: 'IPPool "none" not found' },
+    { name: "a pool that does not exist", annotations: { "berth.dev/pool": "none" }, says: 'IPPool "none" not found' },
     { name: "nonsense", annotations: { "berth.dev/ips": "soon" }, says: "is not an IP address" },
-  ])("impossible ($name): the Service stays as it was and says why", async ({ annotations, says }) => {
+  ])("keeps the current address and gives the reason when the request is for $name", async ({ annotations, says }) => {
     const cluster = scene();
     cluster.service("web");
     await cluster.settle();
@@ -215,7 +218,7 @@ describe("a request that changes", () => {
     expect(cluster.says("web")).toBe("Assigned: 10.0.0.1 from IPPool first");
   });
 
-  test("another pool that is full: the old address serves until one of the other is free", async () => {
+  test("keeps the old address until the requested pool has a free one", async () => {
     const cluster = scene();
     cluster.editPool("second", { addresses: ["10.0.1.1/32"] });
     cluster.service("web");
@@ -240,7 +243,7 @@ describe("a request that changes", () => {
     expect([...new Set(seen)]).toEqual(["10.0.0.1", "10.0.1.1"]);
   });
 
-  test("it is fulfilled as soon as it can be", async () => {
+  test("fulfils the request as soon as possible", async () => {
     const cluster = scene();
     cluster.service("other", { annotations: { "berth.dev/ips": "10.0.0.2" } });
     cluster.service("web");

@@ -18,11 +18,11 @@ async function served(): Promise<Scene> {
   return scene;
 }
 
-describe("a Service that is made anew under its name", () => {
+describe("a Service recreated under the same name", () => {
   test.each([
     { name: "at once", restMs: 0 },
     { name: "later", restMs: 60_000 },
-  ])("$name: has its addresses", async ({ restMs }) => {
+  ])("gets its previous addresses when recreated $name", async ({ restMs }) => {
     const scene = await served();
     scene.delete("web");
     if (restMs > 0) await scene.settle(restMs);
@@ -33,7 +33,7 @@ describe("a Service that is made anew under its name", () => {
     expect(scene.vips().flatMap((vip) => vip.services.map((one) => one.uid))).toContain(scene.found("web").meta.uid);
   });
 
-  test("while its holder still answers: that one goes on, by the record", async () => {
+  test("keeps the same holder if that node is still announcing", async () => {
     const scene = await served();
     scene.speaker("n1", []);
     scene.vipStatus("10.0.0.2", { holder: { node: "n1", epoch: 1 } });
@@ -47,7 +47,7 @@ describe("a Service that is made anew under its name", () => {
     expect(scene.vips()[0]?.meta.uid).toBe(left?.meta.uid);
   });
 
-  test("somebody else has it by now: another one", async () => {
+  test("gets a different address if another Service now has the previous one", async () => {
     const scene = await served();
     scene.delete("web");
     await scene.settle();
@@ -58,7 +58,7 @@ describe("a Service that is made anew under its name", () => {
     expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
   });
 
-  test("its pool is not for it any more: from the one that is", async () => {
+  test("uses another pool if the previous one no longer allows it", async () => {
     const scene = await served();
     scene.delete("web");
     await scene.settle();
@@ -70,7 +70,7 @@ describe("a Service that is made anew under its name", () => {
   });
 });
 
-test("a Service that was of another type for a while has its address again", async () => {
+test("gets its previous address after temporarily having another type", async () => {
   const scene = await served();
   scene.edit("web", { spec: { type: "ClusterIP" } });
   await scene.settle();
@@ -80,7 +80,7 @@ test("a Service that was of another type for a while has its address again", asy
   expect(scene.addresses("web")).toEqual(["10.0.0.2", "fd99::2"]);
 });
 
-test("what went while no controller ran is taken back by the next one", async () => {
+test("the next controller releases the address of a Service deleted while none was running", async () => {
   const scene = await served();
   scene.process.die();
   scene.delete("web");

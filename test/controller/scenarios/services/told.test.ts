@@ -2,7 +2,7 @@
 import { expect, test } from "@jest/globals";
 import { Scene } from "../scene.ts";
 
-test("an address that its pool does not have any more says so, then that the pool is being deleted, and then that it is gone", async () => {
+test("reports in turn that the address left its pool, that the pool is being deleted, and that it is gone", async () => {
   const scene = new Scene();
   scene.pool("first", ["10.0.0.1-10.0.0.4"]);
   scene.service("web");
@@ -19,7 +19,7 @@ test("an address that its pool does not have any more says so, then that the poo
   expect(scene.vipSays("10.0.0.1")).toContain("False PoolNotFound");
 });
 
-test("who asks for an address is told who has it, also when somebody is named again in a VirtualIP that was emptied", async () => {
+test("names the owner of a requested address, also after an emptied VirtualIP is repaired", async () => {
   const scene = new Scene();
   scene.pool("first", ["10.0.0.1-10.0.0.4"]);
   scene.service("web");

@@ -3,8 +3,8 @@ import { describe, expect, test } from "@jest/globals";
 import { foreignHost, noForeignHost } from "../foreign-host.ts";
 import { addressesOf, Scene } from "../scene.ts";
 
-describe("a quota has room again", () => {
-  test("when another pool takes the address over", async () => {
+describe("quota becomes available", () => {
+  test("when another pool takes over an address", async () => {
     const scene = new Scene();
     scene.pool("a", ["10.0.0.1-10.0.0.9"], { quota: 1 });
     scene.service("s1");
@@ -17,7 +17,7 @@ describe("a quota has room again", () => {
     expect(scene.table()).toEqual(["10.0.0.1 of b: default/s1", "10.0.0.2 of a: default/s2"]);
   });
 
-  test("when the Service that kept its address in the pool does not name the pool any more", async () => {
+  test("when a Service stops requesting the pool that its address was kept in", async () => {
     const scene = new Scene();
     const annotations = { "berth.dev/pool": "a" };
     scene.pool("a", ["10.0.0.1-10.0.0.9"], { quota: 1 });
@@ -33,7 +33,7 @@ describe("a quota has room again", () => {
     expect(scene.table()).toEqual(["10.0.0.1 of b: default/s1", "10.0.0.2 of a: default/s2"]);
   });
 
-  test("and has it all along while an address comes back that the pool has by now and another pool goes on giving", async () => {
+  test("and stays available while a VirtualIP in its range is recreated for another pool", async () => {
     const scene = new Scene();
     scene.pool("a", ["10.0.0.1-10.0.0.9"]);
     scene.service("s1", { annotations: { "berth.dev/pool": "a" } });
@@ -56,7 +56,7 @@ describe("a quota has room again", () => {
     expect(scene.warnings.map(({ reason }) => reason)).not.toContain("QuotaExceeded");
   });
 
-  test("when an address is put aside: nobody has it", async () => {
+  test("when an address is quarantined and so belongs to no Service", async () => {
     const scene = new Scene();
     scene.pool("a", ["10.0.0.1-10.0.0.9"], { quota: 1 });
     scene.service("s1", { annotations: { "berth.dev/pool": "b,a" } });
@@ -71,7 +71,7 @@ describe("a quota has room again", () => {
   });
 });
 
-test("a shared address may be joined again when the foreign host that used it has fallen silent", async () => {
+test("lets Services join a shared address again once the foreign host stops replying", async () => {
   const scene = new Scene();
   const annotations = { "berth.dev/sharing-key": "edge" };
   scene.pool("first", ["10.0.0.1/32"]);
@@ -88,8 +88,8 @@ test("a shared address may be joined again when the foreign host that used it ha
   expect(addressesOf(scene, "a", "b")).toEqual({ a: ["10.0.0.1"], b: ["10.0.0.1"] });
 });
 
-describe("an address is judged by the others that foreign hosts use", () => {
-  test("the third that one host answers for is told to all: it does proxy ARP", async () => {
+describe("re-evaluates a conflict when other addresses conflict", () => {
+  test("reports proxy ARP on all addresses once a host replies for a third", async () => {
     const scene = new Scene();
     const asked = ["10.0.0.1", "10.0.0.2", "10.0.0.3"];
     scene.pool("first", ["10.0.0.0/24"]);
@@ -106,7 +106,7 @@ describe("an address is judged by the others that foreign hosts use", () => {
     expect(scene.writes("services", from)).toBe(0);
   });
 
-  test("when as many addresses of the pool as may be are put aside, who keeps a used one is told", async () => {
+  test("warns a Service that keeps a conflicting address because the pool's quarantine is full", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.20"]);
     scene.service("asks", { annotations: { "berth.dev/ips": "10.0.0.9" } });
@@ -124,7 +124,7 @@ describe("an address is judged by the others that foreign hosts use", () => {
   });
 });
 
-test("an address that another pool takes over moves in one write, and nothing untrue is said meanwhile", async () => {
+test("moves an address to another pool in one write, with no incorrect condition meanwhile", async () => {
   const scene = new Scene();
   scene.pool("a", ["10.0.0.1-10.0.0.9"]);
   for (let at = 1; at <= 5; at++) scene.service(`s${at}`);
@@ -143,7 +143,7 @@ test("an address that another pool takes over moves in one write, and nothing un
   expect(untrue).toEqual([]);
 });
 
-test("who asks for an address that he may not have is told who has it now", async () => {
+test("names the current owner to a Service that requests an unavailable address", async () => {
   const scene = new Scene();
   scene.pool("first", ["10.0.0.1-10.0.0.9"], { serviceSelector: { matchLabels: { expose: "public" } } });
   scene.service("a", { annotations: { "berth.dev/ips": "10.0.0.5" } });
@@ -157,7 +157,7 @@ test("who asks for an address that he may not have is told who has it now", asyn
   expect(scene.says("a")).toMatch(/^AddressInUse: 10.0.0.5 is in use by default\/b/);
 });
 
-test("a foreign host is told of also after somebody has emptied the VirtualIP by hand", async () => {
+test("still reports a foreign host after the VirtualIP was emptied by hand", async () => {
   const scene = new Scene();
   scene.pool("first", ["10.0.0.1-10.0.0.9"]);
   scene.service("web");

@@ -33,8 +33,8 @@ async function join(
   return scene;
 }
 
-describe("who joins an address that another pool takes over", () => {
-  test("is let in by both", async () => {
+describe("joining an address that another pool takes over", () => {
+  test("succeeds when both pools allow it", async () => {
     expect((await join({})).table()).toEqual(["10.0.0.1 of second: default/a, default/b"]);
   });
 
@@ -43,15 +43,15 @@ describe("who joins an address that another pool takes over", () => {
     { name: "the serviceSelector", second: PUBLIC },
     { name: "the namespaces", second: { namespaces: ["shop"] } },
     { name: "autoAssign", second: { autoAssign: false } },
-  ])("is kept out by $name of that pool, whatever the pool before said", async ({ second }) => {
+  ])("is refused by $name of the new pool, even if the old pool allows it", async ({ second }) => {
     expect((await join({ second })).table()).toEqual(ALONE);
   });
 
-  test("is let in by that pool, whatever the pool before says", async () => {
+  test("is allowed by the new pool, even if the old pool refuses it", async () => {
     expect((await join({ first: PUBLIC })).table()).toEqual(["10.0.0.1 of second: default/a, default/b"]);
   });
 
-  test("beside another namespace by the sharing of that pool", async () => {
+  test("follows the new pool's sharing setting across namespaces", async () => {
     const across = { sharing: "AcrossNamespaces" };
     const abroad = { namespace: "shop" };
     expect((await join({ first: across }, abroad)).table()).toEqual([
@@ -61,13 +61,13 @@ describe("who joins an address that another pool takes over", () => {
     expect((await join({ second: across }, abroad)).table()).toEqual(["10.0.0.1 of second: default/a, shop/b"]);
   });
 
-  test("counts in the quota of that pool, also for the other family of the same pass", async () => {
+  test("counts towards the new pool's quota, also for the other family in the same reconcile", async () => {
     const second = { quota: 1, sharing: "AcrossNamespaces", addresses: ["10.0.0.1/32", "fd99::1/128"] };
     const wish = { namespace: "shop", families: ["IPv4", "IPv6"] } as const;
     expect((await join({ second }, wish)).table()).toEqual(["10.0.0.1 of second: default/a, shop/b"]);
   });
 
-  test("by its address: those who name that pool, and no others who name one", async () => {
+  test("with an address and a pool requested, succeeds only if the address ends up in that pool", async () => {
     const named = (pool: string) => ({ annotations: { ...KEY, "berth.dev/ips": "10.0.0.1", "berth.dev/pool": pool } });
     expect((await join({}, named("second"))).table()).toEqual(["10.0.0.1 of second: default/a, default/b"]);
     // Requesting the old pool keeps the address in it, so the request is met.
@@ -75,18 +75,18 @@ describe("who joins an address that another pool takes over", () => {
     expect((await join({ first: { ...PUBLIC } }, named("first"))).table()).toEqual(["10.0.0.1 of second: default/a"]);
   });
 
-  test("by its address: an autoAssign that is false keeps nobody out", async () => {
+  test("with an address requested, succeeds despite autoAssign: false", async () => {
     const wish = { annotations: { ...KEY, "berth.dev/ips": "10.0.0.1" } };
     const table = (await join({ second: { autoAssign: false } }, wish)).table();
     expect(table).toEqual(["10.0.0.1 of second: default/a, default/b"]);
   });
 });
 
-describe("an address that its pool does not have any more", () => {
+describe("an address that is no longer in its pool", () => {
   test.each([
     ["excluded", { excluded: ["10.0.0.1/32"] }],
-    ["cut off", { addresses: ["10.0.0.2-10.0.0.9"] }],
-  ])("%s: who has it keeps it, nobody is added to it who did not ask for it by name", async (_, edit) => {
+    ["removed from the range", { addresses: ["10.0.0.2-10.0.0.9"] }],
+  ])("%s: current Services keep it, and others join only by requesting it", async (_, edit) => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
     scene.service("a", { annotations: KEY });
@@ -110,7 +110,7 @@ describe("an address that its pool does not have any more", () => {
     expect(scene.table()).toEqual(table);
   });
 
-  test("who had it gets it back when its VirtualIP is lost, and all that shared it with him", async () => {
+  test("returns to all Services that shared it when its VirtualIP is lost", async () => {
     const scene = new Scene();
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
     for (const [at, name] of ["a", "b"].entries()) scene.service(name, { annotations: KEY, ports: [80 + at] });
@@ -124,7 +124,7 @@ describe("an address that its pool does not have any more", () => {
   });
 });
 
-test("a pool that takes an address over counts it at once, for the other family of its Service", async () => {
+test("counts a taken-over address in the new pool immediately, for the Service's other family", async () => {
   const scene = new Scene();
   const families = ["IPv4", "IPv6"] as const;
   scene.pool("first", ["10.0.0.1/32"]);
@@ -138,7 +138,7 @@ test("a pool that takes an address over counts it at once, for the other family 
   expect(scene.says("a")).toMatch(/^PartlyAssigned: 10.0.0.1 from IPPool second; .* quota of 1 /);
 });
 
-describe("a join counts in the quota from the decision on", () => {
+describe("a join counts towards the quota as soon as it is planned", () => {
   const QUOTA = { quota: 1, sharing: "AcrossNamespaces" };
 
   /** `default/a` has 10.0.0.1. `shop/joins` is about to be added to its VirtualIP while `shop/draws` is reconciled. */
@@ -164,7 +164,7 @@ describe("a join counts in the quota from the decision on", () => {
     return scene;
   }
 
-  test("another Service of its namespace gets no address beyond it", async () => {
+  test("keeps another Service in the namespace from exceeding the quota", async () => {
     const scene = await joining(
       () => {},
       () => "go on",
@@ -173,7 +173,7 @@ describe("a join counts in the quota from the decision on", () => {
     expect(scene.says("draws", "shop")).toMatch(/^QuotaExceeded: /);
   });
 
-  test("and is served by itself when the join does not come about", async () => {
+  test("assigns the other Service an address automatically if the join fails", async () => {
     const scene = await joining(
       (now) => now.delete("joins", "shop"),
       (now) => {

@@ -35,13 +35,13 @@ function moveToPort(scene: Scene, name: string, port: number): void {
   scene.edit(name, { spec: { ports: [{ name: "p", protocol: "TCP", port }] } });
 }
 
-describe("of three sharers two collide, and the third goes with both", () => {
+describe("keeps the shared address when two of three Services collide and the third is compatible with both", () => {
   const LOSSES: readonly (readonly [string, (scene: Scene) => void])[] = [
     ["deleted", (scene) => scene.deleteVip("10.0.0.1")],
     ["emptied", (scene) => scene.editVip("10.0.0.1", { spec: { services: [] } })],
-    ["without the one that was edited", (scene) => takeOut(scene, "edited")],
-    ["without the one that it collides with", (scene) => takeOut(scene, "other")],
-    ["without the third", (scene) => takeOut(scene, "third")],
+    ["loses the edited Service", (scene) => takeOut(scene, "edited")],
+    ["loses the Service that the edited one collides with", (scene) => takeOut(scene, "other")],
+    ["loses the third Service", (scene) => takeOut(scene, "third")],
   ];
   const ORDERS = [
     ["third", "other", "edited"],
@@ -52,7 +52,7 @@ describe("of three sharers two collide, and the third goes with both", () => {
   const PORTS: Readonly<Record<string, number>> = { third: 82, other: 80, edited: 81 };
 
   test.each(ORDERS.flatMap((order) => LOSSES.map(([how, lose]) => ({ order: order.join(), how, lose }))))(
-    "$order, $how",
+    "order $order, VirtualIP $how",
     async ({ order, lose }) => {
       const scene = await sharing(...order.split(",").map((name) => [name, PORTS[name] ?? 0] as const));
       moveToPort(scene, "edited", 80);
@@ -76,14 +76,14 @@ describe("of three sharers two collide, and the third goes with both", () => {
   );
 });
 
-describe("what one of the sharers asks for cannot be read", () => {
+describe("keeps the shared address when one Service's request is invalid", () => {
   const TYPOS = [
     { typo: "berth.dev/ips", note: "", annotations: { "berth.dev/ips": "10.0.0.x" } },
     { typo: "the key itself", note: " (shared)", annotations: { "metallb.io/allow-shared-ip": "other" } },
   ];
   const cases = TYPOS.flatMap((one) => ["older", "younger"].map((who) => ({ ...one, who })));
 
-  test.each(cases)("$typo of the $who", async ({ annotations, note, who }) => {
+  test.each(cases)("with a mistake in $typo of the $who Service", async ({ annotations, note, who }) => {
     const scene = await sharing(["older", 80], ["younger", 81]);
     scene.annotate(who, annotations);
     await scene.settle();

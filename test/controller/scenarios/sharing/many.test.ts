@@ -7,7 +7,7 @@ const KEY = { "berth.dev/sharing-key": "edge" };
 
 // Every join rewrites the whole list, so the timeout allows for a loaded machine.
 longTest(
-  "256 Services have one address, the next gets another one and is told, and those after it join it",
+  "shares an address among 256 Services, then assigns a second address with a warning, which later Services join",
   async () => {
     const cluster = new Scene();
     cluster.pool("first", ["10.0.0.1-10.0.0.9"]);

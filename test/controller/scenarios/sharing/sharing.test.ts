@@ -18,9 +18,9 @@ async function place(cluster: Scene, ...wishes: readonly (readonly [string, Serv
   }
 }
 
-describe("who goes together", () => {
+describe("compatible Services", () => {
   test.each(["berth.dev/sharing-key", "metallb.io/allow-shared-ip", "metallb.universe.tf/allow-shared-ip"])(
-    "Services with the same key and other ports have one address, by %s",
+    "share an address when they have different ports and the same key in %s",
     async (annotation) => {
       const cluster = scene();
       const annotations = { [annotation]: "edge" };
@@ -31,7 +31,7 @@ describe("who goes together", () => {
     },
   );
 
-  test("created in the same instant as well", async () => {
+  test("share when created at the same instant", async () => {
     const cluster = scene();
     for (const port of [81, 82, 83, 84]) cluster.service(`s${port}`, { annotations: KEY, ports: [port] });
     await cluster.settle();
@@ -40,7 +40,7 @@ describe("who goes together", () => {
     ]);
   });
 
-  test("Services that come to one address at once write one after the other, none of them in vain", async () => {
+  test("join one after the other, without wasted writes, when they arrive together", async () => {
     const cluster = scene();
     cluster.service("s0", { annotations: KEY, ports: [1000] });
     await cluster.settle();
@@ -53,7 +53,7 @@ describe("who goes together", () => {
     expect(calls.filter((path) => path.includes("/services/"))).toHaveLength(31);
   });
 
-  test("also while the address of the other family is being made", async () => {
+  test("share while the other family's VirtualIP is still being created", async () => {
     const cluster = scene();
     cluster.service("a", { annotations: KEY, families: ["IPv4", "IPv6"], ports: [80] });
     cluster.service("b", { annotations: KEY, families: ["IPv6"], ports: [81] });
@@ -61,13 +61,13 @@ describe("who goes together", () => {
     expect(addressesOf(cluster, "a", "b")).toEqual({ a: ["10.0.0.1", "fd99::1"], b: ["fd99::1"] });
   });
 
-  test("the same port of TCP and of UDP is no collision", async () => {
+  test("may use the same port number for TCP and UDP", async () => {
     const cluster = scene();
     await place(cluster, ["tcp", { annotations: KEY, ports: [53] }], ["udp", { annotations: KEY, ports: ["53/UDP"] }]);
     expect(addressesOf(cluster, "tcp", "udp")).toEqual({ tcp: ["10.0.0.1"], udp: ["10.0.0.1"] });
   });
 
-  test("both families of a dual-stack Service", async () => {
+  test("share both families when they are dual-stack", async () => {
     const cluster = scene();
     const families = ["IPv4", "IPv6"] as const;
     await place(
@@ -83,38 +83,38 @@ describe("who goes together", () => {
     });
   });
 
-  test("who asks for the address by name", async () => {
+  test("share an explicitly requested address", async () => {
     const cluster = scene();
     await place(cluster, ["a", { annotations: { ...KEY, "berth.dev/ips": "10.0.0.5" } }]);
     await place(cluster, ["b", { annotations: { ...KEY, "berth.dev/ips": "10.0.0.5" }, ports: [81] }]);
     expect(cluster.table()).toEqual(["10.0.0.5 of first: default/a, default/b"]);
   });
 
-  test("externalTrafficPolicy Local with the same selector", async () => {
+  test("share with externalTrafficPolicy Local when their selectors are the same", async () => {
     const cluster = scene();
     const local = { annotations: KEY, local: true, selector: { app: "web" } };
     await place(cluster, ["a", { ...local, ports: [80] }], ["b", { ...local, ports: [443] }]);
     expect(cluster.table()).toEqual(["10.0.0.1 of first: default/a, default/b"]);
   });
 
-  test("of several namespaces where the pool says so", async () => {
+  test("share across namespaces when the pool allows it", async () => {
     const cluster = scene({ sharing: "AcrossNamespaces" });
     await place(cluster, ["a", { annotations: KEY }], ["b", { annotations: KEY, namespace: "shop", ports: [81] }]);
     expect(cluster.table()).toEqual(["10.0.0.1 of first: default/a, shop/b"]);
   });
 
-  test("a quota counts a shared address once", async () => {
+  test("count once towards a quota", async () => {
     const cluster = scene({ quota: 1 });
     await place(cluster, ["a", { annotations: KEY }], ["b", { annotations: KEY, ports: [81] }]);
     expect(cluster.table()).toEqual(["10.0.0.1 of first: default/a, default/b"]);
   });
 });
 
-describe("the refusal names the Service and what collides", () => {
+describe("a refusal names the other Service and the incompatibility", () => {
   const ask = { ...KEY, "berth.dev/ips": "10.0.0.1" };
   test.each([
     {
-      name: "a port",
+      name: "a port collision",
       wish: { annotations: ask },
       says: "AddressInUse: 10.0.0.1 is in use by default/a, which also uses port 80/TCP",
     },
@@ -145,7 +145,7 @@ describe("the refusal names the Service and what collides", () => {
     expect(cluster.table()).toEqual(["10.0.0.1 of first: default/a"]);
   });
 
-  test("with Local, other pods", async () => {
+  test("externalTrafficPolicy Local with different selectors", async () => {
     const cluster = scene();
     await place(
       cluster,
@@ -157,7 +157,7 @@ describe("the refusal names the Service and what collides", () => {
     );
   });
 
-  test("who did not ask for the address gets one of his own, and an event says why", async () => {
+  test("assigns a separate address to a Service that did not request this one, and emits the reason", async () => {
     const cluster = scene();
     await place(cluster, ["a", { annotations: KEY }], ["b", { annotations: KEY }]);
     expect(addressesOf(cluster, "a", "b")).toEqual({ a: ["10.0.0.1"], b: ["10.0.0.2"] });
@@ -168,12 +168,12 @@ describe("the refusal names the Service and what collides", () => {
 
   test.each([
     {
-      name: "it asks for another pool",
+      name: "it requests another pool",
       wish: { annotations: { ...KEY, "berth.dev/pool": "spare" } },
       says: 'it belongs to IPPool "first", but this Service requests spare',
     },
     {
-      name: "the pool gives only to who names it",
+      name: "the pool allocates only on request",
       change: { autoAssign: false },
       says: 'IPPool "first" has autoAssign: false and must be requested with the berth.dev/pool annotation',
     },
@@ -192,7 +192,7 @@ describe("the refusal names the Service and what collides", () => {
       change: undefined,
       says: 'IPPool "first" is being deleted. Request a different pool',
     },
-  ])("who is kept from the pool of the address is told so as well: $name", async ({ wish, change, says }) => {
+  ])("explains why a Service may not use the shared address's pool: $name", async ({ wish, change, says }) => {
     const cluster = scene();
     await place(cluster, ["a", { annotations: KEY }]);
     cluster.pool("spare", ["10.0.1.1-10.0.1.9"]);
@@ -209,7 +209,7 @@ describe("the refusal names the Service and what collides", () => {
     ]);
   });
 
-  test("and so is who has his quota, or would come to an address that a foreign host uses", async () => {
+  test("explains a refusal due to the quota or to a foreign host on the address", async () => {
     const cluster = scene({ quota: 1, sharing: "AcrossNamespaces" });
     cluster.pool("spare", ["10.0.1.1-10.0.1.9"]);
     await place(cluster, ["a", { annotations: KEY }], ["own", { namespace: "shop" }]);
@@ -228,7 +228,7 @@ describe("the refusal names the Service and what collides", () => {
     ]);
   });
 
-  test("of others with the same key those in the own namespace are told of first", async () => {
+  test("mentions Services in the same namespace before others with the same key", async () => {
     const cluster = scene();
     const others = { namespace: "shop", annotations: KEY };
     await place(cluster, ["theirs", others], ["a", { annotations: KEY }], ["b", { annotations: KEY }]);
@@ -238,7 +238,7 @@ describe("the refusal names the Service and what collides", () => {
     ]);
   });
 
-  test("it is served as soon as the port is free", async () => {
+  test("assigns the address as soon as the port is free", async () => {
     const cluster = scene();
     await place(cluster, ["a", { annotations: KEY }], ["b", { annotations: ask }]);
     cluster.edit("a", { spec: { ports: [{ name: "p", protocol: "TCP", port: 8080 }] } });
@@ -246,7 +246,7 @@ describe("the refusal names the Service and what collides", () => {
     expect(cluster.table()).toEqual(["10.0.0.1 of first: default/a, default/b"]);
   });
 
-  test("it is served as soon as the selectors are the same", async () => {
+  test("assigns the address as soon as the selectors match", async () => {
     const cluster = scene();
     await place(
       cluster,
@@ -259,7 +259,7 @@ describe("the refusal names the Service and what collides", () => {
   });
 });
 
-describe("Services that do not go together any more", () => {
+describe("sharing Services that become incompatible", () => {
   test.each([
     {
       name: "externalTrafficPolicy",
@@ -285,7 +285,7 @@ describe("Services that do not go together any more", () => {
       back: { metadata: { annotations: KEY } },
       says: "sharing-key",
     },
-  ])("both keep the address and are told, until they go together again: $name", async ({ change, back, says }) => {
+  ])("both keep the address and are warned until they are compatible again: $name", async ({ change, back, says }) => {
     const cluster = scene();
     const both = { a: ["10.0.0.1"], b: ["10.0.0.1"] };
     await place(cluster, ["a", { annotations: KEY }], ["b", { annotations: KEY, ports: [81] }]);
@@ -312,7 +312,7 @@ describe("Services that do not go together any more", () => {
     expect(cluster.table()).toEqual(["10.0.0.1 of first: default/a, default/b, default/c"]);
   });
 
-  test("with Local, a selector that becomes another one: told to both, and taken back when they are the same again", async () => {
+  test("warns both about differing selectors with externalTrafficPolicy Local, until they match again", async () => {
     const cluster = scene();
     const local = { annotations: KEY, local: true, selector: { app: "web" } };
     await place(cluster, ["a", { ...local, ports: [80] }], ["b", { ...local, ports: [81] }]);
@@ -330,7 +330,7 @@ describe("Services that do not go together any more", () => {
     ]);
   });
 
-  test("who is alone on its address may change its key, and who leaves frees its ports", async () => {
+  test("lets the only Service on an address change its key, and frees the ports of one that leaves", async () => {
     const cluster = scene();
     await place(cluster, ["a", { annotations: KEY }], ["b", { annotations: KEY, ports: [81] }]);
     cluster.delete("a");
@@ -341,7 +341,7 @@ describe("Services that do not go together any more", () => {
     expect(cluster.table()).toEqual(["10.0.0.1 of first: default/b, default/c"]);
   });
 
-  test("berth.dev/renumber takes one of them out, the others stay", async () => {
+  test("moves only the Service with berth.dev/renumber to a new address", async () => {
     const cluster = scene();
     await place(cluster, ["a", { annotations: KEY }], ["b", { annotations: KEY, ports: [81] }]);
     cluster.annotate("b", { "berth.dev/renumber": "1" });
@@ -349,7 +349,7 @@ describe("Services that do not go together any more", () => {
     expect(addressesOf(cluster, "a", "b")).toEqual({ a: ["10.0.0.1"], b: ["10.0.0.2"] });
   });
 
-  test("a shared VirtualIP that was deleted comes again with all of its Services", async () => {
+  test("recreates a deleted shared VirtualIP with all its Services", async () => {
     const cluster = scene();
     await place(cluster, ["a", { annotations: KEY }], ["b", { annotations: KEY, ports: [81] }]);
     cluster.deleteVip("10.0.0.1");
@@ -358,7 +358,7 @@ describe("Services that do not go together any more", () => {
     expect(cluster.vips().map((vip) => vip.services.length)).toEqual([2]);
   });
 
-  test("an entry that somebody took out of it comes back", async () => {
+  test("restores an entry that was removed from the VirtualIP", async () => {
     const cluster = scene();
     await place(cluster, ["a", { annotations: KEY }], ["b", { annotations: KEY, ports: [81] }]);
     cluster.editVip("10.0.0.1", { spec: { services: [] } });

@@ -85,24 +85,24 @@ function answersBeside(effects: readonly SpeakerEffect[], state: SpeakerState, n
 
 export const BROKEN_BOUNDS: readonly Broken[] = [
   {
-    rule: "in a healthy network nobody else answers, not for a moment (S2)",
+    rule: "in a healthy network only the holder ever announces",
     sabotage: { effects: answersBeside },
     story: quiet,
   },
   {
-    rule: "after a pause, 1.2 s without the API (S2)",
+    rule: "the overlap after a pause is at most 1.2 s without the API server",
     sabotage: { times: { confirmReadMs: 1_400 } },
     story: pausedWithoutApi,
   },
   {
-    rule: "who has heard another candidate announce does not start (S2, E7)",
+    rule: "a candidate that saw another candidate announce does not start",
     sabotage: {
       input: (input) => (input.type === "worker" && input.message.type === "announced" ? undefined : input),
     },
     story: holderDies,
   },
   {
-    rule: "who comes back after a silence asks first (S2, rule Y)",
+    rule: "a speaker that withdrew after a conflict probes before it resumes",
     sabotage: {
       input: (input) =>
         input.type === "worker" && input.message.type === "probed"
@@ -112,7 +112,7 @@ export const BROKEN_BOUNDS: readonly Broken[] = [
     story: pausedWithoutApi,
   },
   {
-    rule: "a verdict ends with the first answer (S2)",
+    rule: "the first reply ends a verdict",
     sabotage: {
       state: (state, now) => {
         const verdicts = [...state.verdicts].map(([key, one]) => [key, { ...one, reportedMs: now + 1 }] as const);
@@ -123,22 +123,22 @@ export const BROKEN_BOUNDS: readonly Broken[] = [
     story: backInTime,
   },
   {
-    rule: "within a hand-over, a second (S2, F10)",
+    rule: "the overlap in a hand-over lasts one second",
     sabotage: { deaf: true, times: { handOverTimeoutMs: 1_300 } },
     story: handedOver,
   },
   {
-    rule: "the recorded process answers within 2.3 s (L1)",
+    rule: "the recorded process announces again within 2.3 s",
     sabotage: { input: (input) => (input.type === "read" ? undefined : input) },
     story: readsFirst,
   },
   {
-    rule: "whoever was heard is believed for no longer than 5 s (L1)",
+    rule: "an announcement is trusted for at most 5 s",
     sabotage: { times: { trustAnnouncementMs: 9_000 } },
     story: takerEnds,
   },
   {
-    rule: "an address whose speaker is silent is answered within 3 s (L1)",
+    rule: "the address of an unresponsive speaker is announced again within 3 s",
     sabotage: { times: { speakerRestartGraceMs: 9_000 } },
     story: newPod,
   },

@@ -49,7 +49,7 @@ export const takerFallsSilent: SabotageStory = (sabotage) => {
   cluster.wire.mute.add(taker);
   cluster.run(32_000);
   const left = [...cluster.api.vips.values()].filter((vip) => vip.holder?.node === taker).length;
-  return expected(left === 0, `${left} addresses are left to ${taker}, which nobody hears`);
+  return expected(left === 0, `${left} addresses remain on the unreachable node ${taker}`);
 };
 
 /** The path is repaired, and then one of the two nodes dies. */
@@ -60,7 +60,7 @@ export const mendedBefore: SabotageStory = (sabotage) => {
   begin(cluster, "power", taker, FOR_LONG_MS);
   cluster.run(10_000);
   const gap = cluster.invariants.longestGapMs;
-  return expected(gap < 500, `nobody answered for ${Math.round(gap)} ms`);
+  return expected(gap < 500, `unannounced for ${Math.round(gap)} ms`);
 };
 
 /** There is no third node. The holder is briefly unplugged and loses the API server too. Then the new holder dies. */
@@ -77,7 +77,7 @@ export const foundGoneBefore: SabotageStory = (sabotage) => {
   begin(cluster, "power", others[0] ?? "", FOR_LONG_MS);
   cluster.run(10_000);
   const gap = cluster.invariants.longestGapMs;
-  return expected(gap < 500, `nobody answered for ${Math.round(gap)} ms`);
+  return expected(gap < 500, `unannounced for ${Math.round(gap)} ms`);
 };
 
 /** A mutation: a node never forgets a broken path. */

@@ -28,7 +28,7 @@ export const handOver: SabotageStory = (sabotage) => {
   cluster.api.putNode(holder, nodeObject({ outOfService: true }));
   cluster.run(8_000);
   const gap = cluster.invariants.longestGapMs;
-  return [...unsound(cluster), ...expected(gap === 0, `nobody answered for ${Math.round(gap)} ms of a hand-over`)];
+  return [...unsound(cluster), ...expected(gap === 0, `unannounced for ${Math.round(gap)} ms of a hand-over`)];
 };
 
 /** Nodes that cannot reach each other take over at the same time, so only the API server can decide between them. */
@@ -66,7 +66,7 @@ export const stuckAtHealing: SabotageStory = (sabotage) => {
   const both = cluster.invariants.longestMs;
   cluster.heal();
   cluster.run(20_000);
-  return [...unsound(cluster), ...expected(both < 500, `two answered at once for ${Math.round(both)} ms`)];
+  return [...unsound(cluster), ...expected(both < 500, `overlap of ${Math.round(both)} ms`)];
 };
 
 export const deadPortBeside: SabotageStory = (sabotage) => {
@@ -81,7 +81,7 @@ export const oneAddressSilent: SabotageStory = (sabotage) => {
   cluster.wire.unanswered.add(`${holder} ${ADDRESS}`);
   cluster.run(10_000);
   const moved = cluster.moves.map(({ name }) => name);
-  return expected(moved.length === 1 && moved[0] === ADDRESS, `not ${ADDRESS} alone moved: ${told(cluster)}`);
+  return expected(moved.length === 1 && moved[0] === ADDRESS, `expected only ${ADDRESS} to move: ${told(cluster)}`);
 };
 
 export const restartAtHome: SabotageStory = (sabotage) => {
@@ -141,7 +141,7 @@ export const frozen: SabotageStory = (sabotage) => {
   cluster.run(10_000);
   return [
     ...unsound(cluster),
-    ...expected(cluster.invariants.longestMs === 0, `two answered for ${Math.round(cluster.invariants.longestMs)} ms`),
+    ...expected(cluster.invariants.longestMs === 0, `overlap of ${Math.round(cluster.invariants.longestMs)} ms`),
   ];
 };
 
@@ -155,7 +155,10 @@ export const twoLeave: SabotageStory = (sabotage) => {
   cluster.api.putNode(holder, nodeObject({ outOfService: true }));
   cluster.run(15_000);
   const wrong = cluster.moves.filter(({ node }) => node === leaving);
-  return [...expected(wrong.length === 0, `handed to the one that leaves: ${told(cluster)}`), ...unsound(cluster)];
+  return [
+    ...expected(wrong.length === 0, `handed to the node that is shutting down: ${told(cluster)}`),
+    ...unsound(cluster),
+  ];
 };
 
 export const returns: SabotageStory = (sabotage) => {
@@ -194,7 +197,7 @@ export const threeDeaths: SabotageStory = (sabotage) => {
   }
   // At the third death, dead nodes may rank first, and each adds 100 ms (540 ms in the worst of sixty seeds).
   const outage = cluster.longestOutageMs;
-  return [...unsound(cluster), ...expected(outage < 600, `no answer for ${Math.round(outage)} ms`)];
+  return [...unsound(cluster), ...expected(outage < 600, `client outage of ${Math.round(outage)} ms`)];
 };
 
 /**
@@ -231,7 +234,7 @@ export const deadNode: SabotageStory = (sabotage) => {
   begin(cluster, "power", holder, FOR_LONG_MS);
   cluster.run(4_000);
   const outage = cluster.longestOutageMs;
-  return [...cluster.invariants.violations, ...expected(outage < 500, `no answer for ${Math.round(outage)} ms`)];
+  return [...cluster.invariants.violations, ...expected(outage < 500, `client outage of ${Math.round(outage)} ms`)];
 };
 
 export const deleted: SabotageStory = (sabotage) => {

@@ -14,7 +14,7 @@ const FLOOD = 300;
 /** Checks that no address ever had two announcers, however briefly. */
 function onceOnly(cluster: Cluster): readonly string[] {
   const { longestMs } = cluster.invariants;
-  return [...unsound(cluster), ...expected(longestMs === 0, `two answered for ${longestMs.toFixed(1)} ms`)];
+  return [...unsound(cluster), ...expected(longestMs === 0, `overlap of ${longestMs.toFixed(1)} ms`)];
 }
 
 /** The holder's main thread stalls permanently. Its worker must stop replying, because its table may be stale. */
@@ -23,7 +23,7 @@ export const mainStandsStill: SabotageStory = (sabotage) => {
   begin(cluster, "stuck-main", holder, FOR_LONG_MS);
   cluster.run(3_600);
   const answers = cluster.invariants.answering(ADDRESS).includes(holder);
-  return expected(!answers, `${holder} answers though nobody has told it anything for 3 s`);
+  return expected(!answers, `${holder} still replies 3 s after its main thread stalled`);
 };
 
 /**
@@ -85,7 +85,7 @@ export const namedWhileStopped: SabotageStory = (sabotage) => {
   stop(cluster, named, 3_000);
   cluster.run(15_000);
   const wrong = cluster.moves.some(({ node }) => node === named);
-  return [...expected(!wrong, `begun by ${named}, too: ${told(cluster)}`), ...onceOnly(cluster)];
+  return [...expected(!wrong, `also announced by ${named}: ${told(cluster)}`), ...onceOnly(cluster)];
 };
 
 /**

@@ -33,7 +33,7 @@ export function hostsAnsweredWithin(cluster: Cluster, ms: number): readonly stri
   const outage = cluster.longestOutageMs;
   return [
     ...cluster.invariants.violations,
-    ...expected(outage <= ms, `a host had no answer for ${Math.round(outage)} ms, moved: ${told(cluster)}`),
+    ...expected(outage <= ms, `client outage of ${Math.round(outage)} ms, moved: ${told(cluster)}`),
   ];
 }
 

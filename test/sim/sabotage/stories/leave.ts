@@ -28,9 +28,9 @@ export function leftWithSlowApi(sabotage: Sabotage, addresses = 300): readonly s
   const { longestGapMs, longestMs } = cluster.invariants;
   return [
     ...unsound(cluster),
-    ...expected(isGone, "the one that leaves is still there"),
-    ...expected(longestGapMs === 0, `nobody answered for ${Math.round(longestGapMs)} ms of a planned move`),
-    ...expected(longestMs < 1_000, `two answered at once for ${Math.round(longestMs)} ms`),
+    ...expected(isGone, "the speaker has not exited"),
+    ...expected(longestGapMs === 0, `unannounced for ${Math.round(longestGapMs)} ms of a planned move`),
+    ...expected(longestMs < 1_000, `overlap of ${Math.round(longestMs)} ms`),
   ];
 }
 
@@ -43,7 +43,7 @@ export const leftToTheFirst: SabotageStory = (sabotage) =>
     const cluster = manyLeave({ sabotage, addresses, slowMs: 2_000 });
     cluster.run(37_000);
     const { longestMs } = cluster.invariants;
-    return [...unsound(cluster), ...expected(longestMs < 100, `two answered at once for ${Math.round(longestMs)} ms`)];
+    return [...unsound(cluster), ...expected(longestMs < 100, `overlap of ${Math.round(longestMs)} ms`)];
   });
 
 /**
@@ -68,8 +68,8 @@ export const leavesAsAnotherDies: SabotageStory = (sabotage) => {
   const gap = Math.max(...held.map((address) => invariants.gapMsOf(address)));
   return [
     ...unsound(cluster),
-    ...expected(written === 0, `${written} records written by the one that leaves`),
-    ...expected(gap === 0, `nobody answered for ${Math.round(gap)} ms of a planned move`),
+    ...expected(written === 0, `${written} records written by the node that is shutting down`),
+    ...expected(gap === 0, `unannounced for ${Math.round(gap)} ms of a planned move`),
   ];
 };
 
@@ -77,7 +77,7 @@ export const leavesAsAnotherDies: SabotageStory = (sabotage) => {
 export function roundAsItBegins(cluster: Cluster, holder: string): readonly string[] {
   const { invariants, wire } = cluster;
   for (let ran = 0; ran < 5_000 && invariants.answering(ADDRESS).length < 2; ran += 0.1) cluster.run(0.1);
-  if (invariants.answering(ADDRESS).length < 2) return ["nobody begins"];
+  if (invariants.answering(ADDRESS).length < 2) return ["no successor started"];
   wire.announce(holder, ADDRESS, "request");
   return [];
 }
@@ -94,6 +94,6 @@ export const leavesInARound: SabotageStory = (sabotage) => {
     if (awayMs > 0) begin(cluster, "api-down", holder, awayMs);
     cluster.run(20_000);
     const gap = cluster.invariants.longestGapMs;
-    return [...wrong, ...unsound(cluster), ...expected(gap === 0, `nobody answered for ${Math.round(gap)} ms`)];
+    return [...wrong, ...unsound(cluster), ...expected(gap === 0, `unannounced for ${Math.round(gap)} ms`)];
   });
 };

@@ -19,12 +19,12 @@ export function prefer(cluster: Cluster): void {
 
 export function answeredWithin(cluster: Cluster, limitMs: number): readonly string[] {
   const gap = cluster.invariants.longestGapMs;
-  return expected(gap < limitMs, `nobody answered for ${Math.round(gap)} ms`);
+  return expected(gap < limitMs, `unannounced for ${Math.round(gap)} ms`);
 }
 
 export function neverTwo(cluster: Cluster, limitMs: number): readonly string[] {
   const { longestMs } = cluster.invariants;
-  return expected(longestMs < limitMs, `two answered at once for ${Math.round(longestMs)} ms`);
+  return expected(longestMs < limitMs, `overlap of ${Math.round(longestMs)} ms`);
 }
 
 /** The successor's worker freezes before it announces. After a second the next candidate must have the address. */
@@ -39,7 +39,7 @@ export const unheardSuccessor: SabotageStory = (sabotage) => {
   const [answers] = cluster.invariants.answering(ADDRESS);
   return [
     ...expected(cluster.holder(ADDRESS) === second, `the record names ${cluster.holder(ADDRESS)}, not ${second}`),
-    ...expected(answers === second, `${answers} answers`),
+    ...expected(answers === second, `announced by ${answers}`),
     ...answeredWithin(cluster, 150),
   ];
 };
@@ -69,7 +69,7 @@ export const comesAndGoes: SabotageStory = (sabotage) => {
     cluster.run(15_000);
   }
   const chosen = cluster.moves.filter(({ reason }) => reason === "hand-over-preferred").length;
-  return expected(chosen > 0 && chosen <= 2, `${chosen} moves by choice`);
+  return expected(chosen > 0 && chosen <= 2, `${chosen} voluntary moves`);
 };
 
 /** A node is preferred for only ten seconds at a time. */
@@ -90,7 +90,7 @@ export const labelled: SabotageStory = (sabotage) => {
   const { cluster, holder } = settled({ sabotage });
   cluster.api.putNode(holder, nodeObject({ excluded: true }));
   cluster.run(2_000);
-  return [...unsound(cluster), ...expected(cluster.holder(ADDRESS) !== holder, `${holder} has it still`)];
+  return [...unsound(cluster), ...expected(cluster.holder(ADDRESS) !== holder, `${holder} still holds the address`)];
 };
 
 /** Every node has the exclude label, and one of them loses it for ten seconds at a time. */
@@ -140,7 +140,7 @@ export const putBack: SabotageStory = (sabotage) => {
   cluster.api.rollBack(revision, true);
   cluster.run(12_000);
   const after = cluster.api.vips.get(ADDRESS)?.holder?.epoch ?? 0;
-  return [...unsound(cluster), ...expected(after > epoch, `epoch ${after} after ${epoch}, which somebody has seen`)];
+  return [...unsound(cluster), ...expected(after > epoch, `epoch ${after} is not above the earlier epoch ${epoch}`)];
 };
 
 /** etcd is restored by less than one renewal, so no resourceVersion reveals it. The recorded holder then probes. */
@@ -162,7 +162,7 @@ export const hushed: SabotageStory = (sabotage) => {
   cluster.api.hush(holder);
   cluster.api.putNode(holder, nodeObject({ outOfService: true }));
   cluster.run(9_000);
-  return [...unsound(cluster), ...expected(cluster.holder(ADDRESS) !== holder, `${holder} never hears it is excluded`)];
+  return [...unsound(cluster), ...expected(cluster.holder(ADDRESS) !== holder, `${holder} missed its exclusion`)];
 };
 
 /**
@@ -178,7 +178,7 @@ export const createdAnew: SabotageStory = (sabotage) => {
   cluster.run(150);
   const answers = cluster.invariants.answering(ADDRESS).includes(holder);
   cluster.run(20_000);
-  return [...expected(!answers, `${holder} answers for another tenant`), ...unsound(cluster)];
+  return [...expected(!answers, `${holder} announces another tenant's address`), ...unsound(cluster)];
 };
 
 /** With externalTrafficPolicy Local, the endpoints on a NotReady node are about to be removed. */
@@ -233,7 +233,7 @@ export const onlyPodRestarts: SabotageStory = (sabotage) => {
   cluster.api.putEndpoints(SERVICE, endpointsOn([holder]));
   cluster.run(1_000);
   return [
-    ...expected(answers.length === 0, `${answers} answers for a Service without an endpoint`),
+    ...expected(answers.length === 0, `${answers} announces a Service without endpoints`),
     ...nothingMoved(cluster),
     ...unsound(cluster),
   ];
@@ -290,7 +290,7 @@ export const bothYield: SabotageStory = (sabotage) => {
   cluster.run(40);
   for (const process of busy) process.thaw();
   cluster.run(5_000);
-  const wrong = [...expected(both.length === 2, `${both} answered`), ...answeredWithin(cluster, 700)];
+  const wrong = [...expected(both.length === 2, `announced by ${both}`), ...answeredWithin(cluster, 700)];
   cluster.setApi(true);
   cluster.run(20_000);
   return [...wrong, ...unsound(cluster)];

@@ -25,7 +25,7 @@ function lastDeath(cluster: Cluster): readonly string[] {
   begin(cluster, "power", cluster.holder(ADDRESS) ?? "", FOR_LONG_MS);
   cluster.run(12_000);
   const gap = cluster.invariants.longestGapMs;
-  return [...unsound(cluster), ...expected(gap < 500, `nobody answered for ${Math.round(gap)} ms`)];
+  return [...unsound(cluster), ...expected(gap < 500, `unannounced for ${Math.round(gap)} ms`)];
 }
 
 function nothingMoves(cluster: Cluster, forMs: number): readonly string[] {

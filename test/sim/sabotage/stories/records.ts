@@ -8,7 +8,7 @@ import { expected, nothingMoved, type SabotageStory, told } from "./common.ts";
 
 function noGap(cluster: Cluster): readonly string[] {
   const gap = cluster.invariants.longestGapMs;
-  return expected(gap === 0, `nobody answered for ${Math.round(gap)} ms`);
+  return expected(gap === 0, `unannounced for ${Math.round(gap)} ms`);
 }
 
 function post(cluster: Cluster, node: string, ...inputs: readonly SpeakerInput[]): void {
@@ -58,7 +58,7 @@ export const kernelAnswers: SabotageStory = (sabotage) => {
   const ignores: SpeakerInput = { type: "arp-ignore", byInterface: new Map([["eth0", 0]]) };
   post(cluster, holder, ignores, { type: "worker", message: { type: "links", links } });
   cluster.run(5_000);
-  return expected(cluster.holder(ADDRESS) !== holder, `${holder} keeps what its kernel answers for`);
+  return expected(cluster.holder(ADDRESS) !== holder, `${holder} keeps an address that its kernel replies for`);
 };
 
 /** The holder shuts down while one standby node has no kube-proxy. */
@@ -106,7 +106,7 @@ export const halfOpen: SabotageStory = (sabotage) => {
   cluster.api.putNode(holder, nodeObject({ outOfService: true }));
   cluster.run(14_000);
   const isHeard = cluster.holder(ADDRESS) !== holder;
-  return [...expected(isHeard, `${holder} never heard that it is excluded`), ...noGap(cluster)];
+  return [...expected(isHeard, `${holder} missed its exclusion`), ...noGap(cluster)];
 };
 
 /** etcd is restored to before a move, and the connections survive. */
@@ -130,7 +130,7 @@ export const startsReplaced: SabotageStory = (sabotage) => {
   cluster.start(holder, pod);
   cluster.run(3_000);
   const { longestMs, violations } = cluster.invariants;
-  return [...violations, ...expected(longestMs === 0, `two answered at once for ${Math.round(longestMs)} ms`)];
+  return [...violations, ...expected(longestMs === 0, `overlap of ${Math.round(longestMs)} ms`)];
 };
 
 /** A rolling update of every speaker. */
@@ -153,7 +153,7 @@ export const lastEndpoint: SabotageStory = (sabotage) => {
   cluster.api.putEndpoints(SERVICE, endpointsOn(others, [holder, ...others]));
   cluster.run(1_000);
   cluster.api.putEndpoints(SERVICE, endpointsOn(others));
-  const inTime = expected(cluster.holder(ADDRESS) !== holder, `${holder} kept it to its last endpoint's end`);
+  const inTime = expected(cluster.holder(ADDRESS) !== holder, `${holder} did not hand over in time`);
   cluster.run(5_000);
   return [...inTime, ...noGap(cluster), ...unsound(cluster)];
 };

@@ -24,7 +24,7 @@ export const recordedUnheard: SabotageStory = (sabotage) => {
   const { meta, holder: record } = api.vips.get(ADDRESS) ?? {};
   const [node = ""] = others;
   const [{ instance } = { instance: "" }] = cluster.processes.get(node) ?? [];
-  if (meta === undefined || record === undefined) return ["nobody holds it"];
+  if (meta === undefined || record === undefined) return ["the address has no holder"];
   const { epoch } = record;
   const named = {
     ...record,
@@ -95,7 +95,10 @@ export const otherOneDies: SabotageStory = (sabotage) => {
   cluster.resetOutages();
   begin(cluster, "power", taker, FOR_LONG_MS);
   cluster.run(10_000);
-  return [...expected(after === taker, `${after} answers after the healing`), ...answeredWithin(cluster, 3_000)];
+  return [
+    ...expected(after === taker, `announced by ${after} after the partition healed`),
+    ...answeredWithin(cluster, 3_000),
+  ];
 };
 
 /**
@@ -106,7 +109,7 @@ export const refusedUnseen: SabotageStory = (sabotage) => {
   const { api } = cluster;
   const vip = api.vips.get(ADDRESS);
   const [other = ""] = cluster.names.filter((node) => node !== holder);
-  if (vip?.holder === undefined) return ["nobody holds it"];
+  if (vip?.holder === undefined) return ["the address has no holder"];
   api.hush(other);
   api.putVip({ ...vip, holder: { ...vip.holder, epoch: vip.holder.epoch + 1, reason: "taken-back" } });
   cluster.run(10);
@@ -128,7 +131,7 @@ export const manyAlarms: SabotageStory = (sabotage) => {
   wire.loss = 0.2;
   cluster.run(5_000);
   const most = Math.max(...asked.values()) / 5;
-  return expected(most <= ALARMED_PER_SECOND, `${most} questions a second at one node`);
+  return expected(most <= ALARMED_PER_SECOND, `${most} probes a second at one node`);
 };
 
 /**
@@ -146,7 +149,11 @@ export const withoutLease: SabotageStory = (sabotage) => {
   cluster.run(3_000);
   cluster.wire.sides.clear();
   cluster.run(6_000);
-  return [...expected(taken, `${other} has not taken`), ...cluster.invariants.violations, ...neverTwo(cluster, 500)];
+  return [
+    ...expected(taken, `${other} did not take over`),
+    ...cluster.invariants.violations,
+    ...neverTwo(cluster, 500),
+  ];
 };
 
 /** The only node shuts down while the API server is slow. */
@@ -161,7 +168,7 @@ export const leavesAlone: SabotageStory = (sabotage) => {
     cluster.run(10);
   }
   return [
-    ...expected(!cluster.isUp(holder), "it does not end"),
-    ...expected(unanswered === 0, `it ran for ${unanswered} ms and did not answer`),
+    ...expected(!cluster.isUp(holder), "the speaker did not exit"),
+    ...expected(unanswered === 0, `the speaker ran for ${unanswered} ms without announcing`),
   ];
 };

@@ -35,7 +35,7 @@ export const manyHandedOver: SabotageStory = (sabotage) => {
   const back = cluster.moves.filter(({ reason }) => reason === "taken-back").length;
   return [
     ...unsound(cluster),
-    ...expected(gap === 0, `nobody answered for ${Math.round(gap)} ms of a hand-over`),
+    ...expected(gap === 0, `unannounced for ${Math.round(gap)} ms of a hand-over`),
     ...expected(back === 0 && cluster.moves.length === 500, `${cluster.moves.length} moves, ${back} taken back`),
   ];
 };
@@ -87,5 +87,5 @@ export const deafOnOne: SabotageStory = (sabotage) => {
   const lost = heldOn(cluster, other, 1).length;
   breakPort(wire, other);
   cluster.run(15_000);
-  return expected(cluster.moves.length === lost, `${lost} stood behind the dead port, moved: ${told(cluster)}`);
+  return expected(cluster.moves.length === lost, `${lost} were behind the dead port, moved: ${told(cluster)}`);
 };

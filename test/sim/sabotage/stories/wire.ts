@@ -32,7 +32,7 @@ export const oneOfManySilent: SabotageStory = (sabotage) => {
   // Every address is probed at least once a minute, however many there are.
   cluster.run(60_000);
   const moved = cluster.moves.map(({ name }) => name);
-  return expected(moved.length === 1 && moved[0] === silent, `not ${silent} alone moved: ${told(cluster)}`);
+  return expected(moved.length === 1 && moved[0] === silent, `expected only ${silent} to move: ${told(cluster)}`);
 };
 
 /** Three frames in ten are lost, each way. */
@@ -54,7 +54,7 @@ export const manyNodes: SabotageStory = (sabotage) => {
   };
   cluster.run(10_000);
   const most = Math.max(...asked.values()) / 10;
-  return expected(most > 25 && most <= QUESTIONS_PER_SECOND, `${most} questions a second at one node`);
+  return expected(most > 25 && most <= QUESTIONS_PER_SECOND, `${most} probes a second at one node`);
 };
 
 /** A node dies, and the first candidate for most of its addresses is not one of its watchers. */
@@ -63,7 +63,7 @@ export const diesAmongMany: SabotageStory = (sabotage) => {
   begin(cluster, "power", holder, FOR_LONG_MS);
   cluster.run(3_000);
   const gap = cluster.invariants.longestGapMs;
-  return [...unsound(cluster), ...expected(gap < 500, `nobody answered for ${Math.round(gap)} ms`)];
+  return [...unsound(cluster), ...expected(gap < 500, `unannounced for ${Math.round(gap)} ms`)];
 };
 
 /**
@@ -97,7 +97,7 @@ export const strangerAnswers: SabotageStory = (sabotage) => {
   begin(cluster, "power", holder, FOR_LONG_MS);
   cluster.run(3_000);
   const gap = cluster.invariants.longestGapMs;
-  return [...unsound(cluster), ...expected(gap < 500, `nobody answered for ${Math.round(gap)} ms`)];
+  return [...unsound(cluster), ...expected(gap < 500, `unannounced for ${Math.round(gap)} ms`)];
 };
 
 /** A foreign host takes the address while its Service is scaled to zero. */
@@ -109,7 +109,7 @@ export const takenWhileIdle: SabotageStory = (sabotage) => {
   cluster.api.putEndpoints(SERVICE, endpointsOn(cluster.names));
   cluster.run(5_000);
   const nodes = cluster.invariants.answering(ADDRESS);
-  return expected(nodes.length === 0, `${nodes} answers for what a host has`);
+  return expected(nodes.length === 0, `${nodes} announces a foreign host's address`);
 };
 
 /** A foreign host already uses the address when it is assigned to a Service. */
@@ -120,8 +120,8 @@ export const usedBefore: SabotageStory = (sabotage) => {
   const [nodes, others] = [ADDRESS, serviceAddress(1)].map((address) => cluster.invariants.answering(address));
   const said = cluster.api.vips.get(ADDRESS)?.conditions.find((one) => one.type === "Announced");
   return [
-    ...expected(nodes?.length === 0, `${nodes} answers for what a host has`),
-    ...expected(others?.length === 1, "nor is the other one answered"),
+    ...expected(nodes?.length === 0, `${nodes} announces a foreign host's address`),
+    ...expected(others?.length === 1, "the second address is not announced"),
     ...expected(said?.reason === "AddressInUse", `the reason is ${said?.reason}`),
   ];
 };
@@ -145,7 +145,7 @@ export const strangerComesUp: SabotageStory = (sabotage) => {
     cluster.run(1_000);
   }
   const caches = cachedNodes(cluster).join(" and ");
-  return [...expected(caches === holder, `the hosts send to ${caches || "the stranger"}`), ...unsound(cluster)];
+  return [...expected(caches === holder, `the hosts send to ${caches || "the foreign host"}`), ...unsound(cluster)];
 };
 
 /** A peer wrongly announces the holder's address, and a quick read of the record confirms the holder. */
@@ -156,5 +156,5 @@ export const peerInError: SabotageStory = (sabotage) => {
   }
   cluster.run(3_000);
   const gap = cluster.invariants.longestGapMs;
-  return [...unsound(cluster), ...expected(gap === 0, `nobody answered for ${Math.round(gap)} ms`)];
+  return [...unsound(cluster), ...expected(gap === 0, `unannounced for ${Math.round(gap)} ms`)];
 };

@@ -73,81 +73,81 @@ function withoutLastEndpoint(input: SpeakerInput): SpeakerInput | undefined {
 
 export const BROKEN_MOVES: readonly Broken[] = [
   {
-    rule: "a successor that is not heard within a second is given up (F10)",
+    rule: "a hand-over is abandoned if the successor does not announce within a second",
     sabotage: { times: { handOverTimeoutMs: 1_000_000 } },
     story: moves.unheardSuccessor,
   },
   {
-    rule: "a successor that was not heard is passed over for a while (F10)",
+    rule: "a successor that did not announce is skipped for a while",
     sabotage: { times: { skipNodeMs: 0 } },
     story: moves.unheardSuccessor,
   },
   {
-    rule: "whoever was heard to announce is believed for five seconds (S2)",
+    rule: "a node that was seen announcing is trusted for five seconds",
     sabotage: { times: { trustAnnouncementMs: 0 } },
     story: leftToTheFirst,
   },
   {
-    rule: "whom the record names announces, though its predecessor answers still (E10)",
+    rule: "the recorded holder announces even while the previous holder still replies",
     sabotage: { input: waitsForSilence },
     story: moves.cutOffForLong,
   },
   {
-    rule: "moves by choice wait twice as long each time (E13)",
+    rule: "the delay before a voluntary move doubles each time",
     sabotage: {
       state: (state) => withAddresses(state, (one) => ({ ...one, voluntaryMoves: { count: 0, atMs: 0 } })),
     },
     story: moves.comesAndGoes,
   },
   {
-    rule: "a preferred node must have been there for half a minute (E13)",
+    rule: "a preferred node must have been available for 30 s",
     sabotage: { times: { voluntaryBackoffMs: 0 } },
     story: moves.looksIn,
   },
   {
-    rule: "a holder that gets the exclude label hands over at once (E19)",
+    rule: "a holder that gets the exclude label hands over at once",
     sabotage: { state: (state) => withLastResort(state, 1) },
     story: moves.labelled,
   },
   {
-    rule: "who comes back without the exclude label must have been there for half a minute (E19)",
+    rule: "a node must have been without the exclude label for 30 s before it is handed an address",
     sabotage: { state: (state) => withLastResort(state, 0) },
     story: moves.labelComesAndGoes,
   },
   {
-    rule: "of two that have begun the one that comes later in the order yields (E7)",
+    rule: "of two nodes that took over at once, the lower-ranked one withdraws",
     sabotage: { input: deafWhileUnrecorded },
     story: moves.bothBegin,
   },
   {
-    rule: "what the wire finds lost is answered before it is recorded (F5)",
+    rule: "the address of a failed node is announced before the take-over is recorded",
     sabotage: { verdict: (verdict) => (verdict.kind === "gone" ? { ...verdict, kind: "addresses" } : verdict) },
     story: moves.diesWithSlowApi,
   },
   {
-    rule: "after a store was put back the record gets an epoch above all that were seen (F6)",
+    rule: "after an etcd restore the record gets an epoch above all earlier ones",
     sabotage: {
       state: (state) => withAddresses(state, (one) => ({ ...one, highestEpoch: one.record?.epoch ?? 0 })),
     },
     story: moves.putBack,
   },
   {
-    rule: "who answers a peer's first question reads its record (F6)",
+    rule: "a holder that is probed by a peer reads its record",
     sabotage: { input: withoutProbes },
     story: moves.putBackUnseen,
   },
   {
-    rule: "own renewals that do not come through the watch have everything listed anew (F7)",
+    rule: "a speaker relists when the watch does not deliver its own renewals",
     sabotage: { effects: withoutDoubt },
     story: moves.hushed,
   },
   {
-    rule: "another uid under the same name is another tenant's address (A1)",
+    rule: "a VirtualIP with a new UID belongs to another tenant",
     sabotage: { input: sameUid },
     story: moves.createdAnew,
   },
   {
-    rule: "where only local endpoints carry traffic a holder whose Node is not Ready hands over (F12)",
+    rule: "with externalTrafficPolicy Local, a holder whose Node is NotReady hands over",
     sabotage: {
       input: (input) =>
         input.type === "node" && input.node !== undefined ? { ...input, node: { ...input.node, ready: true } } : input,
@@ -155,7 +155,7 @@ export const BROKEN_MOVES: readonly Broken[] = [
     story: moves.notReadyWithLocal,
   },
   {
-    rule: "whoever hears the router again tells what it holds (F3)",
+    rule: "a holder announces again when the router comes back",
     sabotage: {
       input: (input) =>
         input.type === "worker" && input.message.type === "back" && input.message.node === "" ? undefined : input,
@@ -163,37 +163,37 @@ export const BROKEN_MOVES: readonly Broken[] = [
     story: moves.routerIsBack,
   },
   {
-    rule: "a fault of a node counts when it has lasted: others may find the same (E9)",
+    rule: "a node fault must persist before it causes a move, since other nodes may have it too",
     sabotage: { times: { faultSettleMs: 0 } },
     story: moves.uplinkLostToAll,
   },
   {
-    rule: "nobody answers for a Service without an endpoint (F12)",
+    rule: "a Service without endpoints is not announced",
     sabotage: { input: withoutLastEndpoint },
     story: moves.onlyPodRestarts,
   },
   {
-    rule: "an unrecorded holder loses to any record (rule Y)",
+    rule: "an unrecorded holder withdraws when another node is recorded",
     sabotage: { input: unrecordedStays },
     story: moves.bothBegin,
   },
   {
-    rule: "whoever fell silent for another asks the wire before it comes back (rule Y)",
+    rule: "a node that withdrew in favour of another probes before it resumes",
     sabotage: { input: comesBackUnasked },
     story: moves.cutOffForLong,
   },
   {
-    rule: "whoever fell silent for another leaves it the time to yield, too, before it asks (rule Y)",
+    rule: "a node that withdrew in favour of another waits for it to withdraw too before probing",
     sabotage: { times: { resumeRankDelayMs: 0 } },
     story: moves.bothYield,
   },
   {
-    rule: "rounds of the one that hands over may be under way as its successor begins (F10)",
+    rule: "a new holder tolerates announcements in flight from the previous holder",
     sabotage: { times: { declineDelayMs: 0 } },
     story: moves.handedOverInARound,
   },
   {
-    rule: "a successor that cannot hold the address leaves it for a while to the one that answers still (F10)",
+    rule: "a successor that cannot hold the address waits before declining, while the previous holder still announces",
     sabotage: { times: { declineDelayMs: 0 } },
     story: moves.successorFlickers,
   },

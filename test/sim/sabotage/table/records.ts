@@ -13,7 +13,7 @@ export const withoutDoubt = (effects: readonly SpeakerEffect[]): readonly Speake
 
 export const BROKEN_RECORDS: readonly Broken[] = [
   {
-    rule: "Leases do not age while the API server is away (E4)",
+    rule: "Leases do not age while the API server is down",
     sabotage: {
       state: (state, now) => ({
         ...state,
@@ -23,7 +23,7 @@ export const BROKEN_RECORDS: readonly Broken[] = [
     story: records.outageBehindWalls,
   },
   {
-    rule: "a node that is not Ready is a candidate all the same (E9)",
+    rule: "a NotReady node is still a candidate",
     sabotage: {
       input: (input) =>
         input.type === "node" && input.node?.ready === false
@@ -33,19 +33,19 @@ export const BROKEN_RECORDS: readonly Broken[] = [
     story: records.nobodyReady,
   },
   {
-    rule: "whose kernel answers for the address is no candidate (E12)",
+    rule: "a node whose kernel replies for the address is not a candidate",
     sabotage: {
       input: (input) => (input.type === "arp-ignore" ? { ...input, byInterface: new Map([["eth0", 1]]) } : input),
     },
     story: records.kernelAnswers,
   },
   {
-    rule: "no successor without a kube-proxy that answers (E14)",
+    rule: "a node without a healthy kube-proxy is not chosen as successor",
     sabotage: { input: (input) => (input.type === "proxy" ? undefined : input) },
     story: records.withoutProxy,
   },
   {
-    rule: "having no peer and no API silences nobody (E15)",
+    rule: "a holder without peers or API access keeps announcing",
     sabotage: {
       input: (input) =>
         input.type === "api" ? { type: "own-lease", phase: input.up ? "acting" : "waiting", adopted: false } : input,
@@ -53,7 +53,7 @@ export const BROKEN_RECORDS: readonly Broken[] = [
     story: records.lonely,
   },
   {
-    rule: "an event that goes back behind a known epoch is not acted on (F6)",
+    rule: "a watch event with an older epoch is ignored",
     sabotage: {
       state: (state) => {
         const addresses = [...state.addresses].map(([name, one]) => {
@@ -66,29 +66,29 @@ export const BROKEN_RECORDS: readonly Broken[] = [
     story: records.laggingServer,
   },
   {
-    rule: "a renewal without an answer closes every connection (F7)",
+    rule: "a renewal that times out closes every connection",
     sabotage: { ignoresPulse: true, effects: withoutDoubt },
     story: records.halfOpen,
   },
   {
-    rule: "a resourceVersion that goes back lists everything anew (F7)",
+    rule: "a resourceVersion that goes backwards triggers a relist",
     sabotage: { ignoresPulse: true, effects: withoutDoubt },
     story: records.outlivedRestore,
   },
   {
-    rule: "a process that starts holds nothing, whatever the record says (F8)",
+    rule: "a new process holds nothing, whatever the record says",
     sabotage: {
       input: (input) => (input.type === "own-lease" && input.phase === "acting" ? { ...input, adopted: true } : input),
     },
     story: records.startsReplaced,
   },
   {
-    rule: "the new process of a node takes over from the old one (F9)",
+    rule: "a node's new process takes over from the old one",
     sabotage: { forgetsNext: true },
     story: records.rollingUpdate,
   },
   {
-    rule: "a local endpoint that terminates is none to stay for (F12)",
+    rule: "a terminating local endpoint does not keep the address on its node",
     sabotage: {
       input: (input) => {
         if (input.type !== "endpoints" || input.endpoints === undefined) return input;
@@ -100,12 +100,12 @@ export const BROKEN_RECORDS: readonly Broken[] = [
     story: records.lastEndpoint,
   },
   {
-    rule: "a young record whose holder was not heard is not judged (E2)",
+    rule: "a new holder that has not announced yet gets a grace period",
     sabotage: { times: { newRecordGraceMs: 0 } },
     story: records.youngRecord,
   },
   {
-    rule: "what is deleted is given up (A1)",
+    rule: "a deleted VirtualIP is released",
     sabotage: {
       input: (input) =>
         input.type === "virtual-ip" && input.vip !== undefined
@@ -115,7 +115,7 @@ export const BROKEN_RECORDS: readonly Broken[] = [
     story: stories.deleted,
   },
   {
-    rule: "an unknown MAC silences nobody (A4)",
+    rule: "an announcement from an unknown MAC does not make the holder withdraw",
     sabotage: {
       input: (input, state) => {
         if (input.type !== "worker" || input.message.type !== "heard") return input;
@@ -125,12 +125,12 @@ export const BROKEN_RECORDS: readonly Broken[] = [
     story: records.stranger,
   },
   {
-    rule: "a stranger is told off once in ten seconds (A4)",
+    rule: "an address is defended against a foreign host at most once in ten seconds",
     sabotage: { times: { defendIntervalMs: 0 } },
     story: records.stranger,
   },
   {
-    rule: "a Lease says what interfaces its node has (E8)",
+    rule: "a Lease publishes the state of its node's interfaces",
     sabotage: {
       effects: (effects) =>
         effects.map((effect) => {
@@ -141,5 +141,5 @@ export const BROKEN_RECORDS: readonly Broken[] = [
     },
     story: records.unplugged,
   },
-  { rule: "announcements are paced (W4)", sabotage: { unpaced: true }, story: wide.storm },
+  { rule: "announcements are rate-limited", sabotage: { unpaced: true }, story: wide.storm },
 ];

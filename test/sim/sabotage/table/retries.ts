@@ -32,52 +32,52 @@ function silentAsItLeaves(effects: readonly SpeakerEffect[], state: SpeakerState
 
 export const BROKEN_RETRIES: readonly Broken[] = [
   {
-    rule: "no address flaps, with two nodes that take from each other without end (S5)",
+    rule: "two nodes on a one-way path do not keep taking an address from each other",
     sabotage: { state: (state) => ({ ...state, brokenPaths: new Map() }) },
     story: retries.oneWayPath,
   },
   {
-    rule: "whoever learns of a higher epoch is silent within one tick (S1)",
+    rule: "a speaker that sees a higher epoch withdraws within one step",
     sabotage: { input: othersUnread },
     story: retries.recordedUnheard,
   },
   {
-    rule: "and its worker with it (S1)",
+    rule: "the worker stops replying when its speaker sees a higher epoch",
     sabotage: { neverYields: true },
     story: retries.recordedUnheard,
   },
   {
-    rule: "by the Lease candidates take their turns, one second apart (section 5)",
+    rule: "after a Lease expires, candidates take turns one second apart",
     sabotage: { times: { leaseRankDelayMs: 0 } },
     story: retries.turnsByLease,
   },
   {
-    rule: "a holder that is cut off from the API server is asked again after three seconds (E10)",
+    rule: "a holder without API access is probed again after three seconds",
     sabotage: { times: { cutOffRetryMs: 60_000 } },
     story: retries.diesAfterItAnswered,
   },
   {
-    rule: "whoever has yielded asks again two seconds after somebody answered (rule Y)",
+    rule: "a node that withdrew probes again two seconds after getting a reply",
     sabotage: { times: { peerRetryMs: 60_000 } },
     story: retries.otherOneDies,
   },
   {
-    rule: "after a write that was refused the record is read anew (F4)",
+    rule: "the record is read again after a rejected write",
     sabotage: { state: (state) => withAddresses(state, withoutOutcome) },
     story: retries.refusedUnseen,
   },
   {
-    rule: "an alarm makes one burst a second of each pair at most (E6)",
+    rule: "alarms trigger at most one burst a second per pair of nodes",
     sabotage: { detector: (state) => eachStation(state, (one) => ({ ...one, lastBurstMs: Number.NEGATIVE_INFINITY })) },
     story: retries.manyAlarms,
   },
   {
-    rule: "a MAC that stood in a Lease within the hour belongs to a peer (E8)",
+    rule: "a MAC that was in a Lease within the last hour belongs to a peer",
     sabotage: { state: withoutFormerMacs },
     story: retries.withoutLease,
   },
   {
-    rule: "whoever leaves without a successor answers until its process ends (section 8)",
+    rule: "a node that shuts down without a successor announces until its process exits",
     sabotage: { effects: silentAsItLeaves },
     story: retries.leavesAlone,
   },

@@ -42,11 +42,19 @@ export function withStations(plan: WatchPlan, change: (one: TargetPlan) => Targe
 }
 
 export const BROKEN: readonly Broken[] = [
-  { rule: "the compare of the compare-and-set (F4)", sabotage: { ignoresEpoch: true }, story: stories.twoTakers },
-  { rule: "what leaves the table is not answered (S1, S5)", sabotage: { neverYields: true }, story: stories.handOver },
-  { rule: "announcements of others are heard (F3)", sabotage: { deaf: true }, story: stories.splitWithoutApi },
   {
-    rule: "rule Y: whoever hears a peer announce its address asks, or yields (F3)",
+    rule: "the API server rejects a write based on a stale epoch",
+    sabotage: { ignoresEpoch: true },
+    story: stories.twoTakers,
+  },
+  {
+    rule: "an address removed from the table gets no replies",
+    sabotage: { neverYields: true },
+    story: stories.handOver,
+  },
+  { rule: "the worker receives other nodes' announcements", sabotage: { deaf: true }, story: stories.splitWithoutApi },
+  {
+    rule: "a holder that sees a peer announce its address confirms the record or withdraws",
     sabotage: {
       input: (input) => {
         if (input.type !== "worker" || input.message.type !== "heard") return input;
@@ -56,17 +64,17 @@ export const BROKEN: readonly Broken[] = [
     story: stories.splitWithoutApi,
   },
   {
-    rule: "the worker yields alone where its main thread does not answer (rule Y)",
+    rule: "the worker withdraws by itself when its main thread is unresponsive",
     sabotage: { waitsForMain: true },
     story: stories.stuckAtHealing,
   },
   {
-    rule: "a verdict needs the proof of one's own hearing (E1)",
+    rule: "a verdict needs proof of the node's own connectivity",
     sabotage: { verdict: (verdict) => ({ ...verdict, seen: verdict.stations }) },
     story: stories.deadPortBeside,
   },
   {
-    rule: "one silent address is no silent node (E2)",
+    rule: "one unresponsive address does not mean that its node failed",
     sabotage: {
       verdict: (verdict) =>
         verdict.kind === "addresses" ? { ...verdict, kind: "gone", seen: verdict.stations } : verdict,
@@ -74,7 +82,7 @@ export const BROKEN: readonly Broken[] = [
     story: stories.oneAddressSilent,
   },
   {
-    rule: "a node that answers for itself has a silent speaker, which gets two seconds (E2)",
+    rule: "a node whose kernel replies is not declared failed, only its speaker is",
     sabotage: {
       verdict: (verdict) =>
         verdict.kind === "silent" ? { ...verdict, kind: "gone", seen: verdict.stations } : verdict,
@@ -82,12 +90,12 @@ export const BROKEN: readonly Broken[] = [
     story: stories.restartAtHome,
   },
   {
-    rule: "a silent speaker gets two seconds to come back",
+    rule: "an unresponsive speaker gets two seconds to come back",
     sabotage: { times: { speakerRestartGraceMs: 0 } },
     story: stories.restartAtHome,
   },
   {
-    rule: "the window stretches with the round trips (E5)",
+    rule: "the reply timeout grows with the round-trip time",
     sabotage: {
       detector: (state) => {
         const stations = [...state.targets].map(([key, one]) => {
@@ -99,37 +107,49 @@ export const BROKEN: readonly Broken[] = [
     story: stories.slowAnswers,
   },
   {
-    rule: "what has come is read before anything is judged (E5)",
+    rule: "queued frames are read before timeouts are evaluated",
     sabotage: { judgesUnread: true },
     story: stories.starvedWatchers,
   },
-  { rule: "the second in line waits (E7)", sabotage: { times: { detectorRankDelayMs: 0 } }, story: stories.oneTaker },
-  { rule: "what queued up in a gap is never answered (S3)", sabotage: { answersBacklog: true }, story: stories.frozen },
-  { rule: "a hand-over says who hands over (F10)", sabotage: { forgetsFrom: true }, story: stories.handOver },
   {
-    rule: "a successor is handed no more than it can announce in time",
+    rule: "the second candidate waits for the first",
+    sabotage: { times: { detectorRankDelayMs: 0 } },
+    story: stories.oneTaker,
+  },
+  { rule: "requests queued during a stall get no reply", sabotage: { answersBacklog: true }, story: stories.frozen },
+  {
+    rule: "the record of a hand-over names the previous holder",
+    sabotage: { forgetsFrom: true },
+    story: stories.handOver,
+  },
+  {
+    rule: "a successor is handed no more addresses than it can announce in time",
     sabotage: { times: { announceBudgetMs: 1_000_000 } },
     story: wide.manyHandedOver,
   },
-  { rule: "a Lease says that its node leaves (F5)", sabotage: { forgetsLeaving: true }, story: stories.twoLeave },
+  { rule: "a Lease shows that its node is shutting down", sabotage: { forgetsLeaving: true }, story: stories.twoLeave },
   {
-    rule: "all successors start as a Lease says that its node leaves (F5)",
+    rule: "successors start as soon as a Lease shows that its node is shutting down",
     sabotage: { forgetsLeaving: true },
     story: leaving.leftWithSlowApi,
   },
   {
-    rule: "whoever leaves gives those who have read that a second before it writes records (F5)",
+    rule: "a node that shuts down gives its successors a second before it writes records",
     sabotage: { times: { leavingGraceMs: 0 } },
     story: leaving.leavesAsAnotherDies,
   },
   {
-    rule: "rounds of the one that leaves may be under way as another one begins (F5)",
+    rule: "a successor tolerates announcements in flight from the node that is shutting down",
     sabotage: { times: { inFlightGraceMs: 0 } },
     story: leaving.leavesInARound,
   },
-  { rule: "sticky: nothing moves without need", sabotage: { effects: takeBack }, story: stories.returns },
   {
-    rule: "who was never heard cannot be missed (E3)",
+    rule: "an address does not move back to a node that returns",
+    sabotage: { effects: takeBack },
+    story: stories.returns,
+  },
+  {
+    rule: "a node that never replied cannot be declared failed",
     sabotage: {
       detector: (state) => {
         const stations = [...state.targets].map(([key, one]) => {
@@ -141,17 +161,17 @@ export const BROKEN: readonly Broken[] = [
     story: stories.privateVlan,
   },
   {
-    rule: "who is off does not count (E16)",
+    rule: "a node that is off does not count towards the quorum",
     sabotage: { plan: (plan) => withStations(plan, (one) => ({ ...one, countsForQuorum: true })) },
     story: off.oneOfThreeIsOff,
   },
   {
-    rule: "who is silent counts by its Lease (E1, E16)",
+    rule: "an unresponsive node with a live Lease counts towards the quorum",
     sabotage: { verdict: (verdict) => ({ ...verdict, stations: verdict.seen + 1 }) },
     story: off.twoAgainstTwo,
   },
   {
-    rule: "who answers without a Lease proves the hearing only (E1, E16)",
+    rule: "a node that replies without a Lease proves connectivity but has no vote",
     sabotage: {
       verdict: ({ seen, stations, beside, ...verdict }) => {
         return { ...verdict, seen: seen + beside, stations: stations + beside, beside: 0 };
@@ -160,7 +180,7 @@ export const BROKEN: readonly Broken[] = [
     story: off.oneBesideOnEachSide,
   },
   {
-    rule: "a gateway that is off does not count (E16)",
+    rule: "a gateway that is off does not count towards the quorum",
     sabotage: {
       detector: (state) => {
         const lastMs = Math.max(...[...state.targets.values()].map((one) => one.lastReplyMs ?? 0));
@@ -174,7 +194,7 @@ export const BROKEN: readonly Broken[] = [
     story: off.gatewayIsOff,
   },
   {
-    rule: "a gateway that falls silent with the holder counts (E1)",
+    rule: "a gateway that stops replying together with the holder counts towards the quorum",
     sabotage: {
       plan: (plan) =>
         withStations(plan, (one) => ({ ...one, countsForQuorum: one.countsForQuorum && one.node !== "" })),
@@ -182,12 +202,12 @@ export const BROKEN: readonly Broken[] = [
     story: off.gatewayStaysWithTheHolder,
   },
   {
-    rule: "who is off watches nobody (E17)",
+    rule: "a node that is off is not assigned as a watcher",
     sabotage: { plan: (plan) => off.ringOfAll(plan, ["n1", "n2", "n3", "n4", "n5", "n6"]) },
     story: off.followersAreOff,
   },
   {
-    rule: "a holder that answers keeps its addresses until its Node is not Ready (E10)",
+    rule: "a holder that replies keeps its addresses until its Node is NotReady",
     sabotage: {
       input: (input) =>
         input.type === "node" && input.node !== undefined ? { ...input, node: { ...input.node, ready: false } } : input,
@@ -195,7 +215,7 @@ export const BROKEN: readonly Broken[] = [
     story: stories.cutOff,
   },
   {
-    rule: "an unanswered address is never delayed by what was before (E13)",
+    rule: "earlier moves never delay the take-over of an unannounced address",
     sabotage: {
       input: (input, state, now) => {
         const isVerdict = input.type === "worker" && input.message.type === "verdict";
@@ -205,7 +225,7 @@ export const BROKEN: readonly Broken[] = [
     story: stories.threeDeaths,
   },
   {
-    rule: "a verdict counts for what it was told after",
+    rule: "a verdict applies only to records that are older than it",
     sabotage: {
       state: (state, now) => {
         const verdicts = [...state.verdicts].map(([key, one]) => [key, { ...one, reportedMs: now + 1_000 }] as const);
@@ -215,33 +235,33 @@ export const BROKEN: readonly Broken[] = [
     story: stories.backInTime,
   },
   {
-    rule: "the holder announces again when a lost node returns (F2)",
+    rule: "the holder announces again when a failed node returns",
     sabotage: {
       input: (input) => (input.type === "worker" && input.message.type === "back" ? undefined : input),
     },
     story: stories.pausedWithoutApi,
   },
   {
-    rule: "whoever takes an address announces it (W1)",
+    rule: "a node that takes over an address sends announcements",
     sabotage: {
       effects: (effects) => effects.filter((effect) => effect.type !== "worker" || effect.message.type !== "announce"),
     },
     story: stories.deadNode,
   },
   {
-    rule: "what one wire says is about that wire alone (E11)",
+    rule: "a verdict applies only to the interface on which it was reached",
     sabotage: { verdict: (verdict) => ({ ...verdict, interface: "eth0" }) },
     story: wide.oneInterface,
   },
   {
-    rule: "the proof of one's own hearing is by interface (E11)",
+    rule: "connectivity is proved per interface",
     sabotage: {
       verdict: (verdict) => (verdict.interface === "eth1" ? { ...verdict, seen: verdict.stations } : verdict),
     },
     story: wide.deafOnOne,
   },
   {
-    rule: "a record says 'released' when the worker is silent (F13)",
+    rule: "the release is recorded only after the worker has stopped replying",
     sabotage: { state: (state) => ({ ...state, appliedGeneration: state.generation + 1 }) },
     story: stories.deleted,
   },

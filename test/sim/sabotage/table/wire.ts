@@ -78,50 +78,50 @@ function asHeardNow(state: SpeakerState, now: number): SpeakerState {
 }
 
 export const BROKEN_WIRE: readonly Broken[] = [
-  { rule: "the worker notices its own gaps (F1)", sabotage: { fence: withoutGaps }, story: stories.frozen },
+  { rule: "the worker detects its own stalls", sabotage: { fence: withoutGaps }, story: stories.frozen },
   {
-    rule: "a main thread that is silent for three seconds stops the answers (F1)",
+    rule: "the worker stops replying when the main thread is unresponsive for three seconds",
     sabotage: { fence: ({ input, state }) => ({ input, state: { ...state, isMainUnresponsive: true } }) },
     story: fences.mainStandsStill,
   },
   {
-    rule: "after a gap in which frames were lost every record is read first (F1)",
+    rule: "after a stall in which frames were dropped, every record is read first",
     sabotage: {
       fence: ({ input, state }) => ({ input: input.type === "drained" ? { ...input, dropped: 0 } : input, state }),
     },
     story: fences.stoppedInAFlood,
   },
   {
-    rule: "after a gap of more than five seconds every record is read first (F1)",
+    rule: "after a stall of more than five seconds, every record is read first",
     sabotage: {
       fence: ({ input, state }) => ({ input, state: { ...state, drainingGapMs: state.drainingGapMs && 0 } }),
     },
     story: fences.asleep,
   },
   {
-    rule: "announcements end for an address that was lost in a gap (F1)",
+    rule: "announcements stop for an address that was lost during a stall",
     sabotage: { keepsRounds: true },
     story: fences.stoppedWhileItAnnounces,
   },
   {
-    rule: "whoever was stopped reads the record before it believes that it is named (F1)",
+    rule: "after a stall, a speaker reads the record before trusting an event that names it",
     sabotage: { times: { stallBacklogMs: 0 } },
     story: fences.namedWhileStopped,
   },
   {
-    rule: "whoever was stopped does not believe for a second that another one leaves (F1)",
+    rule: "for a second after a stall, a speaker does not trust a peer's leaving mark",
     sabotage: { times: { stallBacklogMs: 0 } },
     story: fences.saidToLeaveWhileStopped,
   },
   {
-    rule: "where no third station counts the Lease must miss a renewal, too (E1)",
+    rule: "without a third host as witness, the Lease must also miss a renewal",
     sabotage: {
       verdict: (verdict) => (verdict.stations <= 2 ? { ...verdict, seen: verdict.stations } : verdict),
     },
     story: wire.twoAlone,
   },
   {
-    rule: "a node finds that it hears nobody, also where it judges nobody (E1)",
+    rule: "a node detects its isolation even without any verdict",
     sabotage: {
       input: (input) =>
         input.type === "worker" && input.message.type === "hearing" && !input.message.hears ? undefined : input,
@@ -129,82 +129,82 @@ export const BROKEN_WIRE: readonly Broken[] = [
     story: isolated.leaseRunsOut,
   },
   {
-    rule: "who hears nobody takes nothing by a Lease while another candidate hears (E1)",
+    rule: "an isolated node does not take over on Lease expiry while another candidate is connected",
     sabotage: { state: (state) => asOwn(state, () => ({ isolated: false })) },
     story: isolated.leaseRunsOut,
   },
   {
-    rule: "who hears nobody says so in its Lease (E1)",
+    rule: "an isolated node publishes that in its Lease",
     sabotage: { effects: (effects) => effects.map(withoutHearing) },
     story: isolated.handedOn("deaf"),
   },
   {
-    rule: "who hears nobody does not begin in the place of one that leaves (E1)",
+    rule: "an isolated node does not take over from a node that shuts down",
     sabotage: { effects: (effects) => effects.map(withoutHearing) },
     story: isolated.left("deaf"),
   },
   {
-    rule: "who has heard nobody yet leaves the first addresses to those who hear (E1)",
+    rule: "a node that has had no reply yet leaves the first addresses to connected nodes",
     sabotage: { state: asHearing },
     story: isolated.firstEver("dead-port"),
   },
   {
-    rule: "who hears nobody declines what it is handed (E1)",
+    rule: "an isolated node declines a hand-over",
     sabotage: { state: asHeldBefore },
     story: isolated.namedTooEarly,
   },
   {
-    rule: "who has heard nobody since it began to answer hands over (E1)",
+    rule: "a holder that has had no reply since it started announcing hands over",
     sabotage: { state: asHeardNow },
     story: isolated.deafAndUnknown,
   },
   {
-    rule: "where nobody hears anybody all take as ever (E3)",
+    rule: "if all nodes are isolated, they take over as usual",
     sabotage: { state: (state) => asOwn(state, ({ hasConnectivity }) => ({ isolated: hasConnectivity === false })) },
     story: isolated.nobodyHears,
   },
   {
-    rule: "questions go through all addresses of a holder by turns (E2)",
+    rule: "probes rotate through all addresses of a holder",
     sabotage: { detector: (state) => eachStation(state, (one) => ({ ...one, nextVipIndex: 0 })) },
     story: wire.oneOfManySilent,
   },
   {
-    rule: "a candidate on another segment than the holder's waits (E3)",
+    rule: "a candidate on a different segment from the holder waits",
     sabotage: { effects: (effects) => effects.map(withoutSegments) },
     story: wire.twoSites,
   },
   {
-    rule: "sixteen questions in a row must be lost (E5)",
+    rule: "a verdict needs sixteen lost probes in a row",
     sabotage: { detector: (state) => eachStation(state, judgedSoon) },
     story: wire.lossyLink,
   },
   {
-    rule: "each node is watched by three (E6)",
+    rule: "each node is watched by three others",
     sabotage: { plan: (plan) => withStations(plan, (one) => ({ ...one, watched: one.node !== "" })) },
     story: wire.manyNodes,
   },
   {
-    rule: "the alarm: candidates that do not watch a holder are told (E6)",
+    rule: "an alarm alerts the candidates that do not watch the holder",
     sabotage: { watching: (input) => (input.type === "heard" ? { ...input, alarms: [] } : input) },
     story: wire.diesAmongMany,
   },
   {
-    rule: "an answer counts only with the MAC of the one that was asked (E12)",
+    rule: "a reply counts only if it has the MAC of the probed node",
     sabotage: { watching: wire.anyMac },
     story: wire.strangerAnswers,
   },
   {
-    rule: "a holder that answers by its Lease's end is asked alone, past a switch that answers for it (E12)",
+    rule: "a holder that replies after its Lease expired is probed by unicast, to bypass ARP suppression",
     sabotage: { effects: (effects) => effects.map(askedWithAll) },
     story: wire.suppressingSwitch,
   },
   {
-    rule: "whoever takes by a Lease asks the wire first (S2)",
+    rule: "a node probes before it takes over on Lease expiry",
     sabotage: { input: nobodyAnswers },
     story: stories.cutOff,
   },
   {
-    rule: "the wire is asked before an address is announced for the first time (A3)",
+    rule: "an address is probed before its first announcement",
     sabotage: {
       input: (input, state) =>
         [...state.addresses.values()].some((one) => one.record === undefined) ? nobodyAnswers(input) : input,
@@ -212,42 +212,42 @@ export const BROKEN_WIRE: readonly Broken[] = [
     story: wire.usedBefore,
   },
   {
-    rule: "whoever answers again after a time without endpoints asks first",
+    rule: "an address is probed again after a period without endpoints",
     sabotage: { times: { probeAfterIdleMs: Number.POSITIVE_INFINITY } },
     story: wire.takenWhileIdle,
   },
   {
-    rule: "a stranger is told off when it has said all that it says (A4)",
+    rule: "an address is defended after the foreign host has finished announcing",
     sabotage: { times: { defendDelayMs: 0 } },
     story: wire.strangerComesUp,
   },
   {
-    rule: "with the API server a record confirms whoever hears a peer announce its address (rule Y)",
+    rule: "a holder that sees a peer announce its address continues if the API server confirms its record",
     sabotage: { times: { confirmReadMs: 0 } },
     story: wire.peerInError,
   },
   {
-    rule: "whoever is apart from a peer leaves it to the others to find it gone",
+    rule: "a node with a broken path to a peer leaves failure detection to the other nodes",
     sabotage: { state: (state) => ({ ...state, brokenPaths: new Map() }) },
     story: paths.heardByAThird,
   },
   {
-    rule: "where there are no others the two leave each other alone for a while",
+    rule: "without other nodes, the two ends of a broken path back off for a while",
     sabotage: { times: { brokenPathBackoffMs: 0 } },
     story: paths.heardByNobodyElse,
   },
   {
-    rule: "and no longer than for a while: nobody may be left to answer (E13)",
+    rule: "the back-off on a broken path expires, since the other end may have failed",
     sabotage: { times: { brokenPathBackoffMs: 3_600_000 } },
     story: paths.takerFallsSilent,
   },
   {
-    rule: "a peer that is heard again is apart no more",
+    rule: "a reply from the peer clears the broken path",
     sabotage: { state: paths.apartForGood() },
     story: paths.mendedBefore,
   },
   {
-    rule: "whoever was found gone asks the peer that has taken at once, and is not apart from one that answers",
+    rule: "a node that was declared failed probes the new holder at once, and records no broken path if it replies",
     sabotage: { plan: (plan) => withStations(plan, (one) => ({ ...one, reportedUsGone: false })) },
     story: paths.foundGoneBefore,
   },

@@ -11,7 +11,7 @@ const route6 = (destination: string, length: string, gateway: string, flags: str
   `${destination} ${length} ${ZERO} 00 ${gateway} 00000400 00000001 00000000 ${flags}     ${name}`;
 const ROUTER = "fe800000000000000000000000000001";
 
-describe("default gateways out of /proc/net", () => {
+describe("reading default gateways from /proc/net", () => {
   test.each([
     ["nothing", [HEAD], [], {}],
     [
@@ -27,7 +27,7 @@ describe("default gateways out of /proc/net", () => {
       { eth1: { address4: "", linkLocal: "fe80::1" } },
     ],
     [
-      "a network is no default route",
+      "a subnet route is not a default route",
       [HEAD, route4("eth0", "0000630A", "00000000", "0001")],
       [route6("fd99".padEnd(32, "0"), "40", ROUTER, "00000003", "eth0")],
       {},
@@ -38,9 +38,9 @@ describe("default gateways out of /proc/net", () => {
       [route6(ZERO, "00", ZERO, "00200200", "lo")],
       {},
     ],
-    ["one that is down", [HEAD, route4("eth0", "00000000", "FE01630A", "0002")], [], {}],
+    ["a route that is down", [HEAD, route4("eth0", "00000000", "FE01630A", "0002")], [], {}],
     [
-      "a global IPv6 gateway cannot be asked",
+      "a global IPv6 gateway cannot be probed",
       [HEAD],
       [route6(ZERO, "00", "20010db8".padEnd(32, "0"), "00000003", "eth0")],
       {},
@@ -51,7 +51,7 @@ describe("default gateways out of /proc/net", () => {
       [],
       { eth0: { address4: "10.99.1.254", linkLocal: "" } },
     ],
-    ["what cannot be read says nothing", ["", "eth0 00000000 xyz 0003", "x"], ["", "a b c"], {}],
+    ["unparsable lines are ignored", ["", "eth0 00000000 xyz 0003", "x"], ["", "a b c"], {}],
   ])("%s", (_, four, six, expected) => {
     expect(Object.fromEntries(parseGateways(four.join("\n"), six.join("\n")))).toEqual(expected);
   });

@@ -6,7 +6,7 @@ import { WirelessWarning } from "../../../../speaker/shell/host/wireless.ts";
 const shown = async () =>
   (await renderMetrics()).split("\n").find((line) => line.startsWith("berth_speaker_wireless_interfaces "));
 
-test("each wireless interface is warned of once while it is there, and counted", async () => {
+test("warns once about each wireless interface while it exists, and counts them", async () => {
   const named: unknown[] = [];
   const log: Logger = { ...silentLogger, warn: ({ interface: name }) => named.push(name) };
   const warning = new WirelessWarning(log, (path) => path.startsWith("/sys/class/net/wl"));
