@@ -21,7 +21,11 @@ export default class PlainEnvironment extends TestEnvironment {
     for (const key of Reflect.ownKeys(this.global)) {
       const descriptor = Reflect.getOwnPropertyDescriptor(this.global, key);
       if (descriptor !== undefined && (!given.has(key) || SHARED.has(key)))
-        Reflect.defineProperty(own, key, descriptor.get === undefined ? descriptor : onceLooked(own, key, descriptor));
+        Reflect.defineProperty(
+          own,
+          key,
+          descriptor.get === undefined ? descriptor : cacheOnFirstAccess(own, key, descriptor),
+        );
     }
     own.global = own;
     own.Error.stackTraceLimit = this.global.Error.stackTraceLimit;
@@ -34,7 +38,11 @@ export default class PlainEnvironment extends TestEnvironment {
  * Caches a lazy global on first access. Jest's own getters cache the value on the original global object, so every
  * access to structuredClone would run the getter again.
  */
-function onceLooked(own: object, key: string | symbol, { get, set, ...rest }: PropertyDescriptor): PropertyDescriptor {
+function cacheOnFirstAccess(
+  own: object,
+  key: string | symbol,
+  { get, set, ...rest }: PropertyDescriptor,
+): PropertyDescriptor {
   const put = (value: unknown): unknown => {
     Reflect.defineProperty(own, key, {
       configurable: true,

@@ -22,7 +22,7 @@ import { parseIPPool } from "../../lib/model/ip-pool.ts";
 import { parseService, type Service, serviceKey } from "../../lib/model/service.ts";
 import { parseVirtualIP } from "../../lib/model/virtual-ip.ts";
 import { type Random, seededRandom } from "../../lib/runtime/random.ts";
-import type { Measured } from "./figures.ts";
+import type { Measurement } from "./figures.ts";
 
 const POOLS = 1_000;
 const SMALL = 4;
@@ -39,9 +39,9 @@ interface Stage {
 }
 
 /** The state of the other pools. */
-export type Others = "full" | "refusing";
+export type OtherPools = "full" | "refusing";
 
-export function measureAllocation(samples: number, others: Others): Measured {
+export function measureAllocation(samples: number, others: OtherPools): Measurement {
   const stage = build(others);
   const values: number[] = [];
   for (let at = 0; at < WARM_UP + samples; at++) {
@@ -83,7 +83,7 @@ function settle({ ledger, used, random }: Stage, given: readonly Ip[]): void {
   }
 }
 
-function build(others: Others): Stage {
+function build(others: OtherPools): Stage {
   const ledger = createAllocations();
   const random = seededRandom(1);
   let pools: Pools = new Map();

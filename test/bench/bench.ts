@@ -8,11 +8,11 @@
  */
 import { Berth } from "../e2e/berth.ts";
 import { startLab } from "../lab/lab.ts";
-import { measureAllocation, type Others } from "./allocate.ts";
+import { measureAllocation, type OtherPools } from "./allocate.ts";
 import { measureBurst } from "./burst/measure.ts";
 import { burstNames } from "./burst/plan.ts";
 import { failoverFigures } from "./failover.ts";
-import { type Figure, lineOf, namesFor } from "./figures.ts";
+import { type Figure, formatFigure, namesFor } from "./figures.ts";
 import { memoryFigures } from "./memory.ts";
 import { measureResponder } from "./responder/measure.ts";
 import { responderNames } from "./responder/plan.ts";
@@ -20,7 +20,7 @@ import { deleteFigure } from "./silent-services.ts";
 import { soakFigure } from "./soak/soak.ts";
 
 /** Needs neither root nor a cluster. */
-const ALLOCATIONS: readonly (readonly [string, Others])[] = [
+const ALLOCATIONS: readonly (readonly [string, OtherPools])[] = [
   ["allocate/65536", "full"],
   ["allocate/refusing", "refusing"],
 ];
@@ -46,7 +46,7 @@ async function main(only: string): Promise<void> {
     throw new Error(`no figure's name starts with "${only}"; there are ${names.join(", ")}`);
   }
   for (const [name, others] of ALLOCATIONS)
-    if (chosen.has(name)) console.log(lineOf({ name, unit: "us", ...measureAllocation(5_000, others) }));
+    if (chosen.has(name)) console.log(formatFigure({ name, unit: "us", ...measureAllocation(5_000, others) }));
   const responder = responderNames.filter((name) => chosen.has(name));
   const bursts = burstNames.filter((name) => chosen.has(name));
   if (responder.length > 0) await measureResponder(new Set(responder));
@@ -60,12 +60,12 @@ async function measureInLab(wanted: readonly Figure[], wantsStart: boolean): Pro
   const lab = await startLab();
   try {
     const startedS = (performance.now() - startedAt) / 1000;
-    if (wantsStart) console.log(lineOf({ name: START, unit: "s", samples: [startedS] }));
+    if (wantsStart) console.log(formatFigure({ name: START, unit: "s", samples: [startedS] }));
     const berth = new Berth(lab);
     await berth.install();
     for (const figure of wanted) {
       console.error(`bench: ${figure.name}`);
-      console.log(lineOf({ name: figure.name, unit: figure.unit, ...(await figure.measure(berth)) }));
+      console.log(formatFigure({ name: figure.name, unit: figure.unit, ...(await figure.measure(berth)) }));
     }
   } finally {
     await lab.stop();

@@ -2,17 +2,17 @@ import type { Berth } from "../e2e/berth.ts";
 import { type Figure, runs } from "./figures.ts";
 import { massFigure } from "./mass.ts";
 import { printServices, samplesOf } from "./matrix/lines.ts";
-import { missedGoals, type Seen, worstOf } from "./matrix/promises.ts";
+import { missedGoals, type Observations, worstOf } from "./matrix/promises.ts";
 import { type Row, rows } from "./matrix/rows.ts";
 import { type RunResult, runRow } from "./matrix/run.ts";
-import { SERVICES, Stage } from "./matrix/stage.ts";
+import { MatrixFixture, SERVICES } from "./matrix/stage.ts";
 
 /**
  * Measures one row of the fault matrix and prints a line for each of its four Services; the caller prints the row's own
  * line. Each run counts its worst Service, so the row's `lost` and `cut` are sums over runs, not over Services.
  */
 async function measure(berth: Berth, row: Row) {
-  const stage = new Stage(berth);
+  const stage = new MatrixFixture(berth);
   await stage.build();
   const results: RunResult[] = [];
   let broken = 0;
@@ -41,9 +41,9 @@ async function measure(berth: Berth, row: Row) {
 }
 
 /** Returns the worst value over all runs of each row-specific measurement. */
-function worstSeen(results: readonly RunResult[]): Seen {
-  const names = [...new Set(results.flatMap(({ seen }) => Object.keys(seen)))] as readonly (keyof Seen)[];
-  const worst = (name: keyof Seen): number => Math.max(...results.map(({ seen }) => seen[name] ?? 0));
+function worstSeen(results: readonly RunResult[]): Observations {
+  const names = [...new Set(results.flatMap(({ seen }) => Object.keys(seen)))] as readonly (keyof Observations)[];
+  const worst = (name: keyof Observations): number => Math.max(...results.map(({ seen }) => seen[name] ?? 0));
   return Object.fromEntries(names.map((name) => [name, Math.round(worst(name))]));
 }
 

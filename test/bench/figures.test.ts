@@ -1,5 +1,5 @@
 import { describe, expect, test } from "@jest/globals";
-import { lineOf, namesFor, percentile } from "./figures.ts";
+import { formatFigure, namesFor, percentile } from "./figures.ts";
 
 describe("percentile", () => {
   const hundred = Array.from({ length: 100 }, (_, index) => 100 - index);
@@ -29,7 +29,7 @@ test.each([
 });
 
 test("a line is one JSON object with the median as its value", () => {
-  const line = lineOf({ name: "failover/cable", unit: "ms", samples: [10.26, 30, 20.04], also: { lost: 4 } });
+  const line = formatFigure({ name: "failover/cable", unit: "ms", samples: [10.26, 30, 20.04], also: { lost: 4 } });
   expect(JSON.parse(line)).toEqual({
     name: "failover/cable",
     unit: "ms",

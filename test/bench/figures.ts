@@ -1,6 +1,6 @@
 import type { Berth } from "../e2e/berth.ts";
 
-export interface Measured {
+export interface Measurement {
   readonly samples: readonly number[];
   /** Additional values from the same runs, such as `lost` or `anon`. */
   readonly also?: Readonly<Record<string, number>>;
@@ -9,7 +9,7 @@ export interface Measured {
 export interface Figure {
   readonly name: string;
   readonly unit: string;
-  measure(berth: Berth): Promise<Measured>;
+  measure(berth: Berth): Promise<Measurement>;
 }
 
 /** Returns the figures that `ONLY=` selects: the one with exactly that name, or else all with that prefix. */
@@ -34,12 +34,12 @@ export function tenths(value: number): number {
 }
 
 /** Formats the output line of one figure. `value` is the median. */
-export function lineOf({
+export function formatFigure({
   name,
   unit,
   samples,
   also,
-}: Measured & { readonly name: string; readonly unit: string }): string {
+}: Measurement & { readonly name: string; readonly unit: string }): string {
   const p50 = tenths(percentile(samples, 0.5));
   const p99 = tenths(percentile(samples, 0.99));
   return JSON.stringify({

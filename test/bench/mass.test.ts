@@ -1,5 +1,5 @@
 import { expect, test } from "@jest/globals";
-import { missedMass } from "./mass.ts";
+import { missedMassGoals } from "./mass.ts";
 
 const whole = { outageMs: 480, lost: 30, cut: 1, udpMs: 0, told: "" };
 const byService = (outageMs: number) => ({
@@ -15,5 +15,5 @@ test.each([
   ["one client waited longer", [700], 2_040, ["a client without an answer: 2040 ms, promised 2000"]],
   ["a time was not measured", [Number.NaN], 0, ["the last address claimed by another: NaN ms, promised 2000"]],
 ])("a node with 500 addresses dies: %s", (_, claimedMs, outageMs, missed) =>
-  expect(missedMass({ claimedMs, byService: byService(outageMs) })).toEqual(missed),
+  expect(missedMassGoals({ claimedMs, byService: byService(outageMs) })).toEqual(missed),
 );

@@ -7,13 +7,13 @@
  */
 import type { Berth } from "../e2e/berth.ts";
 import { backend, namespace, pool, service } from "../e2e/manifests.ts";
-import { type Figure, type Measured, runs } from "./figures.ts";
+import { type Figure, type Measurement, runs } from "./figures.ts";
 import { claimsOf } from "./matrix/claims.ts";
 import { printServices, samplesOf } from "./matrix/lines.ts";
 import { worstOf } from "./matrix/promises.ts";
 import { MASS } from "./matrix/rows.ts";
 import type { RunResult } from "./matrix/run.ts";
-import { onlyOn, SERVICES, Stage, VICTIM } from "./matrix/stage.ts";
+import { MatrixFixture, onlyOn, SERVICES, VICTIM } from "./matrix/stage.ts";
 
 const ns = "bench-mass";
 /** The number of addresses besides those that have clients. */
@@ -84,11 +84,11 @@ async function onVictim(berth: Berth, addresses: readonly string[]): Promise<num
 }
 
 /** Moves every address to the victim, and then makes the other nodes eligible again. */
-async function gather(berth: Berth, stage: Stage, addresses: readonly string[]): Promise<void> {
+async function moveAllToVictim(berth: Berth, stage: MatrixFixture, addresses: readonly string[]): Promise<void> {
   for (let attempt = 1; ; attempt += 1) {
     await berth.apply(massPool(VICTIM));
     await gathered(berth);
-    await stage.gather();
+    await stage.moveAllToVictim();
     await berth.apply(massPool(undefined));
     await new Promise((resolve) => setTimeout(resolve, 8_000));
     const held = await onVictim(berth, addresses);
@@ -98,9 +98,9 @@ async function gather(berth: Berth, stage: Stage, addresses: readonly string[]):
   }
 }
 
-async function runMass(berth: Berth, stage: Stage, addresses: readonly string[]): Promise<MassRun> {
+async function runMass(berth: Berth, stage: MatrixFixture, addresses: readonly string[]): Promise<MassRun> {
   const { lab } = berth;
-  await gather(berth, stage, addresses);
+  await moveAllToVictim(berth, stage, addresses);
   await stage.connect();
   const capture = await lab.capture("c1", "arp or icmp6");
   const pulledAt = Date.now();
@@ -109,7 +109,7 @@ async function runMass(berth: Berth, stage: Stage, addresses: readonly string[])
     (await onVictim(berth, addresses)) === 0 ? Date.now() - pulledAt : undefined;
   const recordedMs = await lab.waitFor("the records", isRecorded, { timeoutMs: RECORDED_MS, everyMs: 1_000 });
   await new Promise((resolve) => setTimeout(resolve, Math.max(0, pulledAt + LISTEN_MS - Date.now())));
-  await stage.answered(100);
+  await stage.waitForConnections(100);
   const byService = await stage.finish(pulledAt);
   await capture.stop();
   const first = new Map<string, number>();
@@ -126,7 +126,7 @@ async function runMass(berth: Berth, stage: Stage, addresses: readonly string[])
 }
 
 /** Describes each guarantee from docs/announcing.md that the run missed. */
-export function missedMass({ claimedMs, byService }: Pick<MassRun, "claimedMs" | "byService">): readonly string[] {
+export function missedMassGoals({ claimedMs, byService }: Pick<MassRun, "claimedMs" | "byService">): readonly string[] {
   const times = {
     "the last address claimed by another": Math.max(...claimedMs),
     "a client without an answer": worstOf({ byService }).outageMs,
@@ -136,8 +136,8 @@ export function missedMass({ claimedMs, byService }: Pick<MassRun, "claimedMs" |
 }
 
 /** The time until the last of the addresses is claimed again, for each run. */
-export async function measureMass(berth: Berth, times: number): Promise<Measured> {
-  const stage = new Stage(berth);
+export async function measureMass(berth: Berth, times: number): Promise<Measurement> {
+  const stage = new MatrixFixture(berth);
   await stage.build();
   const addresses = [...stage.addresses, ...(await build(berth))];
   const results: MassRun[] = [];
@@ -147,7 +147,7 @@ export async function measureMass(berth: Berth, times: number): Promise<Measured
       const result = await runMass(berth, stage, addresses);
       const { outageMs, lost, cut } = worstOf(result);
       const last = Math.round(Math.max(...result.claimedMs));
-      const missed = missedMass(result);
+      const missed = missedMassGoals(result);
       broken += Number(missed.length > 0);
       console.error(
         `bench: mass-500 ${run} of ${times}: the last claimed after ${last} ms, recorded after ${result.recordedMs} ms; clients ${Math.round(outageMs)} ms, ${lost} lost, ${cut} cut`,
@@ -161,7 +161,7 @@ export async function measureMass(berth: Berth, times: number): Promise<Measured
     // After an error the clients would keep running and slow down the deletion of hundreds of Services.
     await stage.finish(Date.now());
     await berth.lab.heal();
-    await berth.clear(ns);
+    await berth.deleteNamespaceAndWait(ns);
     await berth.kubectl("delete", "ippool", ns);
   }
   printServices(

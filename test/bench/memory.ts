@@ -9,8 +9,8 @@
  */
 import { readFileSync } from "node:fs";
 import { type Berth, berthNamespace } from "../e2e/berth.ts";
-import { type Figure, type Measured, tenths } from "./figures.ts";
-import { createSilentServices, deleteSilentServices } from "./silent-services.ts";
+import { type Figure, type Measurement, tenths } from "./figures.ts";
+import { createUnannouncedServices, deleteUnannouncedServices } from "./silent-services.ts";
 
 /** Long enough for the first collections after the start. */
 const settleMs = 60_000;
@@ -31,7 +31,7 @@ export function memoryOfProcess(pid: number): { readonly rss: number; readonly a
  * Measures the resident and anonymous memory of a component's processes, in the shipped image with the manifest's
  * flags. `value` is the largest, because only one of two controllers is active and a median would describe the standby.
  */
-async function memoryOf(berth: Berth, component: "controller" | "speaker"): Promise<Measured> {
+async function memoryOf(berth: Berth, component: "controller" | "speaker"): Promise<Measurement> {
   await new Promise((resolve) => setTimeout(resolve, settleMs));
   const samples: number[] = [];
   let anon = 0;
@@ -46,9 +46,9 @@ async function memoryOf(berth: Berth, component: "controller" | "speaker"): Prom
   return { samples, also: { value: tenths(Math.max(...samples)), anon: tenths(anon) } };
 }
 
-async function memoryLoaded(berth: Berth, component: "controller" | "speaker", services: number): Promise<Measured> {
-  await createSilentServices(berth, services);
-  return memoryOf(berth, component).finally(() => deleteSilentServices(berth));
+async function memoryLoaded(berth: Berth, component: "controller" | "speaker", services: number): Promise<Measurement> {
+  await createUnannouncedServices(berth, services);
+  return memoryOf(berth, component).finally(() => deleteUnannouncedServices(berth));
 }
 
 export const memoryFigures: readonly Figure[] = [

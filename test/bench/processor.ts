@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 const TICKS_PER_S = 100;
 
 /** Returns the CPU seconds used by all threads of a process; see proc_pid_stat(5). */
-export function processorTimeS(pid: number): number {
+export function cpuSeconds(pid: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
   const [user, system] = stat
     .slice(stat.lastIndexOf(")") + 2)

@@ -10,7 +10,7 @@ const APPLIED_AT_ONCE = 250;
 const SETTLE_MS = 5_000;
 
 /** A large cluster has more Services than there are node ports. */
-function silentService(name: string, spec: object): object {
+function unannouncedService(name: string, spec: object): object {
   const ports = [{ name: "http", port: 80, protocol: "TCP" }];
   return {
     apiVersion: "v1",
@@ -23,7 +23,7 @@ function silentService(name: string, spec: object): object {
 async function create(berth: Berth, count: number, spec: object): Promise<void> {
   const nobody = { nodeSelector: { matchLabels: { "berth.dev/bench": "nobody" } } };
   await berth.apply(namespace(NAME), pool(NAME, ["10.250.0.0/20"], { autoAssign: false, l2: nobody }));
-  const services = Array.from({ length: count }, (_, index) => silentService(`s${index}`, spec));
+  const services = Array.from({ length: count }, (_, index) => unannouncedService(`s${index}`, spec));
   for (let first = 0; first < count; first += APPLIED_AT_ONCE)
     await berth.apply(...services.slice(first, first + APPLIED_AT_ONCE));
 }
@@ -35,7 +35,7 @@ async function untilGiven(berth: Berth, count: number): Promise<void> {
 }
 
 /** Returns when all have their addresses. With a selector each has an EndpointSlice as well. */
-export async function createSilentServices(
+export async function createUnannouncedServices(
   berth: Berth,
   count: number,
   spec: object = { selector: { app: "none" } },
@@ -45,10 +45,10 @@ export async function createSilentServices(
 }
 
 /** Returns the seconds until their namespace is gone and their addresses are released. */
-export async function deleteSilentServices(berth: Berth): Promise<number> {
+export async function deleteUnannouncedServices(berth: Berth): Promise<number> {
   await sleep(SETTLE_MS);
   const startedAt = performance.now();
-  await berth.clear(NAME);
+  await berth.deleteNamespaceAndWait(NAME);
   await untilGiven(berth, 0);
   const seconds = (performance.now() - startedAt) / 1_000;
   await berth.kubectl("delete", "ippool", NAME);
@@ -63,9 +63,9 @@ export const deleteFigure: Figure = {
     const [samples, ideal]: [number[], number[]] = [[], []];
     for (let round = 0; round < runs(5); round += 1) {
       await create(berth, 500, { loadBalancerClass: "example.com/nobody" });
-      ideal.push(await deleteSilentServices(berth));
-      await createSilentServices(berth, 500, {});
-      samples.push(await deleteSilentServices(berth));
+      ideal.push(await deleteUnannouncedServices(berth));
+      await createUnannouncedServices(berth, 500, {});
+      samples.push(await deleteUnannouncedServices(berth));
     }
     return { samples, also: { ideal: tenths(percentile(ideal, 0.5)) } };
   },

@@ -4,14 +4,24 @@ import { drainNode, moveAddresses, pinAddresses, renumberPool, undrainNode } fro
 import type { Session } from "../../cli/shell/session.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { asObject, fields, type Json } from "../../lib/model/decode.ts";
-import { apiOf, type Lists, node, pool, type ServiceParts, service, speaker, vip, WELL } from "./cluster.ts";
+import {
+  fakeApiFor,
+  HEALTHY_CLUSTER,
+  type Lists,
+  node,
+  pool,
+  type ServiceParts,
+  service,
+  speaker,
+  vip,
+} from "./cluster.ts";
 
 /** A fake API server whose lists reflect patches. `react` simulates how the controller and the speakers respond. */
 function scene(
   changes: Lists,
   react: (lists: Record<string, readonly Json[]>, path: string) => void = () => undefined,
 ) {
-  const lists: Record<string, readonly Json[]> = { ...WELL, ...changes };
+  const lists: Record<string, readonly Json[]> = { ...HEALTHY_CLUSTER, ...changes };
   const written: string[] = [];
   const told: string[] = [];
   const patch: KubeApi["patch"] = async (path, _type, body) => {
@@ -24,11 +34,11 @@ function scene(
   const get: KubeApi["get"] = async (path) => {
     const [resource = "", name = ""] = path.split("/").slice(-2);
     const one = lists[resource]?.find((object) => fields(fields(object)["metadata"])["name"] === name);
-    return asObject(one) ?? apiOf(lists).get(path);
+    return asObject(one) ?? fakeApiFor(lists).get(path);
   };
   const forward = () => Promise.reject(new Error("nothing is forwarded"));
   const session: Session = {
-    api: { ...apiOf(lists), get, patch },
+    api: { ...fakeApiFor(lists), get, patch },
     namespace: "default",
     forward,
     sleep: async () => undefined,
@@ -50,7 +60,7 @@ test.each([
   ["rejects an unknown node", "web", "n9", 'node "n9" not found. Available: n1, n2'],
   ["rejects a Service without an address", "bare", "n2", "bare has no assigned address to move"],
 ])("move: %s", async (_, what, to, problem) => {
-  const { session, written, tell } = scene({ services: [...(WELL["services"] ?? []), service("bare")] });
+  const { session, written, tell } = scene({ services: [...(HEALTHY_CLUSTER["services"] ?? []), service("bare")] });
   await expect(moveAddresses(session, what, to, tell)).rejects.toThrow(problem);
   expect(written).toEqual([]);
 });
@@ -117,7 +127,9 @@ test("drain marks the node and undrain removes the mark", async () => {
 });
 
 test("pin: makes each Service request its current address", async () => {
-  const { session, written, told, tell } = scene({ services: [...(WELL["services"] ?? []), service("bare")] });
+  const { session, written, told, tell } = scene({
+    services: [...(HEALTHY_CLUSTER["services"] ?? []), service("bare")],
+  });
   await pinAddresses(session, false, tell);
   expect(written).toEqual(['services/web {"berth.dev/ips":"10.0.0.10"}']);
   expect(told).toEqual(["default/web pinned to 10.0.0.10"]);
@@ -134,8 +146,8 @@ test("renumber: moves Services that are outside the pool, unless they request th
   });
   const changes = {
     ippools: [pool("lan", ["192.168.5.10-192.168.5.20"])],
-    services: [...(WELL["services"] ?? []), named],
-    virtualips: [...(WELL["virtualips"] ?? []), vip("10.0.0.11", "named", { holder: "n1" })],
+    services: [...(HEALTHY_CLUSTER["services"] ?? []), named],
+    virtualips: [...(HEALTHY_CLUSTER["virtualips"] ?? []), vip("10.0.0.11", "named", { holder: "n1" })],
     nodes: [node("n1")],
     leases: [speaker("n1")],
   };

@@ -11,7 +11,7 @@ import type { Json } from "../../lib/model/decode.ts";
 export type Lists = Readonly<Record<string, readonly Json[]>>;
 
 /** A fake API client that serves these lists and returns an error for anything else. */
-export function apiOf(lists: Lists): KubeApi {
+export function fakeApiFor(lists: Lists): KubeApi {
   const get = async (path: string): Promise<Json> => {
     const found = lists[path.slice(path.lastIndexOf("/") + 1)];
     if (found === undefined) throw new KubeError("not-found", "404 page not found", { status: 404 });
@@ -23,8 +23,8 @@ export function apiOf(lists: Lists): KubeApi {
 }
 
 /** Resolves `subject` and reads the cluster as the CLI would for it. */
-export async function asked(lists: Lists, subject: string) {
-  const api = apiOf(lists);
+export async function loadSubject(lists: Lists, subject: string) {
+  const api = fakeApiFor(lists);
   const cluster = await readCluster(api);
   const found = parseSubject(subject, "default", cluster.services);
   if (!found.ok) throw new Error(found.reason);
@@ -142,7 +142,7 @@ export const controller = (agoMs = 0): Json => ({
 });
 
 /** A healthy cluster with two nodes and one pool. */
-export const WELL: Lists = {
+export const HEALTHY_CLUSTER: Lists = {
   ippools: [pool("lan", ["10.0.0.10-10.0.0.11"])],
   virtualips: [vip("10.0.0.10", "web", { holder: "n1" })],
   services: [service("web", { ip: "10.0.0.10", told: ["Assigned", "10.0.0.10 from IPPool lan"] })],

@@ -5,7 +5,7 @@ import { readCluster } from "../../cli/shell/cluster.ts";
 import { readClusterEnvironment } from "../../cli/shell/surroundings.ts";
 import { KubeError } from "../../lib/kube/errors.ts";
 import type { Json } from "../../lib/model/decode.ts";
-import { apiOf, controller, type Lists, node, pool, service, speaker, WELL } from "./cluster.ts";
+import { controller, fakeApiFor, HEALTHY_CLUSTER, type Lists, node, pool, service, speaker } from "./cluster.ts";
 
 const running = (name: string, image = "", env: readonly string[] = []) => ({
   daemonSets: [{ name, images: [image], env }],
@@ -19,7 +19,10 @@ const AROUND: ClusterEnvironment = {
 };
 
 async function faults(changes: Lists, around: Partial<ClusterEnvironment> = {}): Promise<readonly string[]> {
-  const found = runChecks(await readCluster(apiOf({ ...WELL, ...changes }), true), { ...AROUND, ...around });
+  const found = runChecks(await readCluster(fakeApiFor({ ...HEALTHY_CLUSTER, ...changes }), true), {
+    ...AROUND,
+    ...around,
+  });
   return found.filter((one) => !one.isGood).map((one) => one.message);
 }
 
@@ -30,8 +33,8 @@ test.each([
   ["kube-system/cilium", /Cilium.*devices/],
   ["calico-system/calico-node", /Calico.*bpfDataIfacePattern/],
   ["kube-system/kube-proxy", /network\. For other causes, run: kubectl berth explain/],
-])("suggests what to check for an unreachable address when %s is running", (name, wayOut) => {
-  expect(unreachableRemedy({ ...AROUND, ...running(name) })).toMatch(wayOut);
+])("suggests what to check for an unreachable address when %s is running", (name, remedy) => {
+  expect(unreachableRemedy({ ...AROUND, ...running(name) })).toMatch(remedy);
 });
 
 test("finds no problem in a healthy cluster", async () => {
@@ -118,7 +121,7 @@ test("reads the other components in the cluster from their API objects", async (
       items: [{ metadata: { name: "vip", namespace: "kube-system" }, spec: { template: { spec: { containers } } } }],
     },
   };
-  const bare = apiOf({});
+  const bare = fakeApiFor({});
   const api = { ...bare, get: async (path: string) => answers[path] ?? (await bare.get(path)) };
   expect(await readClusterEnvironment(api)).toEqual({
     version: "v1.36.0",
@@ -130,7 +133,7 @@ test("reads the other components in the cluster from their API objects", async (
 
 test("reports what it can with the controller's more restricted service account", async () => {
   const asked: string[] = [];
-  const own = apiOf(WELL);
+  const own = fakeApiFor(HEALTHY_CLUSTER);
   const get = async (path: string): Promise<Json> => {
     asked.push(path);
     const isHidden = /daemonsets|configmaps|io\/v1\/leases/.test(path);

@@ -6,10 +6,11 @@ import { ineligibilityMessage } from "../../cli/explain/holder.ts";
 import { explainService } from "../../cli/explain/service.ts";
 import { readCluster } from "../../cli/shell/cluster.ts";
 import {
-  apiOf,
-  asked,
   controller,
+  fakeApiFor,
+  HEALTHY_CLUSTER,
   type Lists,
+  loadSubject,
   node,
   pool,
   type ServiceParts,
@@ -17,11 +18,10 @@ import {
   slice,
   speaker,
   vip,
-  WELL,
 } from "./cluster.ts";
 
 async function explained(changes: Lists, text = "svc/web"): Promise<Chain> {
-  const { snapshot, subject } = await asked({ ...WELL, ...changes }, text);
+  const { snapshot, subject } = await loadSubject({ ...HEALTHY_CLUSTER, ...changes }, text);
   return "ip" in subject ? explainAddress(snapshot, subject.ip) : explainService(snapshot, subject.service);
 }
 
@@ -190,7 +190,7 @@ test("marks a drained node, whether it is the holder or the next candidate", asy
 
 test("explains why a Service may not have an address before it checks the speakers", async () => {
   const nodes = [node("n1"), node("n2"), node("n3")];
-  const { snapshot } = await asked({ ...WELL, nodes }, "web");
+  const { snapshot } = await loadSubject({ ...HEALTHY_CLUSTER, nodes }, "web");
   const [first] = snapshot.vips;
   if (first === undefined) throw new Error("no VirtualIP");
   expect(ineligibilityMessage(snapshot, first, "n2")).toBeUndefined();
@@ -213,6 +213,6 @@ describe("explain for an address", () => {
 test.each([["Berth is not installed", { services: [], leases: [] }, "kubectl apply -f deploy/berth.yaml"]])(
   "%s",
   async (_, lists, message) => {
-    await expect(readCluster(apiOf(lists))).rejects.toThrow(message);
+    await expect(readCluster(fakeApiFor(lists))).rejects.toThrow(message);
   },
 );

@@ -2,24 +2,27 @@
 import { mkdirSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect } from "@jest/globals";
 import { longTest } from "../long-test.ts";
-import { service, speaker, WELL } from "./cluster.ts";
-import { Program } from "./program.ts";
+import { HEALTHY_CLUSTER, service, speaker } from "./cluster.ts";
+import { CliRunner } from "./program.ts";
 
 /** The user name of a controller pod. */
 const POD = "system:serviceaccount:berth-system:berth-controller";
 
 /** A cluster whose speaker Leases do not expire during the tests. */
-const lasting = { ...WELL, leases: [speaker("n1", -3_600_000), speaker("n2", -3_600_000)] };
+const lasting = { ...HEALTHY_CLUSTER, leases: [speaker("n1", -3_600_000), speaker("n2", -3_600_000)] };
 
 type Case = readonly [args: string, code: 1 | 2, said: string];
 
 describe("reports user errors", () => {
-  let program: Program;
+  let program: CliRunner;
 
   beforeAll(async () => {
-    program = await Program.lay();
-    await program.cluster("kubeconfig", { ...WELL, services: [...(WELL["services"] ?? []), service("bare")] });
-    await program.cluster("stranger", WELL, { refused: ["GET", "PATCH"] });
+    program = await CliRunner.lay();
+    await program.cluster("kubeconfig", {
+      ...HEALTHY_CLUSTER,
+      services: [...(HEALTHY_CLUSTER["services"] ?? []), service("bare")],
+    });
+    await program.cluster("stranger", HEALTHY_CLUSTER, { refused: ["GET", "PATCH"] });
     await program.cluster("pod", lasting, { user: POD, refused: ["PATCH"] });
     await program.cluster("without-berth", { services: [], nodes: [], namespaces: [], leases: [], daemonsets: [] });
     const closed = await program.cluster("closed", {});

@@ -6,7 +6,7 @@ import { expect, test } from "@jest/globals";
 import { importFrom } from "../../cli/import/import.ts";
 import { readFiles, readProductConfig } from "../../cli/shell/other-products.ts";
 import type { Json } from "../../lib/model/decode.ts";
-import { apiOf, service } from "./cluster.ts";
+import { fakeApiFor, service } from "./cluster.ts";
 
 const POOL = { metadata: { name: "home", namespace: "metallb-system" }, spec: { addresses: ["10.0.0.10-10.0.0.20"] } };
 const ADVERTISEMENT = { metadata: { name: "home", namespace: "metallb-system" }, spec: {} };
@@ -25,7 +25,7 @@ test("reads lists from the cluster and skips resources that it does not have", a
     },
     "/api/v1/services": { apiVersion: "v1", kind: "ServiceList", items: [service("web", { ip: "10.0.0.12" })] },
   };
-  const none = apiOf({});
+  const none = fakeApiFor({});
   const files = await readProductConfig(
     { ...none, get: async (path) => lists[path] ?? (await none.get(path)) },
     "metallb",

@@ -8,12 +8,23 @@ import { detectMove, formatMove } from "../../controller/view/moves.ts";
 import { buildStatus } from "../../controller/view/status.ts";
 import { parseVirtualIP } from "../../lib/model/virtual-ip.ts";
 import { must } from "../controller/objects.ts";
-import { apiOf, asked, controller, node, pool, service, speaker, type VipParts, vip, WELL } from "./cluster.ts";
+import {
+  controller,
+  fakeApiFor,
+  HEALTHY_CLUSTER,
+  loadSubject,
+  node,
+  pool,
+  service,
+  speaker,
+  type VipParts,
+  vip,
+} from "./cluster.ts";
 
 const unpainted = (_: string, text: string): string => text;
 
 test("status: prints a healthy cluster", async () => {
-  const { snapshot } = await asked(WELL, "web");
+  const { snapshot } = await loadSubject(HEALTHY_CLUSTER, "web");
   expect(renderStatus(buildStatus(snapshot), false, unpainted).split("\n")).toEqual([
     "✓ No problems found",
     "",
@@ -31,13 +42,13 @@ test("status: prints a healthy cluster", async () => {
 
 test("status: lists problems first, each with a remedy", async () => {
   const lists = {
-    ...WELL,
+    ...HEALTHY_CLUSTER,
     ippools: [pool("lan", ["10.0.0.10-10.0.0.11"]), pool("large", ["fd00::/64"])],
     services: [service("web", { told: ["PoolExhausted", "full"] }), service("new")],
     nodes: [node("n1"), node("n2"), node("n3")],
     leases: [speaker("n1"), speaker("n2", 300_000), controller(300_000)],
   };
-  const { snapshot } = await asked(lists, "web");
+  const { snapshot } = await loadSubject(lists, "web");
   const text = renderStatus(buildStatus(snapshot), true, unpainted);
   expect(text.split("\n").slice(0, 5)).toEqual([
     "✗ No controller is running. Check: kubectl -n berth-system get pods -l app.kubernetes.io/component=controller",
@@ -52,7 +63,7 @@ test("status: lists problems first, each with a remedy", async () => {
 
 test("status: marks a drained node in every output format", async () => {
   const drained = node("n2", {}, { "berth.dev/drained": "2026-01-01T00:00:00Z" });
-  const { snapshot } = await asked({ ...WELL, nodes: [node("n1"), drained] }, "web");
+  const { snapshot } = await loadSubject({ ...HEALTHY_CLUSTER, nodes: [node("n1"), drained] }, "web");
   const status = buildStatus(snapshot);
   const note = "drained: announces only if no other node can (undo with kubectl berth undrain)";
   expect(status.nodes.map(({ notes }) => notes)).toEqual([[], [note]]);
@@ -97,7 +108,7 @@ describe("describes moves", () => {
 test("watch: does not report existing addresses as moves", async () => {
   const told: string[] = [];
   const { promise: listed, resolve } = Promise.withResolvers<void>();
-  const stop = watchMoves(apiOf(WELL), (line) => {
+  const stop = watchMoves(fakeApiFor(HEALTHY_CLUSTER), (line) => {
     told.push(line);
     if (line.includes("Watching")) resolve();
   });
@@ -108,14 +119,14 @@ test("watch: does not report existing addresses as moves", async () => {
 
 describe("resolves the subject argument", () => {
   test.each(["web", "svc/web", "service/web", "Services/web", "default/web", " svc/web "])("%s", async (text) => {
-    const { subject } = await asked(WELL, text);
+    const { subject } = await loadSubject(HEALTHY_CLUSTER, text);
     expect(subject).toMatchObject({ service: { meta: { name: "web" } } });
   });
   test.each(["10.0.0.10", "10.0.0.10/32", "[fd00::1]"])("%s", async (text) => {
-    expect((await asked(WELL, text)).subject).toHaveProperty("ip");
+    expect((await loadSubject(HEALTHY_CLUSTER, text)).subject).toHaveProperty("ip");
   });
   test("points to a Service of that name in another namespace", async () => {
-    const { snapshot } = await asked(WELL, "web");
+    const { snapshot } = await loadSubject(HEALTHY_CLUSTER, "web");
     expect(parseSubject("web", "shop", snapshot.services)).toMatchObject({
       reason: expect.stringContaining("-n default"),
     });

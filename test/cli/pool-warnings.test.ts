@@ -5,17 +5,17 @@ import { explainAddress } from "../../cli/explain/address.ts";
 import { explainService } from "../../cli/explain/service.ts";
 import { readCluster } from "../../cli/shell/cluster.ts";
 import { fields } from "../../lib/model/decode.ts";
-import { apiOf, asked, type Lists, node, pool, service, vip, WELL } from "./cluster.ts";
+import { fakeApiFor, HEALTHY_CLUSTER, type Lists, loadSubject, node, pool, service, vip } from "./cluster.ts";
 
 async function conclusion(changes: Lists, text = "svc/web"): Promise<string> {
-  const { snapshot, subject } = await asked({ ...WELL, ...changes }, text);
+  const { snapshot, subject } = await loadSubject({ ...HEALTHY_CLUSTER, ...changes }, text);
   return ("service" in subject ? explainService(snapshot, subject.service) : explainAddress(snapshot, subject.ip))
     .conclusion;
 }
 
 async function doctor(changes: Lists) {
   const around = { version: "v1.36.0", proxy: undefined, daemonSets: [], isInstalled: true };
-  return runChecks(await readCluster(apiOf({ ...WELL, ...changes })), around);
+  return runChecks(await readCluster(fakeApiFor({ ...HEALTHY_CLUSTER, ...changes })), around);
 }
 
 const NO_INTERFACE = { type: "Announced", status: "False", reason: "NoInterface", message: "set l2.interfaces" };

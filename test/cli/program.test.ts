@@ -2,17 +2,17 @@
 import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, test } from "@jest/globals";
 import { longTest } from "../long-test.ts";
-import { service, vip, WELL } from "./cluster.ts";
-import { Program } from "./program.ts";
+import { HEALTHY_CLUSTER, service, vip } from "./cluster.ts";
+import { CliRunner } from "./program.ts";
 
-let program: Program;
+let program: CliRunner;
 
 beforeAll(async () => {
-  program = await Program.lay();
+  program = await CliRunner.lay();
   await program.cluster("kubeconfig", {
-    ...WELL,
-    virtualips: [...(WELL["virtualips"] ?? []), vip("fd00::10", "other"), vip("fd00::11", "other")],
-    services: [...(WELL["services"] ?? []), service("inner", { spec: { type: "ClusterIP" } })],
+    ...HEALTHY_CLUSTER,
+    virtualips: [...(HEALTHY_CLUSTER["virtualips"] ?? []), vip("fd00::10", "other"), vip("fd00::11", "other")],
+    services: [...(HEALTHY_CLUSTER["services"] ?? []), service("inner", { spec: { type: "ClusterIP" } })],
   });
   program.write("unchosen", JSON.stringify({ contexts: [{ name: "home", context: { cluster: "c", user: "u" } }] }));
 }, 60_000);

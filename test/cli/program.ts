@@ -10,13 +10,13 @@ import { buildCli } from "../../scripts/image/cli.ts";
 import { type FakeServer, json, startFakeServer } from "../lib/kube/fake-server.ts";
 import type { Lists } from "./cluster.ts";
 
-export interface Ended {
+export interface CliResult {
   readonly code: number | null;
   readonly out: string;
   readonly error: string;
 }
 
-export interface Behaviour {
+export interface FakeClusterOptions {
   /** The user that the API server authenticates the CLI as. */
   readonly user?: string;
   /** HTTP methods that this user may not use. */
@@ -25,21 +25,21 @@ export interface Behaviour {
   readonly delayMs?: number;
 }
 
-export class Program {
+export class CliRunner {
   /** Holds the bundled CLI and any files that a test writes. */
   readonly directory = mkdtempSync(join(tmpdir(), "berth-cli-"));
   readonly path = join(this.directory, "kubectl-berth");
   /** Bounded by the number of clusters that a test starts. */
   readonly #servers: FakeServer[] = [];
 
-  static async lay(): Promise<Program> {
-    const program = new Program();
+  static async lay(): Promise<CliRunner> {
+    const program = new CliRunner();
     await buildCli(program.path);
     return program;
   }
 
   /** Starts a fake API server with these lists and writes a kubeconfig called `name` for it. */
-  async cluster(name: string, lists: Lists, behaviour: Behaviour = {}): Promise<FakeServer> {
+  async cluster(name: string, lists: Lists, behaviour: FakeClusterOptions = {}): Promise<FakeServer> {
     const { user = "eve", refused = [], delayMs = 0 } = behaviour;
     const server = await startFakeServer(async ({ url, method }, response) => {
       if (delayMs > 0) await sleep(delayMs);
@@ -64,7 +64,7 @@ export class Program {
   }
 
   /** Runs the CLI in the directory. KUBECONFIG points to the file `kubeconfig` there unless `env` overrides it. */
-  async run(args: readonly string[], env: Readonly<Record<string, string>> = {}): Promise<Ended> {
+  async run(args: readonly string[], env: Readonly<Record<string, string>> = {}): Promise<CliResult> {
     const own = { HOME: this.directory, KUBECONFIG: join(this.directory, "kubeconfig"), ...env };
     const child = spawn(process.execPath, [this.path, ...args], { cwd: this.directory, env: own });
     child.stdin.end();
@@ -74,8 +74,8 @@ export class Program {
   }
 
   /** Runs many command lines, a few at a time. Arguments are separated by one space, and `''` is an empty argument. */
-  async runAll(lines: readonly string[]): Promise<readonly Ended[]> {
-    const ends: Ended[] = [];
+  async runAll(lines: readonly string[]): Promise<readonly CliResult[]> {
+    const ends: CliResult[] = [];
     const rest = lines.entries();
     const work = async () => {
       for (const [at, line] of rest)

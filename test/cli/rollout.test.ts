@@ -3,7 +3,7 @@ import { expect, test } from "@jest/globals";
 import { checkWorkloads } from "../../cli/shell/workloads.ts";
 import { errorFromStatus } from "../../lib/kube/errors.ts";
 import type { Json, JsonObject } from "../../lib/model/decode.ts";
-import { apiOf, type Lists } from "./cluster.ts";
+import { fakeApiFor, type Lists } from "./cluster.ts";
 
 const UNDO = ". To undo the update: kubectl -n berth-system rollout undo daemonset/berth-speaker";
 
@@ -22,7 +22,7 @@ const warning = (uid: string, message: string, second = 1): Json => ({
 });
 
 async function faults(lists: Lists): Promise<readonly string[]> {
-  const api = apiOf({ daemonsets: [daemonSet(0)], deployments: [], pods: [], events: [], ...lists });
+  const api = fakeApiFor({ daemonsets: [daemonSet(0)], deployments: [], pods: [], events: [], ...lists });
   return (await checkWorkloads(api)).filter(({ isGood }) => !isGood).map(({ message }) => message);
 }
 
@@ -76,6 +76,6 @@ test.each<readonly [string, Lists]>([
 });
 
 test("reports when the account may not list pods", async () => {
-  const api = { ...apiOf({}), get: () => Promise.reject(errorFromStatus(403, undefined)) };
+  const api = { ...fakeApiFor({}), get: () => Promise.reject(errorFromStatus(403, undefined)) };
   expect(await checkWorkloads(api)).toEqual([{ isGood: true, message: expect.stringContaining("not checked") }]);
 });

@@ -5,18 +5,18 @@
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
 import { ensurePackages } from "../lab/packages.ts";
-import { must } from "../lab/run.ts";
-import { vip, WELL } from "./cluster.ts";
-import { Program } from "./program.ts";
+import { runOrThrow } from "../lab/run.ts";
+import { HEALTHY_CLUSTER, vip } from "./cluster.ts";
+import { CliRunner } from "./program.ts";
 
-let program: Program;
+let program: CliRunner;
 
 beforeAll(async () => {
   await ensurePackages(console.log, { zsh: "zsh", fish: "fish" });
-  program = await Program.lay();
-  const vips = [...(WELL["virtualips"] ?? []), vip("fd00::10", "other")];
-  await program.cluster("kubeconfig", { ...WELL, virtualips: vips });
-  await program.cluster("slow", WELL, { delayMs: 1_500 });
+  program = await CliRunner.lay();
+  const vips = [...(HEALTHY_CLUSTER["virtualips"] ?? []), vip("fd00::10", "other")];
+  await program.cluster("kubeconfig", { ...HEALTHY_CLUSTER, virtualips: vips });
+  await program.cluster("slow", HEALTHY_CLUSTER, { delayMs: 1_500 });
   program.write("pools.yaml", "");
 }, 600_000);
 afterAll(() => program.remove());
@@ -30,7 +30,7 @@ const [START, END] = ["\u0001", "\u0005"];
 function shell(argv: readonly string[], input = ""): Promise<string> {
   const { directory } = program;
   const env = { HOME: directory, KUBECONFIG: join(directory, "kubeconfig"), TERM: "dumb" };
-  return must(argv, { env, cwd: directory, input, timeoutMs: 60_000 });
+  return runOrThrow(argv, { env, cwd: directory, input, timeoutMs: 60_000 });
 }
 
 /** Types the lines into the command, which runs interactively in its own pseudo-terminal. */

@@ -10,9 +10,9 @@ import type { Duplex } from "node:stream";
 import { text } from "node:stream/consumers";
 import { afterAll, afterEach, beforeAll, expect, test } from "@jest/globals";
 import { buildCli } from "../../scripts/image/cli.ts";
-import { type Shown, show } from "../controller/view/shown.ts";
+import { type ServedPage, servePage } from "../controller/view/shown.ts";
 import { json } from "../lib/kube/fake-server.ts";
-import { WELL } from "./cluster.ts";
+import { HEALTHY_CLUSTER } from "./cluster.ts";
 
 interface Socket {
   send(data: Buffer): void;
@@ -36,14 +36,14 @@ let pods: Readonly<Record<string, Behind>> = {};
 const opened: { readonly pod: string; readonly socket: Socket }[] = [];
 const sockets = new WebSocketServer({ noServer: true });
 let server: Server;
-let shown: Shown;
+let shown: ServedPage;
 let directory = "";
 const started: ChildProcess[] = [];
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), "berth-ui-"));
   await buildCli(join(directory, "kubectl-berth"));
-  shown = await show(WELL);
+  shown = await servePage(HEALTHY_CLUSTER);
   server = createServer((_, response) => {
     const items = Object.keys(pods).map((name, at) => ({
       metadata: { name, creationTimestamp: `2026-01-01T00:00:0${at}Z` },

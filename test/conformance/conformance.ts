@@ -9,18 +9,18 @@ import { Berth } from "../e2e/berth.ts";
 import { pool } from "../e2e/manifests.ts";
 import { type Lab, startLab } from "../lab/lab.ts";
 import { defaultOptions, planLab } from "../lab/plan.ts";
-import { must } from "../lab/run.ts";
+import { runOrThrow } from "../lab/run.ts";
 import { preparePrograms } from "./programs.ts";
 
 /** This spec requires a finalizer on the Service, which would make an uninstall hang. */
-const FAILS_BY_DECISION = "should handle load balancer cleanup finalizer for service";
+const EXPECTED_FAILURE = "should handle load balancer cleanup finalizer for service";
 /**
  * This spec needs replies from several pods. In L2 mode one node gets all traffic, and with policy Local only its own
  * pods reply, so all pods must run on one node.
  */
 const ON_ONE_NODE = "switch session affinity for LoadBalancer service with Local traffic policy";
 /** The specs mostly wait; the two rolling update specs take ten minutes. */
-const AT_ONCE = 4;
+const PARALLEL_SPECS = 4;
 const ADDRESSES = "10.99.0.192/27";
 /** The specs treat a source address in the nodes' /16 as masqueraded. */
 const CLIENT = "192.0.2.1";
@@ -44,18 +44,18 @@ async function passedIn(report: string): Promise<readonly string[]> {
 
 async function listSpecs(specs: string): Promise<readonly string[]> {
   const report = join(directory, "list.json");
-  await must([specs, "--ginkgo.dry-run", "--ginkgo.focus=\\] LoadBalancers ", `--ginkgo.json-report=${report}`]);
+  await runOrThrow([specs, "--ginkgo.dry-run", "--ginkgo.focus=\\] LoadBalancers ", `--ginkgo.json-report=${report}`]);
   return (await passedIn(report)).toSorted();
 }
 
 /** Makes c1 a client from another subnet. */
 async function moveClientOutside(lab: Lab): Promise<void> {
-  const ip = (station: string, line: string) => must(["ip", "-n", lab.namespaceOf(station), ...line.split(" ")]);
+  const ip = (station: string, line: string) => runOrThrow(["ip", "-n", lab.namespaceOf(station), ...line.split(" ")]);
   await ip("c1", `address add ${CLIENT}/32 dev lo`);
   await ip("c1", `route add ${ADDRESSES} dev eth0 src ${CLIENT}`);
   for (const { name, ipv4 } of lab.nodes) {
     await ip("c1", `route add ${ipv4} dev eth0 src ${CLIENT}`);
-    await ip(name, `route add ${CLIENT} via ${lab.station("c1").ipv4}`);
+    await ip(name, `route add ${CLIENT} via ${lab.host("c1").ipv4}`);
   }
 }
 
@@ -70,7 +70,7 @@ async function startDns(lab: Lab, program: string): Promise<void> {
 /** Runs one spec in its own process and prints the result. */
 async function passes(lab: Lab, specs: string, name: string, number: number): Promise<boolean> {
   const report = join(directory, `${number}.json`);
-  const isDecided = name.includes(FAILS_BY_DECISION);
+  const isDecided = name.includes(EXPECTED_FAILURE);
   const minutes = isDecided ? 1 : 20;
   const argv = [
     ...[specs, `--kubeconfig=${lab.kubeconfigPath}`, `--kubectl-path=${lab.kubectlPath}`, "--provider=skeleton"],
@@ -113,12 +113,12 @@ async function main(only: string): Promise<void> {
     await work(names.filter((name) => name.includes(ON_ONE_NODE)));
     await berth.kubectl("uncordon", "n3");
     const rest = names.filter((name) => !name.includes(ON_ONE_NODE)).values();
-    await Promise.all(Array.from({ length: AT_ONCE }, () => work(rest)));
+    await Promise.all(Array.from({ length: PARALLEL_SPECS }, () => work(rest)));
   } finally {
     await lab.stop();
   }
   console.log(`${names.length - failed.length} of ${names.length} passed`);
-  if (failed.some((name) => !name.includes(FAILS_BY_DECISION))) process.exitCode = 1;
+  if (failed.some((name) => !name.includes(EXPECTED_FAILURE))) process.exitCode = 1;
 }
 
 await main(process.argv[2] ?? "");

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { parseLdd } from "../../scripts/image/base.ts";
 import { type ArchiveFile, dockerArchive } from "../lab/archive.ts";
 import { ensurePackages, unpackedPackages } from "../lab/packages.ts";
-import { must } from "../lab/run.ts";
-import { goProgram, type Say } from "../lab/toolchain.ts";
+import { runOrThrow } from "../lab/run.ts";
+import { goProgram, type LogProgress } from "../lab/toolchain.ts";
 
 export interface Programs {
   readonly specs: string;
@@ -26,14 +26,14 @@ async function executable(path: string, source: string): Promise<ArchiveFile> {
 
 /** Returns the programs' shared libraries and loader, at their paths on this machine. */
 async function librariesOf(programs: readonly string[]): Promise<readonly ArchiveFile[]> {
-  const listed = await must(["ldd", ...programs]);
+  const listed = await runOrThrow(["ldd", ...programs]);
   const loaders = listed.match(/(?<=^\s+)\/\S+(?= \(0x)/gm) ?? [];
   return Promise.all([...new Set([...parseLdd(listed), ...loaders])].map((path) => executable(path.slice(1), path)));
 }
 
 async function writeImage(path: string, name: string, agnhost: string): Promise<void> {
   const debian = await unpackedPackages("conformance", ["busybox-static", "netcat-openbsd", "wget"]);
-  const find = async (file: string) => (await must(["find", debian, "-path", `*/bin/${file}`])).trim();
+  const find = async (file: string) => (await runOrThrow(["find", debian, "-path", `*/bin/${file}`])).trim();
   const busybox = await find("busybox");
   const linked = { sh: "/bin/sh", curl: "/usr/bin/curl", nc: await find("nc.openbsd"), wget: await find("wget") };
   const programs = await Promise.all([
@@ -48,12 +48,12 @@ async function writeImage(path: string, name: string, agnhost: string): Promise<
 }
 
 /** Compiles for minutes unless the result is cached. Writes the image into `directory`. */
-export async function preparePrograms(directory: string, say: Say): Promise<Programs> {
+export async function preparePrograms(directory: string, say: LogProgress): Promise<Programs> {
   await ensurePackages(say);
   const specs = await goProgram(import.meta.dirname, "specs", say, "./specs");
   const dns = await goProgram(import.meta.dirname, "dns", say, "./dns");
   const agnhost = await goProgram(import.meta.dirname, "agnhost", say, "tool");
   const image = join(directory, "agnhost.tar");
-  await writeImage(image, (await must([specs, "--image-name"])).trim(), agnhost);
+  await writeImage(image, (await runOrThrow([specs, "--image-name"])).trim(), agnhost);
   return { specs, dns, image };
 }

@@ -160,4 +160,4 @@ export function assigned(message: string, reason = "Assigned", status = "True"):
   return { type: "berth.dev/AddressAssigned", status, reason, message, lastTransitionTime: "2026-01-01T00:00:00Z" };
 }
 
-export const CLEANUP = "service.kubernetes.io/load-balancer-cleanup";
+export const CLEANUP_FINALIZER = "service.kubernetes.io/load-balancer-cleanup";

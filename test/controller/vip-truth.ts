@@ -14,7 +14,7 @@ import type { ScriptedApi } from "./scripted-api.ts";
 const RECORD = /^(\S+) from IPPool (\S+)(?: \(renumber (\S+)\))?(?: \(shared\))?$/;
 
 /** Sorts pools by their precedence for overlapping addresses, as defined in docs/pools.md. */
-export function inOrder(all: readonly IPPool[]): readonly IPPool[] {
+export function sortByPrecedence(all: readonly IPPool[]): readonly IPPool[] {
   const open = all.filter(({ autoAssign, meta }) => autoAssign && meta.deletionTimestamp === undefined);
   const nested = all.filter((pool) => !pool.autoAssign && open.some((outer) => liesInside(pool, outer)));
   const rank = ({ meta, priority, access }: IPPool): readonly (number | string)[] => [
@@ -34,8 +34,8 @@ export function inOrder(all: readonly IPPool[]): readonly IPPool[] {
 }
 
 /** Returns the pool that owns the address. A pool does not own addresses that its spec excludes. */
-export function homeOf(all: readonly IPPool[], address: string): IPPool | undefined {
-  return inOrder(all).find((pool) => hasAddress(pool, address));
+export function findOwningPool(all: readonly IPPool[], address: string): IPPool | undefined {
+  return sortByPrecedence(all).find((pool) => hasAddress(pool, address));
 }
 
 function hasAddress(pool: IPPool, address: string): boolean {
@@ -82,7 +82,7 @@ function isIn(ranges: readonly string[], address: string): boolean {
 }
 
 /** Returns one line for each incorrect value in a VirtualIP. A settled cluster has none. */
-export function untruths(api: ScriptedApi): readonly string[] {
+export function findVipErrors(api: ScriptedApi): readonly string[] {
   const pools = api.list("ippools").map((raw) => must(parseIPPool(raw)));
   const services = new Map(
     api.list("services").map((raw) => {
@@ -118,7 +118,7 @@ function entries(vip: VirtualIP, users: readonly Service[]): readonly string[] {
 /** Checks that the VirtualIP names the right pool, and the fields that it copies from it. */
 function ofPool(vip: VirtualIP, users: readonly Service[], pools: readonly IPPool[]): readonly string[] {
   const named = pools.find(({ meta }) => meta.name === vip.pool);
-  const home = homeOf(pools, vip.address);
+  const home = findOwningPool(pools, vip.address);
   const isLeaving = (pool: IPPool | undefined) => pool?.meta.deletionTimestamp !== undefined;
   const isHome = named !== undefined && home === named && !isLeaving(named);
   const isWished = users.some((one) => poolsNamedBy(one).includes(vip.pool));

@@ -4,7 +4,7 @@ import { fields } from "../../lib/model/decode.ts";
 import { parseIPPool } from "../../lib/model/ip-pool.ts";
 import { API_VERSION, GROUP } from "../../lib/model/meta.ts";
 import { holderJson, parseVirtualIP, usedByText, virtualIPJson } from "../../lib/model/virtual-ip.ts";
-import { poolCases, stories, virtualIpCases } from "../e2e/crds.cases.ts";
+import { poolCases, scenarios, virtualIpCases } from "../e2e/crds.cases.ts";
 import {
   fullSample,
   pathsRead,
@@ -198,7 +198,7 @@ describe("CRDs and model", () => {
 
 describe("objects", () => {
   const accepted = [...poolCases, ...virtualIpCases].filter((one) => one.refusal === undefined);
-  test.each([...accepted, ...stories])("$name matches the schema", ({ object }) => {
+  test.each([...accepted, ...scenarios])("$name matches the schema", ({ object }) => {
     const schema = schemaOf(object["kind"] === "IPPool" ? pool : vip);
     expect(violations(schema, object)).toEqual([]);
   });

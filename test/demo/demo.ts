@@ -5,7 +5,7 @@
 import { Berth, target } from "../e2e/berth.ts";
 import { attach, type Lab, startLab } from "../lab/lab.ts";
 import { sourceDir } from "../lab/paths.ts";
-import { readState, standingOf } from "../lab/state.ts";
+import { ownershipOf, readState } from "../lab/state.ts";
 
 const examples = `${sourceDir}../../examples`;
 const startedAt = performance.now();
@@ -30,7 +30,7 @@ async function ask(lab: Lab, address: string): Promise<void> {
 }
 
 async function lab(): Promise<Lab> {
-  if (standingOf(readState()) === "kept") {
+  if (ownershipOf(readState()) === "kept") {
     say("a lab is up already; using it");
     const running = attach();
     await running.heal();
@@ -40,7 +40,7 @@ async function lab(): Promise<Lab> {
 }
 
 /** Runs the pods on other nodes, so that the demo shows the address moving and not a pod dying with its node. */
-async function podsBeside(berth: Berth, node: string): Promise<void> {
+async function runPodsOnOtherNodes(berth: Berth, node: string): Promise<void> {
   await berth.kubectl("cordon", node);
   const here = ["-l", "app=hello", "--field-selector", `spec.nodeName=${node}`];
   await berth.kubectl("delete", "pod", ...here, "--wait=true", "--grace-period=1", "--timeout=60s");
@@ -49,7 +49,7 @@ async function podsBeside(berth: Berth, node: string): Promise<void> {
 
 async function failover(berth: Berth, address: string): Promise<void> {
   const holder = await berth.holder(address);
-  await podsBeside(berth, holder);
+  await runPodsOnOtherNodes(berth, holder);
   heading(`Failover: ${holder} holds ${address}; its cable is pulled while c1 opens a connection every 10 ms`);
   const client = berth.lab.connect("c1", target(address));
   await client.untilOk(100);
@@ -89,7 +89,7 @@ async function main(): Promise<void> {
   await show(berth, "get", "vip");
   heading("A client outside the cluster reaches them");
   for (const address of addresses) {
-    await berth.reached("c1", target(address));
+    await berth.waitUntilReachable("c1", target(address));
     await ask(running, address);
   }
   await failover(berth, addresses[0] ?? "");

@@ -13,11 +13,11 @@ import { counter, gauge, histogram, renderMetrics } from "../../lib/runtime/metr
 import "../../speaker/lease/heartbeat-loop.ts";
 import "../../speaker/shell/metrics.ts";
 import { readPage } from "../docs/tables.ts";
-import { must, waitFor } from "../lab/run.ts";
+import { runOrThrow, waitFor } from "../lab/run.ts";
 import { Spawned } from "../lab/spawned.ts";
 import { type AlertCase, alertCases, healthy } from "./alert-cases.ts";
 import { hasData, Prometheus, prometheusPrograms } from "./prometheus.ts";
-import { alerts, filledIn, queries, rules } from "./watch.ts";
+import { alerts, expandVariables, queries, rules } from "./watch.ts";
 
 describe("the alerts", () => {
   const directory = mkdtempSync(join(tmpdir(), "berth-alerts-"));
@@ -46,11 +46,13 @@ describe("the alerts", () => {
     };
     const file = join(directory, "story.yaml");
     writeFileSync(file, JSON.stringify({ rule_files: ["rules.yaml"], evaluation_interval: "1m", tests: [story] }));
-    await must([promtool, "test", "rules", file]);
+    await runOrThrow([promtool, "test", "rules", file]);
   }
 
   test("pass promtool's check, including their templates", async () => {
-    expect(await must([promtool, "check", "rules", join(directory, "rules.yaml")])).toContain(`${alerts.length} rules`);
+    expect(await runOrThrow([promtool, "check", "rules", join(directory, "rules.yaml")])).toContain(
+      `${alerts.length} rules`,
+    );
   });
 
   test("none fires in a healthy cluster with allocations, drains and timely takeovers", () => expectFiring({}, []));
@@ -85,7 +87,7 @@ describe("the dashboard", () => {
     const ownMetrics = { "/controller": metricsIn(both + controller), "/speaker": metricsIn(both + speaker) };
     server = createServer(async ({ url = "" }, response) => {
       const own = ownMetrics[url as keyof typeof ownMetrics] ?? [];
-      for (const metric of own) happen(metric);
+      for (const metric of own) recordSample(metric);
       const names = new Set(own.map(({ name }) => name));
       const blocks = (await renderMetrics()).split("\n\n");
       response.end(`${blocks.filter((block) => names.has(block.split(" ")[2] ?? "")).join("\n")}\n`);
@@ -112,7 +114,7 @@ describe("the dashboard", () => {
   });
 
   test.each(queries)("$title: $expr", async ({ expr }) => {
-    const found = async () => (hasData(await prometheus.range(filledIn(expr, "5s"), 10)) ? true : undefined);
+    const found = async () => (hasData(await prometheus.range(expandVariables(expr, "5s"), 10)) ? true : undefined);
     await waitFor("data", found, { timeoutMs: 10_000 });
   });
 });
@@ -130,18 +132,18 @@ function metricsIn(section: string): readonly Metric[] {
 }
 
 /** The label values that panels select. Other labels get an arbitrary value. */
-const asked: Readonly<Record<string, readonly string[]>> = {
+const queriedLabelValues: Readonly<Record<string, readonly string[]>> = {
   what: ["arp-reply", "unknown-address"],
   reason: ["holder-unreachable"],
   resource: ["leases"],
 };
 
 /** Increments a metric or sets it to 1. The process metrics update themselves. */
-function happen({ name, labels, kind }: Metric): void {
+function recordSample({ name, labels, kind }: Metric): void {
   if (name.startsWith("berth_process_")) return;
-  const most = Math.max(1, ...labels.map((label) => asked[label]?.length ?? 1));
+  const most = Math.max(1, ...labels.map((label) => queriedLabelValues[label]?.length ?? 1));
   for (let index = 0; index < most; index += 1) {
-    const values = Object.fromEntries(labels.map((label) => [label, asked[label]?.[index] ?? "some"]));
+    const values = Object.fromEntries(labels.map((label) => [label, queriedLabelValues[label]?.[index] ?? "some"]));
     if (kind === "counter") counter<string>(name, "", labels).inc(values);
     else if (kind === "gauge") gauge<string>(name, "", labels).set(values, 1);
     else histogram<string>(name, "", labels).observe(values, 0.3);

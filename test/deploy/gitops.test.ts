@@ -3,21 +3,21 @@ import { readFileSync } from "node:fs";
 import { describe, expect, test } from "@jest/globals";
 import { load } from "js-yaml";
 import { fields, items, type Json, type JsonObject } from "../../lib/model/decode.ts";
-import { Scene } from "../controller/scenarios/scene.ts";
+import { TestCluster } from "../controller/scenarios/scene.ts";
 import { argoHealth, changedFields, fluxStatus } from "./gitops.ts";
 
 const crd = load(readFileSync(new URL("../../crds/ippool.yaml", import.meta.url), "utf8")) as Json;
 
 /** Returns the pool as the API server stores it: with its kind, and the schema's default for an unwritten status. */
-function poolIn(scene: Scene, name = "first"): Json {
+function poolIn(scene: TestCluster, name = "first"): Json {
   const [version] = items(fields(fields(crd)["spec"])["versions"]);
   const root = fields(fields(fields(fields(version)["schema"])["openAPIV3Schema"])["properties"]);
   const object = fields(scene.api.get("ippools", name));
   return { kind: "IPPool", ...object, status: object["status"] ?? fields(root["status"])["default"] };
 }
 
-async function poolOf(addresses: readonly string[], spec: JsonObject = {}): Promise<Scene> {
-  const scene = new Scene();
+async function poolOf(addresses: readonly string[], spec: JsonObject = {}): Promise<TestCluster> {
+  const scene = new TestCluster();
   scene.pool("first", addresses, spec);
   await scene.settle();
   return scene;
@@ -25,7 +25,7 @@ async function poolOf(addresses: readonly string[], spec: JsonObject = {}): Prom
 
 describe("a pool", () => {
   test("is in progress when just applied and while no controller runs", () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1/32"]);
     expect(fluxStatus(poolIn(scene))).toBe("InProgress");
   });
@@ -35,7 +35,7 @@ describe("a pool", () => {
     expect(fluxStatus(poolIn(scene))).toBe("Current");
     for (const name of ["web", "db"]) scene.service(name);
     await scene.settle();
-    expect(scene.says("db")).toMatch(/^PoolExhausted/);
+    expect(scene.serviceCondition("db")).toMatch(/^PoolExhausted/);
     expect(fluxStatus(poolIn(scene))).toBe("Current");
   });
 

@@ -12,7 +12,7 @@ export async function prometheusPrograms(): Promise<string> {
   return join(await unpackedPackages("prometheus"), "usr/bin");
 }
 
-export interface Scraped {
+export interface ScrapeTarget {
   /** ADDRESS:PORT. */
   readonly address: string;
   /** Default /metrics. */
@@ -22,7 +22,7 @@ export interface Scraped {
 export interface PrometheusOptions {
   /** The ADDRESS:PORT to listen on, which must be reachable from the test and from where Prometheus runs. */
   readonly listen: string;
-  readonly scraped: readonly Scraped[];
+  readonly scraped: readonly ScrapeTarget[];
   readonly rules: Rules;
   /** Starts a program that runs until it is stopped. */
   readonly spawn: (argv: readonly string[]) => Spawned;

@@ -43,6 +43,6 @@ export const queries: readonly PanelQuery[] = panels
  * Substitutes the variables of a query, as Grafana does.
  * @param range the window for rates and increases, such as "30s"
  */
-export function filledIn(expr: string, range: string): string {
+export function expandVariables(expr: string, range: string): string {
   return expr.replaceAll("$__rate_interval", range).replaceAll("$__range", range);
 }

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
-import { type ApiAnswer, apiPatchAs } from "../lab/api-probe.ts";
+import { type ApiResponse, apiPatchAs } from "../lab/api-probe.ts";
 import type { Lab } from "../lab/lab.ts";
 import { sourceDir } from "../lab/paths.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
@@ -52,7 +52,7 @@ describe("the optional admission policy", () => {
   afterAll(async () => {
     await berth.kubectl("delete", "-f", policy);
     for (const node of ["n1", "n2", "n3"]) await berth.kubectl("label", "node", node, `${EXCLUDE}-`);
-    await berth.leave(ns);
+    await berth.deleteNamespace(ns);
     await berth.kubectl("delete", "ippool", ns);
     await shared.release();
   }, 240_000);
@@ -61,7 +61,7 @@ describe("the optional admission policy", () => {
    * Sends a patch with the token that the kubelet gives to a node's speaker pod or, without a node, with an unbound
    * token. It is a dry run, which passes through admission and changes nothing.
    */
-  async function write(as: string, what: "lease" | "vip", whose: string, patch: object): Promise<ApiAnswer> {
+  async function write(as: string, what: "lease" | "vip", whose: string, patch: object): Promise<ApiResponse> {
     const bound = as === "" ? [] : ["--bound-object-kind=Pod", `--bound-object-name=${await berth.speakerOn(as)}`];
     const token = await berth.kubectl("-n", berthNamespace, "create", "token", "berth-speaker", ...bound);
     const object =

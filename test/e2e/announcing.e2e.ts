@@ -31,18 +31,18 @@ describe("editing a pool's l2 block while its address is in use", () => {
     await berth.rollout("web", ns);
     address = await berth.address("web", ns);
     await berth.holder(address);
-    await berth.reached("c1", target(address));
+    await berth.waitUntilReachable("c1", target(address));
   }, 600_000);
 
   afterAll(async () => {
     for (const node of ["n1", "n2", "n3"]) await berth.kubectl("label", "node", node, `${LABEL}-`);
-    await berth.leave(ns);
+    await berth.deleteNamespace(ns);
     await berth.kubectl("delete", "ippool", ns);
     await shared.release();
   }, 240_000);
 
   /** Counts the probes for Service addresses that a node sends and receives within `ms`, as captured on its link. */
-  async function questions(node: LabNode, ms: number): Promise<{ readonly sent: number; readonly asked: number }> {
+  async function countProbes(node: LabNode, ms: number): Promise<{ readonly sent: number; readonly asked: number }> {
     const stations = [...lab.nodes, ...lab.clients, lab.controlPlane];
     const own = new Set(stations.flatMap(({ ipv4, ipv6 }) => [ipv4, ipv6]));
     const capture = await lab.capture(`port:${node.name}`, "arp or icmp6");
@@ -66,7 +66,7 @@ describe("editing a pool's l2 block while its address is in use", () => {
     // Let the failure detectors settle after the recent hand-over.
     await new Promise((resolve) => setTimeout(resolve, 5_000));
     const seconds = 10;
-    const counts = await Promise.all(lab.nodes.map((node) => questions(node, seconds * 1_000)));
+    const counts = await Promise.all(lab.nodes.map((node) => countProbes(node, seconds * 1_000)));
     // Allow one extra second of probes, because the start and end of the capture are not exact.
     for (const { sent, asked } of counts) {
       expect(sent).toBeLessThanOrEqual(30 * (seconds + 1));
@@ -96,12 +96,12 @@ describe("editing a pool's l2 block while its address is in use", () => {
       const condition = await lab.waitFor("the condition to say that nobody announces", said, { timeoutMs: 20_000 });
       expect(condition.reason).toBe(reason);
       expect(condition.message).toContain("n1, n2, n3: ");
-      expect(await berth.answerers(address)).toEqual([]);
+      expect(await berth.replyingMacs(address)).toEqual([]);
       const told = async () => ((await berth.events("web", reason, ns)).length > 0 ? true : undefined);
       await lab.waitFor("an event on the Service", told, { timeoutMs: 10_000 });
       await edit(null);
       await berth.holder(address);
-      expect(await berth.answerers(address)).toHaveLength(1);
+      expect(await berth.replyingMacs(address)).toHaveLength(1);
     },
   );
 
@@ -119,7 +119,7 @@ describe("editing a pool's l2 block while its address is in use", () => {
     await client.untilOk(30);
     expect(await client.finish()).toMatchObject({ failed: 0, errors: {} });
     expect((await berth.vip(address)).status?.holder).toMatchObject({ node: preferred, reason: "hand-over-preferred" });
-    const [answering] = await berth.answerers(address);
+    const [answering] = await berth.replyingMacs(address);
     expect(answering).toBe((await berth.vip(address)).status?.holder?.mac);
   });
 });

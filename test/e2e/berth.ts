@@ -5,7 +5,7 @@ import { parseSpeakerLease, type SpeakerLease, speakerLeaseName } from "../../li
 import { archivePath } from "../../scripts/image/names.ts";
 import type { Lab } from "../lab/lab.ts";
 import { sourceDir } from "../lab/paths.ts";
-import { secondEnd } from "../lab/second-segment.ts";
+import { secondInterfaceOf } from "../lab/second-segment.ts";
 import { manifest } from "./manifests.ts";
 
 export const berthNamespace = "berth-system";
@@ -113,7 +113,7 @@ export class Berth {
    * Deletes a namespace and returns once its addresses are released. The pods and the namespace itself take ten seconds
    * longer, which the next test need not wait for.
    */
-  async leave(namespace: string): Promise<void> {
+  async deleteNamespace(namespace: string): Promise<void> {
     const isIts = ({ spec }: VipObject) => spec.services.some((one) => one.namespace === namespace);
     const uids = new Set((await this.vips()).filter(isIts).map(({ metadata }) => metadata.uid));
     await this.kubectl("-n", namespace, "delete", "service", "--all", "--timeout=120s");
@@ -125,7 +125,7 @@ export class Berth {
   /**
    * Deletes a namespace with hundreds of Services and waits until it is gone. The API server deletes them one by one.
    */
-  async clear(namespace: string): Promise<void> {
+  async deleteNamespaceAndWait(namespace: string): Promise<void> {
     const output = await this.lab.kubectl(["delete", "namespace", namespace], { timeoutMs: 480_000 });
     if (output.code !== 0) throw new Error(`the namespace ${namespace} is not gone: ${output.stderr}`);
   }
@@ -180,7 +180,7 @@ export class Berth {
   }
 
   /** Returns every address with its Services, holder and epoch, so that a test can check that nothing moved. */
-  async picture(): Promise<unknown> {
+  async snapshot(): Promise<unknown> {
     const vips = await this.vips();
     return vips
       .map(({ metadata, spec, status }) => ({
@@ -241,7 +241,7 @@ export class Berth {
    * against Berth. An earlier SYN leaves an untranslated conntrack entry on the node for two minutes. A later client
    * with the same source port would hit that entry, and the test would count a lost connection.
    */
-  async reached(client: string, where: string, mode: "http" | "tcp" | "udp" = "http"): Promise<void> {
+  async waitUntilReachable(client: string, where: string, mode: "http" | "tcp" | "udp" = "http"): Promise<void> {
     const first = this.lab.connect(client, where, { mode, everyMs: 50 });
     await first.untilOk(3);
     await first.finish();
@@ -255,7 +255,7 @@ export class Berth {
    * Sends `count` ARP requests or neighbour solicitations from an outside client, and returns the sorted MACs that
    * reply.
    */
-  async answerers(address: string, client = "c1", count = 3, device = "eth0"): Promise<readonly string[]> {
+  async replyingMacs(address: string, client = "c1", count = 3, device = "eth0"): Promise<readonly string[]> {
     const v6 = address.includes(":");
     const capture = await this.lab.capture(`${client}%${device}`, v6 ? "icmp6" : "arp");
     const from = Date.now();
@@ -267,8 +267,8 @@ export class Berth {
     } finally {
       await capture.stop();
     }
-    const station = this.lab.station(client);
-    const own = device === "eth0" ? station.mac : secondEnd(station).mac;
+    const station = this.lab.host(client);
+    const own = device === "eth0" ? station.mac : secondInterfaceOf(station).mac;
     const macs = capture.views.flatMap((frame) => {
       if (frame.timeMs < from || frame.source === own) return [];
       if (frame.arp?.operation === "reply" && frame.arp.senderIp === address) return [frame.arp.senderMac];

@@ -5,8 +5,8 @@ import { sourceDir } from "../lab/paths.ts";
 import { RELEASED_COMMITS, releasedBerth } from "../lab/released.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, berthNamespace } from "./berth.ts";
-import { named, Tenant } from "./tenant.ts";
-import { undisturbed } from "./undisturbed.ts";
+import { manualPool, Tenant } from "./tenant.ts";
+import { expectNoDisruption } from "./undisturbed.ts";
 
 const ns = "broken-update";
 const WORKLOADS = { speaker: "daemonset/berth-speaker", controller: "deployment/berth-controller" } as const;
@@ -39,11 +39,11 @@ beforeAll(async () => {
   tenant = new Tenant(berth, ns);
   await Promise.all([berth.install(), tenant.build()]);
   await berth.apply(
-    named(ns, ["10.99.0.216/30", "fd99::214/126"]),
-    tenant.wish("web", ns, { families: "RequireDualStack" }),
+    manualPool(ns, ["10.99.0.216/30", "fd99::214/126"]),
+    tenant.serviceManifest("web", ns, { families: "RequireDualStack" }),
   );
   addresses = await tenant.addresses("web", 2);
-  await tenant.serves(...addresses);
+  await tenant.expectReachable(...addresses);
   await kubectl("create", "serviceaccount", READER);
   await kubectl("create", "clusterrole", READER, "--verb=get,list,watch", "--resource=*.*");
   await kubectl(
@@ -108,7 +108,7 @@ async function expectStall({ components = BOTH, path, value, cause }: BrokenUpda
 }
 
 const underTraffic = (change: () => Promise<void>): Promise<void> =>
-  undisturbed({ berth, ns, annotations: { "berth.dev/pool": ns }, addresses }, "after-undo", change);
+  expectNoDisruption({ berth, ns, annotations: { "berth.dev/pool": ns }, addresses }, "after-undo", change);
 
 test.each<BrokenUpdate>([
   { name: "no RBAC rules", path: "/serviceAccountName", value: "default", cause: /cannot get\/list\/watch/ },

@@ -4,14 +4,14 @@ import { appendFileSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "@jest/globals";
 import type { Status } from "../../controller/view/status.ts";
-import { Program } from "../cli/program.ts";
+import { CliRunner } from "../cli/program.ts";
 import type { Lab } from "../lab/lab.ts";
 import { sourceDir } from "../lab/paths.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
 import { failuresOf } from "../lab/spawned.ts";
 import { Berth, berthNamespace, target } from "./berth.ts";
 import { backend, pool } from "./manifests.ts";
-import { named, Tenant } from "./tenant.ts";
+import { manualPool, Tenant } from "./tenant.ts";
 
 const ns = "cli";
 const program = `${sourceDir}../../cli/main.ts`;
@@ -69,17 +69,17 @@ async function run(...args: readonly string[]): Promise<string> {
 const advice = async (subject: string): Promise<string> => (await run("explain", subject)).split("\n→ ")[1] ?? "";
 
 test("explains a Service with no pool, with a full pool, and with a request outside all pools", async () => {
-  await berth.apply(tenant.wish("none"));
-  await tenant.said("none", "NoPool");
+  await berth.apply(tenant.serviceManifest("none"));
+  await tenant.waitForReason("none", "NoPool");
   expect(await advice("svc/none")).toContain("No IPPool found. Create one");
-  await berth.apply(named("small", ["10.99.0.40/32"]), tenant.wish("first", "small"));
+  await berth.apply(manualPool("small", ["10.99.0.40/32"]), tenant.serviceManifest("first", "small"));
   await tenant.address("first");
   await berth.apply(
-    tenant.wish("second", "small"),
-    tenant.wish("outside", undefined, { annotations: { "berth.dev/ips": "10.99.77.7" } }),
+    tenant.serviceManifest("second", "small"),
+    tenant.serviceManifest("outside", undefined, { annotations: { "berth.dev/ips": "10.99.77.7" } }),
   );
-  await tenant.said("second", "PoolExhausted");
-  await tenant.said("outside", "AddressNotInPool");
+  await tenant.waitForReason("second", "PoolExhausted");
+  await tenant.waitForReason("outside", "AddressNotInPool");
   expect(await advice("svc/second")).toContain('IPPool "small" has no free IPv4 addresses');
   expect(await advice("svc/outside")).toContain("10.99.77.7 is not in any IPPool");
 }, 120_000);
@@ -118,7 +118,7 @@ test("runs in the controller's pod for read commands, and says where to run thos
 }, 60_000);
 
 test("completes kubectl arguments with objects from the cluster", async () => {
-  const program = await Program.lay();
+  const program = await CliRunner.lay();
   try {
     symlinkSync("kubectl-berth", join(program.directory, "kubectl_complete-berth"));
     const path = [program.directory, dirname(process.execPath), process.env["PATH"]].join(delimiter);
@@ -134,7 +134,7 @@ test("completes kubectl arguments with objects from the cluster", async () => {
 
 test("moves an address and drains a node under traffic without losing a connection", async () => {
   const address = await tenant.address("first");
-  await berth.reached("c1", target(address));
+  await berth.waitUntilReachable("c1", target(address));
   const from = await berth.holder(address);
   const [to = "", last = ""] = lab.nodes.map(({ name }) => name).filter((name) => name !== from);
   const client = lab.connect("c1", target(address), { everyMs: 20 });
@@ -197,11 +197,11 @@ test("explains a Service whose pods are gone", async () => {
 
 test("explains nodes that the pool excludes, and an address that a foreign host uses", async () => {
   const address = await tenant.address("first");
-  await berth.apply(named("small", ["10.99.0.40/32"], { l2: { nodeSelector: { matchLabels: { no: "node" } } } }));
+  await berth.apply(manualPool("small", ["10.99.0.40/32"], { l2: { nodeSelector: { matchLabels: { no: "node" } } } }));
   await lab.waitFor("explain to name the selector", async () =>
     (await advice("first")).includes("does not match the pool's nodeSelector") ? true : undefined,
   );
-  await berth.apply(named("small", ["10.99.0.40/32"]));
+  await berth.apply(manualPool("small", ["10.99.0.40/32"]));
   await berth.holder(address);
   await lab.exec("c2", ["ip", "address", "add", `${address}/32`, "dev", "eth0"]);
   try {

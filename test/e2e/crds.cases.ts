@@ -18,7 +18,7 @@ export interface CrdStep {
   readonly refusal: readonly string[] | undefined;
 }
 
-export interface CrdStory {
+export interface CrdScenario {
   readonly name: string;
   readonly object: { readonly [key: string]: Json };
   readonly steps: readonly CrdStep[];
@@ -258,7 +258,7 @@ function onStatus(patch: CrdStep["patch"], refusal?: readonly string[]): CrdStep
   return { patch, subresource: "status", refusal };
 }
 
-export const stories: readonly CrdStory[] = [
+export const scenarios: readonly CrdScenario[] = [
   {
     name: "the API server keeps one holder per epoch",
     object: vip("10.99.0.201", "10.99.0.201"),

@@ -6,7 +6,7 @@ import { BerthError } from "../../lib/runtime/errors.ts";
 import type { Lab } from "../lab/lab.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, berthNamespace } from "./berth.ts";
-import { type CrdCase, poolCases, stories, virtualIpCases } from "./crds.cases.ts";
+import { type CrdCase, poolCases, scenarios, virtualIpCases } from "./crds.cases.ts";
 
 /**
  * The API server must reject an invalid object at once, naming the field, the value and the remedy. The tests send
@@ -69,7 +69,7 @@ describe("the API server", () => {
     for (const text of wrong?.refusal ?? ["a refusal"]) expect(output.stderr).toContain(text);
   });
 
-  test.each(stories)("$name", async ({ object, steps }) => {
+  test.each(scenarios)("$name", async ({ object, steps }) => {
     const path = `${pathOf(object)}/${(object["metadata"] as { name: string }).name}`;
     await expectRefusal(api.create(pathOf(object), object, { query: strictly }), undefined);
     try {

@@ -29,14 +29,14 @@ afterAll(async () => {
   const { lab } = shared;
   await lab.kubectl(["delete", "service", ...SERVICES, "--ignore-not-found"]);
   await lab.kubectl(["delete", "deployment", ...SERVICES, "--ignore-not-found"]);
-  await berth.leave("team-shop");
+  await berth.deleteNamespace("team-shop");
   await berth.kubectl("delete", "ippool", "--all");
   await shared.release();
 }, 240_000);
 
 /** Returns the nodes whose pods reply at this address. */
 async function nodesAt(where: string, mode: "http" | "tcp" | "udp" = "http") {
-  await berth.reached("c1", where, mode);
+  await berth.waitUntilReachable("c1", where, mode);
   const client = berth.lab.connect("c1", where, { mode });
   await client.untilOk(5);
   return client.finish();
@@ -44,12 +44,12 @@ async function nodesAt(where: string, mode: "http" | "tcp" | "udp" = "http") {
 
 test("first-service: gets an address of each family", async () => {
   await berth.lab.apply(path("first-service"));
-  for (const address of await berth.addresses("hello", 2)) await berth.reached("c1", target(address));
+  for (const address of await berth.addresses("hello", 2)) await berth.waitUntilReachable("c1", target(address));
 }, 60_000);
 
 test("node-port: is reachable at every node's address and through kubectl port-forward", async () => {
   await berth.lab.apply(path("node-port"));
-  for (const { ipv4 } of berth.lab.nodes) await berth.reached("c1", target(ipv4, 30080));
+  for (const { ipv4 } of berth.lab.nodes) await berth.waitUntilReachable("c1", target(ipv4, 30080));
   const forward = berth.lab.spawn("cp", [berth.lab.kubectlPath, "port-forward", "service/hello", ":80"]);
   try {
     const isOpen = /^Forwarding from 127\.0\.0\.1:(\d+)/;
@@ -74,7 +74,7 @@ test("client-address: the pod's node holds the address, and the pod sees the cli
   await berth.lab.apply(path("client-address"));
   const address = await berth.address("mail");
   expect(await berth.holder(address)).toBe("n3");
-  expect(Object.keys((await nodesAt(target(address))).seenClients)).toEqual([berth.lab.station("c1").ipv4]);
+  expect(Object.keys((await nodesAt(target(address))).seenClients)).toEqual([berth.lab.host("c1").ipv4]);
 }, 60_000);
 
 test("udp-server: gets the requested address and is reachable over UDP and TCP", async () => {

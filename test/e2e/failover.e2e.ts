@@ -40,13 +40,13 @@ describe("failover", () => {
     await berth.ready();
     for (const address of addresses) {
       await berth.holder(address);
-      await berth.reached("c1", target(address));
+      await berth.waitUntilReachable("c1", target(address));
     }
   }, 180_000);
 
   afterAll(async () => {
     await lab.heal();
-    await berth.leave(ns);
+    await berth.deleteNamespace(ns);
     await berth.kubectl("delete", "ippool", "failover");
     await shared.release();
   }, 180_000);
@@ -80,13 +80,13 @@ describe("failover", () => {
     expect(summary.longestGapMs).toBeLessThan(3_000);
     const { status } = await berth.vip(address);
     expect(status?.holder?.reason).toBe("holder-unreachable");
-    expect(await berth.answerers(address)).toEqual([lab.node(after).mac]);
+    expect(await berth.replyingMacs(address)).toEqual([lab.node(after).mac]);
 
     // Capture on the node itself, which must not even send a frame.
     const capture = await lab.capture(before, "arp");
     await lab.plugCable(before);
     await new Promise((resolve) => setTimeout(resolve, 8_000));
-    expect(await berth.answerers(address)).toEqual([lab.node(after).mac]);
+    expect(await berth.replyingMacs(address)).toEqual([lab.node(after).mac]);
     await capture.stop();
     const stale = capture.views.filter(
       ({ source, arp }) => source === lab.node(before).mac && arp?.senderIp === address,
@@ -107,13 +107,13 @@ describe("failover", () => {
     };
     await lab.waitFor("a record after the kill", recorded, { timeoutMs: 20_000 });
     const answered = async (): Promise<readonly string[] | undefined> => {
-      const macs = await berth.answerers(address, "c2", 1);
+      const macs = await berth.replyingMacs(address, "c2", 1);
       return macs.length > 0 ? macs : undefined;
     };
     await lab.waitFor("an answer", answered, { timeoutMs: 20_000 });
     expect(Date.now() - killedAt).toBeLessThan(25_000);
     const after = await berth.holder(address);
-    expect(await berth.answerers(address)).toEqual([lab.node(after).mac]);
+    expect(await berth.replyingMacs(address)).toEqual([lab.node(after).mac]);
   }, 120_000);
 
   test("when the speaker shuts down, it hands over and no new connection fails", async () => {
@@ -133,7 +133,7 @@ describe("failover", () => {
       expect(lost).toEqual({});
       expect(cut).toBeLessThan(10);
       expect((await berth.vip(address)).status?.holder?.reason).toBe("hand-over-shutdown");
-      expect(await berth.answerers(address)).toEqual([lab.node(after).mac]);
+      expect(await berth.replyingMacs(address)).toEqual([lab.node(after).mac]);
       // An open stream does not survive a move, because its NAT state is in the old node's conntrack table.
       console.log(
         `hand-over of ${address} from ${before} to ${after}: ${summary.attempts} new connections, 0 lost, ${cut} cut; ${streamCut} stream cut`,
@@ -143,7 +143,7 @@ describe("failover", () => {
   }, 180_000);
 
   /** Whether the node has L2 connectivity, according to its speaker's Lease. */
-  async function hears(node: string): Promise<boolean | undefined> {
+  async function hasConnectivity(node: string): Promise<boolean | undefined> {
     return (await berth.speakerLease(node))?.nodeInfo.hearing["eth0"];
   }
 
@@ -151,7 +151,7 @@ describe("failover", () => {
    * Drops the node's address resolution traffic. Existing connections continue, because their traffic confirms the
    * neighbour entries at both ends.
    */
-  async function deafen(node: string): Promise<void> {
+  async function isolate(node: string): Promise<void> {
     const matches = ["ether type arp", "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert }"];
     const both = (match: string) => [
       { label: "deaf", from: [node], match },
@@ -165,9 +165,9 @@ describe("failover", () => {
     const own = { "berth.dev/pool": "deaf" };
     const names = ["one", "two", "three", "four"];
     await backendsBeside(deaf);
-    await lab.waitFor("n3 to hear others", async () => ((await hears(deaf)) === true ? true : undefined));
-    await deafen(deaf);
-    const silent = async (): Promise<true | undefined> => ((await hears(deaf)) === false ? true : undefined);
+    await lab.waitFor("n3 to hear others", async () => ((await hasConnectivity(deaf)) === true ? true : undefined));
+    await isolate(deaf);
+    const silent = async (): Promise<true | undefined> => ((await hasConnectivity(deaf)) === false ? true : undefined);
     await lab.waitFor("n3 to say that it hears nobody", silent, { timeoutMs: 30_000 });
     await berth.apply(
       // n3 is the first candidate for two of these four addresses.
@@ -177,10 +177,12 @@ describe("failover", () => {
     for (const name of names) {
       const address = await berth.address(name, ns);
       expect(await berth.holder(address)).not.toBe(deaf);
-      await berth.reached("c1", target(address));
+      await berth.waitUntilReachable("c1", target(address));
     }
     await lab.heal();
-    await lab.waitFor("n3 to hear others again", async () => ((await hears(deaf)) === true ? true : undefined));
+    await lab.waitFor("n3 to hear others again", async () =>
+      (await hasConnectivity(deaf)) === true ? true : undefined,
+    );
     await berth.kubectl("-n", ns, "delete", "service", ...names, "--timeout=60s");
     await berth.kubectl("delete", "ippool", "deaf", "--timeout=30s");
   }, 180_000);

@@ -32,7 +32,7 @@ describe("smoke test", () => {
   }, 600_000);
 
   afterAll(async () => {
-    await berth.leave(ns);
+    await berth.deleteNamespace(ns);
     await berth.kubectl("delete", "ippool", "first-light");
     await shared.release();
   }, 120_000);
@@ -49,7 +49,7 @@ describe("smoke test", () => {
         ["tcp", 9000],
         ["udp", 9000],
       ] as const) {
-        await berth.reached("c1", target(address, port), mode);
+        await berth.waitUntilReachable("c1", target(address, port), mode);
         const client = lab.connect("c1", target(address, port), { mode });
         await client.untilOk(20);
         expect(await client.finish()).toMatchObject({ failed: 0, errors: {} });
@@ -76,7 +76,7 @@ describe("smoke test", () => {
       const node = await berth.holder(address);
       const { status } = await berth.vip(address);
       expect(status?.holder?.mac).toBe(lab.node(node).mac);
-      expect(await berth.answerers(address)).toEqual([lab.node(node).mac]);
+      expect(await berth.replyingMacs(address)).toEqual([lab.node(node).mac]);
     }
   });
 
@@ -116,7 +116,7 @@ describe("smoke test", () => {
       const client = lab.connect("c1", target(address));
       await client.untilOk(20);
       const summary = await client.finish();
-      const seen = address.includes(":") ? lab.station("c1").ipv6 : lab.station("c1").ipv4;
+      const seen = address.includes(":") ? lab.host("c1").ipv6 : lab.host("c1").ipv4;
       expect(Object.keys(summary.seenClients)).toEqual([seen]);
       expect(Object.keys(summary.nodes)).toEqual(["n3"]);
     }
@@ -124,7 +124,7 @@ describe("smoke test", () => {
     await berth.rollout("local", ns);
     for (const address of addresses) {
       expect(await berth.holder(address, (node) => node === "n2")).toBe("n2");
-      expect(await berth.answerers(address)).toEqual([lab.node("n2").mac]);
+      expect(await berth.replyingMacs(address)).toEqual([lab.node("n2").mac]);
       const client = lab.connect("c1", target(address));
       await client.untilOk(20);
       await client.finish();

@@ -9,7 +9,7 @@ import { RELEASED_COMMITS, type Release, releasedBerth } from "../lab/released.t
 import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, berthNamespace, manifestPath, target } from "./berth.ts";
 import { backend, namespace, pool, service } from "./manifests.ts";
-import { undisturbed } from "./undisturbed.ts";
+import { expectNoDisruption } from "./undisturbed.ts";
 
 /** Installs, upgrades and uninstalls the Helm chart with the commands from its README. */
 
@@ -38,7 +38,7 @@ describe("the chart", () => {
 
   const during = async (name: string, change: () => Promise<unknown>): Promise<void> => {
     const addresses = await berth.addresses("web", 2, ns);
-    await undisturbed({ berth, ns, annotations, addresses }, name, async () => void (await change()));
+    await expectNoDisruption({ berth, ns, annotations, addresses }, name, async () => void (await change()));
   };
 
   /** Lists the manifest's objects that exist in the cluster. */
@@ -61,7 +61,7 @@ describe("the chart", () => {
   afterAll(async () => {
     await helm("uninstall", "berth", "--wait", "--ignore-not-found");
     await berth.install();
-    await berth.leave(ns);
+    await berth.deleteNamespace(ns);
     await berth.kubectl("delete", "ippool", ns, "--ignore-not-found");
     await shared.release();
   }, 300_000);
@@ -76,7 +76,7 @@ describe("the chart", () => {
     await berth.apply(POOL, service("web", { namespace: ns, annotations, families: "RequireDualStack" }));
     for (const address of await berth.addresses("web", 2, ns)) {
       await berth.holder(address);
-      await berth.reached("c1", target(address));
+      await berth.waitUntilReachable("c1", target(address));
     }
   }, 300_000);
 
@@ -106,7 +106,7 @@ describe("the chart", () => {
     await documented("helm install berth charts/berth", "--wait");
     for (const address of before) {
       await berth.holder(address);
-      await berth.reached("c1", target(address));
+      await berth.waitUntilReachable("c1", target(address));
     }
     expect(await berth.addresses("web", 2, ns)).toEqual(before);
   }, 400_000);
@@ -124,7 +124,7 @@ describe("the chart", () => {
     await berth.apply(POOL);
     for (const address of await berth.addresses("web", 2, ns)) {
       await berth.holder(address);
-      await berth.reached("c1", target(address));
+      await berth.waitUntilReachable("c1", target(address));
     }
     const move = "helm install berth charts/berth --take-ownership --server-side=false";
     await during("moved", () => documented(move, "--set=controller.replicas=1", "--wait"));

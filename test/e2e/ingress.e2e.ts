@@ -6,7 +6,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "@jest/globals";
-import { must } from "../lab/run.ts";
+import { runOrThrow } from "../lab/run.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
 import { prepareTraefik, type Traefik } from "../lab/traefik.ts";
 import { Berth, examplePath as path } from "./berth.ts";
@@ -29,7 +29,7 @@ async function createCertificate(): Promise<void> {
   const key = join(directory, "shop.key");
   const kind = "-x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -days 1".split(" ");
   const names = ["-subj", `/CN=${HOST}`, "-addext", `subjectAltName=DNS:${HOST}`];
-  await must(["openssl", "req", ...kind, ...names, "-keyout", key, "-out", certificate]);
+  await runOrThrow(["openssl", "req", ...kind, ...names, "-keyout", key, "-out", certificate]);
   await berth.kubectl("create", "secret", "tls", "shop-tls", `--cert=${certificate}`, `--key=${key}`);
 }
 
@@ -54,7 +54,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   const files = [path("ingress"), path("gateway"), traefik.manifest].flatMap((file) => ["-f", file]);
-  await berth.leave("traefik");
+  await berth.deleteNamespace("traefik");
   await berth.kubectl("delete", "secret", "shop-tls", "--ignore-not-found");
   await berth.kubectl("delete", "service,deployment", ...SITES, "--ignore-not-found");
   await berth.kubectl("delete", ...files, "--ignore-not-found", "--wait=false");
@@ -77,7 +77,7 @@ async function get(url: string): Promise<{ readonly node: string; readonly forwa
 
 /** Checks that each path leads to its Service over HTTP and HTTPS, and that the pods learn the client's address. */
 async function expectSites(): Promise<void> {
-  const forwarded = shared.lab.station("c1").ipv4;
+  const forwarded = shared.lab.host("c1").ipv4;
   for (const site of [`https://${HOST}`, `http://${HOST}`]) {
     await shared.lab.waitFor(`an answer from ${site}`, () => get(`${site}/admin`), { timeoutMs: 30_000 });
     expect(await get(`${site}/`)).toMatchObject({ node: "n1", forwarded });

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
 import type { Lab } from "../lab/lab.ts";
-import { secondDevice, secondEnd } from "../lab/second-segment.ts";
+import { secondDevice, secondInterfaceOf } from "../lab/second-segment.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, target } from "./berth.ts";
 import { backend, namespace, pool, service } from "./manifests.ts";
@@ -45,7 +45,7 @@ describe("nodes with two interfaces", () => {
 
   afterAll(async () => {
     await lab.heal();
-    await berth.leave(ns);
+    await berth.deleteNamespace(ns);
     await berth.kubectl("delete", "ippool", ns, "by-subnet");
     for (const address of addresses) await lab.exec("c1", ["ip", "route", "delete", address]);
     await lab.removeSecondSegment();
@@ -57,7 +57,7 @@ describe("nodes with two interfaces", () => {
   }
 
   /** Runs the command that the Unreachable condition suggests on that node, and waits until the condition clears. */
-  async function mendAsTold(address: string, node: string): Promise<void> {
+  async function applySuggestedFix(address: string, node: string): Promise<void> {
     const told = (status: string) => async (): Promise<string | undefined> => {
       const conditions = (await berth.vip(address)).status?.conditions ?? [];
       return conditions.find((one) => one.type === "Unreachable" && one.status === status)?.message;
@@ -70,7 +70,7 @@ describe("nodes with two interfaces", () => {
   }
 
   function macOf(node: string, device: string): string {
-    return device === FIRST ? lab.node(node).mac : secondEnd(lab.node(node)).mac;
+    return device === FIRST ? lab.node(node).mac : secondInterfaceOf(lab.node(node)).mac;
   }
 
   /** Waits until the holder record names this interface, and the node if one is given. Returns the node. */
@@ -86,7 +86,7 @@ describe("nodes with two interfaces", () => {
   }
 
   async function answeredOn(address: string, node: string, devices: readonly string[]): Promise<void> {
-    const answers = await Promise.all(DEVICES.map((device) => berth.answerers(address, "c1", 2, device)));
+    const answers = await Promise.all(DEVICES.map((device) => berth.replyingMacs(address, "c1", 2, device)));
     expect(answers).toEqual(DEVICES.map((device) => (devices.includes(device) ? [macOf(node, device)] : [])));
   }
 
@@ -97,7 +97,7 @@ describe("nodes with two interfaces", () => {
     await answeredOn(address, node, devices);
     for (const device of devices) {
       await lab.exec("c1", ["ip", "route", "replace", address, "dev", device]);
-      await berth.reached("c1", target(address));
+      await berth.waitUntilReachable("c1", target(address));
     }
   }
 
@@ -112,7 +112,7 @@ describe("nodes with two interfaces", () => {
   test("uses the interface whose subnet contains the address if the pool names none", async () => {
     for (const address of await berth.addresses("by-subnet", 2, ns)) {
       await answeredOn(address, await recorded(address, secondDevice), [secondDevice]);
-      await berth.reached("c1", target(address));
+      await berth.waitUntilReachable("c1", target(address));
     }
   });
 
@@ -126,7 +126,7 @@ describe("nodes with two interfaces", () => {
     const node = await recorded(address, secondDevice);
     const strict = ["net.ipv4.conf.all.rp_filter=0", `net.ipv4.conf.${secondDevice}.rp_filter=1`];
     await lab.exec(node, ["sysctl", "-w", ...strict]);
-    await mendAsTold(address, node);
+    await applySuggestedFix(address, node);
   });
 
   test("reports proxy ARP on another node, and the suggested command stops it", async () => {
@@ -135,15 +135,15 @@ describe("nodes with two interfaces", () => {
     const other = holder === "n1" ? "n2" : "n1";
     const proxy = [`net.ipv4.conf.${secondDevice}.proxy_arp=1`, `net.ipv4.neigh.${secondDevice}.proxy_delay=0`];
     await lab.exec(other, ["sysctl", "-w", ...proxy]);
-    expect(await berth.answerers(address, "c1", 2, secondDevice)).toContain(macOf(other, secondDevice));
-    await mendAsTold(address, other);
-    expect(await berth.answerers(address, "c1", 2, secondDevice)).toEqual([macOf(holder, secondDevice)]);
+    expect(await berth.replyingMacs(address, "c1", 2, secondDevice)).toContain(macOf(other, secondDevice));
+    await applySuggestedFix(address, other);
+    expect(await berth.replyingMacs(address, "c1", 2, secondDevice)).toEqual([macOf(holder, secondDevice)]);
   });
 
   test("one node announces on both interfaces when the pool names both", async () => {
     await edit({ interfaces: [...DEVICES] });
     const both = async (address: string): Promise<true | undefined> => {
-      const answers = await Promise.all(DEVICES.map((device) => berth.answerers(address, "c1", 1, device)));
+      const answers = await Promise.all(DEVICES.map((device) => berth.replyingMacs(address, "c1", 1, device)));
       return answers.every((macs) => macs.length === 1) ? true : undefined;
     };
     await forEach(async (address) => {
@@ -180,7 +180,7 @@ describe("nodes with two interfaces", () => {
     await edit({ interfaces: [FIRST] });
     const before = await recorded(address, FIRST);
     await lab.exec("c1", ["ip", "route", "replace", address, "dev", FIRST]);
-    await berth.reached("c1", target(address));
+    await berth.waitUntilReachable("c1", target(address));
     // The other nodes must first have seen it reply on that segment.
     await new Promise((resolve) => setTimeout(resolve, 3_000));
     await lab.pullCable(before);

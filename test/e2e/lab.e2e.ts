@@ -234,7 +234,7 @@ describe("the lab", () => {
   }, 60_000);
 
   test("a capture shows ARP and NDP requests and replies", async () => {
-    const [client, node] = [lab.station("c2"), lab.node("n3")];
+    const [client, node] = [lab.host("c2"), lab.node("n3")];
     const capture = await lab.capture("c2", "arp or icmp6");
     await lab.exec("c2", ["ip", "neigh", "flush", "dev", "eth0"]);
     expect(await ping("c2", node.ipv4)).toBe(true);

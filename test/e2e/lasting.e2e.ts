@@ -5,7 +5,7 @@ import { fields } from "../../lib/model/decode.ts";
 import type { Lab } from "../lab/lab.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, berthNamespace, target } from "./berth.ts";
-import { named, Tenant } from "./tenant.ts";
+import { manualPool, Tenant } from "./tenant.ts";
 
 /**
  * Tests against a real API server that Services keep their addresses (docs/pools.md), and that the controller
@@ -27,7 +27,7 @@ describe("address retention", () => {
     tenant = new Tenant(berth, ns);
     await berth.install();
     await tenant.build();
-    await berth.apply(named("lasting", ["10.99.0.40-10.99.0.43"]));
+    await berth.apply(manualPool("lasting", ["10.99.0.40-10.99.0.43"]));
   }, 600_000);
 
   afterAll(async () => {
@@ -37,13 +37,13 @@ describe("address retention", () => {
 
   test("five restarts with two assigned and two pending Services change no address and keep the counters correct", async () => {
     const names = ["a", "b", "c", "d"];
-    await berth.apply(named("two", ["10.99.0.62/31"]));
-    for (const name of names.slice(0, 2)) await berth.apply(tenant.wish(name, "two"));
+    await berth.apply(manualPool("two", ["10.99.0.62/31"]));
+    for (const name of names.slice(0, 2)) await berth.apply(tenant.serviceManifest(name, "two"));
     for (const name of names.slice(0, 2)) await berth.holder(await tenant.address(name));
-    for (const name of names.slice(2)) await berth.apply(tenant.wish(name, "two"));
-    for (const name of names.slice(2)) await tenant.said(name, "PoolExhausted");
+    for (const name of names.slice(2)) await berth.apply(tenant.serviceManifest(name, "two"));
+    for (const name of names.slice(2)) await tenant.waitForReason(name, "PoolExhausted");
     const status = async () => Promise.all(names.map(async (name) => (await berth.service(name, ns)).status));
-    const before = { picture: await berth.picture(), status: await status() };
+    const before = { picture: await berth.snapshot(), status: await status() };
     for (let restart = 1; restart <= 5; restart += 1) {
       const pods = (await berth.pods("controller")).map((pod) => pod.metadata.name);
       await berth.kubectl("-n", berthNamespace, "delete", "pod", ...pods, "--wait=true", "--timeout=60s");
@@ -56,34 +56,38 @@ describe("address retention", () => {
       await lab.waitFor("the counters to be right again", undone, { timeoutMs: 60_000 });
     }
     await berth.ready();
-    expect({ picture: await berth.picture(), status: await status() }).toEqual(before);
+    expect({ picture: await berth.snapshot(), status: await status() }).toEqual(before);
   }, 240_000);
 
   test("shrinking or deleting a pool keeps and reports assigned addresses, and the recreated pool contains them again", async () => {
-    await berth.apply(named("lot", ["10.99.0.46/31"]), tenant.wish("kept", "lot"), tenant.wish("inside", "lot"));
+    await berth.apply(
+      manualPool("lot", ["10.99.0.46/31"]),
+      tenant.serviceManifest("kept", "lot"),
+      tenant.serviceManifest("inside", "lot"),
+    );
     const [kept, inside] = [await tenant.address("kept"), await tenant.address("inside")];
     await berth.holder(kept);
     await tenant.patch("ippool", "lot", { spec: { addresses: [`${inside}/32`] } });
-    await tenant.poolSays(
+    await tenant.waitForPoolCondition(
       "lot",
       "Retained",
       `OutsideSpec: ${kept} (${ns}/kept): retained until their Services are deleted`,
     );
     expect(await tenant.address("kept")).toBe(kept);
-    await berth.reached("c1", target(kept));
+    await berth.waitUntilReachable("c1", target(kept));
     const inPool = async () =>
       (await berth.vip(kept)).status?.conditions?.find(({ type }) => type === "InPool")?.status;
     expect(await lab.waitFor("InPool", inPool)).toBe("False");
     // A condition that the next server-side apply omits is removed.
     await tenant.remove("kept");
-    await tenant.poolSays("lot", "Retained", undefined);
+    await tenant.waitForPoolCondition("lot", "Retained", undefined);
     await berth.kubectl("delete", "ippool", "lot", "--timeout=20s");
-    await berth.apply(tenant.wish("late", "lot"));
-    expect(await tenant.said("late", "PoolNotFound")).toContain('IPPool "lot" not found');
+    await berth.apply(tenant.serviceManifest("late", "lot"));
+    expect(await tenant.waitForReason("late", "PoolNotFound")).toContain('IPPool "lot" not found');
     expect(await tenant.address("inside")).toBe(inside);
-    await tenant.serves(inside);
-    await berth.apply(named("lot", [`${inside}/32`]));
-    await tenant.said("late", "PoolExhausted");
+    await tenant.expectReachable(inside);
+    await berth.apply(manualPool("lot", [`${inside}/32`]));
+    await tenant.waitForReason("late", "PoolExhausted");
     const counted = async () => ((await tenant.poolObject("lot")).status?.assignedIPv4 === 1 ? true : undefined);
     await lab.waitFor("the pool to have its address again", counted);
     expect(await tenant.address("inside")).toBe(inside);
@@ -93,31 +97,35 @@ describe("address retention", () => {
 
   test("a pool that is edited to be invalid keeps its last valid spec, also after a leader change", async () => {
     const addresses = ["10.99.0.44/31"];
-    await berth.apply(named("typo", addresses), tenant.wish("before", "typo"));
+    await berth.apply(manualPool("typo", addresses), tenant.serviceManifest("before", "typo"));
     const before = await tenant.address("before");
     await tenant.patch("ippool", "typo", { spec: { addresses: ["fd00:99::9-fd00:99::1"] } });
-    await tenant.poolSays("typo", "Ready", "InvalidRange: spec.addresses[0]: ");
+    await tenant.waitForPoolCondition("typo", "Ready", "InvalidRange: spec.addresses[0]: ");
     const kept = async () => (await tenant.poolObject("typo")).status?.lastValidSpec;
     expect(await kept()).toMatchObject({ addresses, autoAssign: false });
     const pods = (await berth.pods("controller")).map((pod) => pod.metadata.name);
     await berth.kubectl("-n", berthNamespace, "delete", "pod", ...pods, "--wait=true", "--timeout=60s");
     await berth.ready();
-    await berth.apply(tenant.wish("after", "typo"));
+    await berth.apply(tenant.serviceManifest("after", "typo"));
     expect([before, await tenant.address("after")].sort()).toEqual(["10.99.0.44", "10.99.0.45"]);
     // The new leader has applied the status again, which must not drop its other fields.
-    await tenant.poolSays("typo", "Ready", "the last valid addresses remain in effect: 10.99.0.44-10.99.0.45");
+    await tenant.waitForPoolCondition(
+      "typo",
+      "Ready",
+      "the last valid addresses remain in effect: 10.99.0.44-10.99.0.45",
+    );
     expect(await kept()).toMatchObject({ addresses, autoAssign: false });
     await tenant.patch("ippool", "typo", { spec: { addresses } });
-    await tenant.poolSays("typo", "Ready", "Valid: ");
+    await tenant.waitForPoolCondition("typo", "Ready", "Valid: ");
     expect(await kept()).toBeUndefined();
     await tenant.remove("before", "after");
     await berth.kubectl("delete", "ippool", "typo", "--timeout=20s");
   }, 120_000);
 
   test("a Service without node ports is reachable, and is deleted at once even while no controller runs", async () => {
-    await berth.apply(tenant.wish("bare", "lasting", { spec: { allocateLoadBalancerNodePorts: false } }));
+    await berth.apply(tenant.serviceManifest("bare", "lasting", { spec: { allocateLoadBalancerNodePorts: false } }));
     const address = await tenant.address("bare");
-    await tenant.serves(address);
+    await tenant.expectReachable(address);
     expect(await berth.kubectl("-n", ns, "get", "service", "bare", "-o", "jsonpath={.spec.ports[*].nodePort}")).toBe(
       "",
     );
@@ -131,11 +139,11 @@ describe("address retention", () => {
     expect((await berth.vip(address)).spec.services.map(({ name }) => name)).toEqual(["bare"]);
     await Promise.all(controllers.map((pod) => lab.thaw(pod)));
     await tenant.free(address);
-    expect(await berth.answerers(address)).toEqual([]);
+    expect(await berth.replyingMacs(address)).toEqual([]);
   });
 
   test("reverts changes that others make to Berth's objects", async () => {
-    await berth.apply(tenant.wish("firm", "lasting"));
+    await berth.apply(tenant.serviceManifest("firm", "lasting"));
     const address = await tenant.address("firm");
     await berth.holder(address);
     const { metadata } = await berth.vip(address);
@@ -158,7 +166,7 @@ describe("address retention", () => {
     const again = async () => ((await berth.vip(address)).metadata.uid === metadata.uid ? undefined : true);
     await lab.waitFor("the VirtualIP to come again", again, { timeoutMs: 20_000 });
     expect(await tenant.address("firm")).toBe(address);
-    await tenant.serves(address);
+    await tenant.expectReachable(address);
   });
 
   test("the API server rejects a patch or deletion with a stale precondition in the form that the controller expects", async () => {

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
 import { measureMass } from "../bench/mass.ts";
-import { brokenPromises, worstOf } from "../bench/matrix/promises.ts";
+import { violatedGuarantees, worstOf } from "../bench/matrix/promises.ts";
 import { MASS, rows } from "../bench/matrix/rows.ts";
 import { runRow } from "../bench/matrix/run.ts";
-import { Stage } from "../bench/matrix/stage.ts";
+import { MatrixFixture } from "../bench/matrix/stage.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth } from "./berth.ts";
 
@@ -11,21 +11,21 @@ import { Berth } from "./berth.ts";
  * Runs each row of the fault matrix once: all rows, or those named in BERTH_LAB_ROWS. It checks only the limits that
  * must hold on a loaded machine; docs/announcing.md has the real timings.
  */
-const asked = process.env["BERTH_LAB_ROWS"] ?? "";
-const wanted = asked === "" ? [...rows.map(({ name }) => name), MASS] : asked.split(",");
+const requestedRows = process.env["BERTH_LAB_ROWS"] ?? "";
+const wanted = requestedRows === "" ? [...rows.map(({ name }) => name), MASS] : requestedRows.split(",");
 
 const MASS_GENEROUS_MS = 6_000;
 
 describe("the fault matrix", () => {
   let shared: SharedLab;
   let berth: Berth;
-  let stage: Stage;
+  let stage: MatrixFixture;
 
   beforeAll(async () => {
     shared = await withLab();
     berth = new Berth(shared.lab);
     await berth.install();
-    stage = new Stage(berth);
+    stage = new MatrixFixture(berth);
     await stage.build();
   }, 600_000);
 
@@ -44,7 +44,7 @@ describe("the fault matrix", () => {
     console.log(
       `${name}: ${Math.round(outageMs)} ms (UDP ${Math.round(udpMs)}), ${lost} lost, ${cut} cut, ${result.moved.length} moved, ${result.verdicts} verdicts${also.join("")}`,
     );
-    expect(brokenPromises(row.promised, result)).toEqual([]);
+    expect(violatedGuarantees(row.promised, result)).toEqual([]);
   }
 
   async function tryMass(): Promise<void> {

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test } from "@jest/globals";
 import { archivePath, root } from "../../scripts/image/names.ts";
 import type { Lab } from "../lab/lab.ts";
 import { type Metallb, prepareMetallb } from "../lab/metallb.ts";
-import { must } from "../lab/run.ts";
+import { runOrThrow } from "../lab/run.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, manifestPath, target } from "./berth.ts";
 import type { ServiceOptions } from "./manifests.ts";
@@ -56,9 +56,9 @@ beforeAll(async () => {
     await berth.kubectl("-n", THEIRS, "rollout", "status", program, "--timeout=180s");
   await lab.waitFor("MetalLB's webhook", () => berth.apply(...CONFIGURATION).then(() => true), { timeoutMs: 120_000 });
   // Deleting this Service leaves a gap in the pool, so allocating from scratch would give different addresses.
-  await berth.apply(tenant.wish("gone"));
+  await berth.apply(tenant.serviceManifest("gone"));
   await tenant.address("gone");
-  await berth.apply(...names.map((name) => tenant.wish(name, undefined, SERVICES[name])));
+  await berth.apply(...names.map((name) => tenant.serviceManifest(name, undefined, SERVICES[name])));
   await addresses();
   await tenant.remove("gone");
 }, 1_500_000);
@@ -74,34 +74,34 @@ const addresses = () => Promise.all(names.map((name) => tenant.addresses(name, n
 
 async function followThePage(): Promise<void> {
   const cli = [process.execPath, join(root, "cli/main.ts"), "--kubeconfig", lab.kubeconfigPath];
-  const pools = await must([...cli, "import", "metallb"]);
+  const pools = await runOrThrow([...cli, "import", "metallb"]);
   const page = await readFile(join(root, "docs/migrating.md"), "utf8");
   const section = page.split("\n## ").find((text) => text.startsWith("From MetalLB")) ?? "";
   for (const command of section.match(/(?<=^ {4}kubectl ).*/gm) ?? []) {
     const args = command.replace("pools.yaml", "-").split(" ");
-    await must([lab.kubectlPath, ...args], { cwd: root, input: pools, timeoutMs: 180_000 });
+    await runOrThrow([lab.kubectlPath, ...args], { cwd: root, input: pools, timeoutMs: 180_000 });
   }
 }
 
 test("every Service keeps its addresses throughout, and in the end only Berth announces them", async () => {
   const before = await addresses();
   const all = [...new Set(before.flat())];
-  for (const address of all) await berth.reached("c1", target(address));
+  for (const address of all) await berth.waitUntilReachable("c1", target(address));
   const watches = names.map((name) => tenant.watchAddresses(name));
   try {
     await followThePage();
     await berth.ready();
     await berth.kubectl("delete", "-f", metallb.manifest, "--ignore-not-found", "--timeout=120s");
-    await tenant.serves(...all);
+    await tenant.expectReachable(...all);
   } finally {
     await Promise.all(watches.map((watch) => watch.stop()));
   }
   expect(watches.map(({ lines }) => [...new Set(lines)])).toEqual(before.map((own) => [own.join(" ")]));
   for (const address of all)
-    expect(await berth.answerers(address, "c2", 1)).toEqual([lab.node(await berth.holder(address)).mac]);
+    expect(await berth.replyingMacs(address, "c2", 1)).toEqual([lab.node(await berth.holder(address)).mac]);
 }, 600_000);
 
 test("a new Service gets a free address of the imported pool", async () => {
-  await berth.apply(tenant.wish("new"));
+  await berth.apply(tenant.serviceManifest("new"));
   expect(await tenant.address("new")).toBe("10.99.0.160");
 }, 60_000);

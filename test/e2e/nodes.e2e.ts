@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
 import type { Lab } from "../lab/lab.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
-import { type Connecting, failuresOf } from "../lab/spawned.ts";
+import { type ConnectClient, failuresOf } from "../lab/spawned.ts";
 import { Berth, berthNamespace, target, type VipObject } from "./berth.ts";
 import { backend, namespace, pool, service } from "./manifests.ts";
 
@@ -42,7 +42,7 @@ describe("which node announces", () => {
   let lab: Lab;
   let berth: Berth;
   const addressOf = new Map<string, string>();
-  const clients = new Map<Item, Connecting>();
+  const clients = new Map<Item, ConnectClient>();
 
   beforeAll(async () => {
     shared = await withLab();
@@ -70,7 +70,7 @@ describe("which node announces", () => {
     }
     await network("n2", { $patch: "delete" });
     await berth.install();
-    await berth.leave(ns);
+    await berth.deleteNamespace(ns);
     await berth.kubectl("delete", "ippool", ...items, "plain");
     await shared.release();
   }, 300_000);
@@ -112,7 +112,7 @@ describe("which node announces", () => {
   }
 
   async function onWire(address: string, node: string): Promise<void> {
-    expect(await berth.answerers(address)).toEqual([lab.node(node).mac]);
+    expect(await berth.replyingMacs(address)).toEqual([lab.node(node).mac]);
   }
 
   /** Waits until the address has left its preferred node, both in the record and on the network. */
@@ -135,7 +135,7 @@ describe("which node announces", () => {
    * Checks that no new connection failed to open. One that is open at the moment of a move is reset or stalls, like any
    * stream.
    */
-  async function noneLost(client: Connecting | undefined): Promise<void> {
+  async function noneLost(client: ConnectClient | undefined): Promise<void> {
     await client?.untilOk(10);
     const { errors = { client: 0 }, gaps = [] } = (await client?.finish()) ?? {};
     const { cut, lost } = failuresOf({ errors });
@@ -150,7 +150,7 @@ describe("which node announces", () => {
     await preferredHolds("item-46", "n2");
     const reached = async (item: Item): Promise<void> => {
       await onWire(where(item), (await record(item)).node);
-      await berth.reached("c1", target(where(item)));
+      await berth.waitUntilReachable("c1", target(where(item)));
     };
     await Promise.all((["item-44", "item-45", "item-46"] as const).map(reached));
   });
@@ -183,7 +183,7 @@ describe("which node announces", () => {
 
   async function usedOn(item: Item, preferred: string): Promise<void> {
     await preferredHolds(item, preferred);
-    await berth.reached("c1", target(where(item)));
+    await berth.waitUntilReachable("c1", target(where(item)));
     const client = lab.connect("c1", target(where(item)), { everyMs: 50 });
     clients.set(item, client);
     await client.untilOk(5);
@@ -229,7 +229,7 @@ describe("which node announces", () => {
     // The pods run on n1 and n3; the selector matches n2 and n3.
     expect(await berth.holder(where("item-38"))).toBe("n3");
     await onWire(where("item-38"), "n3");
-    await berth.reached("c1", target(where("item-38")));
+    await berth.waitUntilReachable("c1", target(where("item-38")));
   });
 
   test("with policy Local and a pod on every node, only the holder's pod gets traffic", async () => {
@@ -237,7 +237,7 @@ describe("which node announces", () => {
     const address = await berth.address("web", ns);
     const node = await berth.holder(address);
     await onWire(address, node);
-    await berth.reached("c1", target(address));
+    await berth.waitUntilReachable("c1", target(address));
     const client = lab.connect("c1", target(address));
     await client.untilOk(30);
     expect(Object.keys((await client.finish()).nodes)).toEqual([node]);
@@ -260,7 +260,7 @@ describe("which node announces", () => {
         [88, "n2"],
         [8080, "n3"],
       ] as const) {
-        await berth.reached("c1", target(address, port));
+        await berth.waitUntilReachable("c1", target(address, port));
         const client = lab.connect("c1", target(address, port));
         await client.untilOk(5);
         expect(Object.keys((await client.finish()).nodes)).toEqual([node]);
@@ -287,7 +287,7 @@ describe("which node announces", () => {
     await berth.apply(service("excluded", { namespace: ns, app: "web", annotations: { "berth.dev/pool": "plain" } }));
     for (const address of [await berth.address("excluded", ns), where("item-45")]) {
       await onWire(address, await berth.holder(address));
-      await berth.reached("c1", target(address));
+      await berth.waitUntilReachable("c1", target(address));
     }
   });
 });

@@ -3,7 +3,7 @@ import type { Lab } from "../lab/lab.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, berthNamespace, target } from "./berth.ts";
 import { backend, namespace, pool, service } from "./manifests.ts";
-import { undisturbed } from "./undisturbed.ts";
+import { expectNoDisruption } from "./undisturbed.ts";
 
 /** Restarts, updates and outages that must not move an address or disrupt its traffic. */
 
@@ -33,19 +33,19 @@ describe("no address moves", () => {
     addresses = each.flat();
     for (const address of addresses) {
       await berth.holder(address);
-      await berth.reached("c1", target(address));
+      await berth.waitUntilReachable("c1", target(address));
     }
   }, 600_000);
 
   afterAll(async () => {
     // After the outages, a kubelet may be slow to learn that it has a pod to stop.
-    await berth.leave(ns);
+    await berth.deleteNamespace(ns);
     await berth.kubectl("delete", "ippool", "nothing-moves");
     await shared.release();
   }, 240_000);
 
   const disturbed = (name: string, fault: () => Promise<void>): Promise<void> =>
-    undisturbed({ berth, ns, annotations, addresses }, name, fault);
+    expectNoDisruption({ berth, ns, annotations, addresses }, name, fault);
 
   test("when both controllers are restarted", async () => {
     await disturbed("after-controllers", async () => {

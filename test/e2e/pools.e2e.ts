@@ -22,7 +22,7 @@ describe("allocating and releasing addresses", () => {
   }, 600_000);
 
   afterAll(async () => {
-    await berth.leave(ns);
+    await berth.deleteNamespace(ns);
     await berth.kubectl("delete", "ippool", "--all");
     await shared.release();
   }, 180_000);
@@ -58,10 +58,10 @@ describe("allocating and releasing addresses", () => {
     expect(event.message).toContain(swapped);
     const described = await berth.kubectl("describe", "ippool", "small");
     expect(described).toMatch(/Warning\s+InvalidRange/);
-    await new Tenant(berth, ns).poolSays("small", "Ready", "InvalidRange: spec.addresses[1]: ");
+    await new Tenant(berth, ns).waitForPoolCondition("small", "Ready", "InvalidRange: spec.addresses[1]: ");
     expect(await berth.address("first", ns)).toBe("10.99.0.230");
     const holder = await berth.holder("10.99.0.230");
-    expect(await berth.answerers("10.99.0.230")).toEqual([lab.node(holder).mac]);
+    expect(await berth.replyingMacs("10.99.0.230")).toEqual([lab.node(holder).mac]);
     await berth.apply(pool("small", ["10.99.0.230/31"], { autoAssign: false }));
     await berth.kubectl("wait", "ippool", "small", "--for=condition=Ready", "--timeout=30s");
   });
@@ -85,11 +85,11 @@ describe("allocating and releasing addresses", () => {
     const free = async () =>
       (await berth.vips()).some(({ spec }) => spec.address === "10.99.0.230") ? undefined : true;
     await lab.waitFor("the address to be free", free);
-    expect(await berth.answerers("10.99.0.230")).toEqual([]);
+    expect(await berth.replyingMacs("10.99.0.230")).toEqual([]);
     await berth.kubectl("-n", ns, "patch", "service", "first", "-p", '{"spec":{"type":"LoadBalancer"}}');
     const address = await berth.address("first", ns);
     const node = await berth.holder(address);
-    expect(await berth.answerers(address)).toEqual([lab.node(node).mac]);
+    expect(await berth.replyingMacs(address)).toEqual([lab.node(node).mac]);
   });
 
   test("deleting a namespace releases its addresses", async () => {
@@ -110,7 +110,7 @@ describe("allocating and releasing addresses", () => {
     const free = async () =>
       (await berth.vips()).some(({ spec }) => addresses.includes(spec.address)) ? undefined : true;
     await lab.waitFor("all its addresses to be free", free);
-    for (const address of addresses) expect(await berth.answerers(address, "c1", 1)).toEqual([]);
+    for (const address of addresses) expect(await berth.replyingMacs(address, "c1", 1)).toEqual([]);
   }, 180_000);
 
   test("Services created at the same time never share an address, even across a leader change", async () => {

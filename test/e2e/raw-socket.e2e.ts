@@ -19,7 +19,7 @@ describe("raw-socket", () => {
   const pingOnce = join(sourceDir, "../speaker/wire/ping-once.ts");
 
   test("pings a lab client over both families, and reports a missing reply", async () => {
-    const { ipv4, ipv6 } = lab.station("c1");
+    const { ipv4, ipv6 } = lab.host("c1");
     const argv = [process.execPath, pingOnce, ipv4, ipv6, "10.99.0.99"];
     const { code, stdout, stderr } = await lab.exec("n1", argv, { timeoutMs: 30_000 });
     expect({ code, stderr }).toEqual({ code: 0, stderr: "" });

@@ -10,7 +10,7 @@ import { useCrossTools } from "../lab/cross-tools.ts";
 import type { Lab } from "../lab/lab.ts";
 import { nodePaths } from "../lab/paths.ts";
 import { Registry, registryHost } from "../lab/registry.ts";
-import { must } from "../lab/run.ts";
+import { runOrThrow } from "../lab/run.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, berthNamespace, manifestPath, target } from "./berth.ts";
 import { backend, namespace, pool, service } from "./manifests.ts";
@@ -40,7 +40,7 @@ describe("a release", () => {
   }
 
   const ctr = (node: string, ...args: readonly string[]): Promise<string> =>
-    must(["ctr", "--address", nodePaths(node).socket, ...args], { timeoutMs: 180_000 });
+    runOrThrow(["ctr", "--address", nodePaths(node).socket, ...args], { timeoutMs: 180_000 });
 
   const onEveryNode = (act: (node: string) => Promise<unknown>): Promise<unknown> =>
     Promise.all(lab.nodes.map(({ name }) => act(name)));
@@ -76,7 +76,7 @@ describe("a release", () => {
     await registry?.stop();
     rmSync(dist, { recursive: true });
     await berth.install();
-    await berth.leave(ns);
+    await berth.deleteNamespace(ns);
     await shared.release();
   }, 300_000);
 
@@ -97,7 +97,7 @@ describe("a release", () => {
     await berth.apply(addresses, service("web", { namespace: ns, annotations }));
     const address = await berth.address("web", ns);
     await berth.holder(address);
-    await berth.reached("c1", target(address));
+    await berth.waitUntilReachable("c1", target(address));
     await berth.kubectl("-n", ns, "delete", "service", "web");
     await uninstall(manifest);
     await onEveryNode(forget);

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from "@jest/globals";
 import type { Lab } from "../lab/lab.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, berthNamespace, manifestPath } from "./berth.ts";
-import { named, Tenant } from "./tenant.ts";
+import { manualPool, Tenant } from "./tenant.ts";
 
 const CONTROLLER = ["-n", berthNamespace, "deployment/berth-controller"];
 
@@ -40,37 +40,37 @@ async function withAddresses(host: string, addresses: readonly string[], run: ()
 }
 
 test("a pool that holds only a node's address is never Ready", async () => {
-  await berth.apply(named("node", [lab.node("n1").ipv4]));
+  await berth.apply(manualPool("node", [lab.node("n1").ipv4]));
   const waited = await lab.kubectl(["wait", "ippool/node", "--for=condition=Ready", "--timeout=3s"]);
   expect(waited.stderr).toContain("timed out");
-  await user.poolSays("node", "Ready", "Empty");
+  await user.waitForPoolCondition("node", "Ready", "Empty");
 });
 
 test("a pool in the Service CIDR allocates nothing", async () => {
-  await berth.apply(named("services", ["10.96.0.1"]), user.wish("ingress", "services"));
-  await user.poolSays("services", "Ready", "ServiceCIDROverlap");
-  expect(await user.said("ingress", "PoolExhausted")).toContain("ServiceCIDR kubernetes");
+  await berth.apply(manualPool("services", ["10.96.0.1"]), user.serviceManifest("ingress", "services"));
+  await user.waitForPoolCondition("services", "Ready", "ServiceCIDROverlap");
+  expect(await user.waitForReason("ingress", "PoolExhausted")).toContain("ServiceCIDR kubernetes");
 });
 
 test("a waiting Service does not get the gateway", async () => {
-  await berth.apply(user.wish("routed", "router"), named("router", ["10.99.0.1", "10.99.0.130"]));
+  await berth.apply(user.serviceManifest("routed", "router"), manualPool("router", ["10.99.0.1", "10.99.0.130"]));
   expect(await user.address("routed")).toBe("10.99.0.130");
-  await user.poolSays("router", "Ready", "10.99.0.1 (a gateway of node n1)");
+  await user.waitForPoolCondition("router", "Ready", "10.99.0.1 (a gateway of node n1)");
 });
 
 test("a Service gets a free address beside a host that has the pool's first four", async () => {
   await withAddresses("c2", ["10.99.0.60", "10.99.0.61", "10.99.0.62", "10.99.0.63"], async () => {
-    await berth.apply(named("twice", ["10.99.0.60-10.99.0.79"]), user.wish("second", "twice"));
+    await berth.apply(manualPool("twice", ["10.99.0.60-10.99.0.79"]), user.serviceManifest("second", "twice"));
     await lab.waitFor(
       "the first free address",
       async () => (await user.address("second")) === "10.99.0.64" || undefined,
     );
-    await user.serves("10.99.0.64");
+    await user.expectReachable("10.99.0.64");
   });
 });
 
 test("a node without a pod that takes the address is a conflict under policy Local", async () => {
-  await berth.apply(named("local", ["10.99.0.120"]), user.wish("local", "local", { policy: "Local" }));
+  await berth.apply(manualPool("local", ["10.99.0.120"]), user.serviceManifest("local", "local", { policy: "Local" }));
   await berth.holder(await user.address("local"));
   await withAddresses("n1", ["10.99.0.120"], async () => {
     await berth.kubectl("wait", "virtualip/10.99.0.120", "--for=condition=Conflict", "--timeout=30s");
@@ -89,8 +89,8 @@ test("a controller that may not read ServiceCIDRs works, and still avoids Cluste
   await user.patch("clusterrole", "berth-controller", { rules });
   await berth.kubectl("rollout", "restart", ...CONTROLLER);
   await berth.ready();
-  await berth.apply(named("services", ["10.96.0.1"]), user.wish("ingress", "services"));
-  await user.poolSays("services", "Ready", "10.96.0.1 (the ClusterIP of Service default/kubernetes)");
+  await berth.apply(manualPool("services", ["10.96.0.1"]), user.serviceManifest("ingress", "services"));
+  await user.waitForPoolCondition("services", "Ready", "10.96.0.1 (the ClusterIP of Service default/kubernetes)");
   expect(await berth.ingress("ingress", user.ns)).toEqual([]);
 }, 180_000);
 
@@ -104,8 +104,8 @@ test("with probing turned off, only assigned addresses are probed", async () => 
   });
   const capture = await lab.capture("c1%eth0", "arp");
   try {
-    await berth.apply(named("quiet", ["10.99.0.140-10.99.0.149"]), user.wish("quiet", "quiet"));
-    await user.serves(await user.address("quiet"));
+    await berth.apply(manualPool("quiet", ["10.99.0.140-10.99.0.149"]), user.serviceManifest("quiet", "quiet"));
+    await user.expectReachable(await user.address("quiet"));
     // Probes would start with the next renewal of the controller's Lease, within two seconds.
     await sleep(4_000);
   } finally {

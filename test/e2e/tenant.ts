@@ -16,7 +16,7 @@ export interface PoolObject {
 }
 
 /** A pool with autoAssign off, which only Services that name it can use. */
-export function named(name: string, addresses: readonly string[], spec: object = {}): object {
+export function manualPool(name: string, addresses: readonly string[], spec: object = {}): object {
   return pool(name, addresses, { autoAssign: false, ...spec });
 }
 
@@ -42,7 +42,7 @@ export class Tenant {
 
   /** Deletes everything that was created, and every pool in the lab. */
   async clear(): Promise<void> {
-    await this.berth.leave(this.ns);
+    await this.berth.deleteNamespace(this.ns);
     await this.berth.kubectl("delete", "ippool", "--all", "--timeout=30s");
   }
 
@@ -55,16 +55,16 @@ export class Tenant {
   }
 
   /** Waits until each address has a holder, is announced and is reachable from the client. */
-  async serves(...addresses: readonly string[]): Promise<void> {
+  async expectReachable(...addresses: readonly string[]): Promise<void> {
     const one = async (address: string): Promise<void> => {
       await this.berth.holder(address);
-      await this.berth.reached("c1", target(address));
+      await this.berth.waitUntilReachable("c1", target(address));
     };
     await Promise.all(addresses.map(one));
   }
 
   /** Returns a Service for the "web" pods that requests the pool `from`, if one is given. */
-  wish(name: string, from?: string, options: ServiceOptions = {}): object {
+  serviceManifest(name: string, from?: string, options: ServiceOptions = {}): object {
     const annotations = { ...(from === undefined ? {} : { "berth.dev/pool": from }), ...options.annotations };
     return service(name, { app: "web", namespace: this.ns, ...options, annotations });
   }
@@ -82,7 +82,7 @@ export class Tenant {
   }
 
   /** Waits until the Service's condition has this reason, and returns its message. */
-  async said(name: string, reason: string): Promise<string> {
+  async waitForReason(name: string, reason: string): Promise<string> {
     const probe = async (): Promise<string | undefined> => {
       const { conditions = [] } = (await this.berth.service(name, this.ns)).status;
       return conditions.find((one) => one.type === ASSIGNED && one.reason === reason)?.message;
@@ -95,7 +95,7 @@ export class Tenant {
   }
 
   /** Waits until the pool's condition contains `text` or, if that is undefined, is absent. */
-  async poolSays(name: string, type: string, text: string | undefined): Promise<void> {
+  async waitForPoolCondition(name: string, type: string, text: string | undefined): Promise<void> {
     const probe = async (): Promise<true | undefined> => {
       const found = (await this.poolObject(name)).status?.conditions?.find((one) => one.type === type);
       const is = text === undefined ? found === undefined : `${found?.reason}: ${found?.message}`.includes(text);
@@ -128,7 +128,7 @@ export class Tenant {
 
   /** Returns the nodes whose pods reply at this address and port. */
   async nodesBehind(address: string, port: number): Promise<readonly string[]> {
-    await this.berth.reached("c1", target(address, port));
+    await this.berth.waitUntilReachable("c1", target(address, port));
     const client = this.#lab.connect("c1", target(address, port));
     await client.untilOk(5);
     return Object.keys((await client.finish()).nodes);

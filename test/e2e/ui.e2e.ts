@@ -9,7 +9,7 @@ import { sourceDir } from "../lab/paths.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Spawned } from "../lab/spawned.ts";
 import { Berth, berthNamespace } from "./berth.ts";
-import { named, Tenant } from "./tenant.ts";
+import { manualPool, Tenant } from "./tenant.ts";
 
 const ns = "ui";
 const program = `${sourceDir}../../cli/main.ts`;
@@ -28,7 +28,7 @@ beforeAll(async () => {
   tenant = new Tenant(berth, ns);
   await berth.install();
   await tenant.build();
-  await berth.apply(named("small", ["10.99.0.44/31"]), tenant.wish("web", "small"));
+  await berth.apply(manualPool("small", ["10.99.0.44/31"]), tenant.serviceManifest("web", "small"));
   browser = await Chromium.start();
 }, 900_000);
 

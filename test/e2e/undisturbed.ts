@@ -3,7 +3,7 @@ import { expect } from "@jest/globals";
 import { type Berth, target } from "./berth.ts";
 import { service } from "./manifests.ts";
 
-export interface Users {
+export interface TrafficTargets {
   readonly berth: Berth;
   readonly ns: string;
   /**
@@ -19,13 +19,13 @@ export interface Users {
  * or be reset, and Berth must still work afterwards.
  * @param name the name of the Service that is created afterwards
  */
-export async function undisturbed(
-  { berth, ns, annotations, addresses }: Users,
+export async function expectNoDisruption(
+  { berth, ns, annotations, addresses }: TrafficTargets,
   name: string,
   fault: () => Promise<void>,
 ): Promise<void> {
   const { lab } = berth;
-  const before = await berth.picture();
+  const before = await berth.snapshot();
   const fresh = addresses.map((address) => lab.connect("c1", target(address), { everyMs: 50 }));
   const streams = addresses.map((address) =>
     lab.connect("c2", target(address, 9000), { mode: "stream", everyMs: 100 }),
@@ -43,5 +43,5 @@ export async function undisturbed(
   await berth.kubectl("-n", ns, "delete", "service", name, "--wait=true", "--timeout=60s");
   const gone = async () => ((await berth.vips()).length === addresses.length ? true : undefined);
   await lab.waitFor("the extra address to be free again", gone);
-  expect(await berth.picture()).toEqual(before);
+  expect(await berth.snapshot()).toEqual(before);
 }

@@ -2,15 +2,15 @@ import { readFile } from "node:fs/promises";
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
 import type { Lab } from "../lab/lab.ts";
 import { sourceDir } from "../lab/paths.ts";
-import { must } from "../lab/run.ts";
+import { runOrThrow } from "../lab/run.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, berthNamespace, manifestPath, target } from "./berth.ts";
-import { named, Tenant } from "./tenant.ts";
+import { manualPool, Tenant } from "./tenant.ts";
 
 /** Tests that Berth can be uninstalled with one command at any time, as docs/install.md says. */
 
 const NAMESPACES = ["leaving-shop", "leaving-blog"] as const;
-const POOL = named("leaving", ["10.99.0.72-10.99.0.79"]);
+const POOL = manualPool("leaving", ["10.99.0.72-10.99.0.79"]);
 
 describe("removing Berth", () => {
   let shared: SharedLab;
@@ -45,7 +45,8 @@ describe("removing Berth", () => {
   }
 
   test("uninstalls with one command while addresses are in use and no controller runs, and a reinstall keeps every address", async () => {
-    for (const name of ["a", "b", "c"]) await berth.apply(shop.wish(name, "leaving"), blog.wish(name, "leaving"));
+    for (const name of ["a", "b", "c"])
+      await berth.apply(shop.serviceManifest(name, "leaving"), blog.serviceManifest(name, "leaving"));
     // Free the lowest address once all Services have theirs, so that any fresh allocation would pick it.
     await Promise.all([shop, blog].flatMap((tenant) => ["a", "b", "c"].map((name) => tenant.address(name))));
     const gap = await shop.address("a");
@@ -53,7 +54,7 @@ describe("removing Berth", () => {
     await shop.free(gap);
     const had = async () => Promise.all(["b", "c"].map((name) => shop.address(name)));
     const before = await had();
-    await shop.serves(...before);
+    await shop.expectReachable(...before);
     const client = lab.connect("c1", target(before[0] ?? ""));
     await client.untilOk(20);
     await berth.kubectl("-n", berthNamespace, "scale", "deployment/berth-controller", "--replicas=0");
@@ -62,12 +63,12 @@ describe("removing Berth", () => {
 
     expect(await remove()).toBeLessThan(60);
     await client.finish();
-    for (const address of before) expect(await berth.answerers(address)).toEqual([]);
+    for (const address of before) expect(await berth.replyingMacs(address)).toEqual([]);
     await berth.kubectl("delete", "namespace", blog.ns, "--wait=true", "--timeout=60s");
 
     await berth.install();
     await berth.apply(POOL);
-    await shop.serves(...before);
+    await shop.expectReachable(...before);
     expect(await had()).toEqual(before);
   }, 400_000);
 
@@ -81,7 +82,7 @@ describe("removing Berth", () => {
     await berth.kubectl("delete", "-f", manifestPath, "--ignore-not-found", "--timeout=60s");
     await berth.install();
     await berth.apply(POOL);
-    await shop.serves(before);
+    await shop.expectReachable(before);
     expect(await shop.address("b")).toBe(before);
   }, 400_000);
 
@@ -91,11 +92,11 @@ describe("removing Berth", () => {
     const page = await readFile(`${sourceDir}../../docs/install.md`, "utf8");
     const command = /^ {4}(kubectl get svc -A -o go-template=.*\n.*)$/m.exec(page)?.[1] ?? "";
     const kubectl = `kubectl() { '${lab.kubectlPath}' "$@"; }`;
-    await must(["sh", "-c", `${kubectl}\n${command}`], { timeoutMs: 60_000 });
+    await runOrThrow(["sh", "-c", `${kubectl}\n${command}`], { timeoutMs: 60_000 });
     expect(await berth.ingress("b", shop.ns)).toEqual([]);
     await berth.install();
     await berth.apply(POOL);
-    await shop.serves(before);
+    await shop.expectReachable(before);
     expect(await shop.address("b")).toBe(before);
   }, 400_000);
 });

@@ -6,7 +6,7 @@ import { RELEASED_COMMITS, type Release, releasedBerth } from "../lab/released.t
 import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, berthNamespace, manifestPath, target } from "./berth.ts";
 import { backend, namespace, pool, service } from "./manifests.ts";
-import { undisturbed } from "./undisturbed.ts";
+import { expectNoDisruption } from "./undisturbed.ts";
 
 /** Updates a cluster whose Services got their addresses from a released version. */
 
@@ -25,7 +25,7 @@ describe.each(RELEASED_COMMITS)("an update from %s", (commit) => {
   }
 
   const during = (name: string, change: () => Promise<void>): Promise<void> =>
-    undisturbed({ berth, ns, annotations, addresses }, name, change);
+    expectNoDisruption({ berth, ns, annotations, addresses }, name, change);
 
   beforeAll(async () => {
     released = await releasedBerth(commit);
@@ -56,12 +56,12 @@ describe.each(RELEASED_COMMITS)("an update from %s", (commit) => {
     expect(addresses).toHaveLength(4);
     for (const address of addresses) {
       await berth.holder(address);
-      await berth.reached("c1", target(address));
+      await berth.waitUntilReachable("c1", target(address));
     }
   }, 1_500_000);
 
   afterAll(async () => {
-    await berth.leave(ns);
+    await berth.deleteNamespace(ns);
     await berth.kubectl("delete", "ippool", ns);
     if (commit === RELEASED_COMMITS.at(-1)) await berth.install();
     await shared.release();

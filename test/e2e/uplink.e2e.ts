@@ -41,7 +41,7 @@ describe("the uplink check", () => {
     await berth.rollout("web", ns);
     address = await berth.address("web", ns);
     await berth.holder(address);
-    await berth.reached("c1", target(address));
+    await berth.waitUntilReachable("c1", target(address));
     for (const { name } of lab.nodes) {
       const known = async () => ((await metric(name, "berth_speaker_uplinks_known")) === 1 ? true : undefined);
       await lab.waitFor(`the gateway to answer ${name}`, known, { timeoutMs: 30_000 });
@@ -50,7 +50,7 @@ describe("the uplink check", () => {
 
   afterAll(async () => {
     for (const { name } of lab.nodes) await mend(name);
-    await berth.leave(ns);
+    await berth.deleteNamespace(ns);
     await berth.kubectl("delete", "ippool", ns);
     await setCheck("BERTH_UPLINK_CHECK-");
     await shared.release();
@@ -103,7 +103,7 @@ describe("the uplink check", () => {
   });
 
   test("no address moves when every node loses the router", async () => {
-    const before = await berth.picture();
+    const before = await berth.snapshot();
     await Promise.all(lab.nodes.map(({ name }) => breakUplink(name)));
     const all = async () => {
       const lost = await Promise.all(lab.nodes.map(({ name }) => lostBy(name)));
@@ -112,6 +112,6 @@ describe("the uplink check", () => {
     await lab.waitFor("every uplink to be lost", all, { timeoutMs: 60_000 });
     // Longer than a holder waits before it hands over.
     await new Promise((resolve) => setTimeout(resolve, 8_000));
-    expect(await berth.picture()).toEqual(before);
+    expect(await berth.snapshot()).toEqual(before);
   });
 });

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
 import { hasData, Prometheus } from "../deploy/prometheus.ts";
-import { filledIn, queries, rules } from "../deploy/watch.ts";
+import { expandVariables, queries, rules } from "../deploy/watch.ts";
 import type { Lab } from "../lab/lab.ts";
 import { outsideLink } from "../lab/plan.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
@@ -50,7 +50,7 @@ describe("monitoring", () => {
   afterAll(async () => {
     await prometheus.stop();
     await lab.heal();
-    await berth.leave(ns);
+    await berth.deleteNamespace(ns);
     await berth.kubectl("delete", "ippool", ns);
     await shared.release();
   }, 240_000);
@@ -60,7 +60,7 @@ describe("monitoring", () => {
    * updates its frame counters.
    */
   async function isAnswered(expr: string): Promise<boolean> {
-    return hasData(await prometheus.range(filledIn(expr, "10s"), (Date.now() - startedAt) / 1_000));
+    return hasData(await prometheus.range(expandVariables(expr, "10s"), (Date.now() - startedAt) / 1_000));
   }
 
   test("after the holder's cable is pulled, every panel has data and the alert gives the reason for the move", async () => {
@@ -73,14 +73,14 @@ describe("monitoring", () => {
     await berth.rollout("web", ns);
     const address = await berth.address("web", ns);
     const before = await berth.holder(address);
-    await berth.reached("c1", target(address));
+    await berth.waitUntilReachable("c1", target(address));
     // The failure detector does not evaluate a holder that has only just started.
     await new Promise((resolve) => setTimeout(resolve, 5_000));
     await lab.pullCable(before);
     const after = await berth.holder(address, (node) => node !== before);
     expect((await berth.vip(address)).status?.holder?.reason).toBe("holder-unreachable");
     // The old holder's reply counters can no longer be scraped, so make the new holder reply.
-    expect(await berth.answerers(address)).toEqual([lab.node(after).mac]);
+    expect(await berth.replyingMacs(address)).toEqual([lab.node(after).mac]);
 
     const told = async () => ((await prometheus.firing()).includes("BerthFailover") ? true : undefined);
     await lab.waitFor("the alert about the failover", told, { timeoutMs: 60_000 });

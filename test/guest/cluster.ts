@@ -14,7 +14,7 @@ import { controlPlanePrograms } from "../lab/control-plane.ts";
 import { createCredentials } from "../lab/credentials.ts";
 import { ensurePackages } from "../lab/packages.ts";
 import { outsideLink } from "../lab/plan.ts";
-import { inNamespace, must, waitFor } from "../lab/run.ts";
+import { inNamespace, runOrThrow, waitFor } from "../lab/run.ts";
 import type { Spawned } from "../lab/spawned.ts";
 import { prepareToolchain } from "../lab/toolchain.ts";
 import { removeNamespaces } from "../speaker/wire/namespaces.ts";
@@ -100,7 +100,7 @@ export class GuestCluster {
   kubectl(args: readonly string[], input = ""): Promise<string> {
     const flags = [`--kubeconfig=${this.#kubeconfig}`, `--cache-dir=${join(this.#directory, "kubectl")}`];
     const argv = ["env", "NO_PROXY=*", this.#kubernetes, "kubectl", ...flags, ...args];
-    return must(inNamespace(namespaceOf("core"), argv), { input, timeoutMs: 60_000 });
+    return runOrThrow(inNamespace(namespaceOf("core"), argv), { input, timeoutMs: 60_000 });
   }
 
   /** The status of each address's VirtualIP, in the given order. */

@@ -8,7 +8,7 @@
  * server over a third bridge, "api", which no test disturbs.
  */
 import { defaultOptions, planLab } from "../lab/plan.ts";
-import { inNamespace, must } from "../lab/run.ts";
+import { inNamespace, runOrThrow } from "../lab/run.ts";
 
 const HOST_NUMBERS = { n1: 11, n2: 12, n3: 13, client: 50 } as const;
 export type Host = keyof typeof HOST_NUMBERS;
@@ -46,7 +46,7 @@ export const VIPS = SEGMENTS.flatMap(vipsOf);
 export const segmentOf = (vip: string): Segment => (vipsOf("lan").includes(vip) ? "lan" : "vlan7");
 
 export function shellOn(host: Exclude<Host, "n1"> | "core", script: string): Promise<string> {
-  return must(inNamespace(namespaceOf(host), ["sh", "-ec", script]));
+  return runOrThrow(inNamespace(namespaceOf(host), ["sh", "-ec", script]));
 }
 
 export function addAddressesScript(host: Host, segment: Segment, device: string = segment): string {
@@ -57,7 +57,7 @@ export function addAddressesScript(host: Host, segment: Segment, device: string 
 export async function createHostNetwork(): Promise<void> {
   const hosts = [...NATIVE_NODES, "client"] as const;
   for (const host of ["core", ...hosts] as const) {
-    await must(["ip", "netns", "add", namespaceOf(host)]);
+    await runOrThrow(["ip", "netns", "add", namespaceOf(host)]);
     // A new namespace inherits these settings from the host.
     await shellOn(host, "ip link set lo up; sysctl -w net.ipv4.conf.all.rp_filter=0 net.ipv4.conf.default.rp_filter=0");
   }

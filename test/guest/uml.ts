@@ -6,7 +6,7 @@ import { globSync, mkdirSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { libraryPath, unpackedPackages } from "../lab/packages.ts";
-import { inNamespace, must, searchPath, shellQuote, waitFor, writeScript } from "../lab/run.ts";
+import { inNamespace, runOrThrow, searchPath, shellQuote, waitFor, writeScript } from "../lab/run.ts";
 import type { Spawned } from "../lab/spawned.ts";
 import { logDir, startDaemon } from "./processes.ts";
 
@@ -108,7 +108,7 @@ export class Guest {
     const { packages, namespace, address } = this.#options;
     const connect = inNamespace(namespace, [packagedProgram(packages, "busybox"), "nc", address, SHELL_PORT]);
     const input = `sh -ec ${shellQuote(script)} </dev/null 2>&1 && echo ${SUCCESS}`;
-    const output = await must(connect, { input, timeoutMs: 120_000 });
+    const output = await runOrThrow(connect, { input, timeoutMs: 120_000 });
     if (!output.endsWith(SUCCESS)) throw new BerthError("os", `the guest failed to run ${script}:\n${output}`);
     return output.slice(0, -SUCCESS.length);
   }

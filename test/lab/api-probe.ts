@@ -5,7 +5,7 @@ import { BerthError } from "../../lib/runtime/errors.ts";
 import { pkiDir } from "./paths.ts";
 import { apiPort, outsideLink } from "./plan.ts";
 
-export interface ApiAnswer {
+export interface ApiResponse {
   readonly status: number;
   readonly body: string;
 }
@@ -23,7 +23,7 @@ export async function apiGet(path: string, timeoutMs = 2000): Promise<string> {
 /**
  * Sends one merge patch with a token that may have no read permission, and returns the response whatever its status.
  */
-export function apiPatchAs(token: string, path: string, patch: object): Promise<ApiAnswer> {
+export function apiPatchAs(token: string, path: string, patch: object): Promise<ApiResponse> {
   const headers = { authorization: `Bearer ${token}`, "content-type": "application/merge-patch+json" };
   return ask({ method: "PATCH", path, timeout: 10_000, headers }, JSON.stringify(patch));
 }
@@ -32,7 +32,7 @@ function adminPair(): RequestOptions {
   return { cert: readFileSync(join(pkiDir, "admin.crt")), key: readFileSync(join(pkiDir, "admin.key")) };
 }
 
-function ask(options: RequestOptions, sent = ""): Promise<ApiAnswer> {
+function ask(options: RequestOptions, sent = ""): Promise<ApiResponse> {
   const ca = readFileSync(join(pkiDir, "ca.crt"));
   return new Promise((resolve, reject) => {
     const failed = (cause: unknown): void => {

@@ -5,7 +5,7 @@ import { attach, type Lab, startLab, stopLab } from "./lab.ts";
 import { defaultOptions, type KubernetesVersion, kubernetesVersions, type ProxyMode } from "./plan.ts";
 import { inNamespace, searchPath } from "./run.ts";
 import { deadPrograms } from "./start.ts";
-import { readState, standingOf } from "./state.ts";
+import { ownershipOf, readState } from "./state.ts";
 
 function integer(text: string): number {
   if (!/^\d+$/.test(text)) throw new InvalidArgumentError("not a whole number");
@@ -56,7 +56,7 @@ async function up(flags: UpFlags): Promise<void> {
 
 function statusText(): string {
   const state = readState();
-  const standing = standingOf(state);
+  const standing = ownershipOf(state);
   if (standing === "none") return "No lab is up.";
   if (standing === "left-over") return "A lab was cut off; the next start, or `make lab-down`, sweeps it away.";
   const whose = standing === "kept" ? "kept until it is taken down" : `belongs to process ${state?.owner?.pid}`;

@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { cachedDirectory } from "./cache.ts";
 import { cacheDir } from "./paths.ts";
-import { findProgram, must } from "./run.ts";
-import type { Say } from "./toolchain.ts";
+import { findProgram, runOrThrow } from "./run.ts";
+import type { LogProgress } from "./toolchain.ts";
 
 /** Where the cache keeps the programs of these packages. */
 export function condaDirectory(packages: readonly string[]): string {
@@ -19,7 +19,11 @@ export function condaDirectory(packages: readonly string[]): string {
  * need nothing else from their packages. BerthError "os" when micromamba or a package is unavailable.
  * @param packages match specifications, such as `traefik=3.7`
  */
-export function condaPrograms(packages: readonly string[], programs: readonly string[], say: Say): Promise<string> {
+export function condaPrograms(
+  packages: readonly string[],
+  programs: readonly string[],
+  say: LogProgress,
+): Promise<string> {
   return cachedDirectory(condaDirectory(packages), async (content, scratch) => {
     if (findProgram("micromamba") === undefined) throw new BerthError("os", "micromamba is not on the PATH");
     say(`downloading from conda-forge: ${packages.join(" ")}`);
@@ -29,7 +33,7 @@ export function condaPrograms(packages: readonly string[], programs: readonly st
       if (existsSync(join(homedir(), name))) await copyFile(join(homedir(), name), join(scratch, name));
     const home = { HOME: scratch, XDG_CACHE_HOME: scratch, MAMBA_ROOT_PREFIX: join(scratch, "root") };
     const create = ["micromamba", "create", "--yes", "--prefix", prefix];
-    await must([...create, "--override-channels", "--channel", "conda-forge", ...packages], {
+    await runOrThrow([...create, "--override-channels", "--channel", "conda-forge", ...packages], {
       env: { ...process.env, ...home },
       timeoutMs: 900_000,
     });

@@ -5,7 +5,7 @@ import { labGroup } from "./cgroups.ts";
 import { groupsBelow, membersOf } from "./cleanup.ts";
 import { nodePaths } from "./paths.ts";
 import { identify, isStopped, type ProcessId, signal } from "./processes.ts";
-import { must, waitFor } from "./run.ts";
+import { runOrThrow, waitFor } from "./run.ts";
 
 export interface ContainerRef {
   readonly node: string;
@@ -28,7 +28,7 @@ export async function processesOf(recordRoot: string, ref: ContainerRef): Promis
     ...(ref.namespace === undefined ? [] : [`labels."io.kubernetes.pod.namespace"==${ref.namespace}`]),
   ].join(",");
   const { socket } = nodePaths(ref.node);
-  const list = await must([
+  const list = await runOrThrow([
     "ctr",
     "--address",
     socket,

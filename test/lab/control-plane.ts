@@ -1,13 +1,13 @@
 import { join } from "node:path";
 import { kubeconfigOf } from "./credentials.ts";
-import { type ClusterPlaces, labPlaces } from "./paths.ts";
+import { type ClusterPaths, labPaths } from "./paths.ts";
 import { apiPort, type LabPlan, serviceCidrs } from "./plan.ts";
 import type { ProgramSpec } from "./programs.ts";
 
 /** Controllers that need a cloud provider, or whose work the lab does itself. */
 const controllersOff = ["nodeipam", "ttl", "attachdetach", "persistentvolume-binder"];
 
-function etcd({ dataDir }: ClusterPlaces): string[] {
+function etcd({ dataDir }: ClusterPaths): string[] {
   const client = "http://127.0.0.1:2379";
   const peer = "http://127.0.0.1:2380";
   return [
@@ -17,7 +17,7 @@ function etcd({ dataDir }: ClusterPlaces): string[] {
   ];
 }
 
-function apiServer(plan: LabPlan, { pkiDir }: ClusterPlaces): string[] {
+function apiServer(plan: LabPlan, { pkiDir }: ClusterPaths): string[] {
   const pki = (file: string): string => join(pkiDir, file);
   return [
     ...["kube-apiserver", "--etcd-servers=http://127.0.0.1:2379"],
@@ -37,7 +37,7 @@ function apiServer(plan: LabPlan, { pkiDir }: ClusterPlaces): string[] {
   ];
 }
 
-function controllerManager(places: ClusterPlaces): string[] {
+function controllerManager(places: ClusterPaths): string[] {
   const { pkiDir } = places;
   const kubeconfig = kubeconfigOf("controller-manager", places);
   return [
@@ -48,7 +48,7 @@ function controllerManager(places: ClusterPlaces): string[] {
   ];
 }
 
-function scheduler(places: ClusterPlaces): string[] {
+function scheduler(places: ClusterPaths): string[] {
   const kubeconfig = kubeconfigOf("scheduler", places);
   return ["kube-scheduler", `--kubeconfig=${kubeconfig}`, "--leader-elect=false", "--secure-port=0"];
 }
@@ -57,7 +57,7 @@ function scheduler(places: ClusterPlaces): string[] {
 export function controlPlanePrograms(
   plan: LabPlan,
   binary: string,
-  places: ClusterPlaces = labPlaces,
+  places: ClusterPaths = labPaths,
 ): { first: ProgramSpec[]; second: ProgramSpec[] } {
   const { namespace } = plan.controlPlane;
   const spec = (argv: readonly string[]): ProgramSpec => ({

@@ -1,8 +1,8 @@
 import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { type ClusterPlaces, labPlaces } from "./paths.ts";
+import { type ClusterPaths, labPaths } from "./paths.ts";
 import { apiPort, kubernetesServiceIps, type LabPlan, outsideLink } from "./plan.ts";
-import { must } from "./run.ts";
+import { runOrThrow } from "./run.ts";
 
 /**
  * The subject of a certificate. The names are those that Kubernetes' default RBAC rules and Node authorisation
@@ -51,7 +51,7 @@ async function issue(pkiDir: string, subject: Subject): Promise<void> {
   const path = join(pkiDir, subject.file);
   const name = `/${subject.group === undefined ? "" : `O=${subject.group}/`}CN=${subject.commonName}`;
   const servers = subject.altNames === undefined ? [] : ["-addext", `subjectAltName=${subject.altNames.join(",")}`];
-  await must([
+  await runOrThrow([
     ...["openssl", "req", "-x509", ...newKey, "-subj", name, "-days", "30"],
     ...["-CA", join(pkiDir, "ca.crt"), "-CAkey", join(pkiDir, "ca.key")],
     ...["-addext", "basicConstraints=critical,CA:FALSE", "-addext", "keyUsage=critical,digitalSignature"],
@@ -79,26 +79,26 @@ async function writeKubeconfig(pkiDir: string, path: string, server: string, use
   await writeFile(path, `${JSON.stringify(config, null, 2)}\n`, { mode: 0o600 });
 }
 
-export function kubeconfigOf(user: string, { pkiDir }: ClusterPlaces = labPlaces): string {
+export function kubeconfigOf(user: string, { pkiDir }: ClusterPaths = labPaths): string {
   return join(pkiDir, `${user}.kubeconfig`);
 }
 
 /** Generates a new CA and new keys for all components, so that no secret outlives a lab. */
-export async function createCredentials(plan: LabPlan, places: ClusterPlaces = labPlaces): Promise<void> {
+export async function createCredentials(plan: LabPlan, places: ClusterPaths = labPaths): Promise<void> {
   const { pkiDir, kubeconfigPath } = places;
   await mkdir(pkiDir, { recursive: true, mode: 0o700 });
   const authority = join(pkiDir, "ca");
-  await must([
+  await runOrThrow([
     ...["openssl", "req", "-x509", ...newKey, "-subj", "/CN=berth-lab", "-days", "30"],
     ...["-addext", "keyUsage=critical,keyCertSign,digitalSignature"],
     ...["-keyout", `${authority}.key`, "-out", `${authority}.crt`],
   ]);
   const accounts = join(pkiDir, "accounts");
   await Promise.all([
-    must(["openssl", "ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", `${accounts}.key`]),
+    runOrThrow(["openssl", "ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", `${accounts}.key`]),
     ...subjectsOf(plan).map((subject) => issue(pkiDir, subject)),
   ]);
-  await must(["openssl", "ec", "-in", `${accounts}.key`, "-pubout", "-out", `${accounts}.pub`]);
+  await runOrThrow(["openssl", "ec", "-in", `${accounts}.key`, "-pubout", "-out", `${accounts}.pub`]);
   const inside = `https://${plan.controlPlane.ipv4}:${apiPort}`;
   const users = ["controller-manager", "scheduler", "proxy", ...plan.nodes.map((node) => node.name)];
   await Promise.all([

@@ -13,7 +13,7 @@ import { podNetwork } from "./node-config.ts";
 import { cacheDir, dataDir, nodePaths, sourceDir } from "./paths.ts";
 import { type LabNode, podCidrs } from "./plan.ts";
 import { logPath } from "./programs.ts";
-import { must, waitFor } from "./run.ts";
+import { runOrThrow, waitFor } from "./run.ts";
 import { goDependency, goProgram } from "./toolchain.ts";
 
 /** 1500 minus the headers of VXLAN over IPv6. */
@@ -31,7 +31,7 @@ export async function flannelProgram(): Promise<string> {
     throw new BerthError("os", "flannel needs br_netfilter: run sudo modprobe br_netfilter");
   const { path, version } = await goDependency(join(sourceDir, "flannel"), "github.com/flannel-io/flannel");
   const source = await cachedDirectory(join(cacheDir(), `flannel-${version}`), async (copy) => {
-    await must(["cp", "--recursive", "--no-preserve=mode", `${path}/.`, copy]);
+    await runOrThrow(["cp", "--recursive", "--no-preserve=mode", `${path}/.`, copy]);
     const main = join(copy, "main.go");
     await writeFile(main, (await readFile(main, "utf8")).replace(/^.*\/backend\/(tencentvpc|udp)"\n/gm, ""));
   });
@@ -46,11 +46,11 @@ export async function startFlannel(lab: Lab, flanneld: string): Promise<void> {
 
 async function startOnNode(lab: Lab, node: LabNode, flanneld: string): Promise<void> {
   const remoteSubnets = lab.nodes.filter((other) => other !== node).flatMap((one) => [one.podCidr4, one.podCidr6]);
-  const ipRoute = (...args: string[]) => must(["ip", "-n", node.namespace, "route", ...args]);
+  const ipRoute = (...args: string[]) => runOrThrow(["ip", "-n", node.namespace, "route", ...args]);
   for (const subnet of remoteSubnets) await ipRoute("delete", subnet);
   await writeFile(join(nodePaths(node.name).cniDir, "10-lab.conflist"), podNetwork(node, POD_MTU));
   const spec = { podCIDR: node.podCidr4, podCIDRs: [node.podCidr4, node.podCidr6] };
-  await must([lab.kubectlPath, "patch", "node", node.name, "--patch", JSON.stringify({ spec })]);
+  await runOrThrow([lab.kubectlPath, "patch", "node", node.name, "--patch", JSON.stringify({ spec })]);
 
   const name = `flanneld-${node.name}`;
   const argv = inNodeMounts(node.name, [

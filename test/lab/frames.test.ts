@@ -1,5 +1,5 @@
 import { describe, expect, test } from "@jest/globals";
-import { type CapturedFrame, PcapSplitter, viewFrame } from "./frames.ts";
+import { type CapturedFrame, decodeFrame, PcapSplitter } from "./frames.ts";
 
 /** Captured in the lab: c2 resolves n3 and pings it over both families. Both run Linux. */
 const recorded = {
@@ -17,7 +17,7 @@ function frame(hex: string): CapturedFrame {
 
 describe("decoding a captured frame", () => {
   test("an ARP request", () => {
-    expect(viewFrame(frame(recorded.arpRequest))).toEqual({
+    expect(decodeFrame(frame(recorded.arpRequest))).toEqual({
       timeMs: 1,
       source: "02:be:00:00:01:02",
       destination: "ff:ff:ff:ff:ff:ff",
@@ -33,7 +33,7 @@ describe("decoding a captured frame", () => {
   });
 
   test("an ARP reply", () => {
-    expect(viewFrame(frame(recorded.arpReply)).arp).toEqual({
+    expect(decodeFrame(frame(recorded.arpReply)).arp).toEqual({
       operation: "reply",
       senderMac: "02:be:00:00:00:13",
       senderIp: "10.99.0.13",
@@ -43,7 +43,7 @@ describe("decoding a captured frame", () => {
   });
 
   test("a neighbour solicitation", () => {
-    expect(viewFrame(frame(recorded.solicitation)).nd).toEqual({
+    expect(decodeFrame(frame(recorded.solicitation)).nd).toEqual({
       kind: "solicitation",
       sourceIp: "fd99::102",
       destinationIp: "ff02::1:ff00:13",
@@ -55,7 +55,7 @@ describe("decoding a captured frame", () => {
   });
 
   test("a neighbour advertisement", () => {
-    expect(viewFrame(frame(recorded.advertisement)).nd).toEqual({
+    expect(decodeFrame(frame(recorded.advertisement)).nd).toEqual({
       kind: "advertisement",
       sourceIp: "fd99::13",
       destinationIp: "fd99::102",
@@ -71,7 +71,7 @@ describe("decoding a captured frame", () => {
     { name: "a truncated advertisement", hex: recorded.advertisement.slice(0, 140) },
     { name: "an echo request", hex: recorded.solicitation.replace("8700", "8000") },
   ])("$name is neither ARP nor neighbour discovery", ({ hex }) => {
-    const view = viewFrame(frame(hex));
+    const view = decodeFrame(frame(hex));
     expect([view.arp, view.nd]).toEqual([undefined, undefined]);
   });
 });

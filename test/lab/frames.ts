@@ -42,7 +42,7 @@ export class PcapSplitter {
  * The fields of a frame that the end-to-end tests check. The decoder is independent of the speaker's, so that each
  * checks the other.
  */
-export interface FrameView {
+export interface DecodedFrame {
   readonly timeMs: number;
   readonly source: string;
   readonly destination: string;
@@ -88,7 +88,7 @@ function ipv6(bytes: Uint8Array, at: number): string {
   return `${before}::${text.slice(run.index + run[0].length).replace(/^:/, "")}`;
 }
 
-function arpOf(bytes: Uint8Array): FrameView["arp"] | undefined {
+function arpOf(bytes: Uint8Array): DecodedFrame["arp"] | undefined {
   if (bytes.length < 42) return undefined;
   const operation = (bytes[20] ?? 0) * 256 + (bytes[21] ?? 0);
   return {
@@ -103,7 +103,7 @@ function arpOf(bytes: Uint8Array): FrameView["arp"] | undefined {
 /**
  * Neighbour discovery without extension headers (RFC 4861 sections 4.3 and 4.4): Ethernet 14, IPv6 40, ICMPv6 24 bytes.
  */
-function ndOf(bytes: Uint8Array): FrameView["nd"] | undefined {
+function ndOf(bytes: Uint8Array): DecodedFrame["nd"] | undefined {
   const type = bytes[54];
   if (bytes.length < 78 || bytes[20] !== 58 || (type !== 135 && type !== 136)) return undefined;
   const flags = bytes[58] ?? 0;
@@ -120,7 +120,7 @@ function ndOf(bytes: Uint8Array): FrameView["nd"] | undefined {
 }
 
 /** Decodes as much of a frame as the tests need. */
-export function viewFrame(frame: CapturedFrame): FrameView {
+export function decodeFrame(frame: CapturedFrame): DecodedFrame {
   const { bytes, timeMs } = frame;
   const etherType = (bytes[12] ?? 0) * 256 + (bytes[13] ?? 0);
   const arp = etherType === 0x0806 ? arpOf(bytes) : undefined;

@@ -3,16 +3,16 @@ import { flannelProgram, startFlannel } from "./flannel.ts";
 import { stopLab } from "./lab.ts";
 import { kubernetesVersions } from "./plan.ts";
 import { type SharedLab, withLab } from "./shared.ts";
-import { readState, standingOf } from "./state.ts";
+import { ownershipOf, readState } from "./state.ts";
 
 /** Passes the lab from setup to teardown, which Jest loads separately in the same process. */
-export const handOver = globalThis as { berthLab?: SharedLab };
+export const jestGlobals = globalThis as { berthLab?: SharedLab };
 
 /**
  * Returns an environment variable that must be one of `values`, or undefined if it is unset. This lets the same tests
  * run in different labs.
  */
-function chosen<T extends string>(name: string, values: readonly T[]): T | undefined {
+function envChoice<T extends string>(name: string, values: readonly T[]): T | undefined {
   const wanted = process.env[name];
   if (wanted === undefined) return undefined;
   const found = values.find((value) => value === wanted);
@@ -26,7 +26,7 @@ function chosen<T extends string>(name: string, values: readonly T[]): T | undef
  */
 async function endForgottenLab(): Promise<void> {
   const { CI: ci, BERTH_LAB: wanted } = process.env;
-  if (ci === undefined || wanted === "keep" || standingOf(readState()) !== "kept") return;
+  if (ci === undefined || wanted === "keep" || ownershipOf(readState()) !== "kept") return;
   console.error("a lab was left running on this machine: ending it");
   await stopLab();
 }
@@ -35,10 +35,10 @@ async function endForgottenLab(): Promise<void> {
 export default async function setup(): Promise<void> {
   await endForgottenLab();
   const flanneld =
-    chosen("BERTH_LAB_NETWORK", ["routes", "flannel"]) === "flannel" ? await flannelProgram() : undefined;
-  handOver.berthLab = await withLab({
-    proxyMode: chosen("BERTH_LAB_PROXY", ["nftables", "iptables"] as const) ?? "nftables",
-    kubernetes: chosen("BERTH_LAB_KUBERNETES", kubernetesVersions),
+    envChoice("BERTH_LAB_NETWORK", ["routes", "flannel"]) === "flannel" ? await flannelProgram() : undefined;
+  jestGlobals.berthLab = await withLab({
+    proxyMode: envChoice("BERTH_LAB_PROXY", ["nftables", "iptables"] as const) ?? "nftables",
+    kubernetes: envChoice("BERTH_LAB_KUBERNETES", kubernetesVersions),
   });
-  if (flanneld !== undefined) await startFlannel(handOver.berthLab.lab, flanneld);
+  if (flanneld !== undefined) await startFlannel(jestGlobals.berthLab.lab, flanneld);
 }

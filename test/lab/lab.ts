@@ -11,20 +11,27 @@ import { faultsPath, kubeconfigPath, kubectlPath, loadedPath, logDir } from "./p
 import {
   bridgeName,
   defaultOptions,
+  hostsOf,
+  type LabHost,
   type LabNode,
   type LabOptions,
-  type Station,
-  stationsOf,
   switchNamespace,
 } from "./plan.ts";
 import type { ProcessId } from "./processes.ts";
-import { noted, type ProgramSpec, programProcess, restartProgram, startProgram, stopProgram } from "./programs.ts";
-import { inNamespace, must, type Output, type RunOptions, run, waitFor } from "./run.ts";
+import {
+  inLabCgroup,
+  type ProgramSpec,
+  programProcess,
+  restartProgram,
+  startProgram,
+  stopProgram,
+} from "./programs.ts";
+import { inNamespace, type Output, type RunOptions, run, runOrThrow, waitFor } from "./run.ts";
 import { createSecondSegment, removeSecondSegment } from "./second-segment.ts";
-import { Capture, Connecting, Spawned } from "./spawned.ts";
+import { Capture, ConnectClient, Spawned } from "./spawned.ts";
 import { importImage, killNodePrograms, restartNodePrograms, startState } from "./start.ts";
-import { type LabState, readState, standingOf, withLock } from "./state.ts";
-import type { Say } from "./toolchain.ts";
+import { type LabState, ownershipOf, readState, withLock } from "./state.ts";
+import type { LogProgress } from "./toolchain.ts";
 
 export interface ConnectOptions {
   /**
@@ -55,10 +62,10 @@ export class Lab {
   get nodes(): readonly LabNode[] {
     return this.#state.plan.nodes;
   }
-  get clients(): readonly Station[] {
+  get clients(): readonly LabHost[] {
     return this.#state.plan.clients;
   }
-  get controlPlane(): Station {
+  get controlPlane(): LabHost {
     return this.#state.plan.controlPlane;
   }
   get options(): LabOptions {
@@ -73,8 +80,8 @@ export class Lab {
   }
 
   /** Throws BerthError "not-found" for an unknown name. */
-  station(name: string): Station {
-    const found = stationsOf(this.#state.plan).find((station) => station.name === name);
+  host(name: string): LabHost {
+    const found = hostsOf(this.#state.plan).find((station) => station.name === name);
     if (found === undefined) throw new BerthError("not-found", `the lab has no station named ${name}`);
     return found;
   }
@@ -86,7 +93,7 @@ export class Lab {
   }
 
   namespaceOf(name: string): string {
-    return name === "switch" ? switchNamespace : this.station(name).namespace;
+    return name === "switch" ? switchNamespace : this.host(name).namespace;
   }
 
   /** Runs a command to completion in a host's network namespace. */
@@ -96,7 +103,7 @@ export class Lab {
 
   /** Starts a command in a host's network namespace. It runs until it is stopped. */
   spawn(name: string, argv: readonly string[]): Spawned {
-    return new Spawned(noted(this.#state.cgroups.recordRoot, inNamespace(this.namespaceOf(name), argv)));
+    return new Spawned(inLabCgroup(this.#state.cgroups.recordRoot, inNamespace(this.namespaceOf(name), argv)));
   }
 
   /** Runs kubectl as the cluster's admin and returns its output, whatever the exit code. */
@@ -116,7 +123,10 @@ export class Lab {
   async apply(manifest: string): Promise<void> {
     const isFile = !manifest.includes("\n") && existsSync(manifest);
     const source = isFile ? [manifest] : ["-"];
-    await must([kubectlPath, "apply", "-f", ...source], { timeoutMs: 60_000, ...(isFile ? {} : { input: manifest }) });
+    await runOrThrow([kubectlPath, "apply", "-f", ...source], {
+      timeoutMs: 60_000,
+      ...(isFile ? {} : { input: manifest }),
+    });
   }
 
   /**
@@ -137,10 +147,10 @@ export class Lab {
   }
 
   pullCable(name: string): Promise<void> {
-    return setCable(this.station(name), false);
+    return setCable(this.host(name), false);
   }
   plugCable(name: string): Promise<void> {
-    return setCable(this.station(name), true);
+    return setCable(this.host(name), true);
   }
 
   /** Connects every node and client to a second L2 segment, as eth1. */
@@ -173,14 +183,14 @@ export class Lab {
 
   async #change(change: FaultChange): Promise<void> {
     const faults = changeFaults(this.faults(), change);
-    await must(inNamespace(switchNamespace, ["nft", "-f", "-"]), { input: renderFaults(faults) });
+    await runOrThrow(inNamespace(switchNamespace, ["nft", "-f", "-"]), { input: renderFaults(faults) });
     writeFileSync(`${faultsPath}.new`, JSON.stringify(faults));
     renameSync(`${faultsPath}.new`, faultsPath);
   }
 
   /** Adds drop rules to the switch, replacing those with the same labels. */
   addFaults(faults: readonly Fault[]): Promise<void> {
-    for (const name of faults.flatMap((fault) => [...(fault.from ?? []), ...(fault.to ?? [])])) this.station(name);
+    for (const name of faults.flatMap((fault) => [...(fault.from ?? []), ...(fault.to ?? [])])) this.host(name);
     return this.#change({ kind: "add", faults });
   }
   removeFaults(label: string): Promise<void> {
@@ -207,13 +217,13 @@ export class Lab {
   /** Removes all of the switch's drop rules and plugs in every cable. */
   async heal(): Promise<void> {
     await this.#change({ kind: "clear" });
-    await Promise.all(stationsOf(this.#state.plan).map((station) => setCable(station, true)));
+    await Promise.all(hostsOf(this.#state.plan).map((station) => setCable(station, true)));
   }
   /**
    * Drops a percentage of all frames, or of those that match, on a host's link in each direction. 0 removes the rule.
    */
   lose(name: string, percent: number, match?: string): Promise<void> {
-    const faults = lossFaults(this.station(name).name, percent, match);
+    const faults = lossFaults(this.host(name).name, percent, match);
     return percent <= 0 ? this.removeFaults(`loss ${name}`) : this.addFaults(faults);
   }
 
@@ -266,23 +276,23 @@ export class Lab {
   async capture(where: string, filter = ""): Promise<Capture> {
     const port = /^port:(.*)$/.exec(where)?.[1];
     const [station = "", own = station === "switch" ? bridgeName : "eth0"] = where.split("%");
-    const device = port === undefined ? own : this.station(port).port;
+    const device = port === undefined ? own : this.host(port).port;
     const namespace = port === undefined ? this.namespaceOf(station) : switchNamespace;
     // Limit the snapshot length. Otherwise each frame takes the buffer space of a segmentation-offloaded one, only 32
     // fit (measured), and a burst of announcements is lost.
     const options = "-n -U --immediate-mode -s 2048 -B 16384 -w -".split(" ");
     const tcpdump = ["tcpdump", "-i", device, ...options, ...filter.split(" ")];
     const argv = inNamespace(namespace, tcpdump.filter(Boolean));
-    const capture = new Capture(noted(this.#state.cgroups.recordRoot, argv));
+    const capture = new Capture(inLabCgroup(this.#state.cgroups.recordRoot, argv));
     await capture.ready();
     return capture;
   }
 
   /** Starts an outside client that keeps connecting to ADDRESS:PORT (IPv6 in brackets) until it is finished. */
-  connect(client: string, target: string, options: ConnectOptions = {}): Connecting {
+  connect(client: string, target: string, options: ConnectOptions = {}): ConnectClient {
     const { mode = "http", everyMs = 10, timeoutMs = 1000 } = options;
     const flags = [`--mode=${mode}`, `--every=${everyMs}`, `--timeout=${timeoutMs}`, "--lines"];
-    return new Connecting(this.spawn(client, [this.toolsPath, "connect", ...flags, target]));
+    return new ConnectClient(this.spawn(client, [this.toolsPath, "connect", ...flags, target]));
   }
 
   /** Ends the lab and removes all of it; the logs stay in logDir. */
@@ -304,10 +314,10 @@ export interface StartLabOptions extends Partial<LabOptions> {
   /**
    * Receives a progress line for every step. By default they go to standard error, with the seconds since the start.
    */
-  readonly say?: Say;
+  readonly say?: LogProgress;
 }
 
-function sayWithSeconds(): Say {
+function sayWithSeconds(): LogProgress {
   const startedAt = performance.now();
   return (line) =>
     process.stderr.write(`lab ${((performance.now() - startedAt) / 1000).toFixed(1).padStart(5)} s  ${line}\n`);
@@ -321,7 +331,7 @@ export async function startLab(options: StartLabOptions = {}): Promise<Lab> {
 /** Connects to the running lab; BerthError "not-found" when none is up. */
 export function attach(): Lab {
   const state = readState();
-  const standing = standingOf(state);
+  const standing = ownershipOf(state);
   if (state === undefined || state.phase !== "up" || standing === "none" || standing === "left-over") {
     throw new BerthError("not-found", "no lab is up; start one with `make lab-up`");
   }

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync } from "node:fs";
-import { bridgeName, type LabPlan, outsideLink, prefix, type Station, stationsOf, switchNamespace } from "./plan.ts";
-import { inNamespace, must, run } from "./run.ts";
+import { bridgeName, hostsOf, type LabHost, type LabPlan, outsideLink, prefix, switchNamespace } from "./plan.ts";
+import { inNamespace, run, runOrThrow } from "./run.ts";
 
 /** A node's sysctls: the defaults of a systemd distribution, plus those that Kubernetes requires. */
 const nodeSettings: Readonly<Record<string, string>> = {
@@ -26,18 +26,18 @@ async function set(namespace: string, settings: Readonly<Record<string, string>>
   const script = Object.entries(settings)
     .map(([key, value]) => `[ ! -e /proc/sys/net/${key} ] || echo ${value} >/proc/sys/net/${key}`)
     .join("\n");
-  await must(inNamespace(namespace, ["sh", "-ec", script]));
+  await runOrThrow(inNamespace(namespace, ["sh", "-ec", script]));
 }
 
 function batch(namespace: string, lines: readonly string[]): Promise<string> {
-  return must(["ip", "-n", namespace, "-batch", "-"], { input: `${lines.join("\n")}\n` });
+  return runOrThrow(["ip", "-n", namespace, "-batch", "-"], { input: `${lines.join("\n")}\n` });
 }
 
 /**
  * Returns the `ip -batch` lines that configure a host. Duplicate address detection is off, because the addresses are
  * known to be unique.
  */
-export function stationLines(plan: LabPlan, station: Station): string[] {
+export function hostSetupLines(plan: LabPlan, station: LabHost): string[] {
   const gateway = plan.controlPlane;
   const isGateway = station.name === gateway.name;
   const pods = station.kind === "client" ? [] : plan.nodes.filter((node) => node.name !== station.name);
@@ -58,9 +58,9 @@ export function stationLines(plan: LabPlan, station: Station): string[] {
 
 /** Creates the switch, all namespaces and links, and this machine's link to the API server. */
 export async function createNetwork(plan: LabPlan): Promise<void> {
-  const stations = stationsOf(plan);
+  const stations = hostsOf(plan);
   const namespaces = [switchNamespace, ...stations.map((station) => station.namespace)];
-  await must(["ip", "-batch", "-"], { input: namespaces.map((name) => `netns add ${name}\n`).join("") });
+  await runOrThrow(["ip", "-batch", "-"], { input: namespaces.map((name) => `netns add ${name}\n`).join("") });
   await set(switchNamespace, switchSettings);
   await Promise.all(plan.nodes.map((node) => set(node.namespace, nodeSettings)));
   const cables = stations.map(
@@ -73,7 +73,7 @@ export async function createNetwork(plan: LabPlan): Promise<void> {
     `addr add ${machine}/${prefixLength} dev ${device}`,
     `link set ${device} up`,
   ];
-  await must(["ip", "-batch", "-"], { input: `${[...cables, ...outside].join("\n")}\n` });
+  await runOrThrow(["ip", "-batch", "-"], { input: `${[...cables, ...outside].join("\n")}\n` });
   await batch(switchNamespace, [
     "link set lo up",
     `link add ${bridgeName} type bridge`,
@@ -83,7 +83,7 @@ export async function createNetwork(plan: LabPlan): Promise<void> {
   await Promise.all(
     stations.map((station) =>
       batch(station.namespace, [
-        ...stationLines(plan, station),
+        ...hostSetupLines(plan, station),
         ...(station.kind === "control-plane"
           ? [`addr add ${controlPlane}/${prefixLength} dev root0`, "link set root0 up"]
           : []),
@@ -104,6 +104,6 @@ export async function removeNetwork(): Promise<void> {
 }
 
 /** Unplugs (false) or plugs in (true) a host's cable at the switch, so that the host's carrier changes. */
-export async function setCable(station: Station, plugged: boolean): Promise<void> {
-  await must(["ip", "-n", switchNamespace, "link", "set", station.port, plugged ? "up" : "down"]);
+export async function setCable(station: LabHost, plugged: boolean): Promise<void> {
+  await runOrThrow(["ip", "-n", switchNamespace, "link", "set", station.port, plugged ? "up" : "down"]);
 }

@@ -7,8 +7,8 @@ import { BerthError } from "../../lib/runtime/errors.ts";
 import { cachedDirectory } from "./cache.ts";
 import { unpackedPackages } from "./packages.ts";
 import { cacheDir } from "./paths.ts";
-import { findProgram, must, run, shellQuote, writeScript } from "./run.ts";
-import type { Say } from "./toolchain.ts";
+import { findProgram, run, runOrThrow, shellQuote, writeScript } from "./run.ts";
+import type { LogProgress } from "./toolchain.ts";
 
 /** SHA-512 of each archive, by its path on the server: "Server Binaries" in Kubernetes' CHANGELOG-1.36.md. */
 export const sums: Readonly<Record<string, string>> = {
@@ -42,7 +42,7 @@ export interface Archive {
   readonly slowSecondsMax?: number;
 }
 
-async function fetchArchive(archive: Archive, path: string, say: Say): Promise<void> {
+async function fetchArchive(archive: Archive, path: string, say: LogProgress): Promise<void> {
   const startedAt = performance.now();
   const timer = setInterval(() => {
     const megabytes = existsSync(path) ? Math.round(statSync(path).size / 1e6) : 0;
@@ -63,15 +63,17 @@ async function fetchArchive(archive: Archive, path: string, say: Say): Promise<v
  * Downloads an archive of Kubernetes' server programs into a directory, which appears only once it is complete and
  * verified. On failure it leaves no files and throws BerthError "os" with the cause.
  */
-export async function fetchPrograms(archive: Archive, directory: string, say: Say): Promise<void> {
+export async function fetchPrograms(archive: Archive, directory: string, say: LogProgress): Promise<void> {
   await cachedDirectory(directory, async (partial, scratch) => {
     const packed = join(scratch, "server.tar.gz");
     await fetchArchive(archive, packed, say);
     const members = kubernetesPrograms.map((name) => `kubernetes/server/bin/${name}`);
-    await must(["tar", "-xzf", packed, "-C", partial, "--strip-components=3", ...members], { timeoutMs: 300_000 });
+    await runOrThrow(["tar", "-xzf", packed, "-C", partial, "--strip-components=3", ...members], {
+      timeoutMs: 300_000,
+    });
     await writeFile(join(partial, "cluster"), launcher, { mode: 0o755 });
     // Only the kubelet is linked against the C library, which may be too old on this machine.
-    await must([join(partial, "cluster"), "kubelet", "--version"]);
+    await runOrThrow([join(partial, "cluster"), "kubelet", "--version"]);
   });
 }
 
@@ -83,7 +85,7 @@ export function officialDirectory(release: string): string {
  * Downloads a release and returns its launcher. The release has no etcd, so that is the machine's or Debian's.
  * BerthError says why the programs are unavailable.
  */
-export async function officialCluster(server: string, release: string, say: Say): Promise<string> {
+export async function officialCluster(server: string, release: string, say: LogProgress): Promise<string> {
   const path = `${release}/kubernetes-server-linux-${process.arch === "arm64" ? "arm64" : "amd64"}.tar.gz`;
   const sha512 = sums[path];
   if (sha512 === undefined) throw new BerthError("not-found", `no checksum of ${path} is known`);
@@ -91,7 +93,7 @@ export async function officialCluster(server: string, release: string, say: Say)
   await fetchPrograms({ url: `${server.replace(/\/+$/, "")}/${path}`, sha512 }, directory, say);
   const etcd = findProgram("etcd") ?? join(await unpackedPackages("etcd-server"), "usr/bin/etcd");
   // The lab needs this flag, which etcd lacks before 3.4.
-  await must([etcd, "--unsafe-no-fsync", "--version"]);
+  await runOrThrow([etcd, "--unsafe-no-fsync", "--version"]);
   writeScript(join(directory, "etcd"), `#!/bin/sh\nexec ${shellQuote(etcd)} "$@"\n`);
   return join(directory, "cluster");
 }

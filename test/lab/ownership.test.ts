@@ -1,8 +1,8 @@
 import { describe, expect, test } from "@jest/globals";
 import { defaultOptions, planLab } from "./plan.ts";
 import { identify, isAlive, signal, startTicksOf, stateOf } from "./processes.ts";
-import { noted } from "./programs.ts";
-import { type LabState, refuseWhenUp, standingOf } from "./state.ts";
+import { inLabCgroup } from "./programs.ts";
+import { type LabState, ownershipOf, refuseWhenUp } from "./state.ts";
 
 const stat = (name: string, state: string, ticks: string): string =>
   `4242 (${name}) ${state} 1 4242 4242 0 -1 4194560 1 0 0 0 1 2 0 0 20 0 1 0 ${ticks} 1000 10 18446744073709551615 0`;
@@ -27,7 +27,7 @@ describe("a process", () => {
   });
 
   test("joins the lab's cgroup before it executes the program", () => {
-    expect(noted("/sys/fs/cgroup/pids", ["kubelet", "--flag"])).toEqual([
+    expect(inLabCgroup("/sys/fs/cgroup/pids", ["kubelet", "--flag"])).toEqual([
       "sh",
       "-c",
       'echo 0 >"$0" && exec "$@"',
@@ -70,7 +70,7 @@ describe("the ownership of a lab", () => {
     },
     { name: "from before a reboot", state: { ...kept, bootId: "yesterday" }, alive: true, standing: "left-over" },
   ] as const)("$name: $standing", ({ state, alive, standing }) => {
-    expect(standingOf(state, { bootId: "today", alive: () => alive })).toBe(standing);
+    expect(ownershipOf(state, { bootId: "today", alive: () => alive })).toBe(standing);
   });
 
   test("refuses to start while a lab is up, and explains how to stop it", () => {

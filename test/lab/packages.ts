@@ -5,8 +5,8 @@ import { basename, delimiter, join } from "node:path";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { cachedDirectory } from "./cache.ts";
 import { cacheDir, launchersDir } from "./paths.ts";
-import { findProgram, must, searchPath, shellQuote, writeScript } from "./run.ts";
-import type { Say } from "./toolchain.ts";
+import { findProgram, runOrThrow, searchPath, shellQuote, writeScript } from "./run.ts";
+import type { LogProgress } from "./toolchain.ts";
 
 /** Maps Debian packages to one of their files, given as an absolute path or as a program on the PATH. */
 type NeededFiles = Readonly<Record<string, string>>;
@@ -47,19 +47,19 @@ function adviseInstalling(thrown: unknown): never {
 }
 
 /** Puts the missing programs on `searchPath`. BerthError "os" names the packages to install if that fails. */
-export async function ensurePackages(say: Say, needed: NeededFiles = labFiles): Promise<void> {
+export async function ensurePackages(say: LogProgress, needed: NeededFiles = labFiles): Promise<void> {
   await unpackPrograms(say, missingPackages(searchPath.split(delimiter), existsSync, needed));
 }
 
 /** Unpacks packages and puts their programs on `searchPath`. */
-export async function unpackPrograms(say: Say, missing: readonly string[]): Promise<void> {
+export async function unpackPrograms(say: LogProgress, missing: readonly string[]): Promise<void> {
   if (missing.length === 0) return;
   say(`unpacking Debian packages into ${cacheDir()} (nothing is installed): ${missing.join(" ")}`);
   writeLaunchers(await unpackedPackages("programs", missing).catch(adviseInstalling));
 }
 
 /** The directory of the CNI plugins: the machine's own, or else Debian's in the cache. */
-export async function cniPlugins(say: Say): Promise<string> {
+export async function cniPlugins(say: LogProgress): Promise<string> {
   const complete = (directory: string): boolean =>
     ["bridge", "host-local", "loopback", "tuning"].every((plugin) => existsSync(join(directory, plugin)));
   const directory =
@@ -136,12 +136,12 @@ async function unpack(packages: readonly string[], tree: string, scratch: string
   if (findProgram("apt-get") === undefined) throw new BerthError("os", "this machine has no apt-get");
   const apt = privateApt(scratch);
   const options = { cwd: scratch, timeoutMs: 600_000 };
-  await must([...apt, "update"], options);
-  const plan = await must([...apt, "install", "--simulate", "--no-install-recommends", ...packages], options);
+  await runOrThrow([...apt, "update"], options);
+  const plan = await runOrThrow([...apt, "install", "--simulate", "--no-install-recommends", ...packages], options);
   // A line with an installed version in brackets is an upgrade. A newer C library would not suit the machine's loader.
   const dependencies = plan.match(/(?<=^Inst )\S+(?= \()/gm) ?? [];
-  await must([...apt, "download", ...new Set([...packages, ...dependencies])], options);
-  for (const archive of pathsIn(scratch, "*.deb")) await must(["dpkg", "-x", archive, tree], options);
+  await runOrThrow([...apt, "download", ...new Set([...packages, ...dependencies])], options);
+  for (const archive of pathsIn(scratch, "*.deb")) await runOrThrow(["dpkg", "-x", archive, tree], options);
 }
 
 /**

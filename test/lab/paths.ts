@@ -20,7 +20,7 @@ export const kubeconfigPath = join(runDir, "kubeconfig");
 export const kubectlPath = join(runDir, "kubectl");
 
 /** The directories and files of one cluster's control plane. */
-export interface ClusterPlaces {
+export interface ClusterPaths {
   /** Keys, certificates and the kubeconfigs of its programs. */
   readonly pkiDir: string;
   readonly dataDir: string;
@@ -28,7 +28,7 @@ export interface ClusterPlaces {
   readonly kubeconfigPath: string;
 }
 
-export const labPlaces: ClusterPlaces = { pkiDir, dataDir, kubeconfigPath };
+export const labPaths: ClusterPaths = { pkiDir, dataDir, kubeconfigPath };
 
 export const sourceDir = fileURLToPath(new URL(".", import.meta.url));
 

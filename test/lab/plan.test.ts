@@ -1,15 +1,15 @@
 import { describe, expect, test } from "@jest/globals";
 import { readyNodes } from "./api-probe.ts";
-import { stationLines } from "./network.ts";
+import { hostSetupLines } from "./network.ts";
 import { missingPackages } from "./packages.ts";
-import { defaultOptions, planLab, stationsOf } from "./plan.ts";
-import { secondEnd } from "./second-segment.ts";
+import { defaultOptions, hostsOf, planLab } from "./plan.ts";
+import { secondInterfaceOf } from "./second-segment.ts";
 
 describe("the plan of a lab", () => {
   const plan = planLab(defaultOptions);
 
   test("gives every host its own name, address and MAC", () => {
-    const stations = stationsOf(plan);
+    const stations = hostsOf(plan);
     expect(stations.map(({ name }) => name)).toEqual(["cp", "n1", "n2", "n3", "c1", "c2"]);
     for (const key of ["namespace", "port", "ipv4", "ipv6", "mac"] as const) {
       expect(new Set(stations.map((station) => station[key])).size).toBe(stations.length);
@@ -30,12 +30,12 @@ describe("the plan of a lab", () => {
   });
 
   test("gives every host different names and subnets on the second segment", () => {
-    const stations = stationsOf(plan);
+    const stations = hostsOf(plan);
     for (const key of ["port", "ipv4", "ipv6", "mac"] as const) {
-      const all = stations.flatMap((station) => [station[key], secondEnd(station)[key]]);
+      const all = stations.flatMap((station) => [station[key], secondInterfaceOf(station)[key]]);
       expect(new Set(all).size).toBe(2 * stations.length);
     }
-    expect(stations.map(secondEnd).at(-1)).toEqual({
+    expect(stations.map(secondInterfaceOf).at(-1)).toEqual({
       port: "w-c2",
       ipv4: "10.98.0.102",
       ipv6: "fd98::102",
@@ -56,7 +56,7 @@ describe("the plan of a lab", () => {
     const [n1, c1] = [plan.nodes[0], plan.clients[0]];
     if (n1 === undefined || c1 === undefined) throw new Error("the plan is empty");
     const routes = (lines: readonly string[]): string[] => lines.filter((line) => line.startsWith("route"));
-    expect(routes(stationLines(plan, n1))).toEqual([
+    expect(routes(hostSetupLines(plan, n1))).toEqual([
       "route add default via 10.99.0.1",
       "route add ::/0 via fd99::1",
       "route add 10.245.2.0/24 via 10.99.0.12",
@@ -64,8 +64,8 @@ describe("the plan of a lab", () => {
       "route add 10.245.3.0/24 via 10.99.0.13",
       "route add fd45:0:0:3::/64 via fd99::13",
     ]);
-    expect(routes(stationLines(plan, c1))).toHaveLength(2);
-    expect(stationLines(plan, plan.controlPlane).join("\n")).not.toMatch(/default|::\/0/);
+    expect(routes(hostSetupLines(plan, c1))).toHaveLength(2);
+    expect(hostSetupLines(plan, plan.controlPlane).join("\n")).not.toMatch(/default|::\/0/);
   });
 });
 

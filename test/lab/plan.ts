@@ -26,7 +26,7 @@ export interface LabOptions {
 }
 
 /** A node, a client or the control plane: a network namespace with one link to the switch. */
-export interface Station {
+export interface LabHost {
   readonly kind: "node" | "client" | "control-plane";
   readonly name: string;
   readonly namespace: string;
@@ -37,7 +37,7 @@ export interface Station {
   readonly mac: string;
 }
 
-export interface LabNode extends Station {
+export interface LabNode extends LabHost {
   readonly kind: "node";
   readonly podCidr4: string;
   readonly podCidr6: string;
@@ -46,9 +46,9 @@ export interface LabNode extends Station {
 
 export interface LabPlan {
   readonly options: LabOptions;
-  readonly controlPlane: Station;
+  readonly controlPlane: LabHost;
   readonly nodes: readonly LabNode[];
-  readonly clients: readonly Station[];
+  readonly clients: readonly LabHost[];
 }
 
 export const defaultOptions: LabOptions = {
@@ -73,7 +73,7 @@ export const serviceCidrs = { ipv4: "10.96.0.0/16", ipv6: "fd96::/108" };
 export const podCidrs = { ipv4: "10.245.0.0/16", ipv6: "fd45::/32" };
 export const kubernetesServiceIps = ["10.96.0.1", "fd96::1"] as const;
 
-function station(kind: Station["kind"], name: string, host: number): Station {
+function station(kind: LabHost["kind"], name: string, host: number): LabHost {
   return {
     kind,
     name,
@@ -112,6 +112,6 @@ export function planLab(options: LabOptions): LabPlan {
 }
 
 /** Every host on the switch, the control plane first. */
-export function stationsOf(plan: LabPlan): readonly Station[] {
+export function hostsOf(plan: LabPlan): readonly LabHost[] {
   return [plan.controlPlane, ...plan.nodes, ...plan.clients];
 }

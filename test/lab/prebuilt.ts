@@ -5,8 +5,8 @@ import { BerthError } from "../../lib/runtime/errors.ts";
 import { condaDirectory, condaPrograms } from "./conda.ts";
 import { kubernetesPrograms, launcher, officialCluster, officialDirectory } from "./official.ts";
 import type { KubernetesVersion } from "./plan.ts";
-import { must, writeScript } from "./run.ts";
-import type { Say } from "./toolchain.ts";
+import { runOrThrow, writeScript } from "./run.ts";
+import type { LogProgress } from "./toolchain.ts";
 
 /** conda-forge lags behind Kubernetes. The lab takes this version from it, but only if no version was requested. */
 const CONDA_DEFAULT_VERSION = "1.34";
@@ -23,7 +23,7 @@ export interface Source {
 export async function firstAvailable(
   what: string,
   sources: readonly Source[],
-  say: Say,
+  say: LogProgress,
 ): Promise<{ path: string; source: string }> {
   const failures: string[] = [];
   for (const { name, obtain } of sources.toSorted((a, b) => Number(b.cached) - Number(a.cached))) {
@@ -39,13 +39,13 @@ export async function firstAvailable(
 }
 
 /** A single program of a conda-forge package. It must have a `version` command, which shows that it runs here. */
-export function condaSource(specification: string, program: string, say: Say): Source {
+export function condaSource(specification: string, program: string, say: LogProgress): Source {
   return {
     name: "conda-forge",
     cached: existsSync(condaDirectory([specification])),
     obtain: async () => {
       const path = join(await condaPrograms([specification], [program], say), program);
-      await must([path, "version"]);
+      await runOrThrow([path, "version"]);
       return path;
     },
   };
@@ -54,7 +54,11 @@ export function condaSource(specification: string, program: string, say: Say): S
 /**
  * The official download of `release`, then conda-forge. Each yields a launcher whose first argument names a program.
  */
-export function prebuiltKubernetes(requested: KubernetesVersion | undefined, release: string, say: Say): Source[] {
+export function prebuiltKubernetes(
+  requested: KubernetesVersion | undefined,
+  release: string,
+  say: LogProgress,
+): Source[] {
   const server = process.env["BERTH_KUBERNETES_URL"] || "none";
   const official: Source = {
     name: "the official download",
@@ -69,7 +73,7 @@ export function prebuiltKubernetes(requested: KubernetesVersion | undefined, rel
     obtain: async () => {
       const cluster = join(await condaPrograms(packages, [...kubernetesPrograms, "etcd"], say), "cluster");
       writeScript(cluster, launcher);
-      await must([cluster, "etcd", "--unsafe-no-fsync", "--version"]);
+      await runOrThrow([cluster, "etcd", "--unsafe-no-fsync", "--version"]);
       return cluster;
     },
   };

@@ -22,7 +22,7 @@ interface ProgramRecord extends ProgramSpec {
  * Wraps an argv so that the process joins the lab's cgroup before it executes the program. The kernel then tracks it
  * and its descendants as the lab's, even if its parent dies.
  */
-export function noted(recordRoot: string, argv: readonly string[]): string[] {
+export function inLabCgroup(recordRoot: string, argv: readonly string[]): string[] {
   return ["sh", "-c", 'echo 0 >"$0" && exec "$@"', join(recordRoot, programsGroup, "cgroup.procs"), ...argv];
 }
 
@@ -41,7 +41,7 @@ const programEnvironment = { PATH: searchPath, HOME: "/root" };
 export function startProgram(spec: ProgramSpec, recordRoot: string): ProcessId {
   mkdirSync(programsDir, { recursive: true });
   const log = openSync(logPath(spec.name), "a");
-  const [file = "", ...rest] = noted(recordRoot, inNamespace(spec.namespace, spec.argv));
+  const [file = "", ...rest] = inLabCgroup(recordRoot, inNamespace(spec.namespace, spec.argv));
   const child = spawn(file, rest, { detached: true, stdio: ["ignore", log, log], cwd: "/", env: programEnvironment });
   closeSync(log);
   child.on("error", () => {});
@@ -74,10 +74,10 @@ export function programProcess(name: string): ProcessId | undefined {
 }
 
 /** Sends the signal, then SIGKILL after `graceMs`, and returns once the program has exited. */
-export async function stopProgram(name: string, name_: NodeJS.Signals = "SIGTERM", graceMs = 5000): Promise<void> {
+export async function stopProgram(name: string, stopSignal: NodeJS.Signals = "SIGTERM", graceMs = 5000): Promise<void> {
   const { process } = readRecord(name);
   const gone = (): true | undefined => (isAlive(process) ? undefined : true);
-  signal(process, name_);
+  signal(process, stopSignal);
   try {
     await waitFor(`${name} to end`, gone, { timeoutMs: graceMs, everyMs: 20 });
   } catch {

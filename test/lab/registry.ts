@@ -20,7 +20,7 @@ const PACKAGES = ["docker-registry", "skopeo", "libgpgme11", "libassuan0", "libg
  * inside the lab.
  */
 export function registryHost(lab: Lab, client: string): string {
-  return `${lab.station(client).ipv4}:${PORT}`;
+  return `${lab.host(client).ipv4}:${PORT}`;
 }
 
 export class Registry {

@@ -4,7 +4,7 @@ import { mkdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { root } from "../../scripts/image/names.ts";
 import { cacheDir } from "./paths.ts";
-import { must } from "./run.ts";
+import { runOrThrow } from "./run.ts";
 
 /** The released commits, oldest first. */
 export const RELEASED_COMMITS = ["2b0f25c", "462cd09"] as const;
@@ -30,8 +30,8 @@ export async function releasedBerth(commit: string): Promise<Release> {
   await rm(directory, { recursive: true, force: true });
   await mkdir(source, { recursive: true });
   const archive = join(directory, "source.tar");
-  await must(["git", "-C", root, "archive", "-o", archive, commit]);
-  await must(["tar", "-x", "-f", archive, "-C", source]);
+  await runOrThrow(["git", "-C", root, "archive", "-o", archive, commit]);
+  await runOrThrow(["tar", "-x", "-f", archive, "-C", source]);
   for (const name of NAMED) {
     const path = join(source, name);
     await writeFile(
@@ -39,7 +39,7 @@ export async function releasedBerth(commit: string): Promise<Release> {
       (await readFile(path, "utf8")).replaceAll("localhost/berth:dev", `localhost/berth:${commit}`),
     );
   }
-  await must(["make", "--no-print-directory", "-C", source, "image"], { timeoutMs: BUILD_MS });
+  await runOrThrow(["make", "--no-print-directory", "-C", source, "image"], { timeoutMs: BUILD_MS });
   await rename(join(source, "build/image/berth.tar"), release.archivePath);
   await rename(join(source, "deploy/berth.yaml"), release.manifestPath);
   await Promise.all([archive, source].map((path) => rm(path, { recursive: true, force: true })));

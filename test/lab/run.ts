@@ -73,7 +73,7 @@ export function run(argv: readonly string[], options: RunOptions = {}): Promise<
 }
 
 /** Like `run`, but throws BerthError "os" with the program's output unless the exit code is 0. */
-export async function must(argv: readonly string[], options: RunOptions = {}): Promise<string> {
+export async function runOrThrow(argv: readonly string[], options: RunOptions = {}): Promise<string> {
   const output = await run(argv, options);
   if (output.code === 0) return output.stdout;
   const said = (output.stderr || output.stdout).trim().slice(-2000);

@@ -5,15 +5,15 @@
  * It is added and removed while the cluster runs. A node that is reachable on a second segment does not count as failed
  * when its first cable is pulled, so a permanent one would change what all other tests measure.
  */
-import type { Station } from "./plan.ts";
+import type { LabHost } from "./plan.ts";
 import { switchNamespace } from "./plan.ts";
-import { must, run } from "./run.ts";
+import { run, runOrThrow } from "./run.ts";
 
 export const secondDevice = "eth1";
 export const secondBridge = "br1";
 
 /** A host's interface on the second segment. */
-export interface SecondEnd {
+export interface SecondInterface {
   readonly port: string;
   readonly ipv4: string;
   readonly ipv6: string;
@@ -21,7 +21,7 @@ export interface SecondEnd {
 }
 
 /** Uses the host numbers of the first segment in separate subnets (10.98.0.0/24, fd98::/64). */
-export function secondEnd({ name, ipv4, ipv6, mac }: Station): SecondEnd {
+export function secondInterfaceOf({ name, ipv4, ipv6, mac }: LabHost): SecondInterface {
   return {
     port: `w-${name}`,
     ipv4: ipv4.replace(/^10\.99\./, "10.98."),
@@ -31,30 +31,30 @@ export function secondEnd({ name, ipv4, ipv6, mac }: Station): SecondEnd {
 }
 
 /** Creates the bridge and the links. Throws BerthError "os" if they already exist. */
-export async function createSecondSegment(stations: readonly Station[]): Promise<void> {
+export async function createSecondSegment(stations: readonly LabHost[]): Promise<void> {
   const switchLines = [`link add ${secondBridge} type bridge`, `link set ${secondBridge} up`];
-  await must(["ip", "-n", switchNamespace, "-batch", "-"], { input: `${switchLines.join("\n")}\n` });
+  await runOrThrow(["ip", "-n", switchNamespace, "-batch", "-"], { input: `${switchLines.join("\n")}\n` });
   const cables = stations.map((station) => {
-    const { port, mac } = secondEnd(station);
+    const { port, mac } = secondInterfaceOf(station);
     const own = `link add ${secondDevice} address ${mac} netns ${station.namespace} type veth`;
     return `${own} peer name ${port} netns ${switchNamespace}\n`;
   });
-  await must(["ip", "-batch", "-"], { input: cables.join("") });
-  const ports = stations.map((station) => `link set ${secondEnd(station).port} master ${secondBridge} up\n`);
-  await must(["ip", "-n", switchNamespace, "-batch", "-"], { input: ports.join("") });
+  await runOrThrow(["ip", "-batch", "-"], { input: cables.join("") });
+  const ports = stations.map((station) => `link set ${secondInterfaceOf(station).port} master ${secondBridge} up\n`);
+  await runOrThrow(["ip", "-n", switchNamespace, "-batch", "-"], { input: ports.join("") });
   for (const station of stations) {
-    const { ipv4, ipv6 } = secondEnd(station);
+    const { ipv4, ipv6 } = secondInterfaceOf(station);
     const lines = [
       `addr add ${ipv4}/24 brd + dev ${secondDevice}`,
       `addr add ${ipv6}/64 dev ${secondDevice} nodad`,
       `link set ${secondDevice} up`,
     ];
-    await must(["ip", "-n", station.namespace, "-batch", "-"], { input: `${lines.join("\n")}\n` });
+    await runOrThrow(["ip", "-n", station.namespace, "-batch", "-"], { input: `${lines.join("\n")}\n` });
   }
 }
 
 /** Removes the segment, if it exists, and the hosts' routes through it. */
-export async function removeSecondSegment(stations: readonly Station[]): Promise<void> {
+export async function removeSecondSegment(stations: readonly LabHost[]): Promise<void> {
   for (const { namespace } of stations) await run(["ip", "-n", namespace, "link", "delete", secondDevice]);
   await run(["ip", "-n", switchNamespace, "link", "delete", secondBridge]);
 }

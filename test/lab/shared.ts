@@ -1,6 +1,6 @@
 import { attach, type Lab, type StartLabOptions, startLab } from "./lab.ts";
 import { identify } from "./processes.ts";
-import { readState, standingOf } from "./state.ts";
+import { ownershipOf, readState } from "./state.ts";
 
 export interface SharedLab {
   readonly lab: Lab;
@@ -11,7 +11,7 @@ export interface SharedLab {
 /** Whether we may use the running lab: it is kept and BERTH_LAB=keep is set, or this test run started it. */
 function usable(environment: NodeJS.ProcessEnv): boolean {
   const state = readState();
-  const standing = standingOf(state);
+  const standing = ownershipOf(state);
   if (state?.phase !== "up") return false;
   if (standing === "kept") return environment["BERTH_LAB"] === "keep";
   const owner = state.owner?.pid;

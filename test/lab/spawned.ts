@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { BerthError } from "../../lib/runtime/errors.ts";
-import { type CapturedFrame, type FrameView, PcapSplitter, viewFrame } from "./frames.ts";
+import { type CapturedFrame, type DecodedFrame, decodeFrame, PcapSplitter } from "./frames.ts";
 import { searchPath, waitFor } from "./run.ts";
 
 const linesMax = 1_000_000;
@@ -8,7 +8,7 @@ const linesMax = 1_000_000;
 const settleMs = 500;
 
 /** How a process ended: an exit code, or the signal that ended it. */
-export interface Ended {
+export interface ExitStatus {
   readonly code: number | null;
   readonly signal: NodeJS.Signals | null;
 }
@@ -16,11 +16,11 @@ export interface Ended {
 /** A child process that runs in one of the lab's namespaces. The test must stop it. */
 export class Spawned {
   readonly #child: ChildProcess;
-  readonly #ended: Promise<Ended>;
+  readonly #ended: Promise<ExitStatus>;
   readonly #stderr: string[] = [];
   #lines: string[] = [];
   #rest = "";
-  #over: Ended | undefined;
+  #over: ExitStatus | undefined;
 
   constructor(argv: readonly string[], onData?: (chunk: Buffer) => void) {
     const [file = "", ...rest] = argv;
@@ -30,7 +30,7 @@ export class Spawned {
       if (this.#stderr.length < 1000) this.#stderr.push(chunk.toString("utf8"));
     });
     this.#ended = new Promise((resolve) => {
-      const end = (ended: Ended): void => {
+      const end = (ended: ExitStatus): void => {
         this.#over = ended;
         resolve(ended);
       };
@@ -63,12 +63,12 @@ export class Spawned {
     if (this.#over === undefined) this.#child.kill(name);
   }
 
-  wait(): Promise<Ended> {
+  wait(): Promise<ExitStatus> {
     return this.#ended;
   }
 
   /** Stops the process and waits for it to exit, sending SIGKILL after `graceMs`. */
-  async stop(name: NodeJS.Signals = "SIGTERM", graceMs = 5000): Promise<Ended> {
+  async stop(name: NodeJS.Signals = "SIGTERM", graceMs = 5000): Promise<ExitStatus> {
     this.signal(name);
     const timer = setTimeout(() => this.signal("SIGKILL"), graceMs);
     return this.#ended.finally(() => clearTimeout(timer));
@@ -121,7 +121,7 @@ export interface ConnectResult {
 }
 
 /** A running `tools connect`. */
-export class Connecting {
+export class ConnectClient {
   readonly process: Spawned;
 
   constructor(process: Spawned) {
@@ -176,15 +176,15 @@ export class Capture {
   }
 
   /** Frames so far, decoded. */
-  get views(): readonly FrameView[] {
-    return this.#frames.map(viewFrame);
+  get views(): readonly DecodedFrame[] {
+    return this.#frames.map(decodeFrame);
   }
 
   /**
    * Stops the capture and returns all frames. It waits first, because tcpdump discards unread frames when interrupted.
    * Throws BerthError "os" if the kernel dropped a frame, since the capture is then incomplete.
    */
-  async stop(): Promise<readonly FrameView[]> {
+  async stop(): Promise<readonly DecodedFrame[]> {
     await new Promise((resolve) => setTimeout(resolve, settleMs));
     await this.#process.stop("SIGINT");
     const dropped = droppedByKernel(this.#process.stderr);
@@ -194,6 +194,6 @@ export class Capture {
 }
 
 /** Parses from tcpdump's final output how many frames did not fit into its ring buffer. */
-export function droppedByKernel(said: string): number {
-  return Number(/^(\d+) packets? dropped by kernel$/m.exec(said)?.[1] ?? 0);
+export function droppedByKernel(output: string): number {
+  return Number(/^(\d+) packets? dropped by kernel$/m.exec(output)?.[1] ?? 0);
 }

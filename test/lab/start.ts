@@ -23,9 +23,9 @@ import {
   startProgram,
   stopProgram,
 } from "./programs.ts";
-import { inNamespace, must, run, shellQuote, waitFor, writeScript } from "./run.ts";
+import { inNamespace, run, runOrThrow, shellQuote, waitFor, writeScript } from "./run.ts";
 import { bootId, type LabState, readState, refuseWhenUp, withLock, writeState } from "./state.ts";
-import { prepareToolchain, type Say, type Toolchain } from "./toolchain.ts";
+import { type LogProgress, prepareToolchain, type Toolchain } from "./toolchain.ts";
 import { startWatchdog } from "./watchdog.ts";
 
 function chooseLayout(): CgroupLayout {
@@ -67,7 +67,9 @@ function createGroups(state: LabState): void {
 /** Imports a docker-archive or OCI archive into one node's containerd. */
 export async function importImage(node: LabNode, tarPath: string): Promise<void> {
   const { socket } = nodePaths(node.name);
-  await must(["ctr", "--address", socket, "--namespace", "k8s.io", "image", "import", tarPath], { timeoutMs: 180_000 });
+  await runOrThrow(["ctr", "--address", socket, "--namespace", "k8s.io", "image", "import", tarPath], {
+    timeoutMs: 180_000,
+  });
 }
 
 async function startContainerd(state: LabState, node: LabNode, cniPluginsDir: string): Promise<void> {
@@ -82,12 +84,12 @@ async function startContainerd(state: LabState, node: LabNode, cniPluginsDir: st
   await waitAlive(`the mount namespace of ${node.name}`, async () => (mountsReady(node.name) ? true : undefined));
   const argv = inNodeMounts(node.name, ["containerd", "--config", config]);
   startProgram({ name: `containerd-${node.name}`, namespace: node.namespace, argv }, state.cgroups.recordRoot);
-  await containerdAnswers(node);
+  await waitForContainerd(node);
   await importImage(node, state.toolchain.images);
 }
 
 /** The kubelet exits if it cannot reach containerd at start-up. */
-async function containerdAnswers({ name }: { readonly name: string }): Promise<void> {
+async function waitForContainerd({ name }: { readonly name: string }): Promise<void> {
   const { socket } = nodePaths(name);
   await waitFor(`containerd-${name} to answer`, async () => {
     const version = await run(["ctr", "--address", socket, "--timeout", "1s", "version"]);
@@ -110,7 +112,7 @@ export async function killNodePrograms(node: string): Promise<void> {
 export async function restartNodePrograms(node: string, recordRoot: string): Promise<void> {
   const [containerd = "", ...others] = nodeProgramNames(node);
   restartProgram(containerd, recordRoot);
-  await containerdAnswers({ name: node });
+  await waitForContainerd({ name: node });
   for (const name of others) restartProgram(name, recordRoot);
 }
 
@@ -150,7 +152,7 @@ async function proxyHealthy(node: LabNode): Promise<boolean> {
   return (await run(inNamespace(node.namespace, probe))).code === 0;
 }
 
-async function waitForNodes(state: LabState, say: Say): Promise<void> {
+async function waitForNodes(state: LabState, say: LogProgress): Promise<void> {
   const { nodes } = state.plan;
   let told: string[] = [];
   await waitAlive("all nodes to be Ready", async () => {
@@ -178,37 +180,37 @@ function writeKubectl(toolchain: Toolchain): void {
 }
 
 /** Like Promise.all, but throws only once all have settled, so that nothing is still running during clean-up. */
-async function together(work: readonly Promise<unknown>[]): Promise<void> {
+async function settleAll(work: readonly Promise<unknown>[]): Promise<void> {
   const outcomes = await Promise.allSettled(work);
   const failed = outcomes.find((outcome) => outcome.status === "rejected");
   if (failed !== undefined) throw failed.reason;
 }
 
-async function bringUp(state: LabState, cniPluginsDir: string, say: Say): Promise<void> {
+async function bringUp(state: LabState, cniPluginsDir: string, say: LogProgress): Promise<void> {
   const { plan, cgroups, toolchain } = state;
   const start = (spec: ProgramSpec): unknown => startProgram(spec, cgroups.recordRoot);
-  await together([createNetwork(plan), createCredentials(plan)]);
+  await settleAll([createNetwork(plan), createCredentials(plan)]);
   say("network and keys made");
   const programs = controlPlanePrograms(plan, toolchain.cluster);
   programs.first.forEach(start);
-  const containerds = together(plan.nodes.map((node) => startContainerd(state, node, cniPluginsDir)));
+  const containerds = settleAll(plan.nodes.map((node) => startContainerd(state, node, cniPluginsDir)));
   const api = waitAlive("the API server", async () => ((await apiGet("/readyz")) === "ok" ? true : undefined)).then(
     () => {
       say("API server ready");
       programs.second.forEach(start);
     },
   );
-  await together([containerds.then(() => say("containerd up on all nodes, images loaded")), api]);
+  await settleAll([containerds.then(() => say("containerd up on all nodes, images loaded")), api]);
   for (const node of plan.nodes) nodePrograms(state, node).forEach(start);
   await waitForNodes(state, say);
   // The NodeRestriction admission plugin does not let a kubelet set this label.
   const labelled = plan.nodes.filter((node) => node.controlPlane).map((node) => node.name);
   if (labelled.length > 0)
-    await must([kubectlPath, "label", "node", ...labelled, "node-role.kubernetes.io/control-plane="]);
+    await runOrThrow([kubectlPath, "label", "node", ...labelled, "node-role.kubernetes.io/control-plane="]);
 }
 
 /** The lab does not load the module itself: that would put the machine's own bridges behind its firewall. */
-function reportBridgeNetfilter(say: Say): void {
+function reportBridgeNetfilter(say: LogProgress): void {
   if (existsSync("/proc/sys/net/bridge")) return;
   say(
     "br_netfilter is not loaded, so a pod cannot reach a pod on the same node through a Service. " +
@@ -219,7 +221,7 @@ function reportBridgeNetfilter(say: Say): void {
 export interface StartOptions extends LabOptions {
   /** Keep the lab after this process exits. Otherwise it is stopped soon afterwards. */
   readonly keep: boolean;
-  readonly say: Say;
+  readonly say: LogProgress;
 }
 
 /** Starts the machine's lab, after cleaning up an interrupted one. Throws BerthError "conflict" if one is running. */

@@ -35,7 +35,7 @@ export function readState(): LabState | undefined {
   }
 }
 
-export type Standing = "none" | "kept" | "owned" | "left-over";
+export type Ownership = "none" | "kept" | "owned" | "left-over";
 
 export function bootId(): string {
   return readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
@@ -55,13 +55,13 @@ function thisMachine(): Machine {
  * Determines who owns the lab. A left-over lab (its owner died, it was partly stopped, or the machine rebooted) may be
  * replaced.
  */
-export function standingOf(
+export function ownershipOf(
   state: LabState | undefined,
   machine: { readonly bootId: string; readonly alive: (owner: ProcessId) => boolean } = {
     bootId: bootId(),
     alive: isAlive,
   },
-): Standing {
+): Ownership {
   if (state === undefined) return "none";
   if (state.bootId !== machine.bootId || state.phase === "ending") return "left-over";
   if (state.owner === undefined) return state.phase === "up" ? "kept" : "left-over";
@@ -100,7 +100,7 @@ export async function withLock<T>(work: () => Promise<T>): Promise<T> {
 
 /** Throws BerthError "conflict", with instructions for stopping the lab, if one is in use. */
 export function refuseWhenUp(state: LabState | undefined, machine: Machine = thisMachine()): void {
-  const standing = standingOf(state, machine);
+  const standing = ownershipOf(state, machine);
   if (standing === "kept") {
     throw new BerthError("conflict", "a lab is already up; end it with `make lab-down`, or use it with BERTH_LAB=keep");
   }

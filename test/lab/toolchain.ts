@@ -10,9 +10,9 @@ import { pauseImage } from "./node-config.ts";
 import { cacheDir, sourceDir } from "./paths.ts";
 import { type KubernetesVersion, kubernetesVersions } from "./plan.ts";
 import { condaSource, firstAvailable, prebuiltKubernetes, type Source } from "./prebuilt.ts";
-import { must, run } from "./run.ts";
+import { run, runOrThrow } from "./run.ts";
 
-export type Say = (line: string) => void;
+export type LogProgress = (line: string) => void;
 
 export const backendImage = "lab.local/backend:1";
 export const traefikImage = "lab.local/traefik:1";
@@ -88,7 +88,7 @@ function cachePath(module: Module, version: string): string {
 }
 
 /** Builds a Go module unless it is cached, and returns the binary's path. */
-async function build(module: Module, version: string, say: Say): Promise<string> {
+async function build(module: Module, version: string, say: LogProgress): Promise<string> {
   const path = cachePath(module, version);
   if (existsSync(path)) return path;
   await mkdir(dirname(path), { recursive: true });
@@ -105,7 +105,7 @@ export function buildStep(line: string): "fetched" | "compiled" | "other" {
 }
 
 /** Reports progress by counting the packages and modules that `go build -v` prints. */
-async function compile(module: Module, output: string, say: Say): Promise<void> {
+async function compile(module: Module, output: string, say: LogProgress): Promise<void> {
   const startedAt = performance.now();
   const seconds = (): string => `${Math.round((performance.now() - startedAt) / 1000)} s`;
   let fetched = 0;
@@ -158,31 +158,31 @@ async function compile(module: Module, output: string, say: Say): Promise<void> 
 }
 
 /** Builds a program of the Go module in a directory unless it is cached, and returns its path. */
-export async function goProgram(directory: string, output: string, say: Say, program = "."): Promise<string> {
+export async function goProgram(directory: string, output: string, say: LogProgress, program = "."): Promise<string> {
   return build({ ...toolsModule, directory, output, program }, await goVersion(), say);
 }
 
 /** Returns the source directory and version of a dependency of the Go module in `directory`. */
 export async function goDependency(directory: string, name: string): Promise<{ path: string; version: string }> {
-  const said = await must(["go", "-C", directory, "mod", "download", "-json", name], { timeoutMs: 120_000 });
+  const said = await runOrThrow(["go", "-C", directory, "mod", "download", "-json", name], { timeoutMs: 120_000 });
   const module = JSON.parse(said) as { readonly Dir: string; readonly Version: string };
   return { path: module.Dir, version: module.Version };
 }
 
-function compiledSource(module: Module, version: string, say: Say): Source {
+function compiledSource(module: Module, version: string, say: LogProgress): Source {
   const cached = existsSync(cachePath(module, version));
   return { name: "Go source", cached, obtain: () => build(module, version, say) };
 }
 
 /** The path of a program from conda-forge, or else compiled from the Go module of the same name in this folder. */
-async function thirdPartyProgram(name: string, condaPackage: string, say: Say): Promise<string> {
+async function thirdPartyProgram(name: string, condaPackage: string, say: LogProgress): Promise<string> {
   const module = { ...toolsModule, directory: join(sourceDir, name), output: name, program: "tool" };
   const sources = [condaSource(condaPackage, name, say), compiledSource(module, await goVersion(), say)];
   return (await firstAvailable(name, sources, say)).path;
 }
 
 /** Downloads or builds Helm, or finds it in the cache; its path. */
-export function helmProgram(say: Say): Promise<string> {
+export function helmProgram(say: LogProgress): Promise<string> {
   return thirdPartyProgram("helm", "kubernetes-helm=4.2", say);
 }
 
@@ -202,7 +202,7 @@ export async function archiveOf(
 }
 
 /** Downloads or builds Traefik, or finds it in the cache; the path of an archive with its image. */
-export async function traefikArchive(say: Say): Promise<string> {
+export async function traefikArchive(say: LogProgress): Promise<string> {
   const program = await thirdPartyProgram("traefik", "traefik=3.6", say);
   // conda-forge's build is position-independent: it needs the dynamic loader, though no library.
   const loaders = (parsePlatforms("") ?? []).map(({ loader }) => ({
@@ -228,7 +228,7 @@ export interface Toolchain {
  * Builds or downloads everything that the lab runs, unless it is cached. Throws BerthError "os" with the compiler's
  * output on failure.
  */
-export async function prepareToolchain(say: Say, requested?: KubernetesVersion): Promise<Toolchain> {
+export async function prepareToolchain(say: LogProgress, requested?: KubernetesVersion): Promise<Toolchain> {
   const version = await goVersion();
   const kubernetes = requested ?? kubernetesVersions[0];
   const sources = [
@@ -243,7 +243,7 @@ export async function prepareToolchain(say: Say, requested?: KubernetesVersion):
     { name: pauseImage, entrypoint: ["/tools", "pause"] },
     { name: backendImage, entrypoint: ["/tools", "backend"], user: "65532:65532" },
   ]);
-  const description = `${(await must([cluster, "kubelet", "--version"])).trim()} from ${source}`;
+  const description = `${(await runOrThrow([cluster, "kubelet", "--version"])).trim()} from ${source}`;
   say(description);
   return { cluster, description, tools, images };
 }

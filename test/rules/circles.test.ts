@@ -1,9 +1,9 @@
 import { expect, test } from "@jest/globals";
-import { importCircles } from "./circles.ts";
+import { importCycles } from "./circles.ts";
 import { readSource } from "./source.ts";
 
 const circles = (entries: Record<string, string>): readonly string[] =>
-  importCircles(Object.entries(entries).map(([path, text]) => readSource(path, text))).map(({ rule }) => rule);
+  importCycles(Object.entries(entries).map(([path, text]) => readSource(path, text))).map(({ rule }) => rule);
 
 test.each([
   {

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "@jest/globals";
-import { importCircles } from "./circles.ts";
+import { importCycles } from "./circles.ts";
 import { directions } from "./policy.ts";
 import {
   crowdedFolders,
@@ -47,7 +47,7 @@ describe("house rules", () => {
   });
 
   test("there are no import cycles", () => {
-    expectNone(importCircles(sources));
+    expectNone(importCycles(sources));
   });
 
   test("packages are imported only by the files allowed to", () => {

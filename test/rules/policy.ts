@@ -98,7 +98,7 @@ export const pureImports: Readonly<Record<string, readonly string[] | "all">> = 
 };
 
 /** Globals that a pure file may not use, each with the remedy. A name that ends in a dot matches all members. */
-export const impure: Readonly<Record<string, string>> = {
+export const impureGlobals: Readonly<Record<string, string>> = {
   "Date.now": "take the time as `now`",
   "new Date()": "take the time as `now`",
   "Date()": "take the time as `now`",
@@ -116,11 +116,11 @@ export const impure: Readonly<Record<string, string>> = {
 };
 
 /** Where import cycles are forbidden, both between files and between folders. */
-export const withoutCircles: readonly string[] = ["lib/**", "controller/**", "speaker/**", "cli/**"];
+export const acyclicPaths: readonly string[] = ["lib/**", "controller/**", "speaker/**", "cli/**"];
 
-export const functionLinesMax = 70;
-export const fileLinesMax = 400;
-export const folderFilesMax = 17;
+export const maxFunctionLines = 70;
+export const maxFileLines = 400;
+export const maxFilesPerFolder = 17;
 
 /**
  * The shipped entry points. A shipped file counts as used only if one of these imports it; an import from a test is not

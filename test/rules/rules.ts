@@ -6,10 +6,10 @@ import { matchesGlob, posix } from "node:path";
 import {
   directions,
   entryPoints,
-  fileLinesMax,
-  folderFilesMax,
-  functionLinesMax,
-  impure,
+  impureGlobals,
+  maxFileLines,
+  maxFilesPerFolder,
+  maxFunctionLines,
   owners,
   productParts,
   programs,
@@ -94,7 +94,7 @@ function packageOf(specifier: string): string | undefined {
  */
 export function purity({ path, imports, globals }: Source): Violation[] {
   if (!isProduct(path) || isShell(path)) return [];
-  const wayOut = (how: string): string => `${how}; if this file is a shell, name it in test/rules/policy.ts`;
+  const remedyFor = (how: string): string => `${how}; if this file is a shell, name it in test/rules/policy.ts`;
   const fromImports = imports.flatMap((each) => {
     const target = targetOf(path, each) ?? packageOf(each.specifier) ?? "";
     const isPure = target.endsWith(".ts") && isProduct(target) && !isShell(target);
@@ -108,18 +108,18 @@ export function purity({ path, imports, globals }: Source): Violation[] {
       rule: `a pure file may not import ${target}`,
       reason:
         "the core is a pure function, (state, input, now) → {state, effects, wakeAt}, so its imports must be pure too",
-      wayOut: wayOut("take it by parameter, or import only its types (`import type`)"),
+      wayOut: remedyFor("take it by parameter, or import only its types (`import type`)"),
     };
   });
   const fromGlobals = globals.flatMap(({ name, line }) => {
-    const how = impure[name] ?? impure[`${name.split(".")[0]}.`];
+    const how = impureGlobals[name] ?? impureGlobals[`${name.split(".")[0]}.`];
     if (how === undefined) return [];
     return {
       file: path,
       line,
       rule: `a pure file may not use ${name}`,
       reason: "the same state, input and time must give the same decisions, in a test and in a cluster",
-      wayOut: wayOut(how),
+      wayOut: remedyFor(how),
     };
   });
   return [...fromImports, ...fromGlobals];
@@ -128,21 +128,21 @@ export function purity({ path, imports, globals }: Source): Violation[] {
 /** Limits the length of functions and files. Data tables do not count towards a file's length. */
 export function sizes({ path, lines, tableLines, functions }: Source): Violation[] {
   const long = functions.flatMap((each) => {
-    if (each.isChapter || each.lines <= functionLinesMax) return [];
+    if (each.isChapter || each.lines <= maxFunctionLines) return [];
     return {
       file: path,
       line: each.line,
-      rule: `${each.name} has ${each.lines} lines, of ${functionLinesMax} at most`,
+      rule: `${each.name} has ${each.lines} lines, of ${maxFunctionLines} at most`,
       reason: "a function should fit on one screen",
       wayOut: "branch in the parent and move each branch's work to a function of its own",
     };
   });
   const counted = lines - tableLines;
-  if (counted <= fileLinesMax) return long;
+  if (counted <= maxFileLines) return long;
   const big: Violation = {
     file: path,
-    line: fileLinesMax,
-    rule: `the file has ${counted} lines besides its tables, of ${fileLinesMax} at most`,
+    line: maxFileLines,
+    rule: `the file has ${counted} lines besides its tables, of ${maxFileLines} at most`,
     reason: "a file should cover only the subject that it is named after",
     wayOut: "split it by subject",
   };
@@ -152,11 +152,11 @@ export function sizes({ path, lines, tableLines, functions }: Source): Violation
 /** Limits the number of files in a shipped folder. Files in subfolders do not count. */
 export function crowdedFolders(paths: readonly string[]): Violation[] {
   return [...Map.groupBy(paths.filter(isProduct), posix.dirname)]
-    .filter(([, files]) => files.length > folderFilesMax)
+    .filter(([, files]) => files.length > maxFilesPerFolder)
     .map(([folder, files]) => ({
       file: folder,
       line: 1,
-      rule: `the folder has ${files.length} files, of ${folderFilesMax} at most`,
+      rule: `the folder has ${files.length} files, of ${maxFilesPerFolder} at most`,
       reason: "a folder should cover one topic and be easy to scan",
       wayOut: "move the files that cover a separate topic to their own folder",
     }));

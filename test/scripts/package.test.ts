@@ -13,7 +13,7 @@ beforeEach(() => {
 afterEach(() => rmSync(directory, { recursive: true }));
 
 /** Writes a program for this machine's architecture to its place in the package. */
-function layProgram(text: string): void {
+function writeProgram(text: string): void {
   const app = join(directory, `${process.platform}-${process.arch}`, "app");
   mkdirSync(app, { recursive: true });
   writeFileSync(join(app, "speaker.js"), text);
@@ -30,12 +30,12 @@ function start(before = ""): { readonly status: number | null; readonly said: st
 
 describe("a command of the npm package", () => {
   test("starts the program for this machine with its flags", () => {
-    layProgram("console.log(process.argv[2]); process.exitCode = 3;");
+    writeProgram("console.log(process.argv[2]); process.exitCode = 3;");
     expect(start()).toEqual({ status: 3, said: "--flag\n" });
   });
 
   test("reports a Node.js version that is too old, and how to use another", () => {
-    layProgram("await syntax that it cannot read");
+    writeProgram("await syntax that it cannot read");
     const { status, said } = start(
       'Object.defineProperty(process, "versions", { value: { ...process.versions, node: "20.1.0" } });',
     );
@@ -53,7 +53,7 @@ describe("a command of the npm package", () => {
   });
 
   test("names the addon that does not load", () => {
-    layProgram('throw new Error("raw.node: libc.musl-x86_64.so.1: cannot open\\nmore");');
+    writeProgram('throw new Error("raw.node: libc.musl-x86_64.so.1: cannot open\\nmore");');
     expect(start().said).toContain(
       `failed to load the program for ${process.platform}-${process.arch}: raw.node: libc.musl-x86_64.so.1: cannot open\nThis package`,
     );

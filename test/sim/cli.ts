@@ -5,46 +5,50 @@
  * stalling speakers (over STALLS seeds).
  */
 import { FAULTS } from "./random/faults.ts";
-import { figures, OUTAGE_HEAD, outageLine, outagesOf } from "./random/outages.ts";
+import { formatOutageRow, measureOutages, OUTAGE_TABLE_HEADER, percentiles } from "./random/outages.ts";
 import { describeRun, randomRun } from "./random/random-run.ts";
 import { STALLED_FAILOVER_MAX_MS, stalledFailoverMs } from "./random/stalls.ts";
 import { Transcript } from "./world/transcript.ts";
 
-function numberOf(name: string, usual: number): number {
+function readEnvNumber(name: string, defaultValue: number): number {
   const text = process.env[name] ?? "";
-  if (text === "") return usual;
+  if (text === "") return defaultValue;
   if (!/^(0|[1-9]\d{0,8})$/.test(text))
     throw new Error(`${name} must be a whole number up to 999999999, got "${text}"`);
   return Number(text);
 }
 
-const TOLD_MAX = 5;
-const first = numberOf("SEED", 1);
-const runs = numberOf("RUNS", 1_000);
-const options = { nodes: numberOf("NODES", 3), addresses: numberOf("ADDRESSES", 2), faults: numberOf("FAULTS", 8) };
+const MAX_PRINTED_FAILURES = 5;
+const first = readEnvNumber("SEED", 1);
+const runs = readEnvNumber("RUNS", 1_000);
+const options = {
+  nodes: readEnvNumber("NODES", 3),
+  addresses: readEnvNumber("ADDRESSES", 2),
+  faults: readEnvNumber("FAULTS", 8),
+};
 const startedAt = performance.now();
-const all = new Transcript();
+const combined = new Transcript();
 let failed = 0;
 for (let seed = first; seed < first + runs; seed++) {
-  const run = randomRun({ seed, addresses6: 1, isRecorded: true, ...options });
-  all.note(seed, run.digest);
-  if (run.wrong.length === 0) continue;
+  const run = randomRun({ seed, addresses6: 1, recordsTranscript: true, ...options });
+  combined.append(seed, run.digest);
+  if (run.violations.length === 0) continue;
   failed += 1;
-  if (failed <= TOLD_MAX) console.log(describeRun(run));
+  if (failed <= MAX_PRINTED_FAILURES) console.log(describeRun(run));
 }
 const seconds = (performance.now() - startedAt) / 1000;
 if (runs > 0) {
   console.log(`${runs} seeds from ${first}, ${(runs / seconds).toFixed(1)} a second: ${failed} violated an invariant`);
-  console.log(`Hash of all frames and API calls: ${all.digest}`);
+  console.log(`Hash of all frames and API calls: ${combined.digest}`);
 }
-const seeds = numberOf("OUTAGES", 20);
+const seeds = readEnvNumber("OUTAGES", 20);
 if (seeds > 0) {
-  console.log(OUTAGE_HEAD);
-  for (const fault of FAULTS) console.log(outageLine(outagesOf(fault, first, seeds)));
+  console.log(OUTAGE_TABLE_HEADER);
+  for (const fault of FAULTS) console.log(formatOutageRow(measureOutages(fault, first, seeds)));
 }
-const stalled = Array.from({ length: numberOf("STALLS", 20) }, (_, index) => stalledFailoverMs(first + index));
+const stalled = Array.from({ length: readEnvNumber("STALLS", 20) }, (_, index) => stalledFailoverMs(first + index));
 if (stalled.length > 0) {
-  const { p50, p99, max } = figures(stalled);
+  const { p50, p99, max } = percentiles(stalled);
   const slow = stalled.flatMap((ms, index) => (ms > STALLED_FAILOVER_MAX_MS ? [first + index] : []));
   console.log(`Failover between stalling speakers, ${stalled.length} seeds: p50 ${p50}, p99 ${p99}, max ${max} ms`);
   if (slow.length > 0) console.log(`Seeds over ${STALLED_FAILOVER_MAX_MS} ms: ${slow.join(" ")}`);

@@ -28,10 +28,10 @@ import {
 import { root } from "../../../scripts/image/names.ts";
 import { controlPlanePrograms } from "../../lab/control-plane.ts";
 import { createCredentials } from "../../lab/credentials.ts";
-import type { ClusterPlaces } from "../../lab/paths.ts";
+import type { ClusterPaths } from "../../lab/paths.ts";
 import { defaultOptions, outsideLink, planLab } from "../../lab/plan.ts";
-import { must, waitFor } from "../../lab/run.ts";
-import { processorTimeS } from "../processor.ts";
+import { runOrThrow, waitFor } from "../../lab/run.ts";
+import { cpuSeconds } from "../processor.ts";
 
 const NAMESPACE = "berth-system";
 const POOL = {
@@ -56,21 +56,21 @@ const IDLE_S = 0.25;
 const plan = planLab(defaultOptions);
 
 /** Wraps a command so that it is killed when its parent exits for any reason. */
-export function mortal(argv: readonly string[]): string[] {
+export function killedWithParent(argv: readonly string[]): string[] {
   return ["setpriv", "--pdeathsig", "KILL", ...argv];
 }
 
 /** Adds the addresses used in certificates and flags to the loopback interface of this process's network namespace. */
 export async function prepareNamespace(): Promise<void> {
   const addresses = [plan.controlPlane.ipv4, plan.controlPlane.ipv6, outsideLink.controlPlane];
-  await must(["ip", "link", "set", "lo", "up"]);
-  for (const address of addresses) await must(["ip", "addr", "add", address, "dev", "lo"]);
+  await runOrThrow(["ip", "link", "set", "lo", "up"]);
+  for (const address of addresses) await runOrThrow(["ip", "addr", "add", address, "dev", "lo"]);
 }
 
 export class ApiServer {
   readonly #cluster: string;
   readonly #directory: string;
-  readonly #places: ClusterPlaces;
+  readonly #places: ClusterPaths;
   readonly #children: ChildProcess[] = [];
 
   private constructor(cluster: string) {
@@ -109,7 +109,7 @@ export class ApiServer {
 
   async kubectl(args: readonly string[], input?: string): Promise<string> {
     const argv = [this.#cluster, "kubectl", `--kubeconfig=${this.adminKubeconfig}`, ...args];
-    return must(argv, { timeoutMs: 60_000, ...(input === undefined ? {} : { input }) });
+    return runOrThrow(argv, { timeoutMs: 60_000, ...(input === undefined ? {} : { input }) });
   }
 
   /** Returns the command of the controller's container in the manifest. */
@@ -122,7 +122,7 @@ export class ApiServer {
    * Simulates a speaker that reports as many foreign hosts as a Lease can list, spread over the first 1,024 addresses
    * of the pool.
    */
-  async findHosts(): Promise<void> {
+  async reportForeignHosts(): Promise<void> {
     const macs = Object.fromEntries(
       Array.from({ length: FOREIGN_HOSTS_MAX }, (_, at) => {
         return [`10.128.${at >> 6}.${(at & 63) * 4 + 2}`, `02:aa:00:00:00:${at.toString(16).padStart(2, "0")}`];
@@ -177,7 +177,7 @@ export class ApiServer {
     await createCredentials(plan, this.#places);
     for (const { name, argv } of controlPlanePrograms(plan, this.#cluster, this.#places).first) {
       const log = openSync(join(this.#directory, `${name}.log`), "a");
-      const [command = "", ...args] = mortal(name === "kube-apiserver" ? [...argv, ...serverFlags] : argv);
+      const [command = "", ...args] = killedWithParent(name === "kube-apiserver" ? [...argv, ...serverFlags] : argv);
       this.#children.push(spawn(command, args, { stdio: ["ignore", log, log] }));
       closeSync(log);
     }
@@ -208,7 +208,7 @@ export class ApiServer {
   async #rest(): Promise<void> {
     await sleep(CRD_REST_MS);
     const idle = async (): Promise<true | undefined> => {
-      const used = (): number => this.#children.reduce((sum, { pid = 0 }) => sum + processorTimeS(pid), 0);
+      const used = (): number => this.#children.reduce((sum, { pid = 0 }) => sum + cpuSeconds(pid), 0);
       const before = used();
       await sleep(1_000);
       return used() - before < IDLE_S ? true : undefined;

@@ -6,7 +6,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { join } from "node:path";
 import { imageEnvironment, nativeRootFs, userId } from "../../../scripts/image/names.ts";
 import { waitFor } from "../../lab/run.ts";
-import { type ApiServer, mortal } from "./api-server.ts";
+import { type ApiServer, killedWithParent } from "./api-server.ts";
 import { sumOfMetric } from "./plan.ts";
 
 const METRICS = "http://127.0.0.1:7472/metrics";
@@ -42,7 +42,7 @@ export class MeasuredController {
     const user = ["--reuid", id, "--regid", id, "--clear-groups", "--bounding-set=-all", "--no-new-privs"];
     // Extra Node.js flags, for profiling.
     const extra = (process.env["BERTH_BENCH_NODE_FLAGS"] ?? "").split(" ").filter((flag) => flag !== "");
-    const argv = [...mortal(user), ...node, ...extra, program, "--kubeconfig", server.controllerKubeconfig];
+    const argv = [...killedWithParent(user), ...node, ...extra, program, "--kubeconfig", server.controllerKubeconfig];
     return new MeasuredController(argv);
   }
 

@@ -4,21 +4,21 @@
  *
  *     node inside.ts CLUSTER_BINARY NAME...
  */
-import { lineOf, medianOf, percentile, runs } from "../figures.ts";
+import { formatFigure, medianOf, percentile, runs } from "../figures.ts";
 import { type ApiServer, prepareNamespace } from "./api-server.ts";
 import {
   type Actor,
   actorsFor,
-  burstMeasured,
   burstName,
   REST,
   RESTART,
   RESTART_SIZE,
   type Round,
-  restMeasured,
   SIZES,
+  summariseBurst,
+  summariseIdle,
 } from "./plan.ts";
-import { restRound } from "./rest.ts";
+import { idleRound } from "./rest.ts";
 import { burstRound, type Restart, restartRound, type Working, writesOf } from "./rounds.ts";
 
 const ROUNDS = 5;
@@ -55,11 +55,11 @@ async function measure(size: number, actors: readonly Actor[]): Promise<void> {
   for (const actor of actors) {
     const name = burstName(actor, size);
     if (!wanted.has(name)) continue;
-    console.log(lineOf({ name, unit: "s", ...burstMeasured(rounds[actor], size, compared[actor]) }));
+    console.log(formatFigure({ name, unit: "s", ...summariseBurst(rounds[actor], size, compared[actor]) }));
   }
   if (!restarting) return;
   const samples = restarts.map(({ seconds }) => seconds);
-  console.log(lineOf({ name: RESTART, unit: "s", samples, also: { writes: writesOf(restarts) } }));
+  console.log(formatFigure({ name: RESTART, unit: "s", samples, also: { writes: writesOf(restarts) } }));
 }
 
 async function restart(server: ApiServer, working: Working | undefined, times: number): Promise<readonly Restart[]> {
@@ -85,8 +85,8 @@ for (const size of SIZES) {
   if (actors.length > 0) await measure(size, actors);
 }
 if (wanted.has(REST)) {
-  const rest = await restRound(cluster);
+  const rest = await idleRound(cluster);
   console.error(`bench: ${REST}: in ${rest.seconds} s ${JSON.stringify(rest.asked)}`);
-  console.log(lineOf({ name: REST, unit: "requests", ...restMeasured(rest) }));
+  console.log(formatFigure({ name: REST, unit: "requests", ...summariseIdle(rest) }));
 }
 process.exit(0);

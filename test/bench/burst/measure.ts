@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { searchPath } from "../../lab/run.ts";
 import { prepareToolchain } from "../../lab/toolchain.ts";
-import { mortal } from "./api-server.ts";
+import { killedWithParent } from "./api-server.ts";
 
 /** Measures the requested figures and prints a line for each. */
 export async function measureBurst(wanted: ReadonlySet<string>): Promise<void> {
@@ -23,7 +23,7 @@ export async function measureBurst(wanted: ReadonlySet<string>): Promise<void> {
     "-n",
     "-10",
   ];
-  const argv = mortal([...first, "unshare", "--net", process.execPath, inside, cluster, ...wanted]);
+  const argv = killedWithParent([...first, "unshare", "--net", process.execPath, inside, cluster, ...wanted]);
   const [command = "", ...args] = argv;
   const child = spawn(command, args, { stdio: "inherit", env: { ...process.env, PATH: searchPath } });
   const code = await new Promise((resolve, reject) => child.on("error", reject).on("exit", resolve));

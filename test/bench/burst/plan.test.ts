@@ -1,14 +1,14 @@
 import { describe, expect, test } from "@jest/globals";
-import { lineOf } from "../figures.ts";
+import { formatFigure } from "../figures.ts";
 import {
   actorsFor,
-  askedOf,
-  burstMeasured,
   burstName,
   burstNames,
+  countRequests,
   countWrites,
   RESTART,
-  restMeasured,
+  summariseBurst,
+  summariseIdle,
   sumOf,
   writesBetween,
 } from "./plan.ts";
@@ -65,13 +65,13 @@ test("counts an idle controller's requests from the audit log, with Leases and n
   const event = (verb: string, resource: string, more: object = {}) =>
     JSON.stringify({ kind: "Event", verb, objectRef: { resource, ...more } });
   const lease = event("patch", "leases", { apiGroup: "coordination.k8s.io", name: "berth-controller" });
-  const asked = askedOf([
+  const asked = countRequests([
     ...[lease, lease, lease],
     ...[event("watch", "services"), event("list", "nodes"), event("patch", "services", { subresource: "status" })],
     JSON.stringify({ kind: "Event", verb: "get", requestURI: "/version" }),
   ]);
   expect(asked).toMatchObject({ "patch coordination.k8s.io/leases": 3, "patch services/status": 1, "get /version": 1 });
-  const line = JSON.parse(lineOf({ name: "rest", unit: "requests", ...restMeasured({ asked, seconds: 60 }) }));
+  const line = JSON.parse(formatFigure({ name: "rest", unit: "requests", ...summariseIdle({ asked, seconds: 60 }) }));
   expect(line).toMatchObject({ value: 3, writes: 1, watches: 1, leases: 3, seconds: 60 });
 });
 
@@ -90,20 +90,20 @@ describe("the figure", () => {
   });
 
   test("reports the total time, per-address p50 and p99, and ratios of medians to three digits", () => {
-    const measured = burstMeasured([round(3, 30), round(1, 50), round(2.1234, 40)], 10, { bare: 1, ideal: 2 });
-    const line = JSON.parse(lineOf({ name: "burst/10", unit: "s", ...measured }));
+    const measured = summariseBurst([round(3, 30), round(1, 50), round(2.1234, 40)], 10, { bare: 1, ideal: 2 });
+    const line = JSON.parse(formatFigure({ name: "burst/10", unit: "s", ...measured }));
     expect(line).toMatchObject({ n: 3, value: 2.123, p50: 2, p99: 40, ratioToBare: 2.123, ratioToIdeal: 1.062 });
     expect(line).toMatchObject({ writesPerAddress: 2.1, poolWrites: 3, events: 1, perSecond: 5, cpuMs: 2.12 });
   });
 
   test("reports only the time when no controller assigns addresses", () => {
-    const measured = burstMeasured([{ seconds: 2, latenciesMs: [], writes: {}, cpuS: 0 }], 10, {});
+    const measured = summariseBurst([{ seconds: 2, latenciesMs: [], writes: {}, cpuS: 0 }], 10, {});
     expect(measured.also).toEqual({ value: 2, p50: 2, p99: 2, max: 2, perSecond: 5 });
   });
 });
 
 test("a handful of writes in a large burst is not rounded away", () => {
   const writes = { "POST events.k8s.io/events": 3, "APPLY berth.dev/ippools/status": 7 };
-  const measured = burstMeasured([{ seconds: 9, latenciesMs: [1], writes, cpuS: 1 }], 1_000, {});
+  const measured = summariseBurst([{ seconds: 9, latenciesMs: [1], writes, cpuS: 1 }], 1_000, {});
   expect(measured.also).toMatchObject({ events: 3, poolWrites: 7 });
 });

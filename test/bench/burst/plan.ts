@@ -1,5 +1,5 @@
 /** Defines which bursts of new Services are measured, their names, and how rounds are summarised. */
-import { type Measured, medianOf, percentile } from "../figures.ts";
+import { type Measurement, medianOf, percentile } from "../figures.ts";
 
 export const SIZES: readonly number[] = [1_000, 10_000];
 /**
@@ -10,7 +10,7 @@ export const ACTORS = ["bare", "ideal", "berth", "asked"] as const;
 export type Actor = (typeof ACTORS)[number];
 
 /** The size of the burst with foreign hosts, which is compared with the same burst without them. */
-const ASKED_SIZE = 1_000;
+const FOREIGN_HOSTS_SIZE = 1_000;
 export const RESTART_SIZE = 10_000;
 export const RESTART = `restart/${RESTART_SIZE}`;
 
@@ -27,7 +27,7 @@ export const burstNames: readonly string[] = [
 ];
 
 function isMeasured(actor: Actor, size: number): boolean {
-  return actor !== "asked" || size === ASKED_SIZE;
+  return actor !== "asked" || size === FOREIGN_HOSTS_SIZE;
 }
 
 /**
@@ -76,10 +76,10 @@ export function sumOf(writes: Writes, accept: (key: string) => boolean = () => t
 }
 
 /** Request counts by `verb resource`, including reads. */
-export type Asked = Readonly<Record<string, number>>;
+export type RequestCounts = Readonly<Record<string, number>>;
 
 /** Counts the lines of an audit log (audit.k8s.io/v1), one event each. */
-export function askedOf(lines: readonly string[]): Asked {
+export function countRequests(lines: readonly string[]): RequestCounts {
   const counts: Record<string, number> = {};
   for (const line of lines) {
     const { verb, objectRef = {}, requestURI } = JSON.parse(line);
@@ -96,7 +96,13 @@ const isOfLease = (key: string): boolean => key.endsWith(" coordination.k8s.io/l
  * Counts all requests except Lease requests and restarted watches. Writes and Lease requests are also reported
  * separately.
  */
-export function restMeasured({ asked, seconds }: { readonly asked: Asked; readonly seconds: number }): Measured {
+export function summariseIdle({
+  asked,
+  seconds,
+}: {
+  readonly asked: RequestCounts;
+  readonly seconds: number;
+}): Measurement {
   const others = sumOf(asked, (key) => !isOfLease(key) && !key.startsWith("watch "));
   const writes = sumOf(asked, (key) => !isOfLease(key) && !/^(get|list|watch) /.test(key));
   const watches = sumOf(asked, (key) => key.startsWith("watch "));
@@ -116,11 +122,11 @@ export interface Round {
 const rounded = (value: number, digits: number): number => Number(value.toFixed(digits));
 
 /** Returns the medians of the rounds' times, p50 and p99, and the writes per Service. */
-export function burstMeasured(
+export function summariseBurst(
   rounds: readonly Round[],
   size: number,
   others: Partial<Record<Actor, number | undefined>>,
-): Measured {
+): Measurement {
   const samples = rounds.map(({ seconds }) => seconds);
   const value = medianOf(rounds, ({ seconds }) => seconds);
   const median = (share: number): number =>

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { ApiServer } from "./api-server.ts";
 import { MeasuredController } from "./controller.ts";
-import { type Asked, askedOf } from "./plan.ts";
+import { countRequests, type RequestCounts } from "./plan.ts";
 import { load } from "./rounds.ts";
 
 const SERVICES = 100;
@@ -10,13 +10,13 @@ const SERVICES = 100;
 const BEFORE_MS = 15_000;
 const REST_MS = 120_000;
 
-export interface Rest {
+export interface IdleRound {
   readonly seconds: number;
-  readonly asked: Asked;
+  readonly asked: RequestCounts;
 }
 
 /** Runs a controller in an idle cluster whose Services all have their addresses. */
-export async function restRound(cluster: string): Promise<Rest> {
+export async function idleRound(cluster: string): Promise<IdleRound> {
   const server = await ApiServer.start(cluster, { isAudited: true });
   let controller: MeasuredController | undefined;
   try {
@@ -28,7 +28,7 @@ export async function restRound(cluster: string): Promise<Rest> {
     await sleep(REST_MS);
     // Throws if the controller has exited, which would also result in no requests.
     await controller.settled(SERVICES);
-    return { seconds: REST_MS / 1_000, asked: askedOf(server.audit().slice(before)) };
+    return { seconds: REST_MS / 1_000, asked: countRequests(server.audit().slice(before)) };
   } finally {
     await controller?.stop();
     await server.stop();

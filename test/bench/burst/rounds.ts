@@ -8,9 +8,9 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { imageEnvironment } from "../../../scripts/image/names.ts";
-import { must } from "../../lab/run.ts";
-import { processorTimeS } from "../processor.ts";
-import { ApiServer, mortal } from "./api-server.ts";
+import { runOrThrow } from "../../lab/run.ts";
+import { cpuSeconds } from "../processor.ts";
+import { ApiServer, killedWithParent } from "./api-server.ts";
 import { MeasuredController, shippedNode } from "./controller.ts";
 import { type Actor, countWrites, type Round, sumOf, type Writes, writesBetween } from "./plan.ts";
 
@@ -35,8 +35,8 @@ export async function load(
   size: number,
   until: "created" | "addressed",
 ): Promise<Pick<Round, "seconds" | "latenciesMs">> {
-  const argv = mortal([process.execPath, file("load.ts"), server.adminKubeconfig, String(size), until]);
-  return JSON.parse(await must(argv, { timeoutMs: LOAD_TIMEOUT_MS }));
+  const argv = killedWithParent([process.execPath, file("load.ts"), server.adminKubeconfig, String(size), until]);
+  return JSON.parse(await runOrThrow(argv, { timeoutMs: LOAD_TIMEOUT_MS }));
 }
 
 /** Runs a burst against an empty API server. `after` can then use the resulting objects. */
@@ -52,10 +52,10 @@ export async function burstRound(
     working = await startActor(actor, server);
     const before = countWrites(await server.metrics());
     const until = actor === "bare" ? "created" : "addressed";
-    const cpuBeforeS = working === undefined ? 0 : processorTimeS(working.pid);
+    const cpuBeforeS = working === undefined ? 0 : cpuSeconds(working.pid);
     const told = await load(server, size, until);
     await sleep(AFTER_MS);
-    const cpuS = working === undefined ? 0 : processorTimeS(working.pid) - cpuBeforeS;
+    const cpuS = working === undefined ? 0 : cpuSeconds(working.pid) - cpuBeforeS;
     const writes = writesBetween(before, countWrites(await server.metrics()));
     await after(server, working);
     return { ...told, writes, cpuS };
@@ -91,14 +91,14 @@ export function writesOf(restarts: readonly Restart[]): number {
 
 async function startActor(actor: Actor, server: ApiServer): Promise<Working | undefined> {
   if (actor === "bare") return undefined;
-  if (actor === "asked") await server.findHosts();
+  if (actor === "asked") await server.reportForeignHosts();
   if (actor === "berth" || actor === "asked") {
     const controller = await MeasuredController.start(server);
     await controller.settled(0);
     return controller;
   }
   const { node } = await shippedNode(server);
-  const argv = mortal([...node, file("ideal.ts"), server.controllerKubeconfig, String(IDEAL_CONCURRENCY)]);
+  const argv = killedWithParent([...node, file("ideal.ts"), server.controllerKubeconfig, String(IDEAL_CONCURRENCY)]);
   const [command = "", ...args] = argv;
   const env = { ...imageEnvironment, PATH: process.env["PATH"] };
   const child = spawn(command, args, { stdio: ["ignore", "pipe", "inherit"], env });

@@ -1,6 +1,13 @@
 import { describe, expect, test } from "@jest/globals";
-import type { FrameView } from "../../lab/frames.ts";
-import { type Claim, claimsOf, doubleAfterMs, longestSilenceMs, mostWithin, staleAfter } from "./claims.ts";
+import type { DecodedFrame } from "../../lab/frames.ts";
+import {
+  type Claim,
+  claimsOf,
+  countStaleFrames,
+  duplicateClaimMs,
+  longestReplyGapMs,
+  maxAnnouncementsWithin,
+} from "./claims.ts";
 
 const A = "10.99.0.240";
 const B = "10.99.0.241";
@@ -12,12 +19,12 @@ const claim = (timeMs: number, mac: string, form: Claim["form"] = "answer", addr
   form,
 });
 
-function arp(operation: "request" | "reply", senderIp: string, targetIp: string): FrameView {
+function arp(operation: "request" | "reply", senderIp: string, targetIp: string): DecodedFrame {
   const own = { senderMac: "n3", senderIp, targetMac: ZERO, targetIp };
   return { timeMs: 7, source: "n3", destination: "c1", etherType: 0x0806, arp: { operation, ...own } };
 }
 
-function advertisement(solicited: boolean, linkLayerAddress?: string): FrameView {
+function advertisement(solicited: boolean, linkLayerAddress?: string): DecodedFrame {
   const flags = { router: false, solicited, override: true };
   const addresses = { sourceIp: "fd99::240", destinationIp: "fe80::1", hopLimit: 255, target: "fd99::240" };
   const option = linkLayerAddress === undefined ? {} : { linkLayerAddress };
@@ -45,7 +52,7 @@ describe("counting stale frames that a holder sends after another node announced
     ["it replies for another address", [...taken, claim(30, "n3", "answer", B)], 0],
     ["no other node announced", [claim(10, "n3"), claim(30, "n3")], 0],
     ["before it was stopped", [...taken, claim(24, "n3")], 0],
-  ])("%s", (_, claims, count) => expect(staleAfter(claims, "n3", 25)).toBe(count));
+  ])("%s", (_, claims, count) => expect(countStaleFrames(claims, "n3", 25)).toBe(count));
 });
 
 describe("how long two nodes reply after a partition heals", () => {
@@ -56,7 +63,7 @@ describe("how long two nodes reply after a partition heals", () => {
     ["an announcement of the loser counts", [claim(110, "n1"), claim(130, "n3", "request-form"), claim(200, "n1")], 30],
     ["each address is evaluated separately", [claim(110, "n1"), claim(900, "n3", "answer", B)], 0],
     ["no frames were captured", [], 0],
-  ])("%s", (_, claims, ms) => expect(doubleAfterMs(claims, 100)).toBe(ms));
+  ])("%s", (_, claims, ms) => expect(duplicateClaimMs(claims, 100)).toBe(ms));
 });
 
 describe("a client without a cached entry waits", () => {
@@ -68,7 +75,7 @@ describe("a client without a cached entry waits", () => {
     ["for a reply, not an announcement", [...answered, claim(300, "n1", "request-form")], [A], 300],
     ["longest for the address that gets no reply", answered, [A, B], 400],
     ["not at all, if no address is requested", answered, [], 0],
-  ])("%s", (_, claims, addresses, ms) => expect(longestSilenceMs(claims, addresses, 100, 500)).toBe(ms));
+  ])("%s", (_, claims, addresses, ms) => expect(longestReplyGapMs(claims, addresses, 100, 500)).toBe(ms));
 });
 
 describe("the maximum number of defending announcements in a time window", () => {
@@ -90,5 +97,5 @@ describe("the maximum number of defending announcements in a time window", () =>
       [claim(100, "c2", "request-form"), claim(100, "n3"), at(-5)],
       0,
     ],
-  ])("%s", (_, claims, most) => expect(mostWithin(claims, "n3", 0, 10_000)).toBe(most));
+  ])("%s", (_, claims, most) => expect(maxAnnouncementsWithin(claims, "n3", 0, 10_000)).toBe(most));
 });

@@ -1,5 +1,5 @@
 /** Pure functions that analyse the captures of outside hosts: which MAC claimed each address, and when. */
-import type { FrameView } from "../../lab/frames.ts";
+import type { DecodedFrame } from "../../lab/frames.ts";
 
 /** A frame in which a host maps an address to its MAC: a reply or an announcement. */
 export interface Claim {
@@ -11,7 +11,7 @@ export interface Claim {
 }
 
 /** Returns the claims in frame order. A request is not a claim, whatever its sender address. */
-export function claimsOf(frames: readonly FrameView[]): readonly Claim[] {
+export function claimsOf(frames: readonly DecodedFrame[]): readonly Claim[] {
   return frames.flatMap((frame): readonly Claim[] => {
     const { arp, nd, timeMs } = frame;
     if (arp !== undefined) {
@@ -31,7 +31,7 @@ export function claimsOf(frames: readonly FrameView[]): readonly Claim[] {
  * under a stale epoch. One batch may be in flight when the speaker is frozen, but at ten requests per second the chance
  * is one in thousands.
  */
-export function staleAfter(claims: readonly Claim[], mac: string, fromMs: number): number {
+export function countStaleFrames(claims: readonly Claim[], mac: string, fromMs: number): number {
   const announcedMs = new Map<string, number>();
   for (const claim of claims) {
     if (claim.form === "answer" || claim.mac === mac || announcedMs.has(claim.address)) continue;
@@ -46,7 +46,7 @@ export function staleAfter(claims: readonly Claim[], mac: string, fromMs: number
  * Returns for how many milliseconds after `healedMs` a node other than the final holder still claimed an address: the
  * maximum over all addresses, or 0. The request interval limits the precision.
  */
-export function doubleAfterMs(claims: readonly Claim[], healedMs: number): number {
+export function duplicateClaimMs(claims: readonly Claim[], healedMs: number): number {
   const since = claims.filter(({ timeMs }) => timeMs >= healedMs);
   const last = new Map(since.filter(({ form }) => form === "answer").map((claim) => [claim.address, claim.mac]));
   const others = since.filter(({ address, mac }) => last.has(address) && last.get(address) !== mac);
@@ -57,7 +57,7 @@ export function doubleAfterMs(claims: readonly Claim[], healedMs: number): numbe
  * Returns the longest time between `fromMs` and `toMs` without a reply for one of `addresses`. A client without a
  * cached entry may wait that long. The request interval limits the precision.
  */
-export function longestSilenceMs(
+export function longestReplyGapMs(
   claims: readonly Claim[],
   addresses: readonly string[],
   fromMs: number,
@@ -76,7 +76,12 @@ export function longestSilenceMs(
  * Returns the maximum number of announcements of one address by `mac` in any window of `windowMs` from `fromMs` on. An
  * IPv4 round has two forms, of which only the request is counted.
  */
-export function mostWithin(claims: readonly Claim[], mac: string, fromMs: number, windowMs: number): number {
+export function maxAnnouncementsWithin(
+  claims: readonly Claim[],
+  mac: string,
+  fromMs: number,
+  windowMs: number,
+): number {
   const isRound = ({ form }: Claim): boolean => form === "request-form" || form === "unsolicited";
   const own = claims.filter((claim) => claim.mac === mac && isRound(claim) && claim.timeMs >= fromMs);
   const within = (first: Claim): number =>

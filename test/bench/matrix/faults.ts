@@ -3,31 +3,31 @@
  * to undo the fault.
  */
 import { berthNamespace, type VipObject } from "../../e2e/berth.ts";
-import { doubleAfterMs, longestSilenceMs, staleAfter } from "./claims.ts";
-import { listened } from "./listening.ts";
+import { countStaleFrames, duplicateClaimMs, longestReplyGapMs } from "./claims.ts";
+import { captureClaimsDuring } from "./listening.ts";
 import { slowApi } from "./loads.ts";
-import type { Seen } from "./promises.ts";
-import { ns, type Stage, VICTIM } from "./stage.ts";
+import type { Observations } from "./promises.ts";
+import { type MatrixFixture, ns, VICTIM } from "./stage.ts";
 
 /** The result of injecting a fault. */
-export interface Broken {
+export interface InjectedFault {
   /** Undoes the fault, after the clients have finished. */
   readonly mend?: () => Promise<void>;
-  readonly seen?: Seen;
+  readonly seen?: Observations;
 }
 
 export const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
-export const speaker = async ({ berth }: Stage) => ({
+export const speaker = async ({ berth }: MatrixFixture) => ({
   node: VICTIM,
   pod: await berth.speakerOn(VICTIM),
   namespace: berthNamespace,
 });
 
 /** Freezes the victim's speaker for `forMs`, while the clients keep resolving its addresses. */
-export async function frozen(stage: Stage, forMs: number): Promise<Broken> {
+export async function freezeSpeaker(stage: MatrixFixture, forMs: number): Promise<InjectedFault> {
   const { lab } = stage.berth;
   const pod = await speaker(stage);
-  const [claims, { fromMs, thawedMs, toMs }] = await listened(lab, stage.addresses, async () => {
+  const [claims, { fromMs, thawedMs, toMs }] = await captureClaimsDuring(lab, stage.addresses, async () => {
     const fromMs = Date.now();
     await lab.freeze(pod);
     await sleep(forMs);
@@ -37,48 +37,48 @@ export async function frozen(stage: Stage, forMs: number): Promise<Broken> {
     await sleep(3_000);
     return { fromMs, thawedMs, toMs: Date.now() };
   });
-  const stale = staleAfter(claims, lab.node(VICTIM).mac, thawedMs);
-  return { seen: { stale, anew: longestSilenceMs(claims, stage.addresses, fromMs, toMs) } };
+  const stale = countStaleFrames(claims, lab.node(VICTIM).mac, thawedMs);
+  return { seen: { stale, anew: longestReplyGapMs(claims, stage.addresses, fromMs, toMs) } };
 }
 
 /** Returns the speaker instance that holds the victim's Lease. */
-async function instance({ berth }: Stage): Promise<string> {
+async function instance({ berth }: MatrixFixture): Promise<string> {
   return (await berth.speakerLease(VICTIM))?.instance ?? "";
 }
 
 /** Longer than a client without a cached entry should ever wait, even on a loaded machine. */
-const SILENT_MS = 8_000;
+const MAX_UNRESPONSIVE_MS = 8_000;
 /** How long an unresponsive speaker has to come back. */
-const BACK_MS = 2_000;
+const RESTART_GRACE_MS = 2_000;
 
 /**
  * Kills the victim's speaker while the clients keep resolving its addresses. The kubelet restarts it at once or after a
  * back-off; see `refreshSpeaker`.
  */
-export async function killed(stage: Stage): Promise<Broken> {
+export async function killSpeaker(stage: MatrixFixture): Promise<InjectedFault> {
   const { lab } = stage.berth;
   const [pod, before] = [await speaker(stage), await instance(stage)];
-  const [claims, { fromMs, backMs, toMs }] = await listened(lab, stage.addresses, async () => {
+  const [claims, { fromMs, backMs, toMs }] = await captureClaimsDuring(lab, stage.addresses, async () => {
     const fromMs = Date.now();
     await lab.kill(pod);
     let backMs = Number.POSITIVE_INFINITY;
-    for (; Date.now() < fromMs + SILENT_MS; await sleep(50))
-      if (backMs > SILENT_MS && (await instance(stage)) !== before) backMs = Date.now() - fromMs;
+    for (; Date.now() < fromMs + MAX_UNRESPONSIVE_MS; await sleep(50))
+      if (backMs > MAX_UNRESPONSIVE_MS && (await instance(stage)) !== before) backMs = Date.now() - fromMs;
     return { fromMs, backMs, toMs: Date.now() };
   });
-  const anew = longestSilenceMs(claims, stage.addresses, fromMs, toMs);
-  return { seen: { anew, hasty: backMs <= BACK_MS ? (await recordsOfOthers(stage)).length : 0 } };
+  const anew = longestReplyGapMs(claims, stage.addresses, fromMs, toMs);
+  return { seen: { anew, hasty: backMs <= RESTART_GRACE_MS ? (await recordsOfOthers(stage)).length : 0 } };
 }
 
 type HolderRecord = NonNullable<VipObject["status"]>["holder"];
 
 /** The records that do not name the victim. */
-async function recordsOfOthers({ berth, addresses }: Stage): Promise<readonly HolderRecord[]> {
+async function recordsOfOthers({ berth, addresses }: MatrixFixture): Promise<readonly HolderRecord[]> {
   const records = await Promise.all(addresses.map(async (address) => (await berth.vip(address)).status?.holder));
   return records.filter((holder) => holder?.node !== VICTIM);
 }
 
-export async function dieWhole(stage: Stage): Promise<Broken> {
+export async function killNode(stage: MatrixFixture): Promise<InjectedFault> {
   const { lab } = stage.berth;
   // Find the processes first and kill them together, because the container runtime that lists them dies too.
   const own = await lab.processesOf(await speaker(stage));
@@ -91,7 +91,7 @@ export async function dieWhole(stage: Stage): Promise<Broken> {
   return { mend };
 }
 
-export async function away(stage: Stage): Promise<Broken> {
+export async function stopApiAndFailOver(stage: MatrixFixture): Promise<InjectedFault> {
   const { lab } = stage.berth;
   await lab.stopApiServer();
   await lab.pullCable(VICTIM);
@@ -114,7 +114,7 @@ interface NodeObject {
 }
 
 /** Counts the addresses that another node took over while the victim's Node was still Ready. */
-async function tookEarly(stage: Stage): Promise<number> {
+async function countEarlyTakeovers(stage: MatrixFixture): Promise<number> {
   const { status } = await stage.berth.lab.get<NodeObject>(`/api/v1/nodes/${VICTIM}`);
   const ready = status.conditions.find(({ type }) => type === "Ready");
   // The time is rounded down to whole seconds, so a takeover in the same second does not count as early.
@@ -123,29 +123,32 @@ async function tookEarly(stage: Stage): Promise<number> {
   return taken.filter((holder) => !(Date.parse(holder?.since ?? "") >= lostMs)).length;
 }
 
-const notReady = ({ berth }: Stage): Promise<string> =>
+const notReady = ({ berth }: MatrixFixture): Promise<string> =>
   berth.kubectl("wait", "--for=condition=Ready=Unknown", `node/${VICTIM}`, "--timeout=120s");
 
-export async function unready(stage: Stage): Promise<Broken> {
+export async function makeNotReady(stage: MatrixFixture): Promise<InjectedFault> {
   const { berth } = stage;
   await berth.lab.stopProgram(`kubelet-${VICTIM}`);
   await notReady(stage);
   await sleep(5_000);
-  return { seen: { early: await tookEarly(stage) }, mend: async () => berth.lab.startProgram(`kubelet-${VICTIM}`) };
+  return {
+    seen: { early: await countEarlyTakeovers(stage) },
+    mend: async () => berth.lab.startProgram(`kubelet-${VICTIM}`),
+  };
 }
 
 /** Cuts the victim off from the API server until its Node is NotReady and the other nodes have noticed. */
-export async function cutOff(stage: Stage): Promise<Broken> {
+export async function cutOffFromApi(stage: MatrixFixture): Promise<InjectedFault> {
   const { lab } = stage.berth;
   await lab.cutFromApi(VICTIM);
   await notReady(stage);
   await sleep(10_000);
-  const early = await tookEarly(stage);
+  const early = await countEarlyTakeovers(stage);
   await lab.restoreApi(VICTIM);
   return { seen: { early } };
 }
 
-export async function slow({ berth: { lab } }: Stage): Promise<Broken> {
+export async function slowDownApi({ berth: { lab } }: MatrixFixture): Promise<InjectedFault> {
   const end = slowApi(lab);
   await sleep(2_000);
   await lab.pullCable(VICTIM);
@@ -159,9 +162,9 @@ export async function slow({ berth: { lab } }: Stage): Promise<Broken> {
 /**
  * Isolates the victim. The clients resolve the addresses on the other side of the partition, and on both once it heals.
  */
-export async function split({ berth: { lab }, addresses }: Stage): Promise<Broken> {
+export async function partitionVictim({ berth: { lab }, addresses }: MatrixFixture): Promise<InjectedFault> {
   const others = lab.nodes.map(({ name }) => name).filter((name) => name !== VICTIM);
-  const [claims, healedMs] = await listened(lab, addresses, async () => {
+  const [claims, healedMs] = await captureClaimsDuring(lab, addresses, async () => {
     await lab.partition([VICTIM], [...others, "cp", "c1", "c2"]);
     await sleep(8_000);
     const now = Date.now();
@@ -169,11 +172,11 @@ export async function split({ berth: { lab }, addresses }: Stage): Promise<Broke
     await sleep(4_000);
     return now;
   });
-  return { seen: { double: doubleAfterMs(claims, healedMs) } };
+  return { seen: { double: duplicateClaimMs(claims, healedMs) } };
 }
 
 /** Drops a fifth of the frames that a node sends or receives. A frame that crosses two links is at risk only once. */
-export async function lossy({ berth: { lab } }: Stage): Promise<Broken> {
+export async function dropFrames({ berth: { lab } }: MatrixFixture): Promise<InjectedFault> {
   const nodes = lab.nodes.map(({ name }) => name);
   const outside = ["cp", ...lab.clients.map(({ name }) => name)];
   const label = "a fifth";
@@ -187,7 +190,7 @@ export async function lossy({ berth: { lab } }: Stage): Promise<Broken> {
 }
 
 /** Deletes the victim's pod of the Services with policy Local. */
-export async function withoutEndpoint({ berth }: Stage): Promise<Broken> {
+export async function removeLocalEndpoint({ berth }: MatrixFixture): Promise<InjectedFault> {
   const each = "jsonpath={range .items[*]}{.metadata.name} {.spec.nodeName}\n{end}";
   const all = await berth.kubectl("-n", ns, "get", "pods", "-l", "app=local", "-o", each);
   const line = all.split("\n").find((one) => one.endsWith(` ${VICTIM}`));
@@ -195,7 +198,7 @@ export async function withoutEndpoint({ berth }: Stage): Promise<Broken> {
   return {};
 }
 
-export async function withoutAddress(stage: Stage): Promise<Broken> {
+export async function removeNodeAddress(stage: MatrixFixture): Promise<InjectedFault> {
   const { lab } = stage.berth;
   const run = (...argv: readonly string[]) => lab.exec(VICTIM, argv);
   const node = lab.node(VICTIM);
@@ -215,7 +218,7 @@ export async function withoutAddress(stage: Stage): Promise<Broken> {
 }
 
 /** Renames the interface while it is up. It keeps its addresses and routes. */
-export async function renamed(stage: Stage): Promise<Broken> {
+export async function renameInterface(stage: MatrixFixture): Promise<InjectedFault> {
   const { lab } = stage.berth;
   const rename = async (from: string, to: string): Promise<void> => {
     const { code, stderr } = await lab.exec(VICTIM, ["ip", "link", "set", from, "name", to]);

@@ -1,10 +1,10 @@
 /** The fault in which a foreign host on the segment configures the addresses and announces them. */
-import { inNamespace, must } from "../../lab/run.ts";
-import { type Claim, mostWithin } from "./claims.ts";
-import { type Broken, sleep } from "./faults.ts";
-import { listened } from "./listening.ts";
-import type { Seen } from "./promises.ts";
-import { type Stage, VICTIM } from "./stage.ts";
+import { inNamespace, runOrThrow } from "../../lab/run.ts";
+import { type Claim, maxAnnouncementsWithin } from "./claims.ts";
+import { type InjectedFault, sleep } from "./faults.ts";
+import { captureClaimsDuring } from "./listening.ts";
+import type { Observations } from "./promises.ts";
+import { type MatrixFixture, VICTIM } from "./stage.ts";
 
 /** The guaranteed ten seconds between defences, minus a margin for frame delay. */
 const DEFENCE_MS = 9_900;
@@ -13,7 +13,7 @@ const HOSTS = { v4: "c2", v6: "c1" } as const;
 const isV6 = (address: string): boolean => address.includes(":");
 
 /** Announced twice, a second apart, as hosts do (RFC 5227 section 2.3). */
-async function claim4({ berth: { lab } }: Stage, address: string): Promise<void> {
+async function claim4({ berth: { lab } }: MatrixFixture, address: string): Promise<void> {
   await lab.exec(HOSTS.v4, ["ip", "addr", "add", `${address}/32`, "dev", "eth0"]);
   await lab.exec(HOSTS.v4, ["arping", "-c", "2", "-U", "-i", "eth0", "-S", address, address]);
 }
@@ -22,7 +22,7 @@ async function claim4({ berth: { lab } }: Stage, address: string): Promise<void>
  * Announces twice, a second apart. With `ndisc_notify`, the kernel announces a new address if duplicate address
  * detection is off.
  */
-async function claim6(stage: Stage, address: string): Promise<void> {
+async function claim6(stage: MatrixFixture, address: string): Promise<void> {
   const own = [`${address}/128`, "dev", "eth0"];
   await onHost6(stage, ["ip", "addr", "add", ...own]);
   await sleep(1_000);
@@ -30,17 +30,17 @@ async function claim6(stage: Stage, address: string): Promise<void> {
   await onHost6(stage, ["ip", "addr", "add", ...own]);
 }
 
-const notifies = (stage: Stage, on: boolean): Promise<string> =>
+const notifies = (stage: MatrixFixture, on: boolean): Promise<string> =>
   onHost6(stage, [
     ...["sysctl", "-qw", `net.ipv6.conf.eth0.accept_dad=${on ? 0 : 1}`],
     `net.ipv6.conf.eth0.ndisc_notify=${on ? 1 : 0}`,
   ]);
 
-function onHost6({ berth: { lab } }: Stage, argv: readonly string[]): Promise<string> {
-  return must(inNamespace(lab.namespaceOf(HOSTS.v6), argv));
+function onHost6({ berth: { lab } }: MatrixFixture, argv: readonly string[]): Promise<string> {
+  return runOrThrow(inNamespace(lab.namespaceOf(HOSTS.v6), argv));
 }
 
-async function claimAll(stage: Stage): Promise<void> {
+async function claimAll(stage: MatrixFixture): Promise<void> {
   const one = async (claim: typeof claim4, addresses: readonly string[]): Promise<void> => {
     for (const address of addresses) await claim(stage, address);
   };
@@ -54,7 +54,7 @@ async function claimAll(stage: Stage): Promise<void> {
 }
 
 /** Removes the addresses from the foreign hosts, ignoring any that they do not have. */
-async function leaveAll({ berth: { lab }, addresses }: Stage): Promise<void> {
+async function removeAddresses({ berth: { lab }, addresses }: MatrixFixture): Promise<void> {
   for (const address of addresses) {
     const [host, length] = isV6(address) ? [HOSTS.v6, 128] : [HOSTS.v4, 32];
     await lab.exec(host, ["ip", "addr", "del", `${address}/${length}`, "dev", "eth0"]);
@@ -62,32 +62,32 @@ async function leaveAll({ berth: { lab }, addresses }: Stage): Promise<void> {
 }
 
 /** Claims the addresses while both clients capture, and counts how often the holder defends each. */
-export async function claimed(stage: Stage): Promise<Broken> {
+export async function claimFromForeignHost(stage: MatrixFixture): Promise<InjectedFault> {
   const { lab } = stage.berth;
   // Wait for the victim's announcements after the hand-over to end, so that they do not count as defences.
   await sleep(2_000);
   await notifies(stage, true);
-  const [claims, fromMs] = await listened(lab, [], async () => {
+  const [claims, fromMs] = await captureClaimsDuring(lab, [], async () => {
     const now = Date.now();
     await claimAll(stage);
     await sleep(15_000);
-    await leaveAll(stage);
+    await removeAddresses(stage);
     await sleep(12_000);
     return now;
   }).finally(async () => {
-    await leaveAll(stage);
+    await removeAddresses(stage);
     await notifies(stage, false);
   });
   return { seen: seenIn(claims, stage, fromMs) };
 }
 
-function seenIn(claims: readonly Claim[], { berth: { lab }, addresses }: Stage, fromMs: number): Seen {
+function seenIn(claims: readonly Claim[], { berth: { lab }, addresses }: MatrixFixture, fromMs: number): Observations {
   const { mac } = lab.node(VICTIM);
   const unclaimed = addresses.filter((of) => !claims.some(({ address, mac: by }) => address === of && by !== mac));
   if (unclaimed.length > 0) throw new Error(`the foreign hosts announced nothing of ${unclaimed.join(", ")}`);
   const defences = addresses.map((of) => {
     const own = claims.filter(({ address }) => address === of);
-    return mostWithin(own, mac, fromMs, DEFENCE_MS);
+    return maxAnnouncementsWithin(own, mac, fromMs, DEFENCE_MS);
   });
   return { defences: Math.max(...defences), undefended: defences.filter((count) => count === 0).length };
 }

@@ -7,29 +7,29 @@ import { type Claim, claimsOf } from "./claims.ts";
  * Each family is resolved by the client that has no connections in that family, so that the replies refresh no
  * neighbour entry under measurement.
  */
-const ASKERS = { v4: "c2", v6: "c1" } as const;
+const RESOLVERS = { v4: "c2", v6: "c1" } as const;
 
 /** Sends broadcast ARP requests or multicast solicitations eight to ten times per second, until it is stopped. */
-function ask(lab: Lab, address: string): Spawned {
-  if (!address.includes(":")) return lab.spawn(ASKERS.v4, ["arping", "-q", "-W", "0.1", "-i", "eth0", address]);
+function startResolving(lab: Lab, address: string): Spawned {
+  if (!address.includes(":")) return lab.spawn(RESOLVERS.v4, ["arping", "-q", "-W", "0.1", "-i", "eth0", address]);
   const once = `ndisc6 -m -q -r 1 -w 50 ${address} eth0 >/dev/null 2>&1; sleep 0.05`;
-  return lab.spawn(ASKERS.v6, ["sh", "-c", `while :; do ${once}; done`]);
+  return lab.spawn(RESOLVERS.v6, ["sh", "-c", `while :; do ${once}; done`]);
 }
 
 /**
  * Runs a fault while both clients capture and keep resolving `addresses`, which may be empty. Returns every captured
  * claim and the fault's result.
  */
-export async function listened<T>(
+export async function captureClaimsDuring<T>(
   lab: Lab,
   addresses: readonly string[],
   fault: () => Promise<T>,
 ): Promise<readonly [readonly Claim[], T]> {
   const captures: readonly Capture[] = await Promise.all([
-    lab.capture(ASKERS.v4, "arp"),
-    lab.capture(ASKERS.v6, "icmp6"),
+    lab.capture(RESOLVERS.v4, "arp"),
+    lab.capture(RESOLVERS.v6, "icmp6"),
   ]);
-  const asking = addresses.map((address) => ask(lab, address));
+  const asking = addresses.map((address) => startResolving(lab, address));
   const end = (): Promise<unknown> => Promise.all([...asking, ...captures].map((process) => process.stop()));
   const result = await fault().finally(end);
   return [claimsOf(captures.flatMap(({ views }) => views)), result];

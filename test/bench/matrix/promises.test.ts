@@ -1,5 +1,5 @@
 import { expect, test } from "@jest/globals";
-import { brokenPromises, missedGoals, type Promised, worstOf } from "./promises.ts";
+import { type Guarantees, missedGoals, violatedGuarantees, worstOf } from "./promises.ts";
 import { rows } from "./rows.ts";
 import type { RunResult } from "./run.ts";
 import { SERVICES } from "./stage.ts";
@@ -26,7 +26,7 @@ test("takes the worst of the four Services, not their sum", () => {
   expect(worstOf(run)).toEqual({ outageMs: 340, lost: 35, cut: 2, udpMs: 400, told: "" });
 });
 
-test.each<[string, Promised, readonly string[]]>([
+test.each<[string, Guarantees, readonly string[]]>([
   ["kept", { moved: "local", within: { outageMs: [0, 340], stale: [0, 0] } }, []],
   ["something moved", { moved: "none", within: {} }, ["moved: v4-local, v6-local, promised: none"]],
   ["not all moved", { moved: "all", within: {} }, ["moved: v4-local, v6-local, promised: all"]],
@@ -36,13 +36,13 @@ test.each<[string, Promised, readonly string[]]>([
     ["lost is 35, promised 0 to 0", "verdicts is 1, promised 0 to 0"],
   ],
   ["a value that was not measured", { within: { double: [0, 1_000] } }, ["double is NaN, promised 0 to 1000"]],
-])("%s", (_, promised, broken) => expect(brokenPromises(promised, run)).toEqual(broken));
+])("%s", (_, promised, broken) => expect(violatedGuarantees(promised, run)).toEqual(broken));
 
 test("reports addresses that moved other than those with policy Local", () => {
   const moved: RunResult = { ...run, moved: ["v4-cluster", "v4-local"] };
-  expect(brokenPromises({ moved: "local", within: {} }, moved)).toHaveLength(1);
+  expect(violatedGuarantees({ moved: "local", within: {} }, moved)).toHaveLength(1);
   expect(
-    brokenPromises(
+    violatedGuarantees(
       { moved: "all", within: {} },
       { ...run, moved: ["v4-cluster", "v4-local", "v6-cluster", "v6-local"] },
     ),
@@ -74,8 +74,8 @@ test("every row has a guarantee and a unique name", () => {
 
 test("a violation says when and how connections failed", () => {
   const byService = { ...run.byService, "v4-local": { ...whole, lost: 2, told: 'from 90 ms on, {"timeout":2}' } };
-  const promised: Promised = { within: { lost: [0, 0] } };
-  expect(brokenPromises(promised, { ...run, byService: { ...byService, "v6-cluster": whole } })).toEqual([
+  const promised: Guarantees = { within: { lost: [0, 0] } };
+  expect(violatedGuarantees(promised, { ...run, byService: { ...byService, "v6-cluster": whole } })).toEqual([
     "lost is 2, promised 0 to 0",
     'v4-local from 90 ms on, {"timeout":2}',
   ]);

@@ -3,7 +3,7 @@ import type { RunResult } from "./run.ts";
 import type { ServiceName } from "./stage.ts";
 
 /** Measurements that only some rows have. */
-export interface Seen {
+export interface Observations {
   /** The number of frames, over all addresses, that the victim sent under its old epoch after it resumed. */
   readonly stale?: number;
   /** The longest time in which two nodes replied for an address after the partition healed, in milliseconds. */
@@ -20,9 +20,9 @@ export interface Seen {
   readonly hasty?: number;
 }
 
-type FigureName = keyof Seen | "outageMs" | "lost" | "cut" | "verdicts";
+type FigureName = keyof Observations | "outageMs" | "lost" | "cut" | "verdicts";
 
-export interface Promised {
+export interface Guarantees {
   /**
    * Which addresses must have moved to another node. "local" means at most those of the two Services with policy Local.
    * If absent, anything is accepted.
@@ -41,14 +41,14 @@ type Ranges = Readonly<Partial<Record<FigureName, readonly [least: number, most:
 
 const isLocal = (name: ServiceName): boolean => name.endsWith("-local");
 
-function movedWrongly({ byService, moved }: RunResult, promised: Promised["moved"]): boolean {
+function movedWrongly({ byService, moved }: RunResult, promised: Guarantees["moved"]): boolean {
   if (promised === "all") return moved.length !== Object.keys(byService).length;
   if (promised === "none") return moved.length > 0;
   return promised === "local" && !moved.every(isLocal);
 }
 
 /** Joins the failure details of the four Services. */
-function toldOf(byService: RunResult["byService"]): string {
+function failureDetails(byService: RunResult["byService"]): string {
   const all = Object.entries(byService).filter(([, { told }]) => told !== "");
   return all.map(([name, { told }]) => `${name} ${told}`).join("; ");
 }
@@ -62,17 +62,17 @@ export function worstOf({ byService }: Pick<RunResult, "byService">): RunResult[
     lost: worst(({ lost }) => lost),
     cut: worst(({ cut }) => cut),
     udpMs: worst(({ udpMs }) => udpMs),
-    told: toldOf(byService),
+    told: failureDetails(byService),
   };
 }
 
 /** Returns the violations of a benchmark run, for which the goals are binding too. */
-export function missedGoals(promised: Promised, result: RunResult): readonly string[] {
-  return brokenPromises({ ...promised, within: { ...promised.within, ...promised.goal } }, result);
+export function missedGoals(promised: Guarantees, result: RunResult): readonly string[] {
+  return violatedGuarantees({ ...promised, within: { ...promised.within, ...promised.goal } }, result);
 }
 
 /** Returns a message for each guarantee that the run violated. */
-export function brokenPromises(promised: Promised, result: RunResult): readonly string[] {
+export function violatedGuarantees(promised: Guarantees, result: RunResult): readonly string[] {
   const { told, ...worst } = worstOf(result);
   const figures: Readonly<Record<string, number | undefined>> = {
     ...worst,

@@ -1,9 +1,9 @@
 /** The rows of the fault matrix. Each is a fault of the node that holds every address, with the allowed outcome. */
 import { berthNamespace } from "../../e2e/berth.ts";
 import * as faults from "./faults.ts";
-import { claimed } from "./foreign.ts";
-import type { Promised } from "./promises.ts";
-import { type Stage, VICTIM } from "./stage.ts";
+import { claimFromForeignHost } from "./foreign.ts";
+import type { Guarantees } from "./promises.ts";
+import { type MatrixFixture, VICTIM } from "./stage.ts";
 
 /** The row that has its own setup (mass.ts). */
 export const MASS = "mass-500";
@@ -11,8 +11,8 @@ export const MASS = "mass-500";
 export interface Row {
   readonly name: string;
   readonly runs: number;
-  readonly promised: Promised;
-  readonly break: (stage: Stage) => Promise<faults.Broken>;
+  readonly promised: Guarantees;
+  readonly break: (stage: MatrixFixture) => Promise<faults.InjectedFault>;
 }
 
 /** The limit that must hold on a loaded machine. Missing a goal by this much is a failure even there. */
@@ -22,19 +22,19 @@ const half = { outageMs: [0, 500] } as const;
 /** No outage, except for a connection or two that waited for a CPU. */
 const gapless = { outageMs: [0, 100] } as const;
 
-const taken: Promised = { moved: "all", within: { outageMs: soon }, goal: half };
-const handedOver: Promised = { moved: "all", within: { lost: none } };
+const taken: Guarantees = { moved: "all", within: { outageMs: soon }, goal: half };
+const handedOver: Guarantees = { moved: "all", within: { lost: none } };
 /**
  * Clients with a cached entry see no outage while the speaker is unresponsive or another node takes over, because the
  * kernel still forwards. Other clients wait.
  */
-const silent: Promised = {
+const speakerUnresponsive: Guarantees = {
   within: { outageMs: soon, lost: none, anew: [0, 6_000] },
   goal: { ...gapless, anew: [0, 3_000] },
 };
-const untouched: Promised = { moved: "none", within: { outageMs: soon, lost: none, cut: none }, goal: gapless };
-const undisturbed: Promised = { moved: "none", within: { verdicts: none } };
-const localOnly: Promised = { moved: "local", within: { lost: none } };
+const untouched: Guarantees = { moved: "none", within: { outageMs: soon, lost: none, cut: none }, goal: gapless };
+const undisturbed: Guarantees = { moved: "none", within: { verdicts: none } };
+const localOnly: Guarantees = { moved: "local", within: { lost: none } };
 
 const exclude = "node.kubernetes.io/exclude-from-external-load-balancers";
 
@@ -59,20 +59,20 @@ const sudden: readonly Row[] = [
       return {};
     },
   },
-  { name: "node", runs: 20, promised: taken, break: faults.dieWhole },
+  { name: "node", runs: 20, promised: taken, break: faults.killNode },
   {
     name: "kill",
     runs: 20,
-    promised: { ...silent, goal: { ...silent.goal, hasty: none } },
-    break: faults.killed,
+    promised: { ...speakerUnresponsive, goal: { ...speakerUnresponsive.goal, hasty: none } },
+    break: faults.killSpeaker,
   },
 ];
 
 const frozen = (seconds: number, runs: number, moved: "all" | "none"): Row => ({
   name: `freeze-${seconds}`,
   runs,
-  promised: { ...silent, moved, within: { ...silent.within, stale: none } },
-  break: (stage) => faults.frozen(stage, seconds * 1_000),
+  promised: { ...speakerUnresponsive, moved, within: { ...speakerUnresponsive.within, stale: none } },
+  break: (stage) => faults.freezeSpeaker(stage, seconds * 1_000),
 });
 
 const planned: readonly Row[] = [
@@ -126,30 +126,30 @@ export const rows: readonly Row[] = [
     name: "notready",
     runs: 5,
     promised: { moved: "local", within: { lost: none, early: none } },
-    break: faults.unready,
+    break: faults.makeNotReady,
   },
   // test/sim/random/stalls.ts simulates this row on overloaded nodes.
-  { name: "api-down", runs: 5, promised: taken, break: faults.away },
-  { name: "api-slow", runs: 20, promised: taken, break: faults.slow },
+  { name: "api-down", runs: 5, promised: taken, break: faults.stopApiAndFailOver },
+  { name: "api-slow", runs: 20, promised: taken, break: faults.slowDownApi },
   {
     name: "api-cut",
     runs: 5,
     promised: { moved: "all", within: { outageMs: soon, lost: none, early: none }, goal: gapless },
-    break: faults.cutOff,
+    break: faults.cutOffFromApi,
   },
   {
     name: "split",
     runs: 20,
     promised: { moved: "all", within: { outageMs: soon, double: [0, 1_200] }, goal: half },
-    break: faults.split,
+    break: faults.partitionVictim,
   },
-  { name: "local-endpoint", runs: 20, promised: localOnly, break: faults.withoutEndpoint },
-  { name: "iface", runs: 20, promised: taken, break: faults.withoutAddress },
+  { name: "local-endpoint", runs: 20, promised: localOnly, break: faults.removeLocalEndpoint },
+  { name: "iface", runs: 20, promised: taken, break: faults.removeNodeAddress },
   {
     name: "iface-renamed",
     runs: 20,
     promised: { within: { outageMs: soon, lost: none }, goal: gapless },
-    break: faults.renamed,
+    break: faults.renameInterface,
   },
   {
     name: "foreign",
@@ -159,9 +159,9 @@ export const rows: readonly Row[] = [
       within: { outageMs: [0, 6_000], defences: [1, 1], undefended: none },
       goal: { outageMs: [0, 3_000] },
     },
-    break: claimed,
+    break: claimFromForeignHost,
   },
-  { name: "loss-20", runs: 20, promised: undisturbed, break: faults.lossy },
+  { name: "loss-20", runs: 20, promised: undisturbed, break: faults.dropFrames },
   {
     name: "cpu",
     runs: 20,

@@ -2,9 +2,9 @@
  * Runs one row: moves every address to the victim, starts the clients, injects the fault, waits for recovery and undoes
  * the fault.
  */
-import type { Seen } from "./promises.ts";
+import type { Observations } from "./promises.ts";
 import type { Row } from "./rows.ts";
-import { type Outcome, SERVICES, type ServiceName, type Stage, VICTIM } from "./stage.ts";
+import { type MatrixFixture, type Outcome, SERVICES, type ServiceName, VICTIM } from "./stage.ts";
 
 export interface RunResult {
   readonly byService: Readonly<Record<ServiceName, Outcome>>;
@@ -16,19 +16,19 @@ export interface RunResult {
   /** Which of the four addresses moved to another node. */
   readonly moved: readonly ServiceName[];
   /** The row's measurements besides those of its clients. */
-  readonly seen: Seen;
+  readonly seen: Observations;
 }
 
-export async function runRow(stage: Stage, row: Row): Promise<RunResult> {
-  await stage.gather();
+export async function runRow(stage: MatrixFixture, row: Row): Promise<RunResult> {
+  await stage.moveAllToVictim();
   await stage.connect();
   const before = await stage.verdicts();
   const faultMs = Date.now();
   const { mend, seen = {} } = await row.break(stage);
   try {
-    await stage.answered(100);
+    await stage.waitForConnections(100);
     const holders = await stage.holders();
-    await stage.answered(20);
+    await stage.waitForConnections(20);
     const byService = await stage.finish(faultMs);
     const verdicts = Math.max(0, (await stage.verdicts()) - before);
     return { byService, verdicts, seen, moved: SERVICES.filter((_, index) => holders[index] !== VICTIM) };

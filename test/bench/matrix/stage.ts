@@ -8,7 +8,7 @@
  */
 import { type Berth, target } from "../../e2e/berth.ts";
 import { backend, namespace, pool, service } from "../../e2e/manifests.ts";
-import { type Connecting, failuresOf } from "../../lab/spawned.ts";
+import { type ConnectClient, failuresOf } from "../../lab/spawned.ts";
 
 export const ns = "bench-failover";
 /** The node that has every address when a row begins. */
@@ -44,9 +44,9 @@ export interface Outcome {
 }
 
 interface Clients {
-  readonly fresh: Connecting;
-  readonly stream: Connecting;
-  readonly flow: Connecting;
+  readonly fresh: ConnectClient;
+  readonly stream: ConnectClient;
+  readonly flow: ConnectClient;
 }
 
 /** Returns a pool's `l2` block that allows only this node, or any node if undefined. */
@@ -54,7 +54,7 @@ export function onlyOn(node: string | undefined): object {
   return node === undefined ? {} : { nodeSelector: { matchLabels: { "kubernetes.io/hostname": node } } };
 }
 
-export class Stage {
+export class MatrixFixture {
   readonly berth: Berth;
   #addresses: Readonly<Record<string, string>> = {};
   #clients: Readonly<Record<string, Clients>> = {};
@@ -91,7 +91,7 @@ export class Stage {
   }
 
   async clear(): Promise<void> {
-    await this.berth.leave(ns);
+    await this.berth.deleteNamespace(ns);
     await this.berth.kubectl("delete", "ippool", ns);
   }
 
@@ -108,7 +108,7 @@ export class Stage {
   }
 
   /** Removes all faults, moves every address to the victim, and then makes the other nodes eligible again. */
-  async gather(): Promise<void> {
+  async moveAllToVictim(): Promise<void> {
     const { berth } = this;
     await berth.lab.heal();
     await berth.kubectl("wait", "--for=condition=Ready", "nodes", "--all", "--timeout=120s");
@@ -146,11 +146,11 @@ export class Stage {
       return [name, clients] as const;
     });
     this.#clients = Object.fromEntries(entries);
-    await this.answered(50);
+    await this.waitForConnections(50);
   }
 
   /** Waits until each client has made `count` more successful connections. */
-  async answered(count: number, timeoutMs = 90_000): Promise<void> {
+  async waitForConnections(count: number, timeoutMs = 90_000): Promise<void> {
     await Promise.all(Object.values(this.#clients).map(({ fresh }) => fresh.untilOk(count, timeoutMs)));
   }
 

@@ -14,7 +14,7 @@ export const INTERFACE = "eth0";
 const LEASES = `/apis/coordination.k8s.io/v1/namespaces/${NAMESPACE}/leases`;
 export const PEER_LEASE = [LEASES, speakerLeaseName(PEER)] as const;
 
-export interface Place {
+export interface NodeInterface {
   readonly mac: string;
   readonly address4: string;
   readonly linkLocal: string;
@@ -23,8 +23,8 @@ export interface Place {
 export interface ClusterOptions {
   /** How many addresses of each family the measured node holds. */
   readonly addresses: number;
-  readonly node: Place;
-  readonly peer: Place;
+  readonly node: NodeInterface;
+  readonly peer: NodeInterface;
 }
 
 export const FIRST = { 4: "10.77.64.0", 6: "fd77::1:0" } as const;
@@ -53,7 +53,7 @@ function addressesFrom(text: string, count: number): readonly Ip[] {
 }
 
 /** A VirtualIP that the previous speaker on the node held and announced. */
-function heldAddress(ip: Ip, { mac }: Place): Json {
+function heldAddress(ip: Ip, { mac }: NodeInterface): Json {
   const name = virtualIpName(ip);
   const address = formatIp(ip);
   const port = { name: "", protocol: "TCP", port: 80 } as const;
@@ -89,7 +89,7 @@ function nodeObject(name: string): Json {
   return { metadata, status: { conditions: [{ type: "Ready", status: "True" }] } };
 }
 
-function leaseObject(node: string, { mac, address4, linkLocal }: Place): Json {
+function leaseObject(node: string, { mac, address4, linkLocal }: NodeInterface): Json {
   const one = { name: INTERFACE, mac, subnets: SUBNETS, carrier: true, linkLocal, address4, addresses: [address4] };
   const meta: SpeakerLease["meta"] = {
     name: speakerLeaseName(node),

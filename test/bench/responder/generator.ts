@@ -1,12 +1,12 @@
 import { fileURLToPath } from "node:url";
-import { must } from "../../lab/run.ts";
+import { runOrThrow } from "../../lab/run.ts";
 import { goProgram } from "../../lab/toolchain.ts";
 import { FIRST } from "./cluster.ts";
-import type { Asked } from "./plan.ts";
-import { ASKERS, asking, KERNEL_ADDRESS, NODE_MAC } from "./world.ts";
+import type { RequestKind } from "./plan.ts";
+import { inGeneratorNamespace, KERNEL_ADDRESS, NODE_MAC, SOURCE_ADDRESSES } from "./world.ts";
 
 /** One output line of the generator. Times are in milliseconds of the machine's clock. */
-export interface Told {
+export interface GeneratorReport {
   readonly sent: number;
   readonly replies: number;
   readonly lost: number;
@@ -17,8 +17,8 @@ export interface Told {
   readonly endedMs: number;
 }
 
-export interface Ask {
-  readonly asked: Asked;
+export interface GeneratorOptions {
+  readonly asked: RequestKind;
   readonly addresses: number;
   /** If 0, frames are sent without waiting for replies. */
   readonly inFlight: number;
@@ -39,7 +39,7 @@ export class Generator {
     return new Generator(await goProgram(directory, "generator", (line) => console.error(`bench: ${line}`)));
   }
 
-  async ask({ asked, addresses, inFlight, forMs }: Ask): Promise<Told> {
+  async ask({ asked, addresses, inFlight, forMs }: GeneratorOptions): Promise<GeneratorReport> {
     const first = asked === "kernel" ? KERNEL_ADDRESS : FIRST[asked === "arp" ? 4 : 6];
     const argv = [
       this.#path,
@@ -47,13 +47,13 @@ export class Generator {
         "-interface",
         asked === "kernel" ? "eth1" : "eth0",
         "-source",
-        ASKERS[asked === "nd-unicast" ? "nd" : asked],
+        SOURCE_ADDRESSES[asked === "nd-unicast" ? "nd" : asked],
         "-first",
         first,
       ],
       ...["-count", String(addresses), "-in-flight", String(inFlight), "-for", `${forMs}ms`],
       ...(asked === "nd-unicast" ? ["-unicast", NODE_MAC] : []),
     ];
-    return JSON.parse(await must(asking(argv), { timeoutMs: forMs + 60_000 })) as Told;
+    return JSON.parse(await runOrThrow(inGeneratorNamespace(argv), { timeoutMs: forMs + 60_000 })) as GeneratorReport;
   }
 }

@@ -1,8 +1,8 @@
 import { expect, test } from "@jest/globals";
-import type { Measured } from "../figures.ts";
-import { missedGoals, withCompanions } from "./goals.ts";
+import type { Measurement } from "../figures.ts";
+import { missedGoals, withBaselines } from "./goals.ts";
 
-test.each<[string, string, Measured, readonly string[] | undefined]>([
+test.each<[string, string, Measurement, readonly string[] | undefined]>([
   ["fast enough", "responder/arp/64", { samples: [150_000, 1, 150_001] }, []],
   ["slower", "responder/nd/64", { samples: [149_999] }, ["149999/s, promised 150000"]],
   ["not measured", "responder/arp/64", { samples: [] }, ["NaN/s, promised 150000"]],
@@ -29,7 +29,7 @@ test("a latency goal is missed if the kernel's latency was not measured", () => 
 });
 
 test("always measures the generator, and measures the kernel when a figure is compared with it", () => {
-  const names = (...wanted: readonly string[]) => [...withCompanions(new Set(wanted))];
+  const names = (...wanted: readonly string[]) => [...withBaselines(new Set(wanted))];
   expect(names("responder/arp/64/10000")).toEqual(["responder/generator", "responder/arp/64/10000"]);
   expect(names("responder/nd/1")).toEqual(["responder/generator", "responder/nd/1", "responder/kernel/1"]);
 });

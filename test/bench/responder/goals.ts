@@ -1,5 +1,5 @@
 /** The responder's performance goals, and pure functions that check each figure against them. */
-import { type Measured, percentile } from "../figures.ts";
+import { type Measurement, percentile } from "../figures.ts";
 import { SINGLE } from "./plan.ts";
 
 const GENERATOR_PER_SECOND = 200_000;
@@ -15,7 +15,7 @@ const FAST: readonly string[] = ["responder/arp/64", "responder/nd/64"];
 const PROMPT: readonly string[] = ["responder/arp/1", "responder/nd/1"];
 
 /** Returns `names` plus the baselines that they need: the generator's maximum rate and the kernel's latency. */
-export function withCompanions(names: ReadonlySet<string>): ReadonlySet<string> {
+export function withBaselines(names: ReadonlySet<string>): ReadonlySet<string> {
   const isPrompt = PROMPT.some((name) => names.has(name));
   return new Set([SINGLE.generator, ...names, ...(isPrompt ? [KERNEL_SINGLE] : [])]);
 }
@@ -23,7 +23,7 @@ export function withCompanions(names: ReadonlySet<string>): ReadonlySet<string> 
 /** Describes the goals that a figure missed. Returns undefined if it has no goals. */
 export function missedGoals(
   name: string,
-  { samples, also = {} }: Measured,
+  { samples, also = {} }: Measurement,
   kernelP50Us = Number.NaN,
 ): readonly string[] | undefined {
   const median = percentile(samples, 0.5);

@@ -3,12 +3,12 @@
  * CPU and memory use.
  */
 import { waitFor } from "../../lab/run.ts";
-import { lineOf, type Measured, medianOf, percentile, runs, tenths } from "../figures.ts";
+import { formatFigure, type Measurement, medianOf, percentile, runs, tenths } from "../figures.ts";
 import { memoryOfProcess } from "../memory.ts";
-import { processorTimeS } from "../processor.ts";
+import { cpuSeconds } from "../processor.ts";
 import { Generator } from "./generator.ts";
-import { KERNEL_SINGLE, missedGoals, withCompanions } from "./goals.ts";
-import { ADDRESSES, memoryName, questionsWith, type Round, SINGLE, SIZES, summary } from "./plan.ts";
+import { KERNEL_SINGLE, missedGoals, withBaselines } from "./goals.ts";
+import { ADDRESSES, memoryName, type Round, SINGLE, SIZES, summary, workloadsFor } from "./plan.ts";
 import { buildNamespaces, MeasuredSpeaker, removeNamespaces } from "./world.ts";
 
 const ROUNDS = 5;
@@ -22,7 +22,7 @@ const WARM_ROUNDS = 8;
  */
 const HEAP_ROUNDS_MAX = 60;
 
-type Print = (name: string, unit: string, measured: Measured) => void;
+type Print = (name: string, unit: string, measured: Measurement) => void;
 
 /** Prints the requested figures and checks each against its goals. */
 function printing(wanted: ReadonlySet<string>): Print {
@@ -34,13 +34,13 @@ function printing(wanted: ReadonlySet<string>): Print {
     const missed = missedGoals(name, measured, kernelP50Us);
     for (const what of missed ?? []) console.error(`bench: ${name} NOT AS PROMISED: ${what}`);
     const broken = missed === undefined ? {} : { broken: Number(missed.length > 0) };
-    console.log(lineOf({ name, unit, samples: measured.samples, also: { ...measured.also, ...broken } }));
+    console.log(formatFigure({ name, unit, samples: measured.samples, also: { ...measured.also, ...broken } }));
   };
 }
 
 /** Measures the requested figures and their baselines, and prints a line for each. */
-export async function measureResponder(asFor: ReadonlySet<string>): Promise<void> {
-  const wanted = withCompanions(asFor);
+export async function measureResponder(requested: ReadonlySet<string>): Promise<void> {
+  const wanted = withBaselines(requested);
   const print = printing(wanted);
   let isShown = false;
   const generator = await Generator.build();
@@ -48,9 +48,9 @@ export async function measureResponder(asFor: ReadonlySet<string>): Promise<void
   try {
     for (const addresses of SIZES) {
       const isUsual = addresses === ADDRESSES;
-      const asked = questionsWith(addresses, wanted);
+      const asked = workloadsFor(addresses, wanted);
       const single = isUsual ? Object.values(SINGLE).filter((name) => wanted.has(name)) : [];
-      const isNamed = (name: string): boolean => asFor.has(name);
+      const isNamed = (name: string): boolean => requested.has(name);
       if (![...asked.map(({ name }) => name), ...single, memoryName(addresses)].some(isNamed)) continue;
       console.error(`bench: responder with ${addresses} addresses of each family`);
       const speaker = await MeasuredSpeaker.start(addresses);
@@ -73,7 +73,7 @@ export async function measureResponder(asFor: ReadonlySet<string>): Promise<void
   }
 }
 
-type Questions = ReturnType<typeof questionsWith>;
+type Questions = ReturnType<typeof workloadsFor>;
 
 class Session {
   readonly #generator: Generator;
@@ -103,7 +103,7 @@ class Session {
   }
 
   /** Measures the frames per second that the generator can send when it does not wait for replies. */
-  async blast(): Promise<Measured> {
+  async blast(): Promise<Measurement> {
     const samples: number[] = [];
     for (let round = 0; round < runs(ROUNDS); round += 1) samples.push((await this.#ask("arp", 0)).perSecond);
     return { samples };
@@ -126,7 +126,7 @@ class Session {
   }
 
   /** Measures the whole speaker's CPU milliseconds per 100,000 replies, with 64 requests in flight. */
-  async cpu(): Promise<Measured> {
+  async cpu(): Promise<Measurement> {
     const per = async (asked: "arp" | "nd"): Promise<number> => {
       const { value, cpuS } = await this.#timed(() => this.#ask(asked, 64));
       return (cpuS * 1000 * 100_000) / value.replies;
@@ -144,7 +144,7 @@ class Session {
    * Measures the frame worker's heap allocation in bytes per reply, over a million replies and including its other
    * work.
    */
-  async heap(): Promise<Measured> {
+  async heap(): Promise<Measurement> {
     const over = async (asked: "arp" | "nd", inFlight: number, replies: number): Promise<number> => {
       // Warm up first, because code allocates until it has been compiled.
       for (let round = 0; round < WARM_ROUNDS; round += 1) await this.#ask(asked, inFlight);
@@ -162,7 +162,7 @@ class Session {
   }
 
   /** Measures with 64 requests in flight while the main thread is blocked, and for comparison while it is not. */
-  async blocked(): Promise<Measured> {
+  async blocked(): Promise<Measurement> {
     const rounds: Round[] = [];
     const free: Round[] = [];
     for (let round = 0; round < runs(ROUNDS); round += 1) {
@@ -187,7 +187,7 @@ class Session {
     return { samples: measured.samples, also: { ...measured.also, replies, ...beside } };
   }
 
-  async memory(): Promise<Measured> {
+  async memory(): Promise<Measurement> {
     const { rss, anon } = memoryOfProcess(this.#speaker.pid);
     return { samples: [rss], also: { anon: tenths(anon) } };
   }
@@ -198,8 +198,8 @@ class Session {
 
   /** Returns the action's result and the CPU time that the speaker's threads used meanwhile. */
   async #timed<T>(action: () => Promise<T>): Promise<{ readonly value: T; readonly cpuS: number }> {
-    const before = processorTimeS(this.#speaker.pid);
+    const before = cpuSeconds(this.#speaker.pid);
     const value = await action();
-    return { value, cpuS: processorTimeS(this.#speaker.pid) - before };
+    return { value, cpuS: cpuSeconds(this.#speaker.pid) - before };
   }
 }

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "@jest/globals";
-import { lineOf } from "../figures.ts";
-import { questions, questionsWith, type Round, responderNames, summary } from "./plan.ts";
+import { formatFigure } from "../figures.ts";
+import { type Round, responderNames, summary, workloads, workloadsFor } from "./plan.ts";
 
 describe("the figure names", () => {
   test("match the documentation and are unique", () => {
@@ -21,11 +21,11 @@ describe("the figure names", () => {
 
   test("the kernel is measured only together with the default number of addresses", () => {
     const wanted = new Set(responderNames);
-    const names = (addresses: number) => questionsWith(addresses, wanted).map(({ name }) => name);
+    const names = (addresses: number) => workloadsFor(addresses, wanted).map(({ name }) => name);
     expect(names(1_000).slice(0, 3)).toEqual(["responder/kernel/1", "responder/arp/1", "responder/nd/1"]);
     expect(names(1).slice(0, 2)).toEqual(["responder/arp/1/1", "responder/nd/1/1"]);
-    expect([1, 1_000, 10_000].flatMap(names).sort()).toEqual(questions.map(({ name }) => name).sort());
-    expect(questionsWith(1_000, new Set(["responder/nd/64"])).map(({ name }) => name)).toEqual(["responder/nd/64"]);
+    expect([1, 1_000, 10_000].flatMap(names).sort()).toEqual(workloads.map(({ name }) => name).sort());
+    expect(workloadsFor(1_000, new Set(["responder/nd/64"])).map(({ name }) => name)).toEqual(["responder/nd/64"]);
   });
 });
 
@@ -37,7 +37,7 @@ describe("the rounds of one figure", () => {
 
   test("are summarised as medians and total losses", () => {
     const rounds = [round(100, { cpuS: 0.5 }), round(50, { cpuS: 0.5, lost: 3 }), round(10, { cpuS: 0.5, lost: 4 })];
-    expect(JSON.parse(lineOf({ name: "responder/arp/1", unit: "replies/s", ...summary(rounds) }))).toMatchObject({
+    expect(JSON.parse(formatFigure({ name: "responder/arp/1", unit: "replies/s", ...summary(rounds) }))).toMatchObject({
       value: 50,
       p50Us: 20,
       p99Us: 200,

@@ -1,16 +1,16 @@
 /** Defines the responder's figures, and how the rounds of each are summarised. */
-import { type Measured, medianOf, tenths } from "../figures.ts";
+import { type Measurement, medianOf, tenths } from "../figures.ts";
 
 /**
  * The kind of request: broadcast ARP; a multicast solicitation, as for first resolution; a unicast solicitation, as for
  * a reachability check; or broadcast ARP for an address that a kernel owns.
  */
-export type Asked = "arp" | "nd" | "nd-unicast" | "kernel";
+export type RequestKind = "arp" | "nd" | "nd-unicast" | "kernel";
 
 /** A workload: the kind of request, how many are in flight, and for how many addresses. */
-export interface Question {
+export interface Workload {
   readonly name: string;
-  readonly asked: Asked;
+  readonly asked: RequestKind;
   readonly inFlight: number;
   readonly addresses: number;
 }
@@ -21,7 +21,7 @@ const OTHER_ADDRESSES = [1, 10_000];
 const IN_FLIGHT = [1, 64, 512];
 
 /** Ordered so that figures that are compared are measured within seconds of each other. */
-export const questions: readonly Question[] = [
+export const workloads: readonly Workload[] = [
   ...IN_FLIGHT.flatMap((inFlight) =>
     (["kernel", "arp", "nd", "nd-unicast"] as const).map((asked) => ({
       name: `responder/${asked}/${inFlight}`,
@@ -43,10 +43,10 @@ export const questions: readonly Question[] = [
 ];
 
 /** Returns the workloads for a speaker with this many addresses. The kernel's run with the default number. */
-export function questionsWith(addresses: number, wanted: ReadonlySet<string>): readonly Question[] {
-  const here = (one: Question): boolean =>
+export function workloadsFor(addresses: number, wanted: ReadonlySet<string>): readonly Workload[] {
+  const here = (one: Workload): boolean =>
     one.asked === "kernel" ? addresses === ADDRESSES : one.addresses === addresses;
-  return questions.filter((one) => here(one) && wanted.has(one.name));
+  return workloads.filter((one) => here(one) && wanted.has(one.name));
 }
 
 export const SIZES: readonly number[] = [ADDRESSES, ...OTHER_ADDRESSES];
@@ -65,7 +65,7 @@ export const SINGLE = {
 
 export const responderNames: readonly string[] = [
   ...Object.values(SINGLE),
-  ...questions.map(({ name }) => name),
+  ...workloads.map(({ name }) => name),
   ...SIZES.map(memoryName),
 ];
 
@@ -86,7 +86,7 @@ const roundedMedian = (rounds: readonly Round[], of: (round: Round) => number): 
  * Returns the replies per second, and the medians of latency and of replies per CPU second. The latter is the rate that
  * one dedicated CPU would reach.
  */
-export function summary(rounds: readonly Round[]): Measured {
+export function summary(rounds: readonly Round[]): Measurement {
   const timed = rounds.filter(({ cpuS }) => cpuS !== undefined && cpuS > 0);
   const perCpuSecond = roundedMedian(timed, ({ replies, cpuS = Number.NaN }) => replies / cpuS);
   return {

@@ -11,8 +11,8 @@ import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { appDirectory, imageEnvironment, nativeRootFs } from "../../../scripts/image/names.ts";
-import { inNamespace, must, run, waitFor } from "../../lab/run.ts";
-import { type ClusterOptions, INTERFACE, NAMESPACE, NODE, type Place } from "./cluster.ts";
+import { inNamespace, run, runOrThrow, waitFor } from "../../lab/run.ts";
+import { type ClusterOptions, INTERFACE, NAMESPACE, NODE, type NodeInterface } from "./cluster.ts";
 
 const NODE_NS = "berth-bench-node";
 const ASK_NS = "berth-bench-ask";
@@ -22,12 +22,12 @@ const SPEAKER_CPU = 1;
 const API_PORT = 6443;
 
 export const NODE_MAC = "02:00:00:00:77:01";
-const node: Place = { mac: NODE_MAC, address4: "10.77.0.1", linkLocal: "fe80::ff:fe00:7701" };
-const peer: Place = { mac: "02:00:00:00:77:02", address4: "10.77.0.2", linkLocal: "fe80::ff:fe00:7702" };
+const node: NodeInterface = { mac: NODE_MAC, address4: "10.77.0.1", linkLocal: "fe80::ff:fe00:7701" };
+const peer: NodeInterface = { mac: "02:00:00:00:77:02", address4: "10.77.0.2", linkLocal: "fe80::ff:fe00:7702" };
 export const KERNEL_ADDRESS = "10.78.0.1";
-const KERNEL_ASKER = "10.78.0.2";
+const KERNEL_SOURCE = "10.78.0.2";
 /** The requests' source addresses. The speaker does not know them, so they are ordinary clients. */
-export const ASKERS = { arp: "10.77.0.9", nd: "fd77::9", kernel: KERNEL_ASKER } as const;
+export const SOURCE_ADDRESSES = { arp: "10.77.0.9", nd: "fd77::9", kernel: KERNEL_SOURCE } as const;
 
 /**
  * The generator has one CPU, and all of the speaker's threads share another. Both get priority over other work, so that
@@ -40,7 +40,7 @@ function onProcessor(cpu: number): readonly string[] {
 }
 
 /** Wraps a command to run in the generator's namespace and on its CPU. */
-export function asking(argv: readonly string[]): readonly string[] {
+export function inGeneratorNamespace(argv: readonly string[]): readonly string[] {
   return inNamespace(ASK_NS, [...onProcessor(ASK_CPU), ...argv]);
 }
 
@@ -51,7 +51,7 @@ export async function buildNamespaces(): Promise<void> {
   await removeNamespaces();
   for (const ns of [NODE_NS, ASK_NS, KERNEL_NS]) {
     await ip("netns", "add", ns);
-    await must(inNamespace(ns, ["sysctl", "-qw", "net.ipv6.conf.default.accept_dad=0"]));
+    await runOrThrow(inNamespace(ns, ["sysctl", "-qw", "net.ipv6.conf.default.accept_dad=0"]));
     await ip("-n", ns, "link", "set", "lo", "up");
   }
   await cable([ASK_NS, "eth0", peer.mac], [NODE_NS, INTERFACE, node.mac]);
@@ -60,7 +60,7 @@ export async function buildNamespaces(): Promise<void> {
   await ip("-n", NODE_NS, "addr", "add", "fd77::a/64", "dev", INTERFACE);
   await ip("-n", ASK_NS, "addr", "add", `${peer.address4}/16`, "dev", "eth0");
   await ip("-n", ASK_NS, "addr", "add", "fd77::b/64", "dev", "eth0");
-  await ip("-n", ASK_NS, "addr", "add", `${KERNEL_ASKER}/16`, "dev", "eth1");
+  await ip("-n", ASK_NS, "addr", "add", `${KERNEL_SOURCE}/16`, "dev", "eth1");
   await ip("-n", KERNEL_NS, "addr", "add", `${KERNEL_ADDRESS}/16`, "dev", "eth0");
 }
 
@@ -78,7 +78,7 @@ async function cable([ns, name, mac]: End, [otherNs, other, otherMac]: End): Pro
 }
 
 function ip(...args: readonly string[]): Promise<string> {
-  return must(["ip", ...args]);
+  return runOrThrow(["ip", ...args]);
 }
 
 type FromInside =

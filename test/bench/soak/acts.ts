@@ -20,7 +20,7 @@ const LEADER_MS = 30_000;
 const RANGES = ["10.99.8.0/25", "fd99:8::/121"];
 const OTHER_RANGES = ["10.99.8.128/25", "fd99:8::80/121"];
 
-export interface Scene {
+export interface Cycle {
   readonly berth: Berth;
   readonly random: Random;
   /**
@@ -33,7 +33,7 @@ const labels = { "berth.dev/bench": "burst" };
 const l2 = { interfaces: ["eth0"] };
 const numbers = Array.from({ length: SERVICES }, (_, index) => index);
 
-export async function begin({ berth, pool: name }: Scene): Promise<void> {
+export async function beginCycle({ berth, pool: name }: Cycle): Promise<void> {
   await berth.apply(pool(name, RANGES, { autoAssign: false, l2 }));
 }
 
@@ -41,15 +41,15 @@ export async function begin({ berth, pool: name }: Scene): Promise<void> {
  * Deletes what is left of the cycle, and waits until its addresses are released.
  * @param remaining how many addresses stay
  */
-export async function end({ berth, pool: name }: Scene, standing: number): Promise<void> {
+export async function endCycle({ berth, pool: name }: Cycle, remaining: number): Promise<void> {
   await berth.kubectl("-n", ns, "delete", "service", "-l", "berth.dev/bench=burst", "--timeout=120s");
-  const free = async () => ((await berth.vips()).length === standing ? true : undefined);
+  const free = async () => ((await berth.vips()).length === remaining ? true : undefined);
   await berth.lab.waitFor("the addresses of the cycle to be free", free, { timeoutMs: 120_000, everyMs: 500 });
   await berth.kubectl("delete", "ippool", name, "--timeout=60s");
 }
 
 /** Every second Service has no endpoint. */
-function burst({ berth, pool: name }: Scene, policy: "Cluster" | "Local", port: number): Promise<void> {
+function burst({ berth, pool: name }: Cycle, policy: "Cluster" | "Local", port: number): Promise<void> {
   const one = (index: number): object =>
     service(`${name}-${index}`, {
       namespace: ns,
@@ -63,17 +63,17 @@ function burst({ berth, pool: name }: Scene, policy: "Cluster" | "Local", port: 
   return berth.apply(...numbers.map(one));
 }
 
-async function removeSome({ berth, random, pool: name }: Scene): Promise<void> {
+async function removeSome({ berth, random, pool: name }: Cycle): Promise<void> {
   const names = numbers.filter(() => random() < 0.5).map((index) => `${name}-${index}`);
   await berth.kubectl("-n", ns, "delete", "service", "--ignore-not-found", "--timeout=120s", `${name}-0`, ...names);
 }
 
-async function killSpeaker({ berth }: Scene): Promise<void> {
+async function killSpeaker({ berth }: Cycle): Promise<void> {
   await berth.refreshSpeaker(VICTIM);
   await berth.lab.kill({ node: VICTIM, pod: await berth.speakerOn(VICTIM), namespace: berthNamespace });
 }
 
-async function pullCable({ berth, random }: Scene): Promise<void> {
+async function pullCable({ berth, random }: Cycle): Promise<void> {
   const { lab } = berth;
   const node = lab.nodes[Math.floor(random() * lab.nodes.length)]?.name ?? VICTIM;
   await lab.pullCable(node);
@@ -85,7 +85,7 @@ async function pullCable({ berth, random }: Scene): Promise<void> {
  * Freezes the leader until the other controller takes over, then resumes it as the standby. A new process would hide
  * the old one's leaks.
  */
-async function endLeader({ berth }: Scene): Promise<void> {
+async function forceLeaderChange({ berth }: Cycle): Promise<void> {
   const { lab } = berth;
   const path = `/apis/coordination.k8s.io/v1/namespaces/${berthNamespace}/leases/${LEADER_LEASE}`;
   const leader = async () => {
@@ -106,18 +106,18 @@ async function endLeader({ berth }: Scene): Promise<void> {
   }
 }
 
-const acts: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
+const acts: Readonly<Record<string, (scene: Cycle) => Promise<void>>> = {
   create: (scene) => burst(scene, "Cluster", 80),
   update: (scene) => burst(scene, "Local", 81),
   delete: removeSome,
   pool: ({ berth, pool: name }) => berth.apply(pool(name, OTHER_RANGES, { autoAssign: false, l2 })),
   speaker: killSpeaker,
   cable: pullCable,
-  leader: endLeader,
+  leader: forceLeaderChange,
 };
 
 /** Runs every action once in random order, and returns their names with the seconds that each took. */
-export async function perform(scene: Scene): Promise<readonly string[]> {
+export async function runActions(scene: Cycle): Promise<readonly string[]> {
   const drawn = Object.entries(acts)
     .map(([name, act]) => ({ name, act, at: scene.random() }))
     .sort((a, b) => a.at - b.at);

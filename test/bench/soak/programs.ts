@@ -17,7 +17,7 @@ export interface Program {
 }
 
 /** Returns both controllers, and the speakers of all nodes except one. */
-export async function lastingPrograms(berth: Berth, except: string): Promise<readonly Program[]> {
+export async function longRunningPrograms(berth: Berth, except: string): Promise<readonly Program[]> {
   const found: Program[] = [];
   for (const component of ["controller", "speaker"] as const) {
     for (const { metadata, spec } of await berth.pods(component)) {

@@ -12,17 +12,17 @@ import { seededRandom } from "../../../lib/runtime/random.ts";
 import { type Berth, target } from "../../e2e/berth.ts";
 import { backend, namespace, pool, service } from "../../e2e/manifests.ts";
 import { failuresOf } from "../../lab/spawned.ts";
-import { type Figure, lineOf, type Measured, tenths } from "../figures.ts";
-import { begin, end, ns, perform, SERVING, VICTIM } from "./acts.ts";
+import { type Figure, formatFigure, type Measurement, tenths } from "../figures.ts";
+import { beginCycle, endCycle, ns, runActions, SERVING, VICTIM } from "./acts.ts";
 import { growth, READINGS_MIN, type Reading } from "./growth.ts";
-import { lastingPrograms, type Program, readProgram } from "./programs.ts";
+import { longRunningPrograms, type Program, readProgram } from "./programs.ts";
 
 const MINUTE_MS = 60_000;
 const WARM_UP = 1 / 5;
 /** The number of progress lines, if the cycles are short enough. */
-const TOLD = 12;
+const PROGRESS_LINES = 12;
 /** Longer than the programs keep idle connections, so that none from the cycle is still open. */
-const REST_MS = 35_000;
+const IDLE_MS = 35_000;
 const SEED = 1;
 
 /** Returns the soak figure with this name, or undefined for any other name. */
@@ -46,16 +46,16 @@ async function build(berth: Berth): Promise<readonly string[]> {
 }
 
 /** Runs an idle period with no faults and only new connections, and returns how many of them failed. */
-async function rest(berth: Berth, addresses: readonly string[]) {
+async function runIdlePeriod(berth: Berth, addresses: readonly string[]) {
   const { lab } = berth;
   await berth.kubectl("wait", "--for=condition=Ready", "nodes", "--all", "--timeout=120s");
   await Promise.all([berth.ready(), berth.rollout(SERVING, ns)]);
   for (const address of addresses) {
     await berth.holder(address, undefined, 60_000);
-    await berth.reached("c1", target(address));
+    await berth.waitUntilReachable("c1", target(address));
   }
   const clients = addresses.map((address) => lab.connect("c1", target(address)));
-  await new Promise((resolve) => setTimeout(resolve, REST_MS));
+  await new Promise((resolve) => setTimeout(resolve, IDLE_MS));
   const summaries = await Promise.all(clients.map((client) => client.finish()));
   const failed = summaries.reduce((sum, summary) => sum + summary.failed, 0);
   const cut = summaries.reduce((sum, summary) => sum + failuresOf(summary).cut, 0);
@@ -63,35 +63,35 @@ async function rest(berth: Berth, addresses: readonly string[]) {
 }
 
 /** The readings at the end of a cycle, by program name. */
-type Rest = Readonly<Record<string, Reading>>;
+type Readings = Readonly<Record<string, Reading>>;
 
-async function readAll(berth: Berth, programs: readonly Program[]): Promise<Rest> {
+async function readAll(berth: Berth, programs: readonly Program[]): Promise<Readings> {
   const entries = programs.map(async (program) => [program.name, await readProgram(berth, program)] as const);
   return Object.fromEntries(await Promise.all(entries));
 }
 
-async function measureSoak(berth: Berth, name: string, minutes: number): Promise<Measured> {
+async function measureSoak(berth: Berth, name: string, minutes: number): Promise<Measurement> {
   const addresses = await build(berth);
-  const programs = await lastingPrograms(berth, VICTIM);
+  const programs = await longRunningPrograms(berth, VICTIM);
   const random = seededRandom(SEED);
   const startedMs = performance.now();
-  const warm: Rest[] = [];
+  const warm: Readings[] = [];
   const failed = { lost: 0, cut: 0 };
   let past = 0;
   let told = 0;
   for (let cycle = 1; past < minutes || warm.length < READINGS_MIN; cycle += 1) {
     const scene = { berth, random, pool: `soak-${cycle}` };
-    await begin(scene);
-    const order = await perform(scene);
-    await end(scene, addresses.length);
-    const { lost, cut } = await rest(berth, addresses);
+    await beginCycle(scene);
+    const order = await runActions(scene);
+    await endCycle(scene, addresses.length);
+    const { lost, cut } = await runIdlePeriod(berth, addresses);
     failed.lost += lost;
     failed.cut += cut;
     const now = await readAll(berth, programs);
     past = (performance.now() - startedMs) / MINUTE_MS;
     if (past >= minutes * WARM_UP) warm.push(now);
     console.error(`bench: ${name} at ${tenths(past)} minutes: ${order.join(", ")}; ${lost} lost, ${cut} cut`);
-    if (past - told < minutes / TOLD) continue;
+    if (past - told < minutes / PROGRESS_LINES) continue;
     told = past;
     console.log(JSON.stringify({ name: `${name}/progress`, minutes: tenths(past), cycles: cycle, ...failed, ...now }));
   }
@@ -102,7 +102,11 @@ async function measureSoak(berth: Berth, name: string, minutes: number): Promise
  * Prints a line for each program. All values are growth; `value` is the largest growth in anonymous memory of any
  * program.
  */
-function summaryOf(name: string, warm: readonly Rest[], failed: Readonly<Record<"lost" | "cut", number>>): Measured {
+function summaryOf(
+  name: string,
+  warm: readonly Readings[],
+  failed: Readonly<Record<"lost" | "cut", number>>,
+): Measurement {
   const samples: number[] = [];
   let broken = 0;
   for (const program of Object.keys(warm[0] ?? {})) {
@@ -110,7 +114,12 @@ function summaryOf(name: string, warm: readonly Rest[], failed: Readonly<Record<
     const { anon, ...also } = by;
     for (const what of steady) console.error(`NOT AS PROMISED: ${what} of ${program} grows steadily`);
     console.log(
-      lineOf({ name: `${name}/${program}`, unit: "MiB", samples: [anon], also: { ...also, broken: steady.length } }),
+      formatFigure({
+        name: `${name}/${program}`,
+        unit: "MiB",
+        samples: [anon],
+        also: { ...also, broken: steady.length },
+      }),
     );
     samples.push(anon);
     broken += steady.length;

@@ -1,10 +1,10 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "@jest/globals";
-import { imported } from "./imported.ts";
+import { runImport } from "./imported.ts";
 
 test("converts or reports every MetalLB field", () => {
   const content = readFileSync(new URL("./every-field.yaml", import.meta.url));
-  const { pools, services, notes, problems, yaml } = imported("metallb", content);
+  const { pools, services, notes, problems, yaml } = runImport("metallb", content);
   const l2 = {
     interfaces: ["eth1"],
     nodeSelector: { matchLabels: { role: "edge" } },

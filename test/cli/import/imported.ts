@@ -9,7 +9,7 @@ import { fields, type Json, type JsonObject } from "../../../lib/model/decode.ts
 import { parseIPPool } from "../../../lib/model/ip-pool.ts";
 import { readCrd, schemaOf, violations } from "../../crds/schema.ts";
 
-export interface Seen {
+export interface ImportOutput {
   /** IPPool specs by name. */
   readonly pools: Readonly<Record<string, JsonObject>>;
   /** Merge patches by `namespace/name`: annotations, and the fields of the spec. */
@@ -23,7 +23,7 @@ export interface Seen {
 const schema = schemaOf(readCrd("ippool.yaml"));
 
 /** Imports `contents` as the files 1.yaml, 2.yaml and so on. */
-export function imported(product: Product, ...contents: readonly (string | Uint8Array)[]): Seen {
+export function runImport(product: Product, ...contents: readonly (string | Uint8Array)[]): ImportOutput {
   const files = contents.map((content, index) => ({ name: `${index + 1}.yaml`, content }));
   const { objects, notes, problems, yaml } = importFrom(product, files);
   const pools = objects.filter((one) => one.kind === "IPPool");

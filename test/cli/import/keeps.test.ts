@@ -2,15 +2,15 @@
 import { expect, test } from "@jest/globals";
 import { importFrom, type Product } from "../../../cli/import/import.ts";
 import { fields, type Json, texts } from "../../../lib/model/decode.ts";
-import { Scene } from "../../controller/scenarios/scene.ts";
-import type { ServiceWish } from "../../controller/scenarios/wish.ts";
+import { TestCluster } from "../../controller/scenarios/scene.ts";
+import type { ServiceBodyOptions } from "../../controller/scenarios/wish.ts";
 
 interface Story {
   readonly product: Product;
   readonly pools: string;
   /** By `namespace/name`: the Service, its current addresses and, if they differ, its addresses after the import. */
   readonly services: Readonly<
-    Record<string, ServiceWish & { readonly has: readonly string[]; readonly gets?: readonly string[] }>
+    Record<string, ServiceBodyOptions & { readonly has: readonly string[]; readonly gets?: readonly string[] }>
   >;
 }
 
@@ -137,7 +137,7 @@ data: { range-global: 10.0.0.1-10.0.0.20, allow-share-global: "true", cidr-media
 test.each(stories)(
   "$product: every Service keeps its addresses where possible",
   async ({ product, pools, services }) => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     const all = Object.entries(services).map(([key, wish]) => ({
       namespace: key.split("/")[0] ?? "",
       name: key.split("/")[1] ?? "",
@@ -145,7 +145,7 @@ test.each(stories)(
     }));
     for (const { namespace, name, wish } of all) {
       scene.service(name, { ...wish, namespace });
-      scene.overwrite(name, wish.has, namespace);
+      scene.overwriteStatus(name, wish.has, namespace);
     }
     const items = scene.api.list("services").map((one) => ({ apiVersion: "v1", kind: "Service", ...one }));
     const { objects, problems } = importFrom(product, [
@@ -169,7 +169,7 @@ test.each(stories)(
     const wanted = Object.entries(services).map(([key, { has, gets = has }]) => [key, gets]);
     expect(Object.fromEntries(after)).toEqual(Object.fromEntries(wanted));
     // A Service whose request cannot be met would stay pending for ever.
-    const reasons = all.map(({ namespace, name }) => scene.says(name, namespace).split(":")[0]);
+    const reasons = all.map(({ namespace, name }) => scene.serviceCondition(name, namespace).split(":")[0]);
     expect([...new Set(reasons)]).toEqual(["Assigned"]);
   },
 );

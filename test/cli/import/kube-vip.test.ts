@@ -1,6 +1,6 @@
 import { describe, expect, test } from "@jest/globals";
-import { imported } from "./imported.ts";
-import { object, service, together } from "./objects.ts";
+import { runImport } from "./imported.ts";
+import { joinDocuments, object, service } from "./objects.ts";
 
 const config = (data: object) =>
   JSON.stringify({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "kubevip" }, data });
@@ -61,7 +61,7 @@ describe("converts each key of the cloud provider's ConfigMap to an IPPool", () 
       note: /cidr-global uses DHCP/,
     },
   ])("$name", ({ data, pools, note }) => {
-    const seen = imported("kube-vip", config(data));
+    const seen = runImport("kube-vip", config(data));
     expect(seen.pools).toEqual(pools);
     const own = seen.notes.filter((text) => /^(IPPool|ConfigMap) /.test(text));
     expect(own).toEqual(note === undefined ? [] : [expect.stringMatching(note)]);
@@ -87,7 +87,7 @@ describe("the control plane address", () => {
       address: "address (10.0.0.5) stays",
     },
   ])("is the first note: $name", ({ manifest, address }) => {
-    const { notes } = imported("kube-vip", together(config({ "cidr-global": "10.0.0.16/28" }), manifest));
+    const { notes } = runImport("kube-vip", joinDocuments(config({ "cidr-global": "10.0.0.16/28" }), manifest));
     expect(notes[0]).toContain(`The control plane ${address} with kube-vip`);
   });
 });
@@ -95,9 +95,9 @@ describe("the control plane address", () => {
 test("excludes the control plane address from a range that contains it", () => {
   const env = [{ name: "address", value: "10.0.0.20" }];
   const pod = object("v1", "Pod", "kube-vip", { containers: [{ image: "kube-vip", env }] });
-  const { pools } = imported(
+  const { pools } = runImport(
     "kube-vip",
-    together(config({ "cidr-global": "10.0.0.16/28", "cidr-a": "10.0.1.16/28" }), pod),
+    joinDocuments(config({ "cidr-global": "10.0.0.16/28", "cidr-a": "10.0.1.16/28" }), pod),
   );
   expect(pools["global"]).toEqual({ addresses: ["10.0.0.16/28"], excluded: ["10.0.0.20/32"] });
   expect(pools["a"]).toEqual({ addresses: ["10.0.1.16/28"], namespaces: ["a"] });
@@ -135,7 +135,7 @@ describe("Services", () => {
       note: /Set interfaces in the IPPool's spec\.l2\.interfaces/,
     },
   ])("$name", ({ given, patch, note }) => {
-    const { services, notes } = imported("kube-vip", together(config({ "cidr-global": "10.0.0.16/28" }), given));
+    const { services, notes } = runImport("kube-vip", joinDocuments(config({ "cidr-global": "10.0.0.16/28" }), given));
     expect(services).toEqual(patch === undefined ? {} : { "x/s": patch });
     expect(notes.filter((text) => text.startsWith("Service "))).toEqual(
       note === undefined ? [] : [expect.stringMatching(note)],
@@ -146,7 +146,7 @@ describe("Services", () => {
     const all = Array.from({ length: 1100 }, (_, at) =>
       service(`s${at}`, {}, `10.7.${at >> 8}.${at & 255}`, { loadBalancerIP: "10.7.0.1" }),
     );
-    const { pools } = imported("kube-vip", together(...all));
+    const { pools } = runImport("kube-vip", joinDocuments(...all));
     expect(Object.keys(pools)).toEqual(["kept-addresses", "kept-addresses-2"]);
   });
 
@@ -162,7 +162,7 @@ describe("Services", () => {
       patch: undefined,
     },
   ])("creates a separate pool for an address outside all ranges: $name", ({ given, patch }) => {
-    const { pools, services } = imported("kube-vip", given);
+    const { pools, services } = runImport("kube-vip", given);
     expect(pools).toEqual({ "kept-addresses": { addresses: ["10.7.0.9/32"], autoAssign: false } });
     expect(services).toEqual(patch === undefined ? {} : { "x/s": patch });
   });

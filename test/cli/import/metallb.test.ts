@@ -1,6 +1,6 @@
 import { describe, expect, test } from "@jest/globals";
-import { imported } from "./imported.ts";
-import { object as anyObject, service, together } from "./objects.ts";
+import { runImport } from "./imported.ts";
+import { object as anyObject, joinDocuments, service } from "./objects.ts";
 
 const object = (kind: string, name: string, spec: object, metadata: object = {}) =>
   anyObject("metallb.io/v1beta1", kind, name, spec, metadata);
@@ -71,7 +71,7 @@ describe("converts an IPAddressPool to an IPPool", () => {
       note: /^IPPool a: Berth never assigns .*A Service that uses fd00:: will get a new address$/,
     },
   ])("$name", ({ spec, becomes, note }) => {
-    const { pools, notes, problems } = imported("metallb", together(pool("a", spec), advertisement()));
+    const { pools, notes, problems } = runImport("metallb", joinDocuments(pool("a", spec), advertisement()));
     expect(problems).toEqual([]);
     expect(pools).toEqual({ a: { addresses: ADDRESSES, ...becomes } });
     const own = notes.filter((text) => !GENERAL.test(text));
@@ -80,7 +80,7 @@ describe("converts an IPAddressPool to an IPPool", () => {
 
   test("shifts all priorities up when one is below 1, and keeps pools without a priority last", () => {
     const at = (priority: number) => ({ serviceAllocation: { priority } });
-    const { pools } = imported("metallb", together(pool("a", at(-5)), pool("b", at(3)), pool("c")));
+    const { pools } = runImport("metallb", joinDocuments(pool("a", at(-5)), pool("b", at(3)), pool("c")));
     expect(Object.values(pools).map(({ priority }) => priority)).toEqual([1, 9, undefined]);
   });
 });
@@ -146,9 +146,9 @@ describe("converts a pool's L2Advertisements to its l2 block", () => {
     ],
   )("$name", ({ specs, l2, note }) => {
     const objects = specs.map((spec, index) => advertisement(spec, `ad${index}`));
-    const { pools, notes, problems } = imported(
+    const { pools, notes, problems } = runImport(
       "metallb",
-      together(pool("a", {}, { labels: { zone: 1 } }), ...objects),
+      joinDocuments(pool("a", {}, { labels: { zone: 1 } }), ...objects),
     );
     expect(problems).toEqual([]);
     expect(pools).toEqual({ a: l2 === undefined ? { addresses: ADDRESSES } : { addresses: ADDRESSES, l2 } });
@@ -157,7 +157,10 @@ describe("converts a pool's L2Advertisements to its l2 block", () => {
   });
 
   test("notes that Berth will announce a pool that has no advertisement in MetalLB", () => {
-    const { notes } = imported("metallb", together(pool("a"), pool("b"), advertisement({ ipAddressPools: ["b"] })));
+    const { notes } = runImport(
+      "metallb",
+      joinDocuments(pool("a"), pool("b"), advertisement({ ipAddressPools: ["b"] })),
+    );
     expect(notes).toContainEqual(expect.stringMatching(/^IPPool a: No advertisement selects this pool/));
     expect(notes).not.toContainEqual(expect.stringMatching(/^IPPool b: No advertisement/));
   });
@@ -173,7 +176,7 @@ describe("BGP", () => {
     });
     const all = ["BFDProfile", "Community"].map((kind) => object(kind, "x", {}));
     const routed = object("BGPAdvertisement", "out", { ipAddressPools: ["a"], localPref: 100 });
-    const { pools, notes, yaml } = imported("metallb", together(pool("a"), peer, routed, ...all));
+    const { pools, notes, yaml } = runImport("metallb", joinDocuments(pool("a"), peer, routed, ...all));
     expect(pools).toEqual({ a: { addresses: ADDRESSES } });
     expect(notes).toContainEqual(
       expect.stringMatching(/^IPPool a: MetalLB announces this pool's addresses over BGP\. Berth does not/),
@@ -191,7 +194,7 @@ describe("BGP", () => {
     },
     { name: "the old ConfigMap", content: "address-pools: [{ name: a, protocol: bgp, addresses: [10.0.0.0/28] }]" },
   ])("recognises a BGP pool by its protocol in $name", ({ content }) => {
-    const { pools, notes } = imported("metallb", content);
+    const { pools, notes } = runImport("metallb", content);
     expect(pools).toEqual({ a: { addresses: ADDRESSES } });
     expect(notes).toContainEqual(expect.stringMatching(/^IPPool a: MetalLB announces this pool's addresses over BGP/));
   });
@@ -200,19 +203,22 @@ describe("BGP", () => {
 describe("the legacy ConfigMap", () => {
   test("converts every pool field", () => {
     const pools = `address-pools:\n- addresses: ["10.0.0.0/28"]\n  name: a\n  protocol: layer2\n  auto-assign: off\n  avoid-buggy-ips: true\n`;
-    expect(imported("metallb", pools).pools).toEqual({
+    expect(runImport("metallb", pools).pools).toEqual({
       a: { addresses: ADDRESSES, autoAssign: false, avoidBuggyIPs: true },
     });
   });
 
   test("is ignored when custom resources exist, since a MetalLB upgrade leaves it behind", () => {
-    const { pools, notes } = imported("metallb", together(pool("a"), "address-pools: [{ name: b, addresses: [x] }]"));
+    const { pools, notes } = runImport(
+      "metallb",
+      joinDocuments(pool("a"), "address-pools: [{ name: b, addresses: [x] }]"),
+    );
     expect(pools).toEqual({ a: { addresses: ADDRESSES } });
     expect(notes).toContainEqual(expect.stringMatching(/^1\.yaml: address-pools was not imported/));
   });
 
   test("mentions peers without revealing their secrets", () => {
-    const { notes, yaml } = imported(
+    const { notes, yaml } = runImport(
       "metallb",
       "peers: [{ peer-address: 10.0.0.1, password: geheim }]\naddress-pools: [{ name: a, protocol: layer2, addresses: [10.0.0.0/28] }]",
     );
@@ -227,7 +233,7 @@ describe("the legacy ConfigMap", () => {
       service("wiki", { "metallb.universe.tf/address-pool": "Office_LAN" }, "10.0.0.3"),
       service("scan", { "metallb.io/address-pool": "office-lan" }, "10.0.1.3"),
     ];
-    const seen = imported("metallb", JSON.stringify({ "address-pools": items }), together(...services));
+    const seen = runImport("metallb", JSON.stringify({ "address-pools": items }), joinDocuments(...services));
     expect(Object.keys(seen.pools)).toEqual(["office-lan-2", "office-lan", "buro"]);
     expect(seen.services).toEqual({ "x/wiki": { "metallb.universe.tf/address-pool": "office-lan-2" } });
     expect(seen.notes).toContainEqual(expect.stringMatching(/^IPPool office-lan-2: Renamed from "Office_LAN"/));
@@ -286,9 +292,9 @@ describe("changes a Service only where Berth would interpret it differently", ()
       note: /^Service x\/a: Uses 172\.16\.0\.1, which is not in any imported pool/,
     },
   ])("$name", ({ given, patch, note }) => {
-    const { services, notes, problems, pools } = imported(
+    const { services, notes, problems, pools } = runImport(
       "metallb",
-      together(pool("a"), advertisement({ interfaces: ["eth0"] }), given),
+      joinDocuments(pool("a"), advertisement({ interfaces: ["eth0"] }), given),
     );
     expect(problems).toEqual([]);
     expect(Object.keys(pools)).toEqual(["a"]);
@@ -297,18 +303,18 @@ describe("changes a Service only where Berth would interpret it differently", ()
   });
 
   test("creates a separate pool for a MetalLB address outside all pools", () => {
-    const { pools } = imported(
+    const { pools } = runImport(
       "metallb",
-      together(pool("a"), service("a", { [`${NEW}ip-allocated-from-pool`]: "b" }, "10.9.0.3")),
+      joinDocuments(pool("a"), service("a", { [`${NEW}ip-allocated-from-pool`]: "b" }, "10.9.0.3")),
     );
     expect(pools["kept-addresses"]).toEqual({ addresses: ["10.9.0.3/32"], autoAssign: false });
   });
 
   test("enables cross-namespace sharing on a pool whose address several namespaces share", () => {
     const other = service("b", { [`${NEW}allow-shared-ip`]: "k" }, "10.0.0.3").replace('"x"', '"y"');
-    const { pools } = imported(
+    const { pools } = runImport(
       "metallb",
-      together(pool("a"), service("a", { [`${NEW}allow-shared-ip`]: "k" }, "10.0.0.3"), other),
+      joinDocuments(pool("a"), service("a", { [`${NEW}allow-shared-ip`]: "k" }, "10.0.0.3"), other),
     );
     expect(pools).toEqual({ a: { addresses: ADDRESSES, sharing: "AcrossNamespaces" } });
   });
@@ -318,9 +324,9 @@ describe("imports only one namespace, as MetalLB reads only one", () => {
   const within = (namespace: string, range: string) => pool("a", { addresses: [range] }, { namespace });
   test("picks the namespace with the advertisement", () => {
     const ad = object("L2Advertisement", "ad", {}, { namespace: "lb" });
-    const { pools, notes } = imported(
+    const { pools, notes } = runImport(
       "metallb",
-      together(within("default", "10.1.0.0/28"), within("lb", "10.2.0.0/28"), ad),
+      joinDocuments(within("default", "10.1.0.0/28"), within("lb", "10.2.0.0/28"), ad),
     );
     expect(pools).toEqual({ a: { addresses: ["10.2.0.0/28"] } });
     expect(notes).toContainEqual(
@@ -329,7 +335,10 @@ describe("imports only one namespace, as MetalLB reads only one", () => {
   });
 
   test("asks the user to choose when the namespace is ambiguous", () => {
-    const { problems } = imported("metallb", together(within("one", "10.1.0.0/28"), within("two", "10.2.0.0/28")));
+    const { problems } = runImport(
+      "metallb",
+      joinDocuments(within("one", "10.1.0.0/28"), within("two", "10.2.0.0/28")),
+    );
     expect(problems).toHaveLength(2);
     expect(problems[0]).toMatch(
       /metadata\.namespace "one": pools were found in several namespaces\. MetalLB reads only one/,
@@ -341,16 +350,16 @@ test.each([
   { where: "in the values of the chart", content: "loadBalancerClass: example.org/lb\nspeaker: {}\n" },
   { where: "in the operator's object", content: object("MetalLB", "metallb", { loadBalancerClass: "example.org/lb" }) },
 ])("reports a custom load balancer class $where, with a remedy", ({ content }) => {
-  const { notes } = imported("metallb", together(pool("a"), content));
+  const { notes } = runImport("metallb", joinDocuments(pool("a"), content));
   expect(notes).toContainEqual(
     expect.stringMatching(/^MetalLB handles only loadBalancerClass "example\.org\/lb"\. .*BERTH_CLASS_LESS=false$/),
   );
 });
 
 test.each([
-  ["no interface is named", together(pool("a"), advertisement()), true],
+  ["no interface is named", joinDocuments(pool("a"), advertisement()), true],
   ["the old ConfigMap", "address-pools: [{ name: a, addresses: [10.0.0.0/28] }]", true],
-  ["every pool names an interface", together(pool("a"), advertisement({ interfaces: ["eth0"] })), false],
+  ["every pool names an interface", joinDocuments(pool("a"), advertisement({ interfaces: ["eth0"] })), false],
 ])("explains what a pool outside the nodes' subnets needs only where relevant: %s", (_, content, isSaid) => {
-  expect(imported("metallb", content).notes.join().includes("subnets needs spec.l2.interfaces")).toBe(isSaid);
+  expect(runImport("metallb", content).notes.join().includes("subnets needs spec.l2.interfaces")).toBe(isSaid);
 });

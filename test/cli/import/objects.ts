@@ -22,6 +22,6 @@ export function service(
   });
 }
 
-export function together(...objects: readonly string[]): string {
+export function joinDocuments(...objects: readonly string[]): string {
   return objects.join("\n---\n");
 }

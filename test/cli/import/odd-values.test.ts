@@ -3,7 +3,7 @@ import { expect, test } from "@jest/globals";
 import type { Product } from "../../../cli/import/import.ts";
 import { fields, type Json } from "../../../lib/model/decode.ts";
 import { IS_FULL } from "../../scale.ts";
-import { imported } from "./imported.ts";
+import { runImport } from "./imported.ts";
 import { object, service } from "./objects.ts";
 
 /** Only every STEP-th variation is tried. STEP is coprime with the number of unexpected values. */
@@ -126,7 +126,7 @@ test.each(samples)("$product: handles an unexpected value in any field", ({ prod
       for (const value of changed(JSON.parse(text), odd)) {
         tried += 1;
         if (tried % STEP !== 0) continue;
-        const { problems } = imported(product, ...texts.with(index, JSON.stringify(value)));
+        const { problems } = runImport(product, ...texts.with(index, JSON.stringify(value)));
         for (const problem of problems) seen.add(problem);
       }
     }

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "@jest/globals";
-import { imported } from "./imported.ts";
-import { object, service, together } from "./objects.ts";
+import { runImport } from "./imported.ts";
+import { joinDocuments, object, service } from "./objects.ts";
 
 const DEFAULT = { annotations: { "eip.openelb.kubesphere.io/is-default-eip": "true" } };
 const SERVED = { "lb.kubesphere.io/v1alpha1": "openelb" };
@@ -73,7 +73,7 @@ describe("converts an Eip to an IPPool", () => {
       note: /its namespace restrictions were not imported/,
     },
   ])("$name", ({ spec, metadata, becomes, note }) => {
-    const { pools, notes, problems } = imported("openelb", eip("a", spec, metadata));
+    const { pools, notes, problems } = runImport("openelb", eip("a", spec, metadata));
     expect(problems).toEqual([]);
     expect(pools).toEqual({ a: { addresses: ADDRESSES, ...becomes } });
     expect(notes.filter((text) => text.startsWith("IPPool a: "))).toEqual(
@@ -89,7 +89,7 @@ describe("converts an Eip to an IPPool", () => {
       eip("late", { namespaces, priority: 5 }),
       eip("first", { namespaces }),
     ];
-    const { pools } = imported("openelb", together(...all));
+    const { pools } = runImport("openelb", joinDocuments(...all));
     expect(Object.entries(pools).map(([name, { priority }]) => [name, priority])).toEqual([
       ["rest", undefined],
       ["late", 6],
@@ -98,21 +98,21 @@ describe("converts an Eip to an IPPool", () => {
   });
 
   test("reports an unknown protocol as a problem", () => {
-    expect(imported("openelb", eip("a", { protocol: "l2" })).problems).toEqual([
+    expect(runImport("openelb", eip("a", { protocol: "l2" })).problems).toEqual([
       '1.yaml, document 1, Eip a, spec.protocol "l2": must be one of: layer2, vip, bgp',
     ]);
   });
 
   test("lists the BGP objects in a note", () => {
     const peer = object("network.kubesphere.io/v1alpha2", "BgpPeer", "tor", { conf: { authPassword: "geheim" } });
-    const { notes, yaml } = imported("openelb", together(eip("a"), peer));
+    const { notes, yaml } = runImport("openelb", joinDocuments(eip("a"), peer));
     expect(notes).toContainEqual(expect.stringContaining("BgpPeer tor"));
     expect(yaml).not.toContain("geheim");
   });
 });
 
 describe("Services", () => {
-  const pools = together(eip("a", {}, DEFAULT), eip("b", { address: "10.0.1.0/28", namespaces: ["y"] }));
+  const pools = joinDocuments(eip("a", {}, DEFAULT), eip("b", { address: "10.0.1.0/28", namespaces: ["y"] }));
   test.each<{ readonly name: string; readonly given: string; readonly patch?: object; readonly note?: RegExp }>([
     { name: "leaves a Service without a request unchanged", given: service("s", SERVED, "10.0.0.3") },
     {
@@ -146,7 +146,7 @@ describe("Services", () => {
       note: /If recreated, the Service gets no address from that pool unless you add "x" to spec\.namespaces$/,
     },
   ])("$name", ({ given, patch, note }) => {
-    const { services, notes } = imported("openelb", together(pools, given));
+    const { services, notes } = runImport("openelb", joinDocuments(pools, given));
     expect(services).toEqual(patch === undefined ? {} : { "x/s": patch });
     expect(notes.filter((text) => text.startsWith("Service "))).toEqual(
       note === undefined ? [] : [expect.stringMatching(note)],
@@ -156,9 +156,9 @@ describe("Services", () => {
   test("adds a sharing key to Services that share an address, as far as their ports allow", () => {
     const at = (creationTimestamp: string) => ({ creationTimestamp });
     const asks = { loadBalancerIP: "10.0.0.3" };
-    const { services, notes } = imported(
+    const { services, notes } = runImport(
       "openelb",
-      together(
+      joinDocuments(
         pools,
         service("third", SERVED, "10.0.0.3", asks, at("2026-01-03T00:00:00Z")),
         service("first", SERVED, "10.0.0.3", asks, at("2026-01-01T00:00:00Z")),

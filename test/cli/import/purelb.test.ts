@@ -1,6 +1,6 @@
 import { describe, expect, test } from "@jest/globals";
-import { imported } from "./imported.ts";
-import { object, service, together } from "./objects.ts";
+import { runImport } from "./imported.ts";
+import { joinDocuments, object, service } from "./objects.ts";
 
 const group = (name: string, spec: object) => object("purelb.io/v2", "ServiceGroup", name, spec);
 const POOL = { subnet: "10.0.0.0/24", pool: "10.0.0.16/28", aggregation: "default" };
@@ -68,7 +68,7 @@ describe("converts a ServiceGroup to an IPPool", () => {
       note: /balancePools/,
     },
   ])("$name", ({ group: name = "default", spec, becomes, note }) => {
-    const { pools, notes, problems } = imported("purelb", group(name, spec));
+    const { pools, notes, problems } = runImport("purelb", group(name, spec));
     expect(problems).toEqual([]);
     expect(pools).toEqual({ [name]: { addresses: ADDRESSES, ...becomes } });
     expect(notes.filter((text) => text.startsWith("IPPool "))).toEqual(
@@ -81,14 +81,14 @@ describe("converts a ServiceGroup to an IPPool", () => {
     { create: false, pools: {} },
   ])("reads the chart values with create set to $create", ({ create, pools }) => {
     const values = { serviceGroup: { name: "lan", create, spec: { local: POOL } }, lbnodeagent: {} };
-    expect(imported("purelb", JSON.stringify(values)).pools).toEqual(pools);
+    expect(runImport("purelb", JSON.stringify(values)).pools).toEqual(pools);
   });
 
   test("skips a group with externally managed addresses, with a note, and its Services keep their addresses", () => {
     const netbox = group("rented", { netbox: { url: "http://netbox", tenant: "k8s" } });
-    const { pools, notes, problems } = imported(
+    const { pools, notes, problems } = runImport(
       "purelb",
-      together(netbox, service("s", { "purelb.io/allocated-by": "PureLB" }, "10.7.0.3")),
+      joinDocuments(netbox, service("s", { "purelb.io/allocated-by": "PureLB" }, "10.7.0.3")),
     );
     expect(problems).toEqual([]);
     expect(pools).toEqual({ "kept-addresses": { addresses: ["10.7.0.3/32"], autoAssign: false } });
@@ -100,9 +100,9 @@ describe("converts a ServiceGroup to an IPPool", () => {
     { name: "one interface", agent: { local: { localInterface: "eth1" } }, l2: { interfaces: ["eth1"] } },
     { name: "a regular expression", agent: { local: { localint: "^en(p|s).*" } }, isTold: true },
   ])("handles an LBNodeAgent that specifies $name", ({ agent, l2, isTold = false }) => {
-    const { pools, notes } = imported(
+    const { pools, notes } = runImport(
       "purelb",
-      together(group("default", { local: POOL }), object("purelb.io/v1", "LBNodeAgent", "default", agent)),
+      joinDocuments(group("default", { local: POOL }), object("purelb.io/v1", "LBNodeAgent", "default", agent)),
     );
     expect(pools).toEqual({ default: l2 === undefined ? { addresses: ADDRESSES } : { addresses: ADDRESSES, l2 } });
     expect(notes.some((text) => text.startsWith("PureLB announces on the interfaces"))).toBe(isTold);
@@ -116,9 +116,9 @@ test("converts requests on Services to Berth's annotations, but not what PureLB 
     "purelb.io/allocated-from": "default",
     "purelb.io/announcing-IPv4": "n1,eth0",
   };
-  const { services, notes } = imported(
+  const { services, notes } = runImport(
     "purelb",
-    together(
+    joinDocuments(
       group("default", { local: { v4pool: POOL, v6pool: { pool: "fd00::10-fd00::1f" } } }),
       service("plain", noted, "10.0.0.17"),
       service(

@@ -1,6 +1,6 @@
 /** Tests reading the same configuration in different encodings, layouts and wrappers. */
 import { describe, expect, test } from "@jest/globals";
-import { imported } from "./imported.ts";
+import { runImport } from "./imported.ts";
 
 const POOL = `apiVersion: metallb.io/v1beta1
 kind: IPAddressPool
@@ -97,7 +97,7 @@ describe("reads the same pool from", () => {
       content: `apiVersion: v1\nkind: ConfigMap\ndata:\n  metallb.yaml: |\n${text("    ")}`,
     },
   ])("$how", ({ content }) => {
-    const { pools, problems } = imported("metallb", content);
+    const { pools, problems } = runImport("metallb", content);
     expect(problems).toEqual([]);
     expect(pools).toEqual({ lab: SPEC });
   });
@@ -112,11 +112,11 @@ describe("adds a note about irregular input", () => {
       note: /^1\.yaml: The file is not valid UTF-8 and was read as Windows-1252/,
     },
   ])("$how", ({ content, note }) => {
-    expect(imported("metallb", content).notes).toContainEqual(expect.stringMatching(note));
+    expect(runImport("metallb", content).notes).toContainEqual(expect.stringMatching(note));
   });
 
   test("a file with nothing to import among other files", () => {
-    const { notes, problems } = imported("metallb", POOL, "apiVersion: v1\nkind: Namespace\nmetadata: { name: x }");
+    const { notes, problems } = runImport("metallb", POOL, "apiVersion: v1\nkind: Namespace\nmetadata: { name: x }");
     expect(problems).toEqual([]);
     expect(notes).toContain("2.yaml: No supported pools, settings or Services found in this file");
   });
@@ -125,7 +125,7 @@ describe("adds a note about irregular input", () => {
 test("preserves names that look like numbers or booleans", () => {
   const names = ["007", "1.10", "7", "no", "1e3"];
   const items = names.map((name, index) => `- { name: ${name}, protocol: layer2, addresses: [10.0.${index}.0/24] }`);
-  const { pools } = imported("metallb", `address-pools:\n${items.join("\n")}`);
+  const { pools } = runImport("metallb", `address-pools:\n${items.join("\n")}`);
   expect(Object.keys(pools).sort()).toEqual([...names].sort());
 });
 
@@ -260,7 +260,7 @@ describe("reports the file, document, field, value and remedy for invalid input"
       problem: /a Kustomization modifies .*kubectl kustomize DIRECTORY/,
     },
   ])("$what", ({ content, problem }) => {
-    const { problems } = imported("metallb", content);
+    const { problems } = runImport("metallb", content);
     expect(problems).toHaveLength(1);
     expect(problems[0]).toEqual(typeof problem === "string" ? problem : expect.stringMatching(problem));
   });
@@ -269,7 +269,7 @@ describe("reports the file, document, field, value and remedy for invalid input"
 test("comments out the pools when there is a problem, so that piping into kubectl renumbers no Service", () => {
   const broken =
     "address-pools:\n- { name: a, protocol: layer2, addresses: ['$X'] }\n- { name: b, protocol: layer2, addresses: [10.0.0.0/28] }";
-  const { pools, yaml } = imported("metallb", broken);
+  const { pools, yaml } = runImport("metallb", broken);
   expect(pools).toEqual({ b: { addresses: ["10.0.0.0/28"] } });
   expect(yaml).toContain("#   name: b\n");
   expect(yaml).toContain("\n# IMPORT FAILED. The IPPools are commented out, ");

@@ -1,10 +1,10 @@
 import { execFileSync } from "node:child_process";
 import { expect, test } from "@jest/globals";
 import { formatImportYaml, patchCommand } from "../../../cli/import/write.ts";
-import { imported } from "./imported.ts";
+import { runImport } from "./imported.ts";
 
 test("keeps user-supplied text from breaking out of a YAML comment", () => {
-  const { pools, yaml } = imported(
+  const { pools, yaml } = runImport(
     "metallb",
     JSON.stringify({
       "address-pools": [

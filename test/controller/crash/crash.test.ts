@@ -11,9 +11,9 @@ import { type Random, seededRandom } from "../../../lib/runtime/random.ts";
 import { IS_FULL } from "../../scale.ts";
 import { must } from "../objects.ts";
 import { ScriptedApi, type StoredEvent } from "../scripted-api.ts";
-import { untruths } from "../vip-truth.ts";
-import { below, pick } from "./draw.ts";
-import { Process } from "./world.ts";
+import { findVipErrors } from "../vip-truth.ts";
+import { pick, randomBelow } from "./draw.ts";
+import { ControllerProcess } from "./world.ts";
 
 const SERVICES = 6;
 /** Fewer addresses than the Services need, so some stay pending until others are released. */
@@ -31,7 +31,7 @@ interface World {
    * leader.
    */
   readonly isAlone: boolean;
-  processes: Process[];
+  processes: ControllerProcess[];
   now: number;
   /** The addresses that each Service (by uid) had published when Berth last managed it, by family. */
   readonly published: Map<string, Map<string, string>>;
@@ -57,7 +57,7 @@ const vips = (world: World): readonly VirtualIP[] =>
 
 /** Performs a random user action: creates or deletes a Service, toggles its type, or corrupts its status. */
 function userActs(world: World): void {
-  const name = `s${below(world, SERVICES)}`;
+  const name = `s${randomBelow(world, SERVICES)}`;
   const path = `/api/v1/namespaces/default/services/${name}`;
   const found = world.api.get("services", `default/${name}`);
   if (found === undefined) {
@@ -67,7 +67,7 @@ function userActs(world: World): void {
   const patch = (body: JsonObject, status = "") =>
     world.api.call({ verb: "patch", path: `${path}${status}`, body, patch: "merge" });
   const service = must(parseService(found));
-  switch (below(world, 5)) {
+  switch (randomBelow(world, 5)) {
     case 0:
       world.api.call({ verb: "delete", path });
       return;
@@ -83,7 +83,7 @@ function userActs(world: World): void {
         patch({ status: { loadBalancer: { ingress: [{ ip: "192.0.2.7" }] } } }, "/status");
       return;
     case 3: {
-      const ports = [{ protocol: "TCP", port: 80 + below(world, 3) }];
+      const ports = [{ protocol: "TCP", port: 80 + randomBelow(world, 3) }];
       const externalTrafficPolicy = pick(world, ["Cluster", "Local"]) ?? "";
       patch({ spec: { ports, externalTrafficPolicy } });
       return;
@@ -144,9 +144,9 @@ function speakerActs(world: World): void {
 
 /** Advances the simulation by one step. If `wild` is set, users also act, and controllers crash or overlap. */
 async function step(world: World, wild: boolean): Promise<void> {
-  world.now += below(world, 5);
+  world.now += randomBelow(world, 5);
   const process = pick(world, world.processes);
-  switch (below(world, wild ? 12 : 9)) {
+  switch (randomBelow(world, wild ? 12 : 9)) {
     case 0:
     case 1:
       process?.deliver();
@@ -159,7 +159,8 @@ async function step(world: World, wild: boolean): Promise<void> {
     case 5:
     case 6:
     case 7:
-      if (process !== undefined && process.pending.length > 0) process.proceed(below(world, process.pending.length));
+      if (process !== undefined && process.pending.length > 0)
+        process.proceed(randomBelow(world, process.pending.length));
       break;
     case 8:
       speakerActs(world);
@@ -179,7 +180,7 @@ function disturb(world: World): void {
   const alive = world.processes.filter((process) => !process.dead);
   if (world.isAlone || alive.length > 1 || world.random() < 0.3) pick(world, alive)?.die();
   world.processes = world.processes.filter((process) => !process.dead);
-  if (world.processes.length < 2) world.processes.push(new Process(world.api, () => world.now, world.random));
+  if (world.processes.length < 2) world.processes.push(new ControllerProcess(world.api, () => world.now, world.random));
 }
 
 /** Checks every new API server event, so that even a momentary violation is caught. */
@@ -257,7 +258,7 @@ function checkUnwanted(world: World, before: VirtualIP): void {
 async function settle(world: World, who: "new" | "last"): Promise<void> {
   const last = who === "last" ? world.processes.findLast(({ dead }) => !dead) : undefined;
   for (const process of world.processes) if (process !== last) process.die();
-  world.processes = [last ?? new Process(world.api, () => world.now, world.random)];
+  world.processes = [last ?? new ControllerProcess(world.api, () => world.now, world.random)];
   let steps = 0;
   for (let quiet = 0; quiet < 60; steps++) {
     expect(steps).toBeLessThan(SETTLE_STEPS_MAX);
@@ -272,7 +273,7 @@ async function settle(world: World, who: "new" | "last"): Promise<void> {
 }
 
 function checkRest(world: World): void {
-  expect(untruths(world.api)).toEqual([]);
+  expect(findVipErrors(world.api)).toEqual([]);
   const ours = services(world).filter((service) => service.type === "LoadBalancer");
   const byUid = new Map(services(world).map((service) => [service.meta.uid, service]));
   for (const vip of vips(world)) {

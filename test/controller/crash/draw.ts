@@ -5,10 +5,10 @@ interface Drawn {
   readonly random: Random;
 }
 
-export function below({ random }: Drawn, limit: number): number {
+export function randomBelow({ random }: Drawn, limit: number): number {
   return Math.floor(random() * limit);
 }
 
 export function pick<T>(world: Drawn, all: readonly T[]): T | undefined {
-  return all[below(world, all.length)];
+  return all[randomBelow(world, all.length)];
 }

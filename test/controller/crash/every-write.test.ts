@@ -8,22 +8,30 @@ import { parseService } from "../../../lib/model/service.ts";
 import { type VirtualIP, virtualIPSpecJson } from "../../../lib/model/virtual-ip.ts";
 import { IS_FULL } from "../../scale.ts";
 import { must } from "../objects.ts";
-import { Scene } from "../scenarios/scene.ts";
-import { untruths } from "../vip-truth.ts";
-import { CONFLICTS, CUT, type Fault, inject, OVERTAKEN, ROLLED_BACK, STOPS } from "./faults.ts";
+import { TestCluster } from "../scenarios/scene.ts";
+import { findVipErrors } from "../vip-truth.ts";
+import {
+  CONFLICT_FAULTS,
+  CONNECTION_FAULTS,
+  ETCD_RESTORE_FAULTS,
+  FAILOVER_FAULTS,
+  type Fault,
+  injectFault,
+  STOP_FAULTS,
+} from "./faults.ts";
 
-interface Story {
+interface Scenario {
   readonly name: string;
   /**
    * The user's actions. The cluster settles after each. Faults are not injected into the setup before the first step.
    */
-  readonly steps: readonly ((scene: Scene) => void)[];
+  readonly steps: readonly ((scene: TestCluster) => void)[];
 }
 
 const KEY = { "berth.dev/sharing-key": "edge" };
 const BOTH = ["IPv4", "IPv6"] as const;
 
-const STORIES: readonly Story[] = [
+const SCENARIOS: readonly Scenario[] = [
   {
     name: "allocating and releasing an address",
     steps: [
@@ -116,7 +124,7 @@ const STORIES: readonly Story[] = [
     steps: [
       (scene) => scene.pool("first", ["10.0.0.1-10.0.0.9"]),
       (scene) => scene.service("web"),
-      (scene) => scene.overwrite("web", ["192.0.2.1"]),
+      (scene) => scene.overwriteStatus("web", ["192.0.2.1"]),
       (scene) => scene.editVip("10.0.0.1", { spec: { services: [], pool: "x" }, metadata: { finalizers: [] } }),
     ],
   },
@@ -134,17 +142,17 @@ interface Played {
 }
 
 /** The result of each scenario without a fault. Bounded by the number of scenarios. */
-const wholes = new Map<Story, Promise<Played>>();
+const wholes = new Map<Scenario, Promise<Played>>();
 
-function playedWhole(story: Story): Promise<Played> {
+function playedWhole(story: Scenario): Promise<Played> {
   const whole = wholes.get(story) ?? play(story);
   wholes.set(story, whole);
   return whole;
 }
 
-async function play(story: Story, write = 0, fault?: Fault): Promise<Played> {
-  const scene = new Scene();
-  const injected = fault && inject(scene, write, fault);
+async function play(story: Scenario, write = 0, fault?: Fault): Promise<Played> {
+  const scene = new TestCluster();
+  const injected = fault && injectFault(scene, write, fault);
   for (const step of story.steps) {
     step(scene);
     injected?.acts();
@@ -153,7 +161,7 @@ async function play(story: Story, write = 0, fault?: Fault): Promise<Played> {
   return { end: endOf(scene), sound: soundness(scene), written: scene.written };
 }
 
-function endOf(scene: Scene): unknown {
+function endOf(scene: TestCluster): unknown {
   const services = scene.api.list("services").map((raw) => {
     const { metadata, status } = JSON.parse(JSON.stringify(raw));
     const conditions = (status?.conditions ?? []).map((one: { message: string }) => one.message);
@@ -182,31 +190,31 @@ function specText({ services, quarantine, ...vip }: VirtualIP): string {
   return JSON.stringify(virtualIPSpecJson({ ...vip, services: sorted, quarantine: aside }));
 }
 
-function soundness(scene: Scene): unknown {
+function soundness(scene: TestCluster): unknown {
   const services = scene.api.list("services").map((raw) => must(parseService(raw)));
   const counts = services.map(({ meta, ingress }) => [meta.name, meta.finalizers.length, ingress.length]);
   const published = services.flatMap(({ meta, ingress }) => ingress.map(({ ip }) => `${ip} ${meta.uid}`));
   const recorded = scene.vips().flatMap((vip) => vip.services.map(({ uid }) => `${vip.address} ${uid}`));
   const idle = scene.vips().filter((vip) => vip.services.length === 0 && vip.quarantine === undefined);
   const agree = published.sort().join() === recorded.sort().join();
-  return { counts, agree, idle: idle.length, untruths: untruths(scene.api) };
+  return { counts, agree, idle: idle.length, untruths: findVipErrors(scene.api) };
 }
 
-const FAULTS = [...STOPS, ...OVERTAKEN, ...CONFLICTS, ...CUT, ...ROLLED_BACK];
+const FAULTS = [...STOP_FAULTS, ...FAILOVER_FAULTS, ...CONFLICT_FAULTS, ...CONNECTION_FAULTS, ...ETCD_RESTORE_FAULTS];
 /**
  * `make check` runs every third scenario and injects at every ninth write, with a different offset per fault. Stops are
  * injected at every write.
  */
 const STRIDE = IS_FULL ? 1 : 9;
 
-describe.each(IS_FULL ? STORIES : STORIES.filter((_, index) => index % 3 === 0))("$name", (story) => {
+describe.each(IS_FULL ? SCENARIOS : SCENARIOS.filter((_, index) => index % 3 === 0))("$name", (story) => {
   test.each(FAULTS)(
     "recovers from a fault at any write: $name",
     async (fault) => {
       const whole = await playedWhole(story);
       expect({ sound: whole.sound }).toMatchObject({ sound: { agree: true, idle: 0, untruths: [] } });
       expect(whole.written).toBeGreaterThan(3);
-      const stride = STOPS.includes(fault) ? 1 : STRIDE;
+      const stride = STOP_FAULTS.includes(fault) ? 1 : STRIDE;
       for (let write = 1 + (FAULTS.indexOf(fault) % stride); write <= whole.written; write += stride) {
         const { end, sound } = await play(story, write, fault);
         expect({ write, sound }).toEqual({ write, sound: whole.sound });

@@ -1,11 +1,11 @@
 /** Faults that a test can inject at any write of the controller. */
 import { setImmediate as settled } from "node:timers/promises";
-import type { Scene } from "../scenarios/scene.ts";
+import type { TestCluster } from "../scenarios/scene.ts";
 import type { Snapshot } from "../scripted-api.ts";
 
 /** The state of the scenario when the write is about to be sent. */
-export interface Moment {
-  readonly scene: Scene;
+export interface FaultContext {
+  readonly scene: TestCluster;
   /** A snapshot of etcd before each controller write since the last user action, including this write. Oldest first. */
   readonly before: readonly Snapshot[];
 }
@@ -15,11 +15,11 @@ export interface Fault {
   /** True if several outcomes are valid, so the result may differ from a run without the fault. */
   readonly isOpen?: boolean;
   /** Injects the fault. Returns "done" if the fault has already dealt with the write. */
-  readonly strike: (moment: Moment) => Promise<"done" | "go on">;
+  readonly strike: (moment: FaultContext) => Promise<"done" | "go on">;
 }
 
 /** The controller crashes, either before its write reaches the API server or before the response arrives. */
-export function stopped(when: "before" | "after"): Fault {
+export function stopFault(when: "before" | "after"): Fault {
   return {
     name: `stopped ${when} the write`,
     strike: async ({ scene }) => {
@@ -30,7 +30,7 @@ export function stopped(when: "before" | "after"): Fault {
   };
 }
 
-export const STOPS: readonly Fault[] = [stopped("before"), stopped("after")];
+export const STOP_FAULTS: readonly Fault[] = [stopFault("before"), stopFault("after")];
 
 /** What happens to the old leader when it is replaced while its write is in flight. */
 type Fate =
@@ -46,26 +46,26 @@ function overtaken(missing: number, fate: Fate): Fault {
     name: `a new leader is ${missing} events behind, the old leader ${fate}`,
     strike: async ({ scene }) => {
       const first = scene.process;
-      scene.overtake(Math.max(0, scene.api.events.length - missing));
-      await scene.process.actDeaf();
+      scene.failOver(Math.max(0, scene.api.events.length - missing));
+      await scene.process.runWithoutWatchEvents();
       if (fate === "writes late") {
         first.proceed(0);
         first.resign();
         first.proceed(0);
         await settled();
       }
-      if (fate === "goes on") await first.actDeaf();
+      if (fate === "goes on") await first.runWithoutWatchEvents();
       first.die();
       return "done";
     },
   };
 }
 
-export const OVERTAKEN: readonly Fault[] = [0, 1, 2, 3].flatMap((missing) =>
+export const FAILOVER_FAULTS: readonly Fault[] = [0, 1, 2, 3].flatMap((missing) =>
   (["is gone", "writes late", "goes on"] as const).map((fate) => overtaken(missing, fate)),
 );
 
-export const CONFLICTS: readonly Fault[] = [
+export const CONFLICT_FAULTS: readonly Fault[] = [
   {
     name: "another client has written to the object",
     strike: async ({ scene }) => {
@@ -86,7 +86,7 @@ export const CONFLICTS: readonly Fault[] = [
 ];
 
 /** The connection breaks, and the controller does not know whether its write was applied. */
-export const CUT: readonly Fault[] = ([false, true] as const).map((arrives) => ({
+export const CONNECTION_FAULTS: readonly Fault[] = ([false, true] as const).map((arrives) => ({
   name: `the connection breaks ${arrives ? "after" : "before"} the write arrives`,
   strike: async ({ scene }) => {
     if (arrives) scene.process.proceed(0);
@@ -128,7 +128,7 @@ function rolledBack(writes: number, versions: "go on" | "go back", who: Survivor
   };
 }
 
-export const ROLLED_BACK: readonly Fault[] = [1, 2, 3, 4].flatMap((writes) =>
+export const ETCD_RESTORE_FAULTS: readonly Fault[] = [1, 2, 3, 4].flatMap((writes) =>
   (["go on", "go back"] as const).flatMap((versions) =>
     (
       ["another controller", "the same controller, cut off", "the same controller, in the middle of a pass"] as const
@@ -140,7 +140,7 @@ export const ROLLED_BACK: readonly Fault[] = [1, 2, 3, 4].flatMap((writes) =>
  * Injects the fault at write number `write`. Call `acts` on each user action, so that a restore never goes back beyond
  * it.
  */
-export function inject(scene: Scene, write: number, { strike }: Fault): { readonly acts: () => void } {
+export function injectFault(scene: TestCluster, write: number, { strike }: Fault): { readonly acts: () => void } {
   let before: readonly Snapshot[] = [];
   scene.atWrite = async (number) => {
     before = [...before, scene.api.snapshot()];

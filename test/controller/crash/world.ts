@@ -45,7 +45,7 @@ const parsers: Readonly<Record<string, (raw: Json) => unknown>> = {
 };
 
 /** A simulated controller process, with its possibly stale caches, its work queue and its calls in flight. */
-export class Process {
+export class ControllerProcess {
   readonly pending: PendingCall[] = [];
   /** Called as each call is sent. The plan behind a call is no older than the calls before it. */
   onCall: ((verb: string, path: string, body: Json | undefined) => void) | undefined;
@@ -205,7 +205,7 @@ export class Process {
   }
 
   /** Runs until idle without delivering any watch events. */
-  async actDeaf(): Promise<void> {
+  async runWithoutWatchEvents(): Promise<void> {
     for (let steps = 0; this.pending.length > 0 || this.#queue.snapshot().waiting.length > 0; steps++) {
       if (steps > DEAF_STEPS_MAX) throw new Error("the controller does not come to rest without its watches");
       this.work();

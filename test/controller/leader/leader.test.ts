@@ -9,7 +9,7 @@ import {
   type LeaderState,
   stepLeader,
 } from "../../../controller/leader/leader.ts";
-import { CUT, GOOD, LeaderWorld, PATH } from "./world.ts";
+import { HEALTHY_NETWORK, LEADER_LEASE_PATH, LeaderSimulation, PARTITIONED_NETWORK } from "./world.ts";
 
 type At = readonly [now: number, input: LeaderInput];
 
@@ -239,7 +239,7 @@ describe("leader election", () => {
 
 describe("two controllers", () => {
   test("the follower takes over within 8 s plus one read after a crash, and within one read after a shutdown", () => {
-    const world = new LeaderWorld(1);
+    const world = new LeaderSimulation(1);
     const first = world.boot("a/1");
     world.run(1_000);
     const second = world.boot("b/1");
@@ -256,23 +256,23 @@ describe("two controllers", () => {
   });
 
   test("a partitioned leader stops before the other controller starts", () => {
-    const world = new LeaderWorld(2);
+    const world = new LeaderSimulation(2);
     const first = world.boot("a/1");
     world.run(1_000);
     const second = world.boot("b/1");
     world.run(10_000);
-    first.network = CUT;
+    first.network = PARTITIONED_NETWORK;
     world.run(5_100);
     expect(world.leaders()).toEqual([]);
     world.run(6_000);
     expect(world.leaders()).toEqual([second]);
-    first.network = GOOD;
+    first.network = HEALTHY_NETWORK;
     world.run(60_000);
     expect([world.leaders(), world.leadersMax, first.news.at(-1)]).toEqual([[second], 1, "pulse-lost"]);
   });
 
   test("survives deletion of the Lease and a restore of etcd", () => {
-    const world = new LeaderWorld(3);
+    const world = new LeaderSimulation(3);
     const first = world.boot("a/1");
     world.run(1_000);
     world.server.save();
@@ -281,7 +281,7 @@ describe("two controllers", () => {
     first.alive = false;
     world.run(20_000);
     expect(world.leaders()).toEqual([second]);
-    world.server.delete(PATH);
+    world.server.delete(LEADER_LEASE_PATH);
     world.run(20_000);
     expect([world.leaders(), world.leadersMax]).toEqual([[second], 1]);
     world.server.restore();
@@ -292,7 +292,7 @@ describe("two controllers", () => {
   test.each(Array.from({ length: 150 }, (_, seed) => seed))(
     "never has two leaders, and eventually has one: seed %i",
     (seed) => {
-      const world = new LeaderWorld(seed);
+      const world = new LeaderSimulation(seed);
       const { random } = world;
       // Real clocks agree to about 100 ppm. This uses ten times that drift.
       world.boot("a/1", { rate: 1.001 });
@@ -301,7 +301,7 @@ describe("two controllers", () => {
       for (let round = 0; round < 60; round++) {
         const dice = random();
         world.disturb(dice);
-        if (dice > 0.97) world.server.edit(PATH, (object) => ({ ...object }));
+        if (dice > 0.97) world.server.edit(LEADER_LEASE_PATH, (object) => ({ ...object }));
         world.run(random() * 8_000);
         expect(world.leadersMax).toBeLessThanOrEqual(1);
       }

@@ -5,10 +5,10 @@
 import { expect, test } from "@jest/globals";
 import { parseLeaderLease } from "../../../controller/leader/leader-loop.ts";
 import { IS_FULL } from "../../scale.ts";
-import { CUT, GOOD, LeaderWorld, PATH, type Replica } from "./world.ts";
+import { HEALTHY_NETWORK, LEADER_LEASE_PATH, LeaderSimulation, PARTITIONED_NETWORK, type Replica } from "./world.ts";
 
 interface Story {
-  readonly world: LeaderWorld;
+  readonly world: LeaderSimulation;
   readonly first: Replica;
   readonly second: Replica;
   /**
@@ -18,23 +18,24 @@ interface Story {
   readonly renewed: string;
 }
 
-const versionIn = (world: LeaderWorld): string => parseLeaderLease(world.server.read(PATH)).resourceVersion;
+const versionIn = (world: LeaderSimulation): string =>
+  parseLeaderLease(world.server.read(LEADER_LEASE_PATH)).resourceVersion;
 
-function runUntil(world: LeaderWorld, isSo: () => boolean): void {
+function runUntil(world: LeaderSimulation, isSo: () => boolean): void {
   for (let ran = 0; !isSo(); ran += 10) {
     if (ran > 5_000) throw new Error("it does not come");
     world.run(10);
   }
 }
 
-function renew(world: LeaderWorld): void {
+function renew(world: LeaderSimulation): void {
   const before = versionIn(world);
   runUntil(world, () => versionIn(world) !== before);
 }
 
 /** Runs until `first` leads and `second` has just read its last renewal. */
 function settled(seed: number): Story {
-  const world = new LeaderWorld(seed);
+  const world = new LeaderSimulation(seed);
   const first = world.boot("a/1");
   world.run(1_000);
   const second = world.boot("b/1");
@@ -63,7 +64,7 @@ test("the follower detects the restore when a deleted Lease reappears unchanged"
   const { world, first, second } = settled(5);
   world.server.save();
   first.alive = false;
-  world.server.delete(PATH);
+  world.server.delete(LEADER_LEASE_PATH);
   runUntil(world, () => second.state.lease === undefined);
   world.server.restore();
   runUntil(world, () => second.state.lease !== undefined);
@@ -77,12 +78,12 @@ test("the follower detects the restore when a deleted Lease reappears unchanged"
 /** The API server is down for three seconds and is restored. `first` then renews once while `second` is frozen. */
 function renewedAgain({ world, first, second, renewed }: Story): void {
   second.frozen = true;
-  first.network = CUT;
+  first.network = PARTITIONED_NETWORK;
   world.server.restore();
   world.run(3_000);
-  first.network = GOOD;
+  first.network = HEALTHY_NETWORK;
   renew(world);
-  first.network = CUT;
+  first.network = PARTITIONED_NETWORK;
   expect(versionIn(world)).toBe(renewed);
   // `first` now leads for up to 5 s, which is beyond the end of the 8 s that `second` waits.
   world.run(20);
@@ -107,7 +108,7 @@ test.each([
 test.each(Array.from({ length: IS_FULL ? 100 : 10 }, (_, seed) => seed))(
   "never has two leaders, and eventually has one: seed %i",
   (seed) => {
-    const world = new LeaderWorld(seed);
+    const world = new LeaderSimulation(seed);
     const { random } = world;
     world.boot("a/1", { rate: 1.001 });
     world.boot("b/1", { rate: 0.999 });
@@ -117,7 +118,7 @@ test.each(Array.from({ length: IS_FULL ? 100 : 10 }, (_, seed) => seed))(
       const dice = random();
       world.disturb(dice);
       if (dice > 0.8 && dice < 0.9) world.server.save();
-      else if (dice > 0.95) world.putBack();
+      else if (dice > 0.95) world.restoreEtcd();
       world.run(random() * 8_000);
       expect(world.leadersMax).toBeLessThanOrEqual(1);
     }

@@ -16,7 +16,7 @@ import { type Random, seededRandom } from "../../../lib/runtime/random.ts";
 import { LeaseServer, type Operation } from "../../lib/kube/lease-server.ts";
 
 const COLLECTION = "/apis/coordination.k8s.io/v1/namespaces/berth-system/leases";
-export const PATH = `${COLLECTION}/berth-controller`;
+export const LEADER_LEASE_PATH = `${COLLECTION}/berth-controller`;
 
 /** The delay in milliseconds and the loss rate, each per direction. */
 export interface Network {
@@ -42,10 +42,10 @@ interface Event {
   readonly run: () => void;
 }
 
-export const GOOD: Network = { delayMaxMs: 10, loss: 0 };
-export const CUT: Network = { delayMaxMs: 10, loss: 1 };
+export const HEALTHY_NETWORK: Network = { delayMaxMs: 10, loss: 0 };
+export const PARTITIONED_NETWORK: Network = { delayMaxMs: 10, loss: 1 };
 
-export class LeaderWorld {
+export class LeaderSimulation {
   readonly server = new LeaseServer();
   readonly replicas: Replica[] = [];
   /** The highest number of simultaneous leaders so far. */
@@ -63,7 +63,7 @@ export class LeaderWorld {
       state: initialLeaderState(identity, Math.floor(this.random() * 2 ** 32)),
       offsetMs: clock.offsetMs ?? Math.floor(this.random() * 1e6),
       rate: clock.rate ?? 1,
-      network: GOOD,
+      network: HEALTHY_NETWORK,
       frozen: false,
       alive: true,
       wakeAt: undefined,
@@ -94,14 +94,14 @@ export class LeaderWorld {
     const replica = this.replicas[Math.floor(this.random() * this.replicas.length)];
     if (replica === undefined) throw new Error("no replica");
     if (dice < 0.25) replica.network = { delayMaxMs: this.random() * 3_000, loss: this.random() * 0.6 };
-    else if (dice < 0.35) replica.network = CUT;
-    else if (dice < 0.65) replica.network = GOOD;
+    else if (dice < 0.35) replica.network = PARTITIONED_NETWORK;
+    else if (dice < 0.65) replica.network = HEALTHY_NETWORK;
     else replica.frozen = dice < 0.75;
   }
 
   heal(): void {
     for (const replica of this.replicas) {
-      replica.network = GOOD;
+      replica.network = HEALTHY_NETWORK;
       replica.frozen = false;
     }
   }
@@ -110,12 +110,12 @@ export class LeaderWorld {
    * Restores etcd to `server.save()` realistically: the API server is down for longer than a leader lasts without
    * renewing.
    */
-  putBack(): void {
+  restoreEtcd(): void {
     const networks = this.replicas.map(({ network }) => network);
-    for (const replica of this.replicas) replica.network = CUT;
+    for (const replica of this.replicas) replica.network = PARTITIONED_NETWORK;
     this.run(DEFAULT_TIMING.deadlineMs + 100);
     this.server.restore();
-    for (const [index, replica] of this.replicas.entries()) replica.network = networks[index] ?? GOOD;
+    for (const [index, replica] of this.replicas.entries()) replica.network = networks[index] ?? HEALTHY_NETWORK;
   }
 
   run(ms: number): void {
@@ -202,12 +202,13 @@ export class LeaderWorld {
     const clock = { wallMs: () => this.now, monotonicMs: () => this.now };
     const options = { namespace: "berth-system", name: "berth-controller", identity: replica.state.identity, clock };
     try {
-      if (call.type === "read") return { type: "answered", request, lease: parseLeaderLease(this.server.read(PATH)) };
+      if (call.type === "read")
+        return { type: "answered", request, lease: parseLeaderLease(this.server.read(LEADER_LEASE_PATH)) };
       const body = buildLeaseWrite(call, options);
       const raw =
         call.type === "create"
           ? this.server.create(COLLECTION, body)
-          : this.server.patch(PATH, body as unknown as Operation[]);
+          : this.server.patch(LEADER_LEASE_PATH, body as unknown as Operation[]);
       return { type: "answered", request, lease: parseLeaderLease(raw) };
     } catch (thrown) {
       if (!(thrown instanceof KubeError)) throw thrown;

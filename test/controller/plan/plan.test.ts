@@ -17,7 +17,7 @@ import { type Service, serviceKey } from "../../../lib/model/service.ts";
 import type { VirtualIP, VirtualIPSpec } from "../../../lib/model/virtual-ip.ts";
 import { assertNever } from "../../../lib/runtime/errors.ts";
 import { ip } from "../../lib/address/text.ts";
-import { assigned, CLEANUP, poolOf, serviceOf, vipOf } from "../objects.ts";
+import { assigned, CLEANUP_FINALIZER, poolOf, serviceOf, vipOf } from "../objects.ts";
 
 interface Scene {
   readonly service: Service | undefined;
@@ -143,7 +143,7 @@ const GIVING: readonly (Scene & { name: string; effects: readonly string[]; wait
   },
   {
     name: "PreferDualStack gets the second family later",
-    service: serviceOf("web", { families: ["IPv4", "IPv6"], ingress: ["10.0.0.1"], finalizers: [CLEANUP] }),
+    service: serviceOf("web", { families: ["IPv4", "IPv6"], ingress: ["10.0.0.1"], finalizers: [CLEANUP_FINALIZER] }),
     vips: [vipOf("10.0.0.1", dual)],
     effects: ["create fd99::1 of first", "write [10.0.0.1 fd99::1] True/Assigned"],
   },
@@ -195,7 +195,7 @@ const GIVING: readonly (Scene & { name: string; effects: readonly string[]; wait
 const KEEPING: typeof GIVING = [
   {
     name: "removes the finalizer of an earlier version",
-    service: serviceOf("web", { ...done, finalizers: [CLEANUP] }),
+    service: serviceOf("web", { ...done, finalizers: [CLEANUP_FINALIZER] }),
     vips: [vipOf("10.0.0.2", web)],
     effects: ["write -finalizer"],
   },
@@ -438,7 +438,7 @@ const RELEASING: typeof GIVING = [
   },
   {
     name: "removes the finalizer of an earlier version last when the Service is deleted",
-    service: serviceOf("web", { ...done, finalizers: [CLEANUP], deleting: true }),
+    service: serviceOf("web", { ...done, finalizers: [CLEANUP_FINALIZER], deleting: true }),
     vips: [vipOf("10.0.0.2", web)],
     effects: ["write []", "empty 10.0.0.2", "write -finalizer -condition"],
   },
@@ -482,7 +482,11 @@ const RELEASING: typeof GIVING = [
   },
   {
     name: "ignores a Service of another class",
-    service: serviceOf("web", { loadBalancerClass: "other.io/lb", ingress: ["10.0.0.2"], finalizers: [CLEANUP] }),
+    service: serviceOf("web", {
+      loadBalancerClass: "other.io/lb",
+      ingress: ["10.0.0.2"],
+      finalizers: [CLEANUP_FINALIZER],
+    }),
     effects: [],
   },
   { name: "ignores a ClusterIP Service", service: serviceOf("web", { type: "ClusterIP" }), effects: [] },

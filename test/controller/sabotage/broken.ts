@@ -1,5 +1,5 @@
 /** A deliberate violation of one rule, and the test that must detect it. */
-export interface Broken {
+export interface Mutation {
   readonly rule: string;
   /** Path of the module to mutate, relative to the repository root. */
   readonly module: string;
@@ -8,17 +8,17 @@ export interface Broken {
   readonly finder: string;
 }
 
-export interface Found {
+export interface DetectedBy {
   readonly by: string;
 }
 
 /** `module` is relative to controller/, unless it begins with `lib/`. */
-export function broken<M extends object>(
+export function defineMutation<M extends object>(
   rule: string,
   module: string,
   breaks: (real: M) => Partial<M>,
-  { by }: Found,
-): Broken {
+  { by }: DetectedBy,
+): Mutation {
   const path = module.startsWith("lib/") ? module : `controller/${module}`;
   return { rule, module: `${path}.ts`, breaks: (real) => breaks(real as M), finder: by };
 }

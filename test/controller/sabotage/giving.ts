@@ -1,5 +1,5 @@
 /** Mutations of the rules for allocating and keeping addresses. */
-import { type Broken, broken } from "./broken.ts";
+import { defineMutation, type Mutation } from "./broken.ts";
 
 type Allocator = typeof import("../../../controller/books/allocator.ts");
 type PoolRules = typeof import("../../../controller/rules/pool-rules.ts");
@@ -21,14 +21,14 @@ type VipCondition = typeof import("../../../controller/plan/vip-condition.ts");
 type VipEffects = typeof import("../../../controller/plan/vip-effects.ts");
 type VipSpec = typeof import("../../../controller/plan/vip-spec.ts");
 
-export const GIVING: readonly Broken[] = [
-  broken<Intervals>(
+export const ALLOCATION_MUTATIONS: readonly Mutation[] = [
+  defineMutation<Intervals>(
     "the lowest free address is allocated first",
     "pools/interval-set",
     ({ runs }) => ({ lowest: (set) => runs(set).at(-1)?.last }),
     { by: "scenarios/pools/pools" },
   ),
-  broken<Allocator>(
+  defineMutation<Allocator>(
     "an address in use is not allocated",
     "books/allocator",
     () => ({ markUsed: (allocator) => allocator }),
@@ -36,7 +36,7 @@ export const GIVING: readonly Broken[] = [
       by: "scenarios/pools/drawing",
     },
   ),
-  broken<Allocator>(
+  defineMutation<Allocator>(
     "a dual-stack pool is preferred",
     "books/allocator",
     ({ chooseAddresses }) => ({
@@ -45,13 +45,13 @@ export const GIVING: readonly Broken[] = [
     }),
     { by: "scenarios/services/dual-stack" },
   ),
-  broken<PoolRules>(
+  defineMutation<PoolRules>(
     "a requested list of pools sets the order for each family",
     "rules/pool-rules",
     ({ poolOrderFor }) => ({ poolOrderFor: (...given) => ({ ...poolOrderFor(...given), isUserOrder: false }) }),
     { by: "scenarios/services/dual-stack" },
   ),
-  broken<IPPoolModel>(
+  defineMutation<IPPoolModel>(
     "the last valid spec survives a restart",
     "lib/model/ip-pool",
     ({ parseIPPool }) => ({
@@ -62,16 +62,21 @@ export const GIVING: readonly Broken[] = [
     }),
     { by: "scenarios/pools/invalid-pools" },
   ),
-  broken<Pools>(
+  defineMutation<Pools>(
     "pools are used in their ranked order",
     "pools/pools",
     ({ activePools }) => ({ activePools: (...given) => [...activePools(...given)].reverse() }),
     { by: "scenarios/pools/drawing" },
   ),
-  broken<Selector>("label selectors are applied", "lib/model/selector", () => ({ matchesSelector: () => true }), {
-    by: "scenarios/pools/drawing",
-  }),
-  broken<PoolRules>(
+  defineMutation<Selector>(
+    "label selectors are applied",
+    "lib/model/selector",
+    () => ({ matchesSelector: () => true }),
+    {
+      by: "scenarios/pools/drawing",
+    },
+  ),
+  defineMutation<PoolRules>(
     "a pool's access rules apply to Services that request it",
     "rules/pool-rules",
     () => ({ ruleProblem: () => undefined }),
@@ -79,7 +84,7 @@ export const GIVING: readonly Broken[] = [
       by: "scenarios/pools/drawing",
     },
   ),
-  broken<PoolRules>(
+  defineMutation<PoolRules>(
     "quotas are enforced",
     "rules/pool-rules",
     () => ({ remainingQuota: () => Number.POSITIVE_INFINITY }),
@@ -87,7 +92,7 @@ export const GIVING: readonly Broken[] = [
       by: "scenarios/pools/drawing",
     },
   ),
-  broken<PoolRules>(
+  defineMutation<PoolRules>(
     "a quota counts addresses allocated in the same reconcile",
     "rules/pool-rules",
     ({ remainingQuota, quotaProblem }) => ({
@@ -96,7 +101,7 @@ export const GIVING: readonly Broken[] = [
     }),
     { by: "scenarios/services/reasons" },
   ),
-  broken<OffLimits>(
+  defineMutation<OffLimits>(
     "Node addresses and the ends of subnets are reserved",
     "pools/off-limits",
     () => ({ collectReservedAddresses: () => [] }),
@@ -104,7 +109,7 @@ export const GIVING: readonly Broken[] = [
       by: "scenarios/pools/off-limits",
     },
   ),
-  broken<OffLimits>(
+  defineMutation<OffLimits>(
     "an address that moves between Nodes stays reserved",
     "pools/off-limits",
     ({ updateReservedHistory }) => ({
@@ -112,7 +117,7 @@ export const GIVING: readonly Broken[] = [
     }),
     { by: "scenarios/pools/off-limits" },
   ),
-  broken<OffLimits>(
+  defineMutation<OffLimits>(
     "a Node address is not adopted from a Service status",
     "pools/off-limits",
     ({ collectReservedAddresses }) => ({
@@ -121,7 +126,7 @@ export const GIVING: readonly Broken[] = [
     }),
     { by: "scenarios/others/migration" },
   ),
-  broken<OffLimits>(
+  defineMutation<OffLimits>(
     "likely subnet ends are reserved while subnets are unknown",
     "pools/off-limits",
     () => ({ guessSubnetEnds: () => [] }),
@@ -129,7 +134,7 @@ export const GIVING: readonly Broken[] = [
       by: "scenarios/pools/off-limits",
     },
   ),
-  broken<OffLimits>(
+  defineMutation<OffLimits>(
     "likely subnet ends stay reserved until every speaker has reported its subnets",
     "pools/off-limits",
     ({ findUnknownSubnets }) => ({
@@ -138,7 +143,7 @@ export const GIVING: readonly Broken[] = [
     }),
     { by: "scenarios/pools/off-limits" },
   ),
-  broken<PoolConfig>(
+  defineMutation<PoolConfig>(
     "the subnet-router anycast address of a /64 is not allocated",
     "pools/pool-config",
     () => ({ withoutAnycastAddresses: (set) => set }),
@@ -146,7 +151,7 @@ export const GIVING: readonly Broken[] = [
       by: "scenarios/services/reasons",
     },
   ),
-  broken<Intervals>(
+  defineMutation<Intervals>(
     "overlapping addresses belong to the first pool",
     "pools/interval-set",
     () => ({ overlap: () => [] }),
@@ -154,7 +159,7 @@ export const GIVING: readonly Broken[] = [
       by: "scenarios/pools/pools",
     },
   ),
-  broken<Pools>(
+  defineMutation<Pools>(
     "the last valid spec stays in effect",
     "pools/pools",
     ({ setPool }) => ({
@@ -164,8 +169,8 @@ export const GIVING: readonly Broken[] = [
   ),
 ];
 
-export const KEEPING: readonly Broken[] = [
-  broken<Holding>(
+export const RETENTION_MUTATIONS: readonly Mutation[] = [
+  defineMutation<Holding>(
     "a lost VirtualIP is recreated with the same address",
     "plan/holding",
     ({ findCurrentAddress }) => ({
@@ -176,10 +181,10 @@ export const KEEPING: readonly Broken[] = [
     }),
     { by: "scenarios/services/lifecycle" },
   ),
-  broken<Holding>("a changed request is applied", "plan/holding", () => ({ satisfiesRequest: () => true }), {
+  defineMutation<Holding>("a changed request is applied", "plan/holding", () => ({ satisfiesRequest: () => true }), {
     by: "scenarios/services/requests",
   }),
-  broken<Families>(
+  defineMutation<Families>(
     "an invalid request does not remove the current address",
     "plan/families",
     () => ({
@@ -189,7 +194,7 @@ export const KEEPING: readonly Broken[] = [
     }),
     { by: "scenarios/services/requests" },
   ),
-  broken<Families>(
+  defineMutation<Families>(
     "RequireDualStack gets both families or neither",
     "plan/families",
     ({ decideFamilies }) => ({
@@ -198,7 +203,7 @@ export const KEEPING: readonly Broken[] = [
     }),
     { by: "scenarios/services/dual-stack" },
   ),
-  broken<Requests>(
+  defineMutation<Requests>(
     "berth.dev/renumber requests a new address",
     "rules/requests",
     ({ parseRequest }) => ({
@@ -209,7 +214,7 @@ export const KEEPING: readonly Broken[] = [
     }),
     { by: "scenarios/pools/pools" },
   ),
-  broken<Published>(
+  defineMutation<Published>(
     "an address listed in a Service status counts as in use",
     "books/published",
     () => ({ claimedIps: () => [] }),
@@ -217,7 +222,7 @@ export const KEEPING: readonly Broken[] = [
       by: "scenarios/services/lifecycle",
     },
   ),
-  broken<LedgerRules>(
+  defineMutation<LedgerRules>(
     "a pool reports addresses that are in use outside its ranges",
     "books/ledger",
     () => ({ vipsOutsidePool: () => [] }),
@@ -225,7 +230,7 @@ export const KEEPING: readonly Broken[] = [
       by: "scenarios/pools/pools",
     },
   ),
-  broken<Former>(
+  defineMutation<Former>(
     "a recreated Service gets its previous address",
     "plan/former",
     () => ({ findPreviousAddress: () => undefined }),
@@ -233,19 +238,19 @@ export const KEEPING: readonly Broken[] = [
       by: "scenarios/services/returning",
     },
   ),
-  broken<VipCondition>(
+  defineMutation<VipCondition>(
     "an address outside its pool is reported",
     "plan/vip-condition",
     () => ({ planVipCondition: () => undefined }),
     { by: "scenarios/pools/pools" },
   ),
-  broken<VipSpec>(
+  defineMutation<VipSpec>(
     "an address moves to the pool that now contains it",
     "plan/vip-spec",
     ({ buildVipSpec }) => ({ buildVipSpec: (vip, ...rest) => ({ ...buildVipSpec(vip, ...rest), pool: vip.pool }) }),
     { by: "scenarios/pools/pools" },
   ),
-  broken<PoolRules>(
+  defineMutation<PoolRules>(
     "an address stays with the pool that its Service requests",
     "rules/pool-rules",
     () => ({ isPoolRequestedByAny: () => false }),
@@ -253,7 +258,7 @@ export const KEEPING: readonly Broken[] = [
       by: "scenarios/services/edits",
     },
   ),
-  broken<LedgerRules>(
+  defineMutation<LedgerRules>(
     "the older of two Services with the same address keeps it",
     "books/ledger",
     ({ claimsOn, ownerOf }) => ({
@@ -265,7 +270,7 @@ export const KEEPING: readonly Broken[] = [
     }),
     { by: "scenarios/others/migration" },
   ),
-  broken<Problems>(
+  defineMutation<Problems>(
     "a request for an address that cannot be allocated is refused",
     "plan/problems",
     () => ({ explainRequestedIp: () => undefined }),
@@ -273,7 +278,12 @@ export const KEEPING: readonly Broken[] = [
       by: "scenarios/services/requests",
     },
   ),
-  broken<VipEffects>("a lost address is reported", "plan/vip-effects", () => ({ lostAddressWarnings: () => [] }), {
-    by: "scenarios/services/lifecycle",
-  }),
+  defineMutation<VipEffects>(
+    "a lost address is reported",
+    "plan/vip-effects",
+    () => ({ lostAddressWarnings: () => [] }),
+    {
+      by: "scenarios/services/lifecycle",
+    },
+  ),
 ];

@@ -1,6 +1,6 @@
 /** Mutations of the rules for pool exclusions, which Services Berth manages, and write rate limits. */
 import type { IPPoolSpec } from "../../../lib/model/ip-pool.ts";
-import { type Broken, broken } from "./broken.ts";
+import { defineMutation, type Mutation } from "./broken.ts";
 
 type Events = typeof import("../../../controller/plan/events.ts");
 type Planning = typeof import("../../../controller/plan/plan.ts");
@@ -9,48 +9,58 @@ type PoolStatus = typeof import("../../../controller/plan/pool-status.ts");
 type KeepTogether = typeof import("../../../controller/plan/keep-together.ts");
 
 /** A mutation that overrides these fields in every pool's spec. */
-function read(otherwise: Partial<IPPoolSpec>): (real: PoolConfig) => Partial<PoolConfig> {
+function overrideSpec(otherwise: Partial<IPPoolSpec>): (real: PoolConfig) => Partial<PoolConfig> {
   return ({ compilePool }) => ({ compilePool: (name, spec) => compilePool(name, { ...spec, ...otherwise }) });
 }
 
-export const LIMITS: readonly Broken[] = [
-  broken<PoolConfig>("excluded addresses are not allocated", "pools/pool-config", read({ excluded: [] }), {
-    by: "pools/pools",
-  }),
-  broken<PoolConfig>("avoidBuggyIPs skips .0 and .255", "pools/pool-config", read({ avoidBuggyIPs: false }), {
-    by: "pools/pools",
-  }),
-  broken<PoolConfig>(
+export const LIMIT_MUTATIONS: readonly Mutation[] = [
+  defineMutation<PoolConfig>(
+    "excluded addresses are not allocated",
+    "pools/pool-config",
+    overrideSpec({ excluded: [] }),
+    {
+      by: "pools/pools",
+    },
+  ),
+  defineMutation<PoolConfig>(
+    "avoidBuggyIPs skips .0 and .255",
+    "pools/pool-config",
+    overrideSpec({ avoidBuggyIPs: false }),
+    {
+      by: "pools/pools",
+    },
+  ),
+  defineMutation<PoolConfig>(
     "a pool without autoAssign allocates only on request",
     "pools/pool-config",
-    read({ autoAssign: true }),
+    overrideSpec({ autoAssign: true }),
     { by: "scenarios/pools/drawing" },
   ),
-  broken<KeepTogether>(
+  defineMutation<KeepTogether>(
     "neither family changes while one requested address is unavailable",
     "plan/keep-together",
     () => ({ keepFamiliesTogether: (_world, _service, _request, decisions) => decisions }),
     { by: "scenarios/services/dual-stack" },
   ),
-  broken<Planning>(
+  defineMutation<Planning>(
     "with --class-less=false Services without a class are left alone",
     "plan/plan",
     ({ planService }) => ({ planService: (input) => planService({ ...input, classLess: true }) }),
     { by: "scenarios/services/classes" },
   ),
-  broken<Planning>(
+  defineMutation<Planning>(
     "a Service of another class does not keep an emptied VirtualIP alive",
     "plan/plan",
     () => ({ isManagedByBerth: () => true }),
     { by: "scenarios/services/classes" },
   ),
-  broken<Events>(
+  defineMutation<Events>(
     "events are rate-limited and repeated at most every ten minutes",
     "plan/events",
     () => ({ admitEvent: (limit) => ({ limit, admitted: true }) }),
     { by: "plan/events" },
   ),
-  broken<PoolStatus>(
+  defineMutation<PoolStatus>(
     "a pool's status is written at most once a second",
     "plan/pool-status",
     // The constant has a literal type, hence the cast.

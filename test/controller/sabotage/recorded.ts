@@ -3,7 +3,7 @@
  * address belongs to.
  */
 import type { Effect } from "../../../controller/plan/effects.ts";
-import { type Broken, broken } from "./broken.ts";
+import { defineMutation, type Mutation } from "./broken.ts";
 
 type PriorStatus = typeof import("../../../controller/books/prior-status.ts");
 type Holding = typeof import("../../../controller/plan/holding.ts");
@@ -17,14 +17,14 @@ type VipSpec = typeof import("../../../controller/plan/vip-spec.ts");
 const forgetful = (effect: Effect): Effect =>
   effect.type === "create-vip" ? { ...effect, spec: { ...effect.spec, inUseBefore: undefined } } : effect;
 
-export const RECORDED: readonly Broken[] = [
-  broken<Holding>(
+export const RECORD_MUTATIONS: readonly Mutation[] = [
+  defineMutation<Holding>(
     "the renumber value recorded on the Service overrides the VirtualIP's",
     "plan/holding",
     () => ({ fulfilledRenumber: (_service, _ip, entry) => entry?.renumber ?? "" }),
     { by: "scenarios/others/meddling" },
   ),
-  broken<Holding>(
+  defineMutation<Holding>(
     "a renumbering interrupted by an etcd restore is completed",
     "plan/holding",
     ({ findCurrentAddress }) => ({
@@ -33,7 +33,7 @@ export const RECORDED: readonly Broken[] = [
     }),
     { by: "scenarios/others/rollback" },
   ),
-  broken<Holding>(
+  defineMutation<Holding>(
     "Services that became incompatible are still recorded as sharing",
     "plan/holding",
     () => ({ detectSharingConflict: () => false }),
@@ -41,31 +41,31 @@ export const RECORDED: readonly Broken[] = [
       by: "scenarios/others/meddling",
     },
   ),
-  broken<Holding>(
+  defineMutation<Holding>(
     "a Service waits while the VirtualIP of its shared address is being recreated",
     "plan/holding",
     () => ({ isVipBeingCreatedByOther: () => false }),
     { by: "scenarios/others/meddling" },
   ),
-  broken<VipEffects>(
+  defineMutation<VipEffects>(
     "a recreated VirtualIP records that its address was in use",
     "plan/vip-effects",
     ({ planVipWrite }) => ({ planVipWrite: (...given) => planVipWrite(...given).map(forgetful) }),
     { by: "scenarios/others/meddling" },
   ),
-  broken<VipSpec>(
+  defineMutation<VipSpec>(
     "inUseBefore survives other writes to the VirtualIP",
     "plan/vip-spec",
     ({ buildVipSpec }) => ({ buildVipSpec: (...given) => ({ ...buildVipSpec(...given), inUseBefore: undefined }) }),
     { by: "scenarios/others/meddling" },
   ),
-  broken<PriorStatus>(
+  defineMutation<PriorStatus>(
     "writes to the status of a pending Service are reverted",
     "books/prior-status",
     () => ({ priorEntries: (service) => service.ingress }),
     { by: "scenarios/others/prior-status" },
   ),
-  broken<QuotaUse>(
+  defineMutation<QuotaUse>(
     "joining a shared address counts towards the quota while the write is in flight",
     "rules/quota-use",
     () => ({ beginPendingWrites: () => {} }),
@@ -73,19 +73,19 @@ export const RECORDED: readonly Broken[] = [
       by: "scenarios/sharing/joins",
     },
   ),
-  broken<PoolSource>(
+  defineMutation<PoolSource>(
     "a joining Service is checked against the pool that takes over the address",
     "rules/pool-source",
     () => ({ resolvePool: ({ pool, l2 }) => ({ name: pool, l2 }) }),
     { by: "scenarios/sharing/joins" },
   ),
-  broken<Sharing>(
+  defineMutation<Sharing>(
     "a pool's access rules apply to a Service that requests a shared address",
     "rules/sharing",
     () => ({ poolRefusal: () => undefined }),
     { by: "scenarios/sharing/joins" },
   ),
-  broken<Requests>(
+  defineMutation<Requests>(
     "the sharing key applies even when the rest of the request is invalid",
     "rules/requests",
     ({ parseRequest }) => ({

@@ -1,10 +1,10 @@
 /** Jest setup file that replaces the real module with the mutated one for all later imports. */
 import { join } from "node:path";
 import { jest } from "@jest/globals";
-import { BROKEN } from "./table.ts";
+import { MUTATIONS } from "./table.ts";
 
-const broken = BROKEN.find(({ rule }) => rule === process.env["BERTH_SABOTAGE"]);
-if (broken === undefined) throw new Error(`no such rule: ${process.env["BERTH_SABOTAGE"]}`);
-const path = join(import.meta.dirname, "../../..", broken.module);
+const mutation = MUTATIONS.find(({ rule }) => rule === process.env["BERTH_SABOTAGE"]);
+if (mutation === undefined) throw new Error(`no such rule: ${process.env["BERTH_SABOTAGE"]}`);
+const path = join(import.meta.dirname, "../../..", mutation.module);
 const real: object = await import(path);
-jest.unstable_mockModule(path, () => ({ ...real, ...broken.breaks(real) }));
+jest.unstable_mockModule(path, () => ({ ...real, ...mutation.breaks(real) }));

@@ -1,17 +1,17 @@
 /** All controller mutations: each allocation rule, how it is broken, and the test that must detect it. */
-import type { Broken } from "./broken.ts";
-import { GIVING, KEEPING } from "./giving.ts";
-import { LIMITS } from "./limits.ts";
-import { RECORDED } from "./recorded.ts";
-import { CONFLICTS, SHARING } from "./using.ts";
-import { WRITES } from "./writing.ts";
+import type { Mutation } from "./broken.ts";
+import { ALLOCATION_MUTATIONS, RETENTION_MUTATIONS } from "./giving.ts";
+import { LIMIT_MUTATIONS } from "./limits.ts";
+import { RECORD_MUTATIONS } from "./recorded.ts";
+import { CONFLICT_MUTATIONS, SHARING_MUTATIONS } from "./using.ts";
+import { WRITE_MUTATIONS } from "./writing.ts";
 
-export const BROKEN: readonly Broken[] = [
-  ...GIVING,
-  ...KEEPING,
-  ...LIMITS,
-  ...RECORDED,
-  ...SHARING,
-  ...CONFLICTS,
-  ...WRITES,
+export const MUTATIONS: readonly Mutation[] = [
+  ...ALLOCATION_MUTATIONS,
+  ...RETENTION_MUTATIONS,
+  ...LIMIT_MUTATIONS,
+  ...RECORD_MUTATIONS,
+  ...SHARING_MUTATIONS,
+  ...CONFLICT_MUTATIONS,
+  ...WRITE_MUTATIONS,
 ];

@@ -1,5 +1,5 @@
 /** Mutations of the rules for address sharing and for conflicts with hosts outside the cluster. */
-import { type Broken, broken } from "./broken.ts";
+import { defineMutation, type Mutation } from "./broken.ts";
 
 type LedgerRules = typeof import("../../../controller/books/ledger.ts");
 type Quarantine = typeof import("../../../controller/rules/quarantine.ts");
@@ -8,11 +8,16 @@ type Wakes = typeof import("../../../controller/queue/wakes.ts");
 type Sharing = typeof import("../../../controller/rules/sharing.ts");
 type VipEffects = typeof import("../../../controller/plan/vip-effects.ts");
 
-export const SHARING: readonly Broken[] = [
-  broken<Sharing>("incompatible Services may not share", "rules/sharing", () => ({ shareRefusal: () => undefined }), {
-    by: "scenarios/sharing/sharing",
-  }),
-  broken<Sharing>(
+export const SHARING_MUTATIONS: readonly Mutation[] = [
+  defineMutation<Sharing>(
+    "incompatible Services may not share",
+    "rules/sharing",
+    () => ({ shareRefusal: () => undefined }),
+    {
+      by: "scenarios/sharing/sharing",
+    },
+  ),
+  defineMutation<Sharing>(
     "sharing Services that become incompatible are warned",
     "rules/sharing",
     () => ({ describeSharingConflict: () => undefined }),
@@ -20,28 +25,33 @@ export const SHARING: readonly Broken[] = [
       by: "scenarios/sharing/sharing",
     },
   ),
-  broken<Sharing>(
+  defineMutation<Sharing>(
     "Services with the same key get the same address",
     "rules/sharing",
     () => ({ findJoinable: () => ({ vip: undefined, refusal: undefined }) }),
     { by: "scenarios/sharing/sharing" },
   ),
-  broken<Sharing>(
+  defineMutation<Sharing>(
     "the VirtualIP's key changes when all its Services change theirs",
     "rules/sharing",
     () => ({ effectiveSharingKey: (_ledger, _uid, _key, vip) => vip.sharingKey ?? "" }),
     { by: "scenarios/services/edits" },
   ),
-  broken<Sharing>("addresses shared before Berth stay shared", "rules/sharing", () => ({ canShareWith: () => false }), {
-    by: "scenarios/others/migration",
-  }),
-  broken<LedgerRules>(
+  defineMutation<Sharing>(
+    "addresses shared before Berth stay shared",
+    "rules/sharing",
+    () => ({ canShareWith: () => false }),
+    {
+      by: "scenarios/others/migration",
+    },
+  ),
+  defineMutation<LedgerRules>(
     "a Service that can join an address being created waits for it",
     "books/ledger",
     () => ({ isSharedAddressBeingCreated: () => false }),
     { by: "scenarios/sharing/sharing" },
   ),
-  broken<VipEffects>(
+  defineMutation<VipEffects>(
     "a Service that could not share gets the reason",
     "plan/vip-effects",
     () => ({ notSharedWarnings: () => [] }),
@@ -51,8 +61,8 @@ export const SHARING: readonly Broken[] = [
   ),
 ];
 
-export const CONFLICTS: readonly Broken[] = [
-  broken<Wakes>(
+export const CONFLICT_MUTATIONS: readonly Mutation[] = [
+  defineMutation<Wakes>(
     "pending Services are woken by changes other than a freed address",
     "queue/wakes",
     () => ({ mayUnblockPending: () => false }),
@@ -60,7 +70,7 @@ export const CONFLICTS: readonly Broken[] = [
       by: "scenarios/services/waiting",
     },
   ),
-  broken<Quarantine>(
+  defineMutation<Quarantine>(
     "a host's third conflicting address triggers re-evaluation of the others",
     "rules/quarantine",
     () => ({ vipsToReevaluate: () => [] }),
@@ -68,7 +78,7 @@ export const CONFLICTS: readonly Broken[] = [
       by: "scenarios/services/waiting",
     },
   ),
-  broken<PoolSource>(
+  defineMutation<PoolSource>(
     "no condition is set on an address that is moving to another pool",
     "rules/pool-source",
     () => ({ isMovingToOtherPool: () => false }),
@@ -76,7 +86,7 @@ export const CONFLICTS: readonly Broken[] = [
       by: "scenarios/services/waiting",
     },
   ),
-  broken<Quarantine>(
+  defineMutation<Quarantine>(
     "a reported foreign host is acted on",
     "rules/quarantine",
     () => ({ evaluateConflict: () => undefined }),
@@ -84,13 +94,13 @@ export const CONFLICTS: readonly Broken[] = [
       by: "scenarios/others/conflicts",
     },
   ),
-  broken<Quarantine>(
+  defineMutation<Quarantine>(
     "quarantine is limited in size and never applies after the first announcement",
     "rules/quarantine",
     ({ evaluateConflict }) => ({ evaluateConflict: (...given) => evaluateConflict(...given) && "quarantine" }),
     { by: "scenarios/others/conflicts" },
   ),
-  broken<Quarantine>(
+  defineMutation<Quarantine>(
     "the quarantine doubles each time",
     "rules/quarantine",
     ({ createQuarantine }) => ({
@@ -98,7 +108,7 @@ export const CONFLICTS: readonly Broken[] = [
     }),
     { by: "scenarios/others/conflicts" },
   ),
-  broken<Quarantine>(
+  defineMutation<Quarantine>(
     "a quarantine ends after its duration",
     "rules/quarantine",
     () => ({ remainingQuarantineMs: () => 1_000 }),
@@ -106,7 +116,7 @@ export const CONFLICTS: readonly Broken[] = [
       by: "scenarios/others/conflicts",
     },
   ),
-  broken<VipEffects>(
+  defineMutation<VipEffects>(
     "a conflicting address is withheld from all Services",
     "plan/vip-effects",
     ({ removeServiceFromVips }) => ({ planQuarantine: (vip, key) => removeServiceFromVips([vip], key) }),

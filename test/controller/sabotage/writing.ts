@@ -1,6 +1,6 @@
 /** Mutations of the rules for the controller's writes and their order. */
 import type { Effect } from "../../../controller/plan/effects.ts";
-import { type Broken, broken } from "./broken.ts";
+import { defineMutation, type Mutation } from "./broken.ts";
 
 type Executing = typeof import("../../../controller/shell/executor.ts");
 type Release = typeof import("../../../controller/plan/vip-release.ts");
@@ -26,8 +26,8 @@ const first = (isFirst: (effect: Effect) => boolean) => (effects: readonly Effec
   ...effects.filter((one) => !isFirst(one)),
 ];
 
-export const WRITES: readonly Broken[] = [
-  broken<OwnWrites>(
+export const WRITE_MUTATIONS: readonly Mutation[] = [
+  defineMutation<OwnWrites>(
     "assumed writes are dropped when etcd is restored",
     "books/assume-cache",
     ({ createAssumeCache }) => ({
@@ -35,7 +35,7 @@ export const WRITES: readonly Broken[] = [
     }),
     { by: "scenarios/others/rollback" },
   ),
-  broken<Executing>(
+  defineMutation<Executing>(
     "a reconcile is aborted when etcd is restored",
     "shell/executor",
     ({ executePlan }) => ({
@@ -43,7 +43,7 @@ export const WRITES: readonly Broken[] = [
     }),
     { by: "scenarios/others/rollback" },
   ),
-  broken<Waits>(
+  defineMutation<Waits>(
     "a Service that requests an address is shown its current owner",
     "queue/waiting-room",
     ({ PendingQueue }) => ({
@@ -55,7 +55,7 @@ export const WRITES: readonly Broken[] = [
     }),
     { by: "scenarios/services/waiting" },
   ),
-  broken<Turning>(
+  defineMutation<Turning>(
     "writes to one VirtualIP are serialised",
     "queue/turns",
     ({ VipLocks }) => ({
@@ -67,7 +67,7 @@ export const WRITES: readonly Broken[] = [
     }),
     { by: "scenarios/sharing/sharing" },
   ),
-  broken<Planning>(
+  defineMutation<Planning>(
     "a VirtualIP exists before its address is published",
     "plan/plan",
     planned(first(({ type }) => type === "write-service")),
@@ -75,7 +75,7 @@ export const WRITES: readonly Broken[] = [
       by: "plan/plan",
     },
   ),
-  broken<Planning>(
+  defineMutation<Planning>(
     "an address is unpublished before it is released",
     "plan/plan",
     planned(first((one) => one.type === "update-vip" && one.spec.services.length === 0)),
@@ -83,13 +83,13 @@ export const WRITES: readonly Broken[] = [
       by: "plan/plan",
     },
   ),
-  broken<Planning>(
+  defineMutation<Planning>(
     "nothing is released on the basis of a stale cache",
     "plan/plan",
     planned((effects) => effects.filter(({ type }) => type !== "confirm-service")),
     { by: "plan/plan" },
   ),
-  broken<Planning>(
+  defineMutation<Planning>(
     "Services of another class are ignored",
     "plan/plan",
     ({ planService }) => ({
@@ -100,7 +100,7 @@ export const WRITES: readonly Broken[] = [
     }),
     { by: "scenarios/services/lifecycle" },
   ),
-  broken<LedgerRules>(
+  defineMutation<LedgerRules>(
     "an address is reserved while its VirtualIP is being created",
     "books/ledger",
     () => ({ beginCreation: () => {} }),
@@ -108,7 +108,7 @@ export const WRITES: readonly Broken[] = [
       by: "plan/plan",
     },
   ),
-  broken<Planning>(
+  defineMutation<Planning>(
     "the finalizer of an earlier version is removed",
     "plan/plan",
     planned((effects) =>
@@ -116,7 +116,7 @@ export const WRITES: readonly Broken[] = [
     ),
     { by: "scenarios/others/upgrade" },
   ),
-  broken<Planning>(
+  defineMutation<Planning>(
     "an overwritten status is repaired at most once a second",
     "plan/plan",
     () => ({ isStatusRepair: () => false }),
@@ -124,7 +124,7 @@ export const WRITES: readonly Broken[] = [
       by: "shell/shell",
     },
   ),
-  broken<LedgerRules>(
+  defineMutation<LedgerRules>(
     "a freed address wakes pending Services",
     "books/ledger",
     ({ setVip }) => ({
@@ -135,7 +135,7 @@ export const WRITES: readonly Broken[] = [
     }),
     { by: "scenarios/services/lifecycle" },
   ),
-  broken<Release>(
+  defineMutation<Release>(
     "an address is freed only after its holder has withdrawn",
     "plan/vip-release",
     () => ({ holderOf: () => undefined }),
@@ -143,7 +143,7 @@ export const WRITES: readonly Broken[] = [
       by: "scenarios/services/changes",
     },
   ),
-  broken<Release>(
+  defineMutation<Release>(
     "a Lease expires after being observed unchanged for ten seconds",
     "plan/vip-release",
     () => ({ evaluateHolder: () => "lease-expired" }),
@@ -151,13 +151,13 @@ export const WRITES: readonly Broken[] = [
       by: "shell/shell",
     },
   ),
-  broken<Release>(
+  defineMutation<Release>(
     "a VirtualIP without Services is deleted, and an old finalizer is removed",
     "plan/vip-release",
     () => ({ evaluateRelease: () => ({ type: "stays" }) }),
     { by: "scenarios/others/upgrade" },
   ),
-  broken<Writes>(
+  defineMutation<Writes>(
     "a VirtualIP that has changed is not overwritten",
     "shell/writes",
     ({ updateVip, readVip }) => ({
@@ -168,7 +168,7 @@ export const WRITES: readonly Broken[] = [
     }),
     { by: "shell/executor" },
   ),
-  broken<Writes>(
+  defineMutation<Writes>(
     "a VirtualIP that has changed is not deleted",
     "shell/writes",
     ({ deleteVip, readVip }) => ({

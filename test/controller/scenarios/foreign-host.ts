@@ -1,21 +1,26 @@
 /** Simulates the condition that speakers write when a foreign host (one outside the cluster) uses an address. */
-import type { Scene } from "./scene.ts";
+import type { TestCluster } from "./scene.ts";
 
-export const MAC = "02:aa:00:00:00:01";
+export const FOREIGN_MAC = "02:aa:00:00:00:01";
 
 /** Reports that a foreign host replies for the address. */
-export function foreignHost(scene: Scene, address: string, mac = MAC, holder?: { node: string; epoch: number }): void {
+export function reportForeignHost(
+  scene: TestCluster,
+  address: string,
+  mac = FOREIGN_MAC,
+  holder?: { node: string; epoch: number },
+): void {
   const message = `${mac}, a host outside the cluster, replies for ${address} as well. Change that host's address`;
   write(scene, address, { status: "True", reason: "ForeignHost", message }, holder);
 }
 
 /** Reports that the foreign host no longer replies. */
-export function noForeignHost(scene: Scene, address: string): void {
+export function clearForeignHost(scene: TestCluster, address: string): void {
   write(scene, address, { status: "False", reason: "NoConflict", message: "" });
 }
 
 function write(
-  scene: Scene,
+  scene: TestCluster,
   address: string,
   said: { readonly status: string; readonly reason: string; readonly message: string },
   holder?: { node: string; epoch: number },

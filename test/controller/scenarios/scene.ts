@@ -10,10 +10,10 @@ import { parseService, type Service } from "../../../lib/model/service.ts";
 import { parseVirtualIP, type VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { type Logger, silentLogger } from "../../../lib/runtime/log.ts";
 import { seededRandom } from "../../../lib/runtime/random.ts";
-import { Process } from "../crash/world.ts";
+import { ControllerProcess } from "../crash/world.ts";
 import { must } from "../objects.ts";
 import { ScriptedApi, type Snapshot } from "../scripted-api.ts";
-import { type ServiceWish, serviceBody } from "./wish.ts";
+import { type ServiceBodyOptions, serviceBody } from "./wish.ts";
 
 const CORE = "/api/v1";
 const BERTH = "/apis/berth.dev/v1alpha1";
@@ -23,7 +23,7 @@ const WORKERS = 32;
 /** Longer than any of the controller's own delays: the status interval, the repair interval and retries. */
 const REST_MS = 15_000;
 
-export class Scene {
+export class TestCluster {
   readonly api = new ScriptedApi();
   readonly warnings: Warning[] = [];
   now = 1_000;
@@ -39,7 +39,7 @@ export class Scene {
    */
   atWrite: ((write: number) => Promise<"done" | "go on">) | undefined;
   readonly #random = seededRandom(1);
-  #process: Process;
+  #process: ControllerProcess;
 
   readonly #log: Logger;
 
@@ -50,7 +50,7 @@ export class Scene {
     this.#process = this.#start();
   }
 
-  get process(): Process {
+  get process(): ControllerProcess {
     return this.#process;
   }
 
@@ -64,7 +64,7 @@ export class Scene {
    * Makes a new process the leader, with caches as of API server event `asOf`. The old process keeps running unless the
    * test ends it.
    */
-  overtake(asOf: number): void {
+  failOver(asOf: number): void {
     this.#process = this.#start(asOf);
   }
 
@@ -74,12 +74,12 @@ export class Scene {
   }
 
   /** Delivers all pending watch events without letting the controller act on them. */
-  listen(): void {
+  deliverWatchEvents(): void {
     while (this.#process.lag() > 0) this.#process.deliver();
   }
 
   /** Restores etcd to the snapshot, notifies the controller and restarts its watches. */
-  rollBack(to: Snapshot, versions: "go on" | "go back"): void {
+  restoreEtcd(to: Snapshot, versions: "go on" | "go back"): void {
     this.api.restore(to, versions);
     this.#process.rolledBack();
     this.#process.relist();
@@ -152,7 +152,7 @@ export class Scene {
     });
   }
 
-  service(name: string, wish: ServiceWish = {}): void {
+  service(name: string, wish: ServiceBodyOptions = {}): void {
     this.#create(`${CORE}/namespaces/${wish.namespace ?? "default"}/services`, serviceBody(name, wish));
   }
 
@@ -170,7 +170,7 @@ export class Scene {
   }
 
   /** Writes to a Service's status as another client. */
-  overwrite(name: string, ips: readonly string[], namespace = "default"): void {
+  overwriteStatus(name: string, ips: readonly string[], namespace = "default"): void {
     const status = { loadBalancer: { ingress: ips.map((ip) => ({ ip })) } };
     this.#patch(`${CORE}/namespaces/${namespace}/services/${name}/status`, { status });
   }
@@ -201,7 +201,7 @@ export class Scene {
     const until = this.now + restMs;
     for (let steps = 0; steps < STEPS_MAX; steps++) {
       // Deliver all of the user's changes before any reconcile. crash.test.ts covers other orderings.
-      this.listen();
+      this.deliverWatchEvents();
       this.#process.work();
       await this.#proceed();
       await settled();
@@ -218,11 +218,11 @@ export class Scene {
    * Runs rounds until `isSo` holds and returns their number. In each round the user acts, the watches deliver, idle
    * workers start, and every call completes.
    */
-  async turnsUntil(isSo: () => boolean, user: () => void = () => {}): Promise<number> {
+  async countRoundsUntil(isSo: () => boolean, user: () => void = () => {}): Promise<number> {
     const { pending } = this.#process;
     for (let turns = 1; turns <= STEPS_MAX; turns++) {
       user();
-      this.listen();
+      this.deliverWatchEvents();
       for (let worker = pending.length; worker < WORKERS; worker++) this.#process.work();
       for (const _ of [...pending]) {
         this.#process.proceed(0);
@@ -247,20 +247,20 @@ export class Scene {
    * Returns Berth's condition as `reason: message`, or "" if there is none. Omits the note that the prior status was
    * empty.
    */
-  says(name: string, namespace = "default"): string {
+  serviceCondition(name: string, namespace = "default"): string {
     const condition = this.found(name, namespace).conditions.find((one) => one.type === "berth.dev/AddressAssigned");
     return condition === undefined ? "" : `${condition.reason}: ${condition.message}`;
   }
 
   /** Returns a pool's condition as `status reason: message`, or "" if there is none. */
-  poolSays(name: string, type = "Ready"): string {
+  poolCondition(name: string, type = "Ready"): string {
     const pool = must(parseIPPool(this.api.get("ippools", name) ?? null));
     const condition = pool.conditions.find((one) => one.type === type);
     return condition === undefined ? "" : `${condition.status} ${condition.reason}: ${condition.message}`;
   }
 
   /** Returns a VirtualIP's condition as `status reason: message`, or "" if there is none. */
-  vipSays(address: string, type = "InPool"): string {
+  vipCondition(address: string, type = "InPool"): string {
     const vip = this.vips().find((one) => one.address === address);
     const condition = vip?.conditions.find((one) => one.type === type);
     return condition === undefined ? "" : `${condition.status} ${condition.reason}: ${condition.message}`;
@@ -279,7 +279,7 @@ export class Scene {
   }
 
   /** Returns `address of pool: namespace/name, …` for every VirtualIP. */
-  table(): readonly string[] {
+  vipTable(): readonly string[] {
     return this.vips().map(({ address, pool, services }) => {
       const users = services.map((one) => `${one.namespace}/${one.name}`).join(", ");
       return `${address} of ${pool}: ${users}`;
@@ -299,9 +299,9 @@ export class Scene {
     this.#process.proceed(0);
   }
 
-  #start(asOf?: number): Process {
+  #start(asOf?: number): ControllerProcess {
     const warn = (warning: Warning) => this.warnings.push(warning);
-    return new Process(this.api, () => this.now, this.#random, warn, asOf, this.classLess, this.#log);
+    return new ControllerProcess(this.api, () => this.now, this.#random, warn, asOf, this.classLess, this.#log);
   }
 
   #create(path: string, body: Json): void {
@@ -314,7 +314,10 @@ export class Scene {
 }
 
 /** Returns the addresses of several Services, by name. */
-export function addressesOf(scene: Scene, ...names: readonly string[]): Readonly<Record<string, readonly string[]>> {
+export function addressesOf(
+  scene: TestCluster,
+  ...names: readonly string[]
+): Readonly<Record<string, readonly string[]>> {
   return Object.fromEntries(names.map((name) => [name, scene.addresses(name)]));
 }
 

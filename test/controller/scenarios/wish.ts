@@ -1,7 +1,7 @@
 /** Builds a Service object from the options that a scenario specifies. */
 import type { Json } from "../../../lib/model/decode.ts";
 
-export interface ServiceWish {
+export interface ServiceBodyOptions {
   readonly namespace?: string;
   readonly families?: readonly ("IPv4" | "IPv6")[];
   readonly policy?: "SingleStack" | "PreferDualStack" | "RequireDualStack";
@@ -17,19 +17,19 @@ export interface ServiceWish {
 }
 
 /** Builds the Service as the API server stores it, with defaults for unset fields. */
-export function serviceBody(name: string, wish: ServiceWish): Json {
-  const { namespace = "default", families = ["IPv4"], annotations = {}, labels = {} } = wish;
+export function serviceBody(name: string, serviceOptions: ServiceBodyOptions): Json {
+  const { namespace = "default", families = ["IPv4"], annotations = {}, labels = {} } = serviceOptions;
   const spec = {
     type: "LoadBalancer",
     ipFamilies: families,
-    ipFamilyPolicy: wish.policy ?? (families.length > 1 ? "PreferDualStack" : "SingleStack"),
-    externalTrafficPolicy: wish.local === true ? "Local" : "Cluster",
-    ports: portsOf(wish.ports ?? [80]),
-    selector: wish.selector ?? { app: name },
-    loadBalancerIP: wish.loadBalancerIP,
-    loadBalancerClass: wish.loadBalancerClass,
-    externalIPs: wish.externalIPs,
-    allocateLoadBalancerNodePorts: wish.allocateLoadBalancerNodePorts,
+    ipFamilyPolicy: serviceOptions.policy ?? (families.length > 1 ? "PreferDualStack" : "SingleStack"),
+    externalTrafficPolicy: serviceOptions.local === true ? "Local" : "Cluster",
+    ports: portsOf(serviceOptions.ports ?? [80]),
+    selector: serviceOptions.selector ?? { app: name },
+    loadBalancerIP: serviceOptions.loadBalancerIP,
+    loadBalancerClass: serviceOptions.loadBalancerClass,
+    externalIPs: serviceOptions.externalIPs,
+    allocateLoadBalancerNodePorts: serviceOptions.allocateLoadBalancerNodePorts,
   };
   const body = { metadata: { namespace, name, annotations, labels }, spec };
   // The round trip drops undefined fields.

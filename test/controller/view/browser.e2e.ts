@@ -1,11 +1,11 @@
 /** Tests the status page in a browser: content, keyboard use, small and large screens, and light and dark themes. */
 import { afterAll, afterEach, beforeAll, expect, test } from "@jest/globals";
-import { node, pool, service, speaker, vip, WELL } from "../../cli/cluster.ts";
+import { HEALTHY_CLUSTER, node, pool, service, speaker, vip } from "../../cli/cluster.ts";
 import { Chromium } from "./chromium.ts";
-import { type Shown, show } from "./shown.ts";
+import { type ServedPage, servePage } from "./shown.ts";
 
 let browser: Chromium;
-let shown: Shown;
+let shown: ServedPage;
 
 beforeAll(async () => {
   browser = await Chromium.start();
@@ -17,23 +17,23 @@ const READY = "document.getElementById('main')?.hidden === false";
 const text = (selector: string): string => `document.querySelector(${JSON.stringify(selector)}).innerText`;
 
 test("shows and highlights a move without a reload", async () => {
-  shown = await show(WELL);
+  shown = await servePage(HEALTHY_CLUSTER);
   await browser.open(shown.url, { width: 1440 });
   await browser.until(READY);
-  expect(await browser.ask(text("#verdict"))).toBe("✓ No problems".slice(2));
-  expect(await browser.ask(text("#addresses tr"))).toMatch(/^10\.0\.0\.10\s+default\/web\s+n1\s+eth0\s+lan/);
-  expect(await browser.ask(text("#pools"))).toContain("1 of 2 IPv4");
+  expect(await browser.evaluate(text("#verdict"))).toBe("✓ No problems".slice(2));
+  expect(await browser.evaluate(text("#addresses tr"))).toMatch(/^10\.0\.0\.10\s+default\/web\s+n1\s+eth0\s+lan/);
+  expect(await browser.evaluate(text("#pools"))).toContain("1 of 2 IPv4");
   shown.change("virtualips", vip("10.0.0.10", "web", { holder: "n2", epoch: 2 }));
   await browser.until("document.querySelector('#addresses mark')");
-  expect(await browser.ask(text("#addresses .node"))).toBe("n2 moved");
-  expect(await browser.ask(text("#moves"))).toContain("n1 → n2 (first-holder)");
+  expect(await browser.evaluate(text("#addresses .node"))).toBe("n2 moved");
+  expect(await browser.evaluate(text("#moves"))).toContain("n1 → n2 (first-holder)");
 });
 
 test("renders user input as text and fetches nothing from other origins", async () => {
   const evil = "<img src=x onerror=document.title='taken'><b>";
   const told = ["PoolExhausted", evil] as const;
-  shown = await show({
-    ...WELL,
+  shown = await servePage({
+    ...HEALTHY_CLUSTER,
     ippools: [pool(evil, ["10.0.0.10"])],
     virtualips: [vip("10.0.0.10", evil, { holder: evil })],
     services: [service(evil, { told })],
@@ -43,39 +43,42 @@ test("renders user input as text and fetches nothing from other origins", async 
   await browser.open(shown.url, { width: 1440 });
   await browser.until(READY);
   for (const part of ["#problems", "#pools", "#nodes", "#addresses"]) {
-    expect(await browser.ask(text(part))).toContain(evil);
+    expect(await browser.evaluate(text(part))).toContain(evil);
   }
-  expect(await browser.ask("document.querySelectorAll('img').length")).toBe(0);
-  expect(await browser.ask("document.title")).toBe("(1) Berth");
+  expect(await browser.evaluate("document.querySelectorAll('img').length")).toBe(0);
+  expect(await browser.evaluate("document.title")).toBe("(1) Berth");
   const origins = "performance.getEntriesByType('resource').every(({ name }) => name.startsWith(location.origin))";
-  expect(await browser.ask(origins)).toBe(true);
+  expect(await browser.evaluate(origins)).toBe(true);
 });
 
 test("supports jumping to a section and searching for an address by keyboard", async () => {
   const names = ["web", "dns", "mail"];
-  shown = await show({ ...WELL, virtualips: names.map((name, index) => vip(`10.0.0.1${index}`, name)) });
+  shown = await servePage({
+    ...HEALTHY_CLUSTER,
+    virtualips: names.map((name, index) => vip(`10.0.0.1${index}`, name)),
+  });
   await browser.open(shown.url, { width: 360 });
   await browser.until(READY);
   for (let links = 0; links < 4; links += 1) await browser.press("Tab");
-  expect(await browser.ask("getComputedStyle(document.activeElement).outlineStyle")).toBe("solid");
+  expect(await browser.evaluate("getComputedStyle(document.activeElement).outlineStyle")).toBe("solid");
   await browser.press("Enter");
-  expect(await browser.ask("location.hash")).toBe("#addresses-part");
+  expect(await browser.evaluate("location.hash")).toBe("#addresses-part");
   await browser.press("Tab");
   for (const letter of "dns") await browser.press(letter);
   const visible = "[...document.querySelectorAll('#addresses tr')].filter((row) => !row.hidden).length";
-  expect(await browser.ask(visible)).toBe(1);
+  expect(await browser.evaluate(visible)).toBe(1);
   // The filter also applies to addresses that arrive later.
   shown.change("virtualips", vip("10.0.0.12", "mail", { holder: "n1" }));
   await browser.until("document.querySelector('#addresses').textContent.includes('n1')");
-  expect(await browser.ask(visible)).toBe(1);
+  expect(await browser.evaluate(visible)).toBe(1);
 });
 
 test("suggests the next step when the cluster is empty", async () => {
-  shown = await show({ ...WELL, ippools: [], virtualips: [], services: [] });
+  shown = await servePage({ ...HEALTHY_CLUSTER, ippools: [], virtualips: [], services: [] });
   await browser.open(shown.url, { width: 360 });
   await browser.until(READY);
-  expect(await browser.ask(text("#pools-part"))).toContain("kind: IPPool");
-  expect(await browser.ask(text("#addresses-part"))).toContain("--type=LoadBalancer");
+  expect(await browser.evaluate(text("#pools-part"))).toContain("kind: IPPool");
+  expect(await browser.evaluate(text("#addresses-part"))).toContain("--type=LoadBalancer");
 });
 
 /** Finds the lowest text contrast on the page by WCAG 2.2 (1.4.3), and the text that has it. */
@@ -101,8 +104,8 @@ test.each([
   [1440, "dark"],
 ] as const)("fits 500 addresses, 30 pools and long names readably in %i px, %s", async (width, scheme) => {
   const long = "a-name-as-long-as-kubernetes-allows-it-to-be-which-is-63-letters";
-  shown = await show({
-    ...WELL,
+  shown = await servePage({
+    ...HEALTHY_CLUSTER,
     ippools: Array.from({ length: 30 }, (_, index) =>
       pool(`${long}-${index}`, [`10.${index}.0.0/24`, `fd00:${index}::/64`]),
     ),
@@ -119,7 +122,7 @@ test.each([
   shown.change("virtualips", vip("10.1.0.1", long, { holder: "n2", epoch: 2 }));
   await browser.open(shown.url, { width, scheme });
   await browser.until(READY);
-  expect(await browser.ask("document.querySelectorAll('#addresses tr').length")).toBe(500);
-  expect(await browser.ask("document.documentElement.scrollWidth")).toBe(width);
-  expect(await browser.ask(CONTRAST)).toBeGreaterThan(4.5);
+  expect(await browser.evaluate("document.querySelectorAll('#addresses tr').length")).toBe(500);
+  expect(await browser.evaluate("document.documentElement.scrollWidth")).toBe(width);
+  expect(await browser.evaluate(CONTRAST)).toBeGreaterThan(4.5);
 });

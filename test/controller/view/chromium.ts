@@ -17,7 +17,7 @@ interface Answer {
   readonly error?: { readonly message: string };
 }
 
-export interface Look {
+export interface DisplayOptions {
   readonly width: number;
   readonly height?: number;
   readonly scheme?: "light" | "dark";
@@ -29,7 +29,7 @@ export class Chromium {
   readonly #directory: string;
   readonly #waiting = new Map<number, (answer: Answer) => void>();
   /** Script errors and Content Security Policy violations that the page reported. */
-  readonly complaints: unknown[] = [];
+  readonly pageErrors: unknown[] = [];
   #count = 0;
   #session = "";
 
@@ -62,7 +62,7 @@ export class Chromium {
   }
 
   #heard({ id, method, params, ...answer }: Answer): void {
-    if (method === "Runtime.exceptionThrown" || method === "Log.entryAdded") this.complaints.push(params);
+    if (method === "Runtime.exceptionThrown" || method === "Log.entryAdded") this.pageErrors.push(params);
     const done = this.#waiting.get(id ?? 0);
     this.#waiting.delete(id ?? 0);
     done?.(answer);
@@ -81,7 +81,7 @@ export class Chromium {
   }
 
   /** Opens the page in a window of that size. */
-  async open(url: string, { width, height = 900, scheme = "light", motion = "reduce" }: Look): Promise<void> {
+  async open(url: string, { width, height = 900, scheme = "light", motion = "reduce" }: DisplayOptions): Promise<void> {
     await this.send("Emulation.setDeviceMetricsOverride", { width, height, deviceScaleFactor: 1, mobile: false });
     const features = [
       { name: "prefers-color-scheme", value: scheme },
@@ -92,7 +92,7 @@ export class Chromium {
   }
 
   /** Evaluates an expression in the page. */
-  async ask<T>(expression: string): Promise<T> {
+  async evaluate<T>(expression: string): Promise<T> {
     const { result, exceptionDetails } = await this.send("Runtime.evaluate", { expression, returnByValue: true });
     if (exceptionDetails !== undefined) throw new Error(`${expression}: ${JSON.stringify(exceptionDetails)}`);
     return (result as { readonly value: T }).value;
@@ -101,7 +101,7 @@ export class Chromium {
   /** Waits until the expression is true. */
   async until(expression: string): Promise<void> {
     const endMs = performance.now() + LIMIT_MS;
-    while (!(await this.ask<boolean>(`Boolean(${expression})`))) {
+    while (!(await this.evaluate<boolean>(`Boolean(${expression})`))) {
       if (performance.now() > endMs) throw new Error(`not so in time: ${expression}`);
       await new Promise((resolve) => setTimeout(resolve, 50));
     }

@@ -2,19 +2,19 @@
 import { get } from "node:http";
 import { afterEach, expect, test } from "@jest/globals";
 import type { PageState } from "../../../controller/view/page-state.ts";
-import { controller, node, pool, speaker, vip, WELL } from "../../cli/cluster.ts";
-import { type Shown, show } from "./shown.ts";
+import { controller, HEALTHY_CLUSTER, node, pool, speaker, vip } from "../../cli/cluster.ts";
+import { type ServedPage, servePage } from "./shown.ts";
 
-let shown: Shown | undefined;
+let shown: ServedPage | undefined;
 afterEach(() => shown?.close());
 
-async function stateOf({ url }: Shown): Promise<PageState> {
+async function stateOf({ url }: ServedPage): Promise<PageState> {
   return (await (await fetch(`${url}state`)).json()) as PageState;
 }
 
 test("serves the same data as the status command, sorted for display", async () => {
-  shown = await show({
-    ...WELL,
+  shown = await servePage({
+    ...HEALTHY_CLUSTER,
     ippools: [pool("large", ["10.1.0.0/24", "fd00::/64"]), pool("lan", ["10.0.0.9-10.0.0.10"])],
     virtualips: [vip("10.0.0.10", "web", { holder: "n10" }), vip("10.0.0.9", "dns", { holder: "n9" })],
     nodes: [node("n10"), node("n9")],
@@ -40,7 +40,7 @@ test("serves the same data as the status command, sorted for display", async () 
 
 test("lists a move and highlights its address, and ignores other changes", async () => {
   const [web, dns] = [vip("10.0.0.10", "web", { holder: "n1" }), vip("10.0.0.11", "dns", { holder: "n1" })];
-  shown = await show({ ...WELL, virtualips: [web, dns] });
+  shown = await servePage({ ...HEALTHY_CLUSTER, virtualips: [web, dns] });
   shown.change("virtualips", vip("10.0.0.10", "web", { holder: "n2", epoch: 2 }));
   shown.change(
     "virtualips",
@@ -55,8 +55,8 @@ test("lists a move and highlights its address, and ignores other changes", async
 });
 
 test("shows no node as dead while the API server is unresponsive", async () => {
-  shown = await show(WELL);
-  shown.silence(300_000);
+  shown = await servePage(HEALTHY_CLUSTER);
+  shown.simulateApiOutage(300_000);
   const old = [speaker("n1", 300_000), speaker("n2", 300_000)];
   for (const lease of old) shown.change("leases", lease);
   expect((await stateOf(shown)).problems).toEqual([
@@ -65,7 +65,7 @@ test("shows no node as dead while the API server is unresponsive", async () => {
 });
 
 test("responds according to the request's path, method and host", async () => {
-  shown = await show(WELL);
+  shown = await servePage(HEALTHY_CLUSTER);
   const { url } = shown;
   const answers = await Promise.all([
     fetch(url),

@@ -7,20 +7,20 @@ import { fields, type Json } from "../../../lib/model/decode.ts";
 import { systemClock } from "../../../lib/runtime/clock.ts";
 import { type Logger, silentLogger } from "../../../lib/runtime/log.ts";
 import { systemRandom } from "../../../lib/runtime/random.ts";
-import { apiOf, type Lists } from "../../cli/cluster.ts";
+import { fakeApiFor, type Lists } from "../../cli/cluster.ts";
 
-export interface Shown {
+export interface ServedPage {
   readonly url: string;
   /** Updates an object in one of the lists. */
   change(resource: string, object: Json): void;
   /** Simulates `ms` milliseconds without any update from the API server. */
-  silence(ms: number): void;
+  simulateApiOutage(ms: number): void;
   close(): void;
 }
 
 const last = (path: string): string => path.slice(path.lastIndexOf("/") + 1);
 
-export async function show(lists: Lists): Promise<Shown> {
+export async function servePage(lists: Lists): Promise<ServedPage> {
   const watching = new Map<string, WatchHandlers>();
   const watch = (path: string, _: unknown, handlers: WatchHandlers) => {
     watching.set(last(path), handlers);
@@ -36,7 +36,7 @@ export async function show(lists: Lists): Promise<Shown> {
   const handlers = { onService: nothing, onPool: nothing, onNamespace: nothing, onNode: nothing, onLease: nothing };
   const onVip = (name: string) => page.onVip(name);
   const deps = { clock: systemClock, random: systemRandom, log: silentLogger };
-  const api = { ...apiOf(lists), watch };
+  const api = { ...fakeApiFor(lists), watch };
   const watches = createWatches(
     api,
     "berth-system",
@@ -63,7 +63,7 @@ export async function show(lists: Lists): Promise<Shown> {
       const metadata = { ...fields(fields(object)["metadata"]), resourceVersion: String(version) };
       watching.get(resource)?.onEvent("MODIFIED", { ...fields(object), metadata });
     },
-    silence: (ms) => {
+    simulateApiOutage: (ms) => {
       silentMs = ms;
     },
     close: () => {

@@ -2,10 +2,10 @@
 import { expect } from "@jest/globals";
 import type { Service } from "../../../lib/model/service.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
-import { isOurs, ownIngress, RECENT_STEPS, saysOf, vips, type Wild } from "./store.ts";
+import { berthConditionOf, isOurs, ownIngress, type RandomRun, RECENT_STEPS, vips } from "./store.ts";
 
-export class Moves {
-  readonly #wild: Wild;
+export class AddressChangeChecker {
+  readonly #wild: RandomRun;
   /** The addresses that each Service (by uid) last published, by family. */
   readonly #published = new Map<string, Map<number, string>>();
   /** The number of address changes, by `uid family`. */
@@ -16,7 +16,7 @@ export class Moves {
    */
   readonly #fled = new Map<string, number>();
 
-  constructor(wild: Wild) {
+  constructor(wild: RandomRun) {
     this.#wild = wild;
   }
 
@@ -53,7 +53,7 @@ export class Moves {
     for (const family of before.keys())
       if (!service.ipFamilies.includes(`IPv${family === 6 ? 6 : 4}`)) before.delete(family);
     // RequireDualStack releases its addresses when it cannot have both.
-    if (service.ipFamilyPolicy === "RequireDualStack" && saysOf(service)?.status === "False") before.clear();
+    if (service.ipFamilyPolicy === "RequireDualStack" && berthConditionOf(service)?.status === "False") before.clear();
     for (const ip of ownIngress(service)) {
       const family = ip.includes(":") ? 6 : 4;
       const key = `${uid} ${family}`;

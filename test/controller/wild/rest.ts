@@ -8,25 +8,34 @@ import { parseNamespace } from "../../../lib/model/namespace.ts";
 import { parseService, type Service } from "../../../lib/model/service.ts";
 import { must } from "../objects.ts";
 import type { StoredEvent } from "../scripted-api.ts";
-import { homeOf, untruths } from "../vip-truth.ts";
-import { heldIn, mayDraw } from "./rules.ts";
-import { CANDIDATES, isOurs, ownIngress, pools, saysOf, services, vips, type Wild } from "./store.ts";
+import { findOwningPool, findVipErrors } from "../vip-truth.ts";
+import { countHeldAddresses, mayUsePool } from "./rules.ts";
+import {
+  berthConditionOf,
+  isOurs,
+  ownIngress,
+  POSSIBLE_ADDRESSES,
+  pools,
+  type RandomRun,
+  services,
+  vips,
+} from "./store.ts";
 import { settle } from "./world.ts";
 
 /** Lets one controller converge and checks the result. A controller started afterwards must find nothing to do. */
-export async function rest(wild: Wild, who: "new" | "last", onStep: () => void): Promise<void> {
+export async function checkConvergence(wild: RandomRun, who: "new" | "last", onStep: () => void): Promise<void> {
   await settle(wild, who, onStep);
   checkRest(wild);
   const from = wild.api.events.length;
   await settle(wild, "new", onStep);
   const done = wild.api.events.flatMap((event, at) =>
-    at < from || isExcused(before(wild, at), event) ? [] : [told(before(wild, at), event)],
+    at < from || isExcused(before(wild, at), event) ? [] : [describeChange(before(wild, at), event)],
   );
   expect(done).toEqual([]);
 }
 
 /** Returns the object as it was before this event. */
-function before({ api }: Wild, at: number): Json | undefined {
+function before({ api }: RandomRun, at: number): Json | undefined {
   const { resource, key } = api.events[at] ?? {};
   return api.events.slice(0, at).findLast((one) => one.resource === resource && one.key === key)?.object;
 }
@@ -38,12 +47,13 @@ function before({ api }: Wild, at: number): Json | undefined {
 function isExcused(was: Json | undefined, { resource, object }: StoredEvent): boolean {
   if (was === undefined || object === undefined) return false;
   if (resource === "virtualips") return withoutHolder(was) === withoutHolder(object);
-  const isNamed = resource === "services" && toldByName(was).join() !== toldByName(object).join();
-  return resource === "services" && !isNamed && saysTheSame(was, object);
+  const isNamed =
+    resource === "services" && requestedAddressMessages(was).join() !== requestedAddressMessages(object).join();
+  return resource === "services" && !isNamed && isStillPending(was, object);
 }
 
 /** Describes a change, for a failure message. */
-function told(was: Json | undefined, { key, object }: StoredEvent): string {
+function describeChange(was: Json | undefined, { key, object }: StoredEvent): string {
   const [left, right] = [was, object].map((one) => JSON.stringify([fields(one)["spec"], fields(one)["status"]]));
   return `${key}: ${left} becomes ${right}`;
 }
@@ -57,10 +67,10 @@ function withoutHolder(raw: Json): string {
  * Returns the message parts about explicitly requested addresses. These must always be current, because the Service is
  * woken when another one gets the address.
  */
-function toldByName(raw: Json): readonly string[] {
+function requestedAddressMessages(raw: Json): readonly string[] {
   const service = must(parseService(raw));
   const asked = (service.meta.annotations["berth.dev/ips"] ?? "").split(",").filter((ip) => ip !== "");
-  const parts = saysOf(service)?.message.split("; ") ?? [];
+  const parts = berthConditionOf(service)?.message.split("; ") ?? [];
   return parts.filter((part) => asked.some((ip) => part.startsWith(`${ip} `)));
 }
 
@@ -68,7 +78,7 @@ function toldByName(raw: Json): readonly string[] {
  * True if the Service has no address before or after and its conditions keep their status. Only their wording may have
  * been stale.
  */
-function saysTheSame(before: Json, now: Json): boolean {
+function isStillPending(before: Json, now: Json): boolean {
   const [was, is] = [before, now].map((raw) => {
     const service = must(parseService(raw));
     return ownIngress(service).length > 0 ? undefined : service.conditions.map(({ status }) => status).join();
@@ -76,10 +86,10 @@ function saysTheSame(before: Json, now: Json): boolean {
   return was !== undefined && was === is;
 }
 
-function checkRest(wild: Wild): void {
+function checkRest(wild: RandomRun): void {
   const all = services(wild);
   const byUid = new Map(all.map((service) => [service.meta.uid, service]));
-  expect(untruths(wild.api)).toEqual([]);
+  expect(findVipErrors(wild.api)).toEqual([]);
   for (const vip of vips(wild)) {
     expect(vip.meta.deletionTimestamp).toBeUndefined();
     expect({ vip: vip.address, empty: vip.services.length === 0 }).toEqual({
@@ -95,7 +105,7 @@ function checkRest(wild: Wild): void {
   for (const { meta } of [...pools(wild), ...vips(wild)]) expect(meta.finalizers).toEqual([]);
 }
 
-function checkService(wild: Wild, service: Service): void {
+function checkService(wild: RandomRun, service: Service): void {
   const { name, deletionTimestamp, finalizers } = service.meta;
   expect(deletionTimestamp).toBeUndefined();
   const own = ownIngress(service);
@@ -104,14 +114,14 @@ function checkService(wild: Wild, service: Service): void {
     expect({ ip, named: vip?.services.some((one) => one.uid === service.meta.uid) }).toEqual({ ip, named: true });
   }
   expect(finalizers).toEqual([]);
-  expect({ name, marked: saysOf(service) !== undefined }).toEqual({ name, marked: isOurs(service) });
-  checkTold(wild, service);
-  checkNotInVain(wild, service);
+  expect({ name, marked: berthConditionOf(service) !== undefined }).toEqual({ name, marked: isOurs(service) });
+  checkConflictReported(wild, service);
+  checkPendingJustified(wild, service);
 }
 
 /** Checks that each of the incompatible Services on one address reports the conflict. */
-function checkTold(wild: Wild, service: Service): void {
-  const says = saysOf(service);
+function checkConflictReported(wild: RandomRun, service: Service): void {
+  const says = berthConditionOf(service);
   for (const ip of ownIngress(service)) {
     for (const other of services(wild)) {
       if (other.meta.uid === service.meta.uid || !ownIngress(other).includes(ip)) continue;
@@ -124,7 +134,7 @@ function checkTold(wild: Wild, service: Service): void {
 }
 
 /** Checks that a Service without a request is pending only while no pool has an address for it. */
-function checkNotInVain(wild: Wild, service: Service): void {
+function checkPendingJustified(wild: RandomRun, service: Service): void {
   const asks = Object.keys(service.meta.annotations).some((name) => /\/(ips|pool)$/.test(name));
   const { "berth.dev/sharing-key": own, "metallb.io/allow-shared-ip": metallb } = service.meta.annotations;
   // Two different keys make the request invalid.
@@ -138,11 +148,11 @@ function checkNotInVain(wild: Wild, service: Service): void {
   const isOpen = (pool: IPPool) =>
     pool.meta.deletionTimestamp === undefined &&
     pool.autoAssign &&
-    mayDraw(pool, service, namespace) &&
-    heldIn(wild, pool.meta.name, service.meta.namespace) < (pool.quota ?? Number.POSITIVE_INFINITY);
+    mayUsePool(pool, service, namespace) &&
+    countHeldAddresses(wild, pool.meta.name, service.meta.namespace) < (pool.quota ?? Number.POSITIVE_INFINITY);
   const listed = services(wild).flatMap(({ ingress }) => ingress.map(({ ip }) => ip));
-  const free = CANDIDATES.filter((text) => {
-    const home = homeOf(pools(wild), text);
+  const free = POSSIBLE_ADDRESSES.filter((text) => {
+    const home = findOwningPool(pools(wild), text);
     const isFree = !vips(wild).some((vip) => vip.address === text) && !listed.includes(text);
     // No speaker has a Lease in this simulation, so the likely gateway in the Node's subnet stays reserved.
     if (text === "10.0.0.1" && ofNode.includes('"10.0.0.')) return false;

@@ -8,11 +8,22 @@ import type { Namespace } from "../../../lib/model/namespace.ts";
 import type { LabelSelector } from "../../../lib/model/selector.ts";
 import { type Service, serviceKey } from "../../../lib/model/service.ts";
 import type { VirtualIP, VirtualIPService } from "../../../lib/model/virtual-ip.ts";
-import type { Process } from "../crash/world.ts";
-import { homeOf } from "../vip-truth.ts";
-import { CANDIDATES, KEYS, namedIn, POOLS, pools, QUOTAS, RECENT_STEPS, services, vips, type Wild } from "./store.ts";
+import type { ControllerProcess } from "../crash/world.ts";
+import { findOwningPool } from "../vip-truth.ts";
+import {
+  listVipEntries,
+  POOLS,
+  POSSIBLE_ADDRESSES,
+  pools,
+  QUOTAS,
+  type RandomRun,
+  RECENT_STEPS,
+  SERVICE_KEYS,
+  services,
+  vips,
+} from "./store.ts";
 
-export function mayDraw({ access }: IPPool, service: Service, namespace: Namespace | undefined): boolean {
+export function mayUsePool({ access }: IPPool, service: Service, namespace: Namespace | undefined): boolean {
   const isOpen = access.namespaces.length === 0 && access.namespaceSelector === undefined;
   const isNear = isOpen || (namespace !== undefined && hasLabels(namespace.labels, access.namespaceSelector));
   return isNear && hasLabels(service.meta.labels, access.serviceSelector);
@@ -34,21 +45,21 @@ function hasLabels(labels: Readonly<Record<string, string>>, selector: LabelSele
 }
 
 /** Counts the pool's addresses that the namespace holds. */
-export function heldIn(wild: Wild, pool: string, namespace: string): number {
+export function countHeldAddresses(wild: RandomRun, pool: string, namespace: string): number {
   return vips(wild).filter((vip) => vip.pool === pool && vip.services.some((one) => one.namespace === namespace))
     .length;
 }
 
 /** Tracks facts that change over time, with the last step at which each was true. */
-class Lately {
-  readonly #wild: Wild;
+class RecentFacts {
+  readonly #wild: RandomRun;
   readonly #facts: () => Iterable<string>;
   #now: ReadonlySet<string> = new Set();
   #seen = "";
   /** The last step of each fact that is no longer true. Bounded by the length of the run. */
   readonly #ended = new Map<string, number>();
 
-  constructor(wild: Wild, facts: () => Iterable<string>) {
+  constructor(wild: RandomRun, facts: () => Iterable<string>) {
     this.#wild = wild;
     this.#facts = facts;
     this.look();
@@ -71,11 +82,11 @@ class Lately {
 }
 
 /** Checks each call by which one controller assigns an address to a Service. */
-export class Witness {
-  readonly #wild: Wild;
-  readonly #process: Process;
+export class AllocationChecker {
+  readonly #wild: RandomRun;
+  readonly #process: ControllerProcess;
   /** `mayDraw uid pool`, `pool gives address`, `shares pool`, `has uid address`. */
-  readonly #lately: Lately;
+  readonly #lately: RecentFacts;
   /**
    * The names of all VirtualIPs seen, since the cache may still hold a deleted one. Bounded by the pools' addresses.
    */
@@ -86,16 +97,16 @@ export class Witness {
    */
   readonly #shown = new Map<string, { readonly basedOn: string | undefined; readonly versions: Set<Service> }>();
 
-  constructor(wild: Wild, process: Process) {
+  constructor(wild: RandomRun, process: ControllerProcess) {
     this.#wild = wild;
     this.#process = process;
-    this.#lately = new Lately(wild, () => this.#known());
+    this.#lately = new RecentFacts(wild, () => this.#known());
     process.onCall = (verb, path, body) => this.#judge(verb, path, body);
   }
 
   look(): void {
     for (const { meta } of vips(this.#wild)) this.#names.add(meta.name);
-    for (const key of KEYS) this.#lookAtCalls(key);
+    for (const key of SERVICE_KEYS) this.#lookAtCalls(key);
     this.#lately.look();
   }
 
@@ -117,13 +128,13 @@ export class Witness {
   *#known(): Iterable<string> {
     const known = POOLS.flatMap((name) => this.#process.cached<IPPool>("ippools", name) ?? []);
     for (const pool of known) if (pool.sharing === "AcrossNamespaces") yield `shares ${pool.meta.name}`;
-    for (const address of CANDIDATES) yield `${homeOf(known, address)?.meta.name} gives ${address}`;
-    yield* [...namedIn(this.#wild)].map((one) => `has ${one}`);
+    for (const address of POSSIBLE_ADDRESSES) yield `${findOwningPool(known, address)?.meta.name} gives ${address}`;
+    yield* [...listVipEntries(this.#wild)].map((one) => `has ${one}`);
     for (const name of this.#names) {
       const late = this.#process.cached<VirtualIP>("virtualips", name);
       for (const { uid } of late?.services ?? []) yield `has ${uid} ${late?.address}`;
     }
-    for (const key of KEYS) {
+    for (const key of SERVICE_KEYS) {
       const now = services(this.#wild).find(({ meta }) => serviceKey(meta) === key);
       const late = this.#process.cached<Service>("services", key);
       const namespace = this.#process.cached<Namespace>("namespaces", key.split("/")[0] ?? "");
@@ -132,7 +143,8 @@ export class Witness {
         const { uid } = service.meta;
         for (const ip of claimed(service)) yield `has ${uid} ${ip}`;
         for (const pool of known)
-          if (mayDraw(pool, service, namespace) && isWelcome(pool, service)) yield `mayDraw ${uid} ${pool.meta.name}`;
+          if (mayUsePool(pool, service, namespace) && isWelcome(pool, service))
+            yield `mayDraw ${uid} ${pool.meta.name}`;
       }
     }
   }
@@ -174,14 +186,14 @@ function claimed(service: Service): readonly string[] {
  * quota. This applies only with one controller at a time, since two count independently. It is also skipped just after
  * VirtualIPs were edited by hand or etcd was restored, because repairs may exceed the quota.
  */
-export class QuotaWatch {
-  readonly #wild: Wild;
+export class QuotaChecker {
+  readonly #wild: RandomRun;
   /** `pool quota`, as seen by the API server and by each controller, and `address of pool`. */
-  readonly #lately: Lately;
+  readonly #lately: RecentFacts;
 
-  constructor(wild: Wild) {
+  constructor(wild: RandomRun) {
     this.#wild = wild;
-    this.#lately = new Lately(wild, () => {
+    this.#lately = new RecentFacts(wild, () => {
       const late = wild.processes.flatMap((one) => POOLS.flatMap((name) => one.cached<IPPool>("ippools", name) ?? []));
       const quotas = [...pools(wild), ...late].map(({ meta, quota }) => `${meta.name} ${quota ?? "any"}`);
       return [...quotas, ...vips(wild).map(({ pool, address }) => `${address} of ${pool}`)];
@@ -195,7 +207,7 @@ export class QuotaWatch {
   }
 
   /** Checks the quota after this VirtualIP was created. */
-  judge(vip: VirtualIP): void {
+  checkCreated(vip: VirtualIP): void {
     const [owner] = vip.services;
     if (owner === undefined || this.#wild.steps - this.#wild.upsetAt <= RECENT_STEPS) return;
     const service = services(this.#wild).find((one) => one.meta.uid === owner.uid);

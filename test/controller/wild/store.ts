@@ -4,14 +4,14 @@ import { parseIPPool } from "../../../lib/model/ip-pool.ts";
 import { parseService, type Service } from "../../../lib/model/service.ts";
 import { parseVirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { type Random, seededRandom } from "../../../lib/runtime/random.ts";
-import type { Process } from "../crash/world.ts";
+import type { ControllerProcess } from "../crash/world.ts";
 import { must } from "../objects.ts";
 import { ScriptedApi, type Snapshot } from "../scripted-api.ts";
 
 export const CORE = "/api/v1";
 export const BERTH = "/apis/berth.dev/v1alpha1";
 export const NAMESPACES = ["default", "shop"];
-export const KEYS = ["default/s0", "default/s1", "default/s2", "default/s3", "shop/s4", "shop/s5", "shop/s6"];
+export const SERVICE_KEYS = ["default/s0", "default/s1", "default/s2", "default/s3", "shop/s4", "shop/s5", "shop/s6"];
 export const QUOTAS = [1, 2, 3];
 /** The class of another load balancer. */
 export const FOREIGN_CLASS = "other.example/lb";
@@ -21,7 +21,7 @@ export const FOREIGN_IP = "192.0.2.7";
 export const RECENT_STEPS = 100;
 export const POOLS = ["first", "second"];
 
-export interface Wild {
+export interface RandomRun {
   readonly api: ScriptedApi;
   readonly random: Random;
   /**
@@ -29,9 +29,9 @@ export interface Wild {
    * leader.
    */
   readonly isAlone: boolean;
-  processes: Process[];
+  processes: ControllerProcess[];
   /** The allocation checker of each running controller. */
-  readonly witnesses: WeakMap<Process, { look(): void }>;
+  readonly witnesses: WeakMap<ControllerProcess, { look(): void }>;
   now: number;
   /** The number of edits that request another address, by uid and family. Each address change needs one. */
   readonly wishes: Map<string, number>;
@@ -52,8 +52,8 @@ export interface Wild {
   rollbacks: number;
 }
 
-export function createWild(seed: number): Wild {
-  const wild: Wild = {
+export function createRandomRun(seed: number): RandomRun {
+  const wild: RandomRun = {
     api: new ScriptedApi(),
     random: seededRandom(seed),
     isAlone: seed % 2 === 1,
@@ -78,7 +78,7 @@ export function createWild(seed: number): Wild {
 }
 
 /** Objects and lists are never changed in place, so each is parsed once. */
-function listOf<T>(resource: string, parse: (raw: Json) => T | undefined): (wild: Wild) => readonly T[] {
+function listOf<T>(resource: string, parse: (raw: Json) => T | undefined): (wild: RandomRun) => readonly T[] {
   const parsed = new WeakMap<JsonObject, T>();
   const lists = new WeakMap<readonly JsonObject[], readonly T[]>();
   const read = (raw: JsonObject): T => {
@@ -109,12 +109,12 @@ export function ownIngress(service: Service): readonly string[] {
   return isOurs(service) ? listed.filter((ip) => ip !== FOREIGN_IP) : [];
 }
 
-export function saysOf(service: Service) {
+export function berthConditionOf(service: Service) {
   return service.conditions.find((one) => one.type === "berth.dev/AddressAssigned");
 }
 
 /** Returns `uid address` for every Service that a VirtualIP lists. */
-export function namedIn(wild: Wild): ReadonlySet<string> {
+export function listVipEntries(wild: RandomRun): ReadonlySet<string> {
   return new Set(vips(wild).flatMap((vip) => vip.services.map(({ uid }) => `${uid} ${vip.address}`)));
 }
 
@@ -126,14 +126,14 @@ export const POOL_RANGES = [
 ];
 
 /** Every address that a pool can contain. */
-export const CANDIDATES = [4, 6].flatMap((family) =>
+export const POSSIBLE_ADDRESSES = [4, 6].flatMap((family) =>
   Array.from({ length: 13 }, (_, at) => (family === 4 ? `10.0.0.${at}` : `fd99::${at.toString(16)}`)),
 );
 
-export function create(wild: Wild, path: string, body: JsonObject): void {
+export function create(wild: RandomRun, path: string, body: JsonObject): void {
   wild.api.call({ verb: "create", path, body: JSON.parse(JSON.stringify(body)) });
 }
 
-export function patch(wild: Wild, path: string, body: JsonObject): void {
+export function patch(wild: RandomRun, path: string, body: JsonObject): void {
   wild.api.call({ verb: "patch", path, body: JSON.parse(JSON.stringify(body)), patch: "merge" });
 }

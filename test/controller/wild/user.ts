@@ -1,9 +1,9 @@
 /** The actions of Service owners in a random run. */
 import type { JsonObject } from "../../../lib/model/decode.ts";
 import { parseService, type Service, serviceKey } from "../../../lib/model/service.ts";
-import { below, pick } from "../crash/draw.ts";
+import { pick, randomBelow } from "../crash/draw.ts";
 import { must } from "../objects.ts";
-import { CORE, create, FOREIGN_CLASS, FOREIGN_IP, KEYS, patch, type Wild } from "./store.ts";
+import { CORE, create, FOREIGN_CLASS, FOREIGN_IP, patch, type RandomRun, SERVICE_KEYS } from "./store.ts";
 
 const EXPOSE = ["public", "public", "private"];
 const ANNOTATIONS: readonly JsonObject[] = [
@@ -19,8 +19,8 @@ const ANNOTATIONS: readonly JsonObject[] = [
   { "berth.dev/pool": null },
 ];
 
-export function userActs(wild: Wild): void {
-  const key = pick(wild, KEYS) ?? "";
+export function userActs(wild: RandomRun): void {
+  const key = pick(wild, SERVICE_KEYS) ?? "";
   const found = wild.api.get("services", key);
   if (found === undefined) {
     createService(wild, key);
@@ -39,9 +39,9 @@ export function userActs(wild: Wild): void {
       if (service.ingress.length > 0) patch(wild, `${path}/status`, { status: { loadBalancer: null } });
     },
     () => overwrite(wild, service, path),
-    () => patch(wild, path, { spec: { ports: [{ protocol: "TCP", port: 80 + below(wild, 3) }] } }),
+    () => patch(wild, path, { spec: { ports: [{ protocol: "TCP", port: 80 + randomBelow(wild, 3) }] } }),
     () => patch(wild, path, { spec: { externalTrafficPolicy: pick(wild, ["Local", "Cluster"]) } }),
-    () => annotate(wild, service, { "berth.dev/renumber": String(below(wild, 100)) }),
+    () => annotate(wild, service, { "berth.dev/renumber": String(randomBelow(wild, 100)) }),
     () => changeFamilies(wild, service),
     () => patch(wild, path, { metadata: { labels: { expose: pick(wild, EXPOSE) } } }),
     () => annotate(wild, service, pick(wild, ANNOTATIONS) ?? {}),
@@ -51,13 +51,13 @@ export function userActs(wild: Wild): void {
 }
 
 /** Writes to the status as another controller. It may write anything to a Service of its own class. */
-function overwrite(wild: Wild, service: Service, path: string): void {
+function overwrite(wild: RandomRun, service: Service, path: string): void {
   const isForeign = service.loadBalancerClass === FOREIGN_CLASS && service.type === "LoadBalancer";
   const ip = isForeign ? pick(wild, ["10.0.0.2", "10.0.0.4", "fd99::3"]) : FOREIGN_IP;
   patch(wild, `${path}/status`, { status: { loadBalancer: { ingress: [{ ip }] } } });
 }
 
-function createService(wild: Wild, key: string): void {
+function createService(wild: RandomRun, key: string): void {
   const [namespace = "", name = ""] = key.split("/");
   const families = pick(wild, [["IPv4"], ["IPv4"], ["IPv6"], ["IPv4", "IPv6"], ["IPv6", "IPv4"]]) ?? [];
   const policy = families.length === 1 ? "SingleStack" : pick(wild, ["PreferDualStack", "RequireDualStack"]);
@@ -69,7 +69,7 @@ function createService(wild: Wild, key: string): void {
       ...(wild.random() < 0.1 ? { loadBalancerClass: FOREIGN_CLASS } : {}),
       ipFamilies: families,
       ipFamilyPolicy: policy,
-      ports: [{ protocol: "TCP", port: 80 + below(wild, 3) }],
+      ports: [{ protocol: "TCP", port: 80 + randomBelow(wild, 3) }],
       selector: { app: name },
     },
   });
@@ -80,7 +80,7 @@ function createService(wild: Wild, key: string): void {
  * Annotates a Service. Requesting other addresses or pools, or renumbering, permits one address change. Changing the
  * sharing key permits none.
  */
-function annotate(wild: Wild, service: Service, annotations: JsonObject): void {
+function annotate(wild: RandomRun, service: Service, annotations: JsonObject): void {
   const { "berth.dev/ips": ips, "berth.dev/pool": pool, "berth.dev/renumber": renumber } = annotations;
   const isOther = typeof renumber === "string" && service.meta.annotations["berth.dev/renumber"] !== renumber;
   for (const family of [4, 6]) {
@@ -93,7 +93,7 @@ function annotate(wild: Wild, service: Service, annotations: JsonObject): void {
   noteKeys(wild, must(parseService(wild.api.get("services", serviceKey(service.meta)) ?? null)));
 }
 
-function changeFamilies(wild: Wild, service: Service): void {
+function changeFamilies(wild: RandomRun, service: Service): void {
   const dual = { ipFamilies: ["IPv4", "IPv6"], ipFamilyPolicy: pick(wild, ["PreferDualStack", "RequireDualStack"]) };
   const single = { ipFamilies: [service.ipFamilies[0] ?? "IPv4"], ipFamilyPolicy: "SingleStack" };
   patch(wild, pathOf(service), { spec: wild.random() < 0.6 ? dual : single });
@@ -103,7 +103,7 @@ function pathOf({ meta }: Service): string {
   return `${CORE}/namespaces/${meta.namespace}/services/${meta.name}`;
 }
 
-function noteKeys(wild: Wild, service: Service): void {
+function noteKeys(wild: RandomRun, service: Service): void {
   const { annotations, uid } = service.meta;
   const had = wild.keys.get(uid) ?? new Set<string>();
   for (const name of ["berth.dev/sharing-key", "metallb.io/allow-shared-ip"]) had.add(annotations[name] ?? "");

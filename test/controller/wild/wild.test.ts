@@ -5,10 +5,10 @@ import { parseService, type Service } from "../../../lib/model/service.ts";
 import { parseVirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { IS_FULL } from "../../scale.ts";
 import { must } from "../objects.ts";
-import { Moves } from "./moves.ts";
-import { rest } from "./rest.ts";
-import { QuotaWatch } from "./rules.ts";
-import { createWild, namedIn, ownIngress, services, type Wild } from "./store.ts";
+import { AddressChangeChecker } from "./moves.ts";
+import { checkConvergence } from "./rest.ts";
+import { QuotaChecker } from "./rules.ts";
+import { createRandomRun, listVipEntries, ownIngress, type RandomRun, services } from "./store.ts";
 import { disturb, edit, step } from "./world.ts";
 
 const STEPS = 900;
@@ -19,14 +19,14 @@ const SEEDS = IS_FULL ? 40 : 2;
 interface Watch {
   checked: number;
   rollbacks: number;
-  readonly moves: Moves;
-  readonly quotas: QuotaWatch;
+  readonly moves: AddressChangeChecker;
+  readonly quotas: QuotaChecker;
   /** The uids of the VirtualIPs seen so far. */
   readonly created: Set<string>;
 }
 
 /** Checks every new API server event, so that even a momentary violation is caught. */
-function checkEvents(wild: Wild, watch: Watch): void {
+function checkEvents(wild: RandomRun, watch: Watch): void {
   const isOther = watch.rollbacks !== wild.rollbacks || watch.checked < wild.api.events.length;
   if (watch.rollbacks !== wild.rollbacks) {
     watch.rollbacks = wild.rollbacks;
@@ -45,10 +45,10 @@ function checkEvents(wild: Wild, watch: Watch): void {
   if (wild.faults.length > 0) expect(wild.faults).toEqual([]);
 }
 
-function checkVip(wild: Wild, { quotas, created, moves }: Watch, raw: Json): void {
+function checkVip(wild: RandomRun, { quotas, created, moves }: Watch, raw: Json): void {
   const vip = must(parseVirtualIP(raw));
   moves.noteConflict(vip);
-  if (wild.isAlone && !created.has(vip.meta.uid)) quotas.judge(vip);
+  if (wild.isAlone && !created.has(vip.meta.uid)) quotas.checkCreated(vip);
   created.add(vip.meta.uid);
 }
 
@@ -57,12 +57,12 @@ function checkVip(wild: Wild, { quotas, created, moves }: Watch, raw: Json): voi
  * VirtualIP was lost in an etcd restore: it may be assigned to another Service before an in-flight write publishes it.
  * The VirtualIP then decides, and only one Service has the address after convergence.
  */
-function checkSharing(wild: Wild): void {
+function checkSharing(wild: RandomRun): void {
   const users = new Map<string, Service[]>();
   for (const service of services(wild)) {
     for (const ip of ownIngress(service)) users.set(ip, [...(users.get(ip) ?? []), service]);
   }
-  const given = namedIn(wild);
+  const given = listVipEntries(wild);
   for (const [ip, all] of users) {
     if (all.length < 2 && wild.lost.size === 0) continue;
     const isApart = all.slice(1).some((other) => !haveMet(wild, all[0], other));
@@ -73,26 +73,26 @@ function checkSharing(wild: Wild): void {
 }
 
 /** True if the two Services have had a sharing key in common. */
-function haveMet(wild: Wild, first: Service | undefined, other: Service): boolean {
+function haveMet(wild: RandomRun, first: Service | undefined, other: Service): boolean {
   const keys = wild.keys.get(first?.meta.uid ?? "");
   return [...(wild.keys.get(other.meta.uid) ?? [])].some((key) => key !== "" && keys?.has(key) === true);
 }
 
 /** Lets the cluster converge. By then the VirtualIP has resolved every address that was assigned twice. */
-async function comeToRest(wild: Wild, watch: Watch, who: "new" | "last"): Promise<void> {
-  await rest(wild, who, () => checkEvents(wild, watch));
+async function comeToRest(wild: RandomRun, watch: Watch, who: "new" | "last"): Promise<void> {
+  await checkConvergence(wild, who, () => checkEvents(wild, watch));
   wild.lost.clear();
   checkSharing(wild);
 }
 
 describe("upholds the allocation invariants under random edits and faults", () => {
   async function run(seed: number): Promise<void> {
-    const wild = createWild(seed);
+    const wild = createRandomRun(seed);
     const watch: Watch = {
       checked: 0,
       rollbacks: 0,
-      moves: new Moves(wild),
-      quotas: new QuotaWatch(wild),
+      moves: new AddressChangeChecker(wild),
+      quotas: new QuotaChecker(wild),
       created: new Set(),
     };
     disturb(wild);

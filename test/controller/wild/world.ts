@@ -5,22 +5,22 @@
 import { setImmediate as settled } from "node:timers/promises";
 import type { JsonObject } from "../../../lib/model/decode.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
-import { below, pick } from "../crash/draw.ts";
-import { Process } from "../crash/world.ts";
-import { Witness } from "./rules.ts";
+import { pick, randomBelow } from "../crash/draw.ts";
+import { ControllerProcess } from "../crash/world.ts";
+import { AllocationChecker } from "./rules.ts";
 import {
   BERTH,
   CORE,
   create,
+  listVipEntries,
   NAMESPACES,
-  namedIn,
   POOL_RANGES,
   POOLS,
   patch,
   QUOTAS,
+  type RandomRun,
   services,
   vips,
-  type Wild,
 } from "./store.ts";
 import { userActs } from "./user.ts";
 
@@ -39,7 +39,7 @@ const EXCLUDED = [[], [], ["10.0.0.3-10.0.0.4"], ["10.0.0.2/32", "fd99::2/128"],
 const INTERFACES = [[], ["eth0"], ["eth*", "bond0"]];
 
 /** Performs a random administrator action on pools, nodes or VirtualIPs. */
-function adminActs(wild: Wild): void {
+function adminActs(wild: RandomRun): void {
   const name = pick(wild, POOLS) ?? "";
   const isThere = wild.api.get("ippools", name) !== undefined;
   const path = `${BERTH}/ippools/${name}`;
@@ -78,7 +78,7 @@ function adminActs(wild: Wild): void {
 }
 
 /** Deletes or rewrites a VirtualIP by hand. */
-function meddle(wild: Wild): void {
+function meddle(wild: RandomRun): void {
   const vip = pick(wild, vips(wild));
   if (vip === undefined) return;
   const path = `${BERTH}/virtualips/${vip.meta.name}`;
@@ -98,7 +98,7 @@ function meddle(wild: Wild): void {
  * Returns a patch that corrupts the display fields, and sets the recorded renumber values to plausible ones or removes
  * them.
  */
-function misled(wild: Wild, { services: named }: VirtualIP): JsonObject {
+function misled(wild: RandomRun, { services: named }: VirtualIP): JsonObject {
   const marked = named.map((one) => ({ ...one, renumber: pick(wild, ["evil", "7", undefined]) }));
   return { usedBy: "nobody/else", services: JSON.parse(JSON.stringify(marked)) };
 }
@@ -106,7 +106,7 @@ function misled(wild: Wild, { services: named }: VirtualIP): JsonObject {
 /**
  * Simulates a speaker: takes over addresses without a holder, records withdrawals, and sometimes reports foreign hosts.
  */
-export function speakerActs(wild: Wild, hearing = true): void {
+export function speakerActs(wild: RandomRun, hearing = true): void {
   const vip = pick(wild, vips(wild));
   if (vip === undefined) return;
   const { node = "", epoch = 0 } = vip.holder ?? {};
@@ -119,22 +119,22 @@ export function speakerActs(wild: Wild, hearing = true): void {
   if (node !== wanted) patchVipStatus(wild, vip, { holder: { node: wanted, epoch: epoch + 1 } });
 }
 
-function tellConflict(wild: Wild, vip: VirtualIP, status: "True" | "False"): void {
-  const message = `02:00:00:00:00:0${below(wild, 3)}, a host outside the cluster, replies for ${vip.address}`;
+function tellConflict(wild: RandomRun, vip: VirtualIP, status: "True" | "False"): void {
+  const message = `02:00:00:00:00:0${randomBelow(wild, 3)}, a host outside the cluster, replies for ${vip.address}`;
   patchVipStatus(wild, vip, { conditions: [{ type: "Conflict", status, reason: "ForeignHost", message }] });
 }
 
-function patchVipStatus(wild: Wild, vip: VirtualIP, status: JsonObject): void {
+function patchVipStatus(wild: RandomRun, vip: VirtualIP, status: JsonObject): void {
   patch(wild, `${BERTH}/virtualips/${vip.meta.name}/status`, { status });
 }
 
 /** Takes an etcd backup, or restores it and so discards everything since. */
-function storeActs(wild: Wild): void {
+function storeActs(wild: RandomRun): void {
   if (wild.snapshot === undefined || wild.random() < 0.7) {
     wild.snapshot = wild.api.snapshot();
     return;
   }
-  const before = namedIn(wild);
+  const before = listVipEntries(wild);
   wild.api.restore(wild.snapshot, wild.random() < 0.5 ? "go on" : "go back");
   for (const one of before) wild.lost.add(one);
   wild.rollbacks += 1;
@@ -148,30 +148,30 @@ function storeActs(wild: Wild): void {
   }
 }
 
-export function disturb(wild: Wild): void {
+export function disturb(wild: RandomRun): void {
   const alive = wild.processes.filter((process) => !process.dead);
   if (wild.isAlone || alive.length > 1 || wild.random() < 0.3) pick(wild, alive)?.die();
   wild.processes = wild.processes.filter((process) => !process.dead);
   if (wild.processes.length < 2) wild.processes.push(start(wild));
 }
 
-function start(wild: Wild): Process {
-  const process = new Process(wild.api, () => wild.now, wild.random);
-  wild.witnesses.set(process, new Witness(wild, process));
+function start(wild: RandomRun): ControllerProcess {
+  const process = new ControllerProcess(wild.api, () => wild.now, wild.random);
+  wild.witnesses.set(process, new AllocationChecker(wild, process));
   return process;
 }
 
 /** Advances the simulation by one step. */
-export async function step(wild: Wild, isWild: boolean): Promise<void> {
-  wild.now += below(wild, 5);
+export async function step(wild: RandomRun, isWild: boolean): Promise<void> {
+  wild.now += randomBelow(wild, 5);
   wild.steps += 1;
   for (const process of wild.processes) wild.witnesses.get(process)?.look();
   const process = pick(wild, wild.processes);
-  const draw = below(wild, isWild ? 100 : 80);
+  const draw = randomBelow(wild, isWild ? 100 : 80);
   if (draw < 25) wild.deliveries += 1;
   if (draw < 25) process?.deliver();
   else if (draw < 45) process?.work();
-  else if (draw < 75 && process !== undefined) process.proceed(below(wild, Math.max(1, process.pending.length)));
+  else if (draw < 75 && process !== undefined) process.proceed(randomBelow(wild, Math.max(1, process.pending.length)));
   else if (draw < 80) speakerActs(wild, isWild);
   else if (draw < 91) userActs(wild);
   else if (draw < 96) adminActs(wild);
@@ -181,8 +181,8 @@ export async function step(wild: Wild, isWild: boolean): Promise<void> {
 }
 
 /** Makes one change to a settled cluster, usually one that unblocks a pending Service without freeing an address. */
-export function edit(wild: Wild): void {
-  const draw = below(wild, 10);
+export function edit(wild: RandomRun): void {
+  const draw = randomBelow(wild, 10);
   if (draw < 3) userActs(wild);
   else if (draw < 5) adminActs(wild);
   else if (draw < 8) reorder(wild);
@@ -190,7 +190,7 @@ export function edit(wild: Wild): void {
 }
 
 /** Gives another pool precedence, so that it takes over overlapping addresses. The quotas are small. */
-function reorder(wild: Wild): void {
+function reorder(wild: RandomRun): void {
   const name = pick(wild, POOLS) ?? "";
   if (wild.api.get("ippools", name) === undefined) return;
   const spec = {
@@ -202,7 +202,7 @@ function reorder(wild: Wild): void {
 }
 
 /** Makes a foreign host start or stop using an address. */
-function conflictActs(wild: Wild): void {
+function conflictActs(wild: RandomRun): void {
   const vip = pick(wild, vips(wild));
   if (vip === undefined) return;
   const isThere = vip.conditions.some(({ type, status }) => type === "Conflict" && status === "True");
@@ -213,7 +213,7 @@ function conflictActs(wild: Wild): void {
  * Runs one controller without faults until the cluster converges. A "new" controller reconciles every Service at
  * startup. The "last" survivor continues from its current state, which exposes missed wake-ups.
  */
-export async function settle(wild: Wild, who: "new" | "last", onStep: () => void): Promise<void> {
+export async function settle(wild: RandomRun, who: "new" | "last", onStep: () => void): Promise<void> {
   const last = who === "last" ? wild.processes.findLast(({ dead }) => !dead) : undefined;
   for (const one of wild.processes) if (one !== last) one.die();
   const process = last ?? start(wild);

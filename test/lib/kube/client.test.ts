@@ -7,7 +7,7 @@ import { createKubeApi } from "../../../lib/kube/client.ts";
 import type { Json } from "../../../lib/model/decode.ts";
 import type { BerthError } from "../../../lib/runtime/errors.ts";
 import { createLogger } from "../../../lib/runtime/log.ts";
-import { type Answer, type FakeServer, json, startFakeServer } from "./fake-server.ts";
+import { type FakeServer, json, type RequestHandler, startFakeServer } from "./fake-server.ts";
 
 const servers: FakeServer[] = [];
 const apis: KubeApi[] = [];
@@ -16,7 +16,7 @@ afterEach(async () => {
   await Promise.all(servers.splice(0).map((server) => server.close()));
 });
 
-async function start(answer: Answer, user?: Record<string, unknown>, watchIdleMs = 60_000) {
+async function start(answer: RequestHandler, user?: Record<string, unknown>, watchIdleMs = 60_000) {
   const server = await startFakeServer(answer);
   servers.push(server);
   const config = server.config(user);

@@ -9,7 +9,7 @@ import type { TLSSocket } from "node:tls";
 import { afterEach, describe, expect, test } from "@jest/globals";
 import type { KubeApi } from "../../../lib/kube/api.ts";
 import { createKubeApi } from "../../../lib/kube/client.ts";
-import { type Answer, type FakeServer, json, startFakeServer } from "./fake-server.ts";
+import { type FakeServer, json, type RequestHandler, startFakeServer } from "./fake-server.ts";
 
 const undo: (() => unknown)[] = [];
 afterEach(async () => {
@@ -22,7 +22,7 @@ const certificate = (name: string): ServerOptions => ({
   key: readFileSync(fixture(`${name}.key`)),
 });
 
-async function server(answer: Answer, tls?: ServerOptions, port?: number): Promise<FakeServer> {
+async function server(answer: RequestHandler, tls?: ServerOptions, port?: number): Promise<FakeServer> {
   const started = await startFakeServer(answer, tls, port);
   undo.push(() => started.close());
   return started;
@@ -34,7 +34,7 @@ function client(of: FakeServer, user?: Record<string, unknown>, cluster?: Record
   return api;
 }
 
-const good: Answer = (_, response) => json(response, 200, { good: true });
+const good: RequestHandler = (_, response) => json(response, 200, { good: true });
 const until = async (condition: () => boolean): Promise<void> => {
   while (!condition()) await new Promise((resolve) => setImmediate(resolve));
 };

@@ -4,7 +4,7 @@ import { createServer as createTlsServer, type ServerOptions } from "node:https"
 import type { AddressInfo } from "node:net";
 import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
 
-export interface Seen {
+export interface RecordedRequest {
   readonly method: string;
   readonly url: string;
   readonly headers: Readonly<Record<string, string | string[] | undefined>>;
@@ -12,18 +12,18 @@ export interface Seen {
 }
 
 export interface FakeServer {
-  readonly seen: Seen[];
+  readonly seen: RecordedRequest[];
   readonly connections: Set<unknown>;
   /** With TLS, `cluster` must name the CA to trust. */
   config(user?: Record<string, unknown>, cluster?: Record<string, unknown>): KubeConfig;
   close(): Promise<void>;
 }
 
-export type Answer = (request: Seen, response: ServerResponse) => void;
+export type RequestHandler = (request: RecordedRequest, response: ServerResponse) => void;
 
 /** Serves TLS if `tls` is given. Port 0 lets the kernel choose. */
-export async function startFakeServer(answer: Answer, tls?: ServerOptions, atPort = 0): Promise<FakeServer> {
-  const seen: Seen[] = [];
+export async function startFakeServer(answer: RequestHandler, tls?: ServerOptions, atPort = 0): Promise<FakeServer> {
+  const seen: RecordedRequest[] = [];
   const connections = new Set<unknown>();
   const onRequest = (request: IncomingMessage, response: ServerResponse): void => {
     read(request).then((body) => {

@@ -45,13 +45,13 @@ function run(seed: number): Run {
   // The simulated node controller drops labels when it updates a Node.
   label();
   converge(cluster);
-  const wrong = [...cluster.invariants.violations, ...cluster.invariants.converged()];
+  const wrong = [...cluster.invariants.violations, ...cluster.invariants.convergenceErrors()];
   // Long enough for the 30 s back-off to have doubled for each of a handful of voluntary moves.
   cluster.run(1_000_000);
   for (const vip of cluster.api.vips.values()) {
     if (vip.holder?.node !== PREFERRED) wrong.push(`${vip.address} stands on ${vip.holder?.node} at last`);
   }
-  wrong.push(...cluster.invariants.violations.slice(0, 5), ...cluster.invariants.converged());
+  wrong.push(...cluster.invariants.violations.slice(0, 5), ...cluster.invariants.convergenceErrors());
   return { seed, wrong: wrong.length === 0 ? [] : [...planned.lines, ...wrong] };
 }
 

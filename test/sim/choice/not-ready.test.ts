@@ -4,12 +4,12 @@
  */
 import { describe, expect, test } from "@jest/globals";
 import type { ExternalTrafficPolicy } from "../../../lib/model/virtual-ip.ts";
-import { ADDRESS, type Story, settled, unsound } from "../stories/story.ts";
+import { ADDRESS, allViolations, type Scenario, settledCluster } from "../stories/story.ts";
 import type { Cluster } from "../world/cluster.ts";
 import { endpointsOn, nodeObject, SERVICE } from "../world/objects.ts";
 
-function story(policy: ExternalTrafficPolicy, seed = 7): Story {
-  const begun = settled({ addresses: 5, seed });
+function settledWithPolicy(policy: ExternalTrafficPolicy, seed = 7): Scenario {
+  const begun = settledCluster({ addresses: 5, seed });
   for (const vip of begun.cluster.api.vips.values()) {
     const services = vip.services.map((one) => ({ ...one, externalTrafficPolicy: policy }));
     begun.cluster.api.putVip({ ...vip, services });
@@ -30,7 +30,7 @@ describe("the holder's Node is not Ready", () => {
   test.each([1, 2, 3])(
     "with policy Local, hands over without a gap before its endpoints are removed (seed %i)",
     (seed) => {
-      const { cluster, holder, others } = story("Local", seed);
+      const { cluster, holder, others } = settledWithPolicy("Local", seed);
       const held = heldBy(cluster, holder);
       notReady(cluster, [holder]);
       cluster.run(250);
@@ -39,12 +39,12 @@ describe("the holder's Node is not Ready", () => {
       expect(cluster.moves.map(({ reason }) => reason)).toEqual(Array(held).fill("hand-over-node-not-ready"));
       expect(heldBy(cluster, holder)).toBe(0);
       expect(cluster.invariants.longestGapMs).toBe(0);
-      expect(unsound(cluster)).toEqual([]);
+      expect(allViolations(cluster)).toEqual([]);
     },
   );
 
   test("with policy Local, keeps the address if no other node has an endpoint", () => {
-    const { cluster, holder } = story("Local");
+    const { cluster, holder } = settledWithPolicy("Local");
     cluster.api.putEndpoints(SERVICE, endpointsOn([holder]));
     cluster.run(1_000);
     const { length } = cluster.moves;
@@ -52,11 +52,11 @@ describe("the holder's Node is not Ready", () => {
     cluster.run(900);
     expect(cluster.moves).toHaveLength(length);
     expect(cluster.holder(ADDRESS)).toBe(holder);
-    expect(cluster.invariants.answering(ADDRESS)).toEqual([holder]);
+    expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([holder]);
   });
 
   test("with policy Cluster, keeps announcing", () => {
-    const { cluster, holder } = story("Cluster");
+    const { cluster, holder } = settledWithPolicy("Cluster");
     notReady(cluster, [holder]);
     cluster.run(900);
     expect(cluster.moves).toEqual([]);
@@ -64,10 +64,10 @@ describe("the holder's Node is not Ready", () => {
   });
 
   test("with policy Local, there is no gap when all Nodes turn NotReady at once", () => {
-    const { cluster } = story("Local");
+    const { cluster } = settledWithPolicy("Local");
     notReady(cluster, cluster.names);
     cluster.run(900);
     expect(cluster.invariants.longestGapMs).toBe(0);
-    expect(unsound(cluster)).toEqual([]);
+    expect(allViolations(cluster)).toEqual([]);
   });
 });

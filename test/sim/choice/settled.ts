@@ -4,13 +4,13 @@ import { Cluster } from "../world/cluster.ts";
 
 export const ADDRESS = "10.0.0.100";
 
-export interface Story {
+export interface Scenario {
   readonly cluster: Cluster;
   readonly holder: string;
   readonly others: readonly string[];
 }
 
-export function settled(addresses = 1): Story {
+export function settledCluster(addresses = 1): Scenario {
   const cluster = new Cluster({ seed: 11, nodes: 3, addresses });
   cluster.run(5_000);
   const holder = cluster.holder(ADDRESS) ?? "";
@@ -18,11 +18,11 @@ export function settled(addresses = 1): Story {
   return { cluster, holder, others: cluster.names.filter((name) => name !== holder) };
 }
 
-export function expectSound(cluster: Cluster): void {
+export function expectNoViolations(cluster: Cluster): void {
   expect(cluster.invariants.violations).toEqual([]);
-  expect(cluster.invariants.converged()).toEqual([]);
+  expect(cluster.invariants.convergenceErrors()).toEqual([]);
 }
 
-export function reasons(cluster: Cluster, since: number): readonly string[] {
+export function moveReasons(cluster: Cluster, since: number): readonly string[] {
   return cluster.moves.slice(since).map((move) => move.reason);
 }

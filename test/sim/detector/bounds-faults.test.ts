@@ -12,15 +12,15 @@ import { Detectors, type Options } from "./detectors.ts";
  * measured while a node dies: 159 sent, 248 received. With 20 % loss on every path, each of 30 nodes sends 114 a
  * second, and each of 300 nodes about 440, which exceeds the bound.
  */
-const SECOND_MAX = 300;
-const TENTH_MAX = 150;
+const MAX_PER_SECOND = 300;
+const MAX_PER_100_MS = 150;
 /**
  * The maximum broadcasts: each of three watchers sends an alarm, the last three probes of its burst and one for the
  * node's own address. After that, one a second.
  */
-const TO_ALL_MAX = 18;
+const MAX_BROADCASTS = 18;
 /** The detection time with the worst timing of watcher and alarm. */
-const FOUND_MS = 350;
+const DETECTION_MS = 350;
 
 const small: readonly Options[] = [
   { nodes: 3, addresses: 500 },
@@ -36,35 +36,35 @@ const large: readonly Options[] = [
 
 describe("the probe rate stays bounded while every node detects a dead node without the API server", () => {
   test.each(IS_FULL ? [...small, ...large] : small)("%j", (options) => {
-    const world = new Detectors(options, 1);
-    world.run(1_500);
-    world.die("n1");
-    const from = world.timeline.now;
+    const segment = new Detectors(options, 1);
+    segment.run(1_500);
+    segment.kill("n1");
+    const from = segment.timeline.now;
     // Long enough for the other nodes to check again.
-    world.run(options.nodes > 120 ? 1_500 : 6_000);
+    segment.run(options.nodes > 120 ? 1_500 : 6_000);
     const most = {
-      sent: world.most(["sent"], 1_000, from),
-      asked: world.most(["asked", "toAll"], 1_000, from),
-      sentTenth: world.most(["sent"], 100, from),
-      askedTenth: world.most(["asked", "toAll"], 100, from),
-      toAll: world.most(["toAll"], 1_000, from),
+      sent: segment.peakCount(["sent"], 1_000, from),
+      asked: segment.peakCount(["asked", "toAll"], 1_000, from),
+      sentTenth: segment.peakCount(["sent"], 100, from),
+      askedTenth: segment.peakCount(["asked", "toAll"], 100, from),
+      toAll: segment.peakCount(["toAll"], 1_000, from),
     };
     const limits = {
-      sent: SECOND_MAX,
-      asked: SECOND_MAX,
-      sentTenth: TENTH_MAX,
-      askedTenth: TENTH_MAX,
-      toAll: TO_ALL_MAX,
+      sent: MAX_PER_SECOND,
+      asked: MAX_PER_SECOND,
+      sentTenth: MAX_PER_100_MS,
+      askedTenth: MAX_PER_100_MS,
+      toAll: MAX_BROADCASTS,
     };
     const beyond = Object.entries(most).filter(([what, count]) => count > limits[what as keyof typeof most]);
     expect({ most, beyond }).toEqual({ most, beyond: [] });
     // Every node detects it about as soon as the first, with enough witnesses to take over.
     const first = new Map(
-      [...world.told].reverse().map(({ by, atMs, verdict }) => [by, { atMs: atMs - from, verdict }]),
+      [...segment.verdicts].reverse().map(({ by, atMs, verdict }) => [by, { atMs: atMs - from, verdict }]),
     );
     expect(first.size).toBe(options.nodes - 1);
     for (const { atMs, verdict } of first.values()) {
-      expect(atMs).toBeLessThanOrEqual(FOUND_MS);
+      expect(atMs).toBeLessThanOrEqual(DETECTION_MS);
       expect(verdict).toMatchObject({ node: "n1", kind: "gone" });
       expect(2 * verdict.seen).toBeGreaterThan(verdict.stations);
     }
@@ -77,12 +77,12 @@ describe("20 % frame loss each way between thirty nodes, for a minute", () => {
 
   test("causes no verdict and at most 130 probes a second per node", () => {
     const nodes = 30;
-    const world = new Detectors({ nodes, addresses: 300, loss: 0.2 }, 1);
+    const segment = new Detectors({ nodes, addresses: 300, loss: 0.2 }, 1);
     const seconds = IS_FULL ? 60 : 5;
-    world.run(seconds * 1_000);
-    expect(world.told).toEqual([]);
-    expect(world.count("sent", 0) / nodes / seconds).toBeLessThanOrEqual(MEAN_MAX);
-    expect(world.most(["sent"], 1_000, 0)).toBeLessThanOrEqual(SECOND_MAX);
-    expect(world.most(["asked", "toAll"], 1_000, 0)).toBeLessThanOrEqual(SECOND_MAX);
+    segment.run(seconds * 1_000);
+    expect(segment.verdicts).toEqual([]);
+    expect(segment.count("sent", 0) / nodes / seconds).toBeLessThanOrEqual(MEAN_MAX);
+    expect(segment.peakCount(["sent"], 1_000, 0)).toBeLessThanOrEqual(MAX_PER_SECOND);
+    expect(segment.peakCount(["asked", "toAll"], 1_000, 0)).toBeLessThanOrEqual(MAX_PER_SECOND);
   });
 });

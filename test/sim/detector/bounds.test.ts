@@ -10,7 +10,7 @@ import { nodesWatchedBy } from "../../../speaker/node/watch-plan.ts";
 import { IS_FULL } from "../../scale.ts";
 import { addressOf, linkLocalOf, macOf } from "../world/objects.ts";
 import { Timeline } from "../world/timeline.ts";
-import { type HeldBy, ON, planOf, spread } from "./rings.ts";
+import { buildSegmentPlan, type HeldBy, INTERFACE, spreadAddresses } from "./rings.ts";
 
 interface Counts {
   /** The most probes for Service addresses in any second. Speakers reply to these. */
@@ -30,7 +30,7 @@ class Segment {
   constructor(nodes: number, addresses: number) {
     this.#names = Array.from({ length: nodes }, (_, index) => `n${index + 1}`);
     this.#ofMac = new Map(this.#names.map((name) => [macOf(name), name]));
-    this.#heldBy = spread(this.#names, addresses);
+    this.#heldBy = spreadAddresses(this.#names, addresses);
     for (const name of running(this.#names, this.#names[0] ?? "")) this.#run(name);
   }
 
@@ -66,17 +66,17 @@ class Segment {
       detector = state;
       for (const effect of effects) {
         if (effect.type === "verdict") throw new Error(`${name} judges ${effect.verdict.node}`);
-        if (effect.type === "send-probe") this.#ask(name, effect.probe, (mac) => step(heard(effect.probe, mac)));
+        if (effect.type === "send-probe") this.#ask(name, effect.probe, (mac) => step(replyTo(effect.probe, mac)));
       }
       const own = ++serial;
       if (wakeAt === undefined) return;
-      this.timeline.quietly(Math.max(0, wakeAt - this.timeline.now) + 0.001, () => {
+      this.timeline.afterQuiet(Math.max(0, wakeAt - this.timeline.now) + 0.001, () => {
         if (own === serial) step({ type: "tick" });
       });
     };
     // Stagger the starts.
-    this.timeline.quietly((this.#names.indexOf(name) * 37) % 1_000, () =>
-      step({ type: "plan", plan: { segments: [planOf(name, this.#names, this.#heldBy)] } }),
+    this.timeline.afterQuiet((this.#names.indexOf(name) * 37) % 1_000, () =>
+      step({ type: "plan", plan: { segments: [buildSegmentPlan(name, this.#names, this.#heldBy)] } }),
     );
   }
 
@@ -85,7 +85,7 @@ class Segment {
     const about = address === addressOf(to) || address === linkLocalOf(to) ? "nodes" : "services";
     this.#count("sent", about, from);
     this.#count("asked", about, to);
-    this.timeline.quietly(0.4, () => answer(mac));
+    this.timeline.afterQuiet(0.4, () => answer(mac));
   }
 
   #count(direction: "sent" | "asked", about: string, node: string): void {
@@ -94,8 +94,8 @@ class Segment {
   }
 }
 
-function heard({ address }: LivenessProbe, mac: string): DetectorInput {
-  return { type: "heard", replies: [{ interface: ON, address, mac }], alarms: [] };
+function replyTo({ address }: LivenessProbe, mac: string): DetectorInput {
+  return { type: "heard", replies: [{ interface: INTERFACE, address, mac }], alarms: [] };
 }
 
 /**
@@ -112,7 +112,7 @@ function running(names: readonly string[], first: string): readonly string[] {
 
 const RUNNING_MAX = 12;
 /** Probes for Service addresses: ten a second to each of the three watched nodes. */
-const AT_REST_MAX = 30;
+const STEADY_STATE_MAX = 30;
 /** At startup, each newly discovered speaker is probed once as well, at most thirty a second per family. */
 const SERVICES_MAX = 60;
 /**
@@ -135,8 +135,8 @@ describe("a node's probes per second are bounded, counting both families togethe
         });
       }
       // In the steady state a node probes only those three for Service addresses, and three nodes probe it.
-      expect(segment.lastSecond("sent").services).toBeLessThanOrEqual(AT_REST_MAX);
-      expect(segment.lastSecond("asked").services).toBeLessThanOrEqual(AT_REST_MAX);
+      expect(segment.lastSecond("sent").services).toBeLessThanOrEqual(STEADY_STATE_MAX);
+      expect(segment.lastSecond("asked").services).toBeLessThanOrEqual(STEADY_STATE_MAX);
       expect(segment.lastSecond("asked").services).toBeGreaterThan(0);
     },
   );

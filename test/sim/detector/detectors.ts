@@ -15,10 +15,10 @@ import type {
 } from "../../../speaker/detector/types.ts";
 import { addressOf, linkLocalOf, macOf } from "../world/objects.ts";
 import { Timeline } from "../world/timeline.ts";
-import { type HeldBy, ON, planOf, spread } from "./rings.ts";
+import { buildSegmentPlan, type HeldBy, INTERFACE, spreadAddresses } from "./rings.ts";
 
 /** A node reads its frames this long after the first one arrives. */
-const TURN_MS = 0.4;
+const READ_DELAY_MS = 0.4;
 
 export interface Options {
   readonly nodes: number;
@@ -32,13 +32,13 @@ export interface Options {
 /** The kinds of probe counted per node: `sent`, `asked` (unicast received) and `toAll` (broadcast received). */
 export type Kind = "sent" | "asked" | "toAll";
 
-export interface Told {
+export interface ReportedVerdict {
   readonly by: string;
   readonly atMs: number;
   readonly verdict: Verdict;
 }
 
-class Station {
+class DetectorNode {
   readonly name: string;
   detector: DetectorState = createDetector();
   readonly times: Readonly<Record<Kind, number[]>> = { sent: [], asked: [], toAll: [] };
@@ -54,25 +54,25 @@ class Station {
 
 export class Detectors {
   readonly timeline = new Timeline();
-  readonly told: Told[] = [];
+  readonly verdicts: ReportedVerdict[] = [];
   readonly names: readonly string[];
-  readonly #stations: ReadonlyMap<string, Station>;
-  readonly #ofMac: ReadonlyMap<string, Station>;
+  readonly #nodes: ReadonlyMap<string, DetectorNode>;
+  readonly #ofMac: ReadonlyMap<string, DetectorNode>;
   readonly #heldBy: HeldBy;
   readonly #loss: number;
   readonly #random: Random;
 
   constructor({ nodes, addresses, onOne = false, loss = 0 }: Options, seed: number) {
     this.names = Array.from({ length: nodes }, (_, index) => `n${index + 1}`);
-    this.#stations = new Map(this.names.map((name) => [name, new Station(name)]));
-    this.#ofMac = new Map([...this.#stations.values()].map((one) => [macOf(one.name), one]));
+    this.#nodes = new Map(this.names.map((name) => [name, new DetectorNode(name)]));
+    this.#ofMac = new Map([...this.#nodes.values()].map((one) => [macOf(one.name), one]));
     this.#loss = loss;
     this.#random = seededRandom(seed);
-    this.#heldBy = spread(onOne ? this.names.slice(0, 1) : this.names, addresses);
-    for (const one of this.#stations.values()) this.#begin(one);
+    this.#heldBy = spreadAddresses(onOne ? this.names.slice(0, 1) : this.names, addresses);
+    for (const one of this.#nodes.values()) this.#begin(one);
   }
 
-  die(name: string): void {
+  kill(name: string): void {
     this.#of(name).isDead = true;
   }
 
@@ -81,31 +81,31 @@ export class Detectors {
   }
 
   /** The most frames of these kinds at any live node in any window of `withinMs` since `sinceMs`. */
-  most(kinds: readonly Kind[], withinMs: number, sinceMs: number): number {
-    let most = 0;
-    for (const { times, isDead } of this.#stations.values()) {
+  peakCount(kinds: readonly Kind[], withinMs: number, sinceMs: number): number {
+    let peakCount = 0;
+    for (const { times, isDead } of this.#nodes.values()) {
       if (isDead) continue;
       const all = kinds.flatMap((kind) => times[kind].filter((at) => at >= sinceMs)).sort((a, b) => a - b);
       for (let from = 0, to = 0; to < all.length; to++) {
         while ((all[from] as number) <= (all[to] as number) - withinMs) from++;
-        most = Math.max(most, to - from + 1);
+        peakCount = Math.max(peakCount, to - from + 1);
       }
     }
-    return most;
+    return peakCount;
   }
 
   /** The number of probes of one kind, summed over all nodes. */
   count(kind: Kind, sinceMs: number): number {
-    const counts = [...this.#stations.values()].map(({ times }) => times[kind].filter((at) => at >= sinceMs).length);
+    const counts = [...this.#nodes.values()].map(({ times }) => times[kind].filter((at) => at >= sinceMs).length);
     return counts.reduce((sum, count) => sum + count, 0);
   }
 
-  #of(name: string): Station {
-    return this.#stations.get(name) as Station;
+  #of(name: string): DetectorNode {
+    return this.#nodes.get(name) as DetectorNode;
   }
 
   /** Initialises a node's detector as if it already knew every peer, probing their node addresses in rotation. */
-  #begin(one: Station): void {
+  #begin(one: DetectorNode): void {
     const plan = { segments: [this.#planOf(one.name)] };
     const { state } = stepDetector(one.detector, { type: "plan", plan }, 0);
     const everyMs = Math.max(3_000, this.names.length * 100);
@@ -116,42 +116,42 @@ export class Detectors {
       ] as const;
     });
     one.detector = { ...state, targets: new Map(stations), dueMs: Number.POSITIVE_INFINITY };
-    this.timeline.quietly(0, () => this.#step(one, { type: "tick" }));
+    this.timeline.afterQuiet(0, () => this.#step(one, { type: "tick" }));
   }
 
   #planOf(name: string): SegmentPlan {
-    return planOf(name, this.names, this.#heldBy);
+    return buildSegmentPlan(name, this.names, this.#heldBy);
   }
 
-  #step(one: Station, input: Parameters<typeof stepDetector>[1]): void {
+  #step(one: DetectorNode, input: Parameters<typeof stepDetector>[1]): void {
     if (one.isDead) return;
     const { state, effects, wakeAt } = stepDetector(one.detector, input, this.timeline.now);
     one.detector = state;
     for (const effect of effects) this.#execute(one, effect);
     const own = ++one.serial;
     if (wakeAt === undefined) return;
-    this.timeline.quietly(Math.max(0, wakeAt - this.timeline.now) + 0.001, () => {
+    this.timeline.afterQuiet(Math.max(0, wakeAt - this.timeline.now) + 0.001, () => {
       if (own === one.serial) this.#step(one, { type: "tick" });
     });
   }
 
-  #execute(one: Station, effect: DetectorEffect): void {
+  #execute(one: DetectorNode, effect: DetectorEffect): void {
     if (effect.type === "send-probe") this.#ask(one, effect.probe);
     if (effect.type !== "verdict") return;
-    this.told.push({ by: one.name, atMs: this.timeline.now, verdict: effect.verdict });
+    this.verdicts.push({ by: one.name, atMs: this.timeline.now, verdict: effect.verdict });
   }
 
-  #ask(from: Station, { address, mac }: LivenessProbe): void {
+  #ask(from: DetectorNode, { address, mac }: LivenessProbe): void {
     const at = this.timeline.now;
     from.times.sent.push(at);
-    const receivers = mac === "" ? [...this.#stations.values()].filter((one) => one !== from) : [this.#ofMac.get(mac)];
+    const receivers = mac === "" ? [...this.#nodes.values()].filter((one) => one !== from) : [this.#ofMac.get(mac)];
     for (const to of receivers) {
       if (to === undefined || to.isDead || this.#isLost()) continue;
       to.times[mac === "" ? "toAll" : "asked"].push(at);
       const answersFor = address === addressOf(to.name) || address === linkLocalOf(to.name);
       if (answersFor || this.#heldBy.get(to.name)?.includes(address) === true) {
-        if (!this.#isLost()) this.#hear(from, { interface: ON, address, mac: macOf(to.name) }, "answers");
-      } else if (mac === "") this.#hear(to, { interface: ON, address, mac: macOf(from.name) }, "alarms");
+        if (!this.#isLost()) this.#hear(from, { interface: INTERFACE, address, mac: macOf(to.name) }, "answers");
+      } else if (mac === "") this.#hear(to, { interface: INTERFACE, address, mac: macOf(from.name) }, "alarms");
     }
   }
 
@@ -159,10 +159,10 @@ export class Detectors {
     return this.#loss > 0 && this.#random() < this.#loss;
   }
 
-  #hear(one: Station, what: Alarm, as: "answers" | "alarms"): void {
+  #hear(one: DetectorNode, what: Alarm, as: "answers" | "alarms"): void {
     one[as].push(what);
     if (one.answers.length + one.alarms.length > 1) return;
-    this.timeline.quietly(TURN_MS, () => {
+    this.timeline.afterQuiet(READ_DELAY_MS, () => {
       const { answers, alarms } = one;
       one.answers = [];
       one.alarms = [];

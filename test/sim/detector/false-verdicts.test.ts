@@ -6,12 +6,12 @@
 import { describe, expect, test } from "@jest/globals";
 import type { VerdictKind } from "../../../speaker/detector/types.ts";
 import { IS_FULL } from "../../scale.ts";
-import { GATEWAY, station, TARGETS, world } from "../../speaker/detector/world.ts";
+import { createSegment, GATEWAY, TARGETS, targetPlan } from "../../speaker/detector/world.ts";
 
 const HOUR_S = 3_600;
 /** A lost probe starts a burst. This many further losses in a row produce a verdict. */
 const MORE_LOSSES = 15;
-const NODE_QUESTIONS = 4;
+const NODE_PROBES = 4;
 
 interface Rates {
   /** Verdicts of all kinds, per hour and stream. */
@@ -25,12 +25,12 @@ interface Rates {
  * the first loss, sixteen in a row have probability q^15. If another address replies first, the missed one is probed
  * alone and may be lost as many times again.
  */
-function arithmetic(lossEachWay: number, addresses: number): Rates {
+function expectedRates(lossEachWay: number, addresses: number): Rates {
   const q = 1 - (1 - lossEachWay) ** 2;
   const alone = addresses === 1 ? 0 : 1 - q ** (addresses - 1);
   const cycleS = 0.1 / q + (0.01 / (1 - q)) * (1 + alone);
   const runs = (HOUR_S / cycleS) * q ** MORE_LOSSES;
-  return { all: runs * (1 + alone), gone: runs * q ** NODE_QUESTIONS };
+  return { all: runs * (1 + alone), gone: runs * q ** NODE_PROBES };
 }
 
 function verdictsIn(
@@ -38,20 +38,20 @@ function verdictsIn(
   lossEachWay: number,
   addresses: number,
 ): { readonly all: number; readonly gone: number } {
-  const watched = station("a", { vips: TARGETS.slice(0, addresses), watched: true });
-  const { segment } = world({ seed: 7, stations: [watched, station("b"), GATEWAY] });
+  const watched = targetPlan("a", { vips: TARGETS.slice(0, addresses), watched: true });
+  const { segment } = createSegment({ seed: 7, stations: [watched, targetPlan("b"), GATEWAY] });
   segment.run(10_000);
   segment.loss = lossEachWay;
   const kinds: VerdictKind[] = [];
   let lasts = false;
   for (let at = 0; at < hours * HOUR_S; at += 10) {
     segment.run(10_000);
-    for (const { effect } of segment.told) {
+    for (const { effect } of segment.reports) {
       if (effect.type === "verdict" && !lasts) kinds.push(effect.verdict.kind);
       lasts = effect.type === "verdict";
     }
-    segment.told.length = 0;
-    segment.asked.length = 0;
+    segment.reports.length = 0;
+    segment.probes.length = 0;
   }
   return { all: kinds.length, gone: kinds.filter((kind) => kind === "gone").length };
 }
@@ -66,7 +66,7 @@ describe("the measured rate of false verdicts matches the formula", () => {
   ])("%s", (_, loss, addresses, full) => {
     const hours = IS_FULL ? full : 1;
     const found = verdictsIn(hours, loss, addresses);
-    const rates = arithmetic(loss, addresses);
+    const rates = expectedRates(loss, addresses);
     for (const kind of ["all", "gone"] as const) {
       const expected = rates[kind] * hours;
       // 10 % for what the formula ignores, plus four standard deviations.
@@ -77,9 +77,9 @@ describe("the measured rate of false verdicts matches the formula", () => {
   });
 
   test("at 20 % loss each way, a stream has one false verdict in eight days, and one that moves an address in 2.5 years", () => {
-    const { all, gone } = arithmetic(0.2, 4);
+    const { all, gone } = expectedRates(0.2, 4);
     expect(1 / all / 24).toBeGreaterThan(8);
     expect(1 / gone / 24 / 365).toBeGreaterThan(2.5);
-    expect(1 / arithmetic(0.2, 1).all / 24).toBeGreaterThan(15);
+    expect(1 / expectedRates(0.2, 1).all / 24).toBeGreaterThan(15);
   });
 });

@@ -6,12 +6,12 @@ import type { SegmentPlan } from "../../../speaker/detector/types.ts";
 import { nodesWatchedBy } from "../../../speaker/node/watch-plan.ts";
 import { addressOf, linkLocalOf, macOf, serviceAddress } from "../world/objects.ts";
 
-export const ON = "eth0";
+export const INTERFACE = "eth0";
 
 export type HeldBy = ReadonlyMap<string, readonly string[]>;
 
 /** Spreads addresses of both families round-robin over the given nodes. */
-export function spread(holders: readonly string[], addresses: number): HeldBy {
+export function spreadAddresses(holders: readonly string[], addresses: number): HeldBy {
   const heldBy = new Map<string, string[]>();
   for (let index = 0; index < addresses; index++) {
     const name = holders[index % holders.length] ?? "";
@@ -21,7 +21,7 @@ export function spread(holders: readonly string[], addresses: number): HeldBy {
   return heldBy;
 }
 
-export function planOf(name: string, names: readonly string[], heldBy: HeldBy): SegmentPlan {
+export function buildSegmentPlan(name: string, names: readonly string[], heldBy: HeldBy): SegmentPlan {
   const others = names.filter((one) => one !== name);
   const watched = nodesWatchedBy(name, others);
   const stations = others.map((node) => ({
@@ -34,5 +34,5 @@ export function planOf(name: string, names: readonly string[], heldBy: HeldBy): 
     countsForQuorum: true,
     reportedUsGone: false,
   }));
-  return { interface: ON, address4: addressOf(name), linkLocal: linkLocalOf(name), targets: stations };
+  return { interface: INTERFACE, address4: addressOf(name), linkLocal: linkLocalOf(name), targets: stations };
 }

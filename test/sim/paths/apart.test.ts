@@ -9,7 +9,7 @@ import { Cluster } from "../world/cluster.ts";
 /** A cluster that is partitioned from the start into the given sides. */
 function sites(sides: Readonly<Record<string, number>>, seed: number): Cluster {
   const cluster = new Cluster({ seed, nodes: Object.keys(sides).length, addresses: 1, gateway: false });
-  for (const [node, side] of Object.entries(sides)) cluster.wire.sides.set(node, side);
+  for (const [node, side] of Object.entries(sides)) cluster.network.sides.set(node, side);
   cluster.run(20_000);
   return cluster;
 }
@@ -42,13 +42,13 @@ describe("nodes that have never reached each other", () => {
     // The two other nodes are at another site.
     const sides = Object.fromEntries(all.map((node) => [node, node === holder || node === beside ? 0 : 1]));
     const cluster = heldBy(holder, sides);
-    cluster.setReach(holder, false);
+    cluster.setApiReachable(holder, false);
     cluster.run(35_000);
     expect(cluster.holder(ADDRESS)).toBe(holder);
     // Once its Node is NotReady, the peer at its site takes over, and the holder sees the announcement.
     cluster.run(25_000);
     expect(cluster.holder(ADDRESS)).toBe(beside);
-    expect(cluster.invariants.answering(ADDRESS)).toEqual([beside]);
+    expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([beside]);
   });
 
   test("the other site takes over on Lease expiry if no node is left at the holder's site", () => {
@@ -61,7 +61,7 @@ describe("nodes that have never reached each other", () => {
     cluster.kill(holder);
     cluster.run(25_000);
     expect([holder, beside]).not.toContain(cluster.holder(ADDRESS));
-    expect(cluster.invariants.answering(ADDRESS)).toEqual([cluster.holder(ADDRESS)]);
+    expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([cluster.holder(ADDRESS)]);
     expect(cluster.moves.at(-1)?.reason).toBe("holder-lease-expired");
   });
 
@@ -71,14 +71,14 @@ describe("nodes that have never reached each other", () => {
     cluster.kill(holder);
     cluster.run(25_000);
     expect(cluster.holder(ADDRESS)).not.toBe(holder);
-    expect(cluster.invariants.answering(ADDRESS)).toEqual([cluster.holder(ADDRESS)]);
+    expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([cluster.holder(ADDRESS)]);
     expect(cluster.moves.at(-1)?.reason).toBe("holder-lease-expired");
   });
 });
 
 test("in a private VLAN, a dead holder is replaced only when its Lease expires", () => {
   const cluster = new Cluster({ seed: 7, nodes: 3, addresses: 1 });
-  cluster.wire.isolated = true;
+  cluster.network.isolated = true;
   cluster.run(5_000);
   const holder = cluster.holder(ADDRESS) ?? "";
   cluster.kill(holder);
@@ -88,5 +88,5 @@ test("in a private VLAN, a dead holder is replaced only when its Lease expires",
   cluster.run(9_000);
   expect(cluster.holder(ADDRESS)).not.toBe(holder);
   expect(cluster.moves.at(-1)?.reason).toBe("holder-lease-expired");
-  expect(cluster.invariants.answering(ADDRESS)).toEqual([cluster.holder(ADDRESS)]);
+  expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([cluster.holder(ADDRESS)]);
 });

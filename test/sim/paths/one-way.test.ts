@@ -8,28 +8,28 @@ import { reportedBrokenPaths } from "../../../speaker/neighbours/broken-paths.ts
 import { isolatedInterfaces } from "../../../speaker/neighbours/verdicts.ts";
 import { longTest } from "../../long-test.ts";
 import { IS_FULL } from "../../scale.ts";
-import { begin } from "../random/faults.ts";
-import { FOR_LONG_MS, settled, unsound } from "../stories/story.ts";
+import { injectFault } from "../random/faults.ts";
+import { allViolations, FOR_LONG_MS, settledCluster } from "../stories/story.ts";
 import type { Cluster } from "../world/cluster.ts";
 import { nodeObject, serviceAddress } from "../world/objects.ts";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 /** The failover time in a healthy cluster (election.md guarantees half a second). */
-const DEAD_MS = 500;
+const FAILOVER_MS = 500;
 const SEEDS = IS_FULL ? [1, 2, 3] : [1];
 
-interface Broken {
+interface BrokenPath {
   readonly cluster: Cluster;
   /** The two ends of the path. Frames from the first do not reach the second. */
   readonly ends: readonly [string, string];
   readonly third: string;
 }
 
-function brokenPath(seed: number, nodes: number): Broken {
-  const { cluster, holder, others } = settled({ seed, nodes, addresses: 3 });
+function brokenPath(seed: number, nodes: number): BrokenPath {
+  const { cluster, holder, others } = settledCluster({ seed, nodes, addresses: 3 });
   const [other = "", third = ""] = others;
-  cluster.wire.blocked.add(`${holder}>${other}`);
+  cluster.network.blocked.add(`${holder}>${other}`);
   return { cluster, ends: [holder, other], third };
 }
 
@@ -38,7 +38,7 @@ function heldBy(cluster: Cluster, node: string): number {
 }
 
 /** The end that took over from the other, and so has addresses to lose. */
-function taker({ cluster, ends }: Broken): string {
+function newHolder({ cluster, ends }: BrokenPath): string {
   return ends.find((node) => cluster.moves.some((move) => move.node === node)) ?? "";
 }
 
@@ -55,7 +55,7 @@ describe("other nodes reach both ends", () => {
       const { cluster } = brokenPath(seed, nodes);
       cluster.run(3 * MINUTE_MS);
       expect(mostMoves(cluster)).toBeLessThanOrEqual(1);
-      expect(unsound(cluster)).toEqual([]);
+      expect(allViolations(cluster)).toEqual([]);
     },
   );
 
@@ -63,45 +63,45 @@ describe("other nodes reach both ends", () => {
     const broken = brokenPath(seed, 3);
     const { cluster, third } = broken;
     cluster.run(20_000);
-    const dead = taker(broken);
+    const dead = newHolder(broken);
     expect(heldBy(cluster, dead)).toBeGreaterThan(0);
     cluster.invariants.resetGaps();
-    begin(cluster, "power", dead, FOR_LONG_MS);
+    injectFault(cluster, "power", dead, FOR_LONG_MS);
     cluster.run(20_000);
     expect(cluster.moves.at(-1)?.node).toBe(third);
-    expect(cluster.invariants.longestGapMs).toBeLessThan(DEAD_MS);
-    expect(unsound(cluster)).toEqual([]);
+    expect(cluster.invariants.longestGapMs).toBeLessThan(FAILOVER_MS);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test.each(SEEDS)("failover is as fast as usual when the new holder dies during an API outage (seed %i)", (seed) => {
     const broken = brokenPath(seed, 3);
     const { cluster } = broken;
     cluster.run(20_000);
-    const dead = taker(broken);
-    cluster.setApi(false);
+    const dead = newHolder(broken);
+    cluster.setApiUp(false);
     cluster.run(5_000);
     expect(mostMoves(cluster)).toBe(1);
     cluster.invariants.resetGaps();
-    begin(cluster, "power", dead, FOR_LONG_MS);
+    injectFault(cluster, "power", dead, FOR_LONG_MS);
     cluster.run(10_000);
-    expect(cluster.invariants.longestGapMs).toBeLessThan(DEAD_MS);
+    expect(cluster.invariants.longestGapMs).toBeLessThan(FAILOVER_MS);
   });
 
   test.each(SEEDS)(
     "if the path breaks during an API outage, the record written afterwards decides (seed %i)",
     (seed) => {
-      const { cluster, holder, others } = settled({ seed, addresses: 3 });
-      cluster.setApi(false);
+      const { cluster, holder, others } = settledCluster({ seed, addresses: 3 });
+      cluster.setApiUp(false);
       cluster.run(3_000);
-      cluster.wire.blocked.add(`${holder}>${others[0]}`);
+      cluster.network.blocked.add(`${holder}>${others[0]}`);
       cluster.run(30_000);
-      cluster.setApi(true);
+      cluster.setApiUp(true);
       cluster.run(5_000);
       const before = cluster.moves.length;
       cluster.run(5 * MINUTE_MS);
       expect(cluster.moves.slice(before)).toEqual([]);
       expect(mostMoves(cluster)).toBeLessThanOrEqual(2);
-      expect(unsound(cluster)).toEqual([]);
+      expect(allViolations(cluster)).toEqual([]);
     },
   );
 
@@ -109,16 +109,16 @@ describe("other nodes reach both ends", () => {
     for (const seed of SEEDS) {
       const { cluster, third } = brokenPath(seed, 5);
       cluster.run(20_000);
-      begin(cluster, "power", third, FOR_LONG_MS);
+      injectFault(cluster, "power", third, FOR_LONG_MS);
       cluster.run(5 * MINUTE_MS);
       expect(mostMoves(cluster)).toBeLessThanOrEqual(2);
-      expect(unsound(cluster)).toEqual([]);
+      expect(allViolations(cluster)).toEqual([]);
     }
   });
 });
 
 /** The broken paths in the nodes' metrics and logs, as "n1: n2 eth0". */
-function toldBroken(cluster: Cluster): readonly string[] {
+function reportedBrokenPathLines(cluster: Cluster): readonly string[] {
   const all = [...cluster.processes].flatMap(([node, running]) => running.map(({ state }) => ({ node, state })));
   return all
     .flatMap(({ node, state }) =>
@@ -137,21 +137,21 @@ describe("a broken path is reported", () => {
       const takers = ends.filter((node) => cluster.moves.some((move) => move.node === node));
       const lost = takers.map((by) => `${ends.find((node) => node !== by)}: ${by} eth0`);
       expect(lost).not.toEqual([]);
-      expect(toldBroken(cluster)).toEqual(lost.sort());
-      cluster.wire.blocked.clear();
+      expect(reportedBrokenPathLines(cluster)).toEqual(lost.sort());
+      cluster.network.blocked.clear();
       cluster.run(3_000);
-      expect(toldBroken(cluster)).toEqual([]);
+      expect(reportedBrokenPathLines(cluster)).toEqual([]);
     },
   );
 
   test.each(SEEDS)("not for a node that was off, or whose peer dies at once (seed %i)", (seed) => {
-    const { cluster, holder } = settled({ seed, addresses: 3 });
-    begin(cluster, "power", holder, 5_000);
+    const { cluster, holder } = settledCluster({ seed, addresses: 3 });
+    injectFault(cluster, "power", holder, 5_000);
     cluster.run(1_000);
-    begin(cluster, "power", cluster.holder(serviceAddress(0)) ?? "", FOR_LONG_MS);
+    injectFault(cluster, "power", cluster.holder(serviceAddress(0)) ?? "", FOR_LONG_MS);
     for (let seconds = 0; seconds < 30; seconds++) {
       cluster.run(1_000);
-      expect(toldBroken(cluster)).toEqual([]);
+      expect(reportedBrokenPathLines(cluster)).toEqual([]);
     }
   });
 });
@@ -160,16 +160,16 @@ test.each(SEEDS)("the broken path is detected again after the new holder's proce
   const broken = brokenPath(seed, 3);
   const { cluster } = broken;
   cluster.run(20_000);
-  begin(cluster, "rolling-update", taker(broken), FOR_LONG_MS);
+  injectFault(cluster, "rolling-update", newHolder(broken), FOR_LONG_MS);
   cluster.run(MINUTE_MS);
   expect(mostMoves(cluster)).toBeLessThanOrEqual(2);
-  expect(unsound(cluster)).toEqual([]);
+  expect(allViolations(cluster)).toEqual([]);
 });
 
 test.each(SEEDS)(
   "the previous holder takes over again if the new holder dies and the only other candidate is isolated (seed %i)",
   (seed) => {
-    const { cluster } = settled({ seed, nodes: 6, addresses: 2 });
+    const { cluster } = settledCluster({ seed, nodes: 6, addresses: 2 });
     // These nodes are witnesses, but not candidates.
     for (const node of ["n4", "n5", "n6"]) cluster.api.putNode(node, nodeObject({ outOfService: true }));
     cluster.run(20_000);
@@ -179,15 +179,15 @@ test.each(SEEDS)(
       address,
       ["n1", "n2", "n3"].filter((node) => node !== holder),
     );
-    cluster.wire.blocked.add(`${holder}>${other}`);
-    cluster.wire.blocked.add(`${other}>${holder}`);
+    cluster.network.blocked.add(`${holder}>${other}`);
+    cluster.network.blocked.add(`${other}>${holder}`);
     cluster.run(13_000);
     expect(cluster.holder(address)).toBe(other);
-    begin(cluster, "dead-port", third, FOR_LONG_MS);
+    injectFault(cluster, "dead-port", third, FOR_LONG_MS);
     cluster.run(15_000);
     cluster.resetOutages();
     // It still renews its Lease over another path.
-    begin(cluster, "dead-port", other, FOR_LONG_MS);
+    injectFault(cluster, "dead-port", other, FOR_LONG_MS);
     cluster.run(60_000);
     expect(cluster.holder(address)).toBe(holder);
     expect(cluster.longestOutageMs).toBeLessThan(35_000);
@@ -201,7 +201,7 @@ describe("two nodes and a gateway, with no other candidate", () => {
     expect(mostMoves(cluster)).toBe(1);
     cluster.run(HOUR_MS);
     expect(mostMoves(cluster)).toBeLessThanOrEqual(14);
-    expect(unsound(cluster)).toEqual([]);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test.each(SEEDS)("a dead new holder is replaced once its Lease misses a renewal (seed %i)", (seed) => {
@@ -209,10 +209,10 @@ describe("two nodes and a gateway, with no other candidate", () => {
     const { cluster } = broken;
     cluster.run(20_000);
     cluster.invariants.resetGaps();
-    begin(cluster, "power", taker(broken), FOR_LONG_MS);
+    injectFault(cluster, "power", newHolder(broken), FOR_LONG_MS);
     cluster.run(20_000);
     expect(cluster.invariants.longestGapMs).toBeLessThan(7_000);
-    expect(unsound(cluster)).toEqual([]);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test.each(SEEDS)(
@@ -221,9 +221,9 @@ describe("two nodes and a gateway, with no other candidate", () => {
       const broken = brokenPath(seed, 2);
       const { cluster } = broken;
       cluster.run(20_000);
-      const dead = taker(broken);
-      cluster.wire.deaf.add(dead);
-      cluster.wire.mute.add(dead);
+      const dead = newHolder(broken);
+      cluster.network.deaf.add(dead);
+      cluster.network.mute.add(dead);
       cluster.run(32_000);
       expect(heldBy(cluster, dead)).toBe(0);
     },
@@ -236,14 +236,14 @@ test.each(SEEDS.flatMap((seed) => [2, 3].map((nodes) => [seed, nodes] as const))
     const broken = brokenPath(seed, nodes);
     const { cluster } = broken;
     cluster.run(20_000);
-    cluster.wire.blocked.clear();
+    cluster.network.blocked.clear();
     cluster.run(5_000);
-    const dead = taker(broken);
+    const dead = newHolder(broken);
     cluster.invariants.resetGaps();
-    begin(cluster, "power", dead, FOR_LONG_MS);
+    injectFault(cluster, "power", dead, FOR_LONG_MS);
     cluster.run(20_000);
     expect(heldBy(cluster, dead)).toBe(0);
-    expect(cluster.invariants.longestGapMs).toBeLessThan(DEAD_MS);
-    expect(unsound(cluster)).toEqual([]);
+    expect(cluster.invariants.longestGapMs).toBeLessThan(FAILOVER_MS);
+    expect(allViolations(cluster)).toEqual([]);
   },
 );

@@ -1,13 +1,13 @@
 /** A VLAN on which the nodes have no address, not even a link-local one. */
 import { describe, expect, test } from "@jest/globals";
-import { begin } from "../random/faults.ts";
-import { FOR_LONG_MS, unsound } from "../stories/story.ts";
+import { injectFault } from "../random/faults.ts";
+import { allViolations, FOR_LONG_MS } from "../stories/story.ts";
 import { Cluster } from "../world/cluster.ts";
 import { nodeObject } from "../world/objects.ts";
 
 function start(addresses: number, kernelsReply: boolean, idle: readonly string[] = []): Cluster {
   const cluster = new Cluster({ seed: 3, nodes: 3, addresses, addresses6: 6, unnumbered: true, gateway: false });
-  cluster.wire.kernelsReply = kernelsReply;
+  cluster.network.kernelsReply = kernelsReply;
   for (const node of idle) cluster.api.putNode(node, nodeObject({ outOfService: true }));
   cluster.run(10_000);
   for (const node of idle) cluster.api.putNode(node, nodeObject());
@@ -20,20 +20,20 @@ function start(addresses: number, kernelsReply: boolean, idle: readonly string[]
 function expectFailover(cluster: Cluster, withinMs: number): void {
   const held = [...cluster.api.vips.keys()].filter((address) => cluster.holder(address) === "n2");
   expect(held.some((address) => address.includes(":"))).toBe(true);
-  begin(cluster, "dead-port", "n2", FOR_LONG_MS);
+  injectFault(cluster, "dead-port", "n2", FOR_LONG_MS);
   cluster.run(30_000);
   expect(cluster.moves.map(({ name }) => name).sort()).toEqual(held.sort());
   expect(cluster.longestOutageMs).toBeLessThan(withinMs);
-  expect(unsound(cluster)).toEqual([]);
+  expect(allViolations(cluster)).toEqual([]);
 }
 
 describe.each([true, false])("kernels reply for addresses of other interfaces: %s", (kernelsReply) => {
   test("a cut-off node takes nothing", () => {
     const cluster = start(2, kernelsReply, ["n2", "n1"]);
-    begin(cluster, "dead-port", "n2", FOR_LONG_MS);
+    injectFault(cluster, "dead-port", "n2", FOR_LONG_MS);
     cluster.run(30_000);
     expect(cluster.moves).toEqual([]);
-    expect(unsound(cluster)).toEqual([]);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("a cut-off holder loses its addresses of both families, once", () => {
@@ -45,7 +45,7 @@ describe.each([true, false])("kernels reply for addresses of other interfaces: %
     ["lossy", 30_000, 0],
   ] as const)("%s for %i ms moves nothing", (fault, lastMs, addresses) => {
     const cluster = start(addresses, kernelsReply);
-    begin(cluster, fault, "n2", lastMs);
+    injectFault(cluster, fault, "n2", lastMs);
     cluster.run(lastMs + 5_000);
     expect(cluster.moves).toEqual([]);
   });
@@ -54,7 +54,7 @@ describe.each([true, false])("kernels reply for addresses of other interfaces: %
     const cluster = start(2, kernelsReply, ["n1", "n3"]);
     cluster.kill("n2");
     cluster.run(13_000);
-    expect(unsound(cluster)).toEqual([]);
+    expect(allViolations(cluster)).toEqual([]);
   });
 });
 
@@ -67,7 +67,7 @@ test.each([
 
 test("raising arp_ignore under running speakers moves nothing and isolates no node", () => {
   const cluster = start(0, true);
-  cluster.wire.kernelsReply = false;
+  cluster.network.kernelsReply = false;
   cluster.run(2_000);
   const byInterface = new Map([["eth0", 1]]);
   for (const process of [...cluster.processes.values()].flat()) process.post({ type: "arp-ignore", byInterface });

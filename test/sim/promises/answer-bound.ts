@@ -2,11 +2,11 @@
  * How soon after all faults are cleared an address that has a candidate must be announced again. The bound depends on
  * the state of the recorded holder, and is quoted from docs/election.md.
  */
-import { BELIEVED_MS, type Bound, type Case, caseOf } from "./bound.ts";
+import { type Bound, type BoundCase, findCase, TRUST_ANNOUNCEMENT_MS } from "./bound.ts";
 
-export interface Healing {
+export interface RecoveryConditions {
   /** The process that the holder record names is running and acts for its node. */
-  readonly isThere: boolean;
+  readonly isHolderRunning: boolean;
   /**
    * Another process, which has been running for a while, has received a reply from the holder's node for some address.
    */
@@ -16,9 +16,9 @@ export interface Healing {
    */
   readonly wasAnnounced: boolean;
   /** The number of candidates that rank before the last one. */
-  readonly turns: number;
+  readonly earlierCandidates: number;
   /** etcd was restored from a backup so recently that the Leases are being evaluated again. */
-  readonly isPutBack: boolean;
+  readonly wasRestored: boolean;
 }
 
 // These are documented guarantees, so they are deliberately not imported from the code under test.
@@ -30,53 +30,55 @@ const CALL_MS = 2_000;
 /** The interval between Lease renewals. The next renewal reveals that etcd was restored. */
 const RENEWAL_MS = 3_000;
 /** The time for the three probes that precede a claim. */
-const ASK_MS = 300;
+const PROBE_MS = 300;
 /** A speaker whose probe got a reply from a peer probes again after this. */
-const AGAIN_MS = 2_000;
+const PROBE_RETRY_MS = 2_000;
 /** The delay between one candidate's turn and the next. */
-const TURN_MS = 1_000;
+const RANK_DELAY_MS = 1_000;
 /** The time that an unresponsive speaker is given to come back. */
-const SILENT_MS = 2_000;
+const RESTART_GRACE_MS = 2_000;
 /** The failure detector finds an unresponsive speaker within this time. */
-const FOUND_MS = 1_000;
+const DETECTION_MS = 1_000;
 
-const CASES: readonly Case<Healing>[] = [
+const CASES: readonly BoundCase<RecoveryConditions>[] = [
   {
     name: "etcd restored",
-    holds: ({ isPutBack }) => isPutBack,
+    applies: ({ wasRestored }) => wasRestored,
     ms: RENEWAL_MS + LEASE_MS,
-    says: "the API server's store was put back | 13 s",
+    docsQuote: "the API server's store was put back | 13 s",
   },
   {
     name: "the recorded process runs",
-    holds: ({ isThere }) => isThere,
+    applies: ({ isHolderRunning }) => isHolderRunning,
     // It withdrew because another node replied to its probe, and now probes again.
-    ms: AGAIN_MS + ASK_MS,
-    says: "the recorded process runs | 2.3 s",
+    ms: PROBE_RETRY_MS + PROBE_MS,
+    docsQuote: "the recorded process runs | 2.3 s",
   },
   {
     name: "another announcer trusted",
-    holds: ({ isWatched, wasAnnounced }) => isWatched && wasAnnounced,
-    ms: BELIEVED_MS + ASK_MS,
-    says: "another node had announced the address | 5.3 s",
+    applies: ({ isWatched, wasAnnounced }) => isWatched && wasAnnounced,
+    ms: TRUST_ANNOUNCEMENT_MS + PROBE_MS,
+    docsQuote: "another node had announced the address | 5.3 s",
   },
   {
     name: "speaker unresponsive",
-    holds: ({ isWatched }) => isWatched,
-    ms: FOUND_MS + SILENT_MS,
-    says: "the wire finds the holder's speaker silent | 3 s",
+    applies: ({ isWatched }) => isWatched,
+    ms: DETECTION_MS + RESTART_GRACE_MS,
+    docsQuote: "the wire finds the holder's speaker silent | 3 s",
   },
   {
     name: "Lease expiry",
-    holds: () => true,
-    ms: CALL_MS + LEASE_MS + ASK_MS,
-    says: "only the Lease can tell | 12.3 s, and 1 s for each earlier candidate",
+    applies: () => true,
+    ms: CALL_MS + LEASE_MS + PROBE_MS,
+    docsQuote: "only the Lease can tell | 12.3 s, and 1 s for each earlier candidate",
   },
 ];
 
-export const ANSWER_BOUNDS: readonly Bound[] = CASES;
+export const RECOVERY_BOUNDS: readonly Bound[] = CASES;
 
-export function answerBoundOf(healing: Healing): Bound {
-  const found = caseOf(CASES, healing);
-  return found.name === "Lease expiry" ? { ...found, ms: found.ms + healing.turns * TURN_MS } : found;
+export function recoveryBoundFor(conditions: RecoveryConditions): Bound {
+  const found = findCase(CASES, conditions);
+  return found.name === "Lease expiry"
+    ? { ...found, ms: found.ms + conditions.earlierCandidates * RANK_DELAY_MS }
+    : found;
 }

@@ -7,24 +7,27 @@ export interface Bound {
   readonly name: string;
   readonly ms: number;
   /** The text in docs/election.md that states the bound. */
-  readonly says: string;
+  readonly docsQuote: string;
 }
 
-export interface Case<Situation> extends Bound {
-  readonly holds: (situation: Situation) => boolean;
+export interface BoundCase<Situation> extends Bound {
+  readonly applies: (situation: Situation) => boolean;
 }
 
 /** How long a speaker trusts an announcement that it received from another node. */
-export const BELIEVED_MS = 5_000;
+export const TRUST_ANNOUNCEMENT_MS = 5_000;
 /** The factor by which a node's clock may run slow. */
 export const DRIFT = 1.03;
 
 /** Returns the first case that applies. The last case must always apply. */
-export function caseOf<Situation>(cases: readonly Case<Situation>[], situation: Situation): Case<Situation> {
-  return cases.find(({ holds }) => holds(situation)) as Case<Situation>;
+export function findCase<Situation>(
+  cases: readonly BoundCase<Situation>[],
+  situation: Situation,
+): BoundCase<Situation> {
+  return cases.find(({ applies }) => applies(situation)) as BoundCase<Situation>;
 }
 
 /** Keeps the longest time per name, in milliseconds. */
-export function noteLongest(longest: Map<string, number>, name: string, ms: number): void {
+export function recordLongest(longest: Map<string, number>, name: string, ms: number): void {
   if (ms > (longest.get(name) ?? -1)) longest.set(name, ms);
 }

@@ -19,69 +19,69 @@ import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { requiresImmediateWithdrawal } from "../../../speaker/election/hand-over.ts";
 import { TIMES } from "../../../speaker/times.ts";
 import type { SimProcess } from "../world/process.ts";
-import type { SimWire } from "../world/wire.ts";
+import type { SimNetwork } from "../world/wire.ts";
 
 /** Events within one frame's travel time count as simultaneous. */
 const MOMENT_MS = 1;
 /** A process that has just become able first reads what it missed. Its peers wait two seconds before they take over. */
-const ABLE_MS = 2_500;
+const CATCH_UP_MS = 2_500;
 /** After the network has been healthy for this long, no take-over caused by lost connectivity is still unresolved. */
-const WHOLE_MS = 5_000;
+const NETWORK_SETTLE_MS = 5_000;
 /**
  * The gap allowed while a conflict is resolved: a read that is late or times out after two seconds, the rank delay and
  * jitter of the last of a few candidates, and three probes.
  */
-const RULE_Y_MS = 4_000;
+const CONFLICT_GAP_MS = 4_000;
 /** After a period without endpoints, hundreds of addresses may be probed one after another. */
-const ASKING_MS = 4_000;
+const PROBING_MS = 4_000;
 /**
  * After an etcd restore, the older records may be noticed only at the next renewal, and Lease ages then start again
  * from zero.
  */
-const PUT_BACK_MS = 60_000;
+const RESTORE_SETTLE_MS = 60_000;
 
 const NEVER = Number.NEGATIVE_INFINITY;
 
 /** One second on a fast clock, counted from the write of the record, which precedes its confirmation. */
-const HANDING_MS = 0.97 * TIMES.handOverTimeoutMs;
+const HAND_OVER_MS = 0.97 * TIMES.handOverTimeoutMs;
 
-export interface World {
+export interface ContinuityContext {
   readonly processes: ReadonlyMap<string, readonly SimProcess[]>;
-  readonly wires: readonly SimWire[];
-  readonly wireOf: (address: string) => SimWire;
+  readonly networks: readonly SimNetwork[];
+  readonly networkFor: (address: string) => SimNetwork;
   readonly now: () => number;
-  readonly protest: (what: string) => void;
+  readonly reportViolation: (message: string) => void;
   readonly reachesApi: (node: string) => boolean;
   /** When etcd was last restored, or -Infinity if never. */
-  readonly putBackMs: () => number;
+  readonly restoredMs: () => number;
   /** Whether API calls currently take a second or more. */
   readonly isSlow: () => boolean;
 }
 
-interface Debt {
+interface Obligation {
   readonly uid: string;
   readonly epoch: number;
   readonly process: SimProcess;
 }
 
-interface Silence {
+interface Gap {
   readonly process: SimProcess;
   readonly sinceMs: number;
 }
 
-export class Continuity {
+export class ContinuityChecker {
   /**
    * The process that must announce each address. Bounded by the number of addresses, as are the other maps by address.
    */
-  readonly #debts = new Map<string, Debt>();
+  readonly #obligations = new Map<string, Obligation>();
   /** When each holder record last changed. */
   readonly #recorded = new Map<string, { readonly epoch: number; readonly sinceMs: number }>();
-  readonly #silences = new Map<string, Silence>();
+  readonly #gaps = new Map<string, Gap>();
   /** The nodes that last announced each address. */
-  readonly #last = new Map<string, readonly string[]>();
+  readonly #lastAnnouncers = new Map<string, readonly string[]>();
   /** When each process was last unable to announce. Bounded by the number of processes in a run. */
   readonly #unableMs = new Map<SimProcess, number>();
-  readonly #brokenMs = new Map<SimWire, number>();
+  readonly #brokenMs = new Map<SimNetwork, number>();
   /**
    * When two nodes last announced an address while API reads were too slow to decide. Bounded by the number of
    * addresses.
@@ -91,96 +91,108 @@ export class Continuity {
    * When etcd was last restored. Moves forward while some node cannot reach the API server and so cannot notice the
    * restore.
    */
-  #putBackMs = NEVER;
-  readonly #world: World;
+  #restoredMs = NEVER;
+  readonly #context: ContinuityContext;
 
-  constructor(world: World) {
-    this.#world = world;
+  constructor(context: ContinuityContext) {
+    this.#context = context;
   }
 
   /** Called after each event, before the addresses are checked. */
-  turn(): void {
-    const now = this.#world.now();
-    for (const each of this.#world.processes.values()) {
-      for (const process of each) if (!isAble(process)) this.#unableMs.set(process, now);
+  update(): void {
+    const now = this.#context.now();
+    for (const nodeProcesses of this.#context.processes.values()) {
+      for (const process of nodeProcesses) if (!canAnnounce(process)) this.#unableMs.set(process, now);
     }
-    for (const wire of this.#world.wires) {
-      const isBroken = wire.isOneWay || wire.sides.size + wire.unplugged.size + wire.off.size > 0 || wire.loss > 0;
+    for (const network of this.#context.networks) {
+      const isBroken =
+        network.isOneWay || network.sides.size + network.unplugged.size + network.off.size > 0 || network.loss > 0;
       // Conflicting take-overs from the network fault are resolved only when both nodes can reach the API server.
-      const isOpen = !this.#isWhole(wire) && wire.nodes.some((node) => !this.#world.reachesApi(node));
-      if (isBroken || isOpen) this.#brokenMs.set(wire, now);
+      const isUnresolved =
+        !this.#isNetworkSettled(network) && network.nodes.some((node) => !this.#context.reachesApi(node));
+      if (isBroken || isUnresolved) this.#brokenMs.set(network, now);
     }
-    this.#putBackMs = Math.max(this.#putBackMs, this.#world.putBackMs());
-    const isUnread = [...this.#world.processes.keys()].some((node) => !this.#world.reachesApi(node));
-    if (isUnread && now - this.#putBackMs < PUT_BACK_MS) this.#putBackMs = now;
+    this.#restoredMs = Math.max(this.#restoredMs, this.#context.restoredMs());
+    const isUnread = [...this.#context.processes.keys()].some((node) => !this.#context.reachesApi(node));
+    if (isUnread && now - this.#restoredMs < RESTORE_SETTLE_MS) this.#restoredMs = now;
   }
 
   /** Called for each address with the nodes that announce it. */
-  look(vip: VirtualIP, nodes: readonly string[]): void {
+  checkAddress(vip: VirtualIP, nodes: readonly string[]): void {
     const { address, holder } = vip;
     if (holder !== undefined && this.#recorded.get(address)?.epoch !== holder.epoch) {
-      this.#recorded.set(address, { epoch: holder.epoch, sinceMs: this.#world.now() });
+      this.#recorded.set(address, { epoch: holder.epoch, sinceMs: this.#context.now() });
     }
-    if (this.#world.isSlow() && isContested(vip, nodes)) this.#undecidedMs.set(address, this.#world.now());
+    if (this.#context.isSlow() && isContested(vip, nodes)) this.#undecidedMs.set(address, this.#context.now());
     if (nodes.length > 0) {
-      this.#last.set(address, nodes);
-      this.#silences.delete(address);
-      this.#owe(vip, nodes);
+      this.#lastAnnouncers.set(address, nodes);
+      this.#gaps.delete(address);
+      this.#recordObligation(vip, nodes);
       return;
     }
-    const debtor = this.#debtorOf(vip);
-    const silence = this.#silences.get(address);
-    if (debtor === undefined) this.#silences.delete(address);
-    else if (silence?.process === debtor) this.#judge(address, silence);
-    else this.#silences.set(address, { process: debtor, sinceMs: this.#world.now() });
+    const responsible = this.#responsibleProcess(vip);
+    const gap = this.#gaps.get(address);
+    if (responsible === undefined) this.#gaps.delete(address);
+    else if (gap?.process === responsible) this.#checkGap(address, gap);
+    else this.#gaps.set(address, { process: responsible, sinceMs: this.#context.now() });
   }
 
-  #owe({ address, meta, holder }: VirtualIP, nodes: readonly string[]): void {
-    const debt = this.#debts.get(address);
+  #recordObligation({ address, meta, holder }: VirtualIP, nodes: readonly string[]): void {
+    const obligation = this.#obligations.get(address);
     if (holder === undefined || !nodes.includes(holder.node)) return;
-    const isSame = debt?.epoch === holder.epoch && debt.uid === meta.uid && debt.process.worker.answers(address);
+    const isSame =
+      obligation?.epoch === holder.epoch &&
+      obligation.uid === meta.uid &&
+      obligation.process.worker.isAnnouncing(address);
     if (isSame) return;
-    for (const process of this.#world.processes.get(holder.node) ?? []) {
-      if (!process.worker.answers(address)) continue;
-      this.#debts.set(address, { uid: meta.uid, epoch: holder.epoch, process });
+    for (const process of this.#context.processes.get(holder.node) ?? []) {
+      if (!process.worker.isAnnouncing(address)) continue;
+      this.#obligations.set(address, { uid: meta.uid, epoch: holder.epoch, process });
     }
   }
 
-  #judge(address: string, { process, sinceMs }: Silence): void {
-    const lastedMs = this.#world.now() - sinceMs;
-    const isUndecided = this.#world.now() - (this.#undecidedMs.get(address) ?? NEVER) <= WHOLE_MS;
-    if (lastedMs <= (this.#isWhole(this.#world.wireOf(address)) && !isUndecided ? MOMENT_MS : RULE_Y_MS)) return;
-    this.#world.protest(
+  #checkGap(address: string, { process, sinceMs }: Gap): void {
+    const lastedMs = this.#context.now() - sinceMs;
+    const isUndecided = this.#context.now() - (this.#undecidedMs.get(address) ?? NEVER) <= NETWORK_SETTLE_MS;
+    if (
+      lastedMs <=
+      (this.#isNetworkSettled(this.#context.networkFor(address)) && !isUndecided ? MOMENT_MS : CONFLICT_GAP_MS)
+    )
+      return;
+    this.#context.reportViolation(
       `gap: ${process.node} was able to announce ${address} but did not for ${Math.round(lastedMs)} ms`,
     );
-    this.#debts.delete(address);
+    this.#obligations.delete(address);
   }
 
-  #isWhole(wire: SimWire): boolean {
-    return this.#world.now() - (this.#brokenMs.get(wire) ?? NEVER) > WHOLE_MS;
+  #isNetworkSettled(network: SimNetwork): boolean {
+    return this.#context.now() - (this.#brokenMs.get(network) ?? NEVER) > NETWORK_SETTLE_MS;
   }
 
-  #debtorOf({ meta, address, holder }: VirtualIP): SimProcess | undefined {
-    const debt = this.#debts.get(address);
-    if (debt === undefined || holder === undefined || debt.uid !== meta.uid) return undefined;
-    const { process, epoch } = debt;
+  #responsibleProcess({ meta, address, holder }: VirtualIP): SimProcess | undefined {
+    const obligation = this.#obligations.get(address);
+    if (obligation === undefined || holder === undefined || obligation.uid !== meta.uid) return undefined;
+    const { process, epoch } = obligation;
     const { node } = process;
-    const now = this.#world.now();
+    const now = this.#context.now();
     if (holder.node !== node || holder.epoch !== epoch) {
       if (holder.from !== node || holder.epoch !== epoch + 1) return undefined;
-      if (now - (this.#recorded.get(address)?.sinceMs ?? now) > HANDING_MS) return undefined;
+      if (now - (this.#recorded.get(address)?.sinceMs ?? now) > HAND_OVER_MS) return undefined;
     }
     // A node that withdrew in favour of another is not responsible when that other node dies.
-    if (this.#last.get(address)?.includes(node) !== true) return undefined;
-    if (meta.deletionTimestamp !== undefined || now - this.#putBackMs < PUT_BACK_MS) return undefined;
-    if (!isAble(process) || now - (this.#unableMs.get(process) ?? NEVER) < ABLE_MS) return undefined;
-    const wire = this.#world.wireOf(address);
-    if (wire.unplugged.has(node) || wire.off.has(node) || wire.unanswered.has(`${node} ${address}`)) return undefined;
+    if (this.#lastAnnouncers.get(address)?.includes(node) !== true) return undefined;
+    if (meta.deletionTimestamp !== undefined || now - this.#restoredMs < RESTORE_SETTLE_MS) return undefined;
+    if (!canAnnounce(process) || now - (this.#unableMs.get(process) ?? NEVER) < CATCH_UP_MS) return undefined;
+    const network = this.#context.networkFor(address);
+    if (network.unplugged.has(node) || network.off.has(node) || network.unanswered.has(`${node} ${address}`))
+      return undefined;
     const { idleEndedMs } = process.state.addresses.get(meta.name) ?? {};
-    if (idleEndedMs !== undefined && process.ago(idleEndedMs) < ASKING_MS) return undefined;
-    const place = process.state.placements.get(meta.name);
+    if (idleEndedMs !== undefined && process.msSince(idleEndedMs) < PROBING_MS) return undefined;
+    const placement = process.state.placements.get(meta.name);
     // No node is eligible, or this one is not. Without an endpoint there is nothing to announce.
-    return place === undefined || place.ordered.length === 0 || requiresImmediateWithdrawal(place.eligibility.exclusion)
+    return placement === undefined ||
+      placement.ordered.length === 0 ||
+      requiresImmediateWithdrawal(placement.eligibility.exclusion)
       ? undefined
       : process;
   }
@@ -193,6 +205,6 @@ function isContested({ holder }: VirtualIP, nodes: readonly string[]): boolean {
   );
 }
 
-function isAble({ dead, frozen, worker, state }: SimProcess): boolean {
+function canAnnounce({ dead, frozen, worker, state }: SimProcess): boolean {
   return !dead && !frozen && worker.isRunning && state.ownLease.phase === "acting";
 }

@@ -4,31 +4,34 @@
  */
 import { describe, expect, test } from "@jest/globals";
 import { readPage } from "../../docs/tables.ts";
-import { begin } from "../random/faults.ts";
-import { ADDRESS, FOR_LONG_MS, type Story, settled } from "../stories/story.ts";
+import { injectFault } from "../random/faults.ts";
+import { ADDRESS, FOR_LONG_MS, type Scenario, settledCluster } from "../stories/story.ts";
 import type { Cluster } from "../world/cluster.ts";
-import { ANSWER_BOUNDS, answerBoundOf } from "./answer-bound.ts";
-import { BOUNDS, boundOf, type Occasion } from "./double-bound.ts";
+import { RECOVERY_BOUNDS, recoveryBoundFor } from "./answer-bound.ts";
+import { OVERLAP_BOUNDS, type OverlapConditions, overlapBoundFor } from "./double-bound.ts";
 
 /** The introduction of the page must state every bound. */
-const [promised = ""] = readPage("election.md").replace(/\s+/g, " ").split("## 1.");
+const [introduction = ""] = readPage("election.md").replace(/\s+/g, " ").split("## 1.");
 
 /** Two connected nodes on a segment without recent faults. */
-const HEALTHY: Occasion = {
+const HEALTHY: OverlapConditions = {
   isBroken: false,
   isHandOver: false,
   isLossy: false,
   stuckMs: 0,
   lateMs: 0,
 };
-const BROKEN: Occasion = { ...HEALTHY, isBroken: true };
+const BROKEN: OverlapConditions = { ...HEALTHY, isBroken: true };
 
-test.each([...BOUNDS, ...ANSWER_BOUNDS])("$name: election.md states the bound and its time", ({ says, ms }) => {
-  expect(promised).toContain(says);
-  // Two bounds have no number: "never", and the one that equals the watch lag.
-  const words = [`${ms} ms`, `${ms / 1_000} s`, ms === 1_000 ? "a second" : `${ms} ms`];
-  expect(ms === 0 || words.some((word) => says.includes(word))).toBe(true);
-});
+test.each([...OVERLAP_BOUNDS, ...RECOVERY_BOUNDS])(
+  "$name: election.md states the bound and its time",
+  ({ docsQuote, ms }) => {
+    expect(introduction).toContain(docsQuote);
+    // Two bounds have no number: "never", and the one that equals the watch lag.
+    const words = [`${ms} ms`, `${ms / 1_000} s`, ms === 1_000 ? "a second" : `${ms} ms`];
+    expect(ms === 0 || words.some((word) => docsQuote.includes(word))).toBe(true);
+  },
+);
 
 describe("the overlap allowed between two announcing nodes", () => {
   test.each([
@@ -45,14 +48,20 @@ describe("the overlap allowed between two announcing nodes", () => {
       1_200 + 50 + 1_500 + 1_100,
     ],
   ] as const)("%s", (_, occasion, ms) => {
-    expect(boundOf(occasion).ms).toBe(ms);
+    expect(overlapBoundFor(occasion).ms).toBe(ms);
   });
 });
 
 describe("after faults are cleared an address must be announced", () => {
-  const gone = { isThere: false, isWatched: false, wasAnnounced: false, turns: 0, isPutBack: false };
+  const gone = {
+    isHolderRunning: false,
+    isWatched: false,
+    wasAnnounced: false,
+    earlierCandidates: 0,
+    wasRestored: false,
+  };
   test.each([
-    ["within 2.3 s if the recorded process is running", { ...gone, isThere: true }, 2_300],
+    ["within 2.3 s if the recorded process is running", { ...gone, isHolderRunning: true }, 2_300],
     ["within 3 s if the holder's speaker is detected as unresponsive", { ...gone, isWatched: true }, 3_000],
     [
       "within 5.3 s if another node's announcement was trusted",
@@ -60,10 +69,10 @@ describe("after faults are cleared an address must be announced", () => {
       5_300,
     ],
     ["after Lease expiry if no peer has ever had a reply from the holder", gone, 12_300],
-    ["one second later by the second candidate", { ...gone, turns: 1 }, 13_300],
-    ["once all nodes have noticed an etcd restore", { ...gone, isThere: true, isPutBack: true }, 13_000],
+    ["one second later by the second candidate", { ...gone, earlierCandidates: 1 }, 13_300],
+    ["once all nodes have noticed an etcd restore", { ...gone, isHolderRunning: true, wasRestored: true }, 13_000],
   ] as const)("%s", (_, healing, ms) => {
-    expect(answerBoundOf(healing).ms).toBe(ms);
+    expect(recoveryBoundFor(healing).ms).toBe(ms);
   });
 });
 
@@ -73,29 +82,29 @@ describe("after faults are cleared an address must be announced", () => {
 const SLACK_MS = 130;
 
 /** Makes the node appear to announce the address for the given time, whatever its speaker decides. */
-function answersToo(cluster: Cluster, node: string, forMs: number): void {
+function forceAnnouncing(cluster: Cluster, node: string, forMs: number): void {
   const [process] = cluster.processes.get(node) ?? [];
   if (process === undefined) throw new Error(`no speaker runs on ${node}`);
   const { worker } = process;
-  const answers = worker.answers.bind(worker);
+  const answers = worker.isAnnouncing.bind(worker);
   const untilMs = cluster.timeline.now + forMs;
-  worker.answers = (address) =>
+  worker.isAnnouncing = (address) =>
     (address === ADDRESS && worker.isRunning && cluster.timeline.now < untilMs) || answers(address);
   // Empty events, so that the invariants are checked at these times.
   for (const atMs of [0.1, forMs - 1, forMs]) cluster.timeline.after(atMs, () => {});
 }
 
 /** Injects a fault and clears it a millisecond later. */
-function blink(cluster: Cluster, breaks: () => void, mends: () => void): void {
-  breaks();
+function injectBriefFault(cluster: Cluster, inject: () => void, clear: () => void): void {
+  inject();
   // An empty event, so that the invariants are checked during the fault.
   cluster.timeline.after(0.5, () => {});
   cluster.run(1);
-  mends();
+  clear();
 }
 
 /** Rewrites the holder record as if another node had handed the address to the holder. */
-function handOver({ cluster, holder, others: [from = ""] }: Story): void {
+function handOver({ cluster, holder, others: [from = ""] }: Scenario): void {
   const vip = cluster.api.vips.get(ADDRESS);
   if (vip?.holder === undefined) throw new Error("the address has no holder");
   const { epoch } = vip.holder;
@@ -109,8 +118,8 @@ function handOver({ cluster, holder, others: [from = ""] }: Story): void {
   );
 }
 
-function pauses({ cluster, others: [other = ""] }: Story): void {
-  blink(
+function pauseOtherBriefly({ cluster, others: [other = ""] }: Scenario): void {
+  injectBriefFault(
     cluster,
     () => cluster.pause(other),
     () => cluster.resume(other),
@@ -118,50 +127,51 @@ function pauses({ cluster, others: [other = ""] }: Story): void {
 }
 
 /** For each bound, the event after which a second node starts to announce as well. */
-const HAPPENS: Readonly<Record<string, { readonly ms: number; readonly happens: (story: Story) => void }>> = {
-  healthy: { ms: 0, happens: () => {} },
-  "hand-over or fault": { ms: 1_200, happens: pauses },
-  "hand-over or fault, with losses": {
-    ms: 1_200 + 2_200,
-    happens: ({ cluster }) =>
-      blink(
-        cluster,
-        () => {
-          cluster.wire.loss = 0.01;
-        },
-        () => cluster.wire.heal(),
-      ),
-  },
-  "hand-over or fault, with late watches": {
-    ms: 1_200 + 2_000,
-    happens: ({ cluster }) =>
-      blink(
-        cluster,
-        () => {
-          cluster.api.laggingMs = 1;
-        },
-        () => {
-          cluster.api.laggingMs = 0;
-        },
-      ),
-  },
-  "hand-over or fault, with a stalled main thread": {
-    ms: 1_200 + 300,
-    happens: ({ cluster, others: [other = ""] }) => begin(cluster, "stuck-main", other, 300),
-  },
-};
+const OVERLAP_CASES: Readonly<Record<string, { readonly ms: number; readonly trigger: (scenario: Scenario) => void }>> =
+  {
+    healthy: { ms: 0, trigger: () => {} },
+    "hand-over or fault": { ms: 1_200, trigger: pauseOtherBriefly },
+    "hand-over or fault, with losses": {
+      ms: 1_200 + 2_200,
+      trigger: ({ cluster }) =>
+        injectBriefFault(
+          cluster,
+          () => {
+            cluster.network.loss = 0.01;
+          },
+          () => cluster.network.heal(),
+        ),
+    },
+    "hand-over or fault, with late watches": {
+      ms: 1_200 + 2_000,
+      trigger: ({ cluster }) =>
+        injectBriefFault(
+          cluster,
+          () => {
+            cluster.api.laggingMs = 1;
+          },
+          () => {
+            cluster.api.laggingMs = 0;
+          },
+        ),
+    },
+    "hand-over or fault, with a stalled main thread": {
+      ms: 1_200 + 300,
+      trigger: ({ cluster, others: [other = ""] }) => injectFault(cluster, "stuck-main", other, 300),
+    },
+  };
 
 function runWith(name: string, forMs: number): readonly string[] {
-  const story = settled();
-  const { cluster, others } = story;
-  HAPPENS[name]?.happens(story);
-  answersToo(cluster, others[0] ?? "", forMs);
+  const scenario = settledCluster();
+  const { cluster, others } = scenario;
+  OVERLAP_CASES[name]?.trigger(scenario);
+  forceAnnouncing(cluster, others[0] ?? "", forMs);
   cluster.run(forMs + 100);
-  return cluster.invariants.violations.filter((one) => one.includes("overlap:"));
+  return cluster.invariants.violations.filter((violation) => violation.includes("overlap:"));
 }
 
 describe("an overlap longer than its bound is reported", () => {
-  test.each(Object.entries(HAPPENS).map(([name, { ms }]) => [name, ms] as const))("%s: %i ms", (name, ms) => {
+  test.each(Object.entries(OVERLAP_CASES).map(([name, { ms }]) => [name, ms] as const))("%s: %i ms", (name, ms) => {
     expect(ms === 0 ? [] : runWith(name, ms)).toEqual([]);
     const [found = ""] = runWith(name, 1.05 * ms + SLACK_MS);
     expect(found).toContain(`at once for`);
@@ -169,24 +179,24 @@ describe("an overlap longer than its bound is reported", () => {
   });
 
   test("a hand-over in the record excuses an overlap only for the duration of a hand-over", () => {
-    const story = settled();
-    handOver(story);
-    story.cluster.run(1_200);
-    answersToo(story.cluster, story.others[0] ?? "", 500);
-    story.cluster.run(600);
-    expect(story.cluster.invariants.violations[0]).toContain(", healthy: 0 ms");
+    const scenario = settledCluster();
+    handOver(scenario);
+    scenario.cluster.run(1_200);
+    forceAnnouncing(scenario.cluster, scenario.others[0] ?? "", 500);
+    scenario.cluster.run(600);
+    expect(scenario.cluster.invariants.violations[0]).toContain(", healthy: 0 ms");
   });
 
   test("two new holders that miss each other's announcements may overlap for 1200 ms", () => {
     // Neither node reaches the API server or receives announcements. The second candidate starts 100 ms after the
     // first.
-    const { cluster, holder } = settled({ sabotage: { deaf: true } });
-    cluster.setApi(false);
-    begin(cluster, "power", holder, FOR_LONG_MS);
+    const { cluster, holder } = settledCluster({ mutation: { ignoresAnnouncements: true } });
+    cluster.setApiUp(false);
+    injectFault(cluster, "power", holder, FOR_LONG_MS);
     cluster.run(1_400);
     expect(cluster.invariants.violations).toEqual([]);
-    expect(cluster.invariants.longestMs).toBeGreaterThan(1_000);
-    for (const node of cluster.names) if (node !== holder) answersToo(cluster, node, 400);
+    expect(cluster.invariants.longestOverlapMs).toBeGreaterThan(1_000);
+    for (const node of cluster.names) if (node !== holder) forceAnnouncing(cluster, node, 400);
     cluster.run(400);
     expect(cluster.invariants.violations[0]).toContain(", hand-over or fault: 1200 ms");
   });
@@ -196,38 +206,40 @@ describe("an overlap longer than its bound is reported", () => {
  * For each recovery bound, the state of the holder when faults are cleared, and how long the address may then stay
  * unannounced.
  */
-const SILENCES: Readonly<Record<string, { readonly ms: number; readonly happens: (story: Story) => void }>> = {
-  "the recorded process runs": { ms: 2_300, happens: () => {} },
-  "speaker unresponsive": { ms: 3_000, happens: ({ cluster, holder }) => cluster.kill(holder) },
+const RECOVERY_CASES: Readonly<
+  Record<string, { readonly ms: number; readonly trigger: (scenario: Scenario) => void }>
+> = {
+  "the recorded process runs": { ms: 2_300, trigger: () => {} },
+  "speaker unresponsive": { ms: 3_000, trigger: ({ cluster, holder }) => cluster.kill(holder) },
   // Of the two other nodes, the second candidate may be the one that takes over.
   "Lease expiry": {
     ms: 12_300 + 1_000,
-    happens: ({ cluster, holder }) => {
-      cluster.setApi(false);
+    trigger: ({ cluster, holder }) => {
+      cluster.setApiUp(false);
       cluster.kill(holder);
     },
   },
   "etcd restored": {
     ms: 13_000,
-    happens: ({ cluster }) => cluster.api.rollBack(cluster.api.store.revisionAt(cluster.timeline.now), false),
+    trigger: ({ cluster }) => cluster.api.rollBack(cluster.api.store.revisionAt(cluster.timeline.now), false),
   },
 };
 
 describe("a recovery slower than its bound is reported", () => {
-  test.each(Object.entries(SILENCES).map(([name, { ms }]) => [name, ms] as const))("%s: %i ms", (name, ms) => {
-    const story = settled();
-    story.cluster.run(5_000);
-    blink(
-      story.cluster,
-      () => SILENCES[name]?.happens(story),
-      () => story.cluster.heal(),
+  test.each(Object.entries(RECOVERY_CASES).map(([name, { ms }]) => [name, ms] as const))("%s: %i ms", (name, ms) => {
+    const scenario = settledCluster();
+    scenario.cluster.run(5_000);
+    injectBriefFault(
+      scenario.cluster,
+      () => RECOVERY_CASES[name]?.trigger(scenario),
+      () => scenario.cluster.heal(),
     );
     const late = (): readonly string[] =>
-      story.cluster.invariants.violations.filter((one) => one.includes("recovery:"));
-    for (const { worker } of [...story.cluster.processes.values()].flat()) worker.answers = () => false;
-    story.cluster.run(ms);
+      scenario.cluster.invariants.violations.filter((violation) => violation.includes("recovery:"));
+    for (const { worker } of [...scenario.cluster.processes.values()].flat()) worker.isAnnouncing = () => false;
+    scenario.cluster.run(ms);
     expect(late()).toEqual([]);
-    story.cluster.run(0.05 * ms + 2 * SLACK_MS);
+    scenario.cluster.run(0.05 * ms + 2 * SLACK_MS);
     expect(late()[0]).toContain(`after faults were cleared, ${name}: ${ms} ms`);
   });
 });

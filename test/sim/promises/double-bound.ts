@@ -4,7 +4,7 @@
  */
 import type { Bound } from "./bound.ts";
 
-export interface Occasion {
+export interface OverlapConditions {
   /** There was a fault recently. */
   readonly isBroken: boolean;
   /** The record shows a hand-over, or one of the two nodes is shutting down. */
@@ -35,13 +35,13 @@ const NEW_MS = 1_500;
 const HEALTHY: Bound = {
   name: "healthy",
   ms: 0,
-  says: "Two nodes that hear each other never answer at once in a healthy network",
+  docsQuote: "Two nodes that hear each other never answer at once in a healthy network",
 };
 const OVERLAP: Bound = {
   name: "hand-over or fault",
   // The worst case: a paused node resumes, is probed, sees the holder announce, and cannot read the record.
   ms: PROBE_MS + READ_MS,
-  says: "during a hand-over or after a fault | 1.2 s",
+  docsQuote: "during a hand-over or after a fault | 1.2 s",
 };
 
 /** This bound and the following ones are added to OVERLAP. */
@@ -49,31 +49,31 @@ const LOSSY: Bound = {
   name: "with losses",
   // An announcement is two frames. The chance that two whole rounds are lost is one in six hundred.
   ms: 2 * ROUND_MS,
-  says: "added where frames get lost | 2.2 s",
+  docsQuote: "added where frames get lost | 2.2 s",
 };
 const LATE: Bound = {
   name: "with late watches",
   // Replaced by the actual watch lag.
   ms: 0,
-  says: "added where watches are late, or the store was put back | as late as they are",
+  docsQuote: "added where watches are late, or the store was put back | as late as they are",
 };
 const STUCK: Bound = {
   name: "with a stalled main thread",
   // Capped at the length of the stall, because the main thread then acts on its queued messages.
   ms: WORKER_MS + NEW_MS + ROUND_MS,
-  says: "added while the main thread of one stands still | 2.65 s",
+  docsQuote: "added while the main thread of one stands still | 2.65 s",
 };
 
-export const BOUNDS: readonly Bound[] = [HEALTHY, OVERLAP, LOSSY, LATE, STUCK];
+export const OVERLAP_BOUNDS: readonly Bound[] = [HEALTHY, OVERLAP, LOSSY, LATE, STUCK];
 
-export function boundOf(occasion: Occasion): { readonly name: string; readonly ms: number } {
-  if (!occasion.isBroken && !occasion.isHandOver) return HEALTHY;
-  const { isLossy, lateMs, stuckMs } = occasion;
+export function overlapBoundFor(conditions: OverlapConditions): { readonly name: string; readonly ms: number } {
+  if (!conditions.isBroken && !conditions.isHandOver) return HEALTHY;
+  const { isLossy, lateMs, stuckMs } = conditions;
   const late = lateMs > 0 ? [{ ...LATE, ms: lateMs }] : [];
   const stuck = stuckMs > 0 ? [{ ...STUCK, ms: Math.min(STUCK.ms, stuckMs) }] : [];
-  const more = [...(isLossy ? [LOSSY] : []), ...late, ...stuck];
+  const additions = [...(isLossy ? [LOSSY] : []), ...late, ...stuck];
   return {
-    name: [OVERLAP, ...more].map(({ name }) => name).join(", "),
-    ms: [OVERLAP, ...more].reduce((sum, { ms }) => sum + ms, 0),
+    name: [OVERLAP, ...additions].map(({ name }) => name).join(", "),
+    ms: [OVERLAP, ...additions].reduce((sum, { ms }) => sum + ms, 0),
   };
 }

@@ -3,10 +3,10 @@
  * documented bound.
  */
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
-import type { SimWire } from "../world/wire.ts";
-import { DRIFT, noteLongest } from "./bound.ts";
-import { boundOf } from "./double-bound.ts";
-import type { Happened, Pair, RunWorld } from "./happened.ts";
+import type { SimNetwork } from "../world/wire.ts";
+import { DRIFT, recordLongest } from "./bound.ts";
+import { overlapBoundFor } from "./double-bound.ts";
+import type { FaultHistory, NodePair, SimulationView } from "./happened.ts";
 
 /** A Node turns NotReady and its Lease expires within this time after a fault. An older fault excuses nothing. */
 const AFTERMATH_MS = 75_000;
@@ -25,45 +25,45 @@ const WATCH_MS = 50;
 /** The last event from a lagging watch can have an effect for as long as a hand-over takes. */
 const LAGGED_MS = 1_000;
 /** An etcd restore is noticed at the next renewal. The call before it may take two seconds, and the watch may lag. */
-const PUT_BACK_MS = 3_600 + CALL_MS + LAGGING_MS + LAGGED_MS;
+const RESTORE_SETTLE_MS = 3_600 + CALL_MS + LAGGING_MS + LAGGED_MS;
 
-export interface DoublesOptions {
-  readonly world: RunWorld;
-  readonly happened: Happened;
-  readonly wireOf: (address: string) => SimWire;
-  readonly protest: (what: string) => void;
+export interface OverlapCheckerOptions {
+  readonly simulation: SimulationView;
+  readonly history: FaultHistory;
+  readonly networkFor: (address: string) => SimNetwork;
+  readonly reportViolation: (message: string) => void;
   /** The time until a write is confirmed to the writer. */
   readonly confirmMs: number;
   /** The maximum watch lag without faults. */
   readonly watchMs: number;
 }
 
-interface Overlap extends Pair {
+interface Overlap extends NodePair {
   readonly address: string;
   readonly sinceMs: number;
   isHandOver: boolean;
-  told: boolean;
+  isReported: boolean;
 }
 
-export class Doubles {
+export class OverlapChecker {
   /** The longest overlap of each kind, for reports. Bounded by the combinations of bound names. */
   readonly longest = new Map<string, number>();
   /** When the holder record of each address was written. Bounded by the number of addresses. */
   readonly #writtenMs = new Map<string, number>();
   /** Current overlaps, by address and then by node pair. Bounded by the number of addresses and pairs. */
   readonly #open = new Map<string, Map<string, Overlap>>();
-  readonly #options: DoublesOptions;
+  readonly #options: OverlapCheckerOptions;
 
-  constructor(options: DoublesOptions) {
+  constructor(options: OverlapCheckerOptions) {
     this.#options = options;
   }
 
   /** Whether any overlap is in progress. If so, its end must not be missed. */
-  get isOpen(): boolean {
+  get hasOverlap(): boolean {
     return this.#open.size > 0;
   }
 
-  isOpenFor(address: string): boolean {
+  hasOverlapFor(address: string): boolean {
     return this.#open.has(address);
   }
 
@@ -73,78 +73,80 @@ export class Doubles {
 
   /** Called whenever a holder record changes. */
   onRecord(address: string): void {
-    this.#writtenMs.set(address, this.#options.world.now());
+    this.#writtenMs.set(address, this.#options.simulation.now());
   }
 
   /** Called for each address with the nodes that announce it. */
-  look(vip: VirtualIP, nodes: readonly string[]): void {
-    if (nodes.length < 2 && !this.isOpenFor(vip.address)) return;
-    const wire = this.#options.wireOf(vip.address);
+  checkAddress(vip: VirtualIP, nodes: readonly string[]): void {
+    if (nodes.length < 2 && !this.hasOverlapFor(vip.address)) return;
+    const network = this.#options.networkFor(vip.address);
     for (const left of nodes) {
       for (const right of nodes) {
-        if (left < right && wire.connected(left, right)) this.#both(vip, { left, right });
+        if (left < right && network.connected(left, right)) this.#trackOverlap(vip, { left, right });
       }
     }
-    this.#close(vip.address, nodes, wire);
+    this.#closeEnded(vip.address, nodes, network);
   }
 
-  #close(address: string, nodes: readonly string[], wire: SimWire): void {
+  #closeEnded(address: string, nodes: readonly string[], network: SimNetwork): void {
     const open = this.#open.get(address);
     for (const [key, overlap] of open ?? []) {
       const { left, right } = overlap;
-      if (nodes.includes(left) && nodes.includes(right) && wire.connected(left, right)) continue;
-      this.#judge(overlap);
+      if (nodes.includes(left) && nodes.includes(right) && network.connected(left, right)) continue;
+      this.#checkBound(overlap);
       open?.delete(key);
     }
     if (open?.size === 0) this.#open.delete(address);
   }
 
-  #both(vip: VirtualIP, pair: Pair): void {
+  #trackOverlap(vip: VirtualIP, pair: NodePair): void {
     const key = `${pair.left} ${pair.right}`;
     const open = this.#open.get(vip.address) ?? new Map<string, Overlap>();
     const overlap = open.get(key) ?? {
       ...pair,
       address: vip.address,
-      sinceMs: this.#options.world.now(),
+      sinceMs: this.#options.simulation.now(),
       isHandOver: false,
-      told: false,
+      isReported: false,
     };
     this.#open.set(vip.address, open.set(key, overlap));
-    overlap.isHandOver ||= this.#isInHandOver(vip, overlap) || this.#isLeaving(pair) || this.#isNamedLate(vip, pair);
-    this.#judge(overlap);
+    overlap.isHandOver ||=
+      this.#isInHandOver(vip, overlap) || this.#isLeaving(pair) || this.#isStaleHandOver(vip, pair);
+    this.#checkBound(overlap);
   }
 
-  #judge(overlap: Overlap): void {
-    const { happened, world, protest, confirmMs } = this.#options;
+  #checkBound(overlap: Overlap): void {
+    const { history, simulation, reportViolation, confirmMs } = this.#options;
     const { left, right, sinceMs, address } = overlap;
-    const { name, ms } = boundOf({
+    const { name, ms } = overlapBoundFor({
       ...overlap,
-      isBroken: happened.brokenMs > sinceMs - AFTERMATH_MS,
-      isLossy: happened.lossyMs > sinceMs - LOSSY_MS,
+      isBroken: history.brokenMs > sinceMs - AFTERMATH_MS,
+      isLossy: history.lossyMs > sinceMs - LOSSY_MS,
       lateMs: this.#lateMs(sinceMs),
-      stuckMs: Math.max(0, ...[left, right].map((node) => happened.stuckMsOf(node) - sinceMs)),
+      stuckMs: Math.max(0, ...[left, right].map((node) => history.stuckMsOf(node) - sinceMs)),
     });
-    const lastedMs = world.now() - sinceMs;
-    noteLongest(this.longest, name, lastedMs);
-    const slackMs =
-      ms === 0 ? 0 : HOP_MS + 2 * happened.frameMs + this.#paceMs() + (overlap.isHandOver ? confirmMs : 0);
-    if (lastedMs <= ms * DRIFT + slackMs || overlap.told) return;
-    overlap.told = true;
-    protest(
+    const lastedMs = simulation.now() - sinceMs;
+    recordLongest(this.longest, name, lastedMs);
+    const slackMs = ms === 0 ? 0 : HOP_MS + 2 * history.frameMs + this.#paceMs() + (overlap.isHandOver ? confirmMs : 0);
+    if (lastedMs <= ms * DRIFT + slackMs || overlap.isReported) return;
+    overlap.isReported = true;
+    reportViolation(
       `overlap: ${left} and ${right} announce ${address} at once for ${Math.round(lastedMs)} ms, ${name}: ${Math.round(ms)} ms`,
     );
   }
 
   /** The current watch lag beyond that of a healthy API server. */
   #lateMs(sinceMs: number): number {
-    const { happened, world, watchMs } = this.#options;
-    const isLagging = happened.laggingMs > sinceMs - LAGGING_MS - LAGGED_MS;
-    return isLagging || world.api.putBackMs > sinceMs - PUT_BACK_MS ? LAGGING_MS : Math.max(0, watchMs - WATCH_MS);
+    const { history, simulation, watchMs } = this.#options;
+    const isLagging = history.laggingMs > sinceMs - LAGGING_MS - LAGGED_MS;
+    return isLagging || simulation.api.restoredMs > sinceMs - RESTORE_SETTLE_MS
+      ? LAGGING_MS
+      : Math.max(0, watchMs - WATCH_MS);
   }
 
   /** Announcements are paced at 1,000 a second, so the last one is delayed by a millisecond per address. */
   #paceMs(): number {
-    return this.#options.world.api.vips.size;
+    return this.#options.simulation.api.vips.size;
   }
 
   /**
@@ -157,22 +159,22 @@ export class Doubles {
   }
 
   /** Whether a lagging watch has just given one of the two nodes an old record that shows a hand-over between them. */
-  #isNamedLate({ address }: VirtualIP, pair: Pair): boolean {
+  #isStaleHandOver({ address }: VirtualIP, pair: NodePair): boolean {
     return [pair.left, pair.right].some((node) =>
-      this.#options.world.processesOf(node).some((process) => {
+      this.#options.simulation.processesOf(node).some((process) => {
         const { record, recordSeenMs = 0 } = process.state.addresses.get(address) ?? {};
-        return isHandedOver({ holder: record }, pair) && process.ago(recordSeenMs) < HAND_OVER_MS;
+        return isHandedOver({ holder: record }, pair) && process.msSince(recordSeenMs) < HAND_OVER_MS;
       }),
     );
   }
 
-  #isLeaving({ left, right }: Pair): boolean {
-    const { world } = this.#options;
-    return [left, right].some((node) => world.processesOf(node).some(({ state }) => state.shutdown !== undefined));
+  #isLeaving({ left, right }: NodePair): boolean {
+    const { simulation } = this.#options;
+    return [left, right].some((node) => simulation.processesOf(node).some(({ state }) => state.shutdown !== undefined));
   }
 }
 
-function isHandedOver({ holder }: Pick<VirtualIP, "holder">, { left, right }: Pair): boolean {
+function isHandedOver({ holder }: Pick<VirtualIP, "holder">, { left, right }: NodePair): boolean {
   if (holder === undefined || holder.from === "") return false;
   return (holder.node === left && holder.from === right) || (holder.node === right && holder.from === left);
 }

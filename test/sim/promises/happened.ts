@@ -1,16 +1,16 @@
 /** Tracks the current and recent faults of a run. The overlap and recovery bounds depend on them. */
 import type { SimApi } from "../world/api.ts";
 import type { SimProcess } from "../world/process.ts";
-import type { SimWire } from "../world/wire.ts";
-import { signatureOf } from "./signature.ts";
+import type { SimNetwork } from "../world/wire.ts";
+import { faultSignature } from "./signature.ts";
 
 /** No caller looks further back than this. */
 const CHANGES_KEPT_MS = 60_000;
 const NEVER = Number.NEGATIVE_INFINITY;
 
-export interface RunWorld {
+export interface SimulationView {
   readonly api: SimApi;
-  readonly wires: readonly SimWire[];
+  readonly networks: readonly SimNetwork[];
   readonly processes: ReadonlyMap<string, readonly SimProcess[]>;
   /** The processes of one node. Empty while it has no speaker. */
   readonly processesOf: (node: string) => readonly SimProcess[];
@@ -18,12 +18,12 @@ export interface RunWorld {
 }
 
 /** Two nodes, sorted by name. */
-export interface Pair {
+export interface NodePair {
   readonly left: string;
   readonly right: string;
 }
 
-export class Happened {
+export class FaultHistory {
   /** When anything was last broken. */
   brokenMs = NEVER;
   /** Like `brokenMs`, but excludes the time that a speaker needs to become active after faults are cleared. */
@@ -35,36 +35,36 @@ export class Happened {
   /**
    * When each node was last stopped, including its worker. Bounded by the number of nodes, like the collections below.
    */
-  readonly #stoodMs = new Map<string, number>();
+  readonly #stoppedMs = new Map<string, number>();
   /** When each node's main thread was last stalled while its worker kept running. */
   readonly #stuckMs = new Map<string, number>();
   readonly #stuck = new Set<string>();
   /** When the API server was last unreachable or slow for each node. */
-  readonly #unansweredMs = new Map<string, number>();
+  readonly #apiTroubleMs = new Map<string, number>();
   /** Nodes that have had an active speaker. Until then a missing speaker is not a fault. */
-  readonly #served = new Set<string>();
+  readonly #hadSpeaker = new Set<string>();
   /** The last fault signature, and the times at which it changed. Bounded by CHANGES_KEPT_MS. */
   #signature = "";
   #changedMs: readonly number[] = [];
-  readonly #world: RunWorld;
+  readonly #simulation: SimulationView;
 
-  constructor(world: RunWorld) {
-    this.#world = world;
+  constructor(simulation: SimulationView) {
+    this.#simulation = simulation;
   }
 
   /** Called after each event, before any invariant is checked. */
-  turn(): void {
-    const now = this.#world.now();
+  update(): void {
+    const now = this.#simulation.now();
     this.frameMs = 0;
-    for (const wire of this.#world.wires) this.#lookAtWire(wire, now);
-    this.#lookAtApi(now);
-    for (const [node, all] of this.#world.processes) this.#lookAtNode(node, all, now);
+    for (const network of this.#simulation.networks) this.#observeNetwork(network, now);
+    this.#observeApi(now);
+    for (const [node, processes] of this.#simulation.processes) this.#observeNode(node, processes, now);
     this.#noteChange(now);
   }
 
   /** Simultaneous changes, such as those of a power loss, count as one. */
   #noteChange(now: number): void {
-    const signature = signatureOf(this.#world);
+    const signature = faultSignature(this.#simulation);
     if (signature === this.#signature) return;
     this.#signature = signature;
     this.#changedMs = [...this.#changedMs.filter((atMs) => atMs > now - CHANGES_KEPT_MS), now];
@@ -80,8 +80,8 @@ export class Happened {
     return atMs !== undefined && atMs >= sinceMs;
   }
 
-  stoodSince(node: string, sinceMs: number): boolean {
-    return this.#isSince(this.#stoodMs.get(node), sinceMs);
+  wasStoppedSince(node: string, sinceMs: number): boolean {
+    return this.#isSince(this.#stoppedMs.get(node), sinceMs);
   }
 
   /** When the node's main thread was last stalled while its worker kept running. */
@@ -89,45 +89,45 @@ export class Happened {
     return this.#stuckMs.get(node) ?? NEVER;
   }
 
-  unansweredSince(node: string, sinceMs: number): boolean {
-    return this.#isSince(this.#unansweredMs.get(node), sinceMs);
+  hadApiTroubleSince(node: string, sinceMs: number): boolean {
+    return this.#isSince(this.#apiTroubleMs.get(node), sinceMs);
   }
 
-  #lookAtWire(wire: SimWire, now: number): void {
-    const isSplit = wire.unplugged.size + wire.sides.size > 0 || wire.isOneWay;
-    const isOdd = wire.off.size + wire.slowAnswersMs.size + wire.unanswered.size > 0;
-    if (wire.loss > 0) this.lossyMs = now;
-    const isLate = wire.duplicates + wire.delayMsMax > 0;
-    if (isLate) this.frameMs = Math.max(this.frameMs, wire.delayMsMax);
-    if (isSplit || isOdd || isLate || wire.loss > 0 || !wire.hasGateway) this.#fault(now);
+  #observeNetwork(network: SimNetwork, now: number): void {
+    const isSplit = network.unplugged.size + network.sides.size > 0 || network.isOneWay;
+    const isOdd = network.off.size + network.replyDelaysMs.size + network.unanswered.size > 0;
+    if (network.loss > 0) this.lossyMs = now;
+    const isLate = network.duplicates + network.delayMsMax > 0;
+    if (isLate) this.frameMs = Math.max(this.frameMs, network.delayMsMax);
+    if (isSplit || isOdd || isLate || network.loss > 0 || !network.hasGateway) this.#recordFault(now);
   }
 
-  #lookAtApi(now: number): void {
-    const { api } = this.#world;
+  #observeApi(now: number): void {
+    const { api } = this.#simulation;
     if (api.laggingMs > 0) this.laggingMs = now;
-    if (!api.up || api.cut.size + api.away.size > 0 || api.slowMs + api.laggingMs > 0) this.#fault(now);
-    this.#fault(api.putBackMs);
+    if (!api.up || api.cutOff.size + api.away.size > 0 || api.slowMs + api.laggingMs > 0) this.#recordFault(now);
+    this.#recordFault(api.restoredMs);
   }
 
-  #lookAtNode(node: string, all: readonly SimProcess[], now: number): void {
-    const { api } = this.#world;
-    if (!api.reaches(node) || api.slowMs > 0) this.#unansweredMs.set(node, now);
-    const isServed = all.some(({ frozen, state }) => !frozen && state.ownLease.phase === "acting");
-    if (isServed) this.#served.add(node);
-    else if (this.#served.has(node)) this.brokenMs = now;
-    if (all.length === 0 || all.some(({ frozen }) => frozen)) this.#fault(now);
-    for (const process of all) if (process.frozen && !process.worker.isRunning) this.#stoodMs.set(node, now);
-    this.#lookAtStuck(node, all, now);
+  #observeNode(node: string, processes: readonly SimProcess[], now: number): void {
+    const { api } = this.#simulation;
+    if (!api.reaches(node) || api.slowMs > 0) this.#apiTroubleMs.set(node, now);
+    const hasSpeaker = processes.some(({ frozen, state }) => !frozen && state.ownLease.phase === "acting");
+    if (hasSpeaker) this.#hadSpeaker.add(node);
+    else if (this.#hadSpeaker.has(node)) this.brokenMs = now;
+    if (processes.length === 0 || processes.some(({ frozen }) => frozen)) this.#recordFault(now);
+    for (const process of processes) if (process.frozen && !process.worker.isRunning) this.#stoppedMs.set(node, now);
+    this.#observeMainThread(node, processes, now);
   }
 
   /** A stall is recorded up to and including the moment at which the thread resumes. */
-  #lookAtStuck(node: string, all: readonly SimProcess[], now: number): void {
-    const isStuck = all.some((process) => process.frozen && process.worker.isRunning);
+  #observeMainThread(node: string, processes: readonly SimProcess[], now: number): void {
+    const isStuck = processes.some((process) => process.frozen && process.worker.isRunning);
     if (isStuck || this.#stuck.delete(node)) this.#stuckMs.set(node, now);
     if (isStuck) this.#stuck.add(node);
   }
 
-  #fault(atMs: number): void {
+  #recordFault(atMs: number): void {
     this.faultMs = Math.max(this.faultMs, atMs);
     this.brokenMs = Math.max(this.brokenMs, atMs);
   }

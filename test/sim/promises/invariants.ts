@@ -7,12 +7,12 @@ import type { SimApi } from "../world/api.ts";
 import type { SimHost } from "../world/host.ts";
 import { segmentOf } from "../world/objects.ts";
 import type { SimProcess } from "../world/process.ts";
-import type { SimWire } from "../world/wire.ts";
-import { Continuity } from "./continuity.ts";
-import { Doubles } from "./doubles.ts";
-import { Flaps } from "./flaps.ts";
-import { Happened } from "./happened.ts";
-import { Liveness } from "./liveness.ts";
+import type { SimNetwork } from "../world/wire.ts";
+import { ContinuityChecker } from "./continuity.ts";
+import { OverlapChecker } from "./doubles.ts";
+import { FlapChecker } from "./flaps.ts";
+import { FaultHistory } from "./happened.ts";
+import { LivenessChecker } from "./liveness.ts";
 
 export interface Limits {
   /** The time until a write is confirmed. */
@@ -26,7 +26,7 @@ export interface Limits {
 /** With frame loss, an announcement may arrive two rounds later. */
 const LOSSY_MS = 2_200;
 const MOMENT_MS = 0.05;
-const NOBODY: readonly string[] = [];
+const NO_NODES: readonly string[] = [];
 /** With fewer addresses than this, every address is checked every time. */
 const ALL_CHECKED_MAX = 40;
 /** The time that a client needs to re-verify a cache entry that it learned during a one-way fault. */
@@ -35,7 +35,7 @@ const ONE_WAY_MS = 40_000;
 export class Invariants {
   readonly violations: string[] = [];
   /** When the current gap of each address began, and its longest gap since `resetGaps`. */
-  readonly #silentSince = new Map<string, number>();
+  readonly #gapStarts = new Map<string, number>();
   readonly #gaps = new Map<string, number>();
   #checkedMs = Number.NEGATIVE_INFINITY;
   #turn = 0;
@@ -44,61 +44,66 @@ export class Invariants {
   /** When each wrong cache entry became wrong, by host and address. */
   readonly #wrongSince = new Map<string, number>();
   readonly #api: SimApi;
-  readonly #wires: readonly SimWire[];
+  readonly #networks: readonly SimNetwork[];
   readonly #limits: Limits;
   readonly #now: () => number;
-  readonly #continuity: Continuity;
-  readonly #happened: Happened;
-  readonly #flaps: Flaps;
-  readonly doubles: Doubles;
-  readonly liveness: Liveness;
+  readonly #continuity: ContinuityChecker;
+  readonly #history: FaultHistory;
+  readonly #flaps: FlapChecker;
+  readonly overlaps: OverlapChecker;
+  readonly liveness: LivenessChecker;
 
   constructor(
     api: SimApi,
-    wires: readonly SimWire[],
+    networks: readonly SimNetwork[],
     limits: Limits,
     now: () => number,
     processes: ReadonlyMap<string, readonly SimProcess[]>,
   ) {
     this.#api = api;
-    this.#wires = wires;
+    this.#networks = networks;
     this.#limits = limits;
     this.#now = now;
-    this.#continuity = new Continuity({
-      wires,
+    this.#continuity = new ContinuityChecker({
+      networks,
       now,
       processes,
-      wireOf: (address) => this.#wireOf(address),
-      protest: (what) => this.protest(what),
+      networkFor: (address) => this.#networkFor(address),
+      reportViolation: (message) => this.reportViolation(message),
       reachesApi: (node) => api.reaches(node),
-      putBackMs: () => api.putBackMs,
+      restoredMs: () => api.restoredMs,
       isSlow: () => api.slowMs > 0,
     });
     const processesOf = (node: string) => processes.get(node) ?? [];
-    const world = { api, wires, processes, processesOf, now };
-    this.#happened = new Happened(world);
-    const protest = (what: string): void => this.protest(what);
-    this.#flaps = new Flaps(this.#happened, now, protest);
-    this.liveness = new Liveness({ world, happened: this.#happened, protest, callMs: 2 * limits.confirmMs });
-    this.doubles = new Doubles({
-      ...{ world, happened: this.#happened, confirmMs: limits.confirmMs, watchMs: limits.watchMs },
-      wireOf: (address) => this.#wireOf(address),
-      protest,
+    const simulation = { api, networks, processes, processesOf, now };
+    this.#history = new FaultHistory(simulation);
+    const reportViolation = (message: string): void => this.reportViolation(message);
+    this.#flaps = new FlapChecker(this.#history, now, reportViolation);
+    this.liveness = new LivenessChecker({
+      simulation,
+      history: this.#history,
+      reportViolation,
+      callMs: 2 * limits.confirmMs,
+    });
+    this.overlaps = new OverlapChecker({
+      ...{ simulation, history: this.#history, confirmMs: limits.confirmMs, watchMs: limits.watchMs },
+      networkFor: (address) => this.#networkFor(address),
+      reportViolation,
     });
   }
 
   /** Called when all faults have just been cleared. */
-  healed(): void {
-    this.liveness.healed();
+  onHealed(): void {
+    this.liveness.onHealed();
   }
 
   /** The longest time that two nodes announced one address at once. */
-  get longestMs(): number {
-    return this.doubles.longestMs;
+  get longestOverlapMs(): number {
+    return this.overlaps.longestMs;
   }
 
-  protest(what: string): void {
-    if (this.violations.length < 20) this.violations.push(`${Math.round(this.#now())} ms: ${what}`);
+  reportViolation(message: string): void {
+    if (this.violations.length < 20) this.violations.push(`${Math.round(this.#now())} ms: ${message}`);
   }
 
   /** Called whenever a holder record changes. Checks that the epoch increased. */
@@ -106,9 +111,9 @@ export class Invariants {
     const old = before.holder;
     const holder = after.holder;
     if (holder === undefined) return;
-    this.doubles.onRecord(after.address);
+    this.overlaps.onRecord(after.address);
     if (old !== undefined && holder.epoch <= old.epoch) {
-      this.protest(`epoch: ${by} wrote epoch ${holder.epoch} of ${after.address} over ${old.epoch}`);
+      this.reportViolation(`epoch: ${by} wrote epoch ${holder.epoch} of ${after.address} over ${old.epoch}`);
     }
   }
 
@@ -117,23 +122,23 @@ export class Invariants {
     // Events within one frame's travel time count as simultaneous.
     if (this.#now() - this.#checkedMs < MOMENT_MS * this.#stride()) return;
     this.#checkedMs = this.#now();
-    this.#happened.turn();
-    this.#continuity.turn();
+    this.#history.update();
+    this.#continuity.update();
     for (const vip of this.#api.vips.values()) {
-      const nodes = this.answering(vip.address);
-      this.#continuity.look(vip, nodes);
+      const nodes = this.announcingNodes(vip.address);
+      this.#continuity.checkAddress(vip, nodes);
       this.#noteGap(vip.address, nodes.length > 0);
-      this.doubles.look(vip, nodes);
-      this.liveness.look(vip, nodes);
-      this.#flaps.look(vip, nodes);
+      this.overlaps.checkAddress(vip, nodes);
+      this.liveness.checkAddress(vip, nodes);
+      this.#flaps.checkAddress(vip, nodes);
     }
   }
 
   /** Called after quiet events, because a frame or a worker's timer may end an overlap. */
-  glance(): void {
-    if (!this.doubles.isOpen) return;
+  checkOverlaps(): void {
+    if (!this.overlaps.hasOverlap) return;
     for (const vip of this.#api.vips.values()) {
-      if (this.doubles.isOpenFor(vip.address)) this.doubles.look(vip, this.answering(vip.address));
+      if (this.overlaps.hasOverlapFor(vip.address)) this.overlaps.checkAddress(vip, this.announcingNodes(vip.address));
     }
   }
 
@@ -147,10 +152,10 @@ export class Invariants {
    * given up again. Clients may keep the other node's MAC until their cache entries age, and that node's kernel keeps
    * forwarding.
    */
-  #isBlindSplit(): boolean {
-    return this.#wires.some((wire) => {
-      const isBlind = wire.nodes.some((node) => !this.#api.reaches(node));
-      return isBlind && wire.nodes.some((node) => !wire.isAttached(node));
+  #isSplitWithoutApi(): boolean {
+    return this.#networks.some((network) => {
+      const lacksApi = network.nodes.some((node) => !this.#api.reaches(node));
+      return lacksApi && network.nodes.some((node) => !network.isAttached(node));
     });
   }
 
@@ -168,8 +173,8 @@ export class Invariants {
 
   /** Checks that the host's cache converges on the sole announcer, provided that the two can reach each other. */
   checkCache(host: SimHost): void {
-    if (this.#wires.some((wire) => wire.loss > 0)) this.#lossyAtMs = this.#now();
-    if (this.#wires.some((wire) => wire.isOneWay) || this.#isBlindSplit()) this.#oneWayAtMs = this.#now();
+    if (this.#networks.some((network) => network.loss > 0)) this.#lossyAtMs = this.#now();
+    if (this.#networks.some((network) => network.isOneWay) || this.#isSplitWithoutApi()) this.#oneWayAtMs = this.#now();
     const stride = this.#stride();
     this.#turn += 1;
     let index = 0;
@@ -177,12 +182,12 @@ export class Invariants {
       index += 1;
       if ((index + this.#turn) % stride !== 0) continue;
       const node = host.nodeOf(vip.address);
-      const nodes = node === undefined ? NOBODY : this.answering(vip.address);
+      const nodes = node === undefined ? NO_NODES : this.announcingNodes(vip.address);
       const [holder = ""] = nodes;
       const isRight = nodes.length !== 1 || node === holder;
       if (isRight && this.#wrongSince.size === 0) continue;
       const key = `${host.name} ${vip.address}`;
-      if (isRight || !this.#wireOf(vip.address).forwards(holder, host.name) || this.#isExcused()) {
+      if (isRight || !this.#networkFor(vip.address).forwards(holder, host.name) || this.#isExcused()) {
         this.#wrongSince.delete(key);
         continue;
       }
@@ -190,7 +195,7 @@ export class Invariants {
       this.#wrongSince.set(key, since);
       const lastedMs = this.#now() - since;
       if (lastedMs <= this.#limits.cacheMs + this.#lossyMs()) continue;
-      this.protest(
+      this.reportViolation(
         `stale cache: ${host.name} sends to ${node} for ${vip.address} instead of ${holder} for ${Math.round(lastedMs)} ms`,
       );
       this.#wrongSince.set(key, Number.POSITIVE_INFINITY);
@@ -199,32 +204,32 @@ export class Invariants {
 
   resetGaps(): void {
     this.#gaps.clear();
-    this.#silentSince.clear();
+    this.#gapStarts.clear();
   }
 
   /** The longest time since the reset that any address was not announced. */
   get longestGapMs(): number {
-    return Math.max(0, ...[...this.#gaps.keys(), ...this.#silentSince.keys()].map((one) => this.gapMsOf(one)));
+    return Math.max(0, ...[...this.#gaps.keys(), ...this.#gapStarts.keys()].map((address) => this.gapMsOf(address)));
   }
 
   /** The longest time since the reset that this address was not announced. */
   gapMsOf(address: string): number {
     const now = this.#now();
-    return Math.max(this.#gaps.get(address) ?? 0, now - (this.#silentSince.get(address) ?? now));
+    return Math.max(this.#gaps.get(address) ?? 0, now - (this.#gapStarts.get(address) ?? now));
   }
 
-  #noteGap(address: string, answered: boolean): void {
-    const since = this.#silentSince.get(address);
-    if (!answered && since === undefined) this.#silentSince.set(address, this.#now());
-    if (!answered || since === undefined) return;
+  #noteGap(address: string, isAnnounced: boolean): void {
+    const since = this.#gapStarts.get(address);
+    if (!isAnnounced && since === undefined) this.#gapStarts.set(address, this.#now());
+    if (!isAnnounced || since === undefined) return;
     this.#gaps.set(address, Math.max(this.#gaps.get(address) ?? 0, this.#now() - since));
-    this.#silentSince.delete(address);
+    this.#gapStarts.delete(address);
   }
 
   /** Checks that every address is announced by its recorded holder and no other node. Returns the violations. */
-  converged(): readonly string[] {
+  convergenceErrors(): readonly string[] {
     return [...this.#api.vips.values()].flatMap((vip) => {
-      const nodes = this.answering(vip.address);
+      const nodes = this.announcingNodes(vip.address);
       if (nodes.length === 1 && nodes[0] === vip.holder?.node) return [];
       const holder = vip.holder === undefined ? "no node" : `${vip.holder.node} at epoch ${vip.holder.epoch}`;
       return [
@@ -234,17 +239,17 @@ export class Invariants {
   }
 
   /** Returns nodes, not processes, because two speakers on one node share a MAC. */
-  answering(address: string): readonly string[] {
-    let nodes = NOBODY;
-    for (const worker of this.#wireOf(address).workers) {
-      if (worker.answers(address) && !nodes.includes(worker.node)) nodes = [...nodes, worker.node].sort();
+  announcingNodes(address: string): readonly string[] {
+    let nodes = NO_NODES;
+    for (const worker of this.#networkFor(address).workers) {
+      if (worker.isAnnouncing(address) && !nodes.includes(worker.node)) nodes = [...nodes, worker.node].sort();
     }
     return nodes;
   }
 
-  #wireOf(address: string): SimWire {
-    const wire = this.#wires.length === 1 ? this.#wires[0] : this.#wires[segmentOf(address)];
-    if (wire === undefined) throw new Error(`${address} is on no segment`);
-    return wire;
+  #networkFor(address: string): SimNetwork {
+    const network = this.#networks.length === 1 ? this.#networks[0] : this.#networks[segmentOf(address)];
+    if (network === undefined) throw new Error(`${address} is on no segment`);
+    return network;
   }
 }

@@ -4,35 +4,35 @@
  */
 import type { Holder, VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { SimProcess } from "../world/process.ts";
-import { answerBoundOf, type Healing } from "./answer-bound.ts";
-import { BELIEVED_MS, type Bound, DRIFT, noteLongest } from "./bound.ts";
-import type { Happened, RunWorld } from "./happened.ts";
+import { type RecoveryConditions, recoveryBoundFor } from "./answer-bound.ts";
+import { type Bound, DRIFT, recordLongest, TRUST_ANNOUNCEMENT_MS } from "./bound.ts";
+import type { FaultHistory, SimulationView } from "./happened.ts";
 
 /** As in continuity.ts. By then a renewal has revealed the restore, and any restored Lease has expired. */
-const PUT_BACK_MS = 60_000;
+const RESTORE_SETTLE_MS = 60_000;
 /** A speaker that has run for this long has found its probe targets and read the records. */
 const SETTLED_MS = 5_000;
 
 export interface LivenessOptions {
-  readonly world: RunWorld;
-  readonly happened: Happened;
-  readonly protest: (what: string) => void;
+  readonly simulation: SimulationView;
+  readonly history: FaultHistory;
+  readonly reportViolation: (message: string) => void;
   /** The round trip of an API call. */
   readonly callMs: number;
 }
 
-interface Silence {
+interface Gap {
   readonly sinceMs: number;
   readonly bound: Bound;
-  told: boolean;
+  isReported: boolean;
 }
 
-export class Liveness {
+export class LivenessChecker {
   /** The longest gap of each kind, for reports. Bounded by the number of recovery bounds. */
   readonly longest = new Map<string, number>();
   #healedMs: number | undefined;
   /** By address. Bounded by the number of addresses. */
-  readonly #silent = new Map<string, Silence>();
+  readonly #gaps = new Map<string, Gap>();
   readonly #options: LivenessOptions;
 
   constructor(options: LivenessOptions) {
@@ -40,9 +40,9 @@ export class Liveness {
   }
 
   /** Called when all faults have just been cleared. */
-  healed(): void {
-    this.#healedMs = this.#options.world.now();
-    this.#silent.clear();
+  onHealed(): void {
+    this.#healedMs = this.#options.simulation.now();
+    this.#gaps.clear();
   }
 
   /**
@@ -50,72 +50,78 @@ export class Liveness {
    * running.
    */
   #boundOf(vip: VirtualIP): Bound {
-    const { world } = this.#options;
+    const { simulation } = this.#options;
     const { holder } = vip;
-    const isPutBack = world.now() - world.api.putBackMs < PUT_BACK_MS;
-    const { isWatched, wasAnnounced } = this.#knownOf(vip);
-    return answerBoundOf({
-      isPutBack,
-      isThere: this.#isThere(holder),
+    const wasRestored = simulation.now() - simulation.api.restoredMs < RESTORE_SETTLE_MS;
+    const { isWatched, wasAnnounced } = this.#peerKnowledge(vip);
+    return recoveryBoundFor({
+      wasRestored,
+      isHolderRunning: this.#isHolderRunning(holder),
       isWatched,
       wasAnnounced,
-      turns: this.#turnsOf(vip),
+      earlierCandidates: this.#countEarlierCandidates(vip),
     });
   }
 
   /** Called for each address with the nodes that announce it. */
-  look(vip: VirtualIP, nodes: readonly string[]): void {
+  checkAddress(vip: VirtualIP, nodes: readonly string[]): void {
     // A new fault ends the measurement.
-    if (this.#options.happened.faultMs > (this.#healedMs ?? Number.POSITIVE_INFINITY)) this.#healedMs = undefined;
+    if (this.#options.history.faultMs > (this.#healedMs ?? Number.POSITIVE_INFINITY)) this.#healedMs = undefined;
     if (this.#healedMs === undefined) return;
     const { address } = vip;
-    const silence = this.#silent.get(address);
-    const isSilent = nodes.length === 0 && this.#hasCandidate(vip);
-    if (silence !== undefined) this.#judge(address, silence);
-    else if (isSilent)
-      this.#silent.set(address, { sinceMs: this.#options.world.now(), bound: this.#boundOf(vip), told: false });
-    if (!isSilent) this.#silent.delete(address);
+    const gap = this.#gaps.get(address);
+    const isUnannounced = nodes.length === 0 && this.#hasCandidate(vip);
+    if (gap !== undefined) this.#checkGap(address, gap);
+    else if (isUnannounced)
+      this.#gaps.set(address, {
+        sinceMs: this.#options.simulation.now(),
+        bound: this.#boundOf(vip),
+        isReported: false,
+      });
+    if (!isUnannounced) this.#gaps.delete(address);
   }
 
-  #judge(address: string, silence: Silence): void {
-    const { world, protest, callMs } = this.#options;
-    const { sinceMs, bound } = silence;
-    const lastedMs = world.now() - sinceMs;
-    noteLongest(this.longest, bound.name, lastedMs);
-    if (lastedMs <= bound.ms * DRIFT + callMs || silence.told) return;
-    silence.told = true;
-    protest(
+  #checkGap(address: string, gap: Gap): void {
+    const { simulation, reportViolation, callMs } = this.#options;
+    const { sinceMs, bound } = gap;
+    const lastedMs = simulation.now() - sinceMs;
+    recordLongest(this.longest, bound.name, lastedMs);
+    if (lastedMs <= bound.ms * DRIFT + callMs || gap.isReported) return;
+    gap.isReported = true;
+    reportViolation(
       `recovery: ${address} unannounced for ${Math.round(lastedMs)} ms after faults were cleared, ${bound.name}: ${bound.ms} ms`,
     );
   }
 
-  #isThere(holder: Holder | undefined): boolean {
-    const processes = this.#options.world.processesOf(holder?.node ?? "");
-    return processes.some(({ instance, state }) => instance === holder?.instance && acts(state));
+  #isHolderRunning(holder: Holder | undefined): boolean {
+    const processes = this.#options.simulation.processesOf(holder?.node ?? "");
+    return processes.some(({ instance, state }) => instance === holder?.instance && isActing(state));
   }
 
   /**
    * Whether a peer can detect that the holder is unresponsive, which requires an earlier reply from it for some Service
    * address, and whether that peer still trusts a third node's announcement.
    */
-  #knownOf({ address, holder }: VirtualIP): Pick<Healing, "isWatched" | "wasAnnounced"> {
-    const { world } = this.#options;
+  #peerKnowledge({ address, holder }: VirtualIP): Pick<RecoveryConditions, "isWatched" | "wasAnnounced"> {
+    const { simulation } = this.#options;
     if (holder === undefined || holder.node === "") return { isWatched: false, wasAnnounced: false };
-    const addresses = [...world.api.vips.keys()];
-    const heard = [...world.processes]
-      .filter(([node]) => node !== holder.node && this.#wasThere(node))
-      .flatMap(([, all]) => all.filter(isSettled))
-      .filter(({ worker }) => addresses.some((one) => worker.heard.answeredMs(one, holder.node) > 0));
-    const wasAnnounced = heard.some((process) => {
-      const { node = "", atMs = 0 } = process.worker.heard.announcerOf(address) ?? {};
-      return !["", process.node, holder.node].includes(node) && process.ago(atMs) < BELIEVED_MS;
+    const addresses = [...simulation.api.vips.keys()];
+    const observers = [...simulation.processes]
+      .filter(([node]) => node !== holder.node && this.#wasHealthy(node))
+      .flatMap(([, processes]) => processes.filter(isSettled))
+      .filter(({ worker }) => addresses.some((one) => worker.received.lastReplyMs(one, holder.node) > 0));
+    const wasAnnounced = observers.some((process) => {
+      const { node = "", atMs = 0 } = process.worker.received.announcerOf(address) ?? {};
+      return !["", process.node, holder.node].includes(node) && process.msSince(atMs) < TRUST_ANNOUNCEMENT_MS;
     });
-    return { isWatched: heard.length > 0, wasAnnounced };
+    return { isWatched: observers.length > 0, wasAnnounced };
   }
 
   /** The number of candidates that rank before the last one. */
-  #turnsOf({ holder }: VirtualIP): number {
-    const others = [...this.#options.world.processes].filter(([node, all]) => all.length > 0 && node !== holder?.node);
+  #countEarlierCandidates({ holder }: VirtualIP): number {
+    const others = [...this.#options.simulation.processes].filter(
+      ([node, processes]) => processes.length > 0 && node !== holder?.node,
+    );
     return Math.max(0, others.length - 1);
   }
 
@@ -123,16 +129,16 @@ export class Liveness {
    * Whether the node has recently been running with API access, so that it knows the record and how long the holder has
    * been unresponsive.
    */
-  #wasThere(node: string): boolean {
-    const { world, happened } = this.#options;
-    const sinceMs = world.now() - SETTLED_MS;
-    const hasStood = happened.stoodSince(node, sinceMs) || happened.stuckMsOf(node) >= sinceMs;
-    return !hasStood && !happened.unansweredSince(node, sinceMs);
+  #wasHealthy(node: string): boolean {
+    const { simulation, history } = this.#options;
+    const sinceMs = simulation.now() - SETTLED_MS;
+    const wasStalled = history.wasStoppedSince(node, sinceMs) || history.stuckMsOf(node) >= sinceMs;
+    return !wasStalled && !history.hadApiTroubleSince(node, sinceMs);
   }
 
   #hasCandidate({ meta }: VirtualIP): boolean {
-    return [...this.#options.world.processes.values()].some((all) =>
-      all.some(({ state }) => acts(state) && (state.placements.get(meta.name)?.ordered.length ?? 0) > 0),
+    return [...this.#options.simulation.processes.values()].some((processes) =>
+      processes.some(({ state }) => isActing(state) && (state.placements.get(meta.name)?.ordered.length ?? 0) > 0),
     );
   }
 }
@@ -140,9 +146,9 @@ export class Liveness {
 /** Whether the process has acted for its node for at least SETTLED_MS. */
 function isSettled(process: SimProcess): boolean {
   const { ownLease } = process.state;
-  return ownLease.phase === "acting" && process.ago(ownLease.sinceMs) > SETTLED_MS;
+  return ownLease.phase === "acting" && process.msSince(ownLease.sinceMs) > SETTLED_MS;
 }
 
-function acts(state: SimProcess["state"]): boolean {
+function isActing(state: SimProcess["state"]): boolean {
   return state.ownLease.phase === "acting";
 }

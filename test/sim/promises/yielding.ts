@@ -12,27 +12,27 @@ import type { Time } from "../world/timeline.ts";
 const WORKER_MS = 2;
 
 /** Called after a step, with the step's inputs and the state before it. */
-export function expectSilence(
+export function checkWithdrawal(
   process: SimProcess,
-  told: readonly SpeakerInput[],
+  inputs: readonly SpeakerInput[],
   before: SpeakerState,
   time: Time,
-  protest: (what: string) => void,
+  reportViolation: (message: string) => void,
 ): void {
-  for (const vip of told.map((input) => toldBy(input, before))) {
+  for (const vip of inputs.map((input) => recordFromInput(input, before))) {
     if (vip?.holder === undefined || vip.holder.node === process.node) continue;
     const { node, epoch } = vip.holder;
     const { announcing, record } = before.addresses.get(vip.meta.name) ?? {};
     if (announcing === undefined || epoch <= (record?.epoch ?? 0)) continue;
-    const isLoud = (): boolean => answersUnder(vip, process.state.addresses.get(vip.meta.name));
-    const wrong = `withdrawal: ${process.node} announces ${vip.address} after seeing holder ${node} at epoch ${epoch}`;
-    if (isLoud()) protest(wrong);
+    const isStillAnnouncing = (): boolean => announcesDespite(vip, process.state.addresses.get(vip.meta.name));
+    const violation = `withdrawal: ${process.node} announces ${vip.address} after seeing holder ${node} at epoch ${epoch}`;
+    if (isStillAnnouncing()) reportViolation(violation);
     // The previous holder in a hand-over keeps announcing and stops later.
     else if (process.state.addresses.get(vip.meta.name)?.announcing === undefined)
-      time.quietly(WORKER_MS, () => {
+      time.afterQuiet(WORKER_MS, () => {
         const after = process.state.addresses.get(vip.meta.name);
-        if (after?.announcing === undefined && process.worker.answers(vip.address))
-          protest(`${wrong}: its worker still replies`);
+        if (after?.announcing === undefined && process.worker.isAnnouncing(vip.address))
+          reportViolation(`${violation}: its worker still replies`);
       });
   }
 }
@@ -41,18 +41,18 @@ export function expectSilence(
  * The record that an input carries, from any source. The result of a read that was superseded or is no longer awaited
  * does not count.
  */
-function toldBy(input: SpeakerInput, { addresses }: SpeakerState): VirtualIP | undefined {
+function recordFromInput(input: SpeakerInput, { addresses }: SpeakerState): VirtualIP | undefined {
   if (input.type === "virtual-ip") return input.vip;
   if (input.type === "written" && input.result.kind === "ok") return input.result.vip;
   const isAwaited = input.type === "read" && addresses.get(input.name)?.pendingRead?.id === input.id;
   return isAwaited && input.result.kind === "found" ? input.result.vip : undefined;
 }
 
-function answersUnder({ meta, holder }: VirtualIP, one: AddressState | undefined): boolean {
-  if (holder === undefined || one?.announcing === undefined) return false;
-  const { record, handOver: handing, unrecorded: taken } = one;
+function announcesDespite({ meta, holder }: VirtualIP, state: AddressState | undefined): boolean {
+  if (holder === undefined || state?.announcing === undefined) return false;
+  const { record, handOver: handing, unrecorded: taken } = state;
   // The speaker already knows a later record, or a recreated VirtualIP.
-  if (one.uid !== meta.uid || (record?.epoch ?? 0) > holder.epoch) return false;
+  if (state.uid !== meta.uid || (record?.epoch ?? 0) > holder.epoch) return false;
   // The previous holder announces until it sees the new holder announce, for at most a second.
   if (handing?.epoch === holder.epoch && handing.to === holder.node) return false;
   // The speaker may have taken over from exactly this record, because its holder failed or is shutting down.

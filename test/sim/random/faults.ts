@@ -32,13 +32,13 @@ export const FAULTS = [
 ] as const;
 
 /** Longer than the interval between invariant checks, even with hundreds of addresses. */
-const LOOK_AFTER_MS = 1;
+const CHECK_DELAY_MS = 1;
 /** The maximum age of a restored etcd backup. */
 const ROLL_BACK_MS = 30_000;
 
 export type Fault = (typeof FAULTS)[number];
 
-export interface Planned {
+export interface FaultSchedule {
   /** Printed in the report of a failing seed. */
   readonly lines: readonly string[];
   /** The time from now until the last fault ends. */
@@ -48,19 +48,19 @@ export interface Planned {
 }
 
 /** Schedules random faults over the next `forMs`. */
-export function planFaults(cluster: Cluster, forMs: number, count: number): Planned {
+export function planFaults(cluster: Cluster, forMs: number, count: number): FaultSchedule {
   const planned: string[] = [];
   let endsMs = 0;
   let canBeHealed = true;
   for (let index = 0; index < count; index++) {
     const fault = pick(cluster, FAULTS);
     if (fault === "roll-back") canBeHealed = false;
-    const node = pick(cluster, cluster.living);
+    const node = pick(cluster, cluster.activeNodes);
     const atMs = Math.round(cluster.random() * forMs);
-    const lastMs = Math.round(durationMs(cluster));
-    endsMs = Math.max(endsMs, atMs + lastMs);
-    planned.push(`${Math.round(cluster.timeline.now) + atMs} ms: ${fault} of ${node} for ${lastMs} ms`);
-    cluster.timeline.after(atMs, () => begin(cluster, fault, node, lastMs));
+    const lengthMs = Math.round(durationMs(cluster));
+    endsMs = Math.max(endsMs, atMs + lengthMs);
+    planned.push(`${Math.round(cluster.timeline.now) + atMs} ms: ${fault} of ${node} for ${lengthMs} ms`);
+    cluster.timeline.after(atMs, () => injectFault(cluster, fault, node, lengthMs));
   }
   const lines = planned.sort((left, right) => Number.parseInt(left, 10) - Number.parseInt(right, 10));
   return { lines, endsMs, canBeHealed };
@@ -74,55 +74,55 @@ function durationMs(cluster: Cluster): number {
 }
 
 /** Injects a fault and returns the function that clears it. */
-type Breaking = (cluster: Cluster, node: string) => () => void;
+type FaultInjector = (cluster: Cluster, node: string) => () => void;
 
-const BREAKINGS: Readonly<Record<Fault, Breaking>> = {
+const INJECTORS: Readonly<Record<Fault, FaultInjector>> = {
   stalls: stallRepeatedly,
   pause: (cluster, node) => {
     cluster.pause(node);
     return () => cluster.resume(node);
   },
   "dead-port": (cluster, node) => {
-    cluster.wire.mute.add(node);
-    cluster.wire.deaf.add(node);
+    cluster.network.mute.add(node);
+    cluster.network.deaf.add(node);
     return () => {
-      cluster.wire.mute.delete(node);
-      cluster.wire.deaf.delete(node);
+      cluster.network.mute.delete(node);
+      cluster.network.deaf.delete(node);
     };
   },
   mute: (cluster, node) => {
-    cluster.wire.mute.add(node);
-    return () => cluster.wire.mute.delete(node);
+    cluster.network.mute.add(node);
+    return () => cluster.network.mute.delete(node);
   },
   lossy: (cluster) => {
-    cluster.wire.loss = 0.2;
+    cluster.network.loss = 0.2;
     return () => {
-      cluster.wire.loss = 0;
+      cluster.network.loss = 0;
     };
   },
   "stuck-main": (cluster, node) => {
     const stuck = [...(cluster.processes.get(node) ?? [])];
-    for (const process of stuck) process.stick();
+    for (const process of stuck) process.stallMainThread();
     return () => {
       for (const process of stuck) process.thaw();
     };
   },
   deaf: (cluster, node) => {
-    cluster.wire.deaf.add(node);
-    return () => cluster.wire.deaf.delete(node);
+    cluster.network.deaf.add(node);
+    return () => cluster.network.deaf.delete(node);
   },
   "one-way": (cluster, node) => {
     const others = cluster.names.filter((name) => name !== node);
     const path = `${node}>${others.length === 0 ? node : pick(cluster, others)}`;
-    cluster.wire.blocked.add(path);
-    return () => cluster.wire.blocked.delete(path);
+    cluster.network.blocked.add(path);
+    return () => cluster.network.blocked.delete(path);
   },
   disorder: (cluster) => {
-    cluster.wire.duplicates = 0.1;
-    cluster.wire.delayMsMax = 15;
+    cluster.network.duplicates = 0.1;
+    cluster.network.delayMsMax = 15;
     return () => {
-      cluster.wire.duplicates = 0;
-      cluster.wire.delayMsMax = 0;
+      cluster.network.duplicates = 0;
+      cluster.network.delayMsMax = 0;
     };
   },
   "lagging-api": (cluster) => {
@@ -140,12 +140,12 @@ const BREAKINGS: Readonly<Record<Fault, Breaking>> = {
     const target = api.store.revisionAt(timeline.now - cluster.random() * ROLL_BACK_MS);
     const revision = Math.min(target, ...renewed.map((version) => version - 1));
     const breaks = cluster.random() < 0.5;
-    if (breaks) cluster.setApi(false);
+    if (breaks) cluster.setApiUp(false);
     else api.rollBack(revision, false);
     return () => {
       if (!breaks) return;
       api.rollBack(revision, true);
-      cluster.setApi(true);
+      cluster.setApiUp(true);
     };
   },
   "clock-jump": (cluster, node) => {
@@ -165,10 +165,10 @@ const BREAKINGS: Readonly<Record<Fault, Breaking>> = {
   },
   power: (cluster, node) => {
     cluster.kill(node);
-    cluster.wire.off.add(node);
+    cluster.network.off.add(node);
     cluster.unplug(node);
     return () => {
-      cluster.wire.off.delete(node);
+      cluster.network.off.delete(node);
       cluster.plug(node);
       restart(cluster, node);
     };
@@ -188,20 +188,20 @@ const BREAKINGS: Readonly<Record<Fault, Breaking>> = {
     };
   },
   "cut-off": (cluster, node) => {
-    cluster.setReach(node, false);
-    return () => cluster.setReach(node, true);
+    cluster.setApiReachable(node, false);
+    return () => cluster.setApiReachable(node, true);
   },
   "api-down": (cluster) => {
-    cluster.setApi(false);
-    return () => cluster.setApi(true);
+    cluster.setApiUp(false);
+    return () => cluster.setApiUp(true);
   },
   unplug: (cluster, node) => {
     cluster.unplug(node);
     return () => cluster.plug(node);
   },
   partition: (cluster, node) => {
-    cluster.wire.sides.set(node, 1);
-    return () => cluster.wire.sides.delete(node);
+    cluster.network.sides.set(node, 1);
+    return () => cluster.network.sides.delete(node);
   },
   sigterm: (cluster, node) => {
     for (const process of cluster.processes.get(node) ?? []) process.shutDown();
@@ -217,12 +217,12 @@ const BREAKINGS: Readonly<Record<Fault, Breaking>> = {
   },
 };
 
-export function begin(cluster: Cluster, fault: Fault, node: string, lastMs: number): void {
-  const mend = BREAKINGS[fault](cluster, node);
+export function injectFault(cluster: Cluster, fault: Fault, node: string, lengthMs: number): void {
+  const clear = INJECTORS[fault](cluster, node);
   // An empty event to check the invariants. With one speaker left, the next event may be hundreds of milliseconds away,
   // and a gap would be measured only from then.
-  cluster.timeline.after(LOOK_AFTER_MS, () => {});
-  cluster.timeline.after(lastMs, mend);
+  cluster.timeline.after(CHECK_DELAY_MS, () => {});
+  cluster.timeline.after(lengthMs, clear);
 }
 
 function restart(cluster: Cluster, node: string): void {

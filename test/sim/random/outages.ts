@@ -1,8 +1,8 @@
 /** Measures the client outage caused by each fault of the holder, one fault at a time, over many seeds. */
-import { settled } from "../stories/story.ts";
-import { begin, type Fault } from "./faults.ts";
+import { settledCluster } from "../stories/story.ts";
+import { type Fault, injectFault } from "./faults.ts";
 
-export interface Figures {
+export interface Percentiles {
   readonly p50: number;
   readonly p99: number;
   readonly max: number;
@@ -11,33 +11,33 @@ export interface Figures {
 export interface Outages {
   readonly fault: Fault;
   /** For a client with a cached entry: the longest time without a response, in simulated milliseconds. */
-  readonly client: Figures;
+  readonly client: Percentiles;
   /** For a client without a cached entry: the longest time that an address was not announced. */
-  readonly newcomer: Figures;
+  readonly newClient: Percentiles;
   /** The number of seeds in which an address moved. */
   readonly moved: number;
 }
 
 /** Longer than a Lease, but too short for the Node to turn NotReady. */
-const LASTS_MS = 15_000;
+const FAULT_MS = 15_000;
 const AFTER_MS = 15_000;
 
-export function outagesOf(fault: Fault, firstSeed: number, seeds: number): Outages {
+export function measureOutages(fault: Fault, firstSeed: number, seeds: number): Outages {
   const client: number[] = [];
-  const newcomer: number[] = [];
+  const newClient: number[] = [];
   let moved = 0;
   for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
-    const { cluster, holder } = settled({ seed, addresses: 2, addresses6: 1 });
-    begin(cluster, fault, holder, LASTS_MS);
-    cluster.run(LASTS_MS + AFTER_MS);
+    const { cluster, holder } = settledCluster({ seed, addresses: 2, addresses6: 1 });
+    injectFault(cluster, fault, holder, FAULT_MS);
+    cluster.run(FAULT_MS + AFTER_MS);
     client.push(cluster.longestOutageMs);
-    newcomer.push(cluster.invariants.longestGapMs);
+    newClient.push(cluster.invariants.longestGapMs);
     if (cluster.moves.length > 0) moved += 1;
   }
-  return { fault, client: figures(client), newcomer: figures(newcomer), moved };
+  return { fault, client: percentiles(client), newClient: percentiles(newClient), moved };
 }
 
-export function figures(values: readonly number[]): Figures {
+export function percentiles(values: readonly number[]): Percentiles {
   const sorted = [...values].sort((left, right) => left - right);
   // Nearest-rank percentile.
   const at = (part: number): number => Math.round(sorted[Math.max(0, Math.ceil(part * sorted.length) - 1)] ?? 0);
@@ -45,14 +45,14 @@ export function figures(values: readonly number[]): Figures {
 }
 
 /** Formats one row of the outage table. */
-export function outageLine({ fault, client, newcomer, moved }: Outages): string {
-  const columns = [client, newcomer].flatMap(({ p50, p99, max }) =>
+export function formatOutageRow({ fault, client, newClient, moved }: Outages): string {
+  const columns = [client, newClient].flatMap(({ p50, p99, max }) =>
     [p50, p99, max].map((ms) => String(ms).padStart(7)),
   );
   return `${fault.padEnd(18)}${columns.join("")}${String(moved).padStart(7)}`;
 }
 
-export const OUTAGE_HEAD = [
+export const OUTAGE_TABLE_HEADER = [
   "Outage in simulated ms for a 15 s fault of the holder: client with a cached entry (left), new client (right)",
   `${"".padEnd(18)}${["p50", "p99", "max", "p50", "p99", "max", "moved"].map((name) => name.padStart(7)).join("")}`,
 ].join("\n");

@@ -1,12 +1,12 @@
 import { describe, expect, test } from "@jest/globals";
 import { IS_FULL } from "../../scale.ts";
 import { Cluster } from "../world/cluster.ts";
-import { begin, FAULTS, type Fault } from "./faults.ts";
+import { FAULTS, type Fault, injectFault } from "./faults.ts";
 import { converge } from "./random-run.ts";
 
 /** `make test` runs all pairs, on the holder and on another node. `make check` runs each fault alone on the holder. */
-const SECONDS = IS_FULL ? [undefined, ...FAULTS] : [undefined];
-const PLACES = IS_FULL ? (["holder", "other"] as const) : (["holder"] as const);
+const SECOND_FAULTS = IS_FULL ? [undefined, ...FAULTS] : [undefined];
+const TARGETS = IS_FULL ? (["holder", "other"] as const) : (["holder"] as const);
 
 /** A single fault runs both short and long. A pair runs with one of the two durations. */
 function durations(first: Fault, second: Fault | undefined): readonly number[] {
@@ -16,25 +16,27 @@ function durations(first: Fault, second: Fault | undefined): readonly number[] {
 
 describe("the invariants hold for every fault and every pair of faults", () => {
   test.each(FAULTS)("%s first", (fault) => {
-    const wrong: string[] = [];
-    for (const second of SECONDS) {
+    const violations: string[] = [];
+    for (const second of SECOND_FAULTS) {
       for (const lastMs of durations(fault, second)) {
-        for (const where of PLACES) {
+        for (const where of TARGETS) {
           const cluster = new Cluster({ seed: 99, nodes: 3, addresses: 1, addresses6: 1, drift: 0.02 });
           cluster.run(5_000);
           const holder = cluster.holder("10.0.0.100") ?? "";
           const other = cluster.names.find((name) => name !== holder) ?? "";
-          begin(cluster, fault, where === "holder" ? holder : other, lastMs);
+          injectFault(cluster, fault, where === "holder" ? holder : other, lastMs);
           cluster.run(1_500);
-          if (second !== undefined) begin(cluster, second, where === "holder" ? other : holder, lastMs);
+          if (second !== undefined) injectFault(cluster, second, where === "holder" ? other : holder, lastMs);
           cluster.run(lastMs + 2_000);
           cluster.heal();
           converge(cluster);
-          const found = [...cluster.invariants.violations, ...cluster.invariants.converged()];
-          wrong.push(...found.map((what) => `${fault}, ${second ?? "nothing"}, ${lastMs} ms, ${where}: ${what}`));
+          const found = [...cluster.invariants.violations, ...cluster.invariants.convergenceErrors()];
+          violations.push(
+            ...found.map((violation) => `${fault}, ${second ?? "nothing"}, ${lastMs} ms, ${where}: ${violation}`),
+          );
         }
       }
     }
-    expect(wrong.slice(0, 10).join("\n")).toBe("");
+    expect(violations.slice(0, 10).join("\n")).toBe("");
   });
 });

@@ -15,7 +15,7 @@ const STEP_MS = 5_000;
 export interface RunReport {
   readonly seed: number;
   /** Empty if the run passed. */
-  readonly wrong: readonly string[];
+  readonly violations: readonly string[];
   readonly planned: readonly string[];
   readonly events: number;
   readonly moves: number;
@@ -28,7 +28,7 @@ export interface RunReport {
 export type RunOptions = ClusterOptions & {
   readonly faults: number;
   /** The number of nodes switched off permanently before the first fault. Default 0. */
-  readonly gone?: number;
+  readonly retiredNodes?: number;
 };
 
 /**
@@ -37,26 +37,34 @@ export type RunOptions = ClusterOptions & {
 export function randomRun(options: RunOptions): RunReport {
   const cluster = new Cluster({ drift: 0.02, ...options });
   let events = cluster.run(SETTLE_MS);
-  for (const node of cluster.names.slice(cluster.names.length - (options.gone ?? 0))) cluster.retire(node);
+  for (const node of cluster.names.slice(cluster.names.length - (options.retiredNodes ?? 0))) cluster.retire(node);
   const planned = planFaults(cluster, CHAOS_MS, options.faults);
   // Run until shortly after the last fault ends. Runs with an even seed are healed while faults are still active.
   const healsMs = options.seed % 2 === 0 && planned.canBeHealed ? CHAOS_MS : planned.endsMs;
   events += cluster.run(Math.min(healsMs, CHAOS_MS + FAULT_MS_MAX) + AFTER_MS);
   cluster.heal();
   events += converge(cluster);
-  const wrong = [...cluster.invariants.violations, ...cluster.invariants.converged()];
+  const violations = [...cluster.invariants.violations, ...cluster.invariants.convergenceErrors()];
   // A healthy cluster moves nothing. In particular, a node that returned does not reclaim its addresses.
   const moves = cluster.moves.length;
   events += cluster.run(12_000);
-  if (cluster.moves.length !== moves) wrong.push(`${cluster.moves.length - moves} moves after convergence`);
+  if (cluster.moves.length !== moves) violations.push(`${cluster.moves.length - moves} moves after convergence`);
   const digest = cluster.transcript?.digest ?? "";
-  return { seed: options.seed, wrong, planned: planned.lines, events, moves, digest, longest: longestOf(cluster) };
+  return {
+    seed: options.seed,
+    violations,
+    planned: planned.lines,
+    events,
+    moves,
+    digest,
+    longest: longestByBound(cluster),
+  };
 }
 
-function longestOf({ invariants }: Cluster): ReadonlyMap<string, number> {
-  const { doubles, liveness } = invariants;
+function longestByBound({ invariants }: Cluster): ReadonlyMap<string, number> {
+  const { overlaps, liveness } = invariants;
   return new Map([
-    ...[...doubles.longest].map(([name, ms]) => [`overlap, ${name}`, ms] as const),
+    ...[...overlaps.longest].map(([name, ms]) => [`overlap, ${name}`, ms] as const),
     ...[...liveness.longest].map(([name, ms]) => [`recovery, ${name}`, ms] as const),
   ]);
 }
@@ -66,7 +74,7 @@ export function describeRun(run: RunReport): string {
   return [
     `seed ${run.seed}`,
     ...run.planned.map((line) => `  ${line}`),
-    ...run.wrong.map((line) => `  ! ${line}`),
+    ...run.violations.map((line) => `  ! ${line}`),
   ].join("\n");
 }
 
@@ -76,7 +84,7 @@ export function converge(cluster: Cluster): number {
   let good = 0;
   for (let ran = 0; ran < CONVERGE_MS && good < 2; ran += STEP_MS) {
     events += cluster.run(STEP_MS);
-    good = cluster.invariants.converged().length === 0 ? good + 1 : 0;
+    good = cluster.invariants.convergenceErrors().length === 0 ? good + 1 : 0;
   }
   return events;
 }

@@ -3,11 +3,11 @@ import { afterAll, expect, test } from "@jest/globals";
 import { IS_FULL } from "../../scale.ts";
 import { describeRun, randomRun } from "./random-run.ts";
 
-const alone = process.env["BERTH_SIM_SEED"];
+const singleSeed = process.env["BERTH_SIM_SEED"];
 /** `make test` runs 36 times the `count` of each case, `make check` a quarter of it. */
-const TIMES = IS_FULL ? 36 : 1 / 4;
+const SEED_FACTOR = IS_FULL ? 36 : 1 / 4;
 
-export interface World {
+export interface RandomFaultCase {
   readonly name: string;
   readonly first: number;
   readonly count: number;
@@ -24,21 +24,21 @@ export interface World {
  * - C1: of two nodes, the holder is paused during an API outage and the new holder's main thread then hangs for a
  *   minute. A client with an open connection keeps the hung node's MAC for longer than C1 allows.
  */
-export function testRandomFaults(worlds: readonly World[]): void {
+export function testRandomFaults(cases: readonly RandomFaultCase[]): void {
   let runs = 0;
   let spentMs = 0;
   const longest = new Map<string, { readonly ms: number; readonly seed: number }>();
-  test.each(worlds)("$name", ({ first, count, options }) => {
+  test.each(cases)("$name", ({ first, count, options }) => {
     const seeds =
-      alone === undefined
-        ? Array.from({ length: Math.ceil(count * TIMES) }, (_, index) => first + index)
-        : [Number(alone)];
+      singleSeed === undefined
+        ? Array.from({ length: Math.ceil(count * SEED_FACTOR) }, (_, index) => first + index)
+        : [Number(singleSeed)];
     const startedMs = performance.now();
-    const all = seeds.map((seed) => randomRun({ seed, ...options }));
-    for (const { seed, longest: ofRun } of all) {
+    const reports = seeds.map((seed) => randomRun({ seed, ...options }));
+    for (const { seed, longest: ofRun } of reports) {
       for (const [what, ms] of ofRun) if (ms > (longest.get(what)?.ms ?? -1)) longest.set(what, { ms, seed });
     }
-    const bad = all.filter(({ wrong }) => wrong.length > 0);
+    const bad = reports.filter(({ violations }) => violations.length > 0);
     spentMs += performance.now() - startedMs;
     runs += seeds.length;
     expect(bad.slice(0, 3).map(describeRun).join("\n\n")).toBe("");

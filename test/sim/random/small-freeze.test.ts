@@ -8,15 +8,15 @@ import { LENGTH_MAX, runSequence, SEQUENCES_MIN, STEPS, sequences } from "./smal
 describe("the invariants hold for every short fault sequence", () => {
   const firsts = STEPS.filter(({ fault }) => fault === "freeze" || fault === "api-down");
   test.each(firsts)("$fault of $node first", (first) => {
-    const wrong: string[] = [];
+    const violations: string[] = [];
     let count = 0;
     for (let length = 1; length <= LENGTH_MAX; length++) {
       for (const steps of sequences(first, length)) {
         count++;
-        wrong.push(...runSequence(steps));
+        violations.push(...runSequence(steps));
       }
     }
-    expect(wrong.slice(0, 5).join("\n")).toBe("");
+    expect(violations.slice(0, 5).join("\n")).toBe("");
     expect(count).toBeGreaterThan(SEQUENCES_MIN);
   });
 });

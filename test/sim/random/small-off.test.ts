@@ -11,10 +11,10 @@ const LENGTH_MAX = IS_FULL ? 3 : 1;
 
 describe.each(STEPS)("two of five nodes are off, first step: $fault $node", (first) => {
   test(`the invariants hold for every sequence of up to ${LENGTH_MAX} steps`, () => {
-    const wrong: string[] = [];
+    const violations: string[] = [];
     for (let length = 1; length <= LENGTH_MAX; length++) {
-      for (const steps of sequences(first, length)) wrong.push(...runSequence(steps, 2));
+      for (const steps of sequences(first, length)) violations.push(...runSequence(steps, 2));
     }
-    expect(wrong).toEqual([]);
+    expect(violations).toEqual([]);
   });
 });

@@ -4,7 +4,7 @@
  */
 import { IS_FULL } from "../../scale.ts";
 import { Cluster } from "../world/cluster.ts";
-import { begin } from "./faults.ts";
+import { injectFault } from "./faults.ts";
 import { converge } from "./random-run.ts";
 
 /** Longer than any run, so that only `heal` ends a fault. */
@@ -41,36 +41,40 @@ export function* sequences(first: Step, length: number): Generator<readonly Step
     return;
   }
   for (const head of sequences(first, length - 1)) {
-    for (const step of STEPS) if (!isIdle(head, step)) yield [...head, step];
+    for (const step of STEPS) if (!isRedundant(head, step)) yield [...head, step];
   }
 }
 
 /** Healing a healthy cluster or repeating an active fault changes nothing, so a shorter sequence already covers it. */
-function isIdle(head: readonly Step[], step: Step): boolean {
-  const healedAt = head.findLastIndex((one) => one.fault === "heal");
-  const open = head.slice(healedAt + 1);
-  if (step.fault === "heal") return open.length === 0;
-  const isDead = open.some((one) => one.fault === "crash" && one.node === step.node);
+function isRedundant(head: readonly Step[], step: Step): boolean {
+  const healedAt = head.findLastIndex((earlier) => earlier.fault === "heal");
+  const activeFaults = head.slice(healedAt + 1);
+  if (step.fault === "heal") return activeFaults.length === 0;
+  const isDead = activeFaults.some((earlier) => earlier.fault === "crash" && earlier.node === step.node);
   if (isDead && (step.fault === "crash" || step.fault === "freeze")) return true;
-  return open.some((one) => one.fault === step.fault && one.node === step.node);
+  return activeFaults.some((earlier) => earlier.fault === step.fault && earlier.node === step.node);
 }
 
 /**
  * Runs the sequence, heals the cluster and returns the violations. `retiredNodes` adds nodes that are permanently off
  * and whose Leases have expired.
  */
-export function runSequence(steps: readonly Step[], gone = 0): readonly string[] {
-  const cluster = new Cluster({ seed: 99, nodes: 3 + gone, addresses: 2, hosts: false });
+export function runSequence(steps: readonly Step[], retiredNodes = 0): readonly string[] {
+  const cluster = new Cluster({ seed: 99, nodes: 3 + retiredNodes, addresses: 2, hosts: false });
   cluster.run(4_500);
   for (const node of cluster.names.slice(3)) cluster.retire(node);
-  if (gone > 0) cluster.run(15_000);
+  if (retiredNodes > 0) cluster.run(15_000);
   for (const { fault, node } of steps) {
     if (fault === "heal") cluster.heal();
-    else begin(cluster, fault, node, FOR_EVER_MS);
+    else injectFault(cluster, fault, node, FOR_EVER_MS);
     cluster.run(SPACING_MS);
   }
   cluster.heal();
   converge(cluster);
-  const told = steps.map((one) => `${one.fault}${one.node === "" ? "" : ` ${one.node}`}`).join(", ");
-  return [...cluster.invariants.violations, ...cluster.invariants.converged()].map((what) => `${told}: ${what}`);
+  const description = steps
+    .map((earlier) => `${earlier.fault}${earlier.node === "" ? "" : ` ${earlier.node}`}`)
+    .join(", ");
+  return [...cluster.invariants.violations, ...cluster.invariants.convergenceErrors()].map(
+    (violation) => `${description}: ${violation}`,
+  );
 }

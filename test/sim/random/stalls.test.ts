@@ -1,6 +1,6 @@
 import { expect, jest, test } from "@jest/globals";
 import { IS_FULL } from "../../scale.ts";
-import { ADDRESS, settled, unsound } from "../stories/story.ts";
+import { ADDRESS, allViolations, settledCluster } from "../stories/story.ts";
 import { STALLED_FAILOVER_MAX_MS, stalledFailoverMs, stallRepeatedly } from "./stalls.ts";
 
 const SEEDS = Array.from({ length: IS_FULL ? 100 : 10 }, (_, index) => index + 1);
@@ -10,42 +10,42 @@ test("stalling speakers replace a dead holder without the API server", () => {
 });
 
 test("a stall does not cancel the announcements that are still queued", () => {
-  const { cluster, holder, others } = settled({ nodes: 2, addresses: 100 });
-  const [taker] = cluster.processes.get(others[0] ?? "") ?? [];
+  const { cluster, holder, others } = settledCluster({ nodes: 2, addresses: 100 });
+  const [newHolder] = cluster.processes.get(others[0] ?? "") ?? [];
   cluster.retire(holder);
   for (let ms = 0; ms < 1_000 && cluster.moves.length === 0; ms++) cluster.run(1);
   cluster.run(5);
-  taker?.freeze();
+  newHolder?.freeze();
   cluster.run(200);
-  taker?.thaw();
+  newHolder?.thaw();
   cluster.run(2_000);
   expect(cluster.longestOutageMs).toBeLessThan(1_000);
 });
 
 test("stalls alone move no address", () => {
-  const { cluster } = settled({ addresses: 4, addresses6: 2 });
+  const { cluster } = settledCluster({ addresses: 4, addresses6: 2 });
   for (const node of cluster.names) stallRepeatedly(cluster, node);
   cluster.run(IS_FULL ? 600_000 : 30_000);
   cluster.heal();
   expect(cluster.moves).toEqual([]);
-  expect(unsound(cluster)).toEqual([]);
+  expect(allViolations(cluster)).toEqual([]);
 });
 
 test("an address that gets replies again within the grace period stays with its holder", () => {
-  const { cluster, holder, others } = settled({ nodes: 2, addresses: 80, hosts: false });
+  const { cluster, holder, others } = settledCluster({ nodes: 2, addresses: 80, hosts: false });
   const [watcher] = cluster.processes.get(others[0] ?? "") ?? [];
-  cluster.wire.unanswered.add(`${holder} ${ADDRESS}`);
+  cluster.network.unanswered.add(`${holder} ${ADDRESS}`);
   for (let ms = 0; ms < 10_000 && watcher?.state.verdicts.size === 0; ms += 50) cluster.run(50);
   expect(watcher?.state.verdicts.size).toBe(1);
-  cluster.wire.unanswered.clear();
+  cluster.network.unanswered.clear();
   cluster.run(5_000);
   expect(cluster.moves).toEqual([]);
 });
 
 test("without the API server, a new holder that replies is not probed, so a stall cannot cost it the address", () => {
-  const { cluster, holder } = settled();
-  const probe = jest.spyOn(cluster.wire, "probe");
-  cluster.setApi(false);
+  const { cluster, holder } = settledCluster();
+  const probe = jest.spyOn(cluster.network, "probe");
+  cluster.setApiUp(false);
   cluster.retire(holder);
   cluster.run(30_000);
   expect(cluster.moves).toHaveLength(1);

@@ -35,7 +35,7 @@ export function stalledFailoverMs(seed: number): number {
   for (const node of cluster.names) stallRepeatedly(cluster, node);
   cluster.run(3_000);
   cluster.resetOutages();
-  cluster.setApi(false);
+  cluster.setApiUp(false);
   cluster.unplug("n3");
   cluster.run(60_000);
   return cluster.longestOutageMs;

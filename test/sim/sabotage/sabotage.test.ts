@@ -7,19 +7,26 @@ import { TIMES } from "../../../speaker/times.ts";
 import { longTest } from "../../long-test.ts";
 import { IS_FULL } from "../../scale.ts";
 import { randomRun } from "../random/random-run.ts";
-import { HONEST, type Sabotage } from "./sabotage.ts";
-import { BROKEN_BOUNDS } from "./stories/bounds.ts";
-import { BROKEN_MOVES } from "./table/moves.ts";
-import { BROKEN_RECORDS } from "./table/records.ts";
-import { BROKEN_RETRIES } from "./table/retries.ts";
-import { BROKEN } from "./table/table.ts";
-import { BROKEN_WIRE } from "./table/wire.ts";
+import { type Mutation, NO_MUTATION } from "./sabotage.ts";
+import { BOUND_MUTATIONS } from "./stories/bounds.ts";
+import { MOVE_MUTATIONS } from "./table/moves.ts";
+import { RECORD_MUTATIONS } from "./table/records.ts";
+import { RETRY_MUTATIONS } from "./table/retries.ts";
+import { CORE_MUTATIONS } from "./table/table.ts";
+import { NETWORK_MUTATIONS } from "./table/wire.ts";
 
-const EVERY = [...BROKEN, ...BROKEN_RECORDS, ...BROKEN_WIRE, ...BROKEN_MOVES, ...BROKEN_BOUNDS, ...BROKEN_RETRIES];
-const ALL = IS_FULL ? EVERY : EVERY.filter((_, index) => index % 12 === 10);
+const ALL_CASES = [
+  ...CORE_MUTATIONS,
+  ...RECORD_MUTATIONS,
+  ...NETWORK_MUTATIONS,
+  ...MOVE_MUTATIONS,
+  ...BOUND_MUTATIONS,
+  ...RETRY_MUTATIONS,
+];
+const SELECTED_CASES = IS_FULL ? ALL_CASES : ALL_CASES.filter((_, index) => index % 12 === 10);
 
 /** Temporarily overrides the speaker's timing constants. */
-function withTimes<T>(times: Sabotage["times"], run: () => T): T {
+function withTimes<T>(times: Mutation["times"], run: () => T): T {
   const before = { ...TIMES };
   Object.assign(TIMES, times);
   try {
@@ -30,7 +37,7 @@ function withTimes<T>(times: Sabotage["times"], run: () => T): T {
 }
 
 /** Withdraws every address while the API server is down, by emptying the worker's table after each step. */
-const silentWithoutApi: Sabotage = {
+const withdrawsWithoutApi: Mutation = {
   effects: (effects, { apiUp, generation }) => {
     const entries = { type: "table", generation, entries: [] } as const;
     return apiUp ? effects : [...effects, { type: "worker", message: entries }];
@@ -38,27 +45,26 @@ const silentWithoutApi: Sabotage = {
 };
 
 describe("each scenario passes without a mutation", () => {
-  test.each([...new Set(ALL.map(({ story }) => story))].map((story) => [story.name, story] as const))(
-    "%s",
-    (_, story) => {
-      expect(story(HONEST)).toEqual([]);
-    },
-  );
+  test.each(
+    [...new Set(SELECTED_CASES.map(({ scenario }) => scenario))].map((scenario) => [scenario.name, scenario] as const),
+  )("%s", (_, scenario) => {
+    expect(scenario(NO_MUTATION)).toEqual([]);
+  });
 });
 
 describe("breaking a rule is detected", () => {
-  test.each(ALL)("$rule", ({ sabotage, story }) => {
-    expect(withTimes(sabotage.times, () => story(sabotage))).not.toEqual([]);
+  test.each(SELECTED_CASES)("$rule", ({ mutation, scenario }) => {
+    expect(withTimes(mutation.times, () => scenario(mutation))).not.toEqual([]);
   });
 
   /** These need no dedicated scenario, because random faults expose them. */
   longTest.each([
-    ["never withdraws", 10, { neverYields: true }],
-    ["ignores announcements", 60, { deaf: true }],
-    ["withdraws without the API server", 10, silentWithoutApi],
-  ] as const)("%s: detected by random faults within %i seeds", (_, seeds, sabotage) => {
+    ["never withdraws", 10, { neverWithdraws: true }],
+    ["ignores announcements", 60, { ignoresAnnouncements: true }],
+    ["withdraws without the API server", 10, withdrawsWithoutApi],
+  ] as const)("%s: detected by random faults within %i seeds", (_, seeds, mutation) => {
     const found = Array.from({ length: seeds }, (_unused, index) => 50_001 + index).some(
-      (seed) => randomRun({ seed, nodes: 3, addresses: 2, faults: 8, sabotage }).wrong.length > 0,
+      (seed) => randomRun({ seed, nodes: 3, addresses: 2, faults: 8, mutation }).violations.length > 0,
     );
     expect(found).toBe(true);
   });

@@ -9,33 +9,33 @@ import type { SpeakerEffect, SpeakerInput, SpeakerState } from "../../../speaker
 import type { TIMES } from "../../../speaker/times.ts";
 import { type FenceInput, type FenceState, type FenceStep, stepFence } from "../../../speaker/worker/fence.ts";
 
-export interface Sabotage {
+export interface Mutation {
   /** The API server accepts writes that it should reject. */
   readonly ignoresEpoch?: boolean;
   /** The record of a hand-over omits the previous holder. */
-  readonly forgetsFrom?: boolean;
+  readonly omitsFrom?: boolean;
   /** A Lease never shows that its node is shutting down. */
-  readonly forgetsLeaving?: boolean;
+  readonly omitsLeaving?: boolean;
   /** A new process does not register in the Lease as the next instance. */
-  readonly forgetsNext?: boolean;
+  readonly omitsNextInstance?: boolean;
   /** A renewal that times out closes no connections, and one that reveals an etcd restore triggers no relist. */
-  readonly ignoresPulse?: boolean;
+  readonly ignoresRenewalOutcome?: boolean;
   /** The worker keeps replying for addresses that were removed from its table. */
-  readonly neverYields?: boolean;
+  readonly neverWithdraws?: boolean;
   /** The worker waits for the main thread to withdraw an address, even if that thread is stalled. */
   readonly waitsForMain?: boolean;
   /** Announcements from other nodes are dropped. */
-  readonly deaf?: boolean;
+  readonly ignoresAnnouncements?: boolean;
   /** Requests queued while the worker was stopped get a reply when it resumes. */
-  readonly answersBacklog?: boolean;
+  readonly repliesToBacklog?: boolean;
   /** Announcements are not rate-limited. */
   readonly unpaced?: boolean;
   /** Announcements continue for addresses that were lost. */
   readonly keepsRounds?: boolean;
   /** Alters the input and state of the worker's fence. */
-  readonly fence?: (told: FenceTold, now: number) => FenceTold;
+  readonly fence?: (original: FenceArguments, now: number) => FenceArguments;
   /** After a short stop, the detector evaluates timeouts before reading queued frames, and ignores late replies. */
-  readonly judgesUnread?: boolean;
+  readonly evaluatesBeforeReading?: boolean;
   /** Alters an input of the main thread. Returning undefined drops it. */
   readonly input?: (input: SpeakerInput, state: SpeakerState, now: number) => SpeakerInput | undefined;
   /** Alters the main thread's state before a step. */
@@ -47,30 +47,30 @@ export interface Sabotage {
   readonly plan?: (plan: WatchPlan) => WatchPlan;
   readonly detector?: (state: DetectorState) => DetectorState;
   /** Alters an input of the failure detector. */
-  readonly watching?: (input: DetectorInput, state: DetectorState) => DetectorInput;
+  readonly detectorInput?: (input: DetectorInput, state: DetectorState) => DetectorInput;
   readonly verdict?: (verdict: Verdict) => Verdict;
 }
 
-export interface FenceTold {
+export interface FenceArguments {
   readonly input: FenceInput;
   readonly state: FenceState;
 }
 
-export const HONEST: Sabotage = {};
+export const NO_MUTATION: Mutation = {};
 
 /** Steps the real fence with the mutated input and state. */
-export function stepBent({ fence }: Sabotage, state: FenceState, input: FenceInput, now: number): FenceStep {
-  const told = fence?.({ input, state }, now) ?? { input, state };
-  return stepFence(told.state, told.input, now);
+export function stepMutatedFence({ fence }: Mutation, state: FenceState, input: FenceInput, now: number): FenceStep {
+  const mutated = fence?.({ input, state }, now) ?? { input, state };
+  return stepFence(mutated.state, mutated.input, now);
 }
 
 /** Returns the main thread's inputs after mutation. */
-export function bentInputs(
-  { input: bend }: Sabotage,
-  told: readonly SpeakerInput[],
+export function mutateInputs(
+  { input: mutate }: Mutation,
+  inputs: readonly SpeakerInput[],
   before: SpeakerState,
   now: number,
 ): readonly SpeakerInput[] {
-  if (bend === undefined) return told;
-  return told.map((input) => bend(input, before, now)).filter((input) => input !== undefined);
+  if (mutate === undefined) return inputs;
+  return inputs.map((input) => mutate(input, before, now)).filter((input) => input !== undefined);
 }

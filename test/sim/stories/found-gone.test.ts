@@ -4,61 +4,61 @@
  */
 import { describe, expect, test } from "@jest/globals";
 import { IS_FULL } from "../../scale.ts";
-import { begin } from "../random/faults.ts";
-import type { Sabotage } from "../sabotage/sabotage.ts";
+import { injectFault } from "../random/faults.ts";
+import type { Mutation } from "../sabotage/sabotage.ts";
 import type { Cluster } from "../world/cluster.ts";
-import { ADDRESS, FOR_LONG_MS, settled, unsound } from "./story.ts";
+import { ADDRESS, allViolations, FOR_LONG_MS, settledCluster } from "./story.ts";
 
 /** Injects a fault into the holder and returns the function that clears it. */
-type Happening = (cluster: Cluster, node: string) => () => void;
+type FaultInjector = (cluster: Cluster, node: string) => () => void;
 
-const CABLE: Happening = (cluster, node) => {
+const CABLE: FaultInjector = (cluster, node) => {
   cluster.unplug(node);
   return () => cluster.plug(node);
 };
-const SPLIT: Happening = (cluster, node) => {
-  cluster.wire.sides.set(node, 1);
-  return () => cluster.wire.sides.delete(node);
+const SPLIT: FaultInjector = (cluster, node) => {
+  cluster.network.sides.set(node, 1);
+  return () => cluster.network.sides.delete(node);
 };
-const PAUSE: Happening = (cluster, node) => {
+const PAUSE: FaultInjector = (cluster, node) => {
   cluster.pause(node);
   return () => cluster.resume(node);
 };
 
 /** The API server is reached over the same network, so the node sees the new record only when it is reconnected. */
-function withApi(happens: Happening): Happening {
+function withApi(inject: FaultInjector): FaultInjector {
   return (cluster, node) => {
-    cluster.setReach(node, false);
-    const mend = happens(cluster, node);
+    cluster.setApiReachable(node, false);
+    const clear = inject(cluster, node);
     return () => {
-      mend();
-      cluster.timeline.after(500, () => cluster.setReach(node, true));
+      clear();
+      cluster.timeline.after(500, () => cluster.setApiReachable(node, true));
     };
   };
 }
 
 /** The baseline, meant to disable broken path tracking. */
-const WITHOUT: Sabotage = { state: (state) => ({ ...state, apart: new Map() }) };
+const BASELINE: Mutation = { state: (state) => ({ ...state, apart: new Map() }) };
 
 interface Options {
   readonly seed: number;
   readonly nodes: number;
-  readonly sabotage?: Sabotage;
+  readonly mutation?: Mutation;
 }
 
 /** Returns the gap when the new holder dies `afterMs` after the fault is cleared. */
-function gapOf(happens: Happening, options: Options, afterMs: number): number {
-  const { cluster, holder } = settled({ ...options, addresses: 3 });
-  const mend = happens(cluster, holder);
+function measureGap(inject: FaultInjector, options: Options, afterMs: number): number {
+  const { cluster, holder } = settledCluster({ ...options, addresses: 3 });
+  const clear = inject(cluster, holder);
   cluster.run(3_000);
-  mend();
+  clear();
   cluster.run(afterMs);
-  const taker = cluster.holder(ADDRESS) ?? "";
-  expect(taker).not.toBe(holder);
+  const newHolder = cluster.holder(ADDRESS) ?? "";
+  expect(newHolder).not.toBe(holder);
   cluster.invariants.resetGaps();
-  begin(cluster, "power", taker, FOR_LONG_MS);
+  injectFault(cluster, "power", newHolder, FOR_LONG_MS);
   cluster.run(20_000);
-  expect(unsound(cluster)).toEqual([]);
+  expect(allViolations(cluster)).toEqual([]);
   return cluster.invariants.longestGapMs;
 }
 
@@ -72,14 +72,14 @@ describe.each([
   ["partitioned and healed", SPLIT],
   ["partitioned and healed, losing API access too", withApi(SPLIT)],
   ["paused and resumed", PAUSE],
-])("%s, then the new holder dies", (_, happens) => {
+])("%s, then the new holder dies", (_, inject) => {
   test.each(EVERY)("failover is as fast as the baseline (seed %i, %i nodes)", (seed, nodes) => {
-    const gapMs = gapOf(happens, { seed, nodes }, 4_000);
-    expect(gapMs).toBeLessThan(gapOf(happens, { seed, nodes, sabotage: WITHOUT }, 4_000) + 50);
+    const gapMs = measureGap(inject, { seed, nodes }, 4_000);
+    expect(gapMs).toBeLessThan(measureGap(inject, { seed, nodes, mutation: BASELINE }, 4_000) + 50);
   });
 
   test.each(SEEDS)("failover is just as fast with two nodes and a gateway (seed %i)", (seed) => {
-    const gapMs = gapOf(happens, { seed, nodes: 2 }, 4_000);
-    expect(gapMs).toBeLessThan(gapOf(happens, { seed, nodes: 2, sabotage: WITHOUT }, 4_000) + 50);
+    const gapMs = measureGap(inject, { seed, nodes: 2 }, 4_000);
+    expect(gapMs).toBeLessThan(measureGap(inject, { seed, nodes: 2, mutation: BASELINE }, 4_000) + 50);
   });
 });

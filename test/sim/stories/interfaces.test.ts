@@ -2,7 +2,7 @@
 import { describe, expect, test } from "@jest/globals";
 import type { Cluster } from "../world/cluster.ts";
 import { segmentOf } from "../world/objects.ts";
-import { settled, unsound } from "./story.ts";
+import { allViolations, settledCluster } from "./story.ts";
 import { breakPort, heldOn, twoSegments } from "./two-segments.ts";
 
 function holders(cluster: Cluster, addresses: readonly string[]): readonly (string | undefined)[] {
@@ -15,11 +15,11 @@ describe("nodes with two interfaces", () => {
     ["its port is dead but has a carrier", "port", 500],
     ["its port is dead and the API server is slow", "slow", 500],
   ] as const)("only the addresses of a failed interface move: %s", (_, how, gapMsMax) => {
-    const { cluster, node, wire } = twoSegments({});
+    const { cluster, node, network } = twoSegments({});
     const [here, beside] = [heldOn(cluster, node, 0), heldOn(cluster, node, 1)];
     if (how === "slow") cluster.api.slowMs = 2_000;
-    if (how === "cable") cluster.unplug(node, wire);
-    else breakPort(wire, node);
+    if (how === "cable") cluster.unplug(node, network);
+    else breakPort(network, node);
     cluster.run(15_000);
     expect([here, beside].map((addresses) => addresses.length > 0)).toEqual([true, true]);
     expect(holders(cluster, beside)).not.toContain(node);
@@ -30,35 +30,35 @@ describe("nodes with two interfaces", () => {
     expect(cluster.moves.filter(({ name }) => segmentOf(name) === 0)).toEqual([]);
     cluster.heal();
     cluster.run(15_000);
-    expect(unsound(cluster)).toEqual([]);
+    expect(allViolations(cluster)).toEqual([]);
     expect(holders(cluster, here)).toEqual(here.map(() => node));
   });
 
   test("a node that is isolated on one interface takes over nothing there, although the other interface works", () => {
-    const { cluster, node, wire } = twoSegments({});
+    const { cluster, node, network } = twoSegments({});
     const other = cluster.names.find((name) => name !== node) ?? "";
     const before = [...cluster.api.vips.keys()].filter((address) => cluster.holder(address) !== other);
     const were = holders(cluster, before);
-    breakPort(wire, other);
+    breakPort(network, other);
     cluster.run(15_000);
     expect(holders(cluster, before)).toEqual(were);
     expect(before.map((address) => cluster.invariants.gapMsOf(address))).toEqual(before.map(() => 0));
     cluster.heal();
     cluster.run(15_000);
-    expect(unsound(cluster)).toEqual([]);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("a dead node is detected on each segment separately", () => {
     const { cluster, node } = twoSegments({});
     cluster.kill(node);
-    cluster.wire.off.add(node);
+    cluster.network.off.add(node);
     cluster.run(5_000);
     expect([...heldOn(cluster, node, 0), ...heldOn(cluster, node, 1)]).toEqual([]);
     expect(cluster.invariants.longestGapMs).toBeLessThan(500);
-    expect(unsound(cluster)).toEqual([]);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("a cluster with one segment has no second interface", () => {
-    expect([...settled().cluster.wires.keys()]).toEqual(["eth0"]);
+    expect([...settledCluster().cluster.networks.keys()]).toEqual(["eth0"]);
   });
 });

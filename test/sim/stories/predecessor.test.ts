@@ -3,14 +3,14 @@
  * only briefly.
  */
 import { expect, test } from "@jest/globals";
-import { begin } from "../random/faults.ts";
+import { injectFault } from "../random/faults.ts";
 import { nodeObject } from "../world/objects.ts";
-import { ADDRESS, settled, unsound } from "./story.ts";
+import { ADDRESS, allViolations, settledCluster } from "./story.ts";
 
 test.each([1, 2, 3, 4, 5])(
   "without the API server, a holder withdraws when the node that handed over to it long ago takes over (seed %i)",
   (seed) => {
-    const { cluster, holder: from } = settled({ seed });
+    const { cluster, holder: from } = settledCluster({ seed });
     cluster.api.putNode(from, nodeObject({ outOfService: true }));
     cluster.run(2_000);
     cluster.api.putNode(from, nodeObject());
@@ -19,16 +19,16 @@ test.each([1, 2, 3, 4, 5])(
     expect(record).toMatchObject({ from });
     cluster.moves.length = 0;
     cluster.resetOutages();
-    begin(cluster, "api-down", from, 10_000);
+    injectFault(cluster, "api-down", from, 10_000);
     cluster.run(1_000);
-    begin(cluster, "mute", record?.node ?? "", 1_500);
+    injectFault(cluster, "mute", record?.node ?? "", 1_500);
     cluster.run(8_000);
     expect(cluster.moves).toMatchObject([{ node: from, reason: "holder-unreachable" }]);
-    expect(cluster.invariants.answering(ADDRESS)).toHaveLength(1);
+    expect(cluster.invariants.announcingNodes(ADDRESS)).toHaveLength(1);
     // Two reads that time out.
-    expect(cluster.invariants.longestMs).toBeLessThanOrEqual(400);
+    expect(cluster.invariants.longestOverlapMs).toBeLessThanOrEqual(400);
     cluster.run(10_000);
-    expect(unsound(cluster)).toEqual([]);
+    expect(allViolations(cluster)).toEqual([]);
   },
 );
 
@@ -36,7 +36,7 @@ test.each([
   ["has crashed: the address is handed to another node", true, ["hand-over-shutdown"]],
   ["still waits: nothing moves", false, []],
 ])("SIGTERM long after a new process queued, which %s", (_, hasCrashed, reasons) => {
-  const { cluster, holder } = settled();
+  const { cluster, holder } = settledCluster();
   const [old] = cluster.processes.get(holder) ?? [];
   const next = cluster.start(holder);
   cluster.run(2_000);

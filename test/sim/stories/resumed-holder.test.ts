@@ -1,8 +1,8 @@
 /** A paused holder resumes during an API outage, after the node that replaced it has shut down. */
 import { expect, test } from "@jest/globals";
-import { begin, type Fault } from "../random/faults.ts";
+import { type Fault, injectFault } from "../random/faults.ts";
 import { Cluster } from "../world/cluster.ts";
-import { cachedNodes, unsound } from "./story.ts";
+import { allViolations, cachedNodes } from "./story.ts";
 
 /**
  * The faults that `make sim` once drew for seed 62, written out because any change to the simulation changes what a
@@ -23,10 +23,10 @@ const FAULTS: readonly (readonly [atMs: number, fault: Fault, node: string, dura
 test.each([2, 4, 7, 12])("clients return to the resumed holder before the API server is back (seed %i)", (seed) => {
   const cluster = new Cluster({ seed, nodes: 3, addresses: 2, addresses6: 1, drift: 0.02 });
   for (const [atMs, fault, node, durationMs] of FAULTS)
-    cluster.timeline.after(atMs, () => begin(cluster, fault, node, durationMs));
+    cluster.timeline.after(atMs, () => injectFault(cluster, fault, node, durationMs));
   cluster.run(65_000);
   for (const address of cluster.api.vips.keys())
-    expect(cachedNodes(cluster, address)).toEqual(cluster.invariants.answering(address));
+    expect(cachedNodes(cluster, address)).toEqual(cluster.invariants.announcingNodes(address));
   cluster.run(40_000);
-  expect(unsound(cluster)).toEqual([]);
+  expect(allViolations(cluster)).toEqual([]);
 });

@@ -1,20 +1,20 @@
 /** The basic failure sequences that the protocol rules exist for, each with its required outcome. */
 import { describe, expect, test } from "@jest/globals";
-import { begin } from "../random/faults.ts";
+import { injectFault } from "../random/faults.ts";
 import { Cluster } from "../world/cluster.ts";
 import { endpointsOn, link, nodeObject, SERVICE } from "../world/objects.ts";
 
 const ADDRESS = "10.0.0.100";
 
-interface Story {
+interface Scenario {
   readonly cluster: Cluster;
   readonly holder: string;
   readonly others: readonly string[];
 }
 
-function settled(
+function settledCluster(
   options: { readonly addresses?: number; readonly nodes?: number; readonly seed?: number } = {},
-): Story {
+): Scenario {
   const cluster = new Cluster({
     seed: options.seed ?? 7,
     nodes: options.nodes ?? 3,
@@ -26,9 +26,9 @@ function settled(
   return { cluster, holder, others: cluster.names.filter((name) => name !== holder) };
 }
 
-function expectSound(cluster: Cluster): void {
+function expectNoViolations(cluster: Cluster): void {
   expect(cluster.invariants.violations).toEqual([]);
-  expect(cluster.invariants.converged()).toEqual([]);
+  expect(cluster.invariants.convergenceErrors()).toEqual([]);
 }
 
 function setProxy(cluster: Cluster, node: string, ready: boolean): void {
@@ -37,44 +37,44 @@ function setProxy(cluster: Cluster, node: string, ready: boolean): void {
 
 describe("basic scenarios", () => {
   test("new addresses are spread over the nodes and announced by their recorded holders", () => {
-    const { cluster } = settled({ addresses: 30 });
-    expectSound(cluster);
+    const { cluster } = settledCluster({ addresses: 30 });
+    expectNoViolations(cluster);
     expect(new Set([...cluster.api.vips.values()].map((vip) => vip.holder?.node)).size).toBe(3);
     expect(cluster.moves.every((move) => move.reason === "first-holder")).toBe(true);
   });
 
   test("a holder whose speaker died is replaced by failure detection", () => {
-    const { cluster, holder } = settled();
+    const { cluster, holder } = settledCluster();
     cluster.kill(holder);
     cluster.run(20_000);
-    expect(cluster.invariants.answering(ADDRESS)).toHaveLength(1);
+    expect(cluster.invariants.announcingNodes(ADDRESS)).toHaveLength(1);
     expect(cluster.holder(ADDRESS)).not.toBe(holder);
     expect(cluster.moves.at(-1)?.reason).toBe("holder-speaker-silent");
   });
 
   test("a node that returns does not reclaim its addresses", () => {
-    const { cluster, holder } = settled();
+    const { cluster, holder } = settledCluster();
     cluster.kill(holder);
     cluster.run(20_000);
     const taker = cluster.holder(ADDRESS);
     cluster.start(holder);
     cluster.run(60_000);
     expect(cluster.holder(ADDRESS)).toBe(taker);
-    expectSound(cluster);
+    expectNoViolations(cluster);
   });
 
   test("nothing moves during a two-minute API outage", () => {
-    const { cluster, holder } = settled({ addresses: 5 });
+    const { cluster, holder } = settledCluster({ addresses: 5 });
     const moves = cluster.moves.length;
-    begin(cluster, "api-down", holder, 120_000);
+    injectFault(cluster, "api-down", holder, 120_000);
     cluster.run(180_000);
     expect(cluster.moves).toHaveLength(moves);
     expect(cluster.invariants.longestGapMs).toBe(0);
-    expectSound(cluster);
+    expectNoViolations(cluster);
   });
 
   test("nothing moves when every Node turns NotReady", () => {
-    const { cluster } = settled({ addresses: 5 });
+    const { cluster } = settledCluster({ addresses: 5 });
     const moves = cluster.moves.length;
     for (const name of cluster.names) cluster.api.putNode(name, nodeObject({ ready: false, networkUnavailable: true }));
     cluster.run(120_000); // Longer than the delay before a move for a node fault (30 s), and than a Lease.
@@ -83,31 +83,31 @@ describe("basic scenarios", () => {
   });
 
   test("a holder without API access keeps the address until its Node is NotReady, then withdraws for the new holder", () => {
-    const { cluster, holder } = settled();
-    cluster.setReach(holder, false);
+    const { cluster, holder } = settledCluster();
+    cluster.setApiReachable(holder, false);
     cluster.run(35_000);
     expect(cluster.holder(ADDRESS)).toBe(holder);
     cluster.run(25_000);
     expect(cluster.holder(ADDRESS)).not.toBe(holder);
-    expect(cluster.invariants.answering(ADDRESS)).toEqual([cluster.holder(ADDRESS)]);
-    expect(cluster.invariants.longestMs).toBeLessThan(400);
-    expectSound(cluster);
+    expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([cluster.holder(ADDRESS)]);
+    expect(cluster.invariants.longestOverlapMs).toBeLessThan(400);
+    expectNoViolations(cluster);
   });
 
   test("a restarted container reclaims its node's addresses with a new epoch", () => {
-    const { cluster, holder } = settled();
-    begin(cluster, "crash-and-restart", holder, 0);
+    const { cluster, holder } = settledCluster();
+    injectFault(cluster, "crash-and-restart", holder, 0);
     cluster.run(5_000);
     expect(cluster.holder(ADDRESS)).toBe(holder);
     expect(cluster.api.vips.get(ADDRESS)?.holder?.epoch).toBe(2);
     expect(cluster.moves.at(-1)?.reason).toBe("same-node-restart");
-    expectSound(cluster);
+    expectNoViolations(cluster);
   });
 
   test.each([1, 3])("after a total power failure, each of %i nodes announces its own addresses at once", (nodes) => {
-    const { cluster } = settled({ nodes, addresses: 4 });
+    const { cluster } = settledCluster({ nodes, addresses: 4 });
     const offMs = 120_000;
-    cluster.setApi(false);
+    cluster.setApiUp(false);
     for (const node of cluster.names) {
       // After a boot the kubelet starts the same pods again.
       const pod = cluster.processes.get(node)?.[0]?.instance.split("/")[0];
@@ -118,42 +118,42 @@ describe("basic scenarios", () => {
         cluster.start(node, pod);
       });
     }
-    cluster.timeline.after(offMs - 1_000, () => cluster.setApi(true));
+    cluster.timeline.after(offMs - 1_000, () => cluster.setApiUp(true));
     cluster.run(offMs);
     cluster.resetOutages();
     cluster.run(10_000);
     expect(cluster.moves.slice(4).map(({ reason }) => reason)).toEqual(Array(4).fill("same-node-restart"));
     expect(cluster.longestOutageMs).toBeLessThanOrEqual(1_100);
-    expectSound(cluster);
+    expectNoViolations(cluster);
   });
 
   test("a rolling update of every speaker moves nothing, writes no record and leaves no gap", () => {
-    const { cluster } = settled({ addresses: 5 });
+    const { cluster } = settledCluster({ addresses: 5 });
     const before = [...cluster.api.vips.values()].map((vip) => vip.holder);
     for (let round = 0; round < 2; round++) {
       for (const name of cluster.names) {
-        begin(cluster, "rolling-update", name, 0);
+        injectFault(cluster, "rolling-update", name, 0);
         cluster.run(15_000);
       }
     }
     expect([...cluster.api.vips.values()].map((vip) => vip.holder)).toEqual(before);
     expect(cluster.invariants.longestGapMs).toBe(0);
     expect([...cluster.processes.values()].map((processes) => processes.length)).toEqual([1, 1, 1]);
-    expectSound(cluster);
+    expectNoViolations(cluster);
   });
 
   test("on SIGTERM the process hands every address over without a gap and exits", () => {
-    const { cluster, holder } = settled({ addresses: 20 });
-    begin(cluster, "sigterm", holder, 60_000);
+    const { cluster, holder } = settledCluster({ addresses: 20 });
+    injectFault(cluster, "sigterm", holder, 60_000);
     cluster.run(5_000);
     expect(cluster.invariants.longestGapMs).toBe(0);
     expect(cluster.isUp(holder)).toBe(false);
     expect([...cluster.api.vips.values()].some((vip) => vip.holder?.node === holder)).toBe(false);
-    expectSound(cluster);
+    expectNoViolations(cluster);
   });
 
   test("if a successor does not announce, the holder skips it and takes the address back with a higher epoch", () => {
-    const { cluster, holder, others } = settled({ nodes: 2 });
+    const { cluster, holder, others } = settledCluster({ nodes: 2 });
     const [other = ""] = others;
     // The successor reads the record, but its announcements never reach the holder.
     for (const process of cluster.processes.get(other) ?? []) process.worker.freeze();
@@ -167,7 +167,7 @@ describe("basic scenarios", () => {
   });
 
   test("with policy Local, the address moves to a node with a ready endpoint when the last local one starts terminating", () => {
-    const { cluster, holder, others } = settled();
+    const { cluster, holder, others } = settledCluster();
     const vip = cluster.api.vips.get(ADDRESS);
     if (vip === undefined) throw new Error("the address is missing");
     cluster.api.putVip({ ...vip, services: vip.services.map((one) => ({ ...one, externalTrafficPolicy: "Local" })) });
@@ -179,18 +179,18 @@ describe("basic scenarios", () => {
     expect(cluster.invariants.longestGapMs).toBe(0);
     cluster.api.putEndpoints(SERVICE, endpointsOn([]));
     cluster.run(1_000);
-    expect(cluster.invariants.answering(ADDRESS)).toEqual([]);
+    expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([]);
     // No node is eligible now, so the record is unchanged, and the same node announces when the pods return.
     const epoch = cluster.api.vips.get(ADDRESS)?.holder?.epoch;
     cluster.api.putEndpoints(SERVICE, endpointsOn(others));
     cluster.run(1_000);
-    expect(cluster.invariants.answering(ADDRESS)).toEqual([others[1]]);
+    expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([others[1]]);
     expect(cluster.api.vips.get(ADDRESS)?.holder).toMatchObject({ node: others[1], epoch });
     expect(cluster.invariants.violations).toEqual([]);
   });
 
   test("another node takes over at once when the holder is unplugged, and nothing moves back", () => {
-    const { cluster, holder } = settled();
+    const { cluster, holder } = settledCluster();
     cluster.unplug(holder);
     cluster.run(2_000);
     expect(cluster.holder(ADDRESS)).not.toBe(holder);
@@ -199,47 +199,47 @@ describe("basic scenarios", () => {
     cluster.plug(holder);
     cluster.run(20_000);
     expect(cluster.holder(ADDRESS)).toBe(taker);
-    expectSound(cluster);
+    expectNoViolations(cluster);
   });
 
   test("a holder that was frozen for 30 s and replaced sends no reply when it resumes", () => {
-    const { cluster, holder } = settled();
-    begin(cluster, "freeze", holder, 30_000);
+    const { cluster, holder } = settledCluster();
+    injectFault(cluster, "freeze", holder, 30_000);
     cluster.run(29_900);
     expect(cluster.holder(ADDRESS)).not.toBe(holder);
     cluster.run(30_000);
-    expect(cluster.invariants.longestMs).toBe(0);
-    expectSound(cluster);
+    expect(cluster.invariants.longestOverlapMs).toBe(0);
+    expectNoViolations(cluster);
   });
 
   test("a deleted VirtualIP is withdrawn before its release is recorded", () => {
-    const { cluster, holder } = settled();
+    const { cluster, holder } = settledCluster();
     const vip = cluster.api.vips.get(ADDRESS);
     if (vip === undefined) throw new Error("the address is missing");
     cluster.api.putVip({ ...vip, meta: { ...vip.meta, deletionTimestamp: "2026-01-01T00:00:00Z" } });
     cluster.run(1_000);
     expect(cluster.api.vips.get(ADDRESS)?.holder).toMatchObject({ node: "", epoch: 2, reason: "holder-released" });
-    expect(cluster.invariants.answering(ADDRESS)).toEqual([]);
+    expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([]);
     expect(cluster.invariants.violations).toEqual([]);
     expect(holder).not.toBe("");
   });
 
   test("a VirtualIP is recreated for another Service while the holder cannot see it", () => {
-    const { cluster, holder } = settled();
+    const { cluster, holder } = settledCluster();
     const vip = cluster.api.vips.get(ADDRESS);
     if (vip === undefined) throw new Error("the address is missing");
-    cluster.setReach(holder, false);
+    cluster.setApiReachable(holder, false);
     cluster.run(200);
     cluster.api.deleteVip(ADDRESS);
     cluster.api.putVip({ ...vip, holder: undefined, meta: { ...vip.meta, uid: "another" } });
     cluster.run(5_000);
-    cluster.setReach(holder, true);
+    cluster.setApiReachable(holder, true);
     cluster.run(20_000);
-    expectSound(cluster);
+    expectNoViolations(cluster);
   });
 
   test.each([0, 1])("a node without a healthy kube-proxy is not chosen as successor (standby %i)", (index) => {
-    const { cluster, holder, others } = settled({ addresses: 5 });
+    const { cluster, holder, others } = settledCluster({ addresses: 5 });
     setProxy(cluster, others[index] ?? "", false);
     const moves = cluster.moves.length;
     cluster.run(10_000);
@@ -257,13 +257,13 @@ describe("basic scenarios", () => {
   });
 
   test("an unannounced address is taken over even if no node has a healthy kube-proxy", () => {
-    const { cluster, holder } = settled();
+    const { cluster, holder } = settledCluster();
     for (const node of cluster.names) setProxy(cluster, node, false);
     cluster.run(10_000);
     expect(cluster.holder(ADDRESS)).toBe(holder);
     cluster.kill(holder);
     cluster.run(20_000);
-    expect(cluster.invariants.answering(ADDRESS)).toHaveLength(1);
+    expect(cluster.invariants.announcingNodes(ADDRESS)).toHaveLength(1);
     const lone = new Cluster({ seed: 3, nodes: 1, addresses: 1 });
     setProxy(lone, "n1", false);
     lone.run(5_000);
@@ -271,7 +271,7 @@ describe("basic scenarios", () => {
   });
 
   test("nodes whose kernel has the address are ineligible, the condition says why, and strictARP fixes it", () => {
-    const { cluster, holder } = settled();
+    const { cluster, holder } = settledCluster();
     const ipvs0 = { ...link("n0", false), index: 9, name: "kube-ipvs0", broadcast: false };
     const bound = { ...ipvs0, addresses: [{ address: ADDRESS, prefixLength: 32, metric: 0 }] };
     const tell = (node: string, arpIgnore: number): void => {
@@ -285,7 +285,7 @@ describe("basic scenarios", () => {
     expect(cluster.moves.at(-1)?.reason).toBe("hand-over-not-candidate");
     for (const node of cluster.names) tell(node, 0);
     cluster.run(10_000);
-    expect(cluster.invariants.answering(ADDRESS)).toEqual([]);
+    expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([]);
     const conditions = cluster.api.vips.get(ADDRESS)?.conditions ?? [];
     const announced = conditions.find((one) => one.type === "Announced");
     expect(announced?.status).toBe("False");
@@ -293,12 +293,12 @@ describe("basic scenarios", () => {
     expect(announced?.message).toContain("strictARP: true");
     for (const node of cluster.names) tell(node, 1);
     cluster.run(10_000);
-    expect(cluster.invariants.answering(ADDRESS)).toHaveLength(1);
-    expectSound(cluster);
+    expect(cluster.invariants.announcingNodes(ADDRESS)).toHaveLength(1);
+    expectNoViolations(cluster);
   });
 
   test("exactly one speaker reports, once, that there is no candidate", () => {
-    const { cluster } = settled();
+    const { cluster } = settledCluster();
     for (const name of cluster.names) cluster.api.putNode(name, nodeObject({ outOfService: true }));
     cluster.run(5_000);
     const conditions = cluster.api.vips.get(ADDRESS)?.conditions ?? [];
@@ -313,7 +313,7 @@ describe("basic scenarios", () => {
   });
 
   test("in the steady state an address causes no API traffic", () => {
-    const { cluster } = settled({ addresses: 20 });
+    const { cluster } = settledCluster({ addresses: 20 });
     cluster.run(5_000);
     const versions = () => [...cluster.api.vips.values()].map((vip) => vip.meta.resourceVersion);
     const before = versions();

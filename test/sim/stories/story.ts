@@ -6,14 +6,14 @@ export const ADDRESS = "10.0.0.100";
 /** Longer than any scenario. */
 export const FOR_LONG_MS = 1_000_000;
 
-export interface Story {
+export interface Scenario {
   readonly cluster: Cluster;
   /** The holder of ADDRESS. */
   readonly holder: string;
   readonly others: readonly string[];
 }
 
-export function settled(options: Partial<ClusterOptions> = {}): Story {
+export function settledCluster(options: Partial<ClusterOptions> = {}): Scenario {
   const cluster = new Cluster({ seed: 7, nodes: 3, addresses: 1, drift: 0.02, ...options });
   cluster.run(12_000);
   const holder = cluster.holder(ADDRESS) ?? "";
@@ -23,7 +23,7 @@ export function settled(options: Partial<ClusterOptions> = {}): Story {
 }
 
 /** Three nodes and no clients. The first node holds every address, and the others are eligible. */
-export function allOnFirst(options: Omit<ClusterOptions, "nodes">): Cluster {
+export function clusterWithOneHolder(options: Omit<ClusterOptions, "nodes">): Cluster {
   const cluster = new Cluster({ ...options, nodes: 3, hosts: false });
   for (const node of ["n2", "n3"]) cluster.api.putNode(node, nodeObject({ outOfService: true }));
   cluster.run(10_000);
@@ -35,8 +35,8 @@ export function allOnFirst(options: Omit<ClusterOptions, "nodes">): Cluster {
 }
 
 /** Returns the invariant violations so far, plus any address that is not announced by exactly its holder. */
-export function unsound(cluster: Cluster): readonly string[] {
-  return [...cluster.invariants.violations, ...cluster.invariants.converged()];
+export function allViolations(cluster: Cluster): readonly string[] {
+  return [...cluster.invariants.violations, ...cluster.invariants.convergenceErrors()];
 }
 
 /** The distinct nodes that the clients' caches point to. */

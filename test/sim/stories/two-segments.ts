@@ -1,23 +1,23 @@
 /** A converged cluster whose nodes have an interface on each of two segments. */
 import type { Cluster, ClusterOptions } from "../world/cluster.ts";
 import { segmentOf } from "../world/objects.ts";
-import type { SimWire } from "../world/wire.ts";
-import { settled } from "./story.ts";
+import type { SimNetwork } from "../world/wire.ts";
+import { settledCluster } from "./story.ts";
 
 export interface TwoSegments {
   readonly cluster: Cluster;
   /** A node that holds addresses on both segments. */
   readonly node: string;
   /** The second segment. */
-  readonly wire: SimWire;
+  readonly network: SimNetwork;
 }
 
 export function twoSegments(options: Partial<ClusterOptions>): TwoSegments {
-  const { cluster } = settled({ addresses: 6, addressesBeside: 6, ...options });
+  const { cluster } = settledCluster({ addresses: 6, secondSegmentAddresses: 6, ...options });
   const node = cluster.names.find((name) => [0, 1].every((segment) => heldOn(cluster, name, segment).length > 0));
-  const wire = cluster.wires.get("eth1");
-  if (node === undefined || wire === undefined) throw new Error("nobody holds addresses on two segments");
-  return { cluster, node, wire };
+  const network = cluster.networks.get("eth1");
+  if (node === undefined || network === undefined) throw new Error("nobody holds addresses on two segments");
+  return { cluster, node, network };
 }
 
 /** The addresses on one segment whose record names the node. */
@@ -26,7 +26,7 @@ export function heldOn(cluster: Cluster, node: string, segment: number): readonl
 }
 
 /** Kills the switch port: the node keeps its carrier, but can neither send nor receive. */
-export function breakPort(wire: SimWire, node: string): void {
-  wire.mute.add(node);
-  wire.deaf.add(node);
+export function breakPort(network: SimNetwork, node: string): void {
+  network.mute.add(node);
+  network.deaf.add(node);
 }

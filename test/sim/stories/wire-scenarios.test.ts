@@ -1,13 +1,13 @@
 /** The failure sequences that the failure detector exists for. */
 import { describe, expect, test } from "@jest/globals";
 import { longTest } from "../../long-test.ts";
-import { begin } from "../random/faults.ts";
+import { injectFault } from "../random/faults.ts";
 import { Cluster, type ClusterOptions } from "../world/cluster.ts";
 import { macOf } from "../world/objects.ts";
 
 const ADDRESS = "10.0.0.100";
 
-function settled(options: Partial<ClusterOptions> = {}) {
+function settledCluster(options: Partial<ClusterOptions> = {}) {
   const cluster = new Cluster({ seed: 7, nodes: 3, addresses: 1, ...options });
   cluster.run(12_000);
   const holder = cluster.holder(ADDRESS) ?? "";
@@ -16,166 +16,166 @@ function settled(options: Partial<ClusterOptions> = {}) {
   return { cluster, holder, others: cluster.names.filter((name) => name !== holder) };
 }
 
-function expectSound(cluster: Cluster): void {
+function expectNoViolations(cluster: Cluster): void {
   expect(cluster.invariants.violations).toEqual([]);
-  expect(cluster.invariants.converged()).toEqual([]);
+  expect(cluster.invariants.convergenceErrors()).toEqual([]);
 }
 
 const FOR_LONG_MS = 60_000;
 
 describe("a node that dies", () => {
   test.each([1, 2, 3, 4, 5, 6, 7, 8])("is detected and replaced within half a second (seed %i)", (seed) => {
-    const { cluster, holder } = settled({ seed, addresses: 6 });
-    begin(cluster, "power", holder, FOR_LONG_MS);
+    const { cluster, holder } = settledCluster({ seed, addresses: 6 });
+    injectFault(cluster, "power", holder, FOR_LONG_MS);
     cluster.run(3_000);
     expect(cluster.invariants.longestGapMs).toBeLessThan(500);
     expect(new Set(cluster.moves.map(({ reason }) => reason))).toEqual(new Set(["holder-unreachable"]));
-    expectSound(cluster);
+    expectNoViolations(cluster);
   });
 
   test("is replaced by the second candidate 100 ms later if the first candidate dies too", () => {
-    const { cluster, holder, others } = settled({ nodes: 5, addresses: 10 });
-    begin(cluster, "power", holder, FOR_LONG_MS);
-    begin(cluster, "power", others[0] ?? "", FOR_LONG_MS);
+    const { cluster, holder, others } = settledCluster({ nodes: 5, addresses: 10 });
+    injectFault(cluster, "power", holder, FOR_LONG_MS);
+    injectFault(cluster, "power", others[0] ?? "", FOR_LONG_MS);
     cluster.run(5_000);
     expect(cluster.invariants.longestGapMs).toBeLessThan(900);
-    expectSound(cluster);
+    expectNoViolations(cluster);
   });
 
   longTest.each([500])(
     "is replaced within two seconds in a cluster with %i addresses, despite the limit on concurrent writes",
     (addresses) => {
-      const { cluster, holder, others } = settled({ addresses, seed: 3 });
+      const { cluster, holder, others } = settledCluster({ addresses, seed: 3 });
       for (const node of others) expect(cluster.names).toContain(node);
-      begin(cluster, "power", holder, FOR_LONG_MS);
+      injectFault(cluster, "power", holder, FOR_LONG_MS);
       cluster.run(6_000);
       expect(cluster.invariants.longestGapMs).toBeLessThan(2_000);
-      expectSound(cluster);
+      expectNoViolations(cluster);
     },
   );
 
   test("must also miss a Lease renewal if there are two nodes and no gateway", () => {
-    const { cluster, holder } = settled({ nodes: 2, gateway: false });
-    begin(cluster, "power", holder, FOR_LONG_MS);
+    const { cluster, holder } = settledCluster({ nodes: 2, gateway: false });
+    injectFault(cluster, "power", holder, FOR_LONG_MS);
     cluster.run(9_000);
     expect(cluster.invariants.longestGapMs).toBeGreaterThan(900);
     expect(cluster.invariants.longestGapMs).toBeLessThan(7_500);
-    expectSound(cluster);
+    expectNoViolations(cluster);
   });
 
   test("is replaced with the gateway as witness if there are two nodes", () => {
-    const { cluster, holder } = settled({ nodes: 2 });
-    begin(cluster, "power", holder, FOR_LONG_MS);
+    const { cluster, holder } = settledCluster({ nodes: 2 });
+    injectFault(cluster, "power", holder, FOR_LONG_MS);
     cluster.run(3_000);
     expect(cluster.invariants.longestGapMs).toBeLessThan(500);
-    expectSound(cluster);
+    expectNoViolations(cluster);
   });
 
   test("is replaced during an API outage, and the take-over is recorded afterwards", () => {
-    const { cluster, holder } = settled({ addresses: 4 });
-    cluster.setApi(false);
+    const { cluster, holder } = settledCluster({ addresses: 4 });
+    cluster.setApiUp(false);
     cluster.run(8_000);
-    begin(cluster, "power", holder, FOR_LONG_MS);
+    injectFault(cluster, "power", holder, FOR_LONG_MS);
     cluster.run(5_000);
     expect(cluster.invariants.longestGapMs).toBeLessThan(500);
     expect(cluster.holder(ADDRESS)).toBe(holder);
-    cluster.setApi(true);
+    cluster.setApiUp(true);
     cluster.run(15_000);
     expect(cluster.holder(ADDRESS)).not.toBe(holder);
-    expectSound(cluster);
+    expectNoViolations(cluster);
   });
 
   test("is replaced without waiting for the record when API calls take two seconds", () => {
-    const { cluster, holder } = settled({ addresses: 20 });
+    const { cluster, holder } = settledCluster({ addresses: 20 });
     cluster.api.slowMs = 2_000;
-    begin(cluster, "power", holder, 8_000);
+    injectFault(cluster, "power", holder, 8_000);
     cluster.run(3_000);
     expect(cluster.invariants.longestGapMs).toBeLessThan(500);
     cluster.run(30_000);
     cluster.api.slowMs = 0;
     cluster.run(20_000);
-    expectSound(cluster);
+    expectNoViolations(cluster);
   });
 });
 
 describe("an isolated node takes over nothing", () => {
   test.each(["dead-port", "mute"] as const)("%s on a node without addresses moves nothing", (fault) => {
-    const { cluster, others } = settled({ addresses: 1 });
-    begin(cluster, fault, others[0] ?? "", 30_000);
+    const { cluster, others } = settledCluster({ addresses: 1 });
+    injectFault(cluster, fault, others[0] ?? "", 30_000);
     cluster.run(40_000);
     expect(cluster.moves).toEqual([]);
     expect(cluster.invariants.longestGapMs).toBe(0);
-    expectSound(cluster);
+    expectNoViolations(cluster);
   });
 
   test("the other nodes take over when the holder's port dies with its carrier up", () => {
-    const { cluster, holder } = settled();
-    begin(cluster, "dead-port", holder, 20_000);
+    const { cluster, holder } = settledCluster();
+    injectFault(cluster, "dead-port", holder, 20_000);
     cluster.run(2_000);
     expect(cluster.holder(ADDRESS)).not.toBe(holder);
     expect(cluster.moves.map(({ reason }) => reason)).toEqual(["holder-unreachable"]);
     cluster.run(30_000);
-    expectSound(cluster);
+    expectNoViolations(cluster);
   });
 
   test("in a partition with API access, only the side with more than half of the hosts takes over", () => {
-    const { cluster, holder, others } = settled({ nodes: 5, addresses: 5 });
+    const { cluster, holder, others } = settledCluster({ nodes: 5, addresses: 5 });
     // The holder and one other node are on one side, three nodes and the gateway on the other.
-    cluster.wire.sides.set(holder, 1);
-    cluster.wire.sides.set(others[0] ?? "", 1);
+    cluster.network.sides.set(holder, 1);
+    cluster.network.sides.set(others[0] ?? "", 1);
     cluster.run(3_000);
     const takers = new Set(cluster.moves.map(({ node }) => node));
     expect(takers.has(holder) || takers.has(others[0] ?? "")).toBe(false);
     expect(takers.size).toBeGreaterThan(0);
     cluster.heal();
     cluster.run(20_000);
-    expectSound(cluster);
+    expectNoViolations(cluster);
   });
 });
 
 describe("an unresponsive speaker on a live node", () => {
   test("keeps its address if it restarts within two seconds", () => {
-    const { cluster, holder } = settled();
-    begin(cluster, "crash-and-restart", holder, 0);
+    const { cluster, holder } = settledCluster();
+    injectFault(cluster, "crash-and-restart", holder, 0);
     cluster.run(20_000);
     expect(cluster.holder(ADDRESS)).toBe(holder);
     expect(cluster.moves.map(({ reason }) => reason)).toEqual(["same-node-restart"]);
-    expectSound(cluster);
+    expectNoViolations(cluster);
   });
 
   test("is replaced after two seconds if it stays down", () => {
-    const { cluster, holder } = settled();
-    begin(cluster, "crash", holder, FOR_LONG_MS);
+    const { cluster, holder } = settledCluster();
+    injectFault(cluster, "crash", holder, FOR_LONG_MS);
     cluster.run(5_000);
     expect(cluster.moves.map(({ reason }) => reason)).toEqual(["holder-speaker-silent"]);
     expect(cluster.invariants.longestGapMs).toBeLessThan(3_000);
-    expectSound(cluster);
+    expectNoViolations(cluster);
   });
 
   test.each([1_000, 5_000, 60_000])(
     "does not reply for an address that was taken over while it was frozen for %i ms",
     (lastMs) => {
-      const { cluster, holder } = settled({ addresses: 5 });
-      begin(cluster, "freeze", holder, lastMs);
+      const { cluster, holder } = settledCluster({ addresses: 5 });
+      injectFault(cluster, "freeze", holder, lastMs);
       cluster.run(lastMs + 10_000);
-      expect(cluster.invariants.longestMs).toBeLessThanOrEqual(150);
+      expect(cluster.invariants.longestOverlapMs).toBeLessThanOrEqual(150);
       if (lastMs === 1_000) expect(cluster.moves).toEqual([]);
-      expectSound(cluster);
+      expectNoViolations(cluster);
     },
   );
 });
 
 describe("the holder's addresses are announced while it is frozen for a second", () => {
   const announced = (mac: string, withApi: boolean) => {
-    const { cluster, holder, others } = settled();
-    cluster.setApi(withApi);
-    begin(cluster, "freeze", holder, 1_000);
+    const { cluster, holder, others } = settledCluster();
+    cluster.setApiUp(withApi);
+    injectFault(cluster, "freeze", holder, 1_000);
     cluster.run(500);
-    const worker = [...cluster.wire.workers].find((one) => one.node === holder);
-    worker?.onAnnouncement(cluster.wire, ADDRESS, mac === "" ? macOf(others[0] ?? "") : mac);
+    const worker = [...cluster.network.workers].find((one) => one.node === holder);
+    worker?.onAnnouncement(cluster.network, ADDRESS, mac === "" ? macOf(others[0] ?? "") : mac);
     const defended: string[] = [];
-    const announce = cluster.wire.announce.bind(cluster.wire);
-    cluster.wire.announce = (from, address, form) => {
+    const announce = cluster.network.announce.bind(cluster.network);
+    cluster.network.announce = (from, address, form) => {
       defended.push(from);
       announce(from, address, form);
     };
@@ -193,9 +193,9 @@ describe("the holder's addresses are announced while it is frozen for a second",
     expect(cluster.invariants.longestGapMs).toBe(0);
     expect(cluster.moves).toEqual([]);
     expect(defended).toEqual(new Set([holder]));
-    cluster.setApi(true);
+    cluster.setApiUp(true);
     cluster.run(20_000);
-    expectSound(cluster);
+    expectNoViolations(cluster);
   });
 
   test("by a peer, in error: the holder withdraws until a read confirms its record", () => {
@@ -204,24 +204,24 @@ describe("the holder's addresses are announced while it is frozen for a second",
     expect(cluster.invariants.longestGapMs).toBeLessThan(500);
     expect(cluster.holder(ADDRESS)).toBe(holder);
     cluster.run(20_000);
-    expectSound(cluster);
+    expectNoViolations(cluster);
   });
 });
 
 test.each([1, 2, 3])(
   "with API calls of three seconds, a holder that withdrew resumes within a second if no other node has the address (seed %i)",
   (seed) => {
-    const { cluster, holder, others } = settled({ seed });
+    const { cluster, holder, others } = settledCluster({ seed });
     cluster.api.slowMs = 3_000;
     // With frame loss, a peer occasionally announces in error and then withdraws again.
-    cluster.wire.loss = 0.001;
-    const worker = [...cluster.wire.workers].find((one) => one.node === holder);
-    worker?.onAnnouncement(cluster.wire, ADDRESS, macOf(others[0] ?? ""));
+    cluster.network.loss = 0.001;
+    const worker = [...cluster.network.workers].find((one) => one.node === holder);
+    worker?.onAnnouncement(cluster.network, ADDRESS, macOf(others[0] ?? ""));
     cluster.run(20_000);
     expect(cluster.invariants.longestGapMs).toBeGreaterThan(0);
     expect(cluster.invariants.longestGapMs).toBeLessThan(700);
     expect(cluster.holder(ADDRESS)).toBe(holder);
-    expectSound(cluster);
+    expectNoViolations(cluster);
   },
 );
 
@@ -231,46 +231,46 @@ describe("a paused machine whose clocks show no gap", () => {
     // The new holder's next probe within a second, then 200 ms for a read that times out, with 2 % clock drift.
     ["when neither it nor the new holder has API access", true, 1_230],
   ])("learns that it has lost its addresses, %s", (_, withoutApi, withinMs) => {
-    const { cluster, holder } = settled({ addresses: 4 });
-    begin(cluster, "pause", holder, 15_000);
+    const { cluster, holder } = settledCluster({ addresses: 4 });
+    injectFault(cluster, "pause", holder, 15_000);
     cluster.run(12_000);
-    if (withoutApi) cluster.setApi(false);
+    if (withoutApi) cluster.setApiUp(false);
     cluster.run(10_000);
-    expect(cluster.invariants.longestMs).toBeLessThanOrEqual(withinMs);
-    cluster.setApi(true);
+    expect(cluster.invariants.longestOverlapMs).toBeLessThanOrEqual(withinMs);
+    cluster.setApiUp(true);
     cluster.run(20_000);
-    expectSound(cluster);
+    expectNoViolations(cluster);
   });
 });
 
 test("when a partition heals during an API outage, one of the two holders withdraws at once", () => {
-  const { cluster, holder } = settled({ addresses: 4 });
-  cluster.setApi(false);
+  const { cluster, holder } = settledCluster({ addresses: 4 });
+  cluster.setApiUp(false);
   cluster.run(10_000);
-  cluster.wire.sides.set(holder, 1);
+  cluster.network.sides.set(holder, 1);
   cluster.run(10_000);
-  cluster.wire.sides.clear();
+  cluster.network.sides.clear();
   cluster.run(10_000);
-  expect(cluster.invariants.longestMs).toBeLessThan(1_000);
-  for (const vip of cluster.api.vips.values()) expect(cluster.invariants.answering(vip.address)).toHaveLength(1);
-  cluster.setApi(true);
+  expect(cluster.invariants.longestOverlapMs).toBeLessThan(1_000);
+  for (const vip of cluster.api.vips.values()) expect(cluster.invariants.announcingNodes(vip.address)).toHaveLength(1);
+  cluster.setApiUp(true);
   cluster.run(20_000);
-  expectSound(cluster);
+  expectNoViolations(cluster);
 });
 
 longTest("20 % frame loss moves nothing in five minutes", () => {
-  const { cluster } = settled({ addresses: 6 });
-  cluster.wire.loss = 0.2;
+  const { cluster } = settledCluster({ addresses: 6 });
+  cluster.network.loss = 0.2;
   cluster.run(300_000);
   expect(cluster.moves).toEqual([]);
-  expectSound(cluster);
+  expectNoViolations(cluster);
 });
 
 longTest("with nine nodes, each sends and receives about thirty probes a second", () => {
-  const { cluster } = settled({ nodes: 9, addresses: 60 });
+  const { cluster } = settledCluster({ nodes: 9, addresses: 60 });
   const asked = new Map<string, number>();
-  const ask = cluster.wire.ask.bind(cluster.wire);
-  cluster.wire.ask = (from, probe, arrive) => {
+  const ask = cluster.network.sendLivenessProbe.bind(cluster.network);
+  cluster.network.sendLivenessProbe = (from, probe, arrive) => {
     asked.set(from, (asked.get(from) ?? 0) + 1);
     asked.set(`to ${probe.mac}`, (asked.get(`to ${probe.mac}`) ?? 0) + 1);
     ask(from, probe, arrive);

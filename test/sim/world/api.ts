@@ -7,10 +7,10 @@ import type { Random } from "../../../lib/runtime/random.ts";
 import type { ServiceEndpoints } from "../../../speaker/candidates/endpoints.ts";
 import type { NodeObjectInfo } from "../../../speaker/candidates/order.ts";
 import type { HolderIntent, ReadResult, WriteResult } from "../../../speaker/election/inputs.ts";
-import type { Sabotage } from "../sabotage/sabotage.ts";
+import type { Mutation } from "../sabotage/sabotage.ts";
 import { type Change, type Kind, SimStore } from "./store.ts";
 import type { Timeline } from "./timeline.ts";
-import { plain, type Transcript } from "./transcript.ts";
+import { stableStringify, type Transcript } from "./transcript.ts";
 
 export interface WatchEvent {
   readonly type: "ADDED" | "MODIFIED" | "DELETED" | "BOOKMARK";
@@ -46,7 +46,7 @@ export interface List {
 export interface ApiOptions {
   readonly latencyMsMax: number;
   readonly watchLagMsMax: number;
-  readonly sabotage: Sabotage;
+  readonly sabotage: Mutation;
   readonly transcript: Transcript | undefined;
 }
 
@@ -59,7 +59,7 @@ const UNANSWERED: ReflectorFailure = { kind: "unanswered", retryAfterMs: undefin
 export class SimApi {
   readonly store = new SimStore();
   /** Nodes that cannot reach the server. */
-  readonly cut = new Set<string>();
+  readonly cutOff = new Set<string>();
   /** Nodes that are paused or off. What is sent to them waits, or is lost with the connection. */
   readonly away = new Set<string>();
   up = true;
@@ -68,7 +68,7 @@ export class SimApi {
   /** Lists and watches lag by up to this much. Reads of a single object do not. */
   laggingMs = 0;
   /** When etcd was last restored. */
-  putBackMs = Number.NEGATIVE_INFINITY;
+  restoredMs = Number.NEGATIVE_INFINITY;
   #watchers: Watcher[] = [];
   #settledMs = 0;
 
@@ -103,22 +103,22 @@ export class SimApi {
   }
 
   reaches(node: string): boolean {
-    return this.up && !this.cut.has(node) && !this.away.has(node);
+    return this.up && !this.cutOff.has(node) && !this.away.has(node);
   }
 
   /**
    * Runs `operation` on the server and passes its result to `reply`. The result is undefined if the call timed out,
    * whether or not the operation ran.
    */
-  call<T>(node: string, act: () => T, reply: (result: T | undefined) => void): void {
-    this.#options.transcript?.note(this.#timeline.now, node, "calls");
+  call<T>(node: string, operation: () => T, reply: (result: T | undefined) => void): void {
+    this.#options.transcript?.append(this.#timeline.now, node, "calls");
     const latency = () => 1 + this.#random() * (this.#options.latencyMsMax + this.slowMs / 2);
     this.#timeline.after(latency(), () => {
       if (!this.reaches(node)) {
         this.#timeline.after(TIMEOUT_MS, () => reply(undefined));
         return;
       }
-      const result = act();
+      const result = operation();
       this.#timeline.after(latency(), () => {
         if (this.reaches(node)) reply(result);
         else this.#timeline.after(TIMEOUT_MS, () => reply(undefined));
@@ -145,9 +145,9 @@ export class SimApi {
     const epoch = vip.holder?.epoch;
     const matches = fromEpoch === undefined ? vip.meta.resourceVersion === resourceVersion : epoch === fromEpoch;
     const legal = epoch === undefined || holder.epoch > epoch;
-    const { ignoresEpoch, forgetsFrom } = this.#options.sabotage;
+    const { ignoresEpoch, omitsFrom } = this.#options.sabotage;
     if (ignoresEpoch !== true && (!matches || !legal)) return { kind: "refused" };
-    const from = forgetsFrom === true ? "" : holder.from;
+    const from = omitsFrom === true ? "" : holder.from;
     const after = this.putVip({ ...vip, holder: { ...holder, from, since: "" } });
     this.#onRecord(vip, after, by);
     return { kind: "ok", vip: after };
@@ -183,7 +183,7 @@ export class SimApi {
 
   /** A list without a resourceVersion. After an outage it sometimes comes from a server that has not caught up. */
   list(node: string, kind: Kind, reply: (list: List | undefined) => void): void {
-    const act = (): List => {
+    const operation = (): List => {
       const { now } = this.#timeline;
       const isUnsettled = now < this.#settledMs + UNSETTLED_MS && this.#random() < 0.3;
       const behindMs = Math.max(this.laggingMs * this.#random(), isUnsettled ? this.#random() * 10_000 : 0);
@@ -191,7 +191,7 @@ export class SimApi {
       const items = this.store.at(kind, revision).map(itemOf);
       return { items, resourceVersion: String(revision) };
     };
-    this.call(node, act, reply);
+    this.call(node, operation, reply);
   }
 
   /** Opens a watch at a revision. The returned function closes it without notifying the client. */
@@ -199,8 +199,8 @@ export class SimApi {
     const watcher: Watcher = { node, kind, hooks, from, attached: false, open: true, lastAt: 0, pending: [] };
     this.#watchers.push(watcher);
     this.#timeline.after(1 + this.#random() * this.#options.latencyMsMax, () => this.#attach(watcher));
-    this.#timeline.quietly(seconds * 1_000, () => this.#end(watcher, undefined));
-    this.#timeline.quietly(BOOKMARK_MS, () => this.#bookmark(watcher));
+    this.#timeline.afterQuiet(seconds * 1_000, () => this.#end(watcher, undefined));
+    this.#timeline.afterQuiet(BOOKMARK_MS, () => this.#bookmark(watcher));
     return () => this.#drop(watcher);
   }
 
@@ -220,20 +220,20 @@ export class SimApi {
    * deliver nothing.
    */
   rollBack(revision: number, breaksConnections: boolean): void {
-    this.putBackMs = this.#timeline.now;
+    this.restoredMs = this.#timeline.now;
     this.store.rollBack(Math.min(revision, this.revision));
     if (!breaksConnections) return;
     for (const watcher of [...this.#watchers]) this.#end(watcher, UNANSWERED);
   }
 
   /** The node's current watches stay open but deliver nothing more. Its calls and new watches still work. */
-  hush(node: string): void {
+  stallWatches(node: string): void {
     for (const watcher of this.#watchers) if (watcher.node === node) watcher.from = Number.POSITIVE_INFINITY;
   }
 
   /** Drops the node's open connections without notifying either end, as a stateful router may. */
   loseConnections(node: string): void {
-    this.#watchers = this.#watchers.filter((one) => one.node !== node);
+    this.#watchers = this.#watchers.filter((other) => other.node !== node);
   }
 
   #attach(watcher: Watcher): void {
@@ -249,7 +249,13 @@ export class SimApi {
   }
 
   #publish(change: Change): void {
-    this.#options.transcript?.note(change.atMs, "stored", change.kind, change.key, plain(writtenBySpeaker(change)));
+    this.#options.transcript?.append(
+      change.atMs,
+      "stored",
+      change.kind,
+      change.key,
+      stableStringify(writtenBySpeaker(change)),
+    );
     for (const watcher of this.#watchers) {
       if (watcher.attached && watcher.kind === change.kind) this.#send(watcher, change);
     }
@@ -265,7 +271,7 @@ export class SimApi {
 
   #bookmark(watcher: Watcher): void {
     if (!watcher.open) return;
-    this.#timeline.quietly(BOOKMARK_MS, () => this.#bookmark(watcher));
+    this.#timeline.afterQuiet(BOOKMARK_MS, () => this.#bookmark(watcher));
     if (!watcher.attached || this.revision < watcher.from) return;
     watcher.from = this.revision;
     this.#deliver(watcher, { type: "BOOKMARK", object: null, resourceVersion: String(this.revision) });
@@ -288,12 +294,12 @@ export class SimApi {
     if (!watcher.open) return;
     this.#drop(watcher);
     // A node that cannot be reached does not learn that the connection ended.
-    if (!this.cut.has(watcher.node) && !this.away.has(watcher.node)) watcher.hooks.onEnd(failure);
+    if (!this.cutOff.has(watcher.node) && !this.away.has(watcher.node)) watcher.hooks.onEnd(failure);
   }
 
   #drop(watcher: Watcher): void {
     watcher.open = false;
-    this.#watchers = this.#watchers.filter((one) => one !== watcher);
+    this.#watchers = this.#watchers.filter((other) => other !== watcher);
   }
 }
 

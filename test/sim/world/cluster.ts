@@ -4,14 +4,14 @@
  */
 import { type Random, seededRandom } from "../../../lib/runtime/random.ts";
 import { Invariants } from "../promises/invariants.ts";
-import { HONEST, type Sabotage } from "../sabotage/sabotage.ts";
+import { type Mutation, NO_MUTATION } from "../sabotage/sabotage.ts";
 import { SimApi } from "./api.ts";
 import { SimHost } from "./host.ts";
 import { endpointsOn, macOf, nodeObject, SERVICE, segmentOf, serviceAddress, virtualIP } from "./objects.ts";
 import { SimProcess } from "./process.ts";
 import { type Clocks, Timeline } from "./timeline.ts";
 import { Transcript } from "./transcript.ts";
-import { SimWire } from "./wire.ts";
+import { SimNetwork } from "./wire.ts";
 
 export interface ClusterOptions {
   readonly seed: number;
@@ -29,15 +29,15 @@ export interface ClusterOptions {
    * The number of addresses on a second segment, where every node has a second interface. Default 0, and no second
    * segment.
    */
-  readonly addressesBeside?: number;
+  readonly secondSegmentAddresses?: number;
   /** Whether the segments have client hosts. Default true. */
   readonly hosts?: boolean;
   /** Each node's monotonic clock runs fast or slow by up to this fraction. Default 0. */
   readonly drift?: number;
   /** A deliberately broken rule, to check that the simulation detects it. */
-  readonly sabotage?: Sabotage;
+  readonly mutation?: Mutation;
   /** Whether to hash everything that is sent and written. Default false, since it costs a tenth of the run time. */
-  readonly isRecorded?: boolean;
+  readonly recordsTranscript?: boolean;
 }
 
 export interface Move {
@@ -59,9 +59,9 @@ export class Cluster {
   readonly transcript: Transcript | undefined;
   readonly random: Random;
   /** The first segment. */
-  readonly wire: SimWire;
+  readonly network: SimNetwork;
   /** All segments, by the name of the nodes' interface on them. */
-  readonly wires: ReadonlyMap<string, SimWire>;
+  readonly networks: ReadonlyMap<string, SimNetwork>;
   readonly api: SimApi;
   readonly invariants: Invariants;
   readonly moves: Move[] = [];
@@ -74,7 +74,7 @@ export class Cluster {
   readonly hosts: readonly SimHost[];
   readonly clocks = new Map<string, Clocks>();
   /** Nodes that are permanently off. They get no further faults, and `heal` does not bring them back. */
-  readonly gone = new Set<string>();
+  readonly retired = new Set<string>();
   /** Nodes whose speakers stall repeatedly. */
   readonly stalling = new Set<string>();
   readonly #options: ClusterOptions;
@@ -86,25 +86,25 @@ export class Cluster {
 
   constructor(options: ClusterOptions) {
     this.#options = options;
-    this.transcript = options.isRecorded === true ? new Transcript() : undefined;
+    this.transcript = options.recordsTranscript === true ? new Transcript() : undefined;
     this.random = seededRandom(options.seed);
     this.names = Array.from({ length: options.nodes }, (_, index) => `n${index + 1}`);
-    this.wire = this.#segment(0);
-    const all = (options.addressesBeside ?? 0) > 0 ? [this.wire, this.#segment(1)] : [this.wire];
-    this.wires = new Map(all.map((wire) => [wire.interface, wire]));
+    this.network = this.#createSegment(0);
+    const all = (options.secondSegmentAddresses ?? 0) > 0 ? [this.network, this.#createSegment(1)] : [this.network];
+    this.networks = new Map(all.map((network) => [network.interface, network]));
     const watchLagMsMax = options.watchLagMsMax ?? WATCH_LAG_MS;
     const latencyMsMax = options.latencyMsMax ?? 20;
     this.api = new SimApi(
       this.timeline,
       this.random,
-      { latencyMsMax, watchLagMsMax, sabotage: options.sabotage ?? HONEST, transcript: this.transcript },
+      { latencyMsMax, watchLagMsMax, sabotage: options.mutation ?? NO_MUTATION, transcript: this.transcript },
       (before, after, by) => this.invariants.onRecord(before, after, by),
     );
     const slackMs = 3 * watchLagMsMax + 4 * latencyMsMax + 100;
     const confirmMs = latencyMsMax + watchLagMsMax;
     const limits = { confirmMs, watchMs: watchLagMsMax, cacheMs: 1_100 + 200 + slackMs };
     this.invariants = new Invariants(this.api, all, limits, () => this.timeline.now, this.processes);
-    this.#nodeOfMac = new Map(all.flatMap((wire) => this.names.map((name) => [macOf(name, wire.segment), name])));
+    this.#nodeOfMac = new Map(all.flatMap((network) => this.names.map((name) => [macOf(name, network.segment), name])));
     const drift = options.drift ?? 0;
     for (const name of this.names) {
       const rate = 1 + drift * (2 * this.random() - 1);
@@ -116,48 +116,50 @@ export class Cluster {
     for (let index = 0; index < (options.addresses6 ?? 0); index++) {
       this.api.putVip(virtualIP(serviceAddress(index, 6), 0));
     }
-    for (let index = 0; index < (options.addressesBeside ?? 0); index++) {
+    for (let index = 0; index < (options.secondSegmentAddresses ?? 0); index++) {
       this.api.putVip(virtualIP(serviceAddress(index, 4, 1), 0));
     }
-    if (this.wire.isUnnumbered) this.#nameInterfaces();
+    if (this.network.isUnnumbered) this.#nameInterfaces();
     const hosts = options.hosts === false ? [] : ["tcp", "udp"];
-    this.hosts = all.flatMap((wire) => hosts.map((name) => this.#host(name, wire)));
+    this.hosts = all.flatMap((network) => hosts.map((name) => this.#createHost(name, network)));
     for (const name of this.names) this.start(name);
     this.#nodeController();
   }
 
   #nameInterfaces(): void {
-    const interfaces = [...this.wires.keys()];
+    const interfaces = [...this.networks.keys()];
     for (const vip of [...this.api.vips.values()]) this.api.putVip({ ...vip, l2: { ...vip.l2, interfaces } });
   }
 
-  #segment(segment: number): SimWire {
+  #createSegment(segment: number): SimNetwork {
     const { names: nodes, timeline, random } = this;
-    const off = this.wire?.off ?? new Set<string>();
-    const protest = (what: string): void => this.invariants.protest(what);
-    const wire = new SimWire({ segment, nodes, off }, this.transcript, timeline, random, protest);
-    wire.hasGateway = this.#options.gateway ?? true;
-    wire.isUnnumbered = this.#options.unnumbered ?? false;
-    return wire;
+    const off = this.network?.off ?? new Set<string>();
+    const reportViolation = (message: string): void => this.invariants.reportViolation(message);
+    const network = new SimNetwork({ segment, nodes, off }, this.transcript, timeline, random, reportViolation);
+    network.hasGateway = this.#options.gateway ?? true;
+    network.isUnnumbered = this.#options.unnumbered ?? false;
+    return network;
   }
 
-  #host(name: string, wire: SimWire): SimHost {
-    const isAlone = this.wires.size === 1;
+  #createHost(name: string, network: SimNetwork): SimHost {
+    const isAlone = this.networks.size === 1;
     const options = {
       name,
       confirms: name === "tcp",
       // The name of a VirtualIP is its address here.
       addresses: () =>
-        isAlone ? this.api.vips.keys() : [...this.api.vips.keys()].filter((one) => segmentOf(one) === wire.segment),
+        isAlone
+          ? this.api.vips.keys()
+          : [...this.api.vips.keys()].filter((address) => segmentOf(address) === network.segment),
       nodeOf: (mac: string) => this.#nodeOfMac.get(mac),
-      onTurn: (host: SimHost) => this.invariants.checkCache(host),
+      onCheck: (host: SimHost) => this.invariants.checkCache(host),
     };
-    return new SimHost(options, this.timeline, wire);
+    return new SimHost(options, this.timeline, network);
   }
 
   /** Starts a speaker in a new pod, or a new container in the given pod. */
   start(node: string, pod = `pod-${node}-${++this.#pods}`): SimProcess {
-    const { sabotage = HONEST } = this.#options;
+    const { mutation = NO_MUTATION } = this.#options;
     const clocks = this.clocks.get(node);
     if (clocks === undefined) throw new Error(`there is no node ${node}`);
     const process = new SimProcess({
@@ -166,14 +168,14 @@ export class Cluster {
       timeline: this.timeline,
       random: this.random,
       api: this.api,
-      wires: this.wires,
+      networks: this.networks,
       clocks,
-      sabotage,
-      onProtest: (what) => this.invariants.protest(what),
+      mutation,
+      onViolation: (message) => this.invariants.reportViolation(message),
       onMove: (by, name, reason, epoch) => {
         this.moves.push({ atMs: this.timeline.now, node: by, name, reason, epoch });
       },
-      onExit: (gone) => this.#forget(gone),
+      onExit: (exited) => this.#forget(exited),
     });
     this.processes.set(node, [...(this.processes.get(node) ?? []), process]);
     if (this.#paused.has(node)) process.pause();
@@ -191,17 +193,17 @@ export class Cluster {
     return (this.processes.get(node) ?? []).length > 0;
   }
 
-  get living(): readonly string[] {
-    return this.names.filter((name) => !this.gone.has(name));
+  get activeNodes(): readonly string[] {
+    return this.names.filter((name) => !this.retired.has(name));
   }
 
   /** Switches the node off permanently. Its Lease and Node object remain. */
   retire(node: string): void {
-    this.gone.add(node);
+    this.retired.add(node);
     this.kill(node);
-    this.api.cut.add(node);
-    this.wire.off.add(node);
-    for (const wire of this.wires.values()) wire.unplugged.add(node);
+    this.api.cutOff.add(node);
+    this.network.off.add(node);
+    for (const network of this.networks.values()) network.unplugged.add(node);
   }
 
   /** Advances the simulation, checking the invariants after each event. */
@@ -210,43 +212,43 @@ export class Cluster {
     return timeline.runUntil(
       timeline.now + forMs,
       () => invariants.check(),
-      () => invariants.glance(),
+      () => invariants.checkOverlaps(),
     );
   }
 
   /** Pauses the whole machine, including its kernel. Its clocks will show no gap. */
   pause(node: string): void {
     this.#paused.add(node);
-    this.wire.off.add(node);
+    this.network.off.add(node);
     this.api.away.add(node);
     for (const process of this.processes.get(node) ?? []) process.pause();
   }
 
   resume(node: string): void {
     if (!this.#paused.delete(node)) return;
-    this.wire.off.delete(node);
+    this.network.off.delete(node);
     this.api.away.delete(node);
     for (const process of this.processes.get(node) ?? []) process.resume();
     this.#reconnect();
   }
 
-  unplug(node: string, wire = this.wire): void {
-    wire.unplugged.add(node);
-    for (const process of this.processes.get(node) ?? []) process.relink();
+  unplug(node: string, network = this.network): void {
+    network.unplugged.add(node);
+    for (const process of this.processes.get(node) ?? []) process.reportLinks();
   }
 
-  plug(node: string, wire = this.wire): void {
-    wire.unplugged.delete(node);
-    for (const process of this.processes.get(node) ?? []) process.relink();
+  plug(node: string, network = this.network): void {
+    network.unplugged.delete(node);
+    for (const process of this.processes.get(node) ?? []) process.reportLinks();
   }
 
-  setReach(node: string, reached: boolean): void {
-    if (reached) this.api.cut.delete(node);
-    else this.api.cut.add(node);
+  setApiReachable(node: string, reached: boolean): void {
+    if (reached) this.api.cutOff.delete(node);
+    else this.api.cutOff.add(node);
     this.#reconnect();
   }
 
-  setApi(up: boolean): void {
+  setApiUp(up: boolean): void {
     this.api.up = up;
     this.#reconnect();
   }
@@ -254,19 +256,19 @@ export class Cluster {
   /** Clears all faults: every node that is not retired has a running speaker, and every network path works. */
   heal(): void {
     this.stalling.clear();
-    for (const node of this.living) {
-      for (const wire of this.wires.values()) if (wire.unplugged.has(node)) this.plug(node, wire);
-      this.api.cut.delete(node);
+    for (const node of this.activeNodes) {
+      for (const network of this.networks.values()) if (network.unplugged.has(node)) this.plug(node, network);
+      this.api.cutOff.delete(node);
       this.resume(node);
       for (const process of this.processes.get(node) ?? []) process.thaw();
       if (!this.isUp(node)) this.start(node);
     }
-    for (const wire of this.wires.values()) wire.heal();
-    for (const node of this.gone) this.wire.off.add(node);
+    for (const network of this.networks.values()) network.heal();
+    for (const node of this.retired) this.network.off.add(node);
     this.api.slowMs = 0;
     this.api.laggingMs = 0;
-    this.setApi(true);
-    this.invariants.healed();
+    this.setApiUp(true);
+    this.invariants.onHealed();
   }
 
   /** The longest time since the reset that any client's packets got no response. */
@@ -284,12 +286,12 @@ export class Cluster {
     return this.api.vips.get(address)?.holder?.node;
   }
 
-  #forget(gone: SimProcess): void {
-    const left = (this.processes.get(gone.node) ?? []).filter((one) => one !== gone);
-    this.processes.set(gone.node, left);
+  #forget(exited: SimProcess): void {
+    const left = (this.processes.get(exited.node) ?? []).filter((process) => process !== exited);
+    this.processes.set(exited.node, left);
     // The kubelet restarts the container if the node has no other speaker.
-    if (left.length === 0 && gone.state.ownLease.phase === "lost")
-      this.timeline.after(500, () => this.start(gone.node));
+    if (left.length === 0 && exited.state.ownLease.phase === "lost")
+      this.timeline.after(500, () => this.start(exited.node));
   }
 
   #reconnect(): void {

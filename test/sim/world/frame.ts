@@ -1,19 +1,19 @@
 /** A frame that reaches a simulated worker. */
-export type Frame = Said | Request;
+export type Frame = ClaimFrame | RequestFrame;
 
-export interface Said {
+export interface ClaimFrame {
   readonly type: "announcement" | "answer";
   /** The interface that received it. */
-  readonly on: string;
+  readonly iface: string;
   readonly address: string;
   readonly mac: string;
   /** Whether it replies to the failure detector rather than to a probe before a claim. */
-  readonly toQuestion?: boolean;
+  readonly isLivenessReply?: boolean;
 }
 
-interface Request extends Asker {
+interface RequestFrame extends Requester {
   readonly type: "request";
-  readonly on: string;
+  readonly iface: string;
   readonly address: string;
   readonly reply: () => void;
 }
@@ -22,7 +22,7 @@ interface Request extends Asker {
  * The MAC of the requesting node: `alarmBy` for a broadcast from its failure detector, `probeBy` for a probe before it
  * announces. Otherwise "".
  */
-export interface Asker {
+export interface Requester {
   readonly alarmBy: string;
   readonly probeBy: string;
 }
@@ -49,9 +49,9 @@ export class FrameQueue {
   }
 }
 
-export const NOBODY: Asker = { alarmBy: "", probeBy: "" };
+export const NO_REQUESTER: Requester = { alarmBy: "", probeBy: "" };
 
 /** For a mutation: replies to requests that were queued while the worker was stopped. */
-export function answerAll(frames: readonly Frame[], isHeld: (address: string) => boolean): void {
+export function replyToAll(frames: readonly Frame[], isHeld: (address: string) => boolean): void {
   for (const frame of frames) if (frame.type === "request" && isHeld(frame.address)) frame.reply();
 }

@@ -9,27 +9,27 @@ import type {
   HeartbeatState,
   LeaseCall,
 } from "../../../speaker/lease/heartbeat-types.ts";
-import type { Sabotage } from "../sabotage/sabotage.ts";
+import type { Mutation } from "../sabotage/sabotage.ts";
 import type { SimApi } from "./api.ts";
 import { speakerLease } from "./objects.ts";
 import type { MachineTime } from "./timeline.ts";
 
 export interface HeartbeatHooks {
   /** Whether the process is neither dead nor frozen. */
-  readonly runs: () => boolean;
+  readonly isRunning: () => boolean;
   /** Runs the callback now, or when the process resumes. */
-  readonly later: (run: () => void) => void;
+  readonly runOrDefer: (run: () => void) => void;
   readonly onEffect: (effect: Exclude<HeartbeatEffect, { type: "request" }>) => void;
 }
 
-type Answer = { readonly kind: "ok"; readonly lease: SpeakerLease | undefined } | { readonly kind: "refused" };
+type LeaseResponse = { readonly kind: "ok"; readonly lease: SpeakerLease | undefined } | { readonly kind: "refused" };
 
 export class SimHeartbeat {
   #state: HeartbeatState;
   readonly #api: SimApi;
   readonly #timeline: MachineTime;
   readonly #hooks: HeartbeatHooks;
-  readonly #sabotage: Sabotage;
+  readonly #mutation: Mutation;
   #wakeSerial = 0;
 
   constructor(
@@ -37,14 +37,14 @@ export class SimHeartbeat {
       readonly node: string;
       readonly instance: string;
       readonly seed: number;
-      readonly sabotage: Sabotage;
+      readonly mutation: Mutation;
     },
     api: SimApi,
     timeline: MachineTime,
     hooks: HeartbeatHooks,
   ) {
     this.#state = initialHeartbeat(options.node, options.instance, options.seed);
-    this.#sabotage = options.sabotage;
+    this.#mutation = options.mutation;
     this.#api = api;
     this.#timeline = timeline;
     this.#hooks = hooks;
@@ -60,7 +60,7 @@ export class SimHeartbeat {
     const serial = ++this.#wakeSerial;
     if (wakeAt === undefined) return;
     this.#timeline.after(Math.max(0, wakeAt - this.#timeline.now) + 0.001, () => {
-      if (serial === this.#wakeSerial && this.#hooks.runs()) this.input({ type: "tick" });
+      if (serial === this.#wakeSerial && this.#hooks.isRunning()) this.input({ type: "tick" });
     });
   }
 
@@ -69,35 +69,35 @@ export class SimHeartbeat {
     this.input({ type: "tick" });
   }
 
-  #request(request: number, told: LeaseCall): void {
+  #request(request: number, requested: LeaseCall): void {
     const { node, instance } = this.#state;
-    const isSilent = this.#sabotage.forgetsLeaving === true && told.type === "renew";
-    const call = isSilent ? { ...told, leaving: false } : told;
+    const omitsLeaving = this.#mutation.omitsLeaving === true && requested.type === "renew";
+    const call = omitsLeaving ? { ...requested, leaving: false } : requested;
     const { wallText } = this.#timeline;
-    this.#api.call<Answer>(
+    this.#api.call<LeaseResponse>(
       node,
       () => {
-        if (call.type === "queue" && this.#sabotage.forgetsNext === true) return { kind: "refused" };
+        if (call.type === "queue" && this.#mutation.omitsNextInstance === true) return { kind: "refused" };
         return perform(this.#api, node, instance, call, wallText);
       },
-      (answer) => this.#hooks.later(() => this.input(inputOf(request, answer))),
+      (response) => this.#hooks.runOrDefer(() => this.input(inputOf(request, response))),
     );
   }
 }
 
-function inputOf(request: number, answer: Answer | undefined): HeartbeatInput {
-  if (answer === undefined) return { type: "failed", request };
-  if (answer.kind === "ok") return { type: "answered", request, lease: answer.lease };
+function inputOf(request: number, response: LeaseResponse | undefined): HeartbeatInput {
+  if (response === undefined) return { type: "failed", request };
+  if (response.kind === "ok") return { type: "answered", request, lease: response.lease };
   return { type: "refused", request, retryAfterMs: undefined };
 }
 
-function perform(api: SimApi, node: string, instance: string, call: LeaseCall, renewTime: string): Answer {
+function perform(api: SimApi, node: string, instance: string, call: LeaseCall, renewTime: string): LeaseResponse {
   const lease = api.leases.get(node);
-  const put = (next: SpeakerLease): Answer => ({ kind: "ok", lease: api.putLease(next) });
+  const put = (next: SpeakerLease): LeaseResponse => ({ kind: "ok", lease: api.putLease(next) });
   if (call.type === "read") return { kind: "ok", lease };
   if (call.type === "create") {
     if (lease !== undefined) return { kind: "refused" };
-    return put({ ...withFacts(speakerLease(node, instance, 0), call.nodeInfo), renewTime });
+    return put({ ...withNodeInfo(speakerLease(node, instance, 0), call.nodeInfo), renewTime });
   }
   if (lease === undefined) return { kind: "refused" };
   const unchanged = lease.meta.resourceVersion === call.from.meta.resourceVersion;
@@ -105,7 +105,7 @@ function perform(api: SimApi, node: string, instance: string, call: LeaseCall, r
     case "take":
       if (!unchanged) return { kind: "refused" };
       return put({
-        ...withFacts(lease, call.nodeInfo),
+        ...withNodeInfo(lease, call.nodeInfo),
         instance,
         leaving: false,
         nextInstance: "",
@@ -116,7 +116,7 @@ function perform(api: SimApi, node: string, instance: string, call: LeaseCall, r
       if (call.removesNextInstance && lease.nextInstance !== call.from.nextInstance) return { kind: "refused" };
       if (lease.instance !== instance) return { kind: "refused" };
       return put({
-        ...(call.nodeInfo === undefined ? lease : withFacts(lease, call.nodeInfo)),
+        ...(call.nodeInfo === undefined ? lease : withNodeInfo(lease, call.nodeInfo)),
         leaving: call.leaving,
         nextInstance: call.removesNextInstance ? "" : lease.nextInstance,
         renewTime,
@@ -145,9 +145,9 @@ function perform(api: SimApi, node: string, instance: string, call: LeaseCall, r
   }
 }
 
-function withFacts(lease: SpeakerLease, facts: SpeakerNodeInfo): SpeakerLease {
-  const annotations = { ...lease.meta.annotations, ...nodeInfoAnnotations(facts) };
+function withNodeInfo(lease: SpeakerLease, nodeInfo: SpeakerNodeInfo): SpeakerLease {
+  const annotations = { ...lease.meta.annotations, ...nodeInfoAnnotations(nodeInfo) };
   // Like parseSpeakerLease, omits the foreign hosts, which only the controller reads.
-  const { foreignHosts: _, ...told } = facts;
-  return { ...lease, nodeInfo: told, meta: { ...lease.meta, annotations } };
+  const { foreignHosts: _, ...published } = nodeInfo;
+  return { ...lease, nodeInfo: published, meta: { ...lease.meta, annotations } };
 }

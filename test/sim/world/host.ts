@@ -5,7 +5,7 @@
  */
 import type { AnnouncementForm } from "../../../speaker/frames/unasked.ts";
 import type { Timeline } from "./timeline.ts";
-import type { SimWire } from "./wire.ts";
+import type { SimNetwork } from "./wire.ts";
 
 /**
  * The kernel's defaults: base_reachable_time (the middle of its spread), delay_first_probe_time, retrans_time,
@@ -31,7 +31,7 @@ interface Neighbour {
   /** When the MAC last changed. Used for the lock time. */
   updatedMs: number;
   timerMs: number;
-  asked: number;
+  requestCount: number;
   /** When the current outage began, and the longest outage since the reset. */
   outSinceMs: number | undefined;
   outMsMax: number;
@@ -45,7 +45,7 @@ export interface HostOptions {
   /** The node that a MAC belongs to. */
   readonly nodeOf: (mac: string) => string | undefined;
   /** Called ten times a second. */
-  readonly onTurn: (host: SimHost) => void;
+  readonly onCheck: (host: SimHost) => void;
 }
 
 export class SimHost {
@@ -54,15 +54,15 @@ export class SimHost {
   #turns = 0;
   readonly #options: HostOptions;
   readonly #timeline: Timeline;
-  readonly #wire: SimWire;
+  readonly #network: SimNetwork;
 
-  constructor(options: HostOptions, timeline: Timeline, wire: SimWire) {
+  constructor(options: HostOptions, timeline: Timeline, network: SimNetwork) {
     this.name = options.name;
     this.#options = options;
     this.#timeline = timeline;
-    this.#wire = wire;
-    wire.hosts.add(this);
-    timeline.quietly(PACKET_MS, () => this.#turn());
+    this.#network = network;
+    network.hosts.add(this);
+    timeline.afterQuiet(PACKET_MS, () => this.#turn());
   }
 
   /** The MAC that packets are sent to, or "" if there is none. */
@@ -112,15 +112,15 @@ export class SimHost {
       this.#send(address, entry);
     }
     this.#turns += 1;
-    if (this.#turns % TURNS_PER_CHECK === 0) this.#options.onTurn(this);
-    this.#timeline.quietly(PACKET_MS, () => this.#turn());
+    if (this.#turns % TURNS_PER_CHECK === 0) this.#options.onCheck(this);
+    this.#timeline.afterQuiet(PACKET_MS, () => this.#turn());
   }
 
   #entry(address: string): Neighbour {
     const known = this.entries.get(address);
     if (known !== undefined) return known;
     const times = { confirmedMs: 0, updatedMs: 0, timerMs: 0, outSinceMs: undefined, outMsMax: 0 };
-    const fresh: Neighbour = { state: "failed", mac: "", asked: 0, ...times };
+    const fresh: Neighbour = { state: "failed", mac: "", requestCount: 0, ...times };
     this.entries.set(address, fresh);
     return fresh;
   }
@@ -135,12 +135,12 @@ export class SimHost {
       case "delay":
         if (now < entry.timerMs) return;
         if (now - entry.confirmedMs <= DELAY_MS) entry.state = "reachable";
-        else this.#ask(address, entry, "probe");
+        else this.#sendRequest(address, entry, "probe");
         return;
       case "incomplete":
       case "probe":
         if (now < entry.timerMs) return;
-        if (entry.asked < SOLICITS) this.#ask(address, entry, entry.state);
+        if (entry.requestCount < SOLICITS) this.#sendRequest(address, entry, entry.state);
         else entry.state = "failed";
         return;
       default:
@@ -150,25 +150,25 @@ export class SimHost {
   #send(address: string, entry: Neighbour): void {
     const { now } = this.#timeline;
     if (entry.state === "failed") {
-      entry.asked = 0;
-      this.#ask(address, entry, "incomplete");
+      entry.requestCount = 0;
+      this.#sendRequest(address, entry, "incomplete");
     } else if (entry.state === "stale") {
       entry.state = "delay";
       entry.timerMs = now + DELAY_MS;
     }
     const mac = macIn(entry);
     const node = mac === "" ? undefined : this.#options.nodeOf(mac);
-    const isAnswered = node !== undefined && this.#wire.forwards(node, this.name);
-    if (isAnswered && this.#options.confirms) entry.confirmedMs = now;
-    this.#count(entry, isAnswered);
+    const gotResponse = node !== undefined && this.#network.forwards(node, this.name);
+    if (gotResponse && this.#options.confirms) entry.confirmedMs = now;
+    this.#count(entry, gotResponse);
   }
 
-  #ask(address: string, entry: Neighbour, state: "incomplete" | "probe"): void {
-    entry.asked = entry.state === state ? entry.asked + 1 : 1;
+  #sendRequest(address: string, entry: Neighbour, state: "incomplete" | "probe"): void {
+    entry.requestCount = entry.state === state ? entry.requestCount + 1 : 1;
     entry.state = state;
     entry.timerMs = this.#timeline.now + RETRANS_MS;
     const to = state === "probe" ? entry.mac : "";
-    this.#wire.resolve(this.name, address, to, (mac) => this.#onReply(address, mac));
+    this.#network.resolve(this.name, address, to, (mac) => this.#onReply(address, mac));
   }
 
   /**
@@ -190,12 +190,12 @@ export class SimHost {
     }
     entry.mac = mac;
     entry.state = state;
-    entry.asked = 0;
+    entry.requestCount = 0;
   }
 
-  #count(entry: Neighbour, isAnswered: boolean): void {
+  #count(entry: Neighbour, gotResponse: boolean): void {
     const { now } = this.#timeline;
-    if (!isAnswered) entry.outSinceMs ??= now;
+    if (!gotResponse) entry.outSinceMs ??= now;
     else if (entry.outSinceMs !== undefined) {
       entry.outMsMax = Math.max(entry.outMsMax, now - entry.outSinceMs);
       entry.outSinceMs = undefined;

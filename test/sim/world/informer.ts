@@ -11,8 +11,8 @@ import type { Time } from "./timeline.ts";
 
 export interface InformerHooks {
   /** Runs the callback now, or when the process resumes. */
-  readonly later: (run: () => void) => void;
-  readonly runs: () => boolean;
+  readonly runOrDefer: (run: () => void) => void;
+  readonly isRunning: () => boolean;
   readonly onChange: (key: string) => void;
   readonly onSynced: () => void;
 }
@@ -57,7 +57,7 @@ export class SimInformer<K extends Kind> {
     const serial = ++this.#wakeSerial;
     if (wakeAt === undefined) return;
     this.#time.after(Math.max(0, wakeAt - this.#time.now) + 0.001, () => {
-      if (serial === this.#wakeSerial && this.#hooks.runs()) this.input({ type: "tick" });
+      if (serial === this.#wakeSerial && this.#hooks.isRunning()) this.input({ type: "tick" });
     });
   }
 
@@ -85,7 +85,7 @@ export class SimInformer<K extends Kind> {
     switch (effect.type) {
       case "list":
         this.#api.list(this.#node, this.#kind, (list) =>
-          this.#hooks.later(() =>
+          this.#hooks.runOrDefer(() =>
             this.input(
               list === undefined
                 ? { type: "list-failed", request: effect.request, failure: UNANSWERED }
@@ -111,11 +111,11 @@ export class SimInformer<K extends Kind> {
   }
 
   #watch(watch: number, from: number, seconds: number): void {
-    const { later } = this.#hooks;
+    const { runOrDefer } = this.#hooks;
     const close = this.#api.watch(this.#node, this.#kind, from, seconds, {
       onEvent: ({ type, object, resourceVersion }) =>
-        later(() => this.input({ type: "event", watch, event: type, object, resourceVersion })),
-      onEnd: (failure) => later(() => this.#end(watch, failure)),
+        runOrDefer(() => this.input({ type: "event", watch, event: type, object, resourceVersion })),
+      onEnd: (failure) => runOrDefer(() => this.#end(watch, failure)),
     });
     this.#open = { watch, close };
   }

@@ -10,8 +10,8 @@ import type { Time } from "./timeline.ts";
 
 export interface InformersHooks {
   /** Runs the callback now, or when the process resumes. */
-  readonly later: (run: () => void) => void;
-  readonly runs: () => boolean;
+  readonly runOrDefer: (run: () => void) => void;
+  readonly isRunning: () => boolean;
   readonly post: (input: SpeakerInput) => void;
   /** Called when this node's own Lease changes. */
   readonly onLease: (lease: SpeakerLease | undefined) => void;
@@ -30,24 +30,24 @@ export class SimInformers {
       kind: K,
       onChange: (key: string, value: Objects[K] | undefined) => void,
     ): SimInformer<K> => {
-      const one: SimInformer<K> = new SimInformer({ node, kind, seed: randomSeed(random) }, api, time, {
-        later: hooks.later,
-        runs: hooks.runs,
-        onChange: (key) => onChange(key, one.get(key)),
+      const created: SimInformer<K> = new SimInformer({ node, kind, seed: randomSeed(random) }, api, time, {
+        runOrDefer: hooks.runOrDefer,
+        isRunning: hooks.isRunning,
+        onChange: (key) => onChange(key, created.get(key)),
         onSynced,
       });
-      return one;
+      return created;
     };
     this.#byKind = {
       vips: informer("vips", (name, vip) => hooks.post({ type: "virtual-ip", name, vip })),
-      leases: informer("leases", (of, lease) => {
+      leases: informer("leases", (leaseNode, lease) => {
         hooks.post({
           type: "lease",
-          input: lease === undefined ? { type: "gone", node: of } : { type: "lease", lease },
+          input: lease === undefined ? { type: "gone", node: leaseNode } : { type: "lease", lease },
         });
-        if (of === node) hooks.onLease(lease);
+        if (leaseNode === node) hooks.onLease(lease);
       }),
-      nodes: informer("nodes", (name, one) => hooks.post({ type: "node", name, node: one })),
+      nodes: informer("nodes", (name, object) => hooks.post({ type: "node", name, node: object })),
       endpoints: informer("endpoints", (service, endpoints) => hooks.post({ type: "endpoints", service, endpoints })),
     };
   }
@@ -56,7 +56,7 @@ export class SimInformers {
     for (const kind of KINDS) this.#byKind[kind].input(input);
   }
 
-  doubt(all: boolean): void {
+  relistIfStale(all: boolean): void {
     for (const kind of KINDS) if (all || kind === "leases") this.#byKind[kind].input({ type: "relist-if-stale" });
   }
 

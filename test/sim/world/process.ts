@@ -7,16 +7,16 @@ import { initialSpeakerState } from "../../../speaker/node/initial.ts";
 import type { SpeakerEffect, SpeakerInput, SpeakerState } from "../../../speaker/node/state.ts";
 import { stepSpeaker } from "../../../speaker/node/step.ts";
 import { heartbeatEventToInputs } from "../../../speaker/shell/news.ts";
-import { wrongStarts } from "../promises/starting.ts";
-import { expectSilence } from "../promises/yielding.ts";
-import { bentInputs, type Sabotage } from "../sabotage/sabotage.ts";
+import { checkAnnounceStarts } from "../promises/starting.ts";
+import { checkWithdrawal } from "../promises/yielding.ts";
+import { type Mutation, mutateInputs } from "../sabotage/sabotage.ts";
 import type { SimApi } from "./api.ts";
 import { SimHeartbeat } from "./heartbeat.ts";
 import { SimInformers } from "./informers.ts";
 import { gatewayOn, link, managementLink } from "./objects.ts";
-import { givesUpLoudly, postCondition, SimRecords } from "./records.ts";
+import { postCondition, releasesWhileAnnouncing, SimRecords } from "./records.ts";
 import { type Clocks, MachineTime, type Time } from "./timeline.ts";
-import type { SimWire } from "./wire.ts";
+import type { SimNetwork } from "./wire.ts";
 import { SimWorker } from "./worker.ts";
 
 export interface ProcessOptions {
@@ -26,15 +26,15 @@ export interface ProcessOptions {
   readonly random: Random;
   readonly api: SimApi;
   /** The segments that the node is attached to, by interface name. */
-  readonly wires: ReadonlyMap<string, SimWire>;
+  readonly networks: ReadonlyMap<string, SimNetwork>;
   readonly clocks: Clocks;
-  readonly sabotage: Sabotage;
-  readonly onProtest: (what: string) => void;
+  readonly mutation: Mutation;
+  readonly onViolation: (message: string) => void;
   readonly onMove: (node: string, name: string, reason: string, epoch: number) => void;
   readonly onExit: (process: SimProcess) => void;
 }
 
-type HeartbeatNews = Exclude<HeartbeatEffect, { type: "request" }>;
+type HeartbeatEvent = Exclude<HeartbeatEffect, { type: "request" }>;
 
 export class SimProcess {
   readonly node: string;
@@ -48,7 +48,7 @@ export class SimProcess {
    * If true, input that queued up during a stop is read one item per millisecond. The default reads it all in one step,
    * which existing seeds rely on. 1,482 random runs with this set found nothing new.
    */
-  readsLater = false;
+  resumesGradually = false;
   /** Whether only the main thread is stopped, or the worker too. */
   #stopped: "nothing" | "main" | "all" = "nothing";
   readonly #inbox: SpeakerInput[] = [];
@@ -66,36 +66,36 @@ export class SimProcess {
   #pausedMs: number | undefined;
 
   constructor(options: ProcessOptions) {
-    const { node, instance, random, api, wires, sabotage } = options;
+    const { node, instance, random, api, networks, mutation } = options;
     const timeline = new MachineTime(options.timeline, options.clocks);
     this.#time = timeline;
     this.#options = { ...options, timeline };
     this.node = node;
     this.instance = instance;
     this.state = initialSpeakerState(node, instance, timeline.now);
-    const { onProtest } = options;
+    const { onViolation } = options;
     this.worker = new SimWorker({
-      ...{ node, timeline, random, wires, sabotage, onProtest },
-      tell: (message) => this.later(() => this.#onWorker(message)),
+      ...{ node, timeline, random, networks, mutation, onViolation },
+      post: (message) => this.runOrDefer(() => this.#onWorker(message)),
     });
-    this.#heartbeat = new SimHeartbeat({ node, instance, seed: this.#seed(), sabotage }, api, timeline, {
-      runs: () => !this.dead && !this.frozen,
-      later: (run) => this.later(run),
-      onEffect: (effect) => this.#onNews(effect),
+    this.#heartbeat = new SimHeartbeat({ node, instance, seed: this.#seed(), mutation }, api, timeline, {
+      isRunning: () => !this.dead && !this.frozen,
+      runOrDefer: (run) => this.runOrDefer(run),
+      onEffect: (effect) => this.#onHeartbeatEvent(effect),
     });
-    this.#records = new SimRecords(api, node, (run) => this.later(run));
+    this.#records = new SimRecords(api, node, (run) => this.runOrDefer(run));
     this.#informers = new SimInformers(node, random, api, timeline, {
-      later: (run) => this.later(run),
-      runs: () => !this.dead && !this.frozen,
+      runOrDefer: (run) => this.runOrDefer(run),
+      isRunning: () => !this.dead && !this.frozen,
       post: (input) => this.post(input),
       onLease: (lease) => this.#heartbeat.input({ type: "observed", lease }),
     });
-    this.relink();
-    const routed = [...wires.values()].filter((wire) => wire.hasGateway);
-    const byInterface = new Map(routed.map((wire) => [wire.interface, gatewayOn(wire.segment)]));
+    this.reportLinks();
+    const routed = [...networks.values()].filter((network) => network.hasGateway);
+    const byInterface = new Map(routed.map((network) => [network.interface, gatewayOn(network.segment)]));
     if (byInterface.size > 0) this.post({ type: "gateways", byInterface });
     this.#informers.input({ type: "start" });
-    this.#sign();
+    this.#sendAlive();
   }
 
   #seed(): number {
@@ -103,22 +103,22 @@ export class SimProcess {
   }
 
   /** Signals to the worker once a second that the main thread is alive, as the real frame port does. */
-  #sign(): void {
+  #sendAlive(): void {
     if (this.dead) return;
     this.worker.receive({ type: "main-alive" });
     // A timer that comes due during a stall fires after it.
-    this.#time.after(1_000, () => this.later(() => this.#sign()));
+    this.#time.after(1_000, () => this.runOrDefer(() => this.#sendAlive()));
   }
 
   /** The time elapsed since `atMs`, by the process's own clock. */
-  ago(atMs: number): number {
+  msSince(atMs: number): number {
     return this.#time.now - atMs;
   }
 
   /** Runs the callback now, or when the process resumes. */
-  later(run: () => void): void {
+  runOrDefer(run: () => void): void {
     if (this.dead) return;
-    if (this.frozen || (this.readsLater && this.#waiting.length > 0)) this.#waiting.push(run);
+    if (this.frozen || (this.resumesGradually && this.#waiting.length > 0)) this.#waiting.push(run);
     else run();
   }
 
@@ -137,7 +137,7 @@ export class SimProcess {
   }
 
   /** Stalls only the main thread. The worker keeps replying until it fences itself. */
-  stick(): void {
+  stallMainThread(): void {
     this.#stopped = "main";
     this.frozen = true;
   }
@@ -162,19 +162,19 @@ export class SimProcess {
 
   /** Handles the deferred callbacks and the missed ticks. */
   #catchUp(): void {
-    if (!this.readsLater) for (const run of this.#waiting.splice(0)) run();
+    if (!this.resumesGradually) for (const run of this.#waiting.splice(0)) run();
     this.#heartbeat.thaw();
     this.#informers.input({ type: "tick" });
     this.post({ type: "tick" });
-    this.#readOn();
+    this.#runDeferred();
   }
 
-  #readOn(): void {
+  #runDeferred(): void {
     if (this.#waiting.length === 0) return;
     this.#options.timeline.after(1, () => {
       if (this.dead || this.frozen) return;
       this.#waiting.shift()?.();
-      this.#readOn();
+      this.#runDeferred();
     });
   }
 
@@ -187,7 +187,7 @@ export class SimProcess {
 
   resume(): void {
     if (this.#pausedMs === undefined || this.dead) return;
-    this.#time.miss(this.#time.now - this.#pausedMs);
+    this.#time.skip(this.#time.now - this.#pausedMs);
     this.#pausedMs = undefined;
     this.worker.resume(this.#stopped === "all");
     this.frozen = this.#stopped !== "nothing";
@@ -195,38 +195,39 @@ export class SimProcess {
   }
 
   /** Reports the current carrier state after a cable was unplugged or plugged in. */
-  relink(): void {
-    const links = [...this.#options.wires.values()].flatMap((wire): readonly Link[] => {
-      const own = link(this.node, !wire.unplugged.has(this.node), wire.segment);
-      return wire.isUnnumbered ? [{ ...own, addresses: [] }, managementLink(this.node)] : [own];
+  reportLinks(): void {
+    const links = [...this.#options.networks.values()].flatMap((network): readonly Link[] => {
+      const own = link(this.node, !network.unplugged.has(this.node), network.segment);
+      return network.isUnnumbered ? [{ ...own, addresses: [] }, managementLink(this.node)] : [own];
     });
-    if (links.some(({ carrier }) => !carrier)) this.worker.heard.forget();
-    this.later(() => this.post({ type: "worker", message: { type: "links", links } }));
+    if (links.some(({ carrier }) => !carrier)) this.worker.received.clearReplies();
+    this.runOrDefer(() => this.post({ type: "worker", message: { type: "links", links } }));
   }
 
   shutDown(): void {
-    this.later(() => this.post({ type: "shutdown" }));
+    this.runOrDefer(() => this.post({ type: "shutdown" }));
   }
 
   #step(): void {
     this.#scheduled = false;
     if (this.dead || this.frozen) return;
-    const { timeline, sabotage } = this.#options;
+    const { timeline, mutation } = this.#options;
     const { now } = timeline;
-    const before = sabotage.state?.(this.state, now) ?? this.state;
-    const told = this.#inbox.splice(0);
-    const { state, effects, wakeAt } = stepSpeaker(before, bentInputs(sabotage, told, before, now), now);
+    const before = mutation.state?.(this.state, now) ?? this.state;
+    const inputs = this.#inbox.splice(0);
+    const { state, effects, wakeAt } = stepSpeaker(before, mutateInputs(mutation, inputs, before, now), now);
     this.state = state;
-    for (const what of wrongStarts(before, state, effects, this.worker.heard, now)) this.#options.onProtest(what);
-    for (const effect of sabotage.effects?.(effects, state, now) ?? effects) this.#execute(effect);
-    expectSilence(this, told, before, timeline, this.#options.onProtest);
+    for (const message of checkAnnounceStarts(before, state, effects, this.worker.received, now))
+      this.#options.onViolation(message);
+    for (const effect of mutation.effects?.(effects, state, now) ?? effects) this.#execute(effect);
+    checkWithdrawal(this, inputs, before, timeline, this.#options.onViolation);
     if (!this.#heartbeatStarted && state.synced && state.linksLoaded) {
       this.#heartbeatStarted = true;
       this.#heartbeat.input({ type: "start" });
     }
     const serial = ++this.#wakeSerial;
     if (wakeAt === Number.POSITIVE_INFINITY) return;
-    if (wakeAt <= timeline.now) this.#options.onProtest(`wakeAt ${wakeAt} is not after ${timeline.now}`);
+    if (wakeAt <= timeline.now) this.#options.onViolation(`wakeAt ${wakeAt} is not after ${timeline.now}`);
     timeline.after(Math.max(1, wakeAt - timeline.now), () => {
       if (serial === this.#wakeSerial && !this.dead && !this.frozen) this.post({ type: "tick" });
     });
@@ -237,8 +238,8 @@ export class SimProcess {
     switch (effect.type) {
       case "compare-and-set": {
         const { name, uid, fromEpoch, resourceVersion, holder } = effect;
-        if (givesUpLoudly(this, name, holder))
-          this.#options.onProtest(`${node} releases ${name} while its worker still replies`);
+        if (releasesWhileAnnouncing(this, name, holder))
+          this.#options.onViolation(`${node} releases ${name} while its worker still replies`);
         this.#records.call(
           () => api.compareAndSet(name, uid, fromEpoch, resourceVersion, holder, node),
           (result) => this.post({ type: "written", name, epoch: holder.epoch, result: result ?? { kind: "unknown" } }),
@@ -275,7 +276,7 @@ export class SimProcess {
         this.#options.onExit(this);
         break;
       case "relist":
-        this.#informers.doubt(effect.all);
+        this.#informers.relistIfStale(effect.all);
         break;
       case "yielded":
         break;
@@ -291,11 +292,11 @@ export class SimProcess {
   }
 
   /** Mirrors how the real speaker handles heartbeat events. */
-  #onNews(news: HeartbeatNews): void {
-    const isIgnored = this.#options.sabotage.ignoresPulse === true;
-    if (news.type === "pulse-lost" && !isIgnored) this.#informers.closeConnections();
-    for (const input of heartbeatEventToInputs(news)) this.post(input);
-    if (news.type === "api-responded" && news.restored) this.#informers.input({ type: "retry-now" });
-    if (news.type === "rollback" && !isIgnored) this.#informers.input({ type: "relist" });
+  #onHeartbeatEvent(event: HeartbeatEvent): void {
+    const isIgnored = this.#options.mutation.ignoresRenewalOutcome === true;
+    if (event.type === "pulse-lost" && !isIgnored) this.#informers.closeConnections();
+    for (const input of heartbeatEventToInputs(event)) this.post(input);
+    if (event.type === "api-responded" && event.restored) this.#informers.input({ type: "retry-now" });
+    if (event.type === "rollback" && !isIgnored) this.#informers.input({ type: "relist" });
   }
 }

@@ -11,7 +11,7 @@ export function postCondition(api: SimApi, by: string, { claim, name, uid }: Con
   const act = (): void => {
     const vip = api.vips.get(name);
     if (vip === undefined || vip.meta.uid !== uid) return;
-    const others = vip.conditions.filter((one) => one.type !== claim.type);
+    const others = vip.conditions.filter((existing) => existing.type !== claim.type);
     const condition = { ...claim, lastTransitionTime: "", observedGeneration: undefined };
     api.putVip({ ...vip, conditions: [...others, condition] });
   };
@@ -22,31 +22,31 @@ export function postCondition(api: SimApi, by: string, { claim, name, uid }: Con
  * Detects a violation: a holder must stop announcing before it writes that it no longer holds the address, unless it
  * writes a hand-over.
  */
-export function givesUpLoudly({ node, state, worker }: SimProcess, name: string, to: HolderIntent): boolean {
+export function releasesWhileAnnouncing({ node, state, worker }: SimProcess, name: string, to: HolderIntent): boolean {
   if (to.node === node || to.from === node) return false;
   const { address = name, record } = state.addresses.get(name) ?? {};
-  return record?.node === node && worker.answers(address);
+  return record?.node === node && worker.isAnnouncing(address);
 }
 
 /** Limits the number of concurrent API calls, as the real speaker shell does. */
 export class SimRecords {
   readonly #api: SimApi;
   readonly #node: string;
-  readonly #later: (run: () => void) => void;
+  readonly #runOrDefer: (run: () => void) => void;
   /** Bounded by the number of addresses, since each has at most one call pending. */
   readonly #waiting: (() => void)[] = [];
   #inFlight = 0;
 
-  constructor(api: SimApi, node: string, later: (run: () => void) => void) {
+  constructor(api: SimApi, node: string, runOrDefer: (run: () => void) => void) {
     this.#api = api;
     this.#node = node;
-    this.#later = later;
+    this.#runOrDefer = runOrDefer;
   }
 
   call<T>(act: () => T, reply: (result: T | undefined) => void): void {
     this.#waiting.push(() =>
       this.#api.call(this.#node, act, (result) =>
-        this.#later(() => {
+        this.#runOrDefer(() => {
           this.#inFlight -= 1;
           reply(result);
           this.#next();

@@ -4,21 +4,21 @@
 import { type AnnouncerInput, createAnnouncer, stepAnnouncer } from "../../../speaker/frames/announcer.ts";
 import type { FromWorker, ToWorker } from "../../../speaker/frames/messages.ts";
 import { createProber, type ProberInput, stepProber } from "../../../speaker/frames/prober.ts";
-import type { Sabotage } from "../sabotage/sabotage.ts";
+import type { Mutation } from "../sabotage/sabotage.ts";
 import type { Time } from "./timeline.ts";
-import type { SimWire } from "./wire.ts";
+import type { SimNetwork } from "./wire.ts";
 
 export interface SenderOptions {
   readonly node: string;
   readonly timeline: Time;
   /** By interface. */
-  readonly wires: ReadonlyMap<string, SimWire>;
-  readonly sabotage: Sabotage;
-  readonly tell: (message: FromWorker) => void;
+  readonly networks: ReadonlyMap<string, SimNetwork>;
+  readonly mutation: Mutation;
+  readonly post: (message: FromWorker) => void;
   /** Whether frames may currently be sent for the address. */
-  readonly answers: (address: string) => boolean;
-  readonly onProtest: (what: string) => void;
-  readonly onAnswer: (on: string, address: string, mac: string, toQuestion: boolean) => void;
+  readonly isAnnouncing: (address: string) => boolean;
+  readonly onViolation: (message: string) => void;
+  readonly onReply: (iface: string, address: string, mac: string, isLivenessReply: boolean) => void;
 }
 
 export class SimSender {
@@ -30,7 +30,7 @@ export class SimSender {
 
   constructor(options: SenderOptions) {
     this.#options = options;
-    this.#announcer = createAnnouncer(options.sabotage.unpaced === true ? 1_000_000 : undefined);
+    this.#announcer = createAnnouncer(options.mutation.unpaced === true ? 1_000_000 : undefined);
   }
 
   get wakeAt(): number {
@@ -43,29 +43,29 @@ export class SimSender {
     if (now >= this.#proberAt) this.probe({ type: "tick" });
   }
 
-  plan({ address, interface: on, once = false }: Extract<ToWorker, { type: "announce" }>): void {
+  plan({ address, interface: iface, once = false }: Extract<ToWorker, { type: "announce" }>): void {
     const family = address.includes(":") ? 6 : 4;
-    this.announce({ type: "plan", entries: [{ address, family, interface: on, once }] });
+    this.announce({ type: "plan", entries: [{ address, family, interface: iface, once }] });
   }
 
   announce(input: AnnouncerInput): void {
-    const { timeline, wires, node, sabotage, answers, onProtest } = this.#options;
-    if ((input.type === "clear" || input.type === "keep") && sabotage.keepsRounds === true) return;
+    const { timeline, networks, node, mutation, isAnnouncing, onViolation } = this.#options;
+    if ((input.type === "clear" || input.type === "keep") && mutation.keepsRounds === true) return;
     const { state, effects, wakeAt } = stepAnnouncer(this.#announcer, input, timeline.now);
     this.#announcer = state;
     this.#announcerAt = wakeAt ?? Number.POSITIVE_INFINITY;
-    for (const { address, interface: on, form } of effects) {
-      const wire = wires.get(on);
-      if (wire === undefined || wire.unplugged.has(node)) continue;
+    for (const { address, interface: iface, form } of effects) {
+      const network = networks.get(iface);
+      if (network === undefined || network.unplugged.has(node)) continue;
       // As in the real sender, withdrawn addresses must already have been removed from the announcer.
-      if (!answers(address))
-        onProtest(`stray frame: ${node} sends an announcement for ${address} while not announcing it`);
-      wire.announce(node, address, form);
+      if (!isAnnouncing(address))
+        onViolation(`stray frame: ${node} sends an announcement for ${address} while not announcing it`);
+      network.announce(node, address, form);
     }
   }
 
   probe(input: ProberInput): void {
-    const { timeline, wires, node, tell, onAnswer } = this.#options;
+    const { timeline, networks, node, post, onReply } = this.#options;
     // No probe is pending, so replies can be ignored.
     if (input.type === "answers" && this.#prober.probes.size === 0) return;
     const { state, effects, wakeAt } = stepProber(this.#prober, input, timeline.now);
@@ -73,13 +73,13 @@ export class SimSender {
     this.#proberAt = wakeAt ?? Number.POSITIVE_INFINITY;
     for (const effect of effects) {
       if (effect.type === "probed") {
-        tell(effect);
+        post(effect);
         continue;
       }
-      const { interface: on, address, to } = effect;
-      const wire = wires.get(on);
-      if (wire === undefined || wire.unplugged.has(node)) this.probe({ type: "failed", interface: on });
-      else wire.probe(node, address, (mac) => onAnswer(on, address, mac, false), to);
+      const { interface: iface, address, to } = effect;
+      const network = networks.get(iface);
+      if (network === undefined || network.unplugged.has(node)) this.probe({ type: "failed", interface: iface });
+      else network.probe(node, address, (mac) => onReply(iface, address, mac, false), to);
     }
   }
 }

@@ -29,7 +29,7 @@ type Tables = { readonly [K in Kind]: Map<string, Objects[K]> };
 export class SimStore {
   readonly tables: Tables = { vips: new Map(), leases: new Map(), nodes: new Map(), endpoints: new Map() };
   /** The number of changes to Nodes and endpoints. */
-  decisions = 0;
+  externalChanges = 0;
   #revision = 1;
   /** Every change since the start. Not trimmed, because runs are short. */
   #log: Change[] = [];
@@ -47,7 +47,7 @@ export class SimStore {
 
   commit<K extends Kind>(kind: K, key: string, value: Objects[K] | undefined, atMs: number): Change {
     this.#revision += 1;
-    if (kind === "nodes" || kind === "endpoints") this.decisions += 1;
+    if (kind === "nodes" || kind === "endpoints") this.externalChanges += 1;
     const change: Change = { revision: this.#revision, atMs, kind, key, value };
     this.#log.push(change);
     this.#apply(change);

@@ -14,7 +14,7 @@ interface Entry {
 export interface Time {
   readonly now: number;
   after(delayMs: number, run: () => void): void;
-  quietly(delayMs: number, run: () => void): void;
+  afterQuiet(delayMs: number, run: () => void): void;
 }
 
 /** The clocks of one machine. The monotonic clock runs slightly fast or slow, and the wall clock can jump. */
@@ -52,7 +52,7 @@ export class MachineTime implements Time {
   }
 
   /** Removes a pause of `ms`, measured by this clock, from the machine's time. */
-  miss(ms: number): void {
+  skip(ms: number): void {
     this.#missedMs += ms / this.#clocks.rate;
   }
 
@@ -60,8 +60,8 @@ export class MachineTime implements Time {
     this.#timeline.after(delayMs / this.#clocks.rate, run);
   }
 
-  quietly(delayMs: number, run: () => void): void {
-    this.#timeline.quietly(delayMs / this.#clocks.rate, run);
+  afterQuiet(delayMs: number, run: () => void): void {
+    this.#timeline.afterQuiet(delayMs / this.#clocks.rate, run);
   }
 }
 
@@ -78,7 +78,7 @@ export class Timeline implements Time {
   }
 
   /** Like `after`, for frequent small events such as probes and replies, which skip the full invariant check. */
-  quietly(delayMs: number, run: () => void): void {
+  afterQuiet(delayMs: number, run: () => void): void {
     this.#push({ at: this.now + Math.max(0, delayMs), order: this.#order++, run, isQuiet: true });
   }
 
@@ -86,13 +86,13 @@ export class Timeline implements Time {
    * Runs all events up to and including `until`, calling `checkQuiet` after quiet ones and `check` after the rest.
    * Returns the number of events.
    */
-  runUntil(until: number, check: () => void, glance: () => void = NOTHING): number {
+  runUntil(until: number, check: () => void, checkQuiet: () => void = NOTHING): number {
     let count = 0;
     for (let next = this.#heap[0]; next !== undefined && next.at <= until; next = this.#heap[0]) {
       this.#pop();
       this.now = next.at;
       next.run();
-      if (next.isQuiet) glance();
+      if (next.isQuiet) checkQuiet();
       else check();
       count += 1;
     }
@@ -106,7 +106,7 @@ export class Timeline implements Time {
     heap.push(entry);
     while (at > 0) {
       const parent = (at - 1) >> 1;
-      if (!before(entry, heap[parent] as Entry)) break;
+      if (!isEarlier(entry, heap[parent] as Entry)) break;
       heap[at] = heap[parent] as Entry;
       at = parent;
     }
@@ -121,8 +121,8 @@ export class Timeline implements Time {
     for (;;) {
       let child = 2 * at + 1;
       if (child >= heap.length) break;
-      if (child + 1 < heap.length && before(heap[child + 1] as Entry, heap[child] as Entry)) child += 1;
-      if (!before(heap[child] as Entry, last)) break;
+      if (child + 1 < heap.length && isEarlier(heap[child + 1] as Entry, heap[child] as Entry)) child += 1;
+      if (!isEarlier(heap[child] as Entry, last)) break;
       heap[at] = heap[child] as Entry;
       at = child;
     }
@@ -130,6 +130,6 @@ export class Timeline implements Time {
   }
 }
 
-function before(left: Entry, right: Entry): boolean {
+function isEarlier(left: Entry, right: Entry): boolean {
   return left.at < right.at || (left.at === right.at && left.order < right.order);
 }

@@ -5,14 +5,14 @@
 import { createHash } from "node:crypto";
 
 /** Text is hashed in chunks, because a run sends tens of thousands of frames. */
-const PIECE = 65_536;
+const CHUNK_LENGTH = 65_536;
 
 /** Serialises a value with sorted keys. */
-export function plain(value: unknown): string {
+export function stableStringify(value: unknown): string {
   return (
-    JSON.stringify(value, (_, each: unknown) => {
-      if (typeof each !== "object" || each === null || Array.isArray(each)) return each;
-      return Object.fromEntries(Object.entries(each).sort(([left], [right]) => (left < right ? -1 : 1)));
+    JSON.stringify(value, (_, child: unknown) => {
+      if (typeof child !== "object" || child === null || Array.isArray(child)) return child;
+      return Object.fromEntries(Object.entries(child).sort(([left], [right]) => (left < right ? -1 : 1)));
     }) ?? ""
   );
 }
@@ -22,9 +22,9 @@ export class Transcript {
   #text = "";
 
   /** Appends one line. The parts must not contain line breaks. */
-  note(...parts: readonly (string | number)[]): void {
+  append(...parts: readonly (string | number)[]): void {
     this.#text += `${parts.join(" ")}\n`;
-    if (this.#text.length > PIECE) this.#flush();
+    if (this.#text.length > CHUNK_LENGTH) this.#flush();
   }
 
   #flush(): void {

@@ -5,54 +5,57 @@
 import { createDetector, stepDetector } from "../../../speaker/detector/detector.ts";
 import type { DetectorInput } from "../../../speaker/detector/types.ts";
 import type { FromWorker } from "../../../speaker/frames/messages.ts";
-import type { Sabotage } from "../sabotage/sabotage.ts";
+import type { Mutation } from "../sabotage/sabotage.ts";
 import type { Time } from "./timeline.ts";
-import type { SimWire } from "./wire.ts";
+import type { SimNetwork } from "./wire.ts";
 
-export interface WatchingOptions {
+export interface SimDetectorOptions {
   readonly node: string;
   readonly timeline: Time;
   /** By interface. */
-  readonly wires: ReadonlyMap<string, SimWire>;
-  readonly sabotage: Sabotage;
-  readonly tell: (message: FromWorker) => void;
-  readonly onAnswer: (on: string, address: string, mac: string, toQuestion: boolean) => void;
+  readonly networks: ReadonlyMap<string, SimNetwork>;
+  readonly mutation: Mutation;
+  readonly post: (message: FromWorker) => void;
+  readonly onReply: (iface: string, address: string, mac: string, isLivenessReply: boolean) => void;
 }
 
-export class SimWatching {
+export class SimDetector {
   #detector = createDetector();
   wakeAt = Number.POSITIVE_INFINITY;
-  readonly #options: WatchingOptions;
+  readonly #options: SimDetectorOptions;
 
-  constructor(options: WatchingOptions) {
+  constructor(options: SimDetectorOptions) {
     this.#options = options;
   }
 
-  step(told: DetectorInput): void {
-    const { node, timeline, wires, sabotage, tell, onAnswer } = this.#options;
-    const heard = sabotage.watching?.(told, this.#detector) ?? told;
-    const input = heard.type === "plan" ? { ...heard, plan: sabotage.plan?.(heard.plan) ?? heard.plan } : heard;
-    const before = sabotage.detector?.(this.#detector) ?? this.#detector;
+  step(original: DetectorInput): void {
+    const { node, timeline, networks, mutation, post, onReply } = this.#options;
+    const mutated = mutation.detectorInput?.(original, this.#detector) ?? original;
+    const input =
+      mutated.type === "plan" ? { ...mutated, plan: mutation.plan?.(mutated.plan) ?? mutated.plan } : mutated;
+    const before = mutation.detector?.(this.#detector) ?? this.#detector;
     const { state, effects, wakeAt } = stepDetector(before, input, timeline.now);
     this.#detector = state;
     this.wakeAt = wakeAt ?? Number.POSITIVE_INFINITY;
     for (const effect of effects) {
       if (effect.type === "send-probe") {
         const { probe } = effect;
-        wires.get(probe.interface)?.ask(node, probe, (mac) => onAnswer(probe.interface, probe.address, mac, true));
-      } else if (effect.type !== "verdict") tell(effect);
-      else tell({ type: "verdict", ...(sabotage.verdict?.(effect.verdict) ?? effect.verdict) });
+        networks
+          .get(probe.interface)
+          ?.sendLivenessProbe(node, probe, (mac) => onReply(probe.interface, probe.address, mac, true));
+      } else if (effect.type !== "verdict") post(effect);
+      else post({ type: "verdict", ...(mutation.verdict?.(effect.verdict) ?? effect.verdict) });
     }
   }
 
   /** For a mutation: evaluates timeouts before reading queued frames, as if the worker had never been stopped. */
-  judgeUnread(): void {
+  evaluateBeforeReading(): void {
     this.#detector = { ...this.#detector, dueMs: Number.POSITIVE_INFINITY };
     this.step({ type: "tick" });
-    const stations = [...this.#detector.targets].map(([key, one]) => {
-      const isMissed = one.burst !== undefined || one.verdict !== undefined;
-      const pending = one.pending.filter(({ isLost }) => !isMissed || !isLost);
-      return [key, { ...one, pending }] as const;
+    const stations = [...this.#detector.targets].map(([key, target]) => {
+      const isMissed = target.burst !== undefined || target.verdict !== undefined;
+      const pending = target.pending.filter(({ isLost }) => !isMissed || !isLost);
+      return [key, { ...target, pending }] as const;
     });
     this.#detector = { ...this.#detector, targets: new Map(stations) };
   }

@@ -1,7 +1,7 @@
 /** The simulated switch: which hosts can reach each other, and which frames are lost, duplicated or delayed. */
 import type { LivenessProbe } from "../../../speaker/detector/types.ts";
 import type { AnnouncementForm } from "../../../speaker/frames/unasked.ts";
-import type { Asker } from "./frame.ts";
+import type { Requester } from "./frame.ts";
 import type { SimHost } from "./host.ts";
 import { addressOf, gatewayOn, interfaceOn, linkLocalOf, macOf } from "./objects.ts";
 import type { Timeline } from "./timeline.ts";
@@ -12,7 +12,7 @@ import type { SimWorker } from "./worker.ts";
 export const ROUTER = "router";
 
 /** One L2 segment. Every node has an interface on it. */
-export class SimWire {
+export class SimNetwork {
   readonly segment: number;
   /** The name of the nodes' interface on this segment. */
   readonly interface: string;
@@ -40,14 +40,14 @@ export class SimWire {
   duplicates = 0;
   delayMsMax = 0;
   /** The extra delay of an overloaded node's replies to the failure detector. */
-  readonly slowAnswersMs = new Map<string, number>();
+  readonly replyDelaysMs = new Map<string, number>();
   /**
    * ARP and ND suppression, as in EVPN and access points: the MAC that last announced each address. Undefined if
    * disabled.
    */
   suppressing: Map<string, string> | undefined;
   /** The MACs of hosts outside the cluster that use a Service address, by address. */
-  readonly strangers = new Map<string, string>();
+  readonly foreignHosts = new Map<string, string>();
   /** Whether there is a router. It is on side 0. */
   hasGateway = true;
   /** The nodes have no address here, not even a link-local one; their IPv4 addresses are on another interface. */
@@ -57,7 +57,7 @@ export class SimWire {
   readonly #transcript: Transcript | undefined;
   readonly #timeline: Timeline;
   readonly #random: () => number;
-  readonly #onStray: (what: string) => void;
+  readonly #onViolation: (what: string) => void;
   readonly #gateway;
   readonly #macs: ReadonlyMap<string, string>;
   readonly #nodeOfMac: ReadonlyMap<string, string>;
@@ -69,7 +69,7 @@ export class SimWire {
     transcript: Transcript | undefined,
     timeline: Timeline,
     random: () => number,
-    onStray: (what: string) => void,
+    onViolation: (what: string) => void,
   ) {
     const { segment, nodes, off } = options;
     this.segment = segment;
@@ -87,7 +87,7 @@ export class SimWire {
     );
     this.#transcript = transcript;
     this.#timeline = timeline;
-    this.#onStray = onStray;
+    this.#onViolation = onViolation;
     this.#random = random;
   }
 
@@ -106,12 +106,12 @@ export class SimWire {
   }
 
   #note(node: string, what: string, address: string, to = "all"): void {
-    this.#transcript?.note(this.#timeline.now, this.interface, node, what, address, to);
+    this.#transcript?.append(this.#timeline.now, this.interface, node, what, address, to);
   }
 
   /** Clears all faults except unplugged cables, because the nodes must be notified of those. */
   heal(): void {
-    for (const broken of [this.sides, this.off, this.mute, this.deaf, this.slowAnswersMs]) broken.clear();
+    for (const broken of [this.sides, this.off, this.mute, this.deaf, this.replyDelaysMs]) broken.clear();
     this.blocked.clear();
     this.unanswered.clear();
     this.isolated = false;
@@ -150,9 +150,9 @@ export class SimWire {
   }
 
   /** Checks that a frame for a Service address comes from a worker that currently announces it. */
-  #leaves(worker: SimWorker, address: string): void {
-    if (!worker.answers(address))
-      this.#onStray(`stray frame: ${worker.node} replies for ${address} while not announcing it`);
+  #checkSender(worker: SimWorker, address: string): void {
+    if (!worker.isAnnouncing(address))
+      this.#onViolation(`stray frame: ${worker.node} replies for ${address} while not announcing it`);
   }
 
   /** Broadcasts a node's gratuitous ARP or unsolicited NA. */
@@ -162,9 +162,9 @@ export class SimWire {
     this.suppressing?.set(address, mac);
     for (const worker of this.workers) {
       if (worker.node === from) continue;
-      this.#carry(from, worker.node, () => worker.onAnnouncement(this, address, mac));
+      this.#deliver(from, worker.node, () => worker.onAnnouncement(this, address, mac));
     }
-    for (const host of this.hosts) this.#carry(from, host.name, () => host.onAnnouncement(address, mac, form));
+    for (const host of this.hosts) this.#deliver(from, host.name, () => host.onAnnouncement(address, mac, form));
   }
 
   /**
@@ -174,11 +174,11 @@ export class SimWire {
   probe(from: string, address: string, arrive: (mac: string) => void, to = ""): void {
     this.#note(from, "probes", address, to);
     if (to === "" && this.#suppress(from, address, arrive)) return;
-    this.#askStranger(from, address, to, arrive);
-    const asker = { probeBy: this.#mac(from) };
+    this.#requestForeignHost(from, address, to, arrive);
+    const requester = { probeBy: this.#mac(from) };
     for (const worker of this.workers) {
       if (worker.node === from || (to !== "" && to !== this.#mac(worker.node))) continue;
-      this.#request(worker, from, address, arrive, asker);
+      this.#request(worker, from, address, arrive, requester);
     }
   }
 
@@ -190,52 +190,52 @@ export class SimWire {
     if (this.suppressing === undefined) return false;
     const mac = this.suppressing.get(address) ?? this.#mac(this.#owners.get(address) ?? "");
     if (mac === "" || mac === this.#mac(from)) return false;
-    this.#carry(from, ROUTER, () => this.#carry(ROUTER, from, () => arrive(mac)));
+    this.#deliver(from, ROUTER, () => this.#deliver(ROUTER, from, () => arrive(mac)));
     return true;
   }
 
   /** A foreign host replies to broadcasts and to requests sent to its MAC. */
-  #askStranger(from: string, address: string, mac: string, arrive: (mac: string) => void): void {
-    const own = this.strangers.get(address);
+  #requestForeignHost(from: string, address: string, mac: string, arrive: (mac: string) => void): void {
+    const own = this.foreignHosts.get(address);
     if (own === undefined || (mac !== "" && mac !== own)) return;
-    this.#carry(from, own, () => this.#carry(own, from, () => arrive(own)));
+    this.#deliver(from, own, () => this.#deliver(own, from, () => arrive(own)));
   }
 
   /** Sends a client's ARP request or neighbour solicitation, unicast if `mac` is set. */
   resolve(host: string, address: string, mac: string, arrive: (mac: string) => void): void {
     if (mac === "" && this.#suppress(host, address, arrive)) return;
-    this.#askStranger(host, address, mac, arrive);
+    this.#requestForeignHost(host, address, mac, arrive);
     for (const worker of this.workers) {
       if (mac === "" || this.#mac(worker.node) === mac) this.#request(worker, host, address, arrive);
     }
   }
 
   /** Sends a probe from the failure detector. */
-  ask(from: string, probe: LivenessProbe, arrive: (mac: string) => void): void {
+  sendLivenessProbe(from: string, probe: LivenessProbe, arrive: (mac: string) => void): void {
     const { address, mac } = probe;
     this.#note(from, "asks", address, mac);
     if (mac === "" && this.#suppress(from, address, arrive)) return;
     if (address === this.#gateway.address4) {
       if (!this.hasGateway) return;
-      this.#carry(from, ROUTER, () => this.#carry(ROUTER, from, () => arrive(this.#gateway.mac)));
+      this.#deliver(from, ROUTER, () => this.#deliver(ROUTER, from, () => arrive(this.#gateway.mac)));
       return;
     }
     const owner = this.#owners.get(address);
     if (owner !== undefined) {
       // The kernel replies for the node's own address regardless of the speaker.
       if (!this.kernelsReply || owner === from || (mac !== "" && mac !== this.#mac(owner))) return;
-      const lateMs = this.slowAnswersMs.get(owner);
-      this.#carry(from, owner, () => this.#carry(owner, from, () => arrive(this.#mac(owner)), lateMs));
+      const lateMs = this.replyDelaysMs.get(owner);
+      this.#deliver(from, owner, () => this.#deliver(owner, from, () => arrive(this.#mac(owner)), lateMs));
       return;
     }
-    this.#askStranger(from, address, mac, arrive);
+    this.#requestForeignHost(from, address, mac, arrive);
     // A request without a sender address is an RFC 5227 probe, not an alarm.
     const by = this.isUnnumbered ? { probeBy: this.#mac(from) } : { alarmBy: this.#mac(from) };
-    const asker = mac === "" ? by : undefined;
+    const requester = mac === "" ? by : undefined;
     for (const worker of this.workers) {
       const { node } = worker;
       if (node === from || (mac !== "" && mac !== this.#mac(node))) continue;
-      this.#request(worker, from, address, arrive, asker, this.slowAnswersMs.get(node));
+      this.#request(worker, from, address, arrive, requester, this.replyDelaysMs.get(node));
     }
   }
 
@@ -245,25 +245,25 @@ export class SimWire {
     from: string,
     address: string,
     arrive: (mac: string) => void,
-    asker?: Partial<Asker>,
+    requester?: Partial<Requester>,
     lateMs?: number,
   ): void {
     const { node } = worker;
     const reply = (): void => {
       this.#note(node, "answers", address, from);
-      this.#leaves(worker, address);
-      this.#carry(node, from, () => arrive(this.#mac(node)), lateMs);
+      this.#checkSender(worker, address);
+      this.#deliver(node, from, () => arrive(this.#mac(node)), lateMs);
     };
-    this.#carry(from, node, () => worker.onRequest(this, address, reply, asker));
+    this.#deliver(from, node, () => worker.onRequest(this, address, reply, requester));
   }
 
-  #carry(from: string, to: string, arrive: () => void, lateMs = 0): void {
+  #deliver(from: string, to: string, arrive: () => void, lateMs = 0): void {
     if (!this.reaches(from, to) || this.off.has(from)) return;
     if (this.loss > 0 && this.#random() < this.loss) return;
     const copies = this.duplicates > 0 && this.#random() < this.duplicates ? 2 : 1;
     for (let copy = 0; copy < copies; copy++) {
       const delayMs = 0.1 + this.#random() * 0.3 + this.#random() * this.delayMsMax + lateMs;
-      this.#timeline.quietly(delayMs, () => {
+      this.#timeline.afterQuiet(delayMs, () => {
         if (!this.off.has(to)) arrive();
       });
     }

@@ -18,22 +18,22 @@ const link = {
 };
 /** 10.0.N.0/24, as /proc/net/route has it. */
 const subnet = (name: string, n: number, metric = 0) => `${name} 000${n}000A 00000000 0001 0 0 ${metric} 00FFFFFF`;
-const way = (name: string) => `${name} 00000000 0100000A 0003 0 0 0 00000000`;
+const defaultRoute = (name: string) => `${name} 00000000 0100000A 0003 0 0 0 00000000`;
 
 test.each([
-  ["replies when the default route uses another interface", "10.0.2.9", 1, [way("eth0")], true],
+  ["replies when the default route uses another interface", "10.0.2.9", 1, [defaultRoute("eth0")], true],
   ["replies when another interface has a better route to the subnet", "10.0.1.9", 1, [subnet("eth0", 1)], true],
-  ["switched off", "10.0.2.9", 0, [way("eth0")], false],
-  ["does not reply within its own subnet", "10.0.1.9", 1, [way("eth0")], false],
-  ["does not reply when the default route uses the same interface", "10.0.2.9", 1, [way("eth1")], false],
+  ["switched off", "10.0.2.9", 0, [defaultRoute("eth0")], false],
+  ["does not reply within its own subnet", "10.0.1.9", 1, [defaultRoute("eth0")], false],
+  ["does not reply when the default route uses the same interface", "10.0.2.9", 1, [defaultRoute("eth1")], false],
   [
     "does not reply when the pool is routed through the same interface",
     "10.0.2.9",
     1,
-    [way("eth0"), subnet("eth1", 2)],
+    [defaultRoute("eth0"), subnet("eth1", 2)],
     false,
   ],
-  ["IPv6", "fd00::9", 1, [way("eth0")], false],
+  ["IPv6", "fd00::9", 1, [defaultRoute("eth0")], false],
 ])("%s", (_, address, setting, routes, answers) => {
   const table = ["Iface", subnet("eth1", 1, 100), ...routes].join("\n");
   const interfaces = usableInterfaces(withProxyArp([link], table, new Map([["eth1", setting]])));

@@ -17,7 +17,7 @@ const byDefault = (name: string, metric: number): string =>
 
 const HOME = "0001A8C0";
 const FACTORY = "0002A8C0";
-const WIRE = [byDefault("eth0", 100), network("eth0", HOME, 100)];
+const WIRED = [byDefault("eth0", 100), network("eth0", HOME, 100)];
 const WIFI = [byDefault("wlan0", 600), network("wlan0", HOME, 600)];
 
 /** Every interface in `filters` has the addresses `own`. */
@@ -28,14 +28,14 @@ function droppedClients(routes: readonly string[], filters: Readonly<Record<stri
 }
 
 test.each<[string, readonly string[], Readonly<Record<string, number>>, Readonly<Record<string, ReversePathDrop>>]>([
-  ["a single interface drops no clients", WIRE, { eth0: 1 }, {}],
+  ["a single interface drops no clients", WIRED, { eth0: 1 }, {}],
   [
     "with wired and Wi-Fi in one network, the higher metric drops all clients",
-    [...WIRE, ...WIFI],
+    [...WIRED, ...WIFI],
     { eth0: 1, wlan0: 1 },
     { wlan0: "everybody" },
   ],
-  ["the order of the routes does not matter", [...WIFI, ...WIRE], { eth0: 1, wlan0: 1 }, { wlan0: "everybody" }],
+  ["the order of the routes does not matter", [...WIFI, ...WIRED], { eth0: 1, wlan0: 1 }, { wlan0: "everybody" }],
   [
     "the first route wins among equal metrics",
     [network("b", HOME, 0), network("a", HOME, 0)],
@@ -44,26 +44,26 @@ test.each<[string, readonly string[], Readonly<Record<string, number>>, Readonly
   ],
   [
     "a second network without a router",
-    [...WIRE, network("eth1", FACTORY, 101)],
+    [...WIRED, network("eth1", FACTORY, 101)],
     { eth0: 1, eth1: 1 },
     { eth1: "routed" },
   ],
   ["no router at all", [network("eth0", HOME, 0), network("eth1", FACTORY, 0)], { eth0: 1, eth1: 1 }, {}],
-  ["loose (2) and off (0) drop nothing", [...WIRE, ...WIFI], { eth0: 2, wlan0: 2, eth1: 0 }, {}],
+  ["loose (2) and off (0) drop nothing", [...WIRED, ...WIFI], { eth0: 2, wlan0: 2, eth1: 0 }, {}],
   ["no routes", [], { eth0: 1 }, {}],
 ])("%s", (_, routes, filters, unheard) => {
   expect(droppedClients(routes, filters, ["192.168.1.2"])).toEqual(unheard);
 });
 
 test.each<[string, readonly string[], number, readonly string[], ReversePathDrop | undefined]>([
-  ["loose mode drops every client", WIRE, 2, [], "everybody-unnumbered"],
-  ["strict mode drops every client", WIRE, 1, [], "everybody-unnumbered"],
+  ["loose mode drops every client", WIRED, 2, [], "everybody-unnumbered"],
+  ["strict mode drops every client", WIRED, 1, [], "everybody-unnumbered"],
   ["a node without a default route drops every client", [], 2, [], "everybody-unnumbered"],
-  ["an IPv6 address does not help", WIRE, 2, ["fe80::1"], "everybody-unnumbered"],
-  ["a subnet route helps only that subnet", [...WIRE, network("vlan7", FACTORY, 0)], 2, [], "routed-unnumbered"],
+  ["an IPv6 address does not help", WIRED, 2, ["fe80::1"], "everybody-unnumbered"],
+  ["a subnet route helps only that subnet", [...WIRED, network("vlan7", FACTORY, 0)], 2, [], "routed-unnumbered"],
   ["a default route helps every client", [byDefault("vlan7", 0)], 2, [], undefined],
-  ["adding any IPv4 address makes loose mode work", WIRE, 2, ["169.254.0.1"], undefined],
-  ["nothing is dropped with the filter off", WIRE, 0, [], undefined],
+  ["adding any IPv4 address makes loose mode work", WIRED, 2, ["169.254.0.1"], undefined],
+  ["nothing is dropped with the filter off", WIRED, 0, [], undefined],
 ])("on an unnumbered interface, %s", (_, routes, filter, addresses, expected) => {
   expect(droppedClients(routes, { vlan7: filter }, addresses)["vlan7"]).toBe(expected);
 });

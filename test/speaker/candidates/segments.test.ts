@@ -171,7 +171,7 @@ describe("an address whose pool names two interfaces", () => {
   }
 
   /** The tables and announcements sent to the worker, in order. */
-  function told({ effects }: SpeakerStep): readonly string[] {
+  function sentToWorker({ effects }: SpeakerStep): readonly string[] {
     const messages = effects.flatMap((effect): readonly ToWorker[] =>
       effect.type === "worker" ? [effect.message] : [],
     );
@@ -185,16 +185,16 @@ describe("an address whose pool names two interfaces", () => {
   const oneSegment = worker({ type: "one-segment", interfaces: ["eth0", "eth1"] });
 
   test("gets replies and announcements on both", () => {
-    expect(told(both)).toEqual(["table eth0 eth1", "announce eth0", "announce eth1"]);
+    expect(sentToWorker(both)).toEqual(["table eth0 eth1", "announce eth0", "announce eth1"]);
   });
 
   test("when the pool switches interface, stops on the old one at once, records the new one and its MAC, then announces there", () => {
     const only = { ...vip, l2: { ...vip.l2, interfaces: ["eth0"] } };
     const moved = { ...vip, meta: { ...vip.meta, resourceVersion: "11" }, l2: { ...vip.l2, interfaces: ["eth1"] } };
     const before = on(undefined, ...KNOWN.slice(0, -1), { type: "virtual-ip", name: ADDRESS, vip: only });
-    expect(told(before)).toEqual(["table eth0", "announce eth0"]);
+    expect(sentToWorker(before)).toEqual(["table eth0", "announce eth0"]);
     const after = on(before, { type: "virtual-ip", name: ADDRESS, vip: moved });
-    expect(told(after)).toEqual(["table "]);
+    expect(sentToWorker(after)).toEqual(["table "]);
     expect(after.effects).toContainEqual({ type: "read", name: ADDRESS, id: 1 });
     const silent = on(after, worker({ type: "applied", generation: 2 }));
     const read = on(silent, { type: "read", name: ADDRESS, id: 1, result: { kind: "found", vip: moved } });
@@ -202,29 +202,35 @@ describe("an address whose pool names two interfaces", () => {
     expect(read.effects).toContainEqual(
       expect.objectContaining({ name: ADDRESS, holder: expect.objectContaining(holder) }),
     );
-    expect(told(read)).toEqual([]);
+    expect(sentToWorker(read)).toEqual([]);
     const won = { ...moved, meta: { ...moved.meta, resourceVersion: "12" }, holder: { ...vip.holder, ...holder } };
     const answering = on(read, { type: "written", name: ADDRESS, epoch: 4, result: { kind: "ok", vip: won } });
-    expect(told(answering)).toEqual(["table eth1", "announce eth1"]);
+    expect(sentToWorker(answering)).toEqual(["table eth1", "announce eth1"]);
   });
 
   test("is announced again, on the recorded interface only, when both turn out to share a segment", () => {
     const merged = on(both, oneSegment);
-    expect(told(merged)).toEqual(["table eth0", "announce eth0"]);
+    expect(sentToWorker(merged)).toEqual(["table eth0", "announce eth0"]);
     expect(merged.state.addresses.get(ADDRESS)?.record?.epoch).toBe(3);
-    expect(told(on(merged, oneSegment))).toEqual([]);
+    expect(sentToWorker(on(merged, oneSegment))).toEqual([]);
   });
 
   test("is announced only on an interface that is added, and not when one is removed", () => {
     const alone = on(both, worker({ type: "links", links: links(false) }));
-    expect(told(alone)).toEqual(["table eth0"]);
-    expect(told(on(alone, worker({ type: "links", links: links() })))).toEqual(["table eth0 eth1", "announce eth1"]);
+    expect(sentToWorker(alone)).toEqual(["table eth0"]);
+    expect(sentToWorker(on(alone, worker({ type: "links", links: links() })))).toEqual([
+      "table eth0 eth1",
+      "announce eth1",
+    ]);
   });
 
   test("treats both as one segment until carrier is lost", () => {
     const merged = on(both, oneSegment);
     const out = on(merged, worker({ type: "links", links: links(false) }));
-    expect(told(on(out, worker({ type: "links", links: links() })))).toEqual(["table eth0 eth1", "announce eth1"]);
+    expect(sentToWorker(on(out, worker({ type: "links", links: links() })))).toEqual([
+      "table eth0 eth1",
+      "announce eth1",
+    ]);
   });
 
   test("is defended and re-announced on both", () => {
@@ -237,6 +243,6 @@ describe("an address whose pool names two interfaces", () => {
     });
     const heard = on(both, stranger);
     now += 2_500;
-    expect(told(on(heard))).toEqual(["announce eth0", "announce eth1"]);
+    expect(sentToWorker(on(heard))).toEqual(["announce eth0", "announce eth1"]);
   });
 });

@@ -13,7 +13,11 @@ import type { PingFailure, Pong } from "../../../speaker/sockets/ping.ts";
  * In the input, `+` is a reply and `-` a miss. In the output, `!` means the uplink counts as lost after that outcome
  * and `.` that it does not.
  */
-function judge(outcomes: string, gateway = "10.0.0.254", before?: Uplink): readonly [string, Uplink | undefined] {
+function evaluateOutcomes(
+  outcomes: string,
+  gateway = "10.0.0.254",
+  before?: Uplink,
+): readonly [string, Uplink | undefined] {
   let state = before;
   let said = "";
   for (const outcome of outcomes) {
@@ -31,12 +35,12 @@ describe("uplink state", () => {
     ["recovers after four consecutive replies", "+-----++++", "....!!!!!."],
     ["does not recover after three replies", "+----+++-+++", "....!!!!!!!!"],
   ])("%s", (_, outcomes, said) => {
-    expect(judge(outcomes)[0]).toBe(said);
+    expect(evaluateOutcomes(outcomes)[0]).toBe(said);
   });
 
   test("is reset when the gateway changes", () => {
-    const [, lost] = judge("+----");
-    expect(judge("----------", "10.0.0.253", lost)[0]).toBe("..........");
+    const [, lost] = evaluateOutcomes("+----");
+    expect(evaluateOutcomes("----------", "10.0.0.253", lost)[0]).toBe("..........");
   });
 
   test("checks only interfaces that can carry addresses, preferring IPv4", () => {

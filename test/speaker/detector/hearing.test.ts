@@ -5,14 +5,14 @@
 import { describe, expect, test } from "@jest/globals";
 import type { TargetPlan } from "../../../speaker/detector/types.ts";
 import { longTest } from "../../long-test.ts";
-import { GATEWAY, station, TARGETS, world } from "./world.ts";
+import { createSegment, GATEWAY, TARGETS, targetPlan } from "./world.ts";
 
 /** No node holds an address, so each target is only probed for its node address every three seconds. */
-const IDLE: readonly TargetPlan[] = [station("a"), station("b"), GATEWAY];
+const IDLE: readonly TargetPlan[] = [targetPlan("a"), targetPlan("b"), GATEWAY];
 
 /** A segment in steady state whose targets all stop replying, with the time at which they did. */
 function silentAll(options: { readonly stations?: readonly TargetPlan[]; readonly afterMs?: number } = {}) {
-  const { segment, silent } = world({ stations: options.stations ?? IDLE });
+  const { segment, silent } = createSegment({ stations: options.stations ?? IDLE });
   segment.run(options.afterMs ?? 10_000);
   for (const one of ["a", "b", "g"]) silent.add(one);
   return { segment, silent, sinceMs: segment.now };
@@ -20,17 +20,17 @@ function silentAll(options: { readonly stations?: readonly TargetPlan[]; readonl
 
 describe("becoming connected", () => {
   test("is reported once, at the first reply", () => {
-    const { segment } = world();
+    const { segment } = createSegment();
     segment.run(20_000);
-    expect(segment.hearing).toEqual([{ at: expect.any(Number), hears: true }]);
-    expect(segment.hearing[0]?.at).toBeLessThan(1_100);
+    expect(segment.connectivityReports).toEqual([{ at: expect.any(Number), hears: true }]);
+    expect(segment.connectivityReports[0]?.at).toBeLessThan(1_100);
   });
 
   test("reports nothing if no host ever replied", () => {
-    const { segment, silent } = world({ stations: IDLE });
+    const { segment, silent } = createSegment({ stations: IDLE });
     for (const one of ["a", "b", "g"]) silent.add(one);
     segment.run(60_000);
-    expect(segment.hearing).toEqual([]);
+    expect(segment.connectivityReports).toEqual([]);
   });
 });
 
@@ -40,7 +40,7 @@ describe("becoming isolated", () => {
     (afterMs) => {
       const { segment, sinceMs } = silentAll({ afterMs });
       segment.run(20_000);
-      const [, told, ...more] = segment.hearing;
+      const [, told, ...more] = segment.connectivityReports;
       expect(told?.hears).toBe(false);
       expect((told?.at ?? 0) - sinceMs).toBeGreaterThanOrEqual(3_000);
       expect((told?.at ?? 0) - sinceMs).toBeLessThan(6_200);
@@ -50,12 +50,12 @@ describe("becoming isolated", () => {
 
   test("ends when any host, even a non-voting one, replies to two consecutive probes", () => {
     const { segment, silent } = silentAll({
-      stations: [station("a"), GATEWAY, station("b", { countsForQuorum: false })],
+      stations: [targetPlan("a"), GATEWAY, targetPlan("b", { countsForQuorum: false })],
     });
     segment.run(10_000);
     silent.delete("b");
     segment.run(2_200);
-    expect(segment.hearing.map(({ hears }) => hears)).toEqual([true, false, true]);
+    expect(segment.connectivityReports.map(({ hears }) => hears)).toEqual([true, false, true]);
   });
 
   test("does not end on a single reply, since an intermittent port must not hold addresses", () => {
@@ -66,77 +66,77 @@ describe("becoming isolated", () => {
     segment.answer = (probe) => (left-- > 0 ? answer(probe) : undefined);
     silent.clear();
     segment.run(10_000);
-    expect(segment.hearing.map(({ hears }) => hears)).toEqual([true, false]);
+    expect(segment.connectivityReports.map(({ hears }) => hears)).toEqual([true, false]);
   });
 
   test("is not reported after three seconds without replies, as when a switch relearns its table", () => {
     const { segment, silent } = silentAll({
-      stations: [station("a", { vips: TARGETS, watched: true }), station("b")],
+      stations: [targetPlan("a", { vips: TARGETS, watched: true }), targetPlan("b")],
     });
     segment.run(2_900);
     silent.clear();
     segment.run(10_000);
-    expect(segment.hearing.map(({ hears }) => hears)).toEqual([true]);
+    expect(segment.connectivityReports.map(({ hears }) => hears)).toEqual([true]);
   });
 });
 
 describe("does not report isolation", () => {
   test.each<[string, readonly TargetPlan[]]>([
-    ["when the only target is unresponsive", [station("a")]],
+    ["when the only target is unresponsive", [targetPlan("a")]],
     [
       "when the other targets are down according to their Leases",
-      [station("a"), station("b", { countsForQuorum: false })],
+      [targetPlan("a"), targetPlan("b", { countsForQuorum: false })],
     ],
-    ["when the second target never replied", [station("a"), station("c")]],
+    ["when the second target never replied", [targetPlan("a"), targetPlan("c")]],
   ])("%s", (_, stations) => {
     const { segment } = silentAll({ stations });
     segment.run(60_000);
-    expect(segment.hearing.map(({ hears }) => hears)).toEqual([true]);
+    expect(segment.connectivityReports.map(({ hears }) => hears)).toEqual([true]);
   });
 
   test("when the peer fails and the gateway has already been down for a minute", () => {
-    const { segment, silent } = world({ stations: [station("a"), GATEWAY] });
+    const { segment, silent } = createSegment({ stations: [targetPlan("a"), GATEWAY] });
     segment.run(10_000);
     silent.add("g");
     segment.run(70_000);
     silent.add("a");
     segment.run(30_000);
-    expect(segment.hearing.map(({ hears }) => hears)).toEqual([true]);
+    expect(segment.connectivityReports.map(({ hears }) => hears)).toEqual([true]);
   });
 
   test("for time in which this node was stalled", () => {
     const { segment, sinceMs } = silentAll({
-      stations: [station("a", { vips: TARGETS, watched: true }), station("b")],
+      stations: [targetPlan("a", { vips: TARGETS, watched: true }), targetPlan("b")],
     });
     segment.run(2_500);
     segment.stall(60_000);
     segment.input({ type: "gap" });
     const resumedMs = segment.now;
     segment.run(2_900);
-    expect(segment.hearing).toHaveLength(1);
+    expect(segment.connectivityReports).toHaveLength(1);
     segment.run(3_500);
-    expect(segment.hearing.at(-1)).toEqual({ at: expect.any(Number), hears: false });
-    expect(segment.hearing.at(-1)?.at).toBeGreaterThanOrEqual(resumedMs + 3_000);
+    expect(segment.connectivityReports.at(-1)).toEqual({ at: expect.any(Number), hears: false });
+    expect(segment.connectivityReports.at(-1)?.at).toBeGreaterThanOrEqual(resumedMs + 3_000);
     expect(sinceMs).toBeLessThan(resumedMs);
   });
 
   test("for the time by which a step was late", () => {
-    const { segment } = silentAll({ stations: [station("a", { vips: TARGETS, watched: true }), station("b")] });
+    const { segment } = silentAll({ stations: [targetPlan("a", { vips: TARGETS, watched: true }), targetPlan("b")] });
     segment.run(2_500);
     segment.stall(10_000);
     segment.run(300);
-    expect(segment.hearing).toHaveLength(1);
+    expect(segment.connectivityReports).toHaveLength(1);
   });
 
   longTest("in an hour at 20 % loss each way while watching a holder", () => {
-    const { segment } = world({ loss: 0.2 });
+    const { segment } = createSegment({ loss: 0.2 });
     segment.run(3_600_000);
-    expect(segment.hearing.map(({ hears }) => hears)).toEqual([true]);
+    expect(segment.connectivityReports.map(({ hears }) => hears)).toEqual([true]);
   });
 
   longTest("in a day at 1 % loss when no node holds an address", () => {
-    const { segment } = world({ loss: 0.01, stations: [station("a"), station("b")] });
+    const { segment } = createSegment({ loss: 0.01, stations: [targetPlan("a"), targetPlan("b")] });
     segment.run(86_400_000);
-    expect(segment.hearing.map(({ hears }) => hears)).toEqual([true]);
+    expect(segment.connectivityReports.map(({ hears }) => hears)).toEqual([true]);
   });
 });

@@ -3,15 +3,15 @@
  * under that record.
  */
 import { describe, expect, test } from "@jest/globals";
-import { GATEWAY, planOf, station, TARGETS, world } from "./world.ts";
+import { createSegment, GATEWAY, planOf, TARGETS, targetPlan } from "./world.ts";
 
 test("silent: an address omitted from the plan in its record's first second is not reported until it misses probes again", () => {
   const [again = "", ...others] = TARGETS;
-  const { segment, silent } = world();
+  const { segment, silent } = createSegment();
   const follow = (targets: readonly string[]): void =>
     segment.input({
       type: "plan",
-      plan: planOf(station("a", { vips: targets, watched: true }), station("b"), GATEWAY),
+      plan: planOf(targetPlan("a", { vips: targets, watched: true }), targetPlan("b"), GATEWAY),
     });
   segment.run(2_000);
   for (const address of TARGETS) silent.add(address);
@@ -20,7 +20,7 @@ test("silent: an address omitted from the plan in its record's first second is n
   // The target is recorded as that address's holder under a new epoch, and replies for it.
   silent.delete(again);
   follow(others);
-  segment.told.length = 0;
+  segment.reports.length = 0;
   segment.run(1_000);
   expect(segment.verdicts).not.toEqual([]);
   follow(TARGETS);
@@ -33,18 +33,18 @@ describe("the first reply ends a reported verdict even if the detector dropped i
   const [first = "", second = "", ...more] = TARGETS;
   const holding = (targets: readonly string[]) => ({
     type: "plan" as const,
-    plan: planOf(station("a", { vips: targets, watched: true }), station("b"), GATEWAY),
+    plan: planOf(targetPlan("a", { vips: targets, watched: true }), targetPlan("b"), GATEWAY),
   });
 
   function judged(how: "silent" | "gone") {
-    const stations = [station("a", { vips: [first, second], watched: true }), station("b"), GATEWAY];
-    const { segment, silent } = world({ stations });
+    const stations = [targetPlan("a", { vips: [first, second], watched: true }), targetPlan("b"), GATEWAY];
+    const { segment, silent } = createSegment({ stations });
     segment.run(2_000);
     for (const address of TARGETS) silent.add(address);
     if (how === "gone") silent.add("a");
     segment.run(500);
     expect(segment.verdicts.map(({ kind }) => kind)).toEqual([how]);
-    segment.told.length = 0;
+    segment.reports.length = 0;
     return { segment, silent };
   }
 
@@ -53,7 +53,7 @@ describe("the first reply ends a reported verdict even if the detector dropped i
     segment.input(holding(TARGETS));
     silent.clear();
     segment.run(250);
-    expect(segment.told.map(({ effect }) => effect.type)).toEqual(["back"]);
+    expect(segment.reports.map(({ effect }) => effect.type)).toEqual(["back"]);
   });
 
   test("a target that stays unresponsive is still reported while its addresses keep changing", () => {
@@ -62,7 +62,7 @@ describe("the first reply ends a reported verdict even if the detector dropped i
       segment.input(holding(targets));
       segment.run(1_000);
     }
-    expect(segment.told.every(({ effect }) => effect.type === "verdict")).toBe(true);
+    expect(segment.reports.every(({ effect }) => effect.type === "verdict")).toBe(true);
     expect(segment.verdicts.at(-1)).toMatchObject({ kind: "silent", addresses: [...TARGETS].sort() });
   });
 
@@ -73,22 +73,22 @@ describe("the first reply ends a reported verdict even if the detector dropped i
     segment.input(holding([first, second]));
     silent.clear();
     segment.run(250);
-    expect(segment.told.map(({ effect }) => effect.type)).toEqual(["back"]);
+    expect(segment.reports.map(({ effect }) => effect.type)).toEqual(["back"]);
   });
 
   test("for an address that the target briefly did not hold; replies for other addresses do not end it", () => {
-    const { segment, silent } = world();
+    const { segment, silent } = createSegment();
     segment.run(2_000);
     silent.add(first);
     segment.run(1_000);
     segment.input(holding(TARGETS.filter((address) => address !== first)));
-    segment.told.length = 0;
+    segment.reports.length = 0;
     segment.run(1_000);
-    expect(segment.told).toEqual([]);
+    expect(segment.reports).toEqual([]);
     segment.input(holding(TARGETS));
     silent.clear();
     segment.run(600);
-    expect(segment.told.map(({ effect }) => effect.type)).toEqual(["back"]);
+    expect(segment.reports.map(({ effect }) => effect.type)).toEqual(["back"]);
   });
 
   test("a dropped verdict expires after three seconds, and a later reply is not reported", () => {
@@ -98,7 +98,7 @@ describe("the first reply ends a reported verdict even if the detector dropped i
     segment.input(holding([first, second]));
     silent.clear();
     segment.run(1_000);
-    expect(segment.told).toEqual([]);
+    expect(segment.reports).toEqual([]);
   });
 });
 
@@ -107,18 +107,18 @@ describe("a verdict from before a stall is not repeated until the target has bee
     "%s: the target has recovered, or is reported after one more loss",
     (how) => {
       for (const isBack of [true, false]) {
-        const { segment, silent } = world();
+        const { segment, silent } = createSegment();
         segment.run(2_000);
         silent.add("a");
         segment.run(1_000);
-        segment.told.length = 0;
+        segment.reports.length = 0;
         if (isBack) silent.clear();
         segment.now += 1_500;
         if (how === "a gap") segment.input({ type: "gap" });
         const from = segment.now;
         segment.run(200);
-        expect(segment.told.map(({ effect }) => effect.type)).toEqual([isBack ? "back" : "verdict"]);
-        expect((segment.told[0]?.at ?? 0) - from).toBeLessThanOrEqual(60);
+        expect(segment.reports.map(({ effect }) => effect.type)).toEqual([isBack ? "back" : "verdict"]);
+        expect((segment.reports[0]?.at ?? 0) - from).toBeLessThanOrEqual(60);
       }
     },
   );
@@ -127,7 +127,7 @@ describe("a verdict from before a stall is not repeated until the target has bee
 test("a node that fails just after one of its addresses did is detected without extra delay", () => {
   const [first = ""] = TARGETS;
   for (let phase = 0; phase < 100; phase += 10) {
-    const { segment, silent } = world();
+    const { segment, silent } = createSegment();
     segment.run(2_000);
     silent.add(first);
     segment.run(1_000 + phase);
@@ -135,7 +135,7 @@ test("a node that fails just after one of its addresses did is detected without 
     for (const one of [...TARGETS, "a"]) silent.add(one);
     const from = segment.now;
     segment.run(1_000);
-    const gone = segment.told.find(({ effect }) => effect.type === "verdict" && effect.verdict.kind === "gone");
+    const gone = segment.reports.find(({ effect }) => effect.type === "verdict" && effect.verdict.kind === "gone");
     // The next probe may be for the address that already has a verdict.
     expect((gone?.at ?? Number.POSITIVE_INFINITY) - from).toBeLessThan(450);
   }

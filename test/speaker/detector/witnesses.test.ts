@@ -13,11 +13,11 @@ import {
   selectWitnesses,
 } from "../../../speaker/detector/witnesses.ts";
 import { longTest } from "../../long-test.ts";
-import { GATEWAY, planOf, station } from "./world.ts";
+import { GATEWAY, planOf, targetPlan } from "./world.ts";
 
 const NOW = 1_000_000;
 /** When the suspect target last replied, and when the first probe was lost. */
-const HEARD = NOW - 350;
+const LAST_REPLY_MS = NOW - 350;
 const SINCE = NOW - 250;
 
 /** Builds targets with the time of each one's last reply (undefined: never). */
@@ -29,7 +29,7 @@ function known(heard: readonly (readonly [TargetPlan, number | undefined])[]): R
 }
 
 function count(heard: readonly (readonly [TargetPlan, number | undefined])[]) {
-  const stations = known([[station("a"), HEARD], ...heard]);
+  const stations = known([[targetPlan("a"), LAST_REPLY_MS], ...heard]);
   const judged = [...stations.values()].find((one) => one.plan.node === "a") as Target;
   return countWitnessReplies(stations, judged, selectWitnesses(stations, judged), SINCE);
 }
@@ -39,21 +39,29 @@ const off = { countsForQuorum: false };
 describe("counting witnesses", () => {
   test.each([
     ["nobody else", [], { seen: 1, stations: 2, beside: 0 }],
-    ["a peer that replies", [[station("b"), NOW]], { seen: 2, stations: 3, beside: 0 }],
-    ["an unresponsive peer with a fresh Lease", [[station("b"), HEARD]], { seen: 1, stations: 3, beside: 0 }],
-    ["a peer that never replied", [[station("b"), undefined]], { seen: 1, stations: 2, beside: 0 }],
-    ["a peer that is down", [[station("b", off), HEARD - 60_000]], { seen: 1, stations: 2, beside: 0 }],
-    ["a peer without a Lease that replies", [[station("b", off), NOW]], { seen: 1, stations: 2, beside: 1 }],
+    ["a peer that replies", [[targetPlan("b"), NOW]], { seen: 2, stations: 3, beside: 0 }],
+    [
+      "an unresponsive peer with a fresh Lease",
+      [[targetPlan("b"), LAST_REPLY_MS]],
+      { seen: 1, stations: 3, beside: 0 },
+    ],
+    ["a peer that never replied", [[targetPlan("b"), undefined]], { seen: 1, stations: 2, beside: 0 }],
+    ["a peer that is down", [[targetPlan("b", off), LAST_REPLY_MS - 60_000]], { seen: 1, stations: 2, beside: 0 }],
+    ["a peer without a Lease that replies", [[targetPlan("b", off), NOW]], { seen: 1, stations: 2, beside: 1 }],
     ["a gateway that replies", [[GATEWAY, NOW]], { seen: 2, stations: 3, beside: 0 }],
     [
       "a gateway that stopped replying together with the suspect",
-      [[GATEWAY, HEARD]],
+      [[GATEWAY, LAST_REPLY_MS]],
       { seen: 1, stations: 3, beside: 0 },
     ],
-    ["a gateway that was already down", [[GATEWAY, HEARD - ASSUME_OFF_AFTER_MS]], { seen: 1, stations: 2, beside: 0 }],
+    [
+      "a gateway that was already down",
+      [[GATEWAY, LAST_REPLY_MS - ASSUME_OFF_AFTER_MS]],
+      { seen: 1, stations: 2, beside: 0 },
+    ],
     [
       "a gateway that was down for just under the limit",
-      [[GATEWAY, HEARD + 1 - ASSUME_OFF_AFTER_MS]],
+      [[GATEWAY, LAST_REPLY_MS + 1 - ASSUME_OFF_AFTER_MS]],
       { seen: 1, stations: 3, beside: 0 },
     ],
   ] as const)("%s", (_, heard, expected) => {
@@ -62,8 +70,8 @@ describe("counting witnesses", () => {
 
   test("a gateway that stopped replying together with the suspect counts indefinitely", () => {
     const stations = known([
-      [station("a"), HEARD - 10 * ASSUME_OFF_AFTER_MS],
-      [GATEWAY, HEARD - 10 * ASSUME_OFF_AFTER_MS - 3_000],
+      [targetPlan("a"), LAST_REPLY_MS - 10 * ASSUME_OFF_AFTER_MS],
+      [GATEWAY, LAST_REPLY_MS - 10 * ASSUME_OFF_AFTER_MS - 3_000],
     ]);
     const judged = [...stations.values()].find((one) => one.plan.node === "a") as Target;
     expect(countWitnessReplies(stations, judged, selectWitnesses(stations, judged), SINCE).stations).toBe(3);
@@ -73,11 +81,11 @@ describe("counting witnesses", () => {
     const many = Array.from({ length: 80 }, (_, index) => {
       const node = `n${String(index).padStart(2, "0")}`;
       return [
-        station("b", { node, mac: node, address4: `10.0.1.${index}`, countsForQuorum: index >= 67 }),
+        targetPlan("b", { node, mac: node, address4: `10.0.1.${index}`, countsForQuorum: index >= 67 }),
         NOW,
       ] as const;
     });
-    const stations = known([[station("a"), HEARD], ...many, [GATEWAY, NOW]]);
+    const stations = known([[targetPlan("a"), LAST_REPLY_MS], ...many, [GATEWAY, NOW]]);
     const judged = [...stations.values()].find((one) => one.plan.node === "a") as Target;
     const nodes = selectWitnesses(stations, judged).map((key) => stations.get(key)?.plan);
     expect(nodes).toHaveLength(MAX_WITNESSES);
@@ -88,23 +96,23 @@ describe("counting witnesses", () => {
 
 describe("choosing witnesses in a large cluster", () => {
   /** The witnesses chosen among `others` responsive peers by the node with the address `by`. */
-  function askedBy(others: number, by: string): readonly string[] {
+  function witnessesChosenBy(others: number, by: string): readonly string[] {
     const many = Array.from({ length: others }, (_, index) => {
       const node = `n${index}`;
-      return [station("b", { node, mac: node, address4: `10.0.${1 + (index >> 7)}.${index & 127}` }), NOW] as const;
+      return [targetPlan("b", { node, mac: node, address4: `10.0.${1 + (index >> 7)}.${index & 127}` }), NOW] as const;
     });
-    const stations = known([[station("a"), HEARD], ...many]);
+    const stations = known([[targetPlan("a"), LAST_REPLY_MS], ...many]);
     const judged = [...stations.values()].find((one) => one.plan.node === "a") as Target;
     return selectWitnesses(stations, { ...judged, segment: { ...judged.segment, address4: by } });
   }
 
   test("up to 45 peers: probes all, so that no partition has two majorities", () => {
-    expect(askedBy(45, "10.0.0.9")).toHaveLength(45);
-    expect(new Set(askedBy(45, "10.0.0.9")).size).toBe(45);
+    expect(witnessesChosenBy(45, "10.0.0.9")).toHaveLength(45);
+    expect(new Set(witnessesChosenBy(45, "10.0.0.9")).size).toBe(45);
   });
 
   test("fewer than 120 peers: every node probes the same 45", () => {
-    const [first, ...rest] = Array.from({ length: 50 }, (_, index) => askedBy(119, `10.0.1.${index}`));
+    const [first, ...rest] = Array.from({ length: 50 }, (_, index) => witnessesChosenBy(119, `10.0.1.${index}`));
     expect(first).toHaveLength(45);
     for (const one of rest) expect(one).toEqual(first);
   });
@@ -112,7 +120,7 @@ describe("choosing witnesses in a large cluster", () => {
   longTest("300 peers: five groups of nodes probe disjoint sets of 45", () => {
     const askers = new Map<string, number>();
     for (let index = 0; index < 300; index++) {
-      const asked = askedBy(300, `10.0.${1 + (index >> 7)}.${index & 127}`).join("\n");
+      const asked = witnessesChosenBy(300, `10.0.${1 + (index >> 7)}.${index & 127}`).join("\n");
       askers.set(asked, (askers.get(asked) ?? 0) + 1);
     }
     expect(askers.size).toBe(5);
@@ -142,10 +150,13 @@ longTest("the two sides of a partition never both see a majority, whichever node
         const wasOff = bit(2 * nodes + (side ? 2 : 1)) && gatewaySide !== side;
         const others = names.flatMap((name, index) => {
           if (index === self) return [];
-          const plan = station(name, { countsForQuorum: isFresh(index) });
-          return [[plan, sideOf(index) === side ? NOW : HEARD] as const];
+          const plan = targetPlan(name, { countsForQuorum: isFresh(index) });
+          return [[plan, sideOf(index) === side ? NOW : LAST_REPLY_MS] as const];
         });
-        const gateway = [GATEWAY, gatewaySide === side ? NOW : wasOff ? HEARD - ASSUME_OFF_AFTER_MS : HEARD] as const;
+        const gateway = [
+          GATEWAY,
+          gatewaySide === side ? NOW : wasOff ? LAST_REPLY_MS - ASSUME_OFF_AFTER_MS : LAST_REPLY_MS,
+        ] as const;
         const stations = known([...others, gateway]);
         const about = [...stations.values()].find((one) => one.plan.node === names[judged]) as Target;
         const heard = countWitnessReplies(stations, about, selectWitnesses(stations, about), SINCE);

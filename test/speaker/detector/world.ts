@@ -13,7 +13,7 @@ import type {
 
 export const macOf = (node: string): string => `02:00:00:00:00:${node.charCodeAt(0).toString(16)}`;
 
-export function station(node: string, changes: Partial<TargetPlan> = {}): TargetPlan {
+export function targetPlan(node: string, changes: Partial<TargetPlan> = {}): TargetPlan {
   const last = node.charCodeAt(0);
   const base = { node, mac: macOf(node), address4: `10.0.0.${last}`, linkLocal: `fe80::${last}` };
   return { ...base, vips: [], watched: false, countsForQuorum: true, reportedUsGone: false, ...changes };
@@ -29,18 +29,18 @@ interface Arrival {
   readonly mac: string;
 }
 
-export class Segment {
+export class SimulatedSegment {
   now = 1_000;
   state: DetectorState = createDetector();
-  readonly asked: { readonly at: number; readonly probe: LivenessProbe }[] = [];
-  readonly told: {
+  readonly probes: { readonly at: number; readonly probe: LivenessProbe }[] = [];
+  readonly reports: {
     readonly at: number;
     readonly effect: Exclude<DetectorEffect, { type: "send-probe" | "met" | "hearing" }>;
   }[] = [];
   /** The peers reported as having replied for the first time. */
-  readonly met: string[] = [];
+  readonly firstReplies: string[] = [];
   /** Each connectivity report, with its time. */
-  readonly hearing: { readonly at: number; readonly hears: boolean }[] = [];
+  readonly connectivityReports: { readonly at: number; readonly hears: boolean }[] = [];
   /** Returns the MAC that replies to a probe, or undefined for no reply. */
   answer: (probe: LivenessProbe) => string | undefined;
   loss = 0;
@@ -96,23 +96,23 @@ export class Segment {
   }
 
   get verdicts(): readonly Verdict[] {
-    return this.told.flatMap(({ effect }) => (effect.type === "verdict" ? [effect.verdict] : []));
+    return this.reports.flatMap(({ effect }) => (effect.type === "verdict" ? [effect.verdict] : []));
   }
 
   #execute(effect: DetectorEffect): void {
     if (effect.type === "met") {
-      this.met.push(`${effect.node} on ${effect.interface}`);
+      this.firstReplies.push(`${effect.node} on ${effect.interface}`);
       return;
     }
     if (effect.type === "hearing") {
-      this.hearing.push({ at: this.now, hears: effect.hears });
+      this.connectivityReports.push({ at: this.now, hears: effect.hears });
       return;
     }
     if (effect.type !== "send-probe") {
-      this.told.push({ at: this.now, effect });
+      this.reports.push({ at: this.now, effect });
       return;
     }
-    this.asked.push({ at: this.now, probe: effect.probe });
+    this.probes.push({ at: this.now, probe: effect.probe });
     const mac = this.#random() < this.loss || this.#random() < this.loss ? undefined : this.answer(effect.probe);
     if (mac === undefined) return;
     this.#arrivals.push({ at: this.now + this.delayMs, address: effect.probe.address, mac });
@@ -121,10 +121,10 @@ export class Segment {
 }
 
 export const TARGETS = ["10.0.0.100", "10.0.0.101", "10.0.0.102", "fd00::1"];
-export const GATEWAY = station("g", { node: "", mac: "", linkLocal: "" });
+export const GATEWAY = targetPlan("g", { node: "", mac: "", linkLocal: "" });
 
 /** A holds four addresses, B is another speaker, and there is a gateway. */
-export function world(
+export function createSegment(
   options: { readonly seed?: number; readonly stations?: readonly TargetPlan[]; readonly loss?: number } = {},
 ) {
   const silent = new Set<string>();
@@ -140,9 +140,9 @@ export function world(
     const owner = ownerOf(probe.address);
     return owner === "" || silent.has(owner) || silent.has(probe.address) ? undefined : macOf(owner);
   };
-  const segment = new Segment(seededRandom(options.seed ?? 1), answer);
+  const segment = new SimulatedSegment(seededRandom(options.seed ?? 1), answer);
   segment.loss = options.loss ?? 0;
-  const stations = options.stations ?? [station("a", { vips: TARGETS, watched: true }), station("b"), GATEWAY];
+  const stations = options.stations ?? [targetPlan("a", { vips: TARGETS, watched: true }), targetPlan("b"), GATEWAY];
   segment.input({ type: "plan", plan: planOf(...stations) });
   return { segment, silent };
 }

@@ -5,12 +5,12 @@
 import { describe, expect, test } from "@jest/globals";
 import type { Holder } from "../../../lib/model/virtual-ip.ts";
 import type { SpeakerView } from "../../../speaker/election/inputs.ts";
-import { holder, NOW, next, peer, play, sketch, vip } from "./fixtures.ts";
-import { lost, OLD_MS, start, verdict } from "./on-wire.ts";
+import { holder, NOW, next, peer, runSteps, summarise, vip } from "./fixtures.ts";
+import { holderFails, RECORD_AGE_MS, start, verdict } from "./on-wire.ts";
 
 /** The holder declared this running node gone and has not replied to it since. */
 describe("a broken path to the holder", () => {
-  const untilMs = NOW + OLD_MS + 20_000;
+  const untilMs = NOW + RECORD_AGE_MS + 20_000;
   const apart = { brokenPath: { untilMs, isRenewingLease: true } };
   const late = { brokenPath: { untilMs, isRenewingLease: false } };
   const silent = (on: string): Pick<SpeakerView, "verdicts"> => ({
@@ -28,7 +28,7 @@ describe("a broken path to the holder", () => {
     ["does not take over when the other candidates are on another segment", "abc", sites, apart],
     ["leaves the takeover to others even if the holder misses a Lease renewal", "abc", {}, late],
   ] as const)("%s", (_, order, world, view) => {
-    expect(sketch(start(...lost(order, world, view)))).toBe("silent | ");
+    expect(summarise(start(...holderFails(order, world, view)))).toBe("silent | ");
   });
 
   test.each([
@@ -42,16 +42,18 @@ describe("a broken path to the holder", () => {
       { brokenPath: { ...apart.brokenPath, untilMs: NOW } },
     ],
   ] as const)("takes over when %s", (_, order, world, view) => {
-    expect(sketch(start(...lost(order, world, view)))).toContain("answers, claim 4");
+    expect(summarise(start(...holderFails(order, world, view)))).toContain("answers, claim 4");
   });
 
   test("wakes up when the hold-off ends", () => {
-    expect(start(...lost("ab", {}, apart)).wakeAt).toBe(untilMs);
+    expect(start(...holderFails("ab", {}, apart)).wakeAt).toBe(untilMs);
   });
 
   const takenFromHere = (reason: string, changes: Partial<Holder> = {}, world: Partial<SpeakerView> = {}): string => {
     const record = holder("b", 4, { reason, ...changes });
-    return sketch(next(play(vip(holder("a", 3)), {}), { input: { type: "watch-event", vip: vip(record) }, world }));
+    return summarise(
+      next(runSteps(vip(holder("a", 3)), {}), { input: { type: "watch-event", vip: vip(record) }, world }),
+    );
   };
 
   test("is detected from a record that took the address from this node as unreachable", () => {

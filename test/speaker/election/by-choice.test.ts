@@ -2,7 +2,18 @@
 import { describe, expect, test } from "@jest/globals";
 import type { Candidate } from "../../../speaker/candidates/order.ts";
 import type { Placement } from "../../../speaker/candidates/place.ts";
-import { type Beat, candidate, holder, next, type Play, peer, place, play, sketch, vip } from "./fixtures.ts";
+import {
+  candidate,
+  holder,
+  next,
+  peer,
+  place,
+  runSteps,
+  type StepOutcome,
+  summarise,
+  type TestStep,
+  vip,
+} from "./fixtures.ts";
 
 /** Candidates in the order of the letters; `a` is this node. */
 function placed(order: string, changes: Readonly<Record<string, Partial<Candidate>>>): Placement {
@@ -12,10 +23,10 @@ function placed(order: string, changes: Readonly<Record<string, Partial<Candidat
 
 const PREFER_B = placed("bac", { b: { preference: 10 } });
 const NONE = place("abc");
-const HOLDING = play(vip(holder("a", 3)), {});
+const HOLDING = runSteps(vip(holder("a", 3)), {});
 const MINUTE = 60_000;
 
-function moved(from: Play, epoch: number, to: string, reason: string, beat: Beat = {}): Play {
+function moved(from: StepOutcome, epoch: number, to: string, reason: string, beat: TestStep = {}): StepOutcome {
   const record = holder(to, epoch, { from: to === "a" ? "b" : "a", reason });
   return next(from, { ...beat, input: { type: "watch-event", vip: vip(record) } });
 }
@@ -24,21 +35,21 @@ describe("the pool prefers another node", () => {
   const waiting = next(HOLDING, { place: PREFER_B });
 
   test("hands over once that node has been a candidate for 30 s, and not before", () => {
-    expect(sketch(waiting)).toBe("answers | ");
+    expect(summarise(waiting)).toBe("answers | ");
     expect(waiting.wakeAt).toBe(waiting.now + 30_000);
-    expect(sketch(next(waiting, { place: PREFER_B, afterMs: 29_999 }))).toBe("answers | ");
-    expect(sketch(next(waiting, { place: PREFER_B, afterMs: 30_000 }))).toBe(
+    expect(summarise(next(waiting, { place: PREFER_B, afterMs: 29_999 }))).toBe("answers | ");
+    expect(summarise(next(waiting, { place: PREFER_B, afterMs: 30_000 }))).toBe(
       "answers, hand-over 4 | write b@4 from a hand-over-preferred",
     );
   });
 
   test("restarts the delay after an interruption or a new speaker process", () => {
     const gap = next(next(waiting, { place: NONE, afterMs: 29_000 }), { place: PREFER_B, afterMs: 10 });
-    expect(sketch(next(gap, { place: PREFER_B, afterMs: 29_999 }))).toBe("answers | ");
+    expect(summarise(next(gap, { place: PREFER_B, afterMs: 29_999 }))).toBe("answers | ");
     const other = placed("bac", { b: { preference: 10, instance: "ib-2" } });
     const again = next(waiting, { place: other, afterMs: 29_000 });
-    expect(sketch(next(again, { place: other, afterMs: 29_999 }))).toBe("answers | ");
-    expect(sketch(next(again, { place: other, afterMs: 30_000 }))).toMatch(/hand-over-preferred$/);
+    expect(summarise(next(again, { place: other, afterMs: 29_999 }))).toBe("answers | ");
+    expect(summarise(next(again, { place: other, afterMs: 30_000 }))).toMatch(/hand-over-preferred$/);
   });
 
   test("a flapping node does not hide a stable one", () => {
@@ -46,7 +57,7 @@ describe("the pool prefers another node", () => {
     const onlyC = placed("ca", { c: { preference: 5 } });
     const seen = next(next(HOLDING, { place: both }), { place: onlyC, afterMs: 20_000 });
     const back = next(seen, { place: both, afterMs: 9_000 });
-    expect(sketch(next(back, { place: both, afterMs: 1_000 }))).toBe(
+    expect(summarise(next(back, { place: both, afterMs: 1_000 }))).toBe(
       "answers, hand-over 4 | write c@4 from a hand-over-preferred",
     );
   });
@@ -56,24 +67,24 @@ describe("the pool prefers another node", () => {
     const both = placed("bca", { b: { preference: 10 }, c: { preference: 5 } });
     const seen = next(next(HOLDING, { place: onlyC }), { place: both, afterMs: 10_000 });
     const later = next(seen, { place: both, afterMs: 20_000 });
-    expect(sketch(later)).toBe("answers | ");
+    expect(summarise(later)).toBe("answers | ");
     expect(later.wakeAt).toBe(later.now + 10_000);
-    expect(sketch(next(later, { place: both, afterMs: 10_000 }))).toMatch(/^answers, hand-over 4 | write b@4/);
+    expect(summarise(next(later, { place: both, afterMs: 10_000 }))).toMatch(/^answers, hand-over 4 | write b@4/);
   });
 
-  test.each<[string, Placement, Beat["world"]]>([
+  test.each<[string, Placement, TestStep["world"]]>([
     ["the other node is equally preferred", placed("bac", { a: { preference: 10 }, b: { preference: 10 } }), {}],
     ["the other node is preferred but demoted", placed("bac", { b: { preference: 10, demoted: true } }), {}],
     ["the API server is unreachable", PREFER_B, { hasApi: false }],
     ["the other node is first only by hash", place("bac"), {}],
   ])("nothing moves: %s", (_, there, world) => {
     const start = next(HOLDING, { place: there, world: world ?? {} });
-    expect(sketch(next(start, { place: there, world: world ?? {}, afterMs: 10 * MINUTE }))).toBe("answers | ");
+    expect(summarise(next(start, { place: there, world: world ?? {}, afterMs: 10 * MINUTE }))).toBe("answers | ");
   });
 
   test("a preferred node does not take the address from a live holder", () => {
-    const other = play(vip(holder("b", 3)), { place: placed("abc", { a: { preference: 10 } }) });
-    expect(sketch(next(other, { place: placed("abc", { a: { preference: 10 } }), afterMs: 10 * MINUTE }))).toBe(
+    const other = runSteps(vip(holder("b", 3)), { place: placed("abc", { a: { preference: 10 } }) });
+    expect(summarise(next(other, { place: placed("abc", { a: { preference: 10 } }), afterMs: 10 * MINUTE }))).toBe(
       "silent | ",
     );
   });
@@ -99,24 +110,24 @@ describe("the pool prefers another node", () => {
     const due = next(waiting, { place: PREFER_B, afterMs: 30_000 });
     const handing = moved(due, 4, "b", "hand-over-preferred", { place: PREFER_B });
     const back = next(handing, { place: PREFER_B, afterMs: 1_000 });
-    expect(sketch(back)).toBe("silent, claim 5 | yielded hand-over-timeout, write a@5 taken-back");
+    expect(summarise(back)).toBe("silent, claim 5 | yielded hand-over-timeout, write a@5 taken-back");
     const record = holder("a", 5, { reason: "taken-back" });
     const held = next(back, { place: PREFER_B, input: { type: "watch-event", vip: vip(record) } });
     // It is skipped for 30 s and then needs 60 s without interruption. No other input may arrive in that time.
     expect(held.wakeAt).toBe(held.now + 30_000);
     const seen = next(held, { place: PREFER_B, afterMs: 30_000 });
     expect(seen.wakeAt).toBe(seen.now + 60_000);
-    expect(sketch(next(seen, { place: PREFER_B, afterMs: 59_999 }))).toBe("answers | ");
-    expect(sketch(next(seen, { place: PREFER_B, afterMs: 60_000 }))).toMatch(/hand-over-preferred$/);
+    expect(summarise(next(seen, { place: PREFER_B, afterMs: 59_999 }))).toBe("answers | ");
+    expect(summarise(next(seen, { place: PREFER_B, afterMs: 60_000 }))).toMatch(/hand-over-preferred$/);
   });
 
   test("earlier voluntary moves never delay the takeover of an unannounced address", () => {
-    let other = play(vip(holder("b", 3)), {});
+    let other = runSteps(vip(holder("b", 3)), {});
     for (let epoch = 4; epoch < 10; epoch++) {
       other = moved(other, epoch, epoch % 2 === 0 ? "c" : "b", "hand-over-preferred");
     }
     const lost = next(other, { world: peer("b", { lease: "expired" }) });
-    expect(sketch(lost)).toBe("silent, probe (holder-lease-expired) | probe");
+    expect(summarise(lost)).toBe("silent, probe (holder-lease-expired) | probe");
   });
 });
 
@@ -127,25 +138,25 @@ describe("the holder's node has a fault", () => {
   const noticed = next(HOLDING, { place: THERE });
 
   test("hands over to a healthy node after a short wait, in case others have the same fault", () => {
-    expect(sketch(noticed)).toBe("answers | ");
-    expect(sketch(next(noticed, { place: THERE, afterMs: 2_999 }))).toBe("answers | ");
-    expect(sketch(next(noticed, { place: THERE, afterMs: 3_000 }))).toBe(
+    expect(summarise(noticed)).toBe("answers | ");
+    expect(summarise(next(noticed, { place: THERE, afterMs: 2_999 }))).toBe("answers | ");
+    expect(summarise(next(noticed, { place: THERE, afterMs: 3_000 }))).toBe(
       "answers, hand-over 4 | write b@4 from a hand-over-uplink-lost",
     );
   });
 
   test("NetworkUnavailable waits 30 s: calico-node sets it at each start, and traffic flows", () => {
     const start = next(HOLDING, { place: unavailable });
-    expect(sketch(next(start, { place: unavailable, afterMs: 29_999 }))).toBe("answers | ");
-    expect(sketch(next(start, { place: unavailable, afterMs: 30_000 }))).toBe(
+    expect(summarise(next(start, { place: unavailable, afterMs: 29_999 }))).toBe("answers | ");
+    expect(summarise(next(start, { place: unavailable, afterMs: 30_000 }))).toBe(
       "answers, hand-over 4 | write b@4 from a hand-over-network-unavailable",
     );
   });
 
   test("a second fault gets its own delay", () => {
     const start = next(next(HOLDING, { place: unavailable }), { place: THERE, afterMs: 29_000 });
-    expect(sketch(next(start, { place: THERE, afterMs: 2_999 }))).toBe("answers | ");
-    expect(sketch(next(start, { place: THERE, afterMs: 3_000 }))).toMatch(/hand-over-uplink-lost$/);
+    expect(summarise(next(start, { place: THERE, afterMs: 2_999 }))).toBe("answers | ");
+    expect(summarise(next(start, { place: THERE, afterMs: 3_000 }))).toMatch(/hand-over-uplink-lost$/);
   });
 
   test("looks at the announcing interface and not at the best one", () => {
@@ -154,16 +165,16 @@ describe("the holder's node has a fault", () => {
     const fault = "hand-over-uplink-lost";
     const bestLost = { ...THERE, eligibility: { ...THERE.eligibility, usable: [{ ...best, fault }, eth0] } } as const;
     const start = next(HOLDING, { place: bestLost });
-    expect(sketch(next(start, { place: bestLost, afterMs: 10 * MINUTE }))).toBe("answers | ");
+    expect(summarise(next(start, { place: bestLost, afterMs: 10 * MINUTE }))).toBe("answers | ");
     const ownLost = { ...NONE, eligibility: { ...NONE.eligibility, usable: [best, { ...eth0, fault }] } } as const;
     const other = next(HOLDING, { place: ownLost });
-    expect(sketch(next(other, { place: ownLost, afterMs: 3_000 }))).toMatch(/hand-over-uplink-lost$/);
+    expect(summarise(next(other, { place: ownLost, afterMs: 3_000 }))).toMatch(/hand-over-uplink-lost$/);
   });
 
   test("keeps the address when all nodes are demoted", () => {
     const all = placed("abc", { ...faulty, b: { demoted: true }, c: { demoted: true } });
     const start = next(HOLDING, { place: all });
-    expect(sketch(next(start, { place: all, afterMs: 10 * MINUTE }))).toBe("answers | ");
+    expect(summarise(next(start, { place: all, afterMs: 10 * MINUTE }))).toBe("answers | ");
   });
 
   test("keeps the address when all nodes had the fault and one recovers first", () => {
@@ -172,11 +183,11 @@ describe("the holder's node has a fault", () => {
     const down = next(next(HOLDING, { place: all }), { place: all, afterMs: 10 * MINUTE });
     const first = placed("bac", { a: lost, c: lost });
     const found = next(next(down, { place: first }), { place: first, afterMs: 2_500 });
-    expect(sketch(found)).toBe("answers | ");
+    expect(summarise(found)).toBe("answers | ");
     const back = next(found, { place: NONE });
-    expect(sketch(next(back, { place: NONE, afterMs: 10 * MINUTE }))).toBe("answers | ");
+    expect(summarise(next(back, { place: NONE, afterMs: 10 * MINUTE }))).toBe("answers | ");
     // Only this node's uplink stays lost, so the router was not the cause.
-    expect(sketch(next(found, { place: first, afterMs: 500 }))).toBe(
+    expect(summarise(next(found, { place: first, afterMs: 500 }))).toBe(
       "answers, hand-over 4 | write b@4 from a hand-over-uplink-lost",
     );
   });
@@ -184,7 +195,7 @@ describe("the holder's node has a fault", () => {
   test("keeps the address when the node is merely not Ready, since traffic still flows", () => {
     const unready = placed("bca", { a: { demoted: true } });
     const start = next(HOLDING, { place: unready });
-    expect(sketch(next(start, { place: unready, afterMs: 10 * MINUTE }))).toBe("answers | ");
+    expect(summarise(next(start, { place: unready, afterMs: 10 * MINUTE }))).toBe("answers | ");
   });
 
   describe("externalTrafficPolicy Local", () => {
@@ -199,7 +210,7 @@ describe("the holder's node has a fault", () => {
     const demoted = { demoted: true } as const;
 
     test("hands over at once when the Node is not Ready, since its endpoints will be removed", () => {
-      expect(sketch(next(HOLDING, { place: local("bca", { a: demoted }) }))).toBe(
+      expect(summarise(next(HOLDING, { place: local("bca", { a: demoted }) }))).toBe(
         "answers, hand-over 4 | write b@4 from a hand-over-node-not-ready",
       );
     });
@@ -208,7 +219,7 @@ describe("the holder's node has a fault", () => {
       const there = local("bca", { a: demoted });
       const gone = moved(HOLDING, 4, "b", "hand-over-node-not-ready");
       const back = moved(gone, 5, "a", "hand-over-preferred");
-      expect(sketch(next(back, { place: there }))).toMatch(/write b@6 from a hand-over-node-not-ready$/);
+      expect(summarise(next(back, { place: there }))).toMatch(/write b@6 from a hand-over-node-not-ready$/);
     });
 
     test.each<[string, Placement]>([
@@ -218,14 +229,14 @@ describe("the holder's node has a fault", () => {
       ["any node can forward the traffic", anywhere("bca", { a: demoted })],
     ])("nothing moves: %s", (_, there) => {
       const start = next(HOLDING, { place: there });
-      expect(sketch(next(start, { place: there, afterMs: 10 * MINUTE }))).toBe("answers | ");
+      expect(summarise(next(start, { place: there, afterMs: 10 * MINUTE }))).toBe("answers | ");
     });
   });
 
   test("keeps the address when the fault clears in time", () => {
     const well = next(noticed, { place: NONE, afterMs: 2_000 });
     const again = next(well, { place: THERE, afterMs: 500 });
-    expect(sketch(next(again, { place: THERE, afterMs: 2_999 }))).toBe("answers | ");
+    expect(summarise(next(again, { place: THERE, afterMs: 2_999 }))).toBe("answers | ");
   });
 
   test("delays the second move by 30 s and the third by 60 s", () => {

@@ -18,12 +18,12 @@ export const MACS: Readonly<Record<string, string>> = {
 export const FOREIGN = "de:ad:00:00:00:01";
 
 /** Overrides for a peer. By default its speaker is running and its Node is Ready. */
-interface Told extends Partial<Pick<Peer, "lease" | "segments" | "node">> {
+interface PeerOverrides extends Partial<Pick<Peer, "lease" | "segments" | "node">> {
   readonly instance?: string;
   readonly leaving?: boolean;
 }
 
-function neighbour(name: string, { instance = `i${name}`, leaving = false, ...changes }: Told = {}): Peer {
+function neighbour(name: string, { instance = `i${name}`, leaving = false, ...changes }: PeerOverrides = {}): Peer {
   const speaker = {
     instance,
     expired: changes.lease === "expired",
@@ -47,7 +47,7 @@ function neighbour(name: string, { instance = `i${name}`, leaving = false, ...ch
   };
 }
 
-export function world(changes: Partial<SpeakerView> = {}): SpeakerView {
+export function createView(changes: Partial<SpeakerView> = {}): SpeakerView {
   return {
     node: "a",
     instance: "ia",
@@ -72,8 +72,8 @@ export function world(changes: Partial<SpeakerView> = {}): SpeakerView {
   };
 }
 
-export function peer(node: string, changes: Told): Pick<SpeakerView, "peers"> {
-  return { peers: new Map([...world().peers, [node, neighbour(node, changes)]]) };
+export function peer(node: string, changes: PeerOverrides): Pick<SpeakerView, "peers"> {
+  return { peers: new Map([...createView().peers, [node, neighbour(node, changes)]]) };
 }
 
 export function candidate(node: string): Candidate {
@@ -145,14 +145,14 @@ export function vip(record?: Holder, changes: Partial<VirtualIP["meta"]> = {}): 
   };
 }
 
-export interface Play {
+export interface StepOutcome {
   readonly state: AddressState;
   readonly effects: readonly Effect[];
   readonly now: number;
   readonly wakeAt: number;
 }
 
-export interface Beat {
+export interface TestStep {
   readonly input?: Input;
   readonly afterMs?: number;
   readonly world?: Partial<SpeakerView>;
@@ -160,22 +160,34 @@ export interface Beat {
 }
 
 /** Runs the steps in order and returns the effects of the last one. */
-export function play(start: VirtualIP, ...beats: readonly Beat[]): Play {
+export function runSteps(start: VirtualIP, ...steps: readonly TestStep[]): StepOutcome {
   let state = initialAddressState(start, NOW);
   let now = NOW;
   let last: ElectionStep = { state, effects: [], wakeAt: Number.POSITIVE_INFINITY };
-  for (const beat of beats) {
-    now += beat.afterMs ?? 0;
-    last = stepElection(state, beat.input ?? { type: "tick" }, world(beat.world), beat.place ?? place(), now);
+  for (const testStep of steps) {
+    now += testStep.afterMs ?? 0;
+    last = stepElection(
+      state,
+      testStep.input ?? { type: "tick" },
+      createView(testStep.world),
+      testStep.place ?? place(),
+      now,
+    );
     state = last.state;
   }
   return { state, effects: last.effects, now, wakeAt: last.wakeAt };
 }
 
 /** Runs one more step. */
-export function next(from: Play, beat: Beat): Play {
-  const now = from.now + (beat.afterMs ?? 0);
-  const done = stepElection(from.state, beat.input ?? { type: "tick" }, world(beat.world), beat.place ?? place(), now);
+export function next(from: StepOutcome, testStep: TestStep): StepOutcome {
+  const now = from.now + (testStep.afterMs ?? 0);
+  const done = stepElection(
+    from.state,
+    testStep.input ?? { type: "tick" },
+    createView(testStep.world),
+    testStep.place ?? place(),
+    now,
+  );
   return { state: done.state, effects: done.effects, now, wakeAt: done.wakeAt };
 }
 
@@ -183,7 +195,7 @@ export function next(from: Play, beat: Beat): Play {
  * Summarises a step as "state | effects". The state says whether the node is announcing ("answers") or not ("silent"),
  * and which operations are in progress.
  */
-export function sketch(played: Play): string {
+export function summarise(played: StepOutcome): string {
   const { state, effects } = played;
   const parts = [state.announcing === undefined ? "silent" : "answers"];
   if (state.handOver !== undefined) parts.push(`handing to ${state.handOver.to}`);
@@ -212,17 +224,17 @@ function effectText(effect: Effect): string {
 }
 
 /** Completes the pending probe without any reply. */
-export function unanswered(from: Play): Play {
-  return next(from, { input: probed(from, []) });
+export function probeUnanswered(from: StepOutcome): StepOutcome {
+  return next(from, { input: probeResult(from, []) });
 }
 
 /** The worker's result for the pending probe. */
-export function probed(from: Play, answers: readonly string[], sent = true): Input {
+export function probeResult(from: StepOutcome, answers: readonly string[], sent = true): Input {
   const { task } = from.state;
   return { type: "probed", id: task.kind === "probe" ? task.id : -1, replies: answers, sent };
 }
 
 /** The API server's response to the pending read. */
-export function answered(from: Play, found: VirtualIP): Input {
+export function readResponse(from: StepOutcome, found: VirtualIP): Input {
   return { type: "read", id: from.state.pendingRead?.id ?? -1, result: { kind: "found", vip: found } };
 }

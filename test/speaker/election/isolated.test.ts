@@ -5,13 +5,13 @@ import { describe, expect, test } from "@jest/globals";
 import type { Candidate } from "../../../speaker/candidates/order.ts";
 import type { Placement } from "../../../speaker/candidates/place.ts";
 import type { SpeakerView } from "../../../speaker/election/inputs.ts";
-import { answered, type Beat, holder, NOW, next, peer, place, play, sketch, vip } from "./fixtures.ts";
+import { holder, NOW, next, peer, place, readResponse, runSteps, summarise, type TestStep, vip } from "./fixtures.ts";
 
 /**
  * A placement with the given connectivity for this node (`a`) and the others. An isolated node comes last in the
  * candidate order.
  */
-function heard(
+function withConnectivity(
   order: string,
   own: Partial<Candidate>,
   others: Partial<Candidate> = { hasConnectivity: true },
@@ -21,7 +21,7 @@ function heard(
 }
 
 const ISOLATED = { hasConnectivity: false, isolated: true, demoted: true } as const;
-const LAST = heard("ca", ISOLATED);
+const LAST = withConnectivity("ca", ISOLATED);
 const hearing = (heardMs: number): Partial<SpeakerView> => ({
   connectivity: new Map([["eth0", { connected: false, sinceMs: 0, lastReplyMs: heardMs }]]),
 });
@@ -29,30 +29,30 @@ const hearing = (heardMs: number): Partial<SpeakerView> => ({
 describe("an address without a holder, while other nodes are connected", () => {
   const lost = { world: peer("b", { lease: "expired" }) };
 
-  test.each<[string, ReturnType<typeof vip>, Beat]>([
+  test.each<[string, ReturnType<typeof vip>, TestStep]>([
     ["the holder's Lease has expired", vip(holder("b", 3)), lost],
     ["it was released", vip(holder("", 3)), {}],
     ["it is new", vip(), {}],
     ["its holder is shutting down", vip(holder("b", 3)), { world: peer("b", { leaving: true }) }],
   ])("%s: an isolated node does not take over", (_, address, beat) => {
-    const left = play(address, { ...beat, place: LAST });
-    expect(sketch(next(left, { ...beat, place: LAST, afterMs: 60_000 }))).toBe("silent | ");
+    const left = runSteps(address, { ...beat, place: LAST });
+    expect(summarise(next(left, { ...beat, place: LAST, afterMs: 60_000 }))).toBe("silent | ");
     // For comparison, the same case with this node connected.
-    const sound = heard("ac", { hasConnectivity: true });
-    const takes = next(play(address, { ...beat, place: sound }), { ...beat, place: sound, afterMs: 10_000 });
-    expect(sketch(takes)).not.toBe("silent | ");
+    const sound = withConnectivity("ac", { hasConnectivity: true });
+    const takes = next(runSteps(address, { ...beat, place: sound }), { ...beat, place: sound, afterMs: 10_000 });
+    expect(summarise(takes)).not.toBe("silent | ");
   });
 
   test("disregards an unanswered probe if the node became isolated meanwhile", () => {
-    const asked = play(vip(holder("b", 3)), { ...lost, place: heard("ac", { hasConnectivity: true }) });
-    expect(sketch(asked)).toMatch(/probe/);
-    const beat: Beat = { ...lost, place: LAST, input: { type: "probed", id: 1, replies: [], sent: true } };
-    expect(sketch(next(asked, beat))).toBe("silent | ");
+    const asked = runSteps(vip(holder("b", 3)), { ...lost, place: withConnectivity("ac", { hasConnectivity: true }) });
+    expect(summarise(asked)).toMatch(/probe/);
+    const beat: TestStep = { ...lost, place: LAST, input: { type: "probed", id: 1, replies: [], sent: true } };
+    expect(summarise(next(asked, beat))).toBe("silent | ");
   });
 
   test("resumes an address of this node's previous process, since its kernel still forwards", () => {
-    const former = play(vip(holder("a", 3, { instance: "before" })), { place: LAST });
-    expect(sketch(former)).toMatch(/probe \(same-node-restart\)/);
+    const former = runSteps(vip(holder("a", 3, { instance: "before" })), { place: LAST });
+    expect(summarise(former)).toMatch(/probe \(same-node-restart\)/);
   });
 });
 
@@ -61,20 +61,22 @@ describe("at startup, before any host has replied to this process", () => {
   const listening = { connectivity: new Map([["eth0", { connected: undefined, sinceMs: NOW, lastReplyMs: 0 }]]) };
 
   test("waits two seconds for a first reply if no node reports connectivity, then claims as usual", () => {
-    const all = heard("ac", unknown, unknown);
-    const waits = play(vip(), { place: all, world: listening });
-    expect(sketch(waits)).toMatch(/^silent, wait/);
+    const all = withConnectivity("ac", unknown, unknown);
+    const waits = runSteps(vip(), { place: all, world: listening });
+    expect(summarise(waits)).toMatch(/^silent, wait/);
     expect(waits.wakeAt).toBe(NOW + 2_000);
-    expect(sketch(next(waits, { place: all, world: listening, afterMs: 2_000 }))).toMatch(/probe/);
+    expect(summarise(next(waits, { place: all, world: listening, afterMs: 2_000 }))).toMatch(/probe/);
   });
 
   test("claims at once when a reply arrives meanwhile", () => {
-    const waits = play(vip(), { place: heard("ac", unknown, unknown), world: listening });
-    expect(sketch(next(waits, { place: heard("ac", { hasConnectivity: true }, unknown) }))).toMatch(/probe/);
+    const waits = runSteps(vip(), { place: withConnectivity("ac", unknown, unknown), world: listening });
+    expect(summarise(next(waits, { place: withConnectivity("ac", { hasConnectivity: true }, unknown) }))).toMatch(
+      /probe/,
+    );
   });
 
   test("does not wait when it is the only candidate", () => {
-    expect(sketch(play(vip(), { place: heard("a", unknown), world: listening }))).toMatch(/probe/);
+    expect(summarise(runSteps(vip(), { place: withConnectivity("a", unknown), world: listening }))).toMatch(/probe/);
   });
 });
 
@@ -82,54 +84,54 @@ describe("an isolated node that is handed an address", () => {
   const named = vip(holder("a", 4, { from: "b", reason: "hand-over-not-candidate" }));
 
   test("gives the previous holder time to reclaim it, then passes it on", () => {
-    const left = play(named, { place: LAST });
-    expect(sketch(left)).toBe("silent | ");
+    const left = runSteps(named, { place: LAST });
+    expect(summarise(left)).toBe("silent | ");
     expect(left.wakeAt).toBe(NOW + 1_500);
-    expect(sketch(next(left, { place: LAST, afterMs: 1_500 }))).toMatch(/hand-over 5 \| write c@5/);
+    expect(summarise(next(left, { place: LAST, afterMs: 1_500 }))).toMatch(/hand-over 5 \| write c@5/);
   });
 
-  test.each<[string, Beat]>([
-    ["there is no other candidate", { place: heard("a", ISOLATED) }],
-    ["the next candidate is isolated too", { place: heard("ca", ISOLATED, ISOLATED) }],
+  test.each<[string, TestStep]>([
+    ["there is no other candidate", { place: withConnectivity("a", ISOLATED) }],
+    ["the next candidate is isolated too", { place: withConnectivity("ca", ISOLATED, ISOLATED) }],
     ["the API server is unreachable", { place: LAST, world: { hasApi: false } }],
   ])("announces it anyway when %s", (_, beat) => {
-    expect(sketch(play(named, beat))).toMatch(/^answers/);
+    expect(summarise(runSteps(named, beat))).toMatch(/^answers/);
   });
 
   test("resumes an address that it already announced under this record, even after withdrawing", () => {
     const record = vip(holder("a", 4));
-    const held = next(play(record, {}), { place: LAST, afterMs: 60_000 });
-    expect(sketch(held)).toBe("answers | ");
+    const held = next(runSteps(record, {}), { place: LAST, afterMs: 60_000 });
+    expect(summarise(held)).toBe("answers | ");
     const stopped = next(held, { place: LAST, input: { type: "fenced" } });
-    expect(sketch(stopped)).toMatch(/^silent, reads/);
-    expect(sketch(next(stopped, { place: LAST, input: answered(stopped, record) }))).toMatch(/^answers/);
+    expect(summarise(stopped)).toMatch(/^silent, reads/);
+    expect(summarise(next(stopped, { place: LAST, input: readResponse(stopped, record) }))).toMatch(/^answers/);
   });
 });
 
 describe("an isolated holder", () => {
-  const begun = play(vip(holder("a", 4)), {});
+  const begun = runSteps(vip(holder("a", 4)), {});
 
   test("hands over after three seconds if no host ever replied, without waiting for the successor's announcement", () => {
-    const beat: Beat = { place: LAST, world: hearing(NOW - 1) };
+    const beat: TestStep = { place: LAST, world: hearing(NOW - 1) };
     const found = next(begun, beat);
-    expect(sketch(next(found, { ...beat, afterMs: 2_999 }))).toBe("answers | ");
+    expect(summarise(next(found, { ...beat, afterMs: 2_999 }))).toBe("answers | ");
     const passing = next(found, { ...beat, afterMs: 3_000 });
-    expect(sketch(passing)).toBe("answers, hand-over 5 | write c@5 from a hand-over-isolated");
+    expect(summarise(passing)).toBe("answers, hand-over 5 | write c@5 from a hand-over-isolated");
     const record = vip(holder("c", 5, { from: "a", reason: "hand-over-isolated" }));
     const handing = next(passing, { ...beat, input: { type: "watch-event", vip: record } });
-    expect(sketch(next(handing, { ...beat, afterMs: 1_000 }))).toBe("silent | yielded hand-over-timeout");
+    expect(summarise(next(handing, { ...beat, afterMs: 1_000 }))).toBe("silent | yielded hand-over-timeout");
   });
 
   test("keeps the address if a host has replied before, since its peers can then detect a failure", () => {
-    const beat: Beat = { place: LAST, world: hearing(NOW + 1) };
-    expect(sketch(next(next(begun, beat), { ...beat, afterMs: 600_000 }))).toBe("answers | ");
+    const beat: TestStep = { place: LAST, world: hearing(NOW + 1) };
+    expect(summarise(next(next(begun, beat), { ...beat, afterMs: 600_000 }))).toBe("answers | ");
   });
 
   test("keeps the address if all other nodes are isolated too", () => {
-    const beat: Beat = {
-      place: heard("ac", { hasConnectivity: false }, { hasConnectivity: false }),
+    const beat: TestStep = {
+      place: withConnectivity("ac", { hasConnectivity: false }, { hasConnectivity: false }),
       world: hearing(NOW - 1),
     };
-    expect(sketch(next(next(begun, beat), { ...beat, afterMs: 600_000 }))).toBe("answers | ");
+    expect(summarise(next(next(begun, beat), { ...beat, afterMs: 600_000 }))).toBe("answers | ");
   });
 });

@@ -2,22 +2,34 @@
  * A node's Lease says that it is shutting down. Tests which node takes over, and when either of them stops announcing.
  */
 import { describe, expect, test } from "@jest/globals";
-import { answered, type Beat, holder, MACS, NOW, next, peer, place, play, sketch, vip } from "./fixtures.ts";
+import {
+  holder,
+  MACS,
+  NOW,
+  next,
+  peer,
+  place,
+  readResponse,
+  runSteps,
+  summarise,
+  type TestStep,
+  vip,
+} from "./fixtures.ts";
 
 const MAC_B = MACS["b"] ?? "";
-const HOLDING = play(vip(holder("a", 3)), {});
+const HOLDING = runSteps(vip(holder("a", 3)), {});
 
 describe("the holder's Lease says that it is shutting down", () => {
-  const marked: Beat = { world: peer("b", { leaving: true }), place: place("ac") };
+  const marked: TestStep = { world: peer("b", { leaving: true }), place: place("ac") };
   const held = vip(holder("b", 3));
 
   test("the first candidate announces at once, and its record names the previous holder", () => {
-    expect(sketch(play(held, marked))).toBe(
+    expect(summarise(runSteps(held, marked))).toBe(
       "answers, claim 4 | announce, moved hand-over-shutdown, write a@4 from b hand-over-shutdown",
     );
   });
 
-  test.each<[string, Beat]>([
+  test.each<[string, TestStep]>([
     ["it is the second candidate", { ...marked, place: place("ca") }],
     ["the API server is unreachable", { ...marked, world: { ...marked.world, hasApi: false } }],
     [
@@ -31,64 +43,64 @@ describe("the holder's Lease says that it is shutting down", () => {
     ],
     ["that Lease has since expired", { place: place("ac"), world: peer("b", { lease: "expired", leaving: true }) }],
   ])("waits when %s", (_, beat) => {
-    expect(sketch(play(held, beat))).not.toMatch(/answers|write/);
+    expect(summarise(runSteps(held, beat))).not.toMatch(/answers|write/);
   });
 
   test("defers to another node that announced, unless no record names that node within 5 s", () => {
-    const heard: Beat = { ...marked, input: { type: "heard", mac: MACS["c"] ?? "", how: "announcement" } };
-    const left = play(held, heard);
-    expect(sketch(left)).toBe("silent | ");
+    const heard: TestStep = { ...marked, input: { type: "heard", mac: MACS["c"] ?? "", how: "announcement" } };
+    const left = runSteps(held, heard);
+    expect(summarise(left)).toBe("silent | ");
     expect(left.wakeAt).toBeLessThanOrEqual(NOW + 5_000);
-    expect(sketch(next(left, { ...marked, afterMs: 4_999 }))).toBe("silent | ");
-    expect(sketch(next(left, { ...marked, afterMs: 5_000 }))).toMatch(/^answers, claim 4/);
+    expect(summarise(next(left, { ...marked, afterMs: 4_999 }))).toBe("silent | ");
+    expect(summarise(next(left, { ...marked, afterMs: 5_000 }))).toMatch(/^answers, claim 4/);
   });
 
   test("the new holder ignores the old holder's in-flight announcements, but withdraws on later ones", () => {
-    const taken = play(held, marked);
-    const round: Beat = { ...marked, input: { type: "heard", mac: MAC_B, how: "announcement" } };
-    expect(sketch(next(taken, round))).toBe("answers, claim 4 | ");
+    const taken = runSteps(held, marked);
+    const round: TestStep = { ...marked, input: { type: "heard", mac: MAC_B, how: "announcement" } };
+    expect(summarise(next(taken, round))).toBe("answers, claim 4 | ");
     // The last address of a batch is announced 200 ms after the takeover, and the old holder may not have seen that
     // yet.
-    expect(sketch(next(taken, { ...round, afterMs: 250 }))).toBe("answers, claim 4 | ");
+    expect(summarise(next(taken, { ...round, afterMs: 250 }))).toBe("answers, claim 4 | ");
     const late = next(taken, { ...round, afterMs: 400 });
-    expect(sketch(late)).toBe("silent, claim 4 | yielded record-names-other");
+    expect(summarise(late)).toBe("silent, claim 4 | yielded record-names-other");
     // The Lease may be out of date, so it does not justify a second takeover.
-    const refused: Beat = { ...marked, input: { type: "written", epoch: 4, result: { kind: "refused" } } };
+    const refused: TestStep = { ...marked, input: { type: "written", epoch: 4, result: { kind: "refused" } } };
     const before = next(late, refused);
-    expect(sketch(next(before, { ...marked, input: answered(before, held) }))).toBe("silent | ");
+    expect(summarise(next(before, { ...marked, input: readResponse(before, held) }))).toBe("silent | ");
   });
 
   test("the new holder ignores the old holder's early probe reply, but reads the record after a later one", () => {
-    const answer: Beat = { ...marked, input: { type: "heard", mac: MAC_B, how: "answer" } };
-    const taken = play(held, marked);
-    expect(sketch(next(taken, answer))).toBe("answers, claim 4 | ");
-    expect(sketch(next(taken, { ...answer, afterMs: 400 }))).toBe("answers, reads (peer-announced), claim 4 | ");
+    const answer: TestStep = { ...marked, input: { type: "heard", mac: MAC_B, how: "answer" } };
+    const taken = runSteps(held, marked);
+    expect(summarise(next(taken, answer))).toBe("answers, claim 4 | ");
+    expect(summarise(next(taken, { ...answer, afterMs: 400 }))).toBe("answers, reads (peer-announced), claim 4 | ");
   });
 
-  const ending: Beat = { world: { shutdownRequested: true, handingOverAll: true, leavingPublishedMs: NOW } };
+  const ending: TestStep = { world: { shutdownRequested: true, handingOverAll: true, leavingPublishedMs: NOW } };
 
   test("the old holder waits a second for the candidates before writing records itself", () => {
     const waiting = next(HOLDING, ending);
-    expect(sketch(waiting)).toBe("answers | ");
-    expect(sketch(next(waiting, { ...ending, afterMs: 1_000 }))).toMatch(/^answers, hand-over 4/);
+    expect(summarise(waiting)).toBe("answers | ");
+    expect(summarise(next(waiting, { ...ending, afterMs: 1_000 }))).toMatch(/^answers, hand-over 4/);
   });
 
   test("the old holder withdraws when a candidate announces, and gives it 5 s to write the record", () => {
-    const heard: Beat = { ...ending, input: { type: "heard", mac: MACS["c"] ?? "", how: "announcement" } };
+    const heard: TestStep = { ...ending, input: { type: "heard", mac: MACS["c"] ?? "", how: "announcement" } };
     const silent = next(HOLDING, heard);
-    expect(sketch(silent)).toBe("silent | yielded successor-heard");
-    const later: Beat = { world: { ...ending.world, appliedGeneration: 8 } };
-    expect(sketch(next(silent, later))).toBe("silent | ");
-    expect(sketch(next(silent, { ...later, afterMs: 5_000 }))).toBe(
+    expect(summarise(silent)).toBe("silent | yielded successor-heard");
+    const later: TestStep = { world: { ...ending.world, appliedGeneration: 8 } };
+    expect(summarise(next(silent, later))).toBe("silent | ");
+    expect(summarise(next(silent, { ...later, afterMs: 5_000 }))).toBe(
       "silent, hand-over 4 | write b@4 hand-over-shutdown",
     );
-    expect(sketch(next(HOLDING, { ...heard, place: place("ab") }))).toMatch(/^answers, reads \(peer-announced\)/);
+    expect(summarise(next(HOLDING, { ...heard, place: place("ab") }))).toMatch(/^answers, reads \(peer-announced\)/);
   });
 
   test("the old holder also accepts its own predecessor, once that node's earlier announcements must have ended", () => {
-    const heard: Beat = { ...ending, input: { type: "heard", mac: MACS["c"] ?? "", how: "announcement" } };
-    const got = play(vip(holder("a", 3, { from: "c" })), {});
-    expect(sketch(next(got, { ...heard, afterMs: 1_499 }))).toMatch(/^answers/);
-    expect(sketch(next(got, { ...heard, afterMs: 1_500 }))).toBe("silent | yielded successor-heard");
+    const heard: TestStep = { ...ending, input: { type: "heard", mac: MACS["c"] ?? "", how: "announcement" } };
+    const got = runSteps(vip(holder("a", 3, { from: "c" })), {});
+    expect(summarise(next(got, { ...heard, afterMs: 1_499 }))).toMatch(/^answers/);
+    expect(summarise(next(got, { ...heard, afterMs: 1_500 }))).toBe("silent | yielded successor-heard");
   });
 });

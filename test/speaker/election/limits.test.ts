@@ -7,19 +7,19 @@ import type { Effect, Input } from "../../../speaker/election/inputs.ts";
 import { createProber, stepProber } from "../../../speaker/frames/prober.ts";
 import { nodeObject } from "../../sim/world/objects.ts";
 import {
-  answered,
-  type Beat,
   FOREIGN,
   holder,
   MACS,
   next,
-  type Play,
   peer,
   place,
-  play,
-  probed,
-  sketch,
-  unanswered,
+  probeResult,
+  probeUnanswered,
+  readResponse,
+  runSteps,
+  type StepOutcome,
+  summarise,
+  type TestStep,
   vip,
 } from "./fixtures.ts";
 
@@ -40,9 +40,9 @@ describe("a peer without API access still replies for an address that it lost", 
     ],
     ["its Node is gone", { lease: "expired", node: undefined }, "silent, claim 1 | write a@1 first-holder"],
   ] as const)("first claim, %s", (_name, changes, outcome) => {
-    const beat: Beat = { world: peer("b", changes), place: place("ac") };
-    const start = play(vip(), beat);
-    expect(sketch(next(start, { ...beat, input: probed(start, [MAC_B]) }))).toBe(outcome);
+    const beat: TestStep = { world: peer("b", changes), place: place("ac") };
+    const start = runSteps(vip(), beat);
+    expect(summarise(next(start, { ...beat, input: probeResult(start, [MAC_B]) }))).toBe(outcome);
   });
 });
 
@@ -50,23 +50,23 @@ describe("an adopted record", () => {
   const adopted = { world: { adopted: true } };
   const record = vip(holder("a", 3, { instance: "old" }));
   test("is announced when it resumes after a withdrawal, since clients may have learned another MAC", () => {
-    const silent = next(play(record, adopted), { ...adopted, input: { type: "lost", mac: MAC_B } });
-    expect(sketch(silent)).toBe("silent, reads (after-withdrawal) | yielded peer-announced-in-gap, read");
-    expect(sketch(next(silent, { ...adopted, input: answered(silent, record) }))).toBe("answers | announce");
+    const silent = next(runSteps(record, adopted), { ...adopted, input: { type: "lost", mac: MAC_B } });
+    expect(summarise(silent)).toBe("silent, reads (after-withdrawal) | yielded peer-announced-in-gap, read");
+    expect(summarise(next(silent, { ...adopted, input: readResponse(silent, record) }))).toBe("answers | announce");
   });
 
   test("is announced if a peer announced the address while this process waited", () => {
-    const waiting = play(record, {
+    const waiting = runSteps(record, {
       world: { acting: false },
       input: { type: "heard", mac: MAC_B, how: "announcement" },
     });
-    expect(sketch(next(waiting, adopted))).toContain("answers | announce");
+    expect(summarise(next(waiting, adopted))).toContain("answers | announce");
   });
 
   test("is announced if it was written after this process started, since its writer may have died before announcing", () => {
-    const start = play(vip(holder("b", 3)), adopted);
+    const start = runSteps(vip(holder("b", 3)), adopted);
     const late: Input = { type: "watch-event", vip: vip(holder("a", 4, { instance: "old" })) };
-    expect(sketch(next(start, { ...adopted, input: late }))).toBe("answers | announce, moved first-holder");
+    expect(summarise(next(start, { ...adopted, input: late }))).toBe("answers | announce, moved first-holder");
   });
 });
 
@@ -79,7 +79,7 @@ describe("conditions cost a bounded number of writes", () => {
 
   test("two reporters with different views of the nodes write once each", () => {
     const views = [place(""), { ...place(""), excluded: [{ node: "b", reason: "no-carrier" as const }] }];
-    let now: readonly Play[] = views.map((view) => play(vip(), { place: view }));
+    let now: readonly StepOutcome[] = views.map((view) => runSteps(vip(), { place: view }));
     let latest = now.flatMap(({ effects }) => conditionsOf(effects));
     let writes = 0;
     for (let round = 0; round < 50 && latest.length > 0; round++) {
@@ -95,7 +95,7 @@ describe("conditions cost a bounded number of writes", () => {
 
   test("alternating foreign hosts cause one condition write, and each triggers a defence", () => {
     const macs = [FOREIGN, "de:ad:00:00:00:02"];
-    let now = play(vip(holder("a", 3)), {});
+    let now = runSteps(vip(holder("a", 3)), {});
     const said: string[] = [];
     for (let round = 0; round < 100; round++) {
       now = next(now, { afterMs: 200, input: { type: "heard", mac: macs[round % 2] ?? "", how: "announcement" } });
@@ -107,7 +107,7 @@ describe("conditions cost a bounded number of writes", () => {
 
 describe("probes of many addresses at once", () => {
   test("each of 1,000 probes completes before it times out and is queued again", () => {
-    const waiting = play(vip(), {});
+    const waiting = runSteps(vip(), {});
     const limitMs = waiting.wakeAt - waiting.now;
     const requests = Array.from({ length: 1_000 }, (_, id) => ({ id, address: `${id}`, interface: "eth0" }));
     let { state, wakeAt } = stepProber(createProber(), { type: "probe", requests }, 0);
@@ -123,11 +123,11 @@ describe("probes of many addresses at once", () => {
 
 describe("stale state", () => {
   test("old rejected writes do not delay the next claim", () => {
-    let now = unanswered(play(vip(holder("", 3)), {}, {}));
+    let now = probeUnanswered(runSteps(vip(holder("", 3)), {}, {}));
     for (let epoch = 4; epoch < 24; epoch += 2) {
       now = next(now, { input: { type: "written", epoch, result: { kind: "refused" } }, afterMs: 10_000 });
-      now = next(now, { input: answered(now, vip(holder("b", epoch))) });
-      now = unanswered(next(now, { input: { type: "watch-event", vip: vip(holder("", epoch + 1)) } }));
+      now = next(now, { input: readResponse(now, vip(holder("b", epoch))) });
+      now = probeUnanswered(next(now, { input: { type: "watch-event", vip: vip(holder("", epoch + 1)) } }));
       expect(now.state.task.kind).toBe("write");
     }
     const refused = next(now, { input: { type: "written", epoch: 24, result: { kind: "refused" } } });
@@ -135,13 +135,13 @@ describe("stale state", () => {
   });
 
   test("a late write response for a deleted object does not revive it", () => {
-    const writing = unanswered(play(vip(holder("", 3)), {}, {}));
+    const writing = probeUnanswered(runSteps(vip(holder("", 3)), {}, {}));
     expect(writing.state.task.kind).toBe("write");
     const anew = next(writing, {
       input: { type: "watch-event", vip: vip(holder("b", 1), { uid: "another" }) },
     });
     const late = { type: "written", epoch: 4, result: { kind: "ok", vip: vip(holder("a", 4)) } } as const;
     const after = next(anew, { input: late });
-    expect([after.state.uid, sketch(after)]).toEqual(["another", "silent | "]);
+    expect([after.state.uid, summarise(after)]).toEqual(["another", "silent | "]);
   });
 });

@@ -4,8 +4,20 @@
 import { describe, expect, test } from "@jest/globals";
 import type { Holder } from "../../../lib/model/virtual-ip.ts";
 import type { Input } from "../../../speaker/election/inputs.ts";
-import { ADDRESS, answered, type Beat, holder, MACS, NOW, next, place, probed, sketch, vip } from "./fixtures.ts";
-import { lost, OLD_MS, start, verdict } from "./on-wire.ts";
+import {
+  ADDRESS,
+  holder,
+  MACS,
+  NOW,
+  next,
+  place,
+  probeResult,
+  readResponse,
+  summarise,
+  type TestStep,
+  vip,
+} from "./fixtures.ts";
+import { holderFails, RECORD_AGE_MS, start, verdict } from "./on-wire.ts";
 
 const [MAC_B = "", MAC_C = ""] = [MACS["b"], MACS["c"]];
 const written = (record: Holder): Input => ({
@@ -18,22 +30,22 @@ const TAKEN = "answers, claim 4 | announce, moved holder-unreachable, write a@4 
 
 describe("the detector declares the holder gone", () => {
   test("the first candidate announces at once and writes the record afterwards", () => {
-    expect(sketch(start(...lost("abc")))).toBe(TAKEN);
+    expect(summarise(start(...holderFails("abc")))).toBe(TAKEN);
   });
 
   test.each([
     ["bac", 0],
     ["cab", 100],
   ])("in the order %s, takes over after %i ms", (order, delayMs) => {
-    const before = start(...lost(order));
-    if (delayMs > 0) expect(sketch(before)).toBe("silent | ");
+    const before = start(...holderFails(order));
+    if (delayMs > 0) expect(summarise(before)).toBe("silent | ");
     const after = delayMs === 0 ? before : next(before, { afterMs: delayMs, place: place(order), world: verdict() });
-    expect(sketch(after)).toBe(TAKEN);
+    expect(summarise(after)).toBe(TAKEN);
   });
 
   test("does not wait for candidates that are gone too", () => {
     const both = { verdicts: new Map([...verdict().verdicts, ...verdict({}, "c").verdicts]) };
-    expect(sketch(start(...lost("cab", both)))).toBe(TAKEN);
+    expect(summarise(start(...holderFails("cab", both)))).toBe(TAKEN);
   });
 
   test.each([
@@ -41,12 +53,12 @@ describe("the detector declares the holder gone", () => {
     ["while this node is shutting down", "abc", { shutdownRequested: true }, {}],
     ["for an address that this node is not a candidate for", "cb", {}, {}],
   ])("ignores a verdict %s", (_, order, world, view) => {
-    expect(sketch(start(...lost(order, world, view)))).toBe("silent | ");
+    expect(summarise(start(...holderFails(order, world, view)))).toBe("silent | ");
   });
 
   test("ignores a verdict in a record's first second, unless its holder has been seen announcing", () => {
     const early = start({ afterMs: 400, world: verdict({ sinceMs: NOW }) });
-    expect(sketch(early)).toBe("silent | ");
+    expect(summarise(early)).toBe("silent | ");
     expect(early.wakeAt).toBe(NOW + 1_000);
     const known = start({ input: heard(MAC_B), afterMs: 100 }, { afterMs: 300, world: verdict({ sinceMs: NOW }) });
     expect(known.state.announcing).toBeDefined();
@@ -54,51 +66,51 @@ describe("the detector declares the holder gone", () => {
 
   test("ignores a verdict last reported before the record or before the holder's announcement", () => {
     const old = verdict({ kind: "silent", sinceMs: NOW - 1_000, reportedMs: NOW });
-    expect(sketch(start({}, { afterMs: 2_000, world: old }))).toBe("silent | ");
+    expect(summarise(start({}, { afterMs: 2_000, world: old }))).toBe("silent | ");
     const again = verdict({ kind: "silent", sinceMs: NOW - 1_000, reportedMs: NOW + 1_500 });
     expect(start({}, { afterMs: 2_000, world: again }).state.announcing).toBeDefined();
     const heardLater = start({ afterMs: 1_600, input: heard(MAC_B) }, { afterMs: 400, world: again });
-    expect(sketch(heardLater)).toBe("silent | ");
+    expect(summarise(heardLater)).toBe("silent | ");
   });
 
   test("defers for five seconds to another node that announced, then probes first", () => {
     const other = start({}, { input: heard(MAC_C), afterMs: 2_000 }, { afterMs: 3_000, world: verdict() });
-    expect(sketch(other)).toBe("silent | ");
+    expect(summarise(other)).toBe("silent | ");
     const later = next(other, { afterMs: 2_000, world: verdict() });
-    expect(sketch(later)).toBe("silent, probe (holder-unreachable) | probe");
-    expect(sketch(next(later, { input: probed(later, []), world: verdict() }))).toContain("claim 4");
-    expect(next(later, { input: probed(later, [MAC_C]), world: verdict() }).state.announcing).toBeUndefined();
+    expect(summarise(later)).toBe("silent, probe (holder-unreachable) | probe");
+    expect(summarise(next(later, { input: probeResult(later, []), world: verdict() }))).toContain("claim 4");
+    expect(next(later, { input: probeResult(later, [MAC_C]), world: verdict() }).state.announcing).toBeUndefined();
   });
 
   const instead = (mac: string): Input => ({ type: "heard", mac, how: "instead" });
 
   test("treats another candidate's reply as its announcement", () => {
     const other = start({}, { input: instead(MAC_C), afterMs: 2_000 }, { afterMs: 3_000, world: verdict() });
-    expect(sketch(other)).toBe("silent | ");
-    expect(sketch(next(other, { afterMs: 2_000, world: verdict() }))).toBe(
+    expect(summarise(other)).toBe("silent | ");
+    expect(summarise(next(other, { afterMs: 2_000, world: verdict() }))).toBe(
       "silent, probe (holder-unreachable) | probe",
     );
   });
 
   test("ignores a reply from a non-candidate, which comes from that node's kernel", () => {
     const beats = [{}, { input: instead(MAC_C), afterMs: 2_000 }].map((beat) => ({ ...beat, place: place("ab") }));
-    expect(sketch(start(...beats, { afterMs: 3_000, world: verdict(), place: place("ab") }))).toBe(TAKEN);
+    expect(summarise(start(...beats, { afterMs: 3_000, world: verdict(), place: place("ab") }))).toBe(TAKEN);
   });
 
   test("does not withdraw for a reply that another node sent before this one took over", () => {
-    expect(sketch(next(start(...lost("abc")), { input: instead(MAC_C), world: verdict() }))).toBe(
+    expect(summarise(next(start(...holderFails("abc")), { input: instead(MAC_C), world: verdict() }))).toBe(
       "answers, claim 4 | ",
     );
   });
 
   test("earlier rejected writes do not delay the takeover", () => {
-    const refused = start({}, { afterMs: OLD_MS });
+    const refused = start({}, { afterMs: RECORD_AGE_MS });
     const state = { ...refused.state, failures: 5, retryAtMs: NOW + 60_000 };
     expect(next({ ...refused, state }, { world: verdict() }).state.announcing).toBeDefined();
   });
 
   test("a pending probe after Lease expiry does not delay the takeover", () => {
-    const slow = start(...lost("abc", { ...verdict({ actionable: false }) }));
+    const slow = start(...holderFails("abc", { ...verdict({ actionable: false }) }));
     const state = {
       ...slow.state,
       task: { kind: "probe", reason: "holder-lease-expired", id: 9, sinceMs: slow.now } as const,
@@ -109,45 +121,47 @@ describe("the detector declares the holder gone", () => {
 
 describe("other verdicts", () => {
   test("gives an unresponsive speaker two seconds to recover", () => {
-    const silent = start(...lost("abc", {}, { kind: "silent" }));
-    expect(sketch(silent)).toBe("silent | ");
-    expect(silent.wakeAt).toBe(NOW + OLD_MS + 2_000);
+    const silent = start(...holderFails("abc", {}, { kind: "silent" }));
+    expect(summarise(silent)).toBe("silent | ");
+    expect(silent.wakeAt).toBe(NOW + RECORD_AGE_MS + 2_000);
     const over = next(silent, { afterMs: 2_000, world: verdict({ kind: "silent" }) });
-    expect(sketch(over)).toContain("moved holder-speaker-silent");
-    expect(sketch(next(silent, { afterMs: 2_000 }))).toBe("silent | ");
+    expect(summarise(over)).toContain("moved holder-speaker-silent");
+    expect(summarise(next(silent, { afterMs: 2_000 }))).toBe("silent | ");
     // The verdict covers addresses that b has since lost. It got this one later.
     const others = { kind: "silent", addresses: new Set(["10.0.0.7"]) } as const;
-    expect(sketch(next(start(...lost("abc", {}, others)), { afterMs: 2_000, world: verdict(others) }))).toBe(
+    expect(summarise(next(start(...holderFails("abc", {}, others)), { afterMs: 2_000, world: verdict(others) }))).toBe(
       "silent | ",
     );
   });
 
   test("for a single unresponsive address, takes over only that one and writes the record first", () => {
     const view = { kind: "addresses", addresses: new Set([ADDRESS]) } as const;
-    const one = next(start(...lost("abc", {}, view)), { afterMs: 2_000, world: verdict(view) });
-    expect(sketch(one)).toBe("silent, claim 4 | write a@4 holder-address-silent");
+    const one = next(start(...holderFails("abc", {}, view)), { afterMs: 2_000, world: verdict(view) });
+    expect(summarise(one)).toBe("silent, claim 4 | write a@4 holder-address-silent");
     const other = { kind: "addresses", addresses: new Set(["10.0.0.7"]) } as const;
-    expect(sketch(next(start(...lost("abc", {}, other)), { afterMs: 2_000, world: verdict(other) }))).toBe("silent | ");
+    expect(summarise(next(start(...holderFails("abc", {}, other)), { afterMs: 2_000, world: verdict(other) }))).toBe(
+      "silent | ",
+    );
   });
 });
 
 describe("announcing before the record is written", () => {
-  const taken = start(...lost("abc"));
+  const taken = start(...holderFails("abc"));
 
   test("once recorded, announces again only when a failed node returns", () => {
     const done = next(taken, { input: written(holder("a", 4)), world: verdict() });
-    expect(sketch(done)).toBe("answers | ");
-    expect(sketch(next(done, { input: { type: "back" }, afterMs: 60_000 }))).toBe("answers | announce");
+    expect(summarise(done)).toBe("answers | ");
+    expect(summarise(next(done, { input: { type: "back" }, afterMs: 60_000 }))).toBe("answers | announce");
   });
 
   test("announces again if the record is written after a long API outage", () => {
     const done = next(taken, { input: written(holder("a", 4)), afterMs: 30_000, world: verdict() });
-    expect(sketch(done)).toBe("answers | announce");
+    expect(summarise(done)).toBe("answers | announce");
   });
 
   test("withdraws when a record names another node", () => {
     const other = next(taken, { input: { type: "watch-event", vip: vip(holder("c", 4)) }, world: verdict() });
-    expect(sketch(other)).toContain("silent");
+    expect(summarise(other)).toContain("silent");
   });
 
   test("reads and follows the record when its write is rejected", () => {
@@ -155,54 +169,54 @@ describe("announcing before the record is written", () => {
       input: { type: "written", epoch: 4, result: { kind: "refused" } },
       world: verdict(),
     });
-    expect(sketch(refused)).toContain("answers, reads (write-outcome)");
-    const same = next(refused, { input: answered(refused, vip(holder("b", 3))), world: verdict() });
-    expect(sketch(same)).toContain("answers, claim 4");
-    const other = next(refused, { input: answered(refused, vip(holder("c", 9))), world: verdict() });
-    expect(sketch(other)).toContain("silent");
+    expect(summarise(refused)).toContain("answers, reads (write-outcome)");
+    const same = next(refused, { input: readResponse(refused, vip(holder("b", 3))), world: verdict() });
+    expect(summarise(same)).toContain("answers, claim 4");
+    const other = next(refused, { input: readResponse(refused, vip(holder("c", 9))), world: verdict() });
+    expect(summarise(other)).toContain("silent");
   });
 
   test("keeps announcing during an API outage and writes the record afterwards", () => {
-    const down = start(...lost("abc", { hasApi: false }));
-    expect(sketch(down)).toBe("answers | announce, moved holder-unreachable");
-    expect(sketch(next(down, { afterMs: 60_000 }))).toContain("claim 4");
+    const down = start(...holderFails("abc", { hasApi: false }));
+    expect(summarise(down)).toBe("answers | announce, moved holder-unreachable");
+    expect(summarise(next(down, { afterMs: 60_000 }))).toContain("claim 4");
   });
 
   test("during an API outage, withdraws when a peer announces, then probes and resumes in rank order", () => {
     const down = { hasApi: false };
-    const hears: Beat = { input: heard(MAC_C), afterMs: 1_000, world: { ...verdict(), ...down } };
-    const yielded = next(start(...lost("abc", down)), hears);
-    expect(sketch(yielded)).toContain("silent");
+    const hears: TestStep = { input: heard(MAC_C), afterMs: 1_000, world: { ...verdict(), ...down } };
+    const yielded = next(start(...holderFails("abc", down)), hears);
+    expect(summarise(yielded)).toContain("silent");
     const later = next(yielded, { afterMs: 6_000, world: { ...verdict(), ...down } });
-    expect(sketch(later)).toContain("probe (holder-unreachable)");
-    const again = next(later, { input: probed(later, []), afterMs: 300, world: { ...verdict(), ...down } });
+    expect(summarise(later)).toContain("probe (holder-unreachable)");
+    const again = next(later, { input: probeResult(later, []), afterMs: 300, world: { ...verdict(), ...down } });
     expect(again.state.announcing).toBeDefined();
   });
 
   test("when two nodes take over at once, the first candidate continues and the second withdraws", () => {
-    const hears: Beat = { input: heard(MAC_C), world: verdict() };
-    expect(sketch(next(taken, hears))).toBe("answers, claim 4 | ");
-    const second = start(...lost("cab"), { afterMs: 100, world: verdict(), place: place("cab") });
-    expect(sketch(second)).toMatch(/^answers/);
-    expect(sketch(next(second, { ...hears, place: place("cab") }))).toMatch(/^silent.*yielded first-in-line-heard/);
+    const hears: TestStep = { input: heard(MAC_C), world: verdict() };
+    expect(summarise(next(taken, hears))).toBe("answers, claim 4 | ");
+    const second = start(...holderFails("cab"), { afterMs: 100, world: verdict(), place: place("cab") });
+    expect(summarise(second)).toMatch(/^answers/);
+    expect(summarise(next(second, { ...hears, place: place("cab") }))).toMatch(/^silent.*yielded first-in-line-heard/);
     // Both think they are first. They see each other's next round of announcements, and then the record decides.
     const refused = next(taken, {
       input: { type: "written", epoch: 4, result: { kind: "refused" } },
       world: verdict(),
     });
-    const again = next(refused, { input: answered(refused, vip(holder("b", 3))), world: verdict() });
-    expect(sketch(next(again, { ...hears, afterMs: 1_000 }))).toContain("reads (peer-announced)");
+    const again = next(refused, { input: readResponse(refused, vip(holder("b", 3))), world: verdict() });
+    expect(summarise(next(again, { ...hears, afterMs: 1_000 }))).toContain("reads (peer-announced)");
   });
 
   test("announces again after ignoring a lower-ranked node, which must have the record if it still continues", () => {
     const down = { ...verdict(), hasApi: false, unrecordedCount: 1 };
-    const early = next(start(...lost("abc", down)), { input: heard(MAC_C), afterMs: 300, world: down });
-    expect(sketch(early)).toBe("answers | ");
+    const early = next(start(...holderFails("abc", down)), { input: heard(MAC_C), afterMs: 300, world: down });
+    expect(summarise(early)).toBe("answers | ");
     expect(early.wakeAt).toBe(early.now + 102);
     const told = next(early, { afterMs: 102, world: down });
-    expect(sketch(told)).toBe("answers | announce");
-    expect(sketch(next(told, { afterMs: 500, world: down }))).toBe("answers | ");
-    expect(sketch(next(told, { input: heard(MAC_C), afterMs: 10, world: down }))).toContain("silent");
+    expect(summarise(told)).toBe("answers | announce");
+    expect(summarise(next(told, { afterMs: 500, world: down }))).toBe("answers | ");
+    expect(summarise(next(told, { input: heard(MAC_C), afterMs: 10, world: down }))).toContain("silent");
   });
 
   test.each([
@@ -214,8 +228,8 @@ describe("announcing before the record is written", () => {
     [5_000, 1_000, "silent"],
   ])("with %i addresses taken over at once, the other node announces after %i ms: %s", (taking, afterMs, what) => {
     const down = { ...verdict(), hasApi: false, unrecordedCount: taking };
-    const begun = start(...lost("abc", down));
-    expect(sketch(next(begun, { input: heard(MAC_C), afterMs, world: down }))).toContain(what);
+    const begun = start(...holderFails("abc", down));
+    expect(summarise(next(begun, { input: heard(MAC_C), afterMs, world: down }))).toContain(what);
   });
 
   test("withdraws when the recorded holder announces, since it is alive", () => {
@@ -224,7 +238,7 @@ describe("announcing before the record is written", () => {
       world: verdict(),
     });
     const alive = next(refused, { input: heard(MAC_B), afterMs: 1, world: verdict() });
-    const read = next(alive, { input: answered(alive, vip(holder("b", 3))), world: {} });
-    expect(sketch(read)).toContain("silent");
+    const read = next(alive, { input: readResponse(alive, vip(holder("b", 3))), world: {} });
+    expect(summarise(read)).toContain("silent");
   });
 });

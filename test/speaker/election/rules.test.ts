@@ -3,8 +3,6 @@ import { describe, expect, test } from "@jest/globals";
 import type { Input } from "../../../speaker/election/inputs.ts";
 import { nodeObject } from "../../sim/world/objects.ts";
 import {
-  answered,
-  type Beat,
   FOREIGN,
   holder,
   MACS,
@@ -12,15 +10,17 @@ import {
   next,
   peer,
   place,
-  play,
-  probed,
-  sketch,
-  unanswered,
+  probeResult,
+  probeUnanswered,
+  readResponse,
+  runSteps,
+  summarise,
+  type TestStep,
   vip,
 } from "./fixtures.ts";
 
 const [MAC_B = "", MAC_C = ""] = [MACS["b"], MACS["c"]];
-const HOLDING = play(vip(holder("a", 3)), {});
+const HOLDING = runSteps(vip(holder("a", 3)), {});
 
 describe("delays before claiming", () => {
   test.each([
@@ -28,7 +28,7 @@ describe("delays before claiming", () => {
     ["bac", 1_000],
     ["bca", 2_000],
   ])("for a new address in the order %s, probes after %i ms", (order, delayMs) => {
-    const start = play(vip(), { place: place(order) });
+    const start = runSteps(vip(), { place: place(order) });
     expect(next(start, { place: place(order), afterMs: Math.max(0, delayMs - 1) }).state.task.kind).toBe(
       delayMs === 0 ? "probe" : "wait",
     );
@@ -37,14 +37,14 @@ describe("delays before claiming", () => {
   });
 
   test("makes no first claim in its first two seconds, so that speakers starting together share the addresses", () => {
-    const early = play(vip(), { world: { actingSinceMs: NOW - 500 } });
-    expect(sketch(early)).toBe("silent, wait (first-holder) | ");
+    const early = runSteps(vip(), { world: { actingSinceMs: NOW - 500 } });
+    expect(summarise(early)).toBe("silent, wait (first-holder) | ");
     expect(early.wakeAt).toBe(NOW + 1_500);
   });
 
   test("does not count a dead holder when computing the rank", () => {
     const gone = { world: peer("b", { lease: "expired" }), place: place("bac") };
-    expect(sketch(play(vip(holder("b", 3)), gone))).toBe("silent, probe (holder-lease-expired) | probe");
+    expect(summarise(runSteps(vip(holder("b", 3)), gone))).toBe("silent, probe (holder-lease-expired) | probe");
   });
 
   test.each([
@@ -53,25 +53,25 @@ describe("delays before claiming", () => {
     ["none", {}, "holder-node-gone"],
     ["fresh", { node: undefined }, "holder-node-gone"],
   ] as const)("takes over from a holder whose Lease is %s, with the matching reason", (lease, changes, why) => {
-    const start = play(vip(holder("b", 3)), { world: peer("b", { lease, ...changes }), place: place("ac") });
+    const start = runSteps(vip(holder("b", 3)), { world: peer("b", { lease, ...changes }), place: place("ac") });
     expect(start.state.task).toMatchObject({ kind: "probe", reason: why });
   });
 
   test("claims nothing if it is not a candidate, has no API access or is shutting down", () => {
     const dead = peer("b", { lease: "expired" });
-    expect(sketch(play(vip(holder("b", 3)), { world: dead, place: place("c") }))).toBe("silent | ");
-    expect(sketch(play(vip(holder("b", 3)), { world: { ...dead, hasApi: false }, place: place("ac") }))).toBe(
+    expect(summarise(runSteps(vip(holder("b", 3)), { world: dead, place: place("c") }))).toBe("silent | ");
+    expect(summarise(runSteps(vip(holder("b", 3)), { world: { ...dead, hasApi: false }, place: place("ac") }))).toBe(
       "silent | ",
     );
-    expect(sketch(play(vip(holder("b", 3)), { world: { ...dead, handingOverAll: true }, place: place("ac") }))).toBe(
-      "silent | ",
-    );
+    expect(
+      summarise(runSteps(vip(holder("b", 3)), { world: { ...dead, handingOverAll: true }, place: place("ac") })),
+    ).toBe("silent | ");
   });
 });
 
 describe("probe results", () => {
-  const dead: Beat = { world: peer("b", { lease: "expired" }), place: place("ac") };
-  const deadNotReady: Beat = {
+  const dead: TestStep = { world: peer("b", { lease: "expired" }), place: place("ac") };
+  const deadNotReady: TestStep = {
     world: peer("b", { lease: "expired", node: nodeObject({ ready: false }) }),
     place: place("ac"),
   };
@@ -109,9 +109,9 @@ describe("probe results", () => {
       "silent, claim 4 | write a@4 holder-lease-expired",
     ],
   ] as const)("%s", (_name, record, beat, answers, outcome) => {
-    const start = play(vip(record), beat);
+    const start = runSteps(vip(record), beat);
     expect(start.state.task.kind).toBe("probe");
-    expect(sketch(next(start, { ...beat, input: probed(start, answers) }))).toBe(outcome);
+    expect(summarise(next(start, { ...beat, input: probeResult(start, answers) }))).toBe(outcome);
   });
 
   test.each([
@@ -122,31 +122,33 @@ describe("probe results", () => {
       "silent, claim 4 | write a@4 holder-lease-expired",
     ],
   ] as const)("expired Lease and a reply to the broadcast probe: %s", (_name, answers, outcome) => {
-    const start = play(vip(holder("b", 3)), dead);
-    const again = next(start, { ...dead, input: probed(start, [MAC_B]) });
+    const start = runSteps(vip(holder("b", 3)), dead);
+    const again = next(start, { ...dead, input: probeResult(start, [MAC_B]) });
     expect(again.effects).toMatchObject([{ type: "probe", to: MAC_B }]);
-    expect(sketch(next(again, { ...dead, input: probed(again, answers) }))).toBe(outcome);
+    expect(summarise(next(again, { ...dead, input: probeResult(again, answers) }))).toBe(outcome);
   });
 
   test("the conflict message does not claim that this node announces before it does", () => {
-    const said = (played: ReturnType<typeof play>) =>
+    const said = (played: ReturnType<typeof runSteps>) =>
       played.effects.flatMap((one) =>
         one.type === "condition" && one.claim.type === "Conflict" ? [one.claim.message] : [],
       );
-    const start = play(vip(), {});
+    const start = runSteps(vip(), {});
     const text = `${FOREIGN}, a host outside the cluster, replies for ${start.state.address}`;
-    expect(said(next(start, { input: probed(start, [FOREIGN]) }))).toEqual([`${text}. Change that host's address`]);
+    expect(said(next(start, { input: probeResult(start, [FOREIGN]) }))).toEqual([
+      `${text}. Change that host's address`,
+    ]);
     const heard = next(HOLDING, { input: { type: "heard", mac: FOREIGN, how: "announcement" } });
     expect(said(heard)).toEqual([`${text} as well. Change that host's address`]);
   });
 
   test("does not treat an unsent probe as unanswered", () => {
-    const start = play(vip(), {});
-    expect(sketch(next(start, { input: probed(start, [], false) }))).toBe("silent, wait (first-holder) | ");
+    const start = runSteps(vip(), {});
+    expect(summarise(next(start, { input: probeResult(start, [], false) }))).toBe("silent, wait (first-holder) | ");
   });
 
   test("ignores the result of an older probe, and abandons a probe without a result after a minute", () => {
-    const start = play(vip(), {});
+    const start = runSteps(vip(), {});
     expect(next(start, { input: { type: "probed", id: 99, replies: [], sent: true } }).state.task.kind).toBe("probe");
     expect(start.wakeAt).toBe(NOW + 60_000);
     const again = next(start, { afterMs: 60_000 });
@@ -154,10 +156,10 @@ describe("probe results", () => {
   });
 
   test("only the first candidate re-probes a foreign host on first use, after 5, 10, 20 s and at most 60 s", () => {
-    let now = play(vip(), {});
+    let now = runSteps(vip(), {});
     const pauses: number[] = [];
     for (let round = 0; round < 6; round++) {
-      const refused = next(now, { input: probed(now, [FOREIGN]) });
+      const refused = next(now, { input: probeResult(now, [FOREIGN]) });
       pauses.push(refused.state.retryAtMs - refused.now);
       now = next(refused, { afterMs: refused.state.retryAtMs - refused.now });
       expect(now.state.task.kind).toBe("probe");
@@ -165,27 +167,27 @@ describe("probe results", () => {
     expect(pauses).toEqual([5_000, 10_000, 20_000, 40_000, 60_000, 60_000]);
     const conflict = { type: "Conflict", status: "True", reason: "ForeignHost", message: "" } as const;
     const taken = { ...vip(), conditions: [{ ...conflict, lastTransitionTime: "", observedGeneration: undefined }] };
-    expect(sketch(play(taken, { place: place("bac") }))).toBe("silent | ");
+    expect(summarise(runSteps(taken, { place: place("bac") }))).toBe("silent | ");
   });
 });
 
 describe("write results", () => {
-  const start = play(vip(holder("", 3)), {}, {});
-  const written = (result: Extract<Input, { type: "written" }>["result"]): Beat => ({
+  const start = runSteps(vip(holder("", 3)), {}, {});
+  const written = (result: Extract<Input, { type: "written" }>["result"]): TestStep => ({
     input: { type: "written", epoch: 4, result },
   });
 
   test("announces at once when the write succeeds", () => {
     const won = vip(holder("a", 4, { reason: "holder-released" }));
-    expect(sketch(next(start, written({ kind: "ok", vip: won })))).toBe("answers | announce, moved holder-released");
+    expect(summarise(next(start, written({ kind: "ok", vip: won })))).toBe("answers | announce, moved holder-released");
   });
 
   test.each(["refused", "unknown"] as const)("%s: the intent is dropped and the record read", (kind) => {
     const after = next(start, written({ kind }));
-    expect(sketch(after)).toBe("silent, reads (write-outcome) | read");
-    expect(sketch(next(after, { input: answered(after, vip(holder("b", 4))) }))).toBe("silent | ");
+    expect(summarise(after)).toBe("silent, reads (write-outcome) | read");
+    expect(summarise(next(after, { input: readResponse(after, vip(holder("b", 4))) }))).toBe("silent | ");
     // The write succeeded, but its response was lost.
-    expect(sketch(next(after, { input: answered(after, vip(holder("a", 4))) }))).toBe(
+    expect(summarise(next(after, { input: readResponse(after, vip(holder("a", 4))) }))).toBe(
       "answers | announce, moved first-holder",
     );
   });
@@ -197,8 +199,8 @@ describe("write results", () => {
       now = next(now, { input: { type: "written", epoch: 4, result: { kind: "refused" } } });
       pauses.push(Math.max(0, now.state.retryAtMs - now.now));
       now = next(now, { afterMs: Math.max(0, now.state.retryAtMs - now.now) });
-      now = next(now, { input: answered(now, vip(holder("", 3))) });
-      now = unanswered(next(now, {}));
+      now = next(now, { input: readResponse(now, vip(holder("", 3))) });
+      now = probeUnanswered(next(now, {}));
       expect(now.state.task.kind).toBe("write");
     }
     expect(pauses).toEqual([0, 500, 1_000, 2_000, 4_000, 5_000, 5_000]);
@@ -209,25 +211,25 @@ describe("the epoch decreases", () => {
   const lower = next(HOLDING, { input: { type: "watch-event", vip: vip(holder("b", 2)) }, afterMs: 1_000 });
 
   test("the holder reads the record after a lagging event and keeps announcing", () => {
-    expect(sketch(lower)).toBe("answers, reads (lower-epoch) | read");
-    expect(sketch(next(lower, { input: answered(lower, vip(holder("a", 3))) }))).toBe("answers | ");
+    expect(summarise(lower)).toBe("answers, reads (lower-epoch) | read");
+    expect(summarise(next(lower, { input: readResponse(lower, vip(holder("a", 3))) }))).toBe("answers | ");
   });
 
   test("withdraws if the record restored from a backup names another node", () => {
-    expect(sketch(next(lower, { input: answered(lower, vip(holder("b", 2))) }))).toBe(
+    expect(summarise(next(lower, { input: readResponse(lower, vip(holder("b", 2))) }))).toBe(
       "silent | yielded record-names-other",
     );
   });
 
   test("if the restored record names this node, continues and writes an epoch above any seen", () => {
-    expect(sketch(next(lower, { input: answered(lower, vip(holder("a", 2))) }))).toBe(
+    expect(summarise(next(lower, { input: readResponse(lower, vip(holder("a", 2))) }))).toBe(
       "answers, claim 4 | write a@4 taken-back",
     );
   });
 
   test("repeats a read whose response is older than the known record", () => {
     const newer = next(lower, { input: { type: "watch-event", vip: vip(holder("a", 5)) }, afterMs: 5 });
-    expect(sketch(next(newer, { input: answered(newer, vip(holder("a", 3))) }))).toBe(
+    expect(summarise(next(newer, { input: readResponse(newer, vip(holder("a", 3))) }))).toBe(
       "answers, reads (lower-epoch) | read",
     );
   });
@@ -237,22 +239,22 @@ describe("a peer announces an address that this node announces", () => {
   const heard = next(HOLDING, { input: { type: "heard", mac: MAC_B, how: "announcement" }, afterMs: 5_000 });
 
   test("announces again if the record confirms this node", () => {
-    expect(sketch(next(heard, { input: answered(heard, vip(holder("a", 3))) }))).toBe("answers | announce");
+    expect(summarise(next(heard, { input: readResponse(heard, vip(holder("a", 3))) }))).toBe("answers | announce");
   });
 
   test("announces again even if an event with a lower epoch restarted the read", () => {
     const lower = next(heard, { input: { type: "watch-event", vip: vip(holder("b", 2)) }, afterMs: 5 });
-    expect(sketch(lower)).toBe("answers, reads (peer-announced) | read");
+    expect(summarise(lower)).toBe("answers, reads (peer-announced) | read");
     // A read sent before the event proves nothing about it.
-    expect(sketch(next(lower, { input: answered(heard, vip(holder("a", 3))) }))).toBe(
+    expect(summarise(next(lower, { input: readResponse(heard, vip(holder("a", 3))) }))).toBe(
       "answers, reads (peer-announced) | ",
     );
-    expect(sketch(next(lower, { input: answered(lower, vip(holder("a", 3))) }))).toBe("answers | announce");
-    expect(sketch(next(lower, { afterMs: 200 }))).toMatch(/yielded peer-heard-without-api$/);
+    expect(summarise(next(lower, { input: readResponse(lower, vip(holder("a", 3))) }))).toBe("answers | announce");
+    expect(summarise(next(lower, { afterMs: 200 }))).toMatch(/yielded peer-heard-without-api$/);
   });
 
   test("withdraws if the record names the peer", () => {
-    expect(sketch(next(heard, { input: answered(heard, vip(holder("b", 4))) }))).toBe(
+    expect(summarise(next(heard, { input: readResponse(heard, vip(holder("b", 4))) }))).toBe(
       "silent | yielded record-names-other",
     );
   });
@@ -260,83 +262,83 @@ describe("a peer announces an address that this node announces", () => {
   test("withdraws if the read takes over 200 ms, and resumes when the response confirms it", () => {
     expect(heard.wakeAt).toBe(heard.now + 200);
     const silent = next(heard, { afterMs: 200 });
-    expect(sketch(silent)).toBe("silent, reads (after-withdrawal) | yielded peer-heard-without-api");
-    expect(sketch(next(silent, { input: answered(silent, vip(holder("a", 3))) }))).toBe("answers | announce");
+    expect(summarise(silent)).toBe("silent, reads (after-withdrawal) | yielded peer-heard-without-api");
+    expect(summarise(next(silent, { input: readResponse(silent, vip(holder("a", 3))) }))).toBe("answers | announce");
   });
 
   test("without the API, withdraws at once and resumes after its rank delay, a jitter and an unanswered probe", () => {
     const cut = { world: { hasApi: false } };
     const silent = next(HOLDING, { ...cut, input: { type: "heard", mac: MAC_B, how: "announcement" }, afterMs: 5_000 });
-    expect(sketch(silent)).toBe("silent, reads (after-withdrawal) | yielded peer-heard-without-api");
+    expect(summarise(silent)).toBe("silent, reads (after-withdrawal) | yielded peer-heard-without-api");
     expect(silent.wakeAt - silent.now).toBeGreaterThanOrEqual(100);
     expect(silent.wakeAt - silent.now).toBeLessThan(150);
     const asks = next(silent, { ...cut, afterMs: 150 });
-    expect(sketch(asks)).toBe("silent, reads (after-withdrawal), probe (resume-without-api) | probe");
-    expect(sketch(next(asks, { ...cut, input: probed(asks, [MAC_B]), afterMs: 300 }))).toBe(
+    expect(summarise(asks)).toBe("silent, reads (after-withdrawal), probe (resume-without-api) | probe");
+    expect(summarise(next(asks, { ...cut, input: probeResult(asks, [MAC_B]), afterMs: 300 }))).toBe(
       "silent, reads (after-withdrawal) | ",
     );
-    expect(sketch(next(asks, { ...cut, input: probed(asks, []), afterMs: 300 }))).toBe(
+    expect(summarise(next(asks, { ...cut, input: probeResult(asks, []), afterMs: 300 }))).toBe(
       "answers, reads (write-outcome) | announce",
     );
   });
 
   test("tolerates announcements from the other party of a recent hand-over", () => {
-    const named = play(
+    const named = runSteps(
       vip(holder("b", 3)),
       {},
       { input: { type: "watch-event", vip: vip(holder("a", 4, { from: "b" })) } },
     );
     expect(named.state.announcing).toBeDefined();
     const early = next(named, { input: { type: "heard", mac: MAC_B, how: "announcement" }, afterMs: 1_000 });
-    expect(sketch(early)).toBe("answers | ");
+    expect(summarise(early)).toBe("answers | ");
     const late = next(named, { input: { type: "heard", mac: MAC_B, how: "announcement" }, afterMs: 2_000 });
-    expect(sketch(late)).toBe("answers, reads (peer-announced) | read");
+    expect(summarise(late)).toBe("answers, reads (peer-announced) | read");
   });
 
   test("stops tolerating the previous holder once this node resumes under the same record", () => {
     const cut = { world: { hasApi: false } };
-    const heard: Beat = { ...cut, input: { type: "heard", mac: MAC_B, how: "announcement" } };
-    const held = play(
+    const heard: TestStep = { ...cut, input: { type: "heard", mac: MAC_B, how: "announcement" } };
+    const held = runSteps(
       vip(holder("b", 3)),
       {},
       { input: { type: "watch-event", vip: vip(holder("a", 4, { from: "b" })) } },
     );
     const silent = next(held, { ...heard, afterMs: 5_000 });
     const asks = next(silent, { ...cut, afterMs: 150 });
-    const back = next(asks, { ...cut, input: probed(asks, []), afterMs: 300 });
-    expect(sketch(back)).toBe("answers, reads (write-outcome) | announce");
-    expect(sketch(next(back, heard))).toBe("silent, reads (after-withdrawal) | yielded peer-heard-without-api");
+    const back = next(asks, { ...cut, input: probeResult(asks, []), afterMs: 300 });
+    expect(summarise(back)).toBe("answers, reads (write-outcome) | announce");
+    expect(summarise(next(back, heard))).toBe("silent, reads (after-withdrawal) | yielded peer-heard-without-api");
   });
 
   test("never withdraws for a foreign host, defends once in ten seconds, and forgets it after a minute", () => {
-    const stranger: Beat = { input: { type: "heard", mac: FOREIGN, how: "announcement" } };
+    const stranger: TestStep = { input: { type: "heard", mac: FOREIGN, how: "announcement" } };
     const first = next(HOLDING, stranger);
-    expect(sketch(first)).toBe("answers | Conflict=True ForeignHost");
+    expect(summarise(first)).toBe("answers | Conflict=True ForeignHost");
     expect(first.wakeAt).toBe(first.now + 2_500);
     const defended = next(first, { afterMs: 2_500 });
-    expect(sketch(defended)).toBe("answers | announce");
+    expect(summarise(defended)).toBe("answers | announce");
     const again = next(defended, { ...stranger, afterMs: 1_000 });
     expect(again.wakeAt).toBe(again.now + 9_000);
-    expect(sketch(next(again, { ...stranger, afterMs: 8_999 }))).toBe("answers | ");
-    expect(sketch(next(again, { ...stranger, afterMs: 9_000 }))).toBe("answers | announce");
-    expect(sketch(next(defended, { afterMs: 60_000 }))).not.toContain("announce");
+    expect(summarise(next(again, { ...stranger, afterMs: 8_999 }))).toBe("answers | ");
+    expect(summarise(next(again, { ...stranger, afterMs: 9_000 }))).toBe("answers | announce");
+    expect(summarise(next(defended, { afterMs: 60_000 }))).not.toContain("announce");
     expect(next(defended, { afterMs: 60_000 }).state.foreignHost).toBeUndefined();
   });
 
   test("sends its one defence after the announcements that a booting host sends", () => {
-    const stranger: Beat = { input: { type: "heard", mac: FOREIGN, how: "announcement" } };
+    const stranger: TestStep = { input: { type: "heard", mac: FOREIGN, how: "announcement" } };
     const last = [1_000, 1_000].reduce(
       (state, afterMs) => next(state, { ...stranger, afterMs }),
       next(HOLDING, stranger),
     );
     const defended = next(last, { afterMs: 500 });
-    expect(sketch(defended)).toBe("answers | announce");
-    expect(sketch(next(defended, { afterMs: 10_000 }))).toBe("answers | ");
+    expect(summarise(defended)).toBe("answers | announce");
+    expect(summarise(next(defended, { afterMs: 10_000 }))).toBe("answers | ");
   });
 
   test("does not defend an address that has moved, since the foreign host was a node not yet known", () => {
-    const stranger: Beat = { input: { type: "heard", mac: FOREIGN, how: "announcement" } };
+    const stranger: TestStep = { input: { type: "heard", mac: FOREIGN, how: "announcement" } };
     const gone = next(next(HOLDING, stranger), { input: { type: "lost", mac: MAC_B } });
-    expect(sketch(next(gone, { afterMs: 2_500 }))).not.toContain("announce");
+    expect(summarise(next(gone, { afterMs: 2_500 }))).not.toContain("announce");
   });
 });

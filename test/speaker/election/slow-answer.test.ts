@@ -1,9 +1,20 @@
 /** With a slow API server, a node that withdrew because a peer announced does not wait for the read to finish. */
 import { describe, expect, test } from "@jest/globals";
-import { answered, type Beat, holder, MACS, next, place, play, probed, sketch, vip } from "./fixtures.ts";
+import {
+  holder,
+  MACS,
+  next,
+  place,
+  probeResult,
+  readResponse,
+  runSteps,
+  summarise,
+  type TestStep,
+  vip,
+} from "./fixtures.ts";
 
 const MAC_B = MACS["b"] ?? "";
-const HOLDING = play(vip(holder("a", 3)), {});
+const HOLDING = runSteps(vip(holder("a", 3)), {});
 const heard = next(HOLDING, { input: { type: "heard", mac: MAC_B, how: "announcement" }, afterMs: 5_000 });
 
 describe("a peer announced, and reading the record takes over 200 ms", () => {
@@ -11,10 +22,10 @@ describe("a peer announced, and reading the record takes over 200 ms", () => {
     const silent = next(heard, { afterMs: 200 });
     expect(silent.wakeAt - silent.now).toBeGreaterThanOrEqual(100);
     const asks = next(silent, { afterMs: 150 });
-    expect(sketch(asks)).toBe("silent, reads (after-withdrawal), probe (resume-without-api) | probe");
-    const back = next(asks, { input: probed(asks, []), afterMs: 300 });
-    expect(sketch(back)).toBe("answers, reads (write-outcome) | announce, read");
-    expect(sketch(next(back, { input: answered(back, vip(holder("b", 4))) }))).toBe(
+    expect(summarise(asks)).toBe("silent, reads (after-withdrawal), probe (resume-without-api) | probe");
+    const back = next(asks, { input: probeResult(asks, []), afterMs: 300 });
+    expect(summarise(back)).toBe("answers, reads (write-outcome) | announce, read");
+    expect(summarise(next(back, { input: readResponse(back, vip(holder("b", 4))) }))).toBe(
       "silent | yielded record-names-other",
     );
   });
@@ -23,23 +34,23 @@ describe("a peer announced, and reading the record takes over 200 ms", () => {
     const later = { place: place("bac") };
     const silent = next(heard, { ...later, afterMs: 200 });
     expect(silent.wakeAt - silent.now).toBeGreaterThanOrEqual(200);
-    expect(sketch(next(silent, { ...later, afterMs: 150 }))).toBe("silent, reads (after-withdrawal) | ");
+    expect(summarise(next(silent, { ...later, afterMs: 150 }))).toBe("silent, reads (after-withdrawal) | ");
   });
 
   test("leaves the address to a peer that replies, until the API server says otherwise", () => {
     const asks = next(next(heard, { afterMs: 200 }), { afterMs: 150 });
-    const found = next(asks, { input: probed(asks, [MAC_B]), afterMs: 300 });
-    expect(sketch(found)).toBe("silent, reads (after-withdrawal) | ");
-    expect(sketch(next(found, { input: answered(found, vip(holder("a", 3))) }))).toBe("answers | announce");
+    const found = next(asks, { input: probeResult(asks, [MAC_B]), afterMs: 300 });
+    expect(summarise(found)).toBe("silent, reads (after-withdrawal) | ");
+    expect(summarise(next(found, { input: readResponse(found, vip(holder("a", 3))) }))).toBe("answers | announce");
   });
 
-  test.each<[string, Beat]>([
+  test.each<[string, TestStep]>([
     ["the worker was fenced", { input: { type: "fenced" } }],
     ["the process stalled", { world: { stalledMs: heard.now + 200 } }],
   ])("resumes only on the read's response if %s meanwhile", (_, beat) => {
     const world = { ...beat.world };
     const silent = next(next(heard, { ...beat, world, afterMs: 200 }), { world, afterMs: 1_000 });
-    expect(sketch(silent)).toBe("silent, reads (after-withdrawal) | ");
-    expect(sketch(next(silent, { world, input: answered(silent, vip(holder("a", 3))) }))).toMatch(/^answers/);
+    expect(summarise(silent)).toBe("silent, reads (after-withdrawal) | ");
+    expect(summarise(next(silent, { world, input: readResponse(silent, vip(holder("a", 3))) }))).toMatch(/^answers/);
   });
 });

@@ -3,10 +3,22 @@
  * a line made by `summarise`.
  */
 import { describe, expect, test } from "@jest/globals";
-import { type Beat, FOREIGN, holder, MACS, next, type Play, peer, place, play, sketch, vip } from "./fixtures.ts";
+import {
+  FOREIGN,
+  holder,
+  MACS,
+  next,
+  peer,
+  place,
+  runSteps,
+  type StepOutcome,
+  summarise,
+  type TestStep,
+  vip,
+} from "./fixtures.ts";
 
 const MAC_B = MACS["b"] ?? "";
-const HOLDING = play(vip(holder("a", 3)), {});
+const HOLDING = runSteps(vip(holder("a", 3)), {});
 
 const events = {
   tick: {},
@@ -29,19 +41,19 @@ const events = {
   "carrier lost": { place: place("bc", { exclusion: undefined, usable: [], unusable: "no-carrier" }) },
   "b's Lease expired": { world: peer("b", { lease: "expired" }), place: place("ac") },
   "1 s later": { afterMs: 1_000 },
-} satisfies Record<string, Beat>;
+} satisfies Record<string, TestStep>;
 
 type Cells = Record<keyof typeof events, string>;
 
 interface Row {
-  readonly start: Play;
+  readonly start: StepOutcome;
   readonly is: string;
   readonly cells: Cells;
 }
 
 const table: Record<string, Row> = {
   "no record, first candidate": {
-    start: play(vip()),
+    start: runSteps(vip()),
     is: "silent | ",
     cells: {
       tick: "silent, probe (first-holder) | probe",
@@ -67,7 +79,7 @@ const table: Record<string, Row> = {
     },
   },
   "no record, probing": {
-    start: play(vip(), {}),
+    start: runSteps(vip(), {}),
     is: "silent, probe (first-holder) | probe",
     cells: {
       tick: "silent, probe (first-holder) | ",
@@ -93,7 +105,7 @@ const table: Record<string, Row> = {
     },
   },
   claiming: {
-    start: play(vip(), {}, { input: { type: "probed", id: 1, replies: [], sent: true } }),
+    start: runSteps(vip(), {}, { input: { type: "probed", id: 1, replies: [], sent: true } }),
     is: "silent, claim 1 | write a@1 first-holder",
     cells: {
       tick: "silent, claim 1 | ",
@@ -223,7 +235,7 @@ const table: Record<string, Row> = {
     },
   },
   "b holds": {
-    start: play(vip(holder("b", 3)), {}),
+    start: runSteps(vip(holder("b", 3)), {}),
     is: "silent | ",
     cells: {
       tick: "silent | ",
@@ -249,7 +261,7 @@ const table: Record<string, Row> = {
     },
   },
   "released, second candidate": {
-    start: play(vip(holder("", 3)), { place: place("bac") }),
+    start: runSteps(vip(holder("", 3)), { place: place("bac") }),
     is: "silent, wait (holder-released) | ",
     cells: {
       tick: "silent, probe (holder-released) | probe",
@@ -278,11 +290,11 @@ const table: Record<string, Row> = {
 
 describe.each(Object.entries(table))("%s", (_name, { start, is, cells }) => {
   test("starts in the described state", () => {
-    expect(sketch(start)).toBe(is);
+    expect(summarise(start)).toBe(is);
   });
 
   test.each(Object.keys(events) as (keyof typeof events)[])("%s", (event) => {
-    expect(sketch(next(start, events[event]))).toBe(cells[event]);
+    expect(summarise(next(start, events[event]))).toBe(cells[event]);
   });
 
   test("is pure: it leaves its input state unchanged and is deterministic", () => {

@@ -64,14 +64,14 @@ describe("the prober", () => {
     expect(ends(seen)).toEqual([{ at: 120, id: 1, answers: [B, A], sent: true }]);
   });
 
-  const STRANGERS: readonly (readonly [string, ReturnType<typeof answer>])[] = [
+  const UNRELATED_REPLIES: readonly (readonly [string, ReturnType<typeof answer>])[] = [
     ["for another address", answer("10.0.0.2", A)],
     ["on another interface", answer("10.0.0.1", A, "eth1")],
   ];
-  test.each(STRANGERS)("ignores a reply %s", (_what, stranger) => {
+  test.each(UNRELATED_REPLIES)("ignores a reply %s", (_what, reply) => {
     const { seen } = play([
       [0, { type: "probe", requests: [request(1, "10.0.0.1")] }],
-      [10, { type: "answers", answers: [stranger] }],
+      [10, { type: "answers", answers: [reply] }],
     ]);
     expect(ends(seen)).toEqual([{ at: 300, id: 1, answers: [], sent: true }]);
   });

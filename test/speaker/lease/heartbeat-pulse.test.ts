@@ -1,14 +1,14 @@
 import { describe, expect, test } from "@jest/globals";
 import { FENCED_BY_ANNOTATION, type SpeakerNodeInfo } from "../../../lib/model/speaker-lease.ts";
 import { initialHeartbeat, stepHeartbeat } from "../../../speaker/lease/heartbeat.ts";
-import { acting, annotate, facts, role, World } from "./heartbeat-world.ts";
+import { annotate, HeartbeatSimulation, nodeInfo, role, withActiveProcess } from "./heartbeat-world.ts";
 
 describe("Lease renewal", () => {
   test("reports a renewal without a response as lost, retries after about 1 s and keeps its role", () => {
-    const { world, old } = acting();
+    const { world, old } = withActiveProcess();
     old.link = "down";
     world.run(60_000);
-    const lost = old.news.filter((news) => news === "pulse-lost").length;
+    const lost = old.updates.filter((news) => news === "pulse-lost").length;
     expect(role(old)).toBe("acting");
     expect(lost).toBeGreaterThan(60 / 3.3);
     expect(old.state.apiStatus).toBe("lost");
@@ -38,27 +38,27 @@ describe("Lease renewal", () => {
   });
 
   test("backs off on rejections without reporting an outage", () => {
-    const { world, old } = acting();
+    const { world, old } = withActiveProcess();
     const sent = old.sent.length;
     const patch = world.server.patch.bind(world.server);
     world.server.patch = (path) => patch(path, [{ op: "test", path: "/metadata/name", value: "forbidden" }]);
     world.run(60_000);
-    expect([old.news, role(old)]).toEqual([["acting"], "acting"]);
+    expect([old.updates, role(old)]).toEqual([["acting"], "acting"]);
     expect(old.sent.length - sent).toBeLessThan(60);
   });
 
   test("reports an etcd restore once as a rollback, and the active process stays active", () => {
-    const { world, old } = acting();
+    const { world, old } = withActiveProcess();
     world.server.save();
     world.run(60_000);
     world.server.restore();
     world.run(8_000);
-    expect(old.news).toEqual(["acting", "rollback"]);
+    expect(old.updates).toEqual(["acting", "rollback"]);
     expect(world.lease().instance).toBe("old/1");
   });
 
   test("detects a restore to just before the last renewal, since a version is issued twice", () => {
-    const { world, old } = acting();
+    const { world, old } = withActiveProcess();
     world.server.save();
     const version = () => world.lease().meta.resourceVersion;
     for (const before = version(); version() === before; ) world.run(10);
@@ -66,56 +66,56 @@ describe("Lease renewal", () => {
     world.server.restore();
     world.run(3_600);
     expect(version()).toBe(renewed);
-    expect(old.news).toEqual(["acting", "rollback"]);
+    expect(old.updates).toEqual(["acting", "rollback"]);
     world.run(60_000);
-    expect(old.news).toEqual(["acting", "rollback"]);
+    expect(old.updates).toEqual(["acting", "rollback"]);
   });
 
   test("reclaims the Lease after a restore to when an older process was active", () => {
-    const { world, old } = acting();
+    const { world, old } = withActiveProcess();
     world.server.save();
     old.alive = false;
     const again = world.boot("old/2", 2);
     world.run(30_000);
     world.server.restore();
     world.run(8_000);
-    expect(again.news).toEqual(["acting", "rollback"]);
+    expect(again.updates).toEqual(["acting", "rollback"]);
     expect([role(again), world.lease().instance]).toEqual(["acting", "old/2"]);
   });
 
   test("recreates the Lease after a restore to before it existed", () => {
-    const world = new World();
+    const world = new HeartbeatSimulation();
     world.server.save();
     const process = world.boot("a/1");
     world.run(30_000);
     world.server.restore();
     world.run(8_000);
-    expect(process.news).toEqual(["acting", "rollback"]);
+    expect(process.updates).toEqual(["acting", "rollback"]);
     expect(world.lease().instance).toBe("a/1");
   });
 });
 
 describe("node info and annotations", () => {
   test("writes changed node info at once, but at most every 200 ms for a flapping link", () => {
-    const { world, old } = acting();
+    const { world, old } = withActiveProcess();
     world.run(1_000);
-    world.input(old, { type: "facts", nodeInfo: facts(false) });
+    world.input(old, { type: "facts", nodeInfo: nodeInfo(false) });
     world.run(20);
-    expect(world.lease().nodeInfo).toEqual(facts(false));
+    expect(world.lease().nodeInfo).toEqual(nodeInfo(false));
     const before = old.sent.length;
     for (let flap = 0; flap < 100; flap++) {
-      world.input(old, { type: "facts", nodeInfo: facts(flap % 2 === 0) });
+      world.input(old, { type: "facts", nodeInfo: nodeInfo(flap % 2 === 0) });
       world.run(10);
     }
     expect(old.sent.length - before).toBeLessThanOrEqual(6);
     world.run(300);
-    expect(world.lease().nodeInfo).toEqual(facts(false));
+    expect(world.lease().nodeInfo).toEqual(nodeInfo(false));
   });
 
   test("writes first connectivity at once, and later changes with the next renewal", () => {
-    const { world, old } = acting();
+    const { world, old } = withActiveProcess();
     world.run(1_000);
-    const hears = (eth0: boolean): SpeakerNodeInfo => ({ ...facts(), hearing: { eth0 } });
+    const hears = (eth0: boolean): SpeakerNodeInfo => ({ ...nodeInfo(), hearing: { eth0 } });
     world.input(old, { type: "facts", nodeInfo: hears(true) });
     world.run(20);
     expect(world.lease().nodeInfo.hearing).toEqual({ eth0: true });
@@ -131,23 +131,23 @@ describe("node info and annotations", () => {
   });
 
   test("does not write unchanged node info", () => {
-    const { world, old } = acting();
+    const { world, old } = withActiveProcess();
     const before = old.sent.length;
-    world.input(old, { type: "facts", nodeInfo: facts() });
+    world.input(old, { type: "facts", nodeInfo: nodeInfo() });
     world.run(100);
     expect(old.sent.length).toBe(before);
   });
 
   test("fenced-by, which older speakers write, is ignored and removed by a renewal", () => {
-    const { world, old } = acting();
+    const { world, old } = withActiveProcess();
     annotate(world, FENCED_BY_ANNOTATION, "n2/17 eth0");
     world.run(10_000);
-    expect(old.news).toEqual(["acting"]);
+    expect(old.updates).toEqual(["acting"]);
     expect(world.lease().meta.annotations[FENCED_BY_ANNOTATION]).toBeUndefined();
   });
 
   test("next-instance is removed after 30 s", () => {
-    const { world } = acting();
+    const { world } = withActiveProcess();
     annotate(world, "berth.dev/next-instance", "dead/1");
     world.run(29_000);
     expect(world.lease().nextInstance).toBe("dead/1");
@@ -156,13 +156,13 @@ describe("node info and annotations", () => {
   });
 
   test("fenced-by does not disturb a rolling update", () => {
-    const { world, old } = acting();
+    const { world, old } = withActiveProcess();
     const fresh = world.boot("new/1", 2);
     world.run(4_000);
     annotate(world, FENCED_BY_ANNOTATION, "n2/17");
     world.input(old, { type: "shutdown" });
     world.run(4_000);
-    expect(fresh.news).toEqual(["queued", "acting old/1"]);
+    expect(fresh.updates).toEqual(["queued", "acting old/1"]);
     expect(world.lease().meta.annotations[FENCED_BY_ANNOTATION]).toBeUndefined();
   });
 });

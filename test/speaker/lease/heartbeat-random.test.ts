@@ -1,7 +1,7 @@
 import { expect, test } from "@jest/globals";
 import { seededRandom } from "../../../lib/runtime/random.ts";
 import { IS_FULL } from "../../scale.ts";
-import { type Process, role, World } from "./heartbeat-world.ts";
+import { HeartbeatSimulation, type Process, role } from "./heartbeat-world.ts";
 
 /**
  * Processes on one node are randomly started, killed, frozen, cut off and shut down, and lose responses. After the
@@ -11,7 +11,7 @@ test.each(Array.from({ length: IS_FULL ? 100 : 10 }, (_, seed) => seed))(
   "exactly one process ends up active: seed %i",
   (seed) => {
     const random = seededRandom(seed);
-    const world = new World(1 + Math.floor(random() * 500));
+    const world = new HeartbeatSimulation(1 + Math.floor(random() * 500));
     const links = ["up", "up", "down", "lost"] as const;
     let pods = 0;
     const boot = () => world.boot(`pod${pods++}/1`, Math.floor(random() * 2 ** 32));

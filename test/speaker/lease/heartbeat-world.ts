@@ -18,7 +18,7 @@ import { LeaseServer, type Operation } from "../../lib/kube/lease-server.ts";
 export const COLLECTION = "/apis/coordination.k8s.io/v1/namespaces/berth-system/leases";
 export const PATH = `${COLLECTION}/berth-speaker-n1`;
 
-export const facts = (carrier = true): SpeakerNodeInfo => ({
+export const nodeInfo = (carrier = true): SpeakerNodeInfo => ({
   interfaces: [
     {
       name: "eth0",
@@ -44,14 +44,14 @@ export interface Process {
   /** "lost": the server executes the request, but the response never arrives. */
   link: "up" | "down" | "lost";
   /** All effects except requests, as short text. */
-  readonly news: string[];
+  readonly updates: string[];
   /** Calls in the order they were sent. */
   readonly sent: LeaseCall["type"][];
   wakeAt: number | undefined;
   pending: { at: number; input: HeartbeatInput } | undefined;
 }
 
-export class World {
+export class HeartbeatSimulation {
   readonly server = new LeaseServer();
   readonly processes: Process[] = [];
   now = 0;
@@ -67,13 +67,13 @@ export class World {
       state,
       alive: true,
       link: "up",
-      news: [],
+      updates: [],
       sent: [],
       wakeAt: undefined,
       pending: undefined,
     };
     this.processes.push(process);
-    this.input(process, { type: "facts", nodeInfo: facts() });
+    this.input(process, { type: "facts", nodeInfo: nodeInfo() });
     this.input(process, { type: "start" });
     return process;
   }
@@ -126,7 +126,7 @@ export class World {
     if (effect.type !== "request") {
       if (effect.type === "api-responded" || effect.type === "renewed") return;
       const detail = "adopt" in effect ? effect.adopt : "by" in effect ? effect.by : "to" in effect ? effect.to : "";
-      process.news.push(`${effect.type} ${detail}`.trim());
+      process.updates.push(`${effect.type} ${detail}`.trim());
       return;
     }
     const { request, call } = effect;
@@ -158,7 +158,7 @@ export class World {
 
 export const role = (process: Process) => process.state.role.type;
 
-export function annotate(world: World, key: string, value: string): void {
+export function annotate(world: HeartbeatSimulation, key: string, value: string): void {
   world.server.edit(PATH, (object) => {
     const metadata = object["metadata"] as { annotations: Record<string, Json> };
     metadata.annotations[key] = value;
@@ -166,8 +166,8 @@ export function annotate(world: World, key: string, value: string): void {
 }
 
 /** A simulation in which the process "old/1" is active. */
-export function acting(): { world: World; old: Process } {
-  const world = new World();
+export function withActiveProcess(): { world: HeartbeatSimulation; old: Process } {
+  const world = new HeartbeatSimulation();
   const old = world.boot("old/1");
   world.run(100);
   if (role(old) !== "acting") throw new Error("the first process does not act");

@@ -17,11 +17,11 @@ export const QUERY: MldQuery = {
   robustness: undefined,
   queryIntervalMs: undefined,
 };
-export const OLDER: MldQuery = { ...QUERY, version: 1 };
+export const V1_QUERY: MldQuery = { ...QUERY, version: 1 };
 export const range = (count: number, from = 0) => Array.from({ length: count }, (_, i) => from + i);
 
 /** A listener with its current time and a log of the reports that it sent. */
-export class World {
+export class ListenerHarness {
   state: ListenerState;
   wakeAt = Number.POSITIVE_INFINITY;
   now = 0;
@@ -69,8 +69,8 @@ export class World {
   }
 }
 /** A listener that has joined these groups and sent all its reports. */
-export function settled(groups: readonly number[], seed = 1): World {
-  const world = new World(seed);
+export function settled(groups: readonly number[], seed = 1): ListenerHarness {
+  const world = new ListenerHarness(seed);
   world.join(...groups);
   world.until(60_000);
   world.forget();

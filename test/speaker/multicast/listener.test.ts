@@ -7,11 +7,11 @@ import {
   MAX_SPECIFIC_QUERIES,
 } from "../../../speaker/multicast/listener.ts";
 import { type MldQuery, RECORDS_PER_REPORT } from "../../../speaker/packet/mld.ts";
-import { OLDER, range, SOURCE, settled, UP, World } from "./listener-world.ts";
+import { ListenerHarness, range, SOURCE, settled, UP, V1_QUERY } from "./listener-world.ts";
 
 describe("changes", () => {
   test("reports a join at once and again within a second", () => {
-    const world = new World();
+    const world = new ListenerHarness();
     world.join(1, 2);
     expect(world.times).toEqual([0]);
     world.until(60_000);
@@ -26,7 +26,7 @@ describe("changes", () => {
   });
   test("randomises the time of the repeat", () => {
     const second = (seed: number) => {
-      const world = new World(seed);
+      const world = new ListenerHarness(seed);
       world.join(1);
       world.until(60_000);
       return world.times[1];
@@ -54,7 +54,7 @@ describe("changes", () => {
     expect(many.sent).toHaveLength(BURST_FRAMES);
   });
   test("repeats only the later of two changes to a group", () => {
-    const world = new World();
+    const world = new ListenerHarness();
     world.join(1);
     world.leave(1);
     world.until(60_000);
@@ -71,7 +71,7 @@ describe("changes", () => {
       [3, 3],
       [7, 7],
     ] as const) {
-      const world = new World();
+      const world = new ListenerHarness();
       world.ask({ robustness });
       world.join(1);
       world.until(60_000);
@@ -139,7 +139,7 @@ describe("queries", () => {
     expect(world.records.filter((one) => one.startsWith("listening"))).toEqual(["listening 2"]);
   });
   test("does not respond when it has no groups", () => {
-    const world = new World();
+    const world = new ListenerHarness();
     world.ask();
     expect(world.wakeAt).toBe(Number.POSITIVE_INFINITY);
   });
@@ -191,14 +191,14 @@ describe("the link", () => {
 describe("an MLDv1 querier", () => {
   test("gets MLDv1 reports with one group each", () => {
     const world = settled([1, 2]);
-    world.ask({}, OLDER);
+    world.ask({}, V1_QUERY);
     world.until(75_000);
     expect(world.records).toEqual(["listening 1", "listening 2"]);
     expect(world.sent.map(({ effect }) => effect.version)).toEqual([1, 1]);
   });
   test("gets joins and leaves as MLDv1", () => {
     const world = settled([1]);
-    world.ask({ group: 9 }, OLDER);
+    world.ask({ group: 9 }, V1_QUERY);
     world.join(2);
     world.leave(1);
     world.until(60_100);
@@ -208,7 +208,7 @@ describe("an MLDv1 querier", () => {
     );
   });
   test("is assumed present for two query intervals plus the response time, even after an MLDv2 query", () => {
-    const versionAt = (ms: number, queries: (world: World) => void) => {
+    const versionAt = (ms: number, queries: (world: ListenerHarness) => void) => {
       const world = settled([1]);
       queries(world);
       world.until(60_000 + ms);
@@ -216,14 +216,14 @@ describe("an MLDv1 querier", () => {
       world.join(2);
       return world.sent[0]?.effect.version;
     };
-    const once = (world: World) => world.ask({}, OLDER);
+    const once = (world: ListenerHarness) => world.ask({}, V1_QUERY);
     expect([versionAt(259_999, once), versionAt(260_000, once)]).toEqual([1, 2]);
-    const both = (world: World) => {
+    const both = (world: ListenerHarness) => {
       once(world);
       world.ask();
     };
     expect(versionAt(100_000, both)).toBe(1);
-    const quick = (world: World) => {
+    const quick = (world: ListenerHarness) => {
       world.ask({ robustness: 3, queryIntervalMs: 10_000 });
       once(world);
     };
@@ -238,7 +238,7 @@ describe("many groups", () => {
     Math.max(...times.map((at) => times.filter((other) => other >= at && other < at + 1000).length));
 
   test("are packed into as few reports as possible, at no more than 1,000 frames a second", () => {
-    const world = new World();
+    const world = new ListenerHarness();
     world.join(...range(MANY));
     world.until(60_000);
     const frames = Math.ceil(MANY / RECORDS_PER_REPORT);
@@ -248,7 +248,7 @@ describe("many groups", () => {
   });
   test("are reported to an MLDv1 querier at the same rate, changes first", () => {
     const world = settled(range(MANY));
-    world.ask({ maxResponseMs: 0 }, OLDER);
+    world.ask({ maxResponseMs: 0 }, V1_QUERY);
     world.until(61_000);
     world.join(77_777);
     world.until(90_000);

@@ -76,7 +76,7 @@ const later = (ms: number, apart: BrokenPaths = MISSED, changes: Changes = {}): 
 const one = (apart: BrokenPaths): BrokenPath | undefined => apart.get(KEY);
 
 /** Cases in which no reply can arrive, so a missing reply proves nothing. */
-const UNASKED: readonly (readonly [string, Changes])[] = [
+const UNPROBEABLE: readonly (readonly [string, Changes])[] = [
   ["this node has no carrier", { carrier: false }],
   ["the peer has no carrier", { peerInterface: { carrier: false } }],
   ["the peer shares no subnet with this node", { peerInterface: { subnets: ["10.9.0.0/24"] } }],
@@ -93,7 +93,7 @@ describe("the path to a peer that took over from this node", () => {
     expect(withoutPath(MISSED, "n2 eth1")).toBe(MISSED);
   });
 
-  test.each(UNASKED)("is not broken when %s", (_, changes) => {
+  test.each(UNPROBEABLE)("is not broken when %s", (_, changes) => {
     expect(missed(new Map(), changes).size).toBe(0);
     expect(later(1_000, MISSED, changes).size).toBe(0);
   });

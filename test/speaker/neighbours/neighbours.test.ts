@@ -20,7 +20,7 @@ class Observer {
   }
 
   /** Advances time. This node's own renewals appear in the watch every three seconds. */
-  goOn(forMs: number): void {
+  advance(forMs: number): void {
     for (const until = this.now + forMs; this.now < until; this.now += 3_000) this.renew("n1");
   }
 
@@ -44,7 +44,7 @@ class Observer {
 
 function observer(): Observer {
   const one = new Observer();
-  one.goOn(3_000);
+  one.advance(3_000);
   one.renew("n2");
   return one;
 }
@@ -52,7 +52,7 @@ function observer(): Observer {
 test("a peer counts while its Lease is fresh, not once it expires, and again when it is renewed", () => {
   const one = observer();
   expect(one.counts).toEqual(["fresh", true]);
-  one.goOn(LEASE_EXPIRY_MS + 3_000);
+  one.advance(LEASE_EXPIRY_MS + 3_000);
   expect(one.counts).toEqual(["expired", false]);
   one.renew("n2");
   expect(one.counts).toEqual(["fresh", true]);
@@ -67,11 +67,11 @@ test("a released Lease does not count", () => {
 
 test("a Lease that expired before an API outage does not count during it, or when ages restart afterwards", () => {
   const one = observer();
-  one.goOn(LEASE_EXPIRY_MS + 3_000);
+  one.advance(LEASE_EXPIRY_MS + 3_000);
   one.tell({ type: "pulse-lost" });
   expect(one.counts).toEqual(["fresh", false]);
   one.now += 30_000;
-  one.goOn(6_000);
+  one.advance(6_000);
   expect(one.counts).toEqual(["fresh", false]);
   one.renew("n2");
   expect(one.counts).toEqual(["fresh", true]);
@@ -80,7 +80,7 @@ test("a Lease that expired before an API outage does not count during it, or whe
 
 test("another node's write to an expired Lease does not make it count again", () => {
   const one = observer();
-  one.goOn(LEASE_EXPIRY_MS + 3_000);
+  one.advance(LEASE_EXPIRY_MS + 3_000);
   one.tell({ type: "pulse-lost" });
   one.tell({
     type: "lease",
@@ -98,6 +98,6 @@ test("a Lease that was fresh before an outage counts throughout it", () => {
   one.now += 30_000;
   one.look();
   expect(one.counts).toEqual(["fresh", true]);
-  one.goOn(LEASE_EXPIRY_MS + 3_000);
+  one.advance(LEASE_EXPIRY_MS + 3_000);
   expect(one.counts).toEqual(["expired", false]);
 });

@@ -10,10 +10,18 @@ export const lease = (node: string, revision: number, changes: Partial<SpeakerLe
   type: "lease",
   input: { type: "lease", lease: { ...speakerLease(node, `i-${node}`, revision), ...changes } },
 });
-export const facts = (node: string) => ({
+export const nodeInfo = (node: string) => ({
   nodeInfo: {
     interfaces: [
-      { name: "eth0", mac: macOf(node), subnets: ["10.0.0.0/24"], carrier: true, linkLocal: "", address4: "" },
+      {
+        name: "eth0",
+        mac: macOf(node),
+        subnets: ["10.0.0.0/24"],
+        addresses: [],
+        carrier: true,
+        linkLocal: "",
+        address4: "",
+      },
     ],
     proxyReady: true,
     kernelAnswers: [],
@@ -36,20 +44,20 @@ export const record = (node: string, epoch: number, from = "") => ({
     reason: "first-holder",
   },
 });
-export const seen = (vip: ReturnType<typeof record> | undefined): SpeakerInput => ({
+export const vipEvent = (vip: ReturnType<typeof record> | undefined): SpeakerInput => ({
   type: "virtual-ip",
   name: ADDRESS,
   vip,
 });
 
 /** After these inputs all watches are synced, n1 (this node) and n2 are alive, and this process is active. */
-export const KNOWN: readonly SpeakerInput[] = [
+export const STARTUP_INPUTS: readonly SpeakerInput[] = [
   worker({ type: "links", links: [link("n1", true)] }),
   { type: "node", name: "n1", node: nodeObject() },
   { type: "node", name: "n2", node: nodeObject() },
   { type: "endpoints", service: SERVICE, endpoints: endpointsOn(["n1", "n2"]) },
-  lease("n1", 1, facts("n1")),
-  lease("n2", 2, facts("n2")),
+  lease("n1", 1, nodeInfo("n1")),
+  lease("n2", 2, nodeInfo("n2")),
   { type: "synced" },
   { type: "own-lease", phase: "acting", adopted: false },
 ];

@@ -4,7 +4,7 @@ import { initialSpeakerState } from "../../../speaker/node/initial.ts";
 import type { SpeakerEffect, SpeakerInput, SpeakerState, SpeakerStep } from "../../../speaker/node/state.ts";
 import { stepSpeaker } from "../../../speaker/node/step.ts";
 import { endpointsOn, link, macOf, nodeObject, virtualIP } from "../../sim/world/objects.ts";
-import { ADDRESS, facts, KNOWN, lease, record, seen, worker } from "./known.ts";
+import { ADDRESS, lease, nodeInfo, record, STARTUP_INPUTS, vipEvent, worker } from "./known.ts";
 
 function run(...batches: readonly (readonly SpeakerInput[])[]): SpeakerStep & { readonly now: number } {
   let now = 1_000;
@@ -23,14 +23,14 @@ function on(state: SpeakerState, now: number, ...inputs: readonly SpeakerInput[]
 const names = (effects: readonly SpeakerEffect[]): readonly string[] =>
   effects.map((effect) => (effect.type === "worker" ? effect.message.type : effect.type));
 
-const HOLDING = run([...KNOWN, seen(record("n1", 3))]);
+const HOLDING = run([...STARTUP_INPUTS, vipEvent(record("n1", 3))]);
 
 describe("messages to the worker", () => {
   test("sends nothing until synced, since partial data would exclude the wrong nodes", () => {
-    for (let missing = 0; missing < KNOWN.length; missing++) {
-      const input = KNOWN[missing];
+    for (let missing = 0; missing < STARTUP_INPUTS.length; missing++) {
+      const input = STARTUP_INPUTS[missing];
       if (input?.type !== "synced" && input?.type !== "own-lease" && input?.type !== "worker") continue;
-      const partial = run([...KNOWN.filter((one) => one !== input), seen(record("n1", 3))]);
+      const partial = run([...STARTUP_INPUTS.filter((one) => one !== input), vipEvent(record("n1", 3))]);
       expect(names(partial.effects)).not.toContain("table");
     }
   });
@@ -46,7 +46,7 @@ describe("messages to the worker", () => {
     const quiet = on(
       HOLDING.state,
       HOLDING.now + 500,
-      lease("n2", 20, facts("n2")),
+      lease("n2", 20, nodeInfo("n2")),
       { type: "node", name: "n2", node: nodeObject() },
       { type: "tick" },
       worker({ type: "links", links: [link("n1", true)] }),
@@ -71,7 +71,7 @@ describe("messages to the worker", () => {
   });
 
   test("removes a deleted address from the table and drops its state", () => {
-    const gone = on(HOLDING.state, HOLDING.now + 1, seen(undefined));
+    const gone = on(HOLDING.state, HOLDING.now + 1, vipEvent(undefined));
     expect(gone.effects).toMatchObject([
       { type: "worker", message: { type: "listen", interfaces: [] } },
       { type: "worker", message: { type: "table", generation: 2, entries: [] } },
@@ -82,13 +82,16 @@ describe("messages to the worker", () => {
   });
 
   test("announces nothing for an address started and stopped in one batch, but advances the generation", () => {
-    const both = run([...KNOWN, seen(record("n2", 3))], [seen(record("n1", 4)), seen(record("n2", 5))]);
+    const both = run(
+      [...STARTUP_INPUTS, vipEvent(record("n2", 3))],
+      [vipEvent(record("n1", 4)), vipEvent(record("n2", 5))],
+    );
     expect(names(both.effects)).toEqual(["table", "yielded"]);
     expect(both.state.table).toEqual([]);
   });
 
   test("a new address begins with its newest state", () => {
-    const both = run(KNOWN, [seen(record("n1", 3)), seen(record("n2", 4))]);
+    const both = run(STARTUP_INPUTS, [vipEvent(record("n1", 3)), vipEvent(record("n2", 4))]);
     expect(names(both.effects)).toEqual(["listen", "watch"]);
   });
 
@@ -107,8 +110,8 @@ describe("messages to the worker", () => {
 
   test("gives probes node-wide IDs and routes each result to its address", () => {
     const other = { ...virtualIP("10.0.0.101", 11) };
-    const start = run(KNOWN, [
-      seen(undefined),
+    const start = run(STARTUP_INPUTS, [
+      vipEvent(undefined),
       { type: "virtual-ip", name: ADDRESS, vip: virtualIP(ADDRESS, 10) },
       { type: "virtual-ip", name: "10.0.0.101", vip: other },
     ]);
@@ -224,7 +227,7 @@ describe("shutdown", () => {
   });
 
   test("a process that was only waiting exits without sending anything", () => {
-    const waiting = run(KNOWN.filter((one) => one.type !== "own-lease"));
+    const waiting = run(STARTUP_INPUTS.filter((one) => one.type !== "own-lease"));
     const asked = on(waiting.state, waiting.now + 1, { type: "shutdown" });
     expect(on(asked.state, waiting.now + 50, event("ended")).effects).toEqual([
       { type: "exit", reason: "handed-over" },
@@ -237,10 +240,10 @@ describe("shutdown", () => {
 
 describe("after a stall", () => {
   test("reads a record that was queued in the watch before announcing it", () => {
-    const idle = run([...KNOWN, seen(record("n2", 3))]);
-    const late = on(idle.state, idle.now + 20_000, seen(record("n1", 4, "n2")));
+    const idle = run([...STARTUP_INPUTS, vipEvent(record("n2", 3))]);
+    const late = on(idle.state, idle.now + 20_000, vipEvent(record("n1", 4, "n2")));
     expect(names(late.effects)).toEqual(["read"]);
-    const prompt = on(idle.state, idle.now + 900, seen(record("n1", 4, "n2")));
+    const prompt = on(idle.state, idle.now + 900, vipEvent(record("n1", 4, "n2")));
     expect(names(prompt.effects)).toEqual(["table", "announce", "moved"]);
   });
 });

@@ -21,7 +21,18 @@ import { decodeNd, encodeNd } from "../../../speaker/packet/ndp-codec.ts";
 import { readRedirect } from "../../../speaker/packet/redirect.ts";
 import { longTest } from "../../long-test.ts";
 import { hex, toHex } from "./fixtures.ts";
-import { alike, each, flip, known, type Placed, RUNS, recordedFrames, same, spoiled, spoiledFrame } from "./fuzz.ts";
+import {
+  assertKnownReason,
+  assertSame,
+  decodeTwice,
+  type EmbeddedInput,
+  flip,
+  forEachInput,
+  mutateBytes,
+  mutateFrame,
+  RUNS,
+  recordedFrames,
+} from "./fuzz.ts";
 
 const ARP_DROPS: Record<ArpDrop, true> = {
   "arp-short": true,
@@ -80,45 +91,45 @@ const index = buildIndex({
 
 describe("decoders", () => {
   test("Ethernet: returns a header that round-trips, or too short", () => {
-    each(
-      (dice) => spoiled(dice, frames),
+    forEachInput(
+      (dice) => mutateBytes(dice, frames),
       (input) => {
-        const [one, other] = alike(input, ({ bytes, at, end }) => decodeEthernet(bytes, at, end));
-        same(one, other);
-        same(one.ok, input.length >= 14);
+        const [one, other] = decodeTwice(input, ({ bytes, at, end }) => decodeEthernet(bytes, at, end));
+        assertSame(one, other);
+        assertSame(one.ok, input.length >= 14);
         if (!one.ok) return;
         const out = new Uint8Array(14);
-        same(encodeEthernet(one.value, out, 0), 14);
-        same(toHex(out), toHex(input.subarray(0, 14)));
+        assertSame(encodeEthernet(one.value, out, 0), 14);
+        assertSame(toHex(out), toHex(input.subarray(0, 14)));
       },
     );
   });
 
   test("ARP: returns a packet that round-trips, or a known drop reason", () => {
-    each(
-      (dice) => spoiled(dice, payloads),
+    forEachInput(
+      (dice) => mutateBytes(dice, payloads),
       (input) => {
-        const [one, other] = alike(input, ({ bytes, at, end }) => decodeArp(bytes, at, end));
-        same(one, other);
-        if (!one.ok) return known(ARP_DROPS, one.reason);
+        const [one, other] = decodeTwice(input, ({ bytes, at, end }) => decodeArp(bytes, at, end));
+        assertSame(one, other);
+        if (!one.ok) return assertKnownReason(ARP_DROPS, one.reason);
         const out = new Uint8Array(28);
-        same(encodeArp(one.value, out, 0), 28);
-        same(toHex(out), toHex(input.subarray(0, 28)));
+        assertSame(encodeArp(one.value, out, 0), 28);
+        assertSame(toHex(out), toHex(input.subarray(0, 28)));
       },
     );
   });
 
   test("neighbour discovery: returns a message that round-trips, or a known drop reason", () => {
-    each(
-      (dice) => spoiledFrame(dice, frames).slice(14),
+    forEachInput(
+      (dice) => mutateFrame(dice, frames).slice(14),
       (input) => {
-        const [one, other] = alike(input, ({ bytes, at, end }) => decodeNd(bytes, at, end));
-        same(one, other);
-        if (!one.ok) return known(ND_DROPS, one.reason);
+        const [one, other] = decodeTwice(input, ({ bytes, at, end }) => decodeNd(bytes, at, end));
+        assertSame(one, other);
+        if (!one.ok) return assertKnownReason(ND_DROPS, one.reason);
         // Unknown options and reserved bits are not kept, so bytes are compared only from the second encoding on.
         const out = new Uint8Array(128);
         const end = encodeNd(one.value, out, 0);
-        same(decodeNd(out, 0, end), one);
+        assertSame(decodeNd(out, 0, end), one);
       },
     );
   });
@@ -126,17 +137,17 @@ describe("decoders", () => {
   test("redirects: returns nothing, or a redirect with the offset of its target", () => {
     const redirect = recorded.get("redirect") as Uint8Array;
     let read = 0;
-    each(
-      (dice) => spoiled(dice, [redirect]),
+    forEachInput(
+      (dice) => mutateBytes(dice, [redirect]),
       (input) => {
-        const [one, other] = alike(input, ({ bytes, at, end }) => {
+        const [one, other] = decodeTwice(input, ({ bytes, at, end }) => {
           const told = readRedirect(bytes, at, end);
           return told && { ...told, targetOffset: told.targetOffset - at };
         });
-        same(one, other);
+        assertSame(one, other);
         if (one === undefined) return;
         read += 1;
-        same([one.targetOffset, input.length >= one.targetOffset + 32], [14 + 40 + 8, true]);
+        assertSame([one.targetOffset, input.length >= one.targetOffset + 32], [14 + 40 + 8, true]);
       },
     );
     expect(read).toBeGreaterThan(RUNS / 10);
@@ -151,10 +162,10 @@ describe("decoders", () => {
     const valid = echoes
       .map((echo) => encodeEchoRequest(echo))
       .flatMap((icmp) => [icmp, Uint8Array.of(0x45, ...new Uint8Array(19), ...icmp)]);
-    each(
-      (dice) => spoiled(dice, valid),
+    forEachInput(
+      (dice) => mutateBytes(dice, valid),
       (input) => {
-        for (const echo of echoes) same(typeof isEchoReply(input, echo), "boolean");
+        for (const echo of echoes) assertSame(typeof isEchoReply(input, echo), "boolean");
       },
     );
   });
@@ -172,7 +183,7 @@ describe("the responder", () => {
       rest: toHex(out.subarray(0, 32)) + toHex(out.subarray(32 + length)),
     };
   };
-  const told = ({ bytes, at, end }: Placed) => ({
+  const told = ({ bytes, at, end }: EmbeddedInput) => ({
     ...answered(bytes, at, end),
     heard: detectClaim(index, bytes, at, end),
     alarm: answered(bytes, at, end).outcome === "not-held-here" ? detectAlarm(index, bytes, at, end) : undefined,
@@ -180,14 +191,14 @@ describe("the responder", () => {
 
   test("replies to a mutated frame only with a complete, valid frame for an address that it holds", () => {
     const seen = new Set<string>();
-    each(
-      (dice) => spoiledFrame(dice, frames),
+    forEachInput(
+      (dice) => mutateFrame(dice, frames),
       (input) => {
-        const [one, other] = alike(input, told);
-        same(one, other);
+        const [one, other] = decodeTwice(input, told);
+        assertSame(one, other);
         seen.add(one.outcome);
-        same([one.outcome, OUTCOMES.has(one.outcome)], [one.outcome, true]);
-        same(/^(ee)+$/.test(one.rest), true);
+        assertSame([one.outcome, OUTCOMES.has(one.outcome)], [one.outcome, true]);
+        assertSame(/^(ee)+$/.test(one.rest), true);
         if (one.length > 0) checkReply(hex(one.reply));
       },
       RUNS * 2,
@@ -207,22 +218,22 @@ describe("the responder", () => {
   function checkReply(reply: Uint8Array): void {
     const ether = decodeEthernet(reply, 0, reply.length);
     if (!ether.ok) throw new Error(ether.reason);
-    same(ether.value.source, "02:00:00:00:00:0c");
+    assertSame(ether.value.source, "02:00:00:00:00:0c");
     if (ether.value.etherType === 0x0806) {
       const arp = decodeArp(reply, 14, reply.length);
-      same(
+      assertSame(
         arp.ok && [arp.value.operation, arp.value.senderMac, ["192.0.2.20", "192.0.2.99"].includes(arp.value.senderIp)],
         ["reply", "02:00:00:00:00:0c", true],
       );
-      same(arp.ok && arp.value.targetMac, ether.value.destination);
+      assertSame(arp.ok && arp.value.targetMac, ether.value.destination);
       return;
     }
     const nd = decodeNd(reply, 14, reply.length);
     if (!nd.ok || nd.value.type !== "advertisement") throw new Error(`no advertisement: ${toHex(reply)}`);
-    same(["2001:db8::20", "2001:db8::99"].includes(nd.value.target), true);
-    same([nd.value.router, nd.value.override, nd.value.linkLayer], [false, true, "02:00:00:00:00:0c"]);
+    assertSame(["2001:db8::20", "2001:db8::99"].includes(nd.value.target), true);
+    assertSame([nd.value.router, nd.value.override, nd.value.linkLayer], [false, true, "02:00:00:00:00:0c"]);
     // The reply goes to all nodes exactly when it is unsolicited.
-    same(
+    assertSame(
       [ether.value.destination === "33:33:00:00:00:01", nd.value.solicited],
       [nd.value.destination === "ff02::1", nd.value.destination !== "ff02::1"],
     );
@@ -233,8 +244,8 @@ describe("the responder", () => {
       const expected = told({ bytes: whole, at: 0, end: whole.length });
       const message = whole[12] === 0x08 ? 42 : 14 + 40 + ((whole[18] as number) << 8) + (whole[19] as number);
       for (let length = 0; length < whole.length; length++) {
-        const [one, other] = alike(whole.slice(0, length), told);
-        same(one, other);
+        const [one, other] = decodeTwice(whole.slice(0, length), told);
+        assertSame(one, other);
         if (length < message)
           expect([name, length, one.length, one.heard, one.alarm]).toEqual([name, length, 0, undefined, undefined]);
         else expect([name, length, one]).toEqual([name, length, expected]);

@@ -13,7 +13,7 @@ import { frame, toHex } from "./fixtures.ts";
 export const SEED = Number(process.env["BERTH_FUZZ_SEED"] ?? 1);
 export const RUNS = Number(process.env["BERTH_FUZZ_RUNS"] ?? (IS_FULL ? 10_000 : 2_500));
 
-export class Dice {
+export class FuzzRandom {
   #state: number;
 
   constructor(seed: number) {
@@ -49,7 +49,7 @@ const EDGES = [0, 1, 2, 3, 4, 5, 6, 7, 8, 16, 23, 24, 32, 40, 127, 128, 135, 136
  * Mutates a valid input: truncates or extends it, flips bits, sets boundary values, splices two inputs, or returns
  * noise.
  */
-export function spoiled(dice: Dice, valid: readonly Uint8Array[]): Uint8Array {
+export function mutateBytes(dice: FuzzRandom, valid: readonly Uint8Array[]): Uint8Array {
   const one = dice.of(valid);
   switch (dice.below(7)) {
     case 0:
@@ -80,8 +80,8 @@ export function spoiled(dice: Dice, valid: readonly Uint8Array[]): Uint8Array {
  * Like `mutateBytes`, but half of the IPv6 frames get a valid checksum, so that the code after the checksum test is
  * reached.
  */
-export function spoiledFrame(dice: Dice, valid: readonly Uint8Array[]): Uint8Array {
-  const bytes = spoiled(dice, valid);
+export function mutateFrame(dice: FuzzRandom, valid: readonly Uint8Array[]): Uint8Array {
+  const bytes = mutateBytes(dice, valid);
   const isIpv6 = validateIpv6(bytes, ETHERNET_HEADER_BYTES, bytes.length) === undefined;
   if (isIpv6 && bytes.length >= ETHERNET_HEADER_BYTES + 44 && dice.below(2) === 0)
     writeChecksum(bytes, ETHERNET_HEADER_BYTES);
@@ -92,27 +92,31 @@ export function flip(bytes: Uint8Array, bit: number): void {
   bytes[bit >> 3] = (bytes[bit >> 3] as number) ^ (0x80 >> (bit & 7));
 }
 
-export interface Placed {
+export interface EmbeddedInput {
   readonly bytes: Uint8Array;
   readonly at: number;
   readonly end: number;
 }
 
 /** Embeds the input in a larger buffer filled with `around`, which an out-of-bounds read would see. */
-export function placed(input: Uint8Array, around: number): Placed {
+export function embedInput(input: Uint8Array, around: number): EmbeddedInput {
   const bytes = new Uint8Array(input.length + 256).fill(around);
   bytes.set(input, 128);
   return { bytes, at: 128, end: 128 + input.length };
 }
 
 /** Decodes the input inside two differently filled buffers. The results differ if the decoder read out of bounds. */
-export function alike<T>(input: Uint8Array, decode: (one: Placed) => T): readonly [T, T] {
-  return [decode(placed(input, 0x00)), decode(placed(input, 0xff))];
+export function decodeTwice<T>(input: Uint8Array, decode: (one: EmbeddedInput) => T): readonly [T, T] {
+  return [decode(embedInput(input, 0x00)), decode(embedInput(input, 0xff))];
 }
 
 /** Calls `check` with many inputs, and adds the input to any error that it throws. */
-export function each(make: (dice: Dice) => Uint8Array, check: (input: Uint8Array) => void, runs = RUNS): void {
-  const dice = new Dice(SEED);
+export function forEachInput(
+  make: (dice: FuzzRandom) => Uint8Array,
+  check: (input: Uint8Array) => void,
+  runs = RUNS,
+): void {
+  const dice = new FuzzRandom(SEED);
   for (let run = 0; run < runs; run++) {
     const input = make(dice);
     try {
@@ -124,12 +128,12 @@ export function each(make: (dice: Dice) => Uint8Array, check: (input: Uint8Array
 }
 
 /** Cheaper than `expect` for a hundred thousand comparisons. */
-export function same(left: unknown, right: unknown): void {
+export function assertSame(left: unknown, right: unknown): void {
   const [one, other] = [JSON.stringify(left), JSON.stringify(right)];
   if (one !== other) throw new Error(`${one} is not ${other}`);
 }
 
 /** Throws unless `reason` is one of `reasons`. */
-export function known(reasons: object, reason: string): void {
-  same([reason, reason in reasons], [reason, true]);
+export function assertKnownReason(reasons: object, reason: string): void {
+  assertSame([reason, reason in reasons], [reason, true]);
 }

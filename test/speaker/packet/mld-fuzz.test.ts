@@ -1,7 +1,16 @@
 /** No input may crash the MLD decoder; see fuzz.test.ts. */
 import { expect, test } from "@jest/globals";
 import { decodeMldQuery, type MldDrop } from "../../../speaker/packet/mld.ts";
-import { alike, each, flip, known, RUNS, recordedFrames, same, spoiled } from "./fuzz.ts";
+import {
+  assertKnownReason,
+  assertSame,
+  decodeTwice,
+  flip,
+  forEachInput,
+  mutateBytes,
+  RUNS,
+  recordedFrames,
+} from "./fuzz.ts";
 import { finishMld } from "./mld-frames.ts";
 
 const MLD_DROPS: Record<MldDrop, true> = {
@@ -22,20 +31,20 @@ const recorded = recordedFrames();
 test("returns a query or a known drop reason, and reaches every kind of query", () => {
   const queries = [...recorded].flatMap(([name, one]) => (name.includes("query") ? [one] : []));
   const seen = new Set<string>();
-  each(
+  forEachInput(
     (dice) => {
-      const input = spoiled(dice, queries);
+      const input = mutateBytes(dice, queries);
       return dice.below(4) === 0 ? input : finishMld(input.slice());
     },
     (input) => {
-      const [one, other] = alike(input.slice(14), ({ bytes, at, end }) => decodeMldQuery(bytes, at, end));
-      same(one, other);
+      const [one, other] = decodeTwice(input.slice(14), ({ bytes, at, end }) => decodeMldQuery(bytes, at, end));
+      assertSame(one, other);
       seen.add(one.ok ? `${one.value.version} ${typeof one.value.group}` : one.reason);
-      if (!one.ok) return known(MLD_DROPS, one.reason);
+      if (!one.ok) return assertKnownReason(MLD_DROPS, one.reason);
       const { maxResponseMs, group, robustness = 1, queryIntervalMs = 1000 } = one.value;
-      same([maxResponseMs >= 0 && maxResponseMs < 2 ** 23, robustness > 0 && robustness < 8], [true, true]);
-      same(queryIntervalMs > 0 && queryIntervalMs < 2 ** 25, true);
-      same(typeof group === "string" || (group >= 0 && group < 2 ** 24), true);
+      assertSame([maxResponseMs >= 0 && maxResponseMs < 2 ** 23, robustness > 0 && robustness < 8], [true, true]);
+      assertSame(queryIntervalMs > 0 && queryIntervalMs < 2 ** 25, true);
+      assertSame(typeof group === "string" || (group >= 0 && group < 2 ** 24), true);
     },
     RUNS * 2,
   );

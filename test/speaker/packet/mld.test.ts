@@ -155,9 +155,7 @@ describe("queries", () => {
       ["all routers", changed("mld-v2-query", [[53, 2]])],
       ["another group", changed("mld-v2-group-query", [[53, 0x56]])],
     ],
-    "more sources declared than present": [
-      ["more than there are", changed("mld-v2-group-query", [[MLD + 26, 0xff, 0xff]])],
-    ],
+    "mld-sources": [["more sources declared than present", changed("mld-v2-group-query", [[MLD + 26, 0xff, 0xff]])]],
   };
   test.each(
     Object.entries(BROKEN).flatMap(([reason, cases]) => cases.map(([what, bytes]) => [reason, what, bytes] as const)),

@@ -33,7 +33,7 @@ const targets = (count: number, from = 0): readonly ScanTarget[] =>
   });
 
 /** Applies a new list of addresses from the controller. */
-function aim(list: readonly ScanTarget[]): void {
+function setTargets(list: readonly ScanTarget[]): void {
   scan = setScanTargets(invalidateScanTargets(scan, ["eth0"], true, now), list);
 }
 
@@ -53,7 +53,7 @@ function run(forMs: number): void {
 
 describe("probing", () => {
   test("scans a new pool quickly, then each address every eight to ten minutes, a few a second", () => {
-    aim(targets(1_024));
+    setTargets(targets(1_024));
     run(30_000);
     expect(log.map((one) => one.address)).toEqual(targets(1_024).map((one) => one.address));
     expect(log[0]?.atMs).toBe(1_000);
@@ -71,11 +71,11 @@ describe("probing", () => {
   });
 
   test("probes newly listed addresses at once, but not known ones or those of a Service", () => {
-    aim(targets(100));
+    setTargets(targets(100));
     run(10_000);
     log = [];
     given.add("10.0.0.100");
-    aim(targets(100, 50));
+    setTargets(targets(100, 50));
     run(10_000);
     expect(log.map((one) => one.address)).toEqual(targets(49, 101).map((one) => one.address));
   });
@@ -83,7 +83,7 @@ describe("probing", () => {
   test("retries an unsent probe after ten seconds and draws no conclusion from it", () => {
     hosts = { "10.0.0.1": HOST };
     isSent = false;
-    aim(targets(3));
+    setTargets(targets(3));
     run(5_000);
     expect([log.length, scan.hosts, scan.unanswered]).toEqual([3, {}, []]);
     isSent = true;
@@ -92,7 +92,7 @@ describe("probing", () => {
   });
 
   test("sets no wake time when there is nothing to probe", () => {
-    aim([]);
+    setTargets([]);
     run(1_000);
     expect(scan.wakeAt).toBe(Number.POSITIVE_INFINITY);
   });
@@ -101,7 +101,7 @@ describe("probing", () => {
 describe("published results", () => {
   test("lists a host's address and MAC, and probes it once a minute until it stops replying", () => {
     hosts = { "10.0.0.1": HOST, "10.0.0.2": OTHER };
-    aim(targets(5));
+    setTargets(targets(5));
     run(1_000);
     expect(scan.hosts).toEqual(hosts);
     hosts = { "10.0.0.2": OTHER };
@@ -114,7 +114,7 @@ describe("published results", () => {
 
   test("lists three addresses of a host that replies for everything, and 256 in total", () => {
     hosts = Object.fromEntries(targets(300).map((one) => [one.address, HOST]));
-    aim(targets(300));
+    setTargets(targets(300));
     run(20_000);
     expect(Object.keys(scan.hosts)).toEqual(["10.0.0.0", "10.0.0.1", "10.0.0.2"]);
     const macOf = (at: number) =>
@@ -126,15 +126,15 @@ describe("published results", () => {
 
   test("lists all of a host's addresses while others get no reply, even after Services take those", () => {
     hosts = Object.fromEntries(targets(60).map((one) => [one.address, HOST]));
-    aim(targets(70));
+    setTargets(targets(70));
     run(5_000);
     expect([scan.hosts, scan.unanswered]).toEqual([hosts, ["lan/IPv4"]]);
-    aim(targets(60));
+    setTargets(targets(60));
     expect([scan.hosts, scan.unanswered]).toEqual([hosts, ["lan/IPv4"]]);
   });
 
   test("proxy ARP that is turned on later is recognised in the next round", () => {
-    aim(targets(70));
+    setTargets(targets(70));
     run(5_000);
     hosts = Object.fromEntries(targets(70).map((one) => [one.address, HOST]));
     run(600_000);
@@ -143,9 +143,9 @@ describe("published results", () => {
 
   test("forgets addresses that are no longer next to be allocated", () => {
     hosts = { "10.0.0.1": HOST };
-    aim(targets(5));
+    setTargets(targets(5));
     run(1_000);
-    aim(targets(5, 2));
+    setTargets(targets(5, 2));
     expect(scan.hosts).toEqual({});
   });
 });

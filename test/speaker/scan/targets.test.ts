@@ -32,7 +32,10 @@ interface Cluster {
 }
 
 /** The addresses that each node probes. */
-function asked(pools: readonly NextAddresses[], cluster: Cluster = {}): Readonly<Record<Name, readonly ScanTarget[]>> {
+function targetsByNode(
+  pools: readonly NextAddresses[],
+  cluster: Cluster = {},
+): Readonly<Record<Name, readonly ScanTarget[]>> {
   const interfacesOf = (name: Name) => withParsedSubnets(cluster.interfaces?.[name] ?? [eth0(NAMES.indexOf(name) + 1)]);
   const nodes = NAMES.map((name): ClusterNode => {
     const speaker = {
@@ -48,13 +51,13 @@ function asked(pools: readonly NextAddresses[], cluster: Cluster = {}): Readonly
 }
 
 const askers = (pools: readonly NextAddresses[], cluster?: Cluster): readonly Name[] => {
-  const all = asked(pools, cluster);
+  const all = targetsByNode(pools, cluster);
   return NAMES.filter((name) => all[name].length > 0);
 };
 
 describe("choosing the scanning node", () => {
   test("one node probes all addresses in order, each from its own address in that subnet", () => {
-    const all = asked(LAN);
+    const all = targetsByNode(LAN);
     const [only, ...others] = askers(LAN);
     expect(others).toEqual([]);
     const host = NAMES.indexOf(only as Name) + 1;
@@ -96,12 +99,12 @@ describe("choosing the scanning node", () => {
 
   test("the probe has no source address if the node has none in that subnet", () => {
     const named = next({ pool: "lan", l2: { interfaces: ["eth*"] }, ranges: ["10.9.0.20-10.9.0.20"] });
-    expect(Object.values(asked(named)).flat()).toMatchObject([{ address: "10.9.0.20", from: undefined }]);
+    expect(Object.values(targetsByNode(named)).flat()).toMatchObject([{ address: "10.9.0.20", from: undefined }]);
   });
 
   test("limits the targets to what can be probed in time, however long the list", () => {
     const wide = Array.from({ length: 9 }, (_, at) => `fd00::${at + 1}:0-fd00::${at + 1}:ffff`);
-    const all = Object.values(asked(next({ pool: "lan", ranges: wide }))).flat();
+    const all = Object.values(targetsByNode(next({ pool: "lan", ranges: wide }))).flat();
     expect(all).toHaveLength(MAX_SCAN_TARGETS);
     expect(new Set(all.map((one) => one.address)).size).toBe(MAX_SCAN_TARGETS);
   });

@@ -10,7 +10,7 @@ import { SpeakerShell } from "../../../speaker/shell/speaker-shell.ts";
 import { clientOf } from "../../controller/scripted-api.ts";
 import { FakeTime } from "../../lib/kube/fakes.ts";
 import { macOf, nodeObject, virtualIP } from "../../sim/world/objects.ts";
-import { ADDRESS, KNOWN, record, seen, worker } from "../node/known.ts";
+import { ADDRESS, record, STARTUP_INPUTS, vipEvent, worker } from "../node/known.ts";
 
 const FOREIGN = "de:ad:00:00:00:01";
 
@@ -70,7 +70,7 @@ class Speaker {
   }
 
   /** `level reason: message` of each line since the last call. */
-  said(): readonly string[] {
+  logSummaries(): readonly string[] {
     return this.#lines.splice(0).map(({ level, reason, msg }) => `${String(level)} ${String(reason)}: ${String(msg)}`);
   }
 
@@ -82,15 +82,15 @@ class Speaker {
 
 async function holding(level: LogLevel = "info"): Promise<Speaker> {
   const speaker = new Speaker(level);
-  await speaker.told(...KNOWN, seen(record("n1", 3)));
+  await speaker.told(...STARTUP_INPUTS, vipEvent(record("n1", 3)));
   return speaker;
 }
 
 test("logs an address getting its first holder", async () => {
   const speaker = new Speaker("info");
-  await speaker.told(...KNOWN, { type: "virtual-ip", name: ADDRESS, vip: virtualIP(ADDRESS, 10) });
+  await speaker.told(...STARTUP_INPUTS, { type: "virtual-ip", name: ADDRESS, vip: virtualIP(ADDRESS, 10) });
   await speaker.unanswered();
-  expect(speaker.said()).toEqual([
+  expect(speaker.logSummaries()).toEqual([
     "info first-holder: Updated holder record",
     "info first-holder: answering",
     `info Announced: Node n1 announces ${ADDRESS} on eth0 with MAC ${macOf("n1")}`,
@@ -104,7 +104,7 @@ test("logs each address that moves off a drained node", async () => {
   await speaker.told(
     worker({ type: "heard", address: ADDRESS, interface: "eth0", mac: macOf("n2"), how: "announcement" }),
   );
-  expect(speaker.said()).toEqual([
+  expect(speaker.logSummaries()).toEqual([
     "info hand-over-drained: Updated holder record",
     "info successor-heard: Stopped announcing address",
   ]);
@@ -114,7 +114,7 @@ test("logs a foreign host that also replies for the address", async () => {
   const speaker = await holding();
   speaker.lines();
   await speaker.told(worker({ type: "heard", address: ADDRESS, interface: "eth0", mac: FOREIGN, how: "announcement" }));
-  expect(speaker.said()).toEqual([
+  expect(speaker.logSummaries()).toEqual([
     `info ForeignHost: ${FOREIGN}, a host outside the cluster, replies for ${ADDRESS} as well. Change that host's address`,
   ]);
 });
@@ -128,9 +128,9 @@ test("logs a peer becoming unresponsive and recovering, but not each repeat of t
   };
   await speaker.told(worker(verdict));
   await speaker.told(worker(verdict));
-  expect(speaker.said()).toEqual(["info gone: Probed host is unresponsive"]);
+  expect(speaker.logSummaries()).toEqual(["info gone: Probed host is unresponsive"]);
   await speaker.told(worker({ type: "back", node: "n2", interface: "eth0" }));
-  expect(speaker.said()).toEqual(["info gone: Probed host is no longer unresponsive"]);
+  expect(speaker.logSummaries()).toEqual(["info gone: Probed host is no longer unresponsive"]);
 });
 
 test("at debug level, logs received frames and each address's candidates, even when nothing changes", async () => {

@@ -7,7 +7,7 @@ import { usableInterfaces } from "../../../speaker/candidates/interfaces.ts";
 import { createLinks, type LinksInput, listLinks, stepLinks } from "../../../speaker/sockets/links.ts";
 import { parseNetlink } from "../../../speaker/sockets/netlink.ts";
 import { toHex } from "../packet/fixtures.ts";
-import { alike, Dice, RUNS, SEED, spoiled } from "../packet/fuzz.ts";
+import { decodeTwice, FuzzRandom, mutateBytes, RUNS, SEED } from "../packet/fuzz.ts";
 import { datagrams } from "./recorded.ts";
 
 const names = ["", "guest/"].flatMap((directory) =>
@@ -26,12 +26,12 @@ const messages = names.flatMap(datagrams).flatMap((datagram) => {
 const REASONS = ["netlink-short", "netlink-length", "netlink-attribute"];
 
 test("a mutated message is rejected with a reason or read within bounds, and the link list stays valid", () => {
-  const dice = new Dice(SEED);
+  const dice = new FuzzRandom(SEED);
   let [state, refused, read] = [createLinks(), 0, 0];
   for (let run = 0; run < RUNS; run++) {
-    const input = spoiled(dice, messages);
+    const input = mutateBytes(dice, messages);
     try {
-      const [one, other] = alike(input, ({ bytes, at, end }) => parseNetlink(bytes.subarray(at, end)));
+      const [one, other] = decodeTwice(input, ({ bytes, at, end }) => parseNetlink(bytes.subarray(at, end)));
       if (JSON.stringify(one) !== JSON.stringify(other)) throw new Error("read beyond its end");
       if (!one.ok && !REASONS.includes(one.reason)) throw new Error(one.reason);
       one.ok ? read++ : refused++;

@@ -6,7 +6,7 @@ import { writeAnnouncement } from "../../../speaker/frames/unasked.ts";
 import { BATCH_FRAMES, FrameBatch } from "../../../speaker/sockets/batch.ts";
 import { AF_PACKET, checkSyscall, libc, SOCK_RAW } from "../../../speaker/sockets/libc.ts";
 import { hex } from "../packet/fixtures.ts";
-import { Dice, recordedFrames, spoiledFrame } from "../packet/fuzz.ts";
+import { FuzzRandom, mutateFrame, recordedFrames } from "../packet/fuzz.ts";
 import { CLIENT_MAC } from "./namespaces.ts";
 import { arpRequest, FREE4, solicitation, VIP4, VIP6 } from "./questions.ts";
 
@@ -16,7 +16,7 @@ const CORPUS = 4096;
 const MACS = 200;
 
 const [index, node = "", seed, durationMs] = process.argv.slice(2);
-const dice = new Dice(Number(seed));
+const dice = new FuzzRandom(Number(seed));
 const mac = () => `02:66:00:00:00:${dice.below(MACS).toString(16).padStart(2, "0")}`;
 const plain = (text: string) => text.replaceAll(":", "");
 const valid = [
@@ -30,7 +30,7 @@ const valid = [
 function forged(): Uint8Array {
   const out = new Uint8Array(128);
   const kind = dice.below(10);
-  if (kind < 6) return spoiledFrame(dice, valid);
+  if (kind < 6) return mutateFrame(dice, valid);
   if (kind === 6) return dice.of(valid).slice();
   // Announce addresses that the node holds, and addresses that it only listens for.
   const address = dice.of([VIP4, VIP6, "203.0.113.7", `203.0.113.${dice.below(250)}`]);

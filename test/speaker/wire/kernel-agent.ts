@@ -7,12 +7,12 @@ import { usableInterfaces } from "../../../speaker/candidates/interfaces.ts";
 import { KernelReader } from "../../../speaker/shell/host/kernel-reader.ts";
 import { Rtnetlink } from "../../../speaker/sockets/rtnetlink.ts";
 
-export interface KernelSaid {
+export interface KernelReport {
   readonly order?: string;
   readonly localRoutes?: readonly string[];
 }
 
-const say = (said: KernelSaid) => process.stdout.write(`${JSON.stringify(said)}\n`);
+const say = (said: KernelReport) => process.stdout.write(`${JSON.stringify(said)}\n`);
 const links = new Rtnetlink();
 const kernel = new KernelReader((input) => {
   if (input.type === "local-routes") say({ localRoutes: input.networks });

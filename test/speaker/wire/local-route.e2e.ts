@@ -1,8 +1,8 @@
 /** A local route makes the kernel reply to ARP for an address that no interface has. Needs root. */
 import { afterAll, beforeAll, expect, jest, test } from "@jest/globals";
 import { ensurePackages } from "../../lab/packages.ts";
-import type { KernelSaid } from "./kernel-agent.ts";
-import { attempt, buildNamespaces, CLIENT_NS, NODE_NS, removeNamespaces, run, Speaking } from "./namespaces.ts";
+import type { KernelReport } from "./kernel-agent.ts";
+import { attempt, buildNamespaces, CLIENT_NS, NamespaceProcess, NODE_NS, removeNamespaces, run } from "./namespaces.ts";
 import { VIP4 } from "./questions.ts";
 
 jest.setTimeout(60_000);
@@ -17,9 +17,9 @@ afterAll(removeNamespaces);
 test("the speaker reports the local route while the kernel replies for it, until `ip route del local`", async () => {
   const isAnswered = () =>
     !attempt(`ip netns exec ${CLIENT_NS} arping -c 1 -w 1 -i eth0 ${VIP4}`).includes("0 packets received");
-  const agent = new Speaking<KernelSaid>(NODE_NS, "test/speaker/wire/kernel-agent.ts", [], true);
+  const agent = new NamespaceProcess<KernelReport>(NODE_NS, "test/speaker/wire/kernel-agent.ts", [], true);
   const told = (route: string, isThere: boolean, from: number) =>
-    agent.heard((said) => said.localRoutes !== undefined && said.localRoutes.includes(route) === isThere, from);
+    agent.waitFor((said) => said.localRoutes !== undefined && said.localRoutes.includes(route) === isThere, from);
   try {
     await told(`${VIP4}/32`, false, 0);
     expect(isAnswered()).toBe(false);

@@ -87,7 +87,7 @@ export function linkLocalOf(ns: string, name: string): string {
 }
 
 /** A process in a namespace that communicates in JSON lines. */
-export class Speaking<Message extends object> {
+export class NamespaceProcess<Message extends object> {
   readonly child: ChildProcess;
   readonly messages: Message[] = [];
   #wake: () => void = () => {};
@@ -107,15 +107,15 @@ export class Speaking<Message extends object> {
     });
   }
 
-  tell(line: string): void {
+  send(line: string): void {
     this.child.stdin?.write(`${line}\n`);
   }
 
   /** Resolves with the first matching message from index `from` on. Rejects on timeout. */
-  async heard(fits: (message: Message) => boolean, from = 0, timeoutMs = 8000): Promise<Message> {
+  async waitFor(matches: (message: Message) => boolean, from = 0, timeoutMs = 8000): Promise<Message> {
     const until = Date.now() + timeoutMs;
     for (;;) {
-      const found = this.messages.slice(from).find(fits);
+      const found = this.messages.slice(from).find(matches);
       if (found !== undefined) return found;
       const left = until - Date.now();
       if (left <= 0) throw new Error(`not heard; had ${JSON.stringify(this.messages.slice(from))}`);
@@ -143,4 +143,4 @@ export class Speaking<Message extends object> {
   }
 }
 
-export const rest = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
+export const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));

@@ -3,8 +3,8 @@
  * metrics. Needs root.
  */
 import { afterAll, beforeAll, expect, jest, test } from "@jest/globals";
-import type { KernelSaid } from "./kernel-agent.ts";
-import { buildNamespaces, NODE_NS, removeNamespaces, run, Speaking } from "./namespaces.ts";
+import type { KernelReport } from "./kernel-agent.ts";
+import { buildNamespaces, NamespaceProcess, NODE_NS, removeNamespaces, run } from "./namespaces.ts";
 
 jest.setTimeout(60_000);
 
@@ -25,8 +25,8 @@ test.each([
       ip(`addr flush dev eth${index} scope global`);
       ip(`addr add ${address} dev eth${index} noprefixroute`);
     });
-    const agent = new Speaking<KernelSaid>(NODE_NS, "test/speaker/wire/kernel-agent.ts", [], true);
-    const next = (order: string, from: number) => agent.heard((said) => said.order === order, from);
+    const agent = new NamespaceProcess<KernelReport>(NODE_NS, "test/speaker/wire/kernel-agent.ts", [], true);
+    const next = (order: string, from: number) => agent.waitFor((said) => said.order === order, from);
     try {
       await next("eth0 eth1", 0);
       const before = agent.messages.length;

@@ -11,12 +11,12 @@ import {
   CLIENT_NS,
   FLOOD_NS,
   interfaceIndex,
+  NamespaceProcess,
   NODE_MAC,
   NODE_NS,
   plugFlooder,
   removeNamespaces,
-  rest,
-  Speaking,
+  sleep,
 } from "./namespaces.ts";
 import { VIP4, VIP6 } from "./questions.ts";
 
@@ -38,20 +38,20 @@ const REASONS = [
   "mld-query",
   "mld-checksum",
 ];
-let agent: Speaking<AgentMessage>;
+let agent: NamespaceProcess<AgentMessage>;
 
 jest.setTimeout(60_000);
 beforeAll(() => ensurePackages(console.log), 600_000);
 beforeAll(async () => {
   buildNamespaces();
   plugFlooder();
-  agent = new Speaking(NODE_NS, "test/speaker/wire/agent.ts", [], true);
-  await agent.heard((m) => m.type === "links");
+  agent = new NamespaceProcess(NODE_NS, "test/speaker/wire/agent.ts", [], true);
+  await agent.waitFor((m) => m.type === "links");
   const listened = Array.from({ length: 250 }, (_, i) => `203.0.113.${i}`);
-  agent.tell(JSON.stringify({ type: "listen", interfaces: ["eth0"], addresses: listened }));
+  agent.send(JSON.stringify({ type: "listen", interfaces: ["eth0"], addresses: listened }));
   const entries = [VIP4, VIP6].map((address) => ({ address, interface: "eth0" }));
-  agent.tell(JSON.stringify({ type: "table", generation: 1, entries }));
-  await agent.heard((m) => m.type === "applied");
+  agent.send(JSON.stringify({ type: "table", generation: 1, entries }));
+  await agent.waitFor((m) => m.type === "applied");
 });
 afterAll(async () => {
   await agent?.end();
@@ -65,21 +65,21 @@ const answered = (count: number) =>
 /** Resumes a fenced worker, as the speaker does after reading its records. */
 function resume(from: number): void {
   for (const m of agent.messages.slice(from))
-    if (m.type === "fenced") agent.tell(JSON.stringify({ type: "resume", fence: m.fence }));
+    if (m.type === "fenced") agent.send(JSON.stringify({ type: "resume", fence: m.fence }));
 }
 /** A stalled worker fences itself and misses some requests, but must recover soon. */
 async function answersAll(from: number): Promise<boolean> {
   for (let tries = 0; tries < 20; tries++) {
     resume(from);
-    await rest(100);
+    await sleep(100);
     if (answered(3) >= 3) return true;
   }
   return false;
 }
 const ticks = async () => {
   const from = agent.messages.length;
-  agent.tell(JSON.stringify({ ticks: true }));
-  const counted = await agent.heard((m) => m.type === "ticks", from);
+  agent.send(JSON.stringify({ ticks: true }));
+  const counted = await agent.waitFor((m) => m.type === "ticks", from);
   if (counted.type !== "ticks") throw new Error("no ticks");
   return counted;
 };
@@ -90,12 +90,12 @@ const ticks = async () => {
 async function flooded(through: string) {
   const args = [String(interfaceIndex(FLOOD_NS, through)), NODE_MAC, SEED, String(FLOOD_MS)];
   await ticks();
-  const flooder = new Speaking<{ readonly sent: number }>(FLOOD_NS, "test/speaker/wire/flooder.ts", args);
-  await flooder.heard((m) => m.sent === 0);
+  const flooder = new NamespaceProcess<{ readonly sent: number }>(FLOOD_NS, "test/speaker/wire/flooder.ts", args);
+  await flooder.waitFor((m) => m.sent === 0);
   const starting = await ticks();
   const windows: { readonly share: number; readonly lateMs: number }[] = [];
   while (flooder.messages.length < 2) {
-    await rest(WINDOW_MS);
+    await sleep(WINDOW_MS);
     windows.push(await ticks());
   }
   const sent = flooder.messages[1]?.sent ?? 0;
@@ -107,7 +107,7 @@ async function flooded(through: string) {
   };
 }
 /** How often each address was reported to the main thread. */
-const told = (from: number, type: "heard" | "announced") => {
+const reportCounts = (from: number, type: "heard" | "announced") => {
   const addresses = agent.messages
     .slice(from)
     .flatMap((m) => (m.type !== type ? [] : m.type === "announced" ? m.entries : [m]))
@@ -135,14 +135,14 @@ test("under a flood, keeps replying, keeps the main thread responsive, limits re
 
   // The rate limit has one window per second, and the flood may overlap one more at each end.
   const windows = Math.ceil(seconds) + 2;
-  const [heard, announced] = [told(from, "heard"), told(from, "announced")];
+  const [heard, announced] = [reportCounts(from, "heard"), reportCounts(from, "announced")];
   expect([...heard.keys()].sort()).toEqual([VIP4, VIP6]);
   expect(Math.max(...heard.values())).toBeLessThanOrEqual(windows * HELD_LIMITS.perAddress);
   expect(announced.get("203.0.113.7")).toBeGreaterThan(0);
   expect(Math.max(...announced.values())).toBeLessThanOrEqual(windows * ANNOUNCED_LIMITS.perAddress);
 
   // Valid requests in the flood get replies too, if they fit into the queue.
-  await agent.heard(
+  await agent.waitFor(
     (m) =>
       m.type === "counters" &&
       (m.counters["replies-sent"] ?? 0) > 100 &&
@@ -150,7 +150,7 @@ test("under a flood, keeps replying, keeps the main thread responsive, limits re
     from,
     25_000,
   );
-  await agent.heard((m) => m.type === "logged", from);
+  await agent.waitFor((m) => m.type === "logged", from);
   const logged = agent.messages.slice(from).filter((m) => m.type === "logged");
   expect(logged).toHaveLength(1);
   expect(Date.now() - began < LOG_INTERVAL_MS).toBe(true);

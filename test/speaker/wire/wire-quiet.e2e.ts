@@ -4,8 +4,8 @@
  */
 import { afterAll, beforeAll, expect, jest, test } from "@jest/globals";
 import { writeLivenessProbe } from "../../../speaker/frames/unasked.ts";
-import { CLIENT_MAC, CLIENT_NS, linkLocalOf, NODE_MAC, NODE_NS, rest, run } from "./namespaces.ts";
-import { closeWire, frameOf, openWire, station, VIP6 } from "./wire-world.ts";
+import { CLIENT_MAC, CLIENT_NS, linkLocalOf, NODE_MAC, NODE_NS, run, sleep } from "./namespaces.ts";
+import { frameOf, setUpNetwork, tearDownNetwork, testHost, VIP6 } from "./wire-world.ts";
 
 jest.setTimeout(30_000);
 
@@ -19,24 +19,24 @@ const ADVERTISEMENT = "88";
 const LOUD: Readonly<Record<string, string>> = { "01": "unreachable", "87": "solicitation", "89": "redirect" };
 
 beforeAll(async () => {
-  await openWire();
+  await setUpNetwork();
   run(`ip netns exec ${NODE_NS} sysctl -qw net.ipv6.conf.all.forwarding=1`);
 });
-afterAll(closeWire);
+afterAll(tearDownNetwork);
 
 /** Probes the holder repeatedly, and returns the ICMPv6 types of the frames that its node sent about the address. */
-async function typesAfterAsking(destination: string): Promise<readonly string[]> {
+async function typesAfterProbing(destination: string): Promise<readonly string[]> {
   const source = linkLocalOf(CLIENT_NS, "eth0");
   const probe = { interface: "eth0", address: VIP6, mac: NODE_MAC, destination, source };
   const question = frameOf((out) => writeLivenessProbe(probe, CLIENT_MAC, out, 0));
-  const from = station.messages.length;
+  const from = testHost.messages.length;
   for (let count = 0; count < QUESTIONS; count++) {
-    station.tell(question);
-    await rest(EVERY_MS);
+    testHost.send(question);
+    await sleep(EVERY_MS);
   }
-  await rest(GIVES_UP_MS);
+  await sleep(GIVES_UP_MS);
   const address = "20010db8000000000000000000000100";
-  return station.messages.slice(from).flatMap(({ hex = "" }) => {
+  return testHost.messages.slice(from).flatMap(({ hex = "" }) => {
     const isOurs = hex.slice(12, 24) === FROM_NODE && hex.slice(24, 28) === "86dd" && hex.includes(address, 108);
     return isOurs ? [hex.slice(108, 110)] : [];
   });
@@ -45,13 +45,13 @@ async function typesAfterAsking(destination: string): Promise<readonly string[]>
 const loudOf = (types: readonly string[]) => [...new Set(types.flatMap((type) => LOUD[type] ?? []))].sort();
 
 test("probes sent to the link-local address all get a reply, and the holder's kernel sends nothing", async () => {
-  const types = await typesAfterAsking(linkLocalOf(NODE_NS, "eth0"));
+  const types = await typesAfterProbing(linkLocalOf(NODE_NS, "eth0"));
   expect(types.filter((type) => type === ADVERTISEMENT)).toHaveLength(QUESTIONS);
   expect(loudOf(types)).toEqual([]);
 });
 
 test("probes sent to the VIP itself would make the kernel forward them, solicit the address and send errors", async () => {
-  const types = await typesAfterAsking(VIP6);
+  const types = await typesAfterProbing(VIP6);
   expect(loudOf(types)).toContain("solicitation");
   expect(loudOf(types).length).toBeGreaterThan(1);
 });

@@ -6,7 +6,15 @@ import type { FromWorker, TableEntry, ToWorker } from "../../../speaker/frames/m
 import { decodeNd, type NdMessage } from "../../../speaker/packet/ndp-codec.ts";
 import { hex } from "../packet/fixtures.ts";
 import type { AgentMessage } from "./agent.ts";
-import { buildNamespaces, CLIENT_NS, interfaceIndex, NODE_NS, removeNamespaces, rest, Speaking } from "./namespaces.ts";
+import {
+  buildNamespaces,
+  CLIENT_NS,
+  interfaceIndex,
+  NamespaceProcess,
+  NODE_NS,
+  removeNamespaces,
+  sleep,
+} from "./namespaces.ts";
 import { ALL, arpRequest } from "./questions.ts";
 
 export { ALL, arpRequest, FREE4, FREE6, frameOf, solicitation, VIP4, VIP4_B, VIP6 } from "./questions.ts";
@@ -16,20 +24,20 @@ export interface Frame {
   readonly at: number;
   readonly hex: string;
 }
-export type Of<Type extends FromWorker["type"]> = Extract<FromWorker, { type: Type }>;
+export type WorkerMessageOf<Type extends FromWorker["type"]> = Extract<FromWorker, { type: Type }>;
 
-export let agent: Speaking<AgentMessage>;
-export let station: Speaking<Frame>;
+export let agent: NamespaceProcess<AgentMessage>;
+export let testHost: NamespaceProcess<Frame>;
 export let generation = 0;
 
-export const say = (message: ToWorker | { readonly block: number } | { readonly ticks: true }) =>
-  agent.tell(JSON.stringify(message));
+export const sendToWorker = (message: ToWorker | { readonly block: number } | { readonly ticks: true }) =>
+  agent.send(JSON.stringify(message));
 
 export async function hold(addresses: readonly string[]): Promise<void> {
   generation++;
   const wanted = generation;
-  say({ type: "table", generation, entries: addresses.map((address) => ({ address, interface: "eth0" })) });
-  await agent.heard((m) => m.type === "applied" && m.generation === wanted);
+  sendToWorker({ type: "table", generation, entries: addresses.map((address) => ({ address, interface: "eth0" })) });
+  await agent.waitFor((m) => m.type === "applied" && m.generation === wanted);
 }
 
 export const isReplyFor = (frame: string, ip: string) =>
@@ -37,23 +45,23 @@ export const isReplyFor = (frame: string, ip: string) =>
 /** The ARP replies for this address among the frames captured from index `from` on. */
 export const repliesFor = (address: string, from: number, since = 0) => {
   const ip = Buffer.from(address.split(".").map(Number)).toString("hex");
-  return station.messages.slice(from).filter((f) => f.at >= since && isReplyFor(f.hex, ip));
+  return testHost.messages.slice(from).filter((f) => f.at >= since && isReplyFor(f.hex, ip));
 };
 /** Sends the frame, waits long enough for any reply, and returns the replies for the address. */
-export async function askArp(address: string, frame = arpRequest(address)) {
+export async function requestArp(address: string, frame = arpRequest(address)) {
   // Commands block this process, so frames captured meanwhile arrive late. Their timestamps show which are new.
   const since = Date.now();
-  const from = station.messages.length;
-  station.tell(frame);
-  await rest(250);
+  const from = testHost.messages.length;
+  testHost.send(frame);
+  await sleep(250);
   return repliesFor(address, from, since);
 }
-export async function askNd(frame: string): Promise<{ readonly to: string; readonly message: NdMessage }[]> {
+export async function requestNd(frame: string): Promise<{ readonly to: string; readonly message: NdMessage }[]> {
   const since = Date.now();
-  const from = station.messages.length;
-  station.tell(frame);
-  await rest(250);
-  return station.messages.slice(from).flatMap((f) => {
+  const from = testHost.messages.length;
+  testHost.send(frame);
+  await sleep(250);
+  return testHost.messages.slice(from).flatMap((f) => {
     if (!(f.at >= since)) return [];
     const bytes = hex(f.hex ?? "");
     const nd = decodeNd(bytes, 14, bytes.length);
@@ -65,19 +73,21 @@ export async function askNd(frame: string): Promise<{ readonly to: string; reado
  * Creates the namespaces and starts the worker in one and the test host in another. The worker holds all three
  * addresses.
  */
-export async function openWire(): Promise<void> {
+export async function setUpNetwork(): Promise<void> {
   if (process.getuid?.() !== 0) throw new Error("this test needs root, for network namespaces");
   buildNamespaces();
-  agent = new Speaking(NODE_NS, "test/speaker/wire/agent.ts", [], true);
-  station = new Speaking(CLIENT_NS, "test/speaker/wire/station.ts", [String(interfaceIndex(CLIENT_NS, "eth0"))]);
-  await Promise.all([agent.heard((m) => m.type === "links"), station.heard((m) => m.ready === true)]);
-  say({ type: "listen", interfaces: ["eth0", "eth1"], addresses: [] });
+  agent = new NamespaceProcess(NODE_NS, "test/speaker/wire/agent.ts", [], true);
+  testHost = new NamespaceProcess(CLIENT_NS, "test/speaker/wire/station.ts", [
+    String(interfaceIndex(CLIENT_NS, "eth0")),
+  ]);
+  await Promise.all([agent.waitFor((m) => m.type === "links"), testHost.waitFor((m) => m.ready === true)]);
+  sendToWorker({ type: "listen", interfaces: ["eth0", "eth1"], addresses: [] });
   await hold(ALL);
 }
 
-export async function closeWire(): Promise<void> {
+export async function tearDownNetwork(): Promise<void> {
   await agent?.end();
-  await station?.end();
+  await testHost?.end();
   removeNamespaces();
 }
 
@@ -85,6 +95,6 @@ export async function closeWire(): Promise<void> {
 export async function holdEntries(entries: readonly TableEntry[]): Promise<void> {
   generation++;
   const wanted = generation;
-  say({ type: "table", generation, entries });
-  await agent.heard((m) => m.type === "applied" && m.generation === wanted);
+  sendToWorker({ type: "table", generation, entries });
+  await agent.waitFor((m) => m.type === "applied" && m.generation === wanted);
 }

@@ -5,33 +5,33 @@
 import { afterAll, beforeAll, describe, expect, jest, test } from "@jest/globals";
 import { writeAnnouncement } from "../../../speaker/frames/unasked.ts";
 import { ensurePackages } from "../../lab/packages.ts";
-import { attempt, CLIENT_MAC, CLIENT_NS, linkLocalOf, NODE_MAC, NODE_NS, rest, run } from "./namespaces.ts";
+import { attempt, CLIENT_MAC, CLIENT_NS, linkLocalOf, NODE_MAC, NODE_NS, run, sleep } from "./namespaces.ts";
 import {
   ALL,
   agent,
   arpRequest,
-  askArp,
-  askNd,
-  closeWire,
   FREE4,
   FREE6,
   frameOf,
   hold,
-  type Of,
-  openWire,
   repliesFor,
-  say,
+  requestArp,
+  requestNd,
+  sendToWorker,
+  setUpNetwork,
   solicitation,
-  station,
+  tearDownNetwork,
+  testHost,
   VIP4,
   VIP4_B,
   VIP6,
+  type WorkerMessageOf,
 } from "./wire-world.ts";
 
 jest.setTimeout(30_000);
 beforeAll(() => ensurePackages(console.log), 600_000);
-beforeAll(openWire);
-afterAll(closeWire);
+beforeAll(setUpNetwork);
+afterAll(tearDownNetwork);
 
 describe("which requests get a reply", () => {
   const CLIENT = `ip netns exec ${CLIENT_NS}`;
@@ -50,29 +50,29 @@ describe("which requests get a reply", () => {
     expect(run(`ip -n ${CLIENT_NS} neigh show ${address}`)).toContain(`lladdr ${NODE_MAC}`);
   });
   test("an ARP probe (sender 0.0.0.0) is answered", async () => {
-    expect(await askArp(VIP4, arpRequest(VIP4, undefined, "0.0.0.0"))).toHaveLength(1);
+    expect(await requestArp(VIP4, arpRequest(VIP4, undefined, "0.0.0.0"))).toHaveLength(1);
   });
   test("a unicast request is answered", async () => {
-    expect(await askArp(VIP4, arpRequest(VIP4, NODE_MAC))).toHaveLength(1);
+    expect(await requestArp(VIP4, arpRequest(VIP4, NODE_MAC))).toHaveLength(1);
   });
   test("ignores a flooded unicast request for another host", async () => {
-    expect(await askArp(VIP4, arpRequest(VIP4, "02:00:00:00:00:ee"))).toHaveLength(0);
+    expect(await requestArp(VIP4, arpRequest(VIP4, "02:00:00:00:00:ee"))).toHaveLength(0);
   });
   test("ignores a request tagged for another VLAN", async () => {
     const plain = arpRequest(VIP4);
-    expect(await askArp(VIP4, `${plain.slice(0, 24)}81000007${plain.slice(24)}`)).toHaveLength(0);
+    expect(await requestArp(VIP4, `${plain.slice(0, 24)}81000007${plain.slice(24)}`)).toHaveLength(0);
   });
   test("ignores a unicast request to a macvlan on the interface, although its sockets receive it", async () => {
     const macvlan = "02:00:00:00:00:55";
     run(`ip -n ${NODE_NS} link add mv0 link eth0 address ${macvlan} type macvlan mode bridge`);
     run(`ip -n ${NODE_NS} link set mv0 up`);
-    await rest(200);
-    expect(await askArp(VIP4, arpRequest(VIP4, macvlan))).toHaveLength(0);
-    expect(await askArp(VIP4)).toHaveLength(1);
+    await sleep(200);
+    expect(await requestArp(VIP4, arpRequest(VIP4, macvlan))).toHaveLength(0);
+    expect(await requestArp(VIP4)).toHaveLength(1);
     run(`ip -n ${NODE_NS} link del mv0`);
   });
   test("replies once to a broadcast that two interfaces receive", async () => {
-    const replies = await askArp(VIP4);
+    const replies = await requestArp(VIP4);
     expect(replies.map((f) => f.hex.slice(0, 24))).toEqual([`${CLIENT_MAC}${NODE_MAC}`.replaceAll(":", "")]);
   });
 });
@@ -108,7 +108,7 @@ describe("neighbour solicitations", () => {
     ],
   ];
   test.each(CASES)("%s", async (_what, frame, to, expected) => {
-    const answers = (await askNd(frame)).filter(({ message }) => message.target === VIP6);
+    const answers = (await requestNd(frame)).filter(({ message }) => message.target === VIP6);
     expect(answers).toEqual([{ to, message: { type: "advertisement", ...advertised, ...expected } }]);
   });
   test("ignores a solicitation for another address", async () => {
@@ -118,7 +118,7 @@ describe("neighbour solicitations", () => {
       destination: "ff02::1:ff00:200",
       linkLayer: CLIENT_MAC,
     });
-    expect(await askNd(frame)).toEqual([]);
+    expect(await requestNd(frame)).toEqual([]);
   });
 });
 
@@ -130,10 +130,11 @@ describe("announcements", () => {
   ];
   test("have the right bytes, come in five rounds, and are not reported as foreign on the second interface", async () => {
     const heardFrom = agent.messages.length;
-    const from = station.messages.length;
-    for (const address of [VIP4, VIP6]) say({ type: "announce", address, interface: "eth0", reason: "first-holder" });
-    await rest(5500);
-    const seen = station.messages.slice(from);
+    const from = testHost.messages.length;
+    for (const address of [VIP4, VIP6])
+      sendToWorker({ type: "announce", address, interface: "eth0", reason: "first-holder" });
+    await sleep(5500);
+    const seen = testHost.messages.slice(from);
     for (const frame of expected) {
       const times = seen.filter((f) => f.hex === frame).map((f) => f.at);
       expect(times).toHaveLength(5);
@@ -148,23 +149,24 @@ describe("announcements", () => {
   test("update a client that has the old MAC at once", () => {
     for (const address of [VIP4, VIP6])
       run(`ip -n ${CLIENT_NS} neigh replace ${address} lladdr 02:00:00:00:00:dd dev eth0 nud reachable`);
-    for (const address of [VIP4, VIP6]) say({ type: "announce", address, interface: "eth0", reason: "taken-back" });
+    for (const address of [VIP4, VIP6])
+      sendToWorker({ type: "announce", address, interface: "eth0", reason: "taken-back" });
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 400);
     for (const address of [VIP4, VIP6])
       expect(run(`ip -n ${CLIENT_NS} neigh show ${address}`)).toContain(`lladdr ${NODE_MAC}`);
   });
   test("are not sent for an address that is not held", async () => {
-    const from = station.messages.length;
-    say({ type: "announce", address: FREE4, interface: "eth0", reason: "first-holder" });
-    await rest(300);
-    expect(station.messages.slice(from).filter((f) => f.hex?.includes("c00002c8"))).toEqual([]);
+    const from = testHost.messages.length;
+    sendToWorker({ type: "announce", address: FREE4, interface: "eth0", reason: "first-holder" });
+    await sleep(300);
+    expect(testHost.messages.slice(from).filter((f) => f.hex?.includes("c00002c8"))).toEqual([]);
   });
   test("from another host are reported with its MAC", async () => {
     const from = agent.messages.length;
-    station.tell(frameOf((out) => writeAnnouncement("request", VIP4, CLIENT_MAC, out, 0)));
-    station.tell(frameOf((out) => writeAnnouncement("advertisement", VIP6, CLIENT_MAC, out, 0)));
+    testHost.send(frameOf((out) => writeAnnouncement("request", VIP4, CLIENT_MAC, out, 0)));
+    testHost.send(frameOf((out) => writeAnnouncement("advertisement", VIP6, CLIENT_MAC, out, 0)));
     for (const address of [VIP4, VIP6]) {
-      const heard = await agent.heard((m) => m.type === "heard" && m.address === address, from);
+      const heard = await agent.waitFor((m) => m.type === "heard" && m.address === address, from);
       expect(heard).toMatchObject({ how: "announcement", mac: CLIENT_MAC });
     }
   });
@@ -172,8 +174,8 @@ describe("announcements", () => {
 
 describe("probes", () => {
   const probe = async (id: number, address: string, to?: string, from?: string) => {
-    say({ type: "probe", id, address, interface: "eth0", to, from });
-    return agent.heard((m) => m.type === "probed" && m.id === id);
+    sendToWorker({ type: "probe", id, address, interface: "eth0", to, from });
+    return agent.waitFor((m) => m.type === "probed" && m.id === id);
   };
   test.each([
     [1, "192.0.2.9"],
@@ -210,7 +212,7 @@ describe("probes", () => {
       const address = `2001:db8::a:${id}`;
       run(`ip -n ${CLIENT_NS} addr add ${address}/64 dev eth0`);
       await probe(id, address, undefined, from);
-      await rest(2_500);
+      await sleep(2_500);
       return run(`ip -n ${CLIENT_NS} -6 addr show dev eth0`).includes(`${address}/64 scope global dadfailed`);
     };
     expect([await comesUp(15, linkLocalOf(NODE_NS, "eth0")), await comesUp(16)]).toEqual([false, true]);
@@ -218,37 +220,37 @@ describe("probes", () => {
   test("another host's simultaneous probe is not a reply", async () => {
     const probed = probe(5, FREE4);
     for (let i = 0; i < 3; i++) {
-      station.tell(arpRequest(FREE4, undefined, "0.0.0.0"));
-      await rest(60);
+      testHost.send(arpRequest(FREE4, undefined, "0.0.0.0"));
+      await sleep(60);
     }
     expect(await probed).toMatchObject({ answers: [], sent: true });
   });
   test("reports a probe on a missing interface as not sent", async () => {
-    say({ type: "probe", id: 6, address: FREE4, interface: "nowhere" });
-    expect(await agent.heard((m) => m.type === "probed" && m.id === 6)).toMatchObject({ answers: [], sent: false });
+    sendToWorker({ type: "probe", id: 6, address: FREE4, interface: "nowhere" });
+    expect(await agent.waitFor((m) => m.type === "probed" && m.id === 6)).toMatchObject({ answers: [], sent: false });
   });
 });
 
 describe("withdrawal", () => {
   test("sends no reply for a withdrawn address after `applied`, despite continuous requests", async () => {
-    const asking = setInterval(() => station.tell(arpRequest(VIP4)), 1);
-    await rest(200);
+    const asking = setInterval(() => testHost.send(arpRequest(VIP4)), 1);
+    await sleep(200);
     expect(repliesFor(VIP4, 0).length).toBeGreaterThan(0);
     await hold([VIP4_B, VIP6]);
     // The test host polls every 2 ms, so this lets it read the replies sent before `applied`.
-    await rest(30);
-    const from = station.messages.length;
-    await rest(500);
+    await sleep(30);
+    const from = testHost.messages.length;
+    await sleep(500);
     clearInterval(asking);
     expect(repliesFor(VIP4, from)).toEqual([]);
-    expect(await askArp(VIP4_B)).toHaveLength(1);
+    expect(await requestArp(VIP4_B)).toHaveLength(1);
     await hold(ALL);
   });
   test("solicited-node groups are joined with the table and left after it", async () => {
     const joined = () => run(`ip netns exec ${NODE_NS} cat /proc/net/dev_mcast`).includes("3333ff000100");
     expect(joined()).toBe(true);
     await hold([VIP4]);
-    await rest(100);
+    await sleep(100);
     expect(joined()).toBe(false);
     await hold(ALL);
   });
@@ -257,8 +259,8 @@ describe("withdrawal", () => {
 describe("two interfaces on one segment", () => {
   test("an announcement on one is received on the other, and reported once", async () => {
     const from = agent.messages.length;
-    say({ type: "announce", address: VIP4, interface: "eth0", reason: "first-holder" });
-    await rest(500);
+    sendToWorker({ type: "announce", address: VIP4, interface: "eth0", reason: "first-holder" });
+    await sleep(500);
     const told = agent.messages.filter((m) => m.type === "one-segment");
     expect(told[0]).toEqual({ type: "one-segment", interfaces: ["eth0", "eth1"] });
     expect(agent.messages.slice(from).filter((m) => m.type === "heard" || m.type === "announced")).toEqual([]);
@@ -291,7 +293,7 @@ test("a ping bound to an interface reaches a link-local address there, but not h
 
 test("the worker reported no failures and counted its frames", () => {
   expect(agent.messages.filter((m) => m.type === "failed")).toEqual([]);
-  const counters = agent.messages.filter((m) => m.type === "counters").at(-1) as Of<"counters">;
+  const counters = agent.messages.filter((m) => m.type === "counters").at(-1) as WorkerMessageOf<"counters">;
   for (const name of ["arp-reply", "na-reply", "unknown-address"]) {
     expect([name, counters.counters[name]]).toEqual([name, expect.any(Number)]);
   }

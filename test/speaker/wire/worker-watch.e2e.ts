@@ -5,7 +5,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { afterAll, expect, jest, test } from "@jest/globals";
-import { rest } from "./namespaces.ts";
+import { sleep } from "./namespaces.ts";
 
 jest.setTimeout(60_000);
 
@@ -41,11 +41,11 @@ test("logs and exits when the worker hangs, although the thread cannot be termin
 
 test("keeps running after the whole process was stopped for longer than the watchdog's limit", async () => {
   const { child, messages } = start();
-  await rest(3_000);
+  await sleep(3_000);
   child.kill("SIGSTOP");
-  await rest(13_000);
+  await sleep(13_000);
   child.kill("SIGCONT");
-  await rest(3_000);
+  await sleep(3_000);
   expect([child.exitCode, child.signalCode]).toEqual([null, null]);
   // The real worker has noticed the stall, so its loop is running.
   expect(messages().map(({ type }) => type)).toContain("fenced");

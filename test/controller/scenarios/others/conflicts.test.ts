@@ -1,14 +1,14 @@
 /** Tests addresses that turn out to be in use by hosts outside the cluster. */
 import { describe, expect, test } from "@jest/globals";
 import { renderMetrics } from "../../../../lib/runtime/metrics.ts";
-import { foreignHost, MAC, noForeignHost } from "../foreign-host.ts";
-import { addressesOf, Scene } from "../scene.ts";
-import type { ServiceWish } from "../wish.ts";
+import { clearForeignHost, FOREIGN_MAC, reportForeignHost } from "../foreign-host.ts";
+import { addressesOf, TestCluster } from "../scene.ts";
+import type { ServiceBodyOptions } from "../wish.ts";
 
 const MINUTE = 60_000;
 
-async function served(addresses: readonly string[], wish: ServiceWish = {}): Promise<Scene> {
-  const scene = new Scene();
+async function served(addresses: readonly string[], wish: ServiceBodyOptions = {}): Promise<TestCluster> {
+  const scene = new TestCluster();
   scene.pool("first", addresses);
   scene.service("web", wish);
   await scene.settle();
@@ -18,44 +18,44 @@ async function served(addresses: readonly string[], wish: ServiceWish = {}): Pro
 describe("before the first announcement", () => {
   test("assigns another address, quarantines the conflicting one, and reports it on the Service and the pool", async () => {
     const scene = await served(["10.0.0.1-10.0.0.9"]);
-    foreignHost(scene, "10.0.0.1");
+    reportForeignHost(scene, "10.0.0.1");
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.2"]);
-    expect(scene.table()).toEqual(["10.0.0.1 of first: ", "10.0.0.2 of first: default/web"]);
+    expect(scene.vipTable()).toEqual(["10.0.0.1 of first: ", "10.0.0.2 of first: default/web"]);
     expect(scene.warnings.map(({ reason, message }) => `${reason}: ${message}`)).toEqual([
-      `AddressConflict: 10.0.0.1 was released before it was announced: it is in use by a host with MAC ${MAC}`,
+      `AddressConflict: 10.0.0.1 was released before it was announced: it is in use by a host with MAC ${FOREIGN_MAC}`,
     ]);
-    expect(scene.poolSays("first", "Quarantined")).toMatch(
+    expect(scene.poolCondition("first", "Quarantined")).toMatch(
       new RegExp(
-        `^True ForeignHost: 10.0.0.1 \\(used by ${MAC}, until 2026-06-01T00:10:.*\\. Change the addresses of these hosts`,
+        `^True ForeignHost: 10.0.0.1 \\(used by ${FOREIGN_MAC}, until 2026-06-01T00:10:.*\\. Change the addresses of these hosts`,
       ),
     );
     scene.service("asks", { annotations: { "berth.dev/ips": "10.0.0.1" } });
     await scene.settle();
-    expect(scene.says("asks")).toMatch(/^AddressInUse: 10.0.0.1 is quarantined until 2026-06-01T00:10/);
+    expect(scene.serviceCondition("asks")).toMatch(/^AddressInUse: 10.0.0.1 is quarantined until 2026-06-01T00:10/);
   });
 
   test("doubles the quarantine each time: ten minutes, then twenty", async () => {
     const scene = await served(["10.0.0.1-10.0.0.2"]);
-    foreignHost(scene, "10.0.0.1");
+    reportForeignHost(scene, "10.0.0.1");
     await scene.settle();
-    expect(scene.vips()[0]?.quarantine).toMatchObject({ times: 1, mac: MAC });
+    expect(scene.vips()[0]?.quarantine).toMatchObject({ times: 1, mac: FOREIGN_MAC });
     await scene.settle(9 * MINUTE);
-    expect(scene.table()).toHaveLength(2);
+    expect(scene.vipTable()).toHaveLength(2);
     await scene.settle(2 * MINUTE);
-    expect(scene.table()).toEqual(["10.0.0.2 of first: default/web"]);
-    expect(scene.poolSays("first", "Quarantined")).toBe("");
+    expect(scene.vipTable()).toEqual(["10.0.0.2 of first: default/web"]);
+    expect(scene.poolCondition("first", "Quarantined")).toBe("");
     scene.annotate("web", { "berth.dev/renumber": "1" });
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
-    foreignHost(scene, "10.0.0.1");
+    reportForeignHost(scene, "10.0.0.1");
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.2"]);
     expect(scene.vips()[0]?.quarantine).toMatchObject({ times: 2 });
     await scene.settle(18 * MINUTE);
-    expect(scene.table()).toHaveLength(2);
+    expect(scene.vipTable()).toHaveLength(2);
     await scene.settle(3 * MINUTE);
-    expect(scene.table()).toHaveLength(1);
+    expect(scene.vipTable()).toHaveLength(1);
   });
 
   test("tracks quarantined addresses in a gauge per pool, and removes it with the pool", async () => {
@@ -69,7 +69,7 @@ describe("before the first announcement", () => {
     const scene = await served(["10.0.0.1-10.0.0.9"]);
     scene.pool("second", ["10.0.1.1/32"], { autoAssign: false });
     for (const address of ["10.0.0.1", "10.0.0.2"]) {
-      foreignHost(scene, address);
+      reportForeignHost(scene, address);
       await scene.settle();
     }
     expect(await shown()).toEqual([
@@ -99,22 +99,22 @@ describe("before the first announcement", () => {
 
   test("keeps the quarantine across a restart", async () => {
     const scene = await served(["10.0.0.1-10.0.0.2"]);
-    foreignHost(scene, "10.0.0.1");
+    reportForeignHost(scene, "10.0.0.1");
     await scene.settle();
     scene.restart();
     await scene.settle(5 * MINUTE);
-    expect(scene.table()).toHaveLength(2);
+    expect(scene.vipTable()).toHaveLength(2);
     await scene.settle(6 * MINUTE);
-    expect(scene.table()).toHaveLength(1);
+    expect(scene.vipTable()).toHaveLength(1);
   });
 
   test("warns a Service that requests this exact address, and lets it keep it", async () => {
     const scene = await served(["10.0.0.1-10.0.0.9"], { annotations: { "berth.dev/ips": "10.0.0.1" } });
-    foreignHost(scene, "10.0.0.1");
+    reportForeignHost(scene, "10.0.0.1");
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
-    expect(scene.says("web")).toBe(
-      `AddressConflict: 10.0.0.1 from IPPool first; 10.0.0.1 is in use by a host with MAC ${MAC} and is not announced. Change the address of that host or of the Service`,
+    expect(scene.serviceCondition("web")).toBe(
+      `AddressConflict: 10.0.0.1 from IPPool first; 10.0.0.1 is in use by a host with MAC ${FOREIGN_MAC} and is not announced. Change the address of that host or of the Service`,
     );
   });
 
@@ -123,7 +123,7 @@ describe("before the first announcement", () => {
     const scene = await served(["10.0.0.1-10.0.0.9"], { annotations });
     scene.service("more", { annotations, ports: [81] });
     await scene.settle();
-    foreignHost(scene, "10.0.0.1");
+    reportForeignHost(scene, "10.0.0.1");
     await scene.settle();
     expect(addressesOf(scene, "web", "more")).toEqual({ web: ["10.0.0.2"], more: ["10.0.0.2"] });
     expect(scene.vips()[0]?.quarantine).toMatchObject({ times: 1 });
@@ -131,10 +131,10 @@ describe("before the first announcement", () => {
 
   test("warns the Service while the pool has no other address, and moves it once there is one", async () => {
     const scene = await served(["10.0.0.1/32"]);
-    foreignHost(scene, "10.0.0.1");
+    reportForeignHost(scene, "10.0.0.1");
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
-    expect(scene.says("web")).toMatch(
+    expect(scene.serviceCondition("web")).toMatch(
       /^AddressConflict: 10.0.0.1 from IPPool first; 10.0.0.1 is in use by a host with MAC/,
     );
     scene.editPool("first", { addresses: ["10.0.0.1-10.0.0.2"] });
@@ -146,29 +146,31 @@ describe("before the first announcement", () => {
 describe("excluding the conflicting addresses, as the condition advises", () => {
   test("ends the quarantine immediately and removes it from the pool's status", async () => {
     const scene = await served(["10.0.0.1-10.0.0.9"]);
-    foreignHost(scene, "10.0.0.1");
+    reportForeignHost(scene, "10.0.0.1");
     await scene.settle();
-    expect(scene.poolSays("first", "Quarantined")).toMatch(
+    expect(scene.poolCondition("first", "Quarantined")).toMatch(
       /\. Change the addresses of these hosts, or add them to spec\.excluded$/,
     );
     scene.editPool("first", { excluded: ["10.0.0.1/32"] });
     await scene.settle();
-    expect(scene.table()).toEqual(["10.0.0.2 of first: default/web"]);
-    expect(["Quarantined", "Retained"].map((type) => scene.poolSays("first", type))).toEqual(["", ""]);
+    expect(scene.vipTable()).toEqual(["10.0.0.2 of first: default/web"]);
+    expect(["Quarantined", "Retained"].map((type) => scene.poolCondition("first", type))).toEqual(["", ""]);
     expect(scene.poolStatus("first")).toMatchObject({ totalIPv4: 8, assignedIPv4: 1, availableIPv4: 7 });
   });
 
   test("makes room in the quarantine for a Service that could not be moved", async () => {
     const scene = await served(["10.0.0.1-10.0.0.20"]);
     for (let at = 1; at <= 5; at++) {
-      foreignHost(scene, `10.0.0.${at}`, `02:aa:00:00:00:0${at}`);
+      reportForeignHost(scene, `10.0.0.${at}`, `02:aa:00:00:00:0${at}`);
       await scene.settle();
     }
-    expect(scene.says("web")).toMatch(/^AddressConflict: 10.0.0.5 .* has reached its limit of quarantined addresses/);
+    expect(scene.serviceCondition("web")).toMatch(
+      /^AddressConflict: 10.0.0.5 .* has reached its limit of quarantined addresses/,
+    );
     scene.editPool("first", { excluded: ["10.0.0.1-10.0.0.4"] });
     await scene.settle();
-    expect(scene.says("web")).toBe("Assigned: 10.0.0.6 from IPPool first");
-    expect(scene.table()).toEqual(["10.0.0.5 of first: ", "10.0.0.6 of first: default/web"]);
+    expect(scene.serviceCondition("web")).toBe("Assigned: 10.0.0.6 from IPPool first");
+    expect(scene.vipTable()).toEqual(["10.0.0.5 of first: ", "10.0.0.6 of first: default/web"]);
   });
 });
 
@@ -176,28 +178,30 @@ describe("limits", () => {
   test("treats a host that replies for three addresses as proxy ARP, keeps the third and reports it", async () => {
     const scene = await served(["10.0.0.1-10.0.0.9"]);
     for (const address of ["10.0.0.1", "10.0.0.2", "10.0.0.3"]) {
-      foreignHost(scene, address);
+      reportForeignHost(scene, address);
       await scene.settle();
     }
     expect(scene.addresses("web")).toEqual(["10.0.0.3"]);
-    expect(scene.says("web")).toMatch(/^ProxyARP: 10.0.0.3 from IPPool first; The host with MAC .* suggests proxy ARP/);
+    expect(scene.serviceCondition("web")).toMatch(
+      /^ProxyARP: 10.0.0.3 from IPPool first; The host with MAC .* suggests proxy ARP/,
+    );
   });
 
   test("quarantines at most four addresses of a small pool", async () => {
     const scene = await served(["10.0.0.1-10.0.0.20"]);
     for (let at = 1; at <= 5; at++) {
-      foreignHost(scene, `10.0.0.${at}`, `02:aa:00:00:00:0${at}`);
+      reportForeignHost(scene, `10.0.0.${at}`, `02:aa:00:00:00:0${at}`);
       await scene.settle();
     }
     expect(scene.addresses("web")).toEqual(["10.0.0.5"]);
-    expect(scene.says("web")).toMatch(
+    expect(scene.serviceCondition("web")).toMatch(
       /^AddressConflict: .* IPPool "first" has reached its limit of quarantined addresses/,
     );
   });
 
   test("does not delay a pool's deletion for quarantined addresses", async () => {
     const scene = await served(["10.0.0.1-10.0.0.9"]);
-    foreignHost(scene, "10.0.0.1");
+    reportForeignHost(scene, "10.0.0.1");
     await scene.settle();
     scene.delete("web");
     scene.deletePool("first");
@@ -208,21 +212,21 @@ describe("limits", () => {
 
 test("keeps an address assigned when a foreign host took it while the Service had no endpoints", async () => {
   const scene = await served(["10.0.0.1-10.0.0.9"]);
-  foreignHost(scene, "10.0.0.1", MAC, { node: "", epoch: 2 });
+  reportForeignHost(scene, "10.0.0.1", FOREIGN_MAC, { node: "", epoch: 2 });
   await scene.settle();
   expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
-  expect(scene.says("web")).toMatch(
+  expect(scene.serviceCondition("web")).toMatch(
     /^AddressConflict: .*10.0.0.1 is in use by .* and is not announced\. Change that host's address/,
   );
 });
 
 test("only reports a conflict after the first announcement, and keeps the address", async () => {
   const scene = await served(["10.0.0.1-10.0.0.9"]);
-  foreignHost(scene, "10.0.0.1", MAC, { node: "n1", epoch: 1 });
+  reportForeignHost(scene, "10.0.0.1", FOREIGN_MAC, { node: "n1", epoch: 1 });
   await scene.settle();
   expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
-  expect(scene.says("web")).toMatch(/^AddressConflict: .* 10.0.0.1 is in use by .* as well/);
-  noForeignHost(scene, "10.0.0.1");
+  expect(scene.serviceCondition("web")).toMatch(/^AddressConflict: .* 10.0.0.1 is in use by .* as well/);
+  clearForeignHost(scene, "10.0.0.1");
   await scene.settle();
-  expect(scene.says("web")).toBe("Assigned: 10.0.0.1 from IPPool first");
+  expect(scene.serviceCondition("web")).toBe("Assigned: 10.0.0.1 from IPPool first");
 });

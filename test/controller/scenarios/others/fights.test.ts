@@ -3,7 +3,7 @@
  * docs/troubleshooting.md.
  */
 import { describe, expect, test } from "@jest/globals";
-import { Scene } from "../scene.ts";
+import { TestCluster } from "../scene.ts";
 
 const KEY = { "berth.dev/sharing-key": "edge" };
 /** After Berth has settled, the other controller overwrites every change for a second and a half. */
@@ -13,14 +13,14 @@ const ROUND_MS = 50;
 interface Fight {
   readonly state: string;
   /** Brings the Service `web` into this state. */
-  readonly set: (scene: Scene) => Promise<void>;
+  readonly set: (scene: TestCluster) => Promise<void>;
   readonly has: readonly string[];
   /** The address that the other controller writes. By default it is outside Berth's pools. */
   readonly foreign?: string;
 }
 
 /** Sets up the scenario so that another Service is created before "web". */
-async function comeSecond(scene: Scene): Promise<void> {
+async function comeSecond(scene: TestCluster): Promise<void> {
   scene.service("first-come");
   await scene.settle();
   scene.service("web");
@@ -121,14 +121,14 @@ const FIGHTS: readonly Fight[] = [
 ];
 
 test.each(FIGHTS)("repairs a repeatedly overwritten status at most once a second in state $state", async (fight) => {
-  const scene = new Scene();
+  const scene = new TestCluster();
   await fight.set(scene);
-  expect(scene.says("web")).toMatch(new RegExp(`^${fight.state}: `));
+  expect(scene.serviceCondition("web")).toMatch(new RegExp(`^${fight.state}: `));
   const from = scene.api.events.length;
   let lost = 0;
   for (let round = 0; round < ROUNDS; round++) {
     if (scene.addresses("web").join() !== (fight.foreign ?? "203.0.113.9")) {
-      scene.overwrite("web", [fight.foreign ?? "203.0.113.9"]);
+      scene.overwriteStatus("web", [fight.foreign ?? "203.0.113.9"]);
       lost++;
     }
     await scene.settle(ROUND_MS);
@@ -140,18 +140,18 @@ test.each(FIGHTS)("repairs a repeatedly overwritten status at most once a second
   expect(lost).toBeLessThanOrEqual(3);
   await scene.settle();
   expect(scene.addresses("web")).toEqual(fight.has);
-  expect(scene.says("web")).toMatch(new RegExp(`^${fight.state}: `));
+  expect(scene.serviceCondition("web")).toMatch(new RegExp(`^${fight.state}: `));
 });
 
 describe("names the other writer in a warning on the Service", () => {
-  const overwritten = async (scene: Scene, manager: string, addresses: readonly string[]): Promise<void> => {
+  const overwritten = async (scene: TestCluster, manager: string, addresses: readonly string[]): Promise<void> => {
     const fieldsV1 = { "f:status": { "f:loadBalancer": { "f:ingress": {} } } };
     const managedFields = addresses.length === 0 ? [] : [{ manager, subresource: "status", fieldsV1 }];
     scene.edit("web", { metadata: { managedFields } });
-    scene.overwrite("web", addresses);
+    scene.overwriteStatus("web", addresses);
     await scene.settle(2_000);
   };
-  const told = (scene: Scene): readonly string[] =>
+  const told = (scene: TestCluster): readonly string[] =>
     scene.warnings.filter(({ reason }) => reason === "StatusOverwritten").map(({ message }) => message);
 
   test.each([
@@ -163,7 +163,7 @@ describe("names the other writer in a warning on the Service", () => {
     ["cilium-operator-generic", /Cilium.*ciliumloadbalancerippools/],
     ["acme-cloud-controller-manager", /cloud controller manager.*berth\.dev\/l2/],
   ])("names %s immediately, with a remedy", async (manager, message) => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1-10.0.0.3"]);
     scene.service("web");
     await scene.settle();
@@ -176,7 +176,7 @@ describe("names the other writer in a warning on the Service", () => {
     ["an unknown program", ["192.168.1.10"], /"somebody".*stop that program/],
     ["a writer that clears the list and so cannot be identified", [], /clearing the addresses.*--disable=servicelb/],
   ] as const)("reports %s only the second time, since once may be an accident", async (_, addresses, message) => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1-10.0.0.3"]);
     scene.service("web");
     await scene.settle();

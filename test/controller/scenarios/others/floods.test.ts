@@ -2,7 +2,7 @@
 import { describe, expect, test } from "@jest/globals";
 import { parseNarrowService } from "../../../../controller/rules/narrow-service.ts";
 import { IS_FULL } from "../../../scale.ts";
-import { Scene } from "../scene.ts";
+import { TestCluster } from "../scene.ts";
 
 const SERVICES = IS_FULL ? 5_000 : 500;
 /** The API server accepts 256 KiB of annotations per object. */
@@ -21,12 +21,12 @@ const wish = (at: number): Readonly<Record<string, string>> => {
 };
 
 test("serves another tenant without delay while thousands of Services keep changing", async () => {
-  const scene = new Scene();
+  const scene = new TestCluster();
   scene.pool("first", ["10.0.0.0/16"], { quota: 10 });
   await scene.settle();
   const serve = (name: string, user?: () => void): Promise<number> => {
     scene.service(name, { namespace: "quiet" });
-    return scene.turnsUntil(() => scene.addresses(name, "quiet").length > 0, user);
+    return scene.countRoundsUntil(() => scene.addresses(name, "quiet").length > 0, user);
   };
   const alone = await serve("before");
   for (let at = 0; at < SERVICES; at++) scene.service(`s${at}`, { namespace: "loud", annotations: wish(at) });
@@ -36,7 +36,7 @@ test("serves another tenant without delay while thousands of Services keep chang
     for (let count = 0; count < 50; count++) scene.annotate(`s${++changes % SERVICES}`, wish(changes), "loud");
   };
   for (let turn = 0; turn < 40; turn++) {
-    await scene.turnsUntil(() => true, flood);
+    await scene.countRoundsUntil(() => true, flood);
     if (turn % 10 === 0) turns.push(await serve(`s${turn}`, flood));
   }
   expect(turns).toEqual(turns.map(() => alone));
@@ -45,7 +45,7 @@ test("serves another tenant without delay while thousands of Services keep chang
 });
 
 test("assigns a freed address to the oldest Service, and the next one to a different tenant", async () => {
-  const scene = new Scene();
+  const scene = new TestCluster();
   scene.pool("first", ["10.0.0.1-10.0.0.2"]);
   for (const name of ["a", "b"]) scene.service(name);
   await scene.settle();
@@ -57,7 +57,7 @@ test("assigns a freed address to the oldest Service, and the next one to a diffe
   await scene.settle();
   expect(
     scene
-      .table()
+      .vipTable()
       .map((line) => line.split(": ")[1])
       .sort(),
   ).toEqual(["loud/s0", "quiet/web"]);
@@ -70,7 +70,7 @@ describe("very large annotations", () => {
     ["thousands of addresses", { "berth.dev/ips": MANY }],
     ["thousands of misspelt annotations", MISSPELT],
   ])("%s: caches little of it and names the mistake", async (_, annotations) => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.0/24"]);
     scene.service("web", { annotations });
     await scene.settle();

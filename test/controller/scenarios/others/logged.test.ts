@@ -6,12 +6,12 @@ import { expect, test } from "@jest/globals";
 import { createWarningSender } from "../../../../controller/shell/warnings.ts";
 import { createLogger, type LogLevel } from "../../../../lib/runtime/log.ts";
 import { clientOf } from "../../scripted-api.ts";
-import { Scene } from "../scene.ts";
+import { TestCluster } from "../scene.ts";
 
 function logged(level: LogLevel) {
   const lines: string[] = [];
   const log = createLogger({ name: "c", level, sink: { write: (line) => lines.push(line) } });
-  const scene = new Scene({ log });
+  const scene = new TestCluster({ log });
   const clock = { monotonicMs: () => scene.now, wallMs: () => scene.now };
   const warn = createWarningSender({ api: clientOf(async () => ({})), clock, log, instance: "pod" });
   /** Returns `reason object: message` for each line logged since the last call. */

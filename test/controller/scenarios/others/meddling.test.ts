@@ -1,15 +1,15 @@
 /** Tests that edits and deletions of Berth's objects by other clients do no harm. */
 import { describe, expect, test } from "@jest/globals";
 import { fields, type Json, type JsonObject } from "../../../../lib/model/decode.ts";
-import { foreignHost } from "../foreign-host.ts";
-import { addressesOf, Scene } from "../scene.ts";
+import { reportForeignHost } from "../foreign-host.ts";
+import { addressesOf, TestCluster } from "../scene.ts";
 
 const KEY = { "berth.dev/sharing-key": "edge" };
 const RENUMBER = "berth.dev/renumber";
 const PORT_80 = { spec: { ports: [{ name: "p", protocol: "TCP", port: 80 }] } };
 
-async function served(annotations: Readonly<Record<string, string>> = {}, spec: JsonObject = {}): Promise<Scene> {
-  const scene = new Scene();
+async function served(annotations: Readonly<Record<string, string>> = {}, spec: JsonObject = {}): Promise<TestCluster> {
+  const scene = new TestCluster();
   scene.pool("first", ["10.0.0.1-10.0.0.9"], spec);
   scene.service("web", { annotations });
   await scene.settle();
@@ -17,23 +17,23 @@ async function served(annotations: Readonly<Record<string, string>> = {}, spec: 
 }
 
 /** Writes a renumber value into the Service's entry in its VirtualIP, as another client. */
-function mark(scene: Scene, renumber: string): void {
+function mark(scene: TestCluster, renumber: string): void {
   const services = scene.vips()[0]?.services.map((one) => ({ ...one, renumber })) ?? [];
   scene.editVip("10.0.0.1", { spec: { services: JSON.parse(JSON.stringify(services)) } });
 }
 
-function patchStatus(scene: Scene, name: string, status: JsonObject): void {
+function patchStatus(scene: TestCluster, name: string, status: JsonObject): void {
   const path = `/api/v1/namespaces/default/services/${name}/status`;
   scene.api.call({ verb: "patch", path, body: JSON.parse(JSON.stringify({ status })), patch: "merge" });
 }
 
-function ingress(scene: Scene): Json | undefined {
+function ingress(scene: TestCluster): Json | undefined {
   const status = fields(fields(scene.api.get("services", "default/web"))["status"]);
   return fields(status["loadBalancer"])["ingress"];
 }
 
 /** Sets Berth's condition as an earlier version of the controller wrote it. */
-function withMessage(scene: Scene, name: string, message: string): void {
+function withMessage(scene: TestCluster, name: string, message: string): void {
   const conditions = scene.found(name).conditions.map((one) => ({ ...one, message }));
   patchStatus(scene, name, { conditions: JSON.parse(JSON.stringify(conditions)) });
 }
@@ -73,7 +73,7 @@ describe("recorded values of berth.dev/renumber", () => {
     for (const text of ["evil", ""]) {
       mark(scene, text);
       await scene.settle();
-      expect(scene.table()).toEqual(["10.0.0.1 of first: default/web"]);
+      expect(scene.vipTable()).toEqual(["10.0.0.1 of first: default/web"]);
       expect(scene.vips()[0]?.services[0]?.renumber ?? "").toBe(stays);
       scene.restart();
     }
@@ -84,7 +84,7 @@ describe("recorded values of berth.dev/renumber", () => {
 
   test("does not renumber when the record on the Service is removed or edited", async () => {
     const scene = await served({ [RENUMBER]: "today, (at) noon; 100 %" });
-    expect(scene.says("web")).toBe(
+    expect(scene.serviceCondition("web")).toBe(
       "Assigned: 10.0.0.1 from IPPool first (renumber today%2C%20%28at%29%20noon%3B%20100%20%25)",
     );
     for (const meddle of [
@@ -93,7 +93,7 @@ describe("recorded values of berth.dev/renumber", () => {
     ]) {
       meddle();
       await scene.settle();
-      expect(scene.says("web")).toMatch(/^Assigned: 10.0.0.1 from IPPool first \(renumber today/);
+      expect(scene.serviceCondition("web")).toMatch(/^Assigned: 10.0.0.1 from IPPool first \(renumber today/);
     }
     patchStatus(scene, "web", { conditions: null, loadBalancer: null });
     await scene.settle();
@@ -104,7 +104,7 @@ describe("recorded values of berth.dev/renumber", () => {
     { name: "the first request", annotations: {}, stays: "", noted: "" },
     { name: "a later request", annotations: { [RENUMBER]: "one" }, stays: "one", noted: " (renumber one)" },
   ])("keeps a renumber request pending whatever happens to the VirtualIP: $name", async (had) => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1/32"]);
     scene.service("web", { annotations: had.annotations });
     await scene.settle();
@@ -120,7 +120,9 @@ describe("recorded values of berth.dev/renumber", () => {
       await scene.settle();
       expect(scene.vips()[0]?.services[0]?.renumber ?? "").toBe(had.stays);
       const waits = "berth.dev/renumber two%3B%20%28at%29%20noon waits: No free IPv4 addresses";
-      expect(scene.says("web")).toContain(`RequestNotMet: 10.0.0.1 from IPPool first${had.noted}; ${waits}`);
+      expect(scene.serviceCondition("web")).toContain(
+        `RequestNotMet: 10.0.0.1 from IPPool first${had.noted}; ${waits}`,
+      );
       scene.restart();
     }
     scene.editPool("first", { addresses: ["10.0.0.1-10.0.0.2"] });
@@ -130,15 +132,15 @@ describe("recorded values of berth.dev/renumber", () => {
 
   test.each([
     { name: "unchanged", meddle: () => {} },
-    { name: "with the VirtualIP deleted first", meddle: (scene: Scene) => scene.deleteVip("10.0.0.1") },
+    { name: "with the VirtualIP deleted first", meddle: (scene: TestCluster) => scene.deleteVip("10.0.0.1") },
   ])("accepts objects from a version that recorded the value only in the VirtualIP: $name", async ({ meddle }) => {
     const scene = await served({ [RENUMBER]: "today" });
     withMessage(scene, "web", "10.0.0.1 from IPPool first");
     meddle(scene);
     scene.restart();
     await scene.settle();
-    expect(scene.table()).toEqual(["10.0.0.1 of first: default/web"]);
-    expect(scene.says("web")).toBe("Assigned: 10.0.0.1 from IPPool first (renumber today)");
+    expect(scene.vipTable()).toEqual(["10.0.0.1 of first: default/web"]);
+    expect(scene.serviceCondition("web")).toBe("Assigned: 10.0.0.1 from IPPool first (renumber today)");
   });
 
   test("ignores renumber for an explicitly requested address, even after that request is removed", async () => {
@@ -147,14 +149,14 @@ describe("recorded values of berth.dev/renumber", () => {
     await scene.settle();
     scene.annotate("web", { "berth.dev/ips": null });
     await scene.settle();
-    expect(scene.table()).toEqual(["10.0.0.5 of first: default/web"]);
+    expect(scene.vipTable()).toEqual(["10.0.0.5 of first: default/web"]);
     scene.annotate("web", { [RENUMBER]: "tomorrow" });
     await scene.settle();
-    expect(scene.table()).toEqual(["10.0.0.1 of first: default/web"]);
+    expect(scene.vipTable()).toEqual(["10.0.0.1 of first: default/web"]);
   });
 
   test("still assigns an address in two writes when the annotation is set", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
     await scene.settle();
     const from = scene.api.events.length;
@@ -175,7 +177,7 @@ describe("Services that became incompatible keep their shared address when the V
     { ...one, name: `${one.name} of the newer Service changed`, who: "b" },
     { ...one, name: `${one.name} of the older Service changed`, who: "a" },
   ]);
-  const LOSSES: readonly (readonly [string, (scene: Scene) => void])[] = [
+  const LOSSES: readonly (readonly [string, (scene: TestCluster) => void])[] = [
     ["deleted", (scene) => scene.deleteVip("10.0.0.1")],
     [
       "deleted with the finalizer of an earlier version",
@@ -190,7 +192,7 @@ describe("Services that became incompatible keep their shared address when the V
   test.each(cases.flatMap((one) => LOSSES.map(([how, lose]) => ({ ...one, how, lose }))))(
     "$name, VirtualIP $how",
     async ({ change, who, lose }) => {
-      const scene = new Scene();
+      const scene = new TestCluster();
       scene.pool("first", ["10.0.0.1-10.0.0.9"]);
       for (const [name, port] of [
         ["a", 80],
@@ -209,14 +211,14 @@ describe("Services that became incompatible keep their shared address when the V
         const all = ["10.0.0.1"];
         expect(addressesOf(scene, "a", "b", "c")).toEqual({ a: all, b: all, c: all });
         expect(scene.vips().map((vip) => vip.services.map((one) => one.name).sort())).toEqual([["a", "b", "c"]]);
-        expect(scene.says(who)).toMatch(/^SharingConflict: 10.0.0.1 from IPPool first \(shared\); /);
+        expect(scene.serviceCondition(who)).toMatch(/^SharingConflict: 10.0.0.1 from IPPool first \(shared\); /);
       }
       expect(scene.warnings.filter(({ reason }) => reason === "AddressLost")).toEqual([]);
     },
   );
 
   test("removes the shared note when the Services are compatible again or only one is left", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
     for (const [name, port] of [
       ["a", 80],
@@ -230,12 +232,12 @@ describe("Services that became incompatible keep their shared address when the V
     await scene.settle();
     scene.annotate("b", KEY);
     await scene.settle();
-    expect([scene.says("a"), scene.says("b")]).toEqual([assigned, assigned]);
+    expect([scene.serviceCondition("a"), scene.serviceCondition("b")]).toEqual([assigned, assigned]);
     scene.edit("b", NO_KEY);
     await scene.settle();
     scene.delete("b");
     await scene.settle();
-    expect(scene.says("a")).toBe(assigned);
+    expect(scene.serviceCondition("a")).toBe(assigned);
   });
 
   test("does not share because of a copied status, and warns that Service even without a VirtualIP", async () => {
@@ -262,12 +264,14 @@ describe("what a recreated VirtualIP retains", () => {
     scene.deleteVip("10.0.0.1");
     await scene.settle();
     expect(scene.vips()).toMatchObject([{ inUseBefore: true, holder: undefined }]);
-    foreignHost(scene, "10.0.0.1");
+    reportForeignHost(scene, "10.0.0.1");
     // The flag survives unrelated writes.
     scene.edit("web", { spec: { ports: [{ name: "p", protocol: "TCP", port: 8080 }] } });
     await scene.settle();
-    expect(scene.table()).toEqual(["10.0.0.1 of first: default/web"]);
-    expect(scene.says("web")).toMatch(/^AddressConflict: 10.0.0.1 from IPPool first; .* and is not announced\. /);
+    expect(scene.vipTable()).toEqual(["10.0.0.1 of first: default/web"]);
+    expect(scene.serviceCondition("web")).toMatch(
+      /^AddressConflict: 10.0.0.1 from IPPool first; .* and is not announced\. /,
+    );
   });
 
   const RULES = { l2: { interfaces: ["eth7"] } };
@@ -279,7 +283,7 @@ describe("what a recreated VirtualIP retains", () => {
     await scene.settle();
     scene.deleteVip("10.0.0.1");
     await scene.settle();
-    expect(scene.table()).toEqual(["10.0.0.1 of first: default/web"]);
+    expect(scene.vipTable()).toEqual(["10.0.0.1 of first: default/web"]);
     expect(scene.vips()[0]?.l2.interfaces).toEqual(["eth7"]);
   });
 
@@ -299,7 +303,7 @@ describe("what a recreated VirtualIP retains", () => {
     await scene.settle();
     scene.deleteVip("10.0.0.1");
     await scene.settle();
-    expect(scene.table()).toEqual(["10.0.0.1 of first: default/web"]);
+    expect(scene.vipTable()).toEqual(["10.0.0.1 of first: default/web"]);
     expect(scene.vips()[0]?.l2.interfaces).toEqual([]);
   });
 });

@@ -1,37 +1,37 @@
 /** Tests migration from MetalLB: its annotations work unchanged, and every Service keeps its address. */
 import { describe, expect, test } from "@jest/globals";
-import { foreignHost, noForeignHost } from "../foreign-host.ts";
-import { addressesOf, Scene } from "../scene.ts";
+import { clearForeignHost, reportForeignHost } from "../foreign-host.ts";
+import { addressesOf, TestCluster } from "../scene.ts";
 
 const KEY = "metallb.universe.tf/allow-shared-ip";
 
 describe("keeps addresses that MetalLB assigned", () => {
   /** Creates two pairs of Services with the same key on two addresses, since their ports collide. */
-  function shared(scene: Scene): void {
+  function shared(scene: TestCluster): void {
     const annotations = { [KEY]: "edge" };
     scene.service("c", { annotations, ports: [80] });
     scene.service("a", { annotations, ports: [80] });
     scene.service("b", { annotations: { "metallb.io/allow-shared-ip": "edge" }, ports: [81] });
     scene.service("d", { annotations, ports: [81] });
     scene.service("e");
-    for (const [name, ips] of Object.entries(HAD)) scene.overwrite(name, ips);
+    for (const [name, ips] of Object.entries(HAD)) scene.overwriteStatus(name, ips);
   }
   const HAD = { a: ["10.0.0.2"], b: ["10.0.0.2"], c: ["10.0.0.1"], d: ["10.0.0.1"], e: ["10.0.0.3"] };
 
   test("keeps shared addresses when the pool already exists", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
     shared(scene);
     scene.restart();
     await scene.settle();
     expect(addressesOf(scene, "a", "b", "c", "d", "e")).toEqual(HAD);
-    expect(scene.table()).toHaveLength(3);
+    expect(scene.vipTable()).toHaveLength(3);
     // The same key is on two addresses.
     expect(scene.warnings.map(({ reason }) => reason)).toEqual(Array(4).fill("NotShared"));
   });
 
   test("keeps shared addresses while there is no pool yet", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     shared(scene);
     await scene.settle();
     expect(addressesOf(scene, "a", "b", "c", "d", "e")).toEqual(HAD);
@@ -41,17 +41,17 @@ describe("keeps addresses that MetalLB assigned", () => {
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
     await scene.settle();
     expect(addressesOf(scene, "a", "b", "c", "d", "e")).toEqual(HAD);
-    expect(scene.table()).toHaveLength(3);
+    expect(scene.vipTable()).toHaveLength(3);
   });
 
   test("leaves an address outside all pools in place until a replacement is available", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.service("web");
-    scene.overwrite("web", ["10.0.9.9"]);
+    scene.overwriteStatus("web", ["10.0.9.9"]);
     scene.pool("full", ["10.0.0.1/32"], { namespaces: ["other"] });
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.9.9"]);
-    expect(scene.says("web")).toMatch(/^PoolNotAllowed: /);
+    expect(scene.serviceCondition("web")).toMatch(/^PoolNotAllowed: /);
     scene.pool("first", ["10.0.1.1/32"]);
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.1.1"]);
@@ -59,12 +59,12 @@ describe("keeps addresses that MetalLB assigned", () => {
 
   test("keeps an address shared across namespaces if the pool allows it, and otherwise suggests the setting", async () => {
     for (const sharing of ["AcrossNamespaces", "SameNamespace"]) {
-      const scene = new Scene();
+      const scene = new TestCluster();
       scene.pool("first", ["10.0.0.1-10.0.0.9"], { sharing });
       scene.service("a", { annotations: { [KEY]: "edge" } });
       scene.service("b", { annotations: { [KEY]: "edge" }, ports: [81], namespace: "shop" });
-      scene.overwrite("a", ["10.0.0.2"]);
-      scene.overwrite("b", ["10.0.0.2"], "shop");
+      scene.overwriteStatus("a", ["10.0.0.2"]);
+      scene.overwriteStatus("b", ["10.0.0.2"], "shop");
       scene.restart();
       await scene.settle();
       expect(scene.addresses("a")).toEqual(["10.0.0.2"]);
@@ -80,11 +80,11 @@ describe("keeps addresses that MetalLB assigned", () => {
   });
 
   test("leaves an address with the older of two Services that have no sharing key", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
     scene.service("a");
     scene.service("b", { ports: [81] });
-    for (const name of ["b", "a"]) scene.overwrite(name, ["10.0.0.2"]);
+    for (const name of ["b", "a"]) scene.overwriteStatus(name, ["10.0.0.2"]);
     scene.restart();
     await scene.settle();
     expect(addressesOf(scene, "a", "b")).toEqual({ a: ["10.0.0.2"], b: ["10.0.0.1"] });
@@ -92,68 +92,72 @@ describe("keeps addresses that MetalLB assigned", () => {
 });
 
 test("reports a host that replies for an adopted address, such as a leftover MetalLB speaker, and keeps the address", async () => {
-  const scene = new Scene();
+  const scene = new TestCluster();
   scene.pool("first", ["10.0.0.1-10.0.0.9"]);
   for (const name of ["old", "new"]) scene.service(name);
-  scene.overwrite("old", ["10.0.0.5"]);
+  scene.overwriteStatus("old", ["10.0.0.5"]);
   scene.restart();
   await scene.settle();
-  for (const ip of ["10.0.0.5", "10.0.0.1"]) foreignHost(scene, ip);
+  for (const ip of ["10.0.0.5", "10.0.0.1"]) reportForeignHost(scene, ip);
   await scene.settle();
   expect(scene.addresses("old")).toEqual(["10.0.0.5"]);
-  expect(scene.says("old")).toMatch(/^AddressConflict: 10.0.0.5 from IPPool first; .* and is not announced\. /);
+  expect(scene.serviceCondition("old")).toMatch(
+    /^AddressConflict: 10.0.0.5 from IPPool first; .* and is not announced\. /,
+  );
   // This address has never been used, under Berth or before.
   expect(scene.addresses("new")).toEqual(["10.0.0.2"]);
-  noForeignHost(scene, "10.0.0.5");
+  clearForeignHost(scene, "10.0.0.5");
   await scene.settle();
-  expect(scene.says("old")).toBe("Assigned: 10.0.0.5 from IPPool first");
+  expect(scene.serviceCondition("old")).toBe("Assigned: 10.0.0.5 from IPPool first");
 });
 
 describe("node addresses that k3s ServiceLB writes into every Service", () => {
   test("are not adopted, and the Service gets a new address", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.node("n1", "10.0.0.1", "fd99::11");
     scene.node("n2", "10.0.0.2");
     scene.pool("first", ["10.0.0.0/29", "fd99::11-fd99::12"]);
     scene.service("web", { families: ["IPv4", "IPv6"] });
     scene.service("named", { annotations: { "berth.dev/ips": "10.0.0.2" } });
-    for (const name of ["web", "named"]) scene.overwrite(name, ["10.0.0.1", "10.0.0.2", "fd99::11"]);
+    for (const name of ["web", "named"]) scene.overwriteStatus(name, ["10.0.0.1", "10.0.0.2", "fd99::11"]);
     scene.restart();
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.3", "fd99::12"]);
-    expect(scene.says("named")).toMatch(/^AddressReserved: 10.0.0.2 is an address of node n2 and cannot be assigned/);
-    expect(scene.table()).toEqual(["10.0.0.3 of first: default/web", "fd99::12 of first: default/web"]);
-    expect(scene.poolSays("first")).toMatch(/^True Valid: /);
+    expect(scene.serviceCondition("named")).toMatch(
+      /^AddressReserved: 10.0.0.2 is an address of node n2 and cannot be assigned/,
+    );
+    expect(scene.vipTable()).toEqual(["10.0.0.3 of first: default/web", "fd99::12 of first: default/web"]);
+    expect(scene.poolCondition("first")).toMatch(/^True Valid: /);
   });
 
   test("stay in the status, unannounced, while no other address is available", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.node("n1", "10.0.0.1");
     scene.pool("first", ["10.0.0.1/32"]);
     scene.service("web");
-    scene.overwrite("web", ["10.0.0.1"]);
+    scene.overwriteStatus("web", ["10.0.0.1"]);
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
-    expect(scene.says("web")).not.toMatch(/^Assigned/);
-    expect(scene.table()).toEqual([]);
+    expect(scene.serviceCondition("web")).not.toMatch(/^Assigned/);
+    expect(scene.vipTable()).toEqual([]);
     scene.editPool("first", { addresses: ["10.0.0.1-10.0.0.2"] });
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.2"]);
   });
 
   test("adopts reserved addresses that are subnet ends or that another load balancer put on an interface", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.speaker("n1", ["10.0.0.0/24"], "10.0.0.11", ["10.0.0.11", "10.0.0.50"]);
     scene.pool("first", ["10.0.0.0/24"]);
     const had = { end: ["10.0.0.255"], bound: ["10.0.0.50"] };
     for (const [name, ips] of Object.entries(had)) {
       scene.service(name);
-      scene.overwrite(name, ips);
+      scene.overwriteStatus(name, ips);
     }
     scene.restart();
     await scene.settle();
     expect(addressesOf(scene, "end", "bound")).toEqual(had);
-    expect(scene.poolSays("first")).toMatch(/^False ReservedAddressInUse: /);
+    expect(scene.poolCondition("first")).toMatch(/^False ReservedAddressInUse: /);
   });
 });
 
@@ -177,11 +181,11 @@ describe("accepts requests in the forms that MetalLB accepts", () => {
       ["10.0.0.1", "fd99::1"],
     ],
   ] as const)("%s", async (_, annotations, ips) => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1-10.0.0.9", "fd99::1-fd99::f"]);
     scene.service("web", { families: ["IPv4", "IPv6"], annotations });
     await scene.settle();
-    expect(scene.says("web")).toMatch(/^Assigned/);
+    expect(scene.serviceCondition("web")).toMatch(/^Assigned/);
     expect(scene.addresses("web")).toEqual(ips);
   });
 
@@ -202,26 +206,26 @@ describe("accepts requests in the forms that MetalLB accepts", () => {
       /allow-shared-ip sets sharing key "y", but .* sets "x"\. Remove one/,
     ],
   ])("rejects %j", async (annotations, says) => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1-10.0.0.9", "fd99::1-fd99::f"]);
     scene.service("web", { families: ["IPv4", "IPv6"], annotations: annotations as Record<string, string> });
     await scene.settle();
-    expect(scene.says("web")).toMatch(says);
+    expect(scene.serviceCondition("web")).toMatch(says);
     expect(scene.addresses("web")).toEqual([]);
   });
 });
 
 test("preserves the new controller's status when a Service moves to another class", async () => {
-  const scene = new Scene();
+  const scene = new TestCluster();
   scene.pool("first", ["10.0.0.1-10.0.0.9"]);
   scene.service("web");
   await scene.settle();
   scene.edit("web", { spec: { type: "ClusterIP" } });
   scene.edit("web", { spec: { type: "LoadBalancer", loadBalancerClass: "example.com/cloud" } });
   // The new class's controller writes before Berth does.
-  scene.overwrite("web", ["203.0.113.7"]);
+  scene.overwriteStatus("web", ["203.0.113.7"]);
   await scene.settle();
   expect(scene.addresses("web")).toEqual(["203.0.113.7"]);
-  expect(scene.says("web")).toBe("");
-  expect(scene.table()).toEqual([]);
+  expect(scene.serviceCondition("web")).toBe("");
+  expect(scene.vipTable()).toEqual([]);
 });

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "@jest/globals";
 import { fields, items, type Json } from "../../../../lib/model/decode.ts";
 import type { Snapshot } from "../../scripted-api.ts";
-import { addressesOf, Scene } from "../scene.ts";
+import { addressesOf, TestCluster } from "../scene.ts";
 
 /** Shorter than the assume cache's TTL, so a repair that relies on expiry fails the test. */
 const SOON_MS = 5_000;
@@ -13,17 +13,17 @@ function isOf(vip: Json | undefined, name: string): boolean {
 }
 
 /** Assigns two addresses, then restores etcd before any watch has delivered the writes. */
-async function lost(versions: "go on" | "go back"): Promise<Scene> {
-  const scene = new Scene();
+async function lost(versions: "go on" | "go back"): Promise<TestCluster> {
+  const scene = new TestCluster();
   scene.pool("first", ["10.0.0.1-10.0.0.9"]);
   await scene.settle();
   scene.service("a");
   scene.service("b");
-  scene.listen();
+  scene.deliverWatchEvents();
   const backup = scene.api.snapshot();
-  await scene.process.actDeaf();
+  await scene.process.runWithoutWatchEvents();
   expect(addressesOf(scene, "a", "b")).toEqual({ a: ["10.0.0.1"], b: ["10.0.0.2"] });
-  scene.rollBack(backup, versions);
+  scene.restoreEtcd(backup, versions);
   return scene;
 }
 
@@ -33,7 +33,7 @@ describe.each(["go on", "go back"] as const)("after etcd is restored and resourc
     expect(addressesOf(scene, "a", "b")).toEqual({ a: [], b: [] });
     await scene.settle(SOON_MS);
     expect(addressesOf(scene, "a", "b")).toEqual({ a: ["10.0.0.1"], b: ["10.0.0.2"] });
-    expect(scene.table()).toEqual(["10.0.0.1 of first: default/a", "10.0.0.2 of first: default/b"]);
+    expect(scene.vipTable()).toEqual(["10.0.0.1 of first: default/a", "10.0.0.2 of first: default/b"]);
   });
 
   test("frees an address whose allocation was lost for a new Service", async () => {
@@ -41,14 +41,14 @@ describe.each(["go on", "go back"] as const)("after etcd is restored and resourc
     for (const name of ["a", "b"]) scene.delete(name);
     scene.service("c", { annotations: { "berth.dev/ips": "10.0.0.2" } });
     await scene.settle(SOON_MS);
-    expect(scene.table()).toEqual(["10.0.0.2 of first: default/c"]);
+    expect(scene.vipTable()).toEqual(["10.0.0.2 of first: default/c"]);
   });
 });
 
 test.each(["go on", "go back"] as const)(
   "completes a renumbering whose status write is lost mid-reconcile when resource versions %s",
   async (versions) => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     const key = { "berth.dev/sharing-key": "edge" };
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
     for (const [name, port] of [
@@ -66,15 +66,15 @@ test.each(["go on", "go back"] as const)(
       if (write === from + 2) backup = scene.api.snapshot();
       if (write !== from + 3 || backup === undefined) return "go on";
       expect(addressesOf(scene, "a")).toEqual({ a: ["10.0.0.2"] });
-      scene.rollBack(backup, versions);
+      scene.restoreEtcd(backup, versions);
       expect(addressesOf(scene, "a")).toEqual({ a: ["10.0.0.1"] });
       return "go on";
     };
     scene.annotate("a", { "berth.dev/renumber": "today" });
     await scene.settle();
     expect(scene.written).toBeGreaterThan(from + 3);
-    expect(scene.table()).toEqual(["10.0.0.1 of first: default/b", "10.0.0.2 of first: default/a"]);
-    expect(scene.says("a")).toBe("Assigned: 10.0.0.2 from IPPool first (renumber today)");
+    expect(scene.vipTable()).toEqual(["10.0.0.1 of first: default/b", "10.0.0.2 of first: default/a"]);
+    expect(scene.serviceCondition("a")).toBe("Assigned: 10.0.0.2 from IPPool first (renumber today)");
   },
 );
 
@@ -82,17 +82,17 @@ describe.each(["go on", "go back"] as const)(
   "when etcd is restored during a reconcile and resource versions %s",
   (versions) => {
     test("does not publish an address until its lost VirtualIP is recreated", async () => {
-      const scene = new Scene();
+      const scene = new TestCluster();
       scene.pool("first", ["10.0.0.1-10.0.0.9", "fd99::1-fd99::9"]);
       await scene.settle();
       scene.service("a", { families: ["IPv4", "IPv6"], policy: "PreferDualStack" });
-      scene.listen();
+      scene.deliverWatchEvents();
       const backup = scene.api.snapshot();
       const from = scene.written;
       const published: string[] = [];
       scene.atWrite = async (write) => {
         // The first VirtualIP is lost before the second is created. The Service is unchanged.
-        if (write === from + 2) scene.rollBack(backup, versions);
+        if (write === from + 2) scene.restoreEtcd(backup, versions);
         if (scene.process.next?.path.endsWith("/services/a/status") === true)
           published.push(
             scene
@@ -108,7 +108,7 @@ describe.each(["go on", "go back"] as const)(
     });
 
     test("allocates nothing to a Service that the restore removed, even if a response about it arrives later", async () => {
-      const scene = new Scene();
+      const scene = new TestCluster();
       scene.pool("first", ["10.0.0.1/32"]);
       scene.service("b");
       await scene.settle();
@@ -120,7 +120,7 @@ describe.each(["go on", "go back"] as const)(
         isBack = true;
         // The pending condition is written, and the response is in flight when etcd is restored.
         scene.process.proceed(0);
-        scene.rollBack(backup, versions);
+        scene.restoreEtcd(backup, versions);
         scene.delete("b");
         return "done";
       };
@@ -128,7 +128,7 @@ describe.each(["go on", "go back"] as const)(
       // Not even briefly, or a new Service would be refused the address.
       const given = scene.api.events.filter(({ resource, object }) => resource === "virtualips" && isOf(object, "a"));
       expect(given).toEqual([]);
-      expect(scene.table()).toEqual([]);
+      expect(scene.vipTable()).toEqual([]);
     });
   },
 );

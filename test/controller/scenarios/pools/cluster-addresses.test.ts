@@ -1,12 +1,12 @@
 /** Addresses that the cluster itself uses are never allocated. */
 import { beforeEach, describe, expect, test } from "@jest/globals";
-import { Scene } from "../scene.ts";
+import { TestCluster } from "../scene.ts";
 
 const CIDRS = "/apis/networking.k8s.io/v1/servicecidrs";
-let scene: Scene;
+let scene: TestCluster;
 
 beforeEach(() => {
-  scene = new Scene();
+  scene = new TestCluster();
 });
 
 function serviceCidr(...cidrs: readonly string[]): void {
@@ -30,7 +30,7 @@ describe("without the ServiceCIDR API", () => {
     scene.service("web", { families: ["IPv4", "IPv6"] });
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.96.0.3", "fd96::2"]);
-    expect(scene.poolSays("lan")).toContain("10.96.0.1 (the ClusterIP of Service default/kubernetes)");
+    expect(scene.poolCondition("lan")).toContain("10.96.0.1 (the ClusterIP of Service default/kubernetes)");
   });
 
   test("a request for a ClusterIP waits until its Service is deleted", async () => {
@@ -38,7 +38,7 @@ describe("without the ServiceCIDR API", () => {
     scene.pool("lan", ["10.96.0.1-10.96.0.20"]);
     scene.service("web", { loadBalancerIP: "10.96.0.1" });
     await scene.settle();
-    expect(scene.says("web")).toMatch(/^AddressReserved: 10.96.0.1 is the ClusterIP/);
+    expect(scene.serviceCondition("web")).toMatch(/^AddressReserved: 10.96.0.1 is the ClusterIP/);
     scene.delete("kubernetes");
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.96.0.1"]);
@@ -53,8 +53,8 @@ describe("a Service CIDR", () => {
     scene.service("named", { loadBalancerIP: "10.96.0.9" });
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.99.0.7", "fd96::1:0"]);
-    expect(scene.says("named")).toMatch(/^AddressReserved: 10.96.0.9 is in the Service CIDR 10.96.0.0\/16/);
-    expect(scene.poolSays("lan")).toMatch(/^False ServiceCIDROverlap: .*10.96.0.0\/16.*fd96::\/112/);
+    expect(scene.serviceCondition("named")).toMatch(/^AddressReserved: 10.96.0.9 is in the Service CIDR 10.96.0.0\/16/);
+    expect(scene.poolCondition("lan")).toMatch(/^False ServiceCIDROverlap: .*10.96.0.0\/16.*fd96::\/112/);
   });
 
   test("that covers the whole pool keeps Services pending until it is deleted", async () => {
@@ -62,7 +62,7 @@ describe("a Service CIDR", () => {
     scene.pool("lan", ["10.96.0.1-10.96.0.20"]);
     scene.service("web");
     await scene.settle();
-    expect(scene.says("web")).toMatch(/^PoolExhausted: .*overlaps the Service CIDR 10.96.0.0\/16/);
+    expect(scene.serviceCondition("web")).toMatch(/^PoolExhausted: .*overlaps the Service CIDR 10.96.0.0\/16/);
     scene.api.call({ verb: "delete", path: `${CIDRS}/kubernetes` });
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.96.0.1"]);
@@ -80,12 +80,12 @@ test.each([
   await scene.settle();
   use();
   await scene.settle();
-  expect(scene.poolSays("lan")).toMatch(/^False ReservedAddressInUse: 10.96.0.1 \(assigned to default\/web\) is /);
+  expect(scene.poolCondition("lan")).toMatch(/^False ReservedAddressInUse: 10.96.0.1 \(assigned to default\/web\) is /);
   expect(warnings()).toEqual(["IPPool ReservedAddressInUse", "Service ReservedAddressInUse"]);
   scene.service("tls", { annotations, ports: [443] });
   scene.service("named", { annotations, ports: [53], loadBalancerIP: "10.96.0.1" });
   await scene.settle();
-  expect(scene.table()).toEqual(["10.96.0.1 of lan: default/web", "10.99.0.7 of lan: default/tls"]);
+  expect(scene.vipTable()).toEqual(["10.96.0.1 of lan: default/web", "10.99.0.7 of lan: default/tls"]);
 });
 
 test("an overlap with a pod CIDR only warns", async () => {
@@ -96,7 +96,9 @@ test("an overlap with a pod CIDR only warns", async () => {
   scene.service("web");
   await scene.settle();
   expect(scene.addresses("web")).toEqual(["192.168.1.200"]);
-  expect(scene.poolSays("lan")).toContain("True Valid: spec.addresses overlaps the pod CIDR 192.168.1.0/24 (Node n0)");
+  expect(scene.poolCondition("lan")).toContain(
+    "True Valid: spec.addresses overlaps the pod CIDR 192.168.1.0/24 (Node n0)",
+  );
   expect(warnings()).toEqual(["IPPool PodCIDROverlap"]);
 });
 
@@ -108,12 +110,12 @@ describe("a gateway", () => {
     scene.pool("lan", ["10.0.0.0/28", "fd00::/120"]);
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.2", "fd00::2"]);
-    expect(scene.says("named")).toMatch(/^AddressReserved: 10.0.0.1 is a gateway of node n1/);
-    expect(scene.poolSays("lan")).toMatch(/^True Valid: .*10.0.0.1 \(a gateway of node n1\)/);
+    expect(scene.serviceCondition("named")).toMatch(/^AddressReserved: 10.0.0.1 is a gateway of node n1/);
+    expect(scene.poolCondition("lan")).toMatch(/^True Valid: .*10.0.0.1 \(a gateway of node n1\)/);
   });
 
   test("is guessed until the first speaker reports", async () => {
-    scene = new Scene({ isBlind: true });
+    scene = new TestCluster({ isBlind: true });
     scene.node("n1", "10.0.0.11");
     scene.pool("lan", ["10.0.0.1", "10.0.0.254"]);
     scene.service("web");

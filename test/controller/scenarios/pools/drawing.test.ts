@@ -1,10 +1,10 @@
 /** Tests which pools a Service may use, in which order, and within which quota. */
 import { describe, expect, test } from "@jest/globals";
-import { addressesOf, Scene } from "../scene.ts";
+import { addressesOf, TestCluster } from "../scene.ts";
 
 describe("pool selection", () => {
   test("orders pools by ascending priority, then by name, with unset priority last", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("a-none", ["10.0.3.1/32"]);
     scene.pool("b-twenty", ["10.0.2.1/32"], { priority: 20 });
     scene.pool("z-ten", ["10.0.1.2/32"], { priority: 10 });
@@ -22,7 +22,7 @@ describe("pool selection", () => {
   });
 
   test("applies priorities only among the pools that allow the namespace", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("none", ["10.0.3.1-10.0.3.9"], { namespaces: ["shop"] });
     scene.pool("twenty", ["10.0.2.1/32"], { namespaces: ["shop"], priority: 20 });
     scene.pool("ten", ["10.0.1.1/32"], { namespaces: ["shop"], priority: 10 });
@@ -37,11 +37,11 @@ describe("pool selection", () => {
       ["10.0.2.1"],
       ["10.0.3.1"],
     ]);
-    expect(scene.says("other")).toMatch(/^PoolNotAllowed: IPPool "ten" does not allow namespace "default"/);
+    expect(scene.serviceCondition("other")).toMatch(/^PoolNotAllowed: IPPool "ten" does not allow namespace "default"/);
   });
 
   test("prefers a restricted pool to an unrestricted one of the same priority", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("a-all", ["10.0.1.1/32"]);
     scene.pool("b-shop", ["10.0.2.1/32"], { namespaces: ["shop"] });
     scene.service("web", { namespace: "shop" });
@@ -52,7 +52,7 @@ describe("pool selection", () => {
   });
 
   test("allows a namespace that matches either namespaces or namespaceSelector", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.namespace("by-label", { team: "edge" });
     scene.namespace("by-name", {});
     scene.namespace("neither", { team: "core" });
@@ -64,24 +64,24 @@ describe("pool selection", () => {
     await scene.settle();
     expect(scene.addresses("web", "by-label")).toHaveLength(1);
     expect(scene.addresses("web", "by-name")).toHaveLength(1);
-    expect(scene.says("web", "neither")).toMatch(/^PoolNotAllowed/);
+    expect(scene.serviceCondition("web", "neither")).toMatch(/^PoolNotAllowed/);
   });
 
   test("matches serviceSelector against the Service's labels", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("public", ["10.0.1.0/28"], { serviceSelector: { matchLabels: { expose: "public" } } });
     scene.service("yes", { labels: { expose: "public" } });
     scene.service("no", { labels: { expose: "private" } });
     await scene.settle();
     expect(scene.addresses("yes")).toEqual(["10.0.1.0"]);
-    expect(scene.says("no")).toMatch(/^PoolNotAllowed: .*serviceSelector/);
+    expect(scene.serviceCondition("no")).toMatch(/^PoolNotAllowed: .*serviceSelector/);
     scene.edit("no", { metadata: { labels: { expose: "public" } } });
     await scene.settle();
     expect(scene.addresses("no")).toEqual(["10.0.1.1"]);
   });
 
   test("gives each address the l2 rules of the pool that its serviceSelector chose", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     const weight = { weight: 10, selector: { matchLabels: { edge: "yes" } } };
     scene.pool("public", ["10.0.1.0/28"], {
       serviceSelector: { matchLabels: { expose: "public" } },
@@ -96,18 +96,18 @@ describe("pool selection", () => {
   });
 
   test("matches an In expression on any of its values", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     const expression = { key: "expose", operator: "In", values: ["public", "partner"] };
     scene.pool("shown", ["10.0.1.0/28"], { serviceSelector: { matchExpressions: [expression] } });
     for (const expose of ["public", "partner", "private"]) scene.service(expose, { labels: { expose } });
     scene.service("none");
     await scene.settle();
     expect(["public", "partner", "private", "none"].map((name) => scene.addresses(name).length)).toEqual([1, 1, 0, 0]);
-    expect(scene.says("private")).toMatch(/^PoolNotAllowed: .*serviceSelector/);
+    expect(scene.serviceCondition("private")).toMatch(/^PoolNotAllowed: .*serviceSelector/);
   });
 
   test("requires both the namespace rule and the Service rule to match", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("both", ["10.0.1.0/28"], {
       namespaces: ["shop"],
       serviceSelector: { matchLabels: { expose: "public" } },
@@ -117,12 +117,12 @@ describe("pool selection", () => {
     scene.service("web", { labels: { expose: "public" } });
     await scene.settle();
     expect(scene.addresses("web", "shop")).toEqual(["10.0.1.0"]);
-    expect(scene.says("plain", "shop")).toMatch(/serviceSelector/);
-    expect(scene.says("web")).toMatch(/does not allow namespace "default"/);
+    expect(scene.serviceCondition("plain", "shop")).toMatch(/serviceSelector/);
+    expect(scene.serviceCondition("web")).toMatch(/does not allow namespace "default"/);
   });
 
   test("uses the preferred pool for new Services after a namespace is relabelled, and keeps existing addresses", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.namespace("shop", { tier: "low" });
     scene.pool("low", ["10.0.2.0/28"], { priority: 20, namespaceSelector: { matchLabels: { tier: "low" } } });
     scene.pool("high", ["10.0.1.0/28"], { priority: 10, namespaceSelector: { matchLabels: { tier: "high" } } });
@@ -136,7 +136,7 @@ describe("pool selection", () => {
   });
 
   test("keeps the address of a Service that loses the required label, even across a restart", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("public", ["10.0.1.0/28"], {
       priority: 1,
       serviceSelector: { matchLabels: { expose: "public" } },
@@ -152,8 +152,8 @@ describe("pool selection", () => {
     await scene.settle();
     scene.restart();
     await scene.settle();
-    expect(scene.table()).toEqual(["10.0.1.0 of public: default/web"]);
-    expect(scene.says("web")).toBe("Assigned: 10.0.1.0 from IPPool public");
+    expect(scene.vipTable()).toEqual(["10.0.1.0 of public: default/web"]);
+    expect(scene.serviceCondition("web")).toBe("Assigned: 10.0.1.0 from IPPool public");
     // Only the user's two writes, and none by Berth.
     expect(scene.api.events.slice(from)).toHaveLength(2);
     scene.annotate("web", { "berth.dev/renumber": "1" });
@@ -162,29 +162,29 @@ describe("pool selection", () => {
   });
 
   test("applies access rules, but not autoAssign, to a Service that requests the pool or an address", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("shop", ["10.0.1.0/28"], { namespaces: ["shop"], autoAssign: false });
     scene.service("by-pool", { annotations: { "berth.dev/pool": "shop" } });
     scene.service("by-address", { annotations: { "berth.dev/ips": "10.0.1.5" } });
     scene.service("allowed", { namespace: "shop", annotations: { "berth.dev/pool": "shop" } });
     scene.service("unasked", { namespace: "shop" });
     await scene.settle();
-    expect(scene.says("by-pool")).toMatch(/^PoolNotAllowed/);
-    expect(scene.says("by-address")).toMatch(/^PoolNotAllowed/);
+    expect(scene.serviceCondition("by-pool")).toMatch(/^PoolNotAllowed/);
+    expect(scene.serviceCondition("by-address")).toMatch(/^PoolNotAllowed/);
     expect(scene.addresses("allowed", "shop")).toEqual(["10.0.1.0"]);
-    expect(scene.says("unasked", "shop")).toMatch(/^NoPool: No IPPool with autoAssign/);
+    expect(scene.serviceCondition("unasked", "shop")).toMatch(/^NoPool: No IPPool with autoAssign/);
   });
 
   test("limits a namespace to its quota until one of its addresses is released", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.0/28"], { quota: 2 });
     for (const name of ["a", "b", "c"]) scene.service(name);
     scene.service("d", { namespace: "shop" });
     await scene.settle();
-    expect(scene.table()).toHaveLength(3);
+    expect(scene.vipTable()).toHaveLength(3);
     const waiting = ["a", "b", "c"].filter((name) => scene.addresses(name).length === 0);
     expect(waiting).toHaveLength(1);
-    expect(scene.says(waiting[0] ?? "")).toMatch(
+    expect(scene.serviceCondition(waiting[0] ?? "")).toMatch(
       /^QuotaExceeded: namespace "default" has reached its quota of 2 addresses/,
     );
     expect(scene.addresses("d", "shop")).toHaveLength(1);
@@ -194,13 +194,13 @@ describe("pool selection", () => {
   });
 
   test("lets a Service change address within the pool when the quota is used up", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.0/28"], { quota: 1 });
     scene.service("web");
     await scene.settle();
     scene.annotate("web", { "berth.dev/ips": "10.0.0.9" });
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.9"]);
-    expect(scene.table()).toEqual(["10.0.0.9 of first: default/web"]);
+    expect(scene.vipTable()).toEqual(["10.0.0.9 of first: default/web"]);
   });
 });

@@ -1,16 +1,16 @@
 /** Tests free addresses for which a host outside the cluster replied to a probe (docs/pools.md). */
 import { beforeEach, describe, expect, test } from "@jest/globals";
 import { parseNextAddresses } from "../../../../lib/model/next-addresses.ts";
-import { foreignHost } from "../foreign-host.ts";
-import { addressesOf, Scene } from "../scene.ts";
+import { reportForeignHost } from "../foreign-host.ts";
+import { addressesOf, TestCluster } from "../scene.ts";
 
 const HOST = "02:aa:00:00:00:01";
 const OTHER = "02:aa:00:00:00:02";
 
-let scene: Scene;
+let scene: TestCluster;
 
 beforeEach(async () => {
-  scene = new Scene();
+  scene = new TestCluster();
   scene.speaker("n1", ["10.0.0.0/24"]);
   scene.pool("lan", ["10.0.0.10-10.0.0.15"]);
   await scene.settle();
@@ -23,7 +23,7 @@ describe("a foreign host inside a pool's range", () => {
     scene.service("second");
     await scene.settle();
     expect(addressesOf(scene, "first", "second")).toEqual({ first: ["10.0.0.11"], second: ["10.0.0.13"] });
-    expect(scene.poolSays("lan")).toBe(
+    expect(scene.poolCondition("lan")).toBe(
       `True Valid: Not allocatable: 10.0.0.10 (in use by a host outside the cluster with MAC ${HOST}), 10.0.0.12 (in use by a host outside the cluster with MAC ${OTHER})`,
     );
   });
@@ -33,7 +33,7 @@ describe("a foreign host inside a pool's range", () => {
     scene.service("web", { annotations: { "berth.dev/ips": "10.0.0.10" } });
     await scene.settle();
     expect(scene.addresses("web")).toEqual([]);
-    expect(scene.says("web")).toBe(
+    expect(scene.serviceCondition("web")).toBe(
       `AddressConflict: 10.0.0.10 is in use by a host outside the cluster with MAC ${HOST}. Change that host's address, or request a different one`,
     );
     scene.renew("n1", {});
@@ -48,7 +48,10 @@ describe("a foreign host inside a pool's range", () => {
     scene.renew("n1", { "10.0.0.10": HOST, "10.0.0.11": HOST });
     await scene.settle();
     expect(scene.writes("virtualips", before) + scene.writes("services", before)).toBe(0);
-    expect([scene.addresses("web"), scene.poolSays("lan")]).toEqual([["10.0.0.10"], expect.stringMatching(/^True /)]);
+    expect([scene.addresses("web"), scene.poolCondition("lan")]).toEqual([
+      ["10.0.0.10"],
+      expect.stringMatching(/^True /),
+    ]);
   });
 
   test("is also known to a restarted controller", async () => {
@@ -90,7 +93,7 @@ describe("ignores reports that could wrongly exhaust a pool", () => {
     await scene.settle();
     expect(scene.addresses("first")).toEqual(["10.0.0.11"]);
     for (let at = 0; at < 8; at++) await scene.settle(15_000);
-    expect(scene.poolSays("lan")).toBe("True Valid: All addresses in the spec are allocatable");
+    expect(scene.poolCondition("lan")).toBe("True Valid: All addresses in the spec are allocatable");
     await renew(1);
     scene.service("second");
     await scene.settle();
@@ -137,14 +140,14 @@ describe("the addresses that speakers are asked to probe", () => {
   test("include quarantined addresses, to learn in time whether the host is still there", async () => {
     scene.service("first");
     await scene.settle();
-    foreignHost(scene, "10.0.0.10", HOST);
+    reportForeignHost(scene, "10.0.0.10", HOST);
     await scene.settle();
     expect([scene.addresses("first"), next()]).toEqual([["10.0.0.11"], [["lan", "", "10-10,12-15"]]]);
     for (let at = 0; at < 70; at++) {
       scene.renew("n1", { "10.0.0.10": HOST });
       await scene.settle(10_000);
     }
-    expect(scene.poolSays("lan", "Quarantined")).toBe("");
+    expect(scene.poolCondition("lan", "Quarantined")).toBe("");
     scene.service("second");
     await scene.settle();
     expect(scene.addresses("second")).toEqual(["10.0.0.12"]);

@@ -1,14 +1,14 @@
 /** Tests pools with an invalid spec. The last valid spec stays in effect, even across leader changes. */
 import { describe, expect, test } from "@jest/globals";
 import { readCrd, schemaOf, violations } from "../../../crds/schema.ts";
-import { Scene } from "../scene.ts";
+import { TestCluster } from "../scene.ts";
 
 /** A reversed range that the API server accepts, because its validation cannot compare IPv6 addresses. */
 const BACKWARDS = "fd99::9-fd99::1";
 const GOOD = { addresses: ["10.0.0.1-10.0.0.9"], autoAssign: true };
 
-async function broken(): Promise<Scene> {
-  const scene = new Scene();
+async function broken(): Promise<TestCluster> {
+  const scene = new TestCluster();
   scene.pool("first", GOOD.addresses, { autoAssign: true });
   scene.service("a");
   await scene.settle();
@@ -18,7 +18,7 @@ async function broken(): Promise<Scene> {
   return scene;
 }
 
-function writeStatus(scene: Scene, lastValidSpec: object): void {
+function writeStatus(scene: TestCluster, lastValidSpec: object): void {
   const path = "/apis/berth.dev/v1alpha1/ippools/first/status";
   scene.api.call({ verb: "patch", path, body: { status: { lastValidSpec: { ...lastValidSpec } } }, patch: "merge" });
 }
@@ -30,11 +30,11 @@ describe("a pool that was once valid", () => {
     scene.restart();
     scene.service("b");
     await scene.settle();
-    expect(scene.table()).toEqual(["10.0.0.1 of first: default/a", "10.0.0.2 of first: default/b"]);
-    expect(scene.poolSays("first")).toMatch(
+    expect(scene.vipTable()).toEqual(["10.0.0.1 of first: default/a", "10.0.0.2 of first: default/b"]);
+    expect(scene.poolCondition("first")).toMatch(
       /^False InvalidRange: .* Until this is fixed, the last valid addresses remain in effect: 10.0.0.1-10.0.0.9$/,
     );
-    expect(scene.vipSays("10.0.0.1")).toBe("");
+    expect(scene.vipCondition("10.0.0.1")).toBe("");
     const status = schemaOf(readCrd("ippool.yaml")).properties?.["status"];
     expect(status && violations(status, scene.poolStatus("first"))).toEqual([]);
   });
@@ -60,7 +60,7 @@ describe("a pool that was once valid", () => {
     scene.restart();
     scene.editPool("first", { addresses: ["10.0.0.1-10.0.0.3"], autoAssign: true });
     await scene.settle();
-    expect(scene.poolSays("first")).toMatch(/^True Valid/);
+    expect(scene.poolCondition("first")).toMatch(/^True Valid/);
     expect(scene.poolStatus("first")).not.toHaveProperty("lastValidSpec");
     scene.editPool("first", { addresses: [BACKWARDS] });
     await scene.settle();
@@ -73,7 +73,7 @@ describe("a pool that was once valid", () => {
   });
 
   test("stores the last valid spec in the same write that sets Ready to False", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", GOOD.addresses);
     await scene.settle();
     const from = scene.api.events.length;
@@ -81,20 +81,20 @@ describe("a pool that was once valid", () => {
     await scene.settle();
     // The user's edit and one write by Berth.
     expect(scene.writes("ippools", from)).toBe(2);
-    expect(scene.poolSays("first")).toMatch(/^False InvalidRange/);
+    expect(scene.poolCondition("first")).toMatch(/^False InvalidRange/);
     expect(scene.poolStatus("first")).toMatchObject({ lastValidSpec: { addresses: GOOD.addresses } });
   });
 });
 
 describe("a pool that was never valid", () => {
   test("has nothing to fall back to, before and after a restart", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", [BACKWARDS]);
     scene.service("a");
     await scene.settle();
     scene.restart();
     await scene.settle();
-    expect(scene.says("a")).toMatch(/^PoolNotReady: IPPool "first" cannot be used: spec.addresses\[0\]/);
+    expect(scene.serviceCondition("a")).toMatch(/^PoolNotReady: IPPool "first" cannot be used: spec.addresses\[0\]/);
     expect(scene.poolStatus("first")).not.toHaveProperty("lastValidSpec");
   });
 
@@ -106,7 +106,7 @@ describe("a pool that was never valid", () => {
     scene.pool("first", [BACKWARDS]);
     scene.service("b");
     await scene.settle();
-    expect(scene.says("b")).toMatch(/^PoolNotReady/);
+    expect(scene.serviceCondition("b")).toMatch(/^PoolNotReady/);
   });
 });
 
@@ -116,18 +116,18 @@ describe("a last valid spec written by another client", () => {
     ["an invalid selector", { ...GOOD, serviceSelector: { matchExpressions: [{ key: "a", operator: "Is" }] } }],
     ["invalid addresses", { addresses: ["10.0.0.9-10.0.0.1"] }],
   ])("is ignored if it has %s", async (_, spec) => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", [BACKWARDS]);
     writeStatus(scene, spec);
     scene.service("a");
     await scene.settle();
     scene.restart();
     await scene.settle();
-    expect(scene.says("a")).toMatch(/^PoolNotReady/);
+    expect(scene.serviceCondition("a")).toMatch(/^PoolNotReady/);
   });
 
   test("is removed when the current spec is valid", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", GOOD.addresses);
     await scene.settle();
     writeStatus(scene, { addresses: ["10.9.9.0/24"] });

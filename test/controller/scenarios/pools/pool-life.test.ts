@@ -1,11 +1,11 @@
 /** A pool is deleted immediately even when in use, and a pool recreated under its name adopts the addresses. */
 import { expect, test } from "@jest/globals";
 import { fields, items } from "../../../../lib/model/decode.ts";
-import { Scene } from "../scene.ts";
+import { TestCluster } from "../scene.ts";
 
 /** Creates a pool from which two Services have addresses. */
-async function usedPool(): Promise<Scene> {
-  const scene = new Scene();
+async function usedPool(): Promise<TestCluster> {
+  const scene = new TestCluster();
   scene.pool("first", ["10.0.0.1-10.0.0.9"], { l2: { interfaces: ["eth1"] } });
   for (const name of ["a", "b"]) scene.service(name);
   await scene.settle();
@@ -23,9 +23,9 @@ test("deletes a pool in use immediately, keeps its addresses and marks them as o
   scene.restart();
   scene.service("late");
   await scene.settle();
-  expect(scene.table()).toEqual(IN_USE);
+  expect(scene.vipTable()).toEqual(IN_USE);
   expect(scene.vips().map((vip) => vip.l2.interfaces)).toEqual([["eth1"], ["eth1"]]);
-  expect(scene.vipSays("10.0.0.1")).toMatch(/^False PoolNotFound: IPPool "first" not found or invalid/);
+  expect(scene.vipCondition("10.0.0.1")).toMatch(/^False PoolNotFound: IPPool "first" not found or invalid/);
   expect(scene.addresses("late")).toEqual([]);
 });
 
@@ -37,14 +37,14 @@ test("adopts the addresses into a pool recreated under the same name", async () 
   await scene.settle();
   scene.pool("first", ["10.0.0.1-10.0.0.9"], { l2: { interfaces: ["eth2"] } });
   await scene.settle();
-  expect(scene.table()).toEqual(IN_USE.slice(0, 1));
+  expect(scene.vipTable()).toEqual(IN_USE.slice(0, 1));
   expect(scene.vips()[0]?.l2.interfaces).toEqual(["eth2"]);
-  expect(scene.vipSays("10.0.0.1")).toMatch(/^True InPool/);
+  expect(scene.vipCondition("10.0.0.1")).toMatch(/^True InPool/);
   expect(scene.poolStatus("first")).toMatchObject({ assignedIPv4: 1, availableIPv4: 8 });
 });
 
 test("writes a pool's status at most once a second during a burst of allocations", async () => {
-  const scene = new Scene();
+  const scene = new TestCluster();
   scene.pool("first", ["10.0.0.1-10.0.0.99"]);
   await scene.settle(100);
   const from = scene.api.events.length;

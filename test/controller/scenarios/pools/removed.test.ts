@@ -1,10 +1,10 @@
 /** Tests pools that are deleted while their addresses are in use. The deletion is not delayed. */
 import { describe, expect, test } from "@jest/globals";
-import { addressesOf, Scene } from "../scene.ts";
+import { addressesOf, TestCluster } from "../scene.ts";
 
 describe("deleted pools", () => {
   test("keeps the addresses when all pools are deleted, and a recreated pool adopts them", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     const had = { a: ["10.0.0.1"], b: ["10.0.1.1", "fd99::1:1"], c: ["10.0.0.2"] };
     scene.pool("first", ["10.0.0.1-10.0.0.2"]);
     scene.pool("second", ["10.0.1.1-10.0.1.2", "fd99::1:1-fd99::1:2"]);
@@ -20,11 +20,11 @@ describe("deleted pools", () => {
     scene.service("late");
     await scene.settle();
     expect(addressesOf(scene, "a", "b", "c", "late")).toEqual({ ...had, late: [] });
-    expect(scene.says("late")).toMatch(/^NoPool: No IPPool found/);
+    expect(scene.serviceCondition("late")).toMatch(/^NoPool: No IPPool found/);
     scene.delete("a");
     scene.edit("c", { spec: { type: "ClusterIP" } });
     await scene.settle();
-    expect(scene.table()).toEqual(["10.0.1.1 of second: default/b", "fd99::1:1 of second: default/b"]);
+    expect(scene.vipTable()).toEqual(["10.0.1.1 of second: default/b", "fd99::1:1 of second: default/b"]);
     scene.pool("second", ["10.0.1.1-10.0.1.2", "fd99::1:1-fd99::1:2"]);
     await scene.settle();
     expect(addressesOf(scene, "b", "late")).toEqual({ b: had.b, late: ["10.0.1.2"] });
@@ -32,7 +32,7 @@ describe("deleted pools", () => {
   });
 
   test("moves a Service to a remaining pool only on request", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1-10.0.0.2"]);
     scene.pool("second", ["10.0.1.1-10.0.1.2"]);
     scene.service("a");

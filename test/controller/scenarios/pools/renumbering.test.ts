@@ -1,10 +1,10 @@
 /** What happens to an address that is no longer in its pool. */
 import { expect, test } from "@jest/globals";
-import { Scene } from "../scene.ts";
-import type { ServiceWish } from "../wish.ts";
+import { TestCluster } from "../scene.ts";
+import type { ServiceBodyOptions } from "../wish.ts";
 
-async function served(wish: ServiceWish = {}): Promise<Scene> {
-  const scene = new Scene();
+async function served(wish: ServiceBodyOptions = {}): Promise<TestCluster> {
+  const scene = new TestCluster();
   scene.pool("lan", ["10.0.0.1-10.0.0.5", "fd0a::1-fd0a::5"]);
   scene.service("web", wish);
   await scene.settle();
@@ -28,7 +28,8 @@ test.each([
 });
 
 const HOUR_MS = 3_600_000;
-const takeWarnings = (scene: Scene) => scene.warnings.splice(0).map(({ reason, message }) => `${reason}: ${message}`);
+const takeWarnings = (scene: TestCluster) =>
+  scene.warnings.splice(0).map(({ reason, message }) => `${reason}: ${message}`);
 
 test("after a range is corrected the address stays, and events give the command until it is run", async () => {
   const scene = await served();

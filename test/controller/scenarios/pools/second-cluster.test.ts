@@ -1,12 +1,12 @@
 /** A host that answers for several addresses is not proxy ARP while other addresses of the pool go unanswered. */
 import { beforeEach, expect, test } from "@jest/globals";
-import { foreignHost, MAC } from "../foreign-host.ts";
-import { Scene } from "../scene.ts";
+import { FOREIGN_MAC, reportForeignHost } from "../foreign-host.ts";
+import { TestCluster } from "../scene.ts";
 
-let scene: Scene;
+let scene: TestCluster;
 
 beforeEach(() => {
-  scene = new Scene();
+  scene = new TestCluster();
   scene.pool("lan", ["10.0.0.60-10.0.0.79"]);
 });
 
@@ -14,7 +14,7 @@ const addresses = (first: number, count: number) => Array.from({ length: count }
 
 /** The speaker publishes the results of its probes. */
 async function report(answered: readonly string[], unanswered: readonly string[]): Promise<void> {
-  const hosts = { instance: "pod/1", macs: Object.fromEntries(answered.map((one) => [one, MAC])), unanswered };
+  const hosts = { instance: "pod/1", macs: Object.fromEntries(answered.map((one) => [one, FOREIGN_MAC])), unanswered };
   const metadata = { annotations: { "berth.dev/foreign-hosts": JSON.stringify(hosts) } };
   const path = "/apis/coordination.k8s.io/v1/namespaces/berth-system/leases/berth-speaker-n0";
   scene.api.call({ verb: "patch", patch: "merge", path, body: { metadata, spec: { holderIdentity: "pod/1" } } });
@@ -36,9 +36,9 @@ test("Services that got the host's addresses before the first probes all move to
   const names = ["a", "b", "c", "d", "e", "f", "g", "h"];
   for (const name of names) scene.service(name);
   await scene.settle();
-  for (const address of addresses(60, 8)) foreignHost(scene, address);
+  for (const address of addresses(60, 8)) reportForeignHost(scene, address);
   await scene.settle();
-  expect(scene.says("a")).toMatch(/^ProxyARP/);
+  expect(scene.serviceCondition("a")).toMatch(/^ProxyARP/);
   await report([], ["lan/IPv4"]);
   expect(names.flatMap((name) => scene.addresses(name)).sort()).toEqual(addresses(68, 8));
 });
@@ -52,8 +52,8 @@ test.each([
   for (const address of addresses(75, 5)) scene.vipStatus(address, { holder: { node: "n0", epoch: 1 } });
   scene.service("web");
   for (let round = 0; round < 12; round++) {
-    for (const address of scene.addresses("web")) foreignHost(scene, address);
+    for (const address of scene.addresses("web")) reportForeignHost(scene, address);
     await scene.settle(1_000);
   }
-  expect(scene.says("web")).toMatch(end);
+  expect(scene.serviceCondition("web")).toMatch(end);
 });

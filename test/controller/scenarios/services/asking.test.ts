@@ -1,14 +1,14 @@
 /** Tests combinations of request annotations and fields, and empty requests. docs/pools.md has the table. */
 import { describe, expect, test } from "@jest/globals";
 import type { JsonObject } from "../../../../lib/model/decode.ts";
-import { addressesOf, Scene } from "../scene.ts";
-import type { ServiceWish } from "../wish.ts";
+import { addressesOf, TestCluster } from "../scene.ts";
+import type { ServiceBodyOptions } from "../wish.ts";
 
-const BOTH: ServiceWish = { families: ["IPv4", "IPv6"], policy: "PreferDualStack" };
+const BOTH: ServiceBodyOptions = { families: ["IPv4", "IPv6"], policy: "PreferDualStack" };
 const METALLB_POOL = ["metallb.io/address-pool", "metallb.universe.tf/address-pool"];
 
-function scene(spec: JsonObject = {}): Scene {
-  const made = new Scene();
+function scene(spec: JsonObject = {}): TestCluster {
+  const made = new TestCluster();
   made.pool("v4", ["10.0.0.1-10.0.0.4"], spec);
   made.pool("v6", ["fd99::1-fd99::4"], spec);
   made.pool("both", ["10.0.1.1-10.0.1.4", "fd99::1:1-fd99::1:4"], spec);
@@ -21,7 +21,7 @@ describe.each(METALLB_POOL)("a list of pools in %s", (annotation) => {
     world.service("web", { ...BOTH, annotations: { [annotation]: "v4, v6, both" } });
     await world.settle();
     expect(addressesOf(world, "web")).toEqual({ web: ["10.0.0.1", "fd99::1"] });
-    expect(world.says("web")).toBe("Assigned: 10.0.0.1 from IPPool v4, fd99::1 from IPPool v6");
+    expect(world.serviceCondition("web")).toBe("Assigned: 10.0.0.1 from IPPool v4, fd99::1 from IPPool v6");
   });
 
   test("may be combined with the same list in berth.dev/pool, but not in a different order", async () => {
@@ -30,7 +30,7 @@ describe.each(METALLB_POOL)("a list of pools in %s", (annotation) => {
     world.service("other", { annotations: { [annotation]: "v4,both", "berth.dev/pool": "both,v4" } });
     await world.settle();
     expect(addressesOf(world, "same", "other")).toEqual({ same: ["10.0.1.1"], other: [] });
-    expect(world.says("other")).toBe(
+    expect(world.serviceCondition("other")).toBe(
       `BadRequest: annotation berth.dev/pool requests pool "both,v4", but ${annotation} requests "v4,both". Remove one`,
     );
   });
@@ -39,7 +39,7 @@ describe.each(METALLB_POOL)("a list of pools in %s", (annotation) => {
     const world = scene();
     world.service("web", { annotations: { [annotation]: " " } });
     await world.settle();
-    expect(world.says("web")).toBe("Assigned: 10.0.1.1 from IPPool both");
+    expect(world.serviceCondition("web")).toBe("Assigned: 10.0.1.1 from IPPool both");
   });
 });
 
@@ -58,7 +58,7 @@ describe("reports an empty Berth annotation as an error", () => {
     world.service("new", { annotations: { [annotation]: "" } });
     await world.settle();
     expect(addressesOf(world, "had", "new")).toEqual({ had: ["10.0.1.1"], new: [] });
-    expect(world.says("new")).toBe(says);
+    expect(world.serviceCondition("new")).toBe(says);
     world.annotate("new", { [annotation]: null });
     await world.settle();
     expect(addressesOf(world, "new")).toEqual({ new: ["10.0.1.2"] });
@@ -70,14 +70,14 @@ describe("spec.loadBalancerIP for one family and an annotation for the other", (
     const world = scene();
     world.service("web", { ...BOTH, loadBalancerIP: "10.0.0.3", annotations: { "berth.dev/ips": "fd99::1:2" } });
     await world.settle();
-    expect(world.says("web")).toBe("Assigned: 10.0.0.3 from IPPool v4, fd99::1:2 from IPPool both");
+    expect(world.serviceCondition("web")).toBe("Assigned: 10.0.0.3 from IPPool v4, fd99::1:2 from IPPool both");
   });
 
   test("allocates the other family automatically when only the field is set", async () => {
     const world = scene();
     world.service("web", { ...BOTH, loadBalancerIP: "fd99::3" });
     await world.settle();
-    expect(world.says("web")).toBe("Assigned: 10.0.1.1 from IPPool both, fd99::3 from IPPool v6");
+    expect(world.serviceCondition("web")).toBe("Assigned: 10.0.1.1 from IPPool both, fd99::3 from IPPool v6");
   });
 
   test("rejects two different addresses of the same family", async () => {
@@ -85,7 +85,7 @@ describe("spec.loadBalancerIP for one family and an annotation for the other", (
     world.service("web", { loadBalancerIP: "10.0.0.3", annotations: { "metallb.io/loadBalancerIPs": "10.0.0.4" } });
     await world.settle();
     expect(addressesOf(world, "web")).toEqual({ web: [] });
-    expect(world.says("web")).toBe(
+    expect(world.serviceCondition("web")).toBe(
       "BadRequest: both 10.0.0.4 and 10.0.0.3 are requested (metallb.io/loadBalancerIPs and spec.loadBalancerIP). Request at most one address per IP family",
     );
   });

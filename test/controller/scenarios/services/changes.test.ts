@@ -1,26 +1,26 @@
 /** Tests Services that are changed quickly and in unexpected orders. */
 import { describe, expect, test } from "@jest/globals";
-import { addressesOf, Scene } from "../scene.ts";
+import { addressesOf, TestCluster } from "../scene.ts";
 
 const BOTH = ["IPv4", "IPv6"] as const;
 const KEY = { "berth.dev/sharing-key": "edge" };
 
-function scene(addresses: readonly string[] = ["10.0.0.1-10.0.0.9", "fd99::1-fd99::9"]): Scene {
-  const made = new Scene();
+function scene(addresses: readonly string[] = ["10.0.0.1-10.0.0.9", "fd99::1-fd99::9"]): TestCluster {
+  const made = new TestCluster();
   made.pool("first", addresses);
   return made;
 }
 
 /** Makes n1 the holder. A released address is not free until n1 has recorded its withdrawal. */
-function hold(cluster: Scene, address: string): void {
+function hold(cluster: TestCluster, address: string): void {
   cluster.vipStatus(address, { holder: { node: "n1", epoch: 1 } });
 }
 
-function silence(cluster: Scene, address: string): void {
+function silence(cluster: TestCluster, address: string): void {
   cluster.vipStatus(address, { holder: { node: "", epoch: 2 } });
 }
 
-function leaseOf(cluster: Scene, node: string): void {
+function leaseOf(cluster: TestCluster, node: string): void {
   cluster.node(node);
   cluster.speaker(node, []);
 }
@@ -45,7 +45,7 @@ describe("changing the type", () => {
     hold(cluster, "10.0.0.1");
     cluster.edit("web", { spec: { type: "ClusterIP" } });
     await cluster.settle(5_000);
-    expect({ web: cluster.addresses("web"), vips: cluster.table() }).toEqual({
+    expect({ web: cluster.addresses("web"), vips: cluster.vipTable() }).toEqual({
       web: [],
       vips: ["10.0.0.1 of first: "],
     });
@@ -107,7 +107,7 @@ describe("requests", () => {
     cluster.annotate("web", { "berth.dev/ips": "10.0.0.1" });
     await cluster.settle(1_000);
     expect(cluster.addresses("web")).toEqual(["10.0.0.1"]);
-    expect(cluster.table()).toEqual(["10.0.0.1 of first: default/web"]);
+    expect(cluster.vipTable()).toEqual(["10.0.0.1 of first: default/web"]);
   });
 
   test("lets two Services swap addresses by way of a third address", async () => {
@@ -118,15 +118,15 @@ describe("requests", () => {
     cluster.annotate("b", { "berth.dev/ips": "10.0.0.1" });
     cluster.annotate("a", { "berth.dev/ips": "10.0.0.2" });
     await cluster.settle();
-    expect(cluster.says("b")).toContain("default/a is waiting for this Service's address 10.0.0.2");
+    expect(cluster.serviceCondition("b")).toContain("default/a is waiting for this Service's address 10.0.0.2");
     // A Service that drops its request no longer blocks the swap.
     cluster.annotate("a", { "berth.dev/ips": "10.0.0.1" });
     await cluster.settle();
-    expect(cluster.says("b")).toContain("10.0.0.1 is in use by default/a");
-    expect(cluster.says("b")).not.toContain("is waiting for");
+    expect(cluster.serviceCondition("b")).toContain("10.0.0.1 is in use by default/a");
+    expect(cluster.serviceCondition("b")).not.toContain("is waiting for");
     cluster.annotate("a", { "berth.dev/ips": "10.0.0.2" });
     await cluster.settle();
-    expect(cluster.says("b")).toContain("default/a is waiting for this Service's address 10.0.0.2");
+    expect(cluster.serviceCondition("b")).toContain("default/a is waiting for this Service's address 10.0.0.2");
     cluster.annotate("a", { "berth.dev/ips": "10.0.0.3" });
     await cluster.settle();
     cluster.annotate("a", { "berth.dev/ips": "10.0.0.2" });
@@ -143,7 +143,7 @@ describe("requests", () => {
       cluster.service("web", { families: BOTH, policy, annotations });
       await cluster.settle();
       expect(cluster.addresses("web")).toEqual(policy === "PreferDualStack" ? ["fd99::5"] : []);
-      expect(cluster.says("web")).toContain("10.0.0.5 is in use by default/other");
+      expect(cluster.serviceCondition("web")).toContain("10.0.0.5 is in use by default/other");
       cluster.delete("other");
       await cluster.settle();
       expect(cluster.addresses("web")).toEqual(["10.0.0.5", "fd99::5"]);
@@ -177,7 +177,7 @@ describe("sharing", () => {
     cluster.restart();
     await cluster.settle();
     expect(addressesOf(cluster, "a", "b")).toEqual({ a: ["10.0.0.1"], b: ["10.0.0.1"] });
-    expect(cluster.says("b")).toBe(
+    expect(cluster.serviceCondition("b")).toBe(
       "SharingConflict: 10.0.0.1 from IPPool first (shared); 10.0.0.1 is shared with default/a, which has no berth.dev/sharing-key annotation. Make the Services compatible, or move one to a different address",
     );
     cluster.service("c", { annotations: KEY, ports: [82] });
@@ -186,7 +186,7 @@ describe("sharing", () => {
     cluster.annotate("a", { "berth.dev/renumber": "alone" });
     await cluster.settle();
     expect(addressesOf(cluster, "a", "b")).toEqual({ a: ["10.0.0.3"], b: ["10.0.0.1"] });
-    expect(cluster.says("b")).toBe("Assigned: 10.0.0.1 from IPPool first");
+    expect(cluster.serviceCondition("b")).toBe("Assigned: 10.0.0.1 from IPPool first");
   });
 
   test("handles a key that is changed and changed back", async () => {
@@ -197,10 +197,10 @@ describe("sharing", () => {
     await cluster.settle();
     cluster.annotate("b", { "berth.dev/sharing-key": "else" });
     await cluster.settle();
-    for (const name of ["a", "b"]) expect(cluster.says(name)).toMatch(/^SharingConflict: .* sharing key/);
+    for (const name of ["a", "b"]) expect(cluster.serviceCondition(name)).toMatch(/^SharingConflict: .* sharing key/);
     cluster.annotate("b", KEY);
     await cluster.settle();
-    for (const name of ["a", "b"]) expect(cluster.says(name)).toBe("Assigned: 10.0.0.1 from IPPool first");
+    for (const name of ["a", "b"]) expect(cluster.serviceCondition(name)).toBe("Assigned: 10.0.0.1 from IPPool first");
   });
 });
 
@@ -217,7 +217,7 @@ describe("families", () => {
       cluster.edit("web", { spec: { ipFamilies: ["IPv4"], ipFamilyPolicy: "SingleStack" } });
       await cluster.settle();
       expect(cluster.addresses("web")).toEqual(["10.0.0.1"]);
-      expect(cluster.table()).toHaveLength(1);
+      expect(cluster.vipTable()).toHaveLength(1);
     }
   });
 });
@@ -230,7 +230,7 @@ test("keeps addresses, allocates none and reports why after an invalid pool edit
   cluster.service("before");
   await cluster.settle();
   expect(cluster.addresses("before")).toEqual(["10.0.0.2"]);
-  expect(cluster.poolSays("first")).toContain(
+  expect(cluster.poolCondition("first")).toContain(
     "Until this is fixed, the last valid addresses remain in effect: 10.0.0.1-10.0.0.9",
   );
   cluster.editPool("first", { addresses: ["10.0.0.1-10.0.0.9"] });
@@ -245,7 +245,7 @@ test("keeps addresses, allocates none and reports why after an invalid pool edit
     before: ["10.0.0.2"],
     after: [],
   });
-  expect(cluster.says("after")).toBe(
+  expect(cluster.serviceCondition("after")).toBe(
     'PoolNotReady: IPPool "first" cannot be used: spec.addresses[1]: "fd99::9-fd99::1" ends before it begins: swap the two addresses',
   );
   cluster.editPool("first", { addresses: ["10.0.0.1-10.0.0.9"] });

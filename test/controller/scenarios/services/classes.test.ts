@@ -1,12 +1,12 @@
 /** Tests which Services Berth manages, by loadBalancerClass and `--class-less`. See docs/troubleshooting.md. */
 import { describe, expect, test } from "@jest/globals";
-import { addressesOf, Scene } from "../scene.ts";
+import { addressesOf, TestCluster } from "../scene.ts";
 
 const OURS = { loadBalancerClass: "berth.dev/l2" };
 const OTHERS = { loadBalancerClass: "other.example/lb" };
 
-function scene(classLess: boolean): Scene {
-  const made = new Scene();
+function scene(classLess: boolean): TestCluster {
+  const made = new TestCluster();
   made.classLess = classLess;
   made.restart();
   made.pool("first", ["10.0.0.1-10.0.0.4"]);
@@ -17,7 +17,7 @@ describe("--class-less=false", () => {
   test("ignores Services without a class and manages those with Berth's class", async () => {
     const world = scene(false);
     world.service("plain");
-    world.overwrite("plain", ["192.0.2.9"]);
+    world.overwriteStatus("plain", ["192.0.2.9"]);
     world.service("ours", OURS);
     world.service("others", OTHERS);
     await world.settle();
@@ -27,13 +27,13 @@ describe("--class-less=false", () => {
       others: [],
     });
     expect(world.found("plain").meta.finalizers).toEqual([]);
-    expect(world.says("plain")).toBe("");
+    expect(world.serviceCondition("plain")).toBe("");
   });
 
   test("does not allocate a pool address that another load balancer assigned to a Service without a class", async () => {
     const world = scene(false);
     world.service("plain");
-    world.overwrite("plain", ["10.0.0.1"]);
+    world.overwriteStatus("plain", ["10.0.0.1"]);
     await world.settle();
     world.service("ours", OURS);
     await world.settle();
@@ -50,8 +50,11 @@ describe("--class-less=false", () => {
     world.restart();
     await world.settle();
     expect(addressesOf(world, "plain", "ours")).toEqual({ plain: [], ours: ["10.0.0.2"] });
-    expect(world.table()).toEqual(["10.0.0.2 of first: default/ours"]);
-    expect({ says: world.says("plain"), held: world.found("plain").meta.finalizers }).toEqual({ says: "", held: [] });
+    expect(world.vipTable()).toEqual(["10.0.0.2 of first: default/ours"]);
+    expect({ says: world.serviceCondition("plain"), held: world.found("plain").meta.finalizers }).toEqual({
+      says: "",
+      held: [],
+    });
   });
 
   test("assigns addresses to Services without a class when the flag is turned on", async () => {
@@ -70,11 +73,11 @@ test("deletes an emptied VirtualIP even though a Service of another class lists 
   world.service("ours");
   world.service("others", OTHERS);
   await world.settle();
-  world.overwrite("others", ["10.0.0.1"]);
+  world.overwriteStatus("others", ["10.0.0.1"]);
   world.delete("ours");
   world.editVip("10.0.0.1", { spec: { services: [] } });
   await world.settle(120_000);
-  expect(world.table()).toEqual([]);
+  expect(world.vipTable()).toEqual([]);
   // The address still counts as in use by the other load balancer.
   world.service("next");
   await world.settle();

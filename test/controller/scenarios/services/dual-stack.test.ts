@@ -1,14 +1,14 @@
 /** Tests dual-stack Services. */
 import { describe, expect, test } from "@jest/globals";
-import { foreignHost } from "../foreign-host.ts";
-import { Scene } from "../scene.ts";
+import { reportForeignHost } from "../foreign-host.ts";
+import { TestCluster } from "../scene.ts";
 
 const BOTH = ["IPv4", "IPv6"] as const;
 const SIX_FIRST = ["IPv6", "IPv4"] as const;
 
 describe("PreferDualStack", () => {
   test("prefers a dual-stack pool to single-family pools", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("a-four", ["10.0.0.1/32"]);
     scene.pool("b-six", ["fd99::1/128"]);
     scene.pool("c-both", ["10.0.1.1/32", "fd99::1:1/128"]);
@@ -18,16 +18,18 @@ describe("PreferDualStack", () => {
   });
 
   test("assigns IPv4 from an IPv4-only pool and explains the missing family", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("four", ["10.0.0.1/32"]);
     scene.service("web", { families: BOTH });
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
-    expect(scene.says("web")).toMatch(/^PartlyAssigned: 10.0.0.1 from IPPool four; No IPPool .* has IPv6 addresses/);
+    expect(scene.serviceCondition("web")).toMatch(
+      /^PartlyAssigned: 10.0.0.1 from IPPool four; No IPPool .* has IPv6 addresses/,
+    );
   });
 
   test("assigns one address from each of two single-family pools, in the order of ipFamilies", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("four", ["10.0.0.1-10.0.0.9"]);
     scene.pool("six", ["fd99::1-fd99::9"]);
     scene.service("four-first", { families: BOTH });
@@ -38,13 +40,14 @@ describe("PreferDualStack", () => {
   });
 
   test("prefers the Service's first family when it can have only one address", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1-10.0.0.9", "fd99::1-fd99::9"], { quota: 1 });
     scene.service("web", { namespace: "six", families: SIX_FIRST });
     scene.service("web", { namespace: "four", families: BOTH });
     await scene.settle();
     expect([scene.addresses("web", "six"), scene.addresses("web", "four")]).toEqual([["fd99::1"], ["10.0.0.1"]]);
-    for (const namespace of ["six", "four"]) expect(scene.says("web", namespace)).toMatch(/^PartlyAssigned: .* quota/);
+    for (const namespace of ["six", "four"])
+      expect(scene.serviceCondition("web", namespace)).toMatch(/^PartlyAssigned: .* quota/);
     scene.restart();
     scene.editPool("first", { quota: 2 });
     await scene.settle();
@@ -55,18 +58,18 @@ describe("PreferDualStack", () => {
   });
 
   test("adds the second address and keeps the first when the pool gains a family", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.5-10.0.0.9"]);
     scene.service("web", { families: BOTH });
     await scene.settle();
     scene.editPool("first", { addresses: ["10.0.0.1-10.0.0.9", "fd99::1-fd99::9"] });
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.5", "fd99::1"]);
-    expect(scene.says("web")).toBe("Assigned: 10.0.0.5 from IPPool first, fd99::1 from IPPool first");
+    expect(scene.serviceCondition("web")).toBe("Assigned: 10.0.0.5 from IPPool first, fd99::1 from IPPool first");
   });
 
   test("takes only the missing family from a new dual-stack pool", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.5-10.0.0.9"]);
     scene.service("web", { families: BOTH });
     await scene.settle();
@@ -76,7 +79,7 @@ describe("PreferDualStack", () => {
   });
 
   test("keeps and reports an address when its pool loses that family, even if another pool has both", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("a", ["10.0.0.1/32", "fd99::1/128"]);
     scene.pool("b", ["10.0.1.1/32", "fd99::1:1/128"]);
     scene.service("web", { families: BOTH });
@@ -84,13 +87,13 @@ describe("PreferDualStack", () => {
     scene.editPool("a", { addresses: ["10.0.0.1/32"] });
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.1", "fd99::1"]);
-    expect(scene.poolSays("a", "Retained")).toMatch(/^True OutsideSpec: fd99::1 \(default\/web\)/);
+    expect(scene.poolCondition("a", "Retained")).toMatch(/^True OutsideSpec: fd99::1 \(default\/web\)/);
   });
 });
 
 describe("a list of pools in the annotation", () => {
-  function scene(): Scene {
-    const made = new Scene();
+  function scene(): TestCluster {
+    const made = new TestCluster();
     made.pool("both", ["10.0.2.1/32", "fd99::2:1/128"], { priority: 1 });
     made.pool("v4", ["10.0.0.1/32"]);
     made.pool("v6", ["fd99::1-fd99::2"]);
@@ -123,7 +126,7 @@ describe("a list of pools in the annotation", () => {
 
 describe("RequireDualStack", () => {
   test("allocates both families from one pool or from two", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("both", ["10.0.0.1/32", "fd99::1/128"]);
     scene.pool("four", ["10.0.1.1/32"]);
     scene.pool("six", ["fd99::1:1/128"]);
@@ -136,20 +139,22 @@ describe("RequireDualStack", () => {
   });
 
   test("assigns nothing until both families are available", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1/32"]);
     scene.service("web", { families: BOTH, policy: "RequireDualStack" });
     await scene.settle();
     expect(scene.addresses("web")).toEqual([]);
-    expect(scene.says("web")).toMatch(/^NoPool: IPv4 address not assigned until the other IP family has one too/);
-    expect(scene.table()).toEqual([]);
+    expect(scene.serviceCondition("web")).toMatch(
+      /^NoPool: IPv4 address not assigned until the other IP family has one too/,
+    );
+    expect(scene.vipTable()).toEqual([]);
     scene.pool("six", ["fd99::1/128"]);
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.1", "fd99::1"]);
   });
 
   test("has 1, 0 and 1 addresses as the policy goes Prefer, Require, Prefer on a single-family pool", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1/32"]);
     scene.service("web", { families: BOTH });
     await scene.settle();
@@ -163,7 +168,7 @@ describe("RequireDualStack", () => {
   });
 
   test("keeps both addresses when the policy changes or the pool loses a family", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1/32", "fd99::1/128"]);
     scene.service("web", { families: BOTH });
     await scene.settle();
@@ -176,7 +181,7 @@ describe("RequireDualStack", () => {
 
 describe("adding and removing families", () => {
   test("adds and releases a second family without changing the first", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.4-10.0.0.9", "fd99::4-fd99::9"]);
     scene.service("web");
     await scene.settle();
@@ -186,7 +191,7 @@ describe("adding and removing families", () => {
     scene.edit("web", { spec: { ipFamilies: ["IPv4"], ipFamilyPolicy: "SingleStack" } });
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.4"]);
-    expect(scene.table()).toEqual(["10.0.0.4 of first: default/web"]);
+    expect(scene.vipTable()).toEqual(["10.0.0.4 of first: default/web"]);
   });
 });
 
@@ -196,8 +201,8 @@ describe("a request for two addresses", () => {
    * Gives `web` an address of each family from the first pool, and `other` one of the addresses that `web` will
    * request.
    */
-  async function served(taken: string): Promise<Scene> {
-    const cluster = new Scene();
+  async function served(taken: string): Promise<TestCluster> {
+    const cluster = new TestCluster();
     cluster.pool("first", ["10.0.0.1-10.0.0.3", "fd99::1-fd99::3"]);
     cluster.pool("second", ["10.0.1.1-10.0.1.3", "fd99::1:1-fd99::1:3"], { autoAssign: false });
     cluster.service("web", { families: BOTH });
@@ -227,13 +232,15 @@ describe("a request for two addresses", () => {
     cluster.restart();
     await cluster.settle();
     expect(cluster.addresses("web")).toEqual(["10.0.0.1", "fd99::1"]);
-    expect(cluster.says("web")).toMatch(/^RequestNotMet: 10.0.0.1 from IPPool first, fd99::1 from IPPool first; /);
-    expect(cluster.says("web")).toMatch(says);
-    expect(cluster.table()).toHaveLength(3);
+    expect(cluster.serviceCondition("web")).toMatch(
+      /^RequestNotMet: 10.0.0.1 from IPPool first, fd99::1 from IPPool first; /,
+    );
+    expect(cluster.serviceCondition("web")).toMatch(says);
+    expect(cluster.vipTable()).toHaveLength(3);
     cluster.delete("other");
     await cluster.settle();
-    expect(cluster.says("web")).toBe("Assigned: 10.0.1.3 from IPPool second, fd99::1:3 from IPPool second");
-    expect(cluster.table()).toHaveLength(2);
+    expect(cluster.serviceCondition("web")).toBe("Assigned: 10.0.1.3 from IPPool second, fd99::1:3 from IPPool second");
+    expect(cluster.vipTable()).toHaveLength(2);
     // The status never mixed a new address with an old one.
     const seen = cluster.api.events.slice(from).flatMap(({ key, object }) => {
       const { status } = JSON.parse(JSON.stringify(object ?? {}));
@@ -252,7 +259,7 @@ describe("a request for two addresses", () => {
     cluster.annotate("web", ASKED);
     await cluster.settle();
     expect(cluster.addresses("web")).toEqual(["10.0.0.1", "fd99::1"]);
-    expect(cluster.table().filter((line) => line.startsWith("10."))).toEqual(["10.0.0.1 of first: default/web"]);
+    expect(cluster.vipTable().filter((line) => line.startsWith("10."))).toEqual(["10.0.0.1 of first: default/web"]);
     cluster.delete("other");
     await cluster.settle();
     expect(cluster.addresses("web")).toEqual(["10.0.1.3", "fd99::1:3"]);
@@ -261,7 +268,7 @@ describe("a request for two addresses", () => {
   test("does not keep a Service on an address that a foreign host uses", async () => {
     const cluster = await served("10.0.1.3");
     cluster.annotate("web", { "berth.dev/ips": "10.0.1.3" });
-    foreignHost(cluster, "fd99::1");
+    reportForeignHost(cluster, "fd99::1");
     await cluster.settle();
     expect(cluster.addresses("web")).toEqual(["10.0.0.1", "fd99::2"]);
   });

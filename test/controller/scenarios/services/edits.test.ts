@@ -4,24 +4,24 @@
  */
 import { describe, expect, test } from "@jest/globals";
 import { parseService } from "../../../../lib/model/service.ts";
-import { inject, stopped } from "../../crash/faults.ts";
+import { injectFault, stopFault } from "../../crash/faults.ts";
 import { must } from "../../objects.ts";
-import { Scene } from "../scene.ts";
+import { TestCluster } from "../scene.ts";
 
-interface Story {
+interface Scenario {
   readonly name: string;
   /** Setup steps, during which addresses may still change. */
-  readonly before: readonly ((scene: Scene) => void)[];
-  readonly edits: readonly ((scene: Scene) => void)[];
+  readonly before: readonly ((scene: TestCluster) => void)[];
+  readonly edits: readonly ((scene: TestCluster) => void)[];
   /** The addresses, by `namespace/name`, that the Services must keep through every edit. */
   readonly stay: Readonly<Record<string, readonly string[]>>;
-  readonly end?: (scene: Scene) => void;
+  readonly end?: (scene: TestCluster) => void;
 }
 
 const KEY = { "berth.dev/sharing-key": "edge" };
 const METALLB_KEY = { "metallb.universe.tf/allow-shared-ip": "edge" };
 
-const STORIES: readonly Story[] = [
+const SCENARIOS: readonly Scenario[] = [
   {
     name: "a pool is split, and the Service requests its original pool",
     before: [
@@ -35,8 +35,10 @@ const STORIES: readonly Story[] = [
     ],
     stay: { "default/web": ["10.0.0.1"] },
     end: (scene) => {
-      expect(scene.says("web")).toBe("Assigned: 10.0.0.1 from IPPool old");
-      expect(scene.poolSays("old", "Retained")).toMatch(/^True OutsideSpec: 10.0.0.1 \(default\/web\): retained until/);
+      expect(scene.serviceCondition("web")).toBe("Assigned: 10.0.0.1 from IPPool old");
+      expect(scene.poolCondition("old", "Retained")).toMatch(
+        /^True OutsideSpec: 10.0.0.1 \(default\/web\): retained until/,
+      );
     },
   },
   {
@@ -81,13 +83,13 @@ const STORIES: readonly Story[] = [
         scene.deletePool("old");
         scene.pool("new", ["10.0.0.1-10.0.0.9"]);
       },
-      (scene) => expect(scene.says("web")).toBe("Assigned: 10.0.0.1 from IPPool old"),
+      (scene) => expect(scene.serviceCondition("web")).toBe("Assigned: 10.0.0.1 from IPPool old"),
       (scene) => scene.annotate("web", { "berth.dev/pool": "new" }),
     ],
     stay: { "default/web": ["10.0.0.1"] },
     end: (scene) => {
       expect(scene.poolExists("old")).toBe(false);
-      expect(scene.says("web")).toBe("Assigned: 10.0.0.1 from IPPool new");
+      expect(scene.serviceCondition("web")).toBe("Assigned: 10.0.0.1 from IPPool new");
     },
   },
   {
@@ -105,7 +107,7 @@ const STORIES: readonly Story[] = [
       (scene) => scene.deletePool("meanwhile"),
     ],
     stay: { "default/web": ["10.0.0.1"] },
-    end: (scene) => expect(scene.table()).toEqual(["10.0.0.1 of first: default/web"]),
+    end: (scene) => expect(scene.vipTable()).toEqual(["10.0.0.1 of first: default/web"]),
   },
   {
     name: "autoAssign, avoidBuggyIPs, excluded, quota, namespaces, serviceSelector and sharing change on a pool in use",
@@ -145,7 +147,7 @@ const STORIES: readonly Story[] = [
       (scene) => scene.editPool("first", { addresses: ["10.0.0.1-10.0.0.9"], excluded: null }),
     ],
     stay: { "default/web": ["10.0.0.1"] },
-    end: (scene) => expect(scene.poolSays("first")).toMatch(/^True Valid/),
+    end: (scene) => expect(scene.poolCondition("first")).toMatch(/^True Valid/),
   },
   {
     name: "the ports of sharing Services are renamed and swapped",
@@ -163,7 +165,9 @@ const STORIES: readonly Story[] = [
     ],
     stay: { "default/a": ["10.0.0.1"], "default/b": ["10.0.0.1"] },
     end: (scene) => {
-      expect([scene.says("a"), scene.says("b")]).toEqual(Array(2).fill("Assigned: 10.0.0.1 from IPPool first"));
+      expect([scene.serviceCondition("a"), scene.serviceCondition("b")]).toEqual(
+        Array(2).fill("Assigned: 10.0.0.1 from IPPool first"),
+      );
       const ports = scene.vips()[0]?.services.map((one) => [one.name, one.ports[0]?.name, one.ports[0]?.port]);
       expect(ports?.sort()).toEqual([
         ["a", "new", 81],
@@ -180,7 +184,7 @@ const STORIES: readonly Story[] = [
     ],
     edits: [
       (scene) => scene.annotate("a", { "metallb.universe.tf/allow-shared-ip": null, "berth.dev/sharing-key": "moved" }),
-      (scene) => expect(scene.says("a")).toMatch(/^SharingConflict: /),
+      (scene) => expect(scene.serviceCondition("a")).toMatch(/^SharingConflict: /),
       (scene) => scene.annotate("b", { "metallb.universe.tf/allow-shared-ip": "moved" }),
       (scene) => scene.service("c", { annotations: { "berth.dev/sharing-key": "moved" }, ports: [82] }),
     ],
@@ -188,7 +192,7 @@ const STORIES: readonly Story[] = [
     end: (scene) => {
       expect(scene.vips().map((vip) => vip.sharingKey)).toEqual(["moved"]);
       expect(scene.addresses("c")).toEqual(["10.0.0.1"]);
-      for (const name of ["a", "b"]) expect(scene.says(name)).toBe("Assigned: 10.0.0.1 from IPPool first");
+      for (const name of ["a", "b"]) expect(scene.serviceCondition(name)).toBe("Assigned: 10.0.0.1 from IPPool first");
     },
   },
   {
@@ -207,7 +211,7 @@ const STORIES: readonly Story[] = [
       expect(scene.vips().map(({ sharingKey, pool, l2 }) => [sharingKey, pool, l2.interfaces])).toEqual([
         ["edge", "first", []],
       ]);
-      for (const name of ["a", "b"]) expect(scene.says(name)).toBe("Assigned: 10.0.0.1 from IPPool first");
+      for (const name of ["a", "b"]) expect(scene.serviceCondition(name)).toBe("Assigned: 10.0.0.1 from IPPool first");
     },
   },
   {
@@ -230,7 +234,7 @@ const STORIES: readonly Story[] = [
         ["a", "10.0.0.1", "b", "10.0.0.2"],
         ["b", "10.0.0.2", "a", "10.0.0.1"],
       ] as const) {
-        const says = scene.says(name);
+        const says = scene.serviceCondition(name);
         expect(says).toContain(`RequestNotMet: ${has} from IPPool first; ${asks} is in use by default/${other}`);
         expect(says.endsWith(`; default/${other} is waiting for this Service's address ${has}. ${way}`)).toBe(true);
       }
@@ -240,8 +244,8 @@ const STORIES: readonly Story[] = [
 
 type Mode = "as it is" | "a new controller after every step" | "a new controller in the middle of every step";
 
-async function play({ before, edits, stay, end }: Story, mode: Mode): Promise<void> {
-  const scene = new Scene();
+async function play({ before, edits, stay, end }: Scenario, mode: Mode): Promise<void> {
+  const scene = new TestCluster();
   for (const step of before) {
     step(scene);
     await scene.settle();
@@ -256,7 +260,7 @@ async function play({ before, edits, stay, end }: Story, mode: Mode): Promise<vo
   for (const step of edits) {
     if (mode === "a new controller in the middle of every step") {
       const { written } = scene;
-      inject(scene, written + 1, stopped("after"));
+      injectFault(scene, written + 1, stopFault("after"));
     }
     step(scene);
     await scene.settle();
@@ -273,7 +277,7 @@ async function play({ before, edits, stay, end }: Story, mode: Mode): Promise<vo
   end?.(scene);
 }
 
-describe.each(STORIES)("$name", (story) => {
+describe.each(SCENARIOS)("$name", (story) => {
   test.each(["as it is", "a new controller after every step", "a new controller in the middle of every step"] as const)(
     "%s",
     (mode) => play(story, mode),

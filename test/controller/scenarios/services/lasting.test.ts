@@ -1,10 +1,10 @@
 /** Tests warnings that must stay visible in `kubectl describe svc` for as long as they apply. */
 import { describe, expect, test } from "@jest/globals";
-import { Scene } from "../scene.ts";
+import { TestCluster } from "../scene.ts";
 
 const MINUTE_MS = 60_000;
 
-function told(scene: Scene, name: string): readonly string[] {
+function told(scene: TestCluster, name: string): readonly string[] {
   return scene.warnings.flatMap((one) => (one.meta.name === name ? [`${one.reason}: ${one.message}`] : []));
 }
 
@@ -29,7 +29,7 @@ describe("reports an unknown annotation and suggests the closest valid one", () 
     ["lbipam.cilium.io/sharing-key", "is ignored. Use berth.dev/sharing-key"],
     ["purelb.io/service-group", "is ignored. Use berth.dev/pool"],
   ])("%s", async (name, says) => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
     scene.service("web", { annotations: { [name]: "10.0.0.7" } });
     await scene.settle();
@@ -38,7 +38,7 @@ describe("reports an unknown annotation and suggests the closest valid one", () 
   });
 
   test("reports an annotation that was set as a label", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
     scene.service("web", { labels: { "berth.dev/pool": "first" } });
     await scene.settle();
@@ -48,7 +48,7 @@ describe("reports an unknown annotation and suggests the closest valid one", () 
   });
 
   test("ignores supported annotations, other tools' bookkeeping, and kube-vip's record of the current address", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
     const annotations = {
       "berth.dev/sharing-key": "a",
@@ -67,7 +67,7 @@ describe("reports an unknown annotation and suggests the closest valid one", () 
 
 describe("repeats an ongoing warning before its event expires", () => {
   test("repeats it for a pending Service, even after a restart, until it has an address", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("small", ["10.0.0.1/32"]);
     scene.service("first");
     await scene.settle();
@@ -90,7 +90,7 @@ describe("repeats an ongoing warning before its event expires", () => {
   });
 
   test("explains to both incompatible Services with the same key why they have separate addresses", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
     const annotations = { "berth.dev/sharing-key": "home" };
     scene.service("web", { annotations, local: true });
@@ -111,8 +111,8 @@ describe("repeats an ongoing warning before its event expires", () => {
 describe("the controller warns when no speaker is running", () => {
   const missing = expect.stringMatching(/^NoSpeaker: 10\.0\.0\.1 .*kubectl -n berth-system describe/);
 
-  function cluster(): Scene {
-    const scene = new Scene({ isBlind: true });
+  function cluster(): TestCluster {
+    const scene = new TestCluster({ isBlind: true });
     scene.isSpeakerAlive = false;
     scene.node("n1", "10.0.1.11");
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
@@ -120,7 +120,7 @@ describe("the controller warns when no speaker is running", () => {
     return scene;
   }
 
-  async function renewFor(scene: Scene, minutes: number): Promise<void> {
+  async function renewFor(scene: TestCluster, minutes: number): Promise<void> {
     for (let renewal = 0; renewal < minutes * 6; renewal++) {
       scene.renew("n1", {});
       await scene.settle(MINUTE_MS / 6);
@@ -148,7 +148,7 @@ describe("the controller warns when no speaker is running", () => {
 
 describe("spec.externalIPs", () => {
   test("reserves the address and explains to its owner how to request it", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.4-10.0.0.6"]);
     scene.service("dns", { externalIPs: ["10.0.0.5"] });
     scene.service("new");
@@ -169,9 +169,9 @@ describe("spec.externalIPs", () => {
 });
 
 test("marks a pool that has only a node's address as Empty and suggests an alternative", async () => {
-  const scene = new Scene();
+  const scene = new TestCluster();
   scene.node("n2", "10.0.0.12");
   scene.pool("own", ["10.0.0.12/32"]);
   await scene.settle();
-  expect(scene.poolSays("own")).toMatch(/^False Empty: The pool has no allocatable addresses\. .*NodePort/);
+  expect(scene.poolCondition("own")).toMatch(/^False Empty: The pool has no allocatable addresses\. .*NodePort/);
 });

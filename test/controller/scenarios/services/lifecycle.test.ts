@@ -1,13 +1,13 @@
 /** Tests Service creation and deletion, controller restarts, and writes by other clients. */
 import { describe, expect, test } from "@jest/globals";
 import { fields, items } from "../../../../lib/model/decode.ts";
-import { addressesOf, Scene } from "../scene.ts";
+import { addressesOf, TestCluster } from "../scene.ts";
 
 describe("creating and deleting Services", () => {
   test.each(["becomes ClusterIP", "is deleted"])(
     "with a single address, keeps the second Service pending until the first %s",
     async (how) => {
-      const scene = new Scene();
+      const scene = new TestCluster();
       scene.pool("first", ["10.0.0.1/32"]);
       // This must happen promptly, without waiting for periodic housekeeping.
       scene.service("a");
@@ -15,7 +15,7 @@ describe("creating and deleting Services", () => {
       scene.service("b");
       await scene.settle(2_000);
       expect(addressesOf(scene, "a", "b")).toEqual({ a: ["10.0.0.1"], b: [] });
-      expect(scene.says("b")).toMatch(/^PoolExhausted/);
+      expect(scene.serviceCondition("b")).toMatch(/^PoolExhausted/);
       if (how === "is deleted") scene.delete("a");
       else scene.edit("a", { spec: { type: "ClusterIP" } });
       await scene.settle(2_000);
@@ -24,7 +24,7 @@ describe("creating and deleting Services", () => {
   );
 
   test("assigns each freed address to the oldest pending Service, skipping one that requests something else", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1-10.0.0.3"]);
     for (const name of ["a", "b", "c"]) scene.service(name);
     await scene.settle();
@@ -45,7 +45,7 @@ describe("creating and deleting Services", () => {
   });
 
   test("changes nothing over five restarts with two assigned and two pending Services", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1-10.0.0.2"]);
     for (const name of ["a", "b", "c", "d"]) {
       scene.service(name);
@@ -62,7 +62,7 @@ describe("creating and deleting Services", () => {
   });
 
   test("adds no finalizers and leaves nothing behind when the type changes", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1/32"]);
     scene.service("web");
     await scene.settle();
@@ -72,11 +72,11 @@ describe("creating and deleting Services", () => {
     scene.edit("web", { spec: { type: "ClusterIP" } });
     await scene.settle();
     expect(scene.found("web").conditions).toEqual([]);
-    expect(scene.table()).toEqual([]);
+    expect(scene.vipTable()).toEqual([]);
   });
 
   test("assigns an address in two writes and emits no event on success", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1-10.0.0.2"]);
     await scene.settle();
     const from = scene.api.events.length;
@@ -93,20 +93,20 @@ describe("creating and deleting Services", () => {
 
 describe("which Services Berth manages", () => {
   test("ignores another class and manages Berth's own", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1-10.0.0.2"]);
     scene.service("foreign", { loadBalancerClass: "example.com/lb" });
     scene.service("own", { loadBalancerClass: "berth.dev/l2" });
     await scene.settle();
     expect(addressesOf(scene, "foreign", "own")).toEqual({ foreign: [], own: ["10.0.0.1"] });
     expect(scene.found("foreign").conditions).toEqual([]);
-    scene.overwrite("foreign", ["192.0.2.9"]);
+    scene.overwriteStatus("foreign", ["192.0.2.9"]);
     await scene.settle();
     expect(scene.addresses("foreign")).toEqual(["192.0.2.9"]);
   });
 
   test("allocateLoadBalancerNodePorts: false makes no difference", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1-10.0.0.2"]);
     scene.service("web", { allocateLoadBalancerNodePorts: false });
     await scene.settle();
@@ -114,9 +114,9 @@ describe("which Services Berth manages", () => {
   });
 
   test("adopts an address from another controller if it is in a Berth pool", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.service("migrated");
-    scene.overwrite("migrated", ["10.0.0.7"]);
+    scene.overwriteStatus("migrated", ["10.0.0.7"]);
     scene.service("young");
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
     await scene.settle();
@@ -125,8 +125,8 @@ describe("which Services Berth manages", () => {
 });
 
 describe("reverts writes by other clients", () => {
-  async function served(): Promise<Scene> {
-    const scene = new Scene();
+  async function served(): Promise<TestCluster> {
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
     scene.service("web");
     await scene.settle();
@@ -136,10 +136,10 @@ describe("reverts writes by other clients", () => {
 
   test("repairs a status that was overwritten or cleared", async () => {
     const scene = await served();
-    scene.overwrite("web", ["192.0.2.1"]);
+    scene.overwriteStatus("web", ["192.0.2.1"]);
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
-    scene.overwrite("web", []);
+    scene.overwriteStatus("web", []);
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
   });
@@ -160,7 +160,7 @@ describe("reverts writes by other clients", () => {
     await scene.settle();
     scene.editVip("10.0.0.1", { spec });
     await scene.settle();
-    expect(scene.table()).toEqual([...AS_IT_WAS, "10.0.0.2 of first: default/other"]);
+    expect(scene.vipTable()).toEqual([...AS_IT_WAS, "10.0.0.2 of first: default/other"]);
     expect(scene.vips()[0]?.l2.interfaces).toEqual([]);
     expect(addressesOf(scene, "web", "other")).toEqual({ web: ["10.0.0.1"], other: ["10.0.0.2"] });
   });
@@ -170,7 +170,7 @@ describe("reverts writes by other clients", () => {
     scene.editPool("first", { addresses: ["10.0.0.5-10.0.0.9"] });
     scene.deleteVip("10.0.0.1");
     await scene.settle();
-    expect(scene.table()).toEqual(AS_IT_WAS);
+    expect(scene.vipTable()).toEqual(AS_IT_WAS);
     expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
   });
 
@@ -180,7 +180,7 @@ describe("reverts writes by other clients", () => {
     await scene.settle();
     scene.service("next");
     await scene.settle();
-    expect(scene.table()).toEqual([...AS_IT_WAS, "10.0.0.2 of first: default/next"]);
+    expect(scene.vipTable()).toEqual([...AS_IT_WAS, "10.0.0.2 of first: default/next"]);
   });
 
   test("immediately deletes a hand-made VirtualIP for a Service that does not exist", async () => {
@@ -188,12 +188,12 @@ describe("reverts writes by other clients", () => {
     const ghost = { namespace: "default", name: "ghost", uid: "g", externalTrafficPolicy: "Cluster", ports: [] };
     scene.createVip("10.0.0.2", { address: "10.0.0.2", pool: "first", services: [ghost] });
     await scene.settle();
-    expect(scene.table()).toEqual(AS_IT_WAS);
+    expect(scene.vipTable()).toEqual(AS_IT_WAS);
   });
 });
 
 test("lets the VirtualIP decide between two Services with the same address, and warns the loser", async () => {
-  const scene = new Scene();
+  const scene = new TestCluster();
   scene.pool("first", ["10.0.0.1-10.0.0.9"]);
   scene.service("a");
   await scene.settle();
@@ -210,22 +210,22 @@ test("lets the VirtualIP decide between two Services with the same address, and 
 
 describe("Berth's condition and events on a Service", () => {
   test("restores a removed condition and keeps the address", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
     scene.service("web");
     await scene.settle();
     const path = "/api/v1/namespaces/default/services/web/status";
     scene.api.call({ verb: "patch", path, body: { status: { conditions: null } }, patch: "merge" });
     await scene.settle();
-    expect(scene.says("web")).toBe("Assigned: 10.0.0.1 from IPPool first");
+    expect(scene.serviceCondition("web")).toBe("Assigned: 10.0.0.1 from IPPool first");
     scene.api.call({ verb: "patch", path, body: { status: null }, patch: "merge" });
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
-    expect(scene.table()).toEqual(["10.0.0.1 of first: default/web"]);
+    expect(scene.vipTable()).toEqual(["10.0.0.1 of first: default/web"]);
   });
 
   test("preserves another controller's condition and finalizer", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
     scene.service("web");
     const foreign = { type: "example.com/Ready", status: "True", reason: "Ok", message: "", lastTransitionTime: "t" };
@@ -246,7 +246,7 @@ describe("Berth's condition and events on a Service", () => {
   });
 
   test("does not repeat the same warning on every reconcile of a pending Service", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1/32"]);
     scene.service("a");
     await scene.settle();

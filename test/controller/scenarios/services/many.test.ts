@@ -7,12 +7,12 @@ import { activePools, type Pools, setPool } from "../../../../controller/pools/p
 import { fields } from "../../../../lib/model/decode.ts";
 import { readCrd, schemaOf, violations } from "../../../crds/schema.ts";
 import { must, poolOf } from "../../objects.ts";
-import { conditionsOf, Scene } from "../scene.ts";
+import { conditionsOf, TestCluster } from "../scene.ts";
 
 const STATUS = schemaOf(readCrd("ippool.yaml")).properties?.["status"];
 
 /** Checks that each pool's status conforms to the schema and is no longer being rewritten. */
-async function expectFit(scene: Scene, ...pools: readonly string[]): Promise<void> {
+async function expectFit(scene: TestCluster, ...pools: readonly string[]): Promise<void> {
   for (const pool of pools) expect(STATUS && violations(STATUS, scene.poolStatus(pool))).toEqual([]);
   const from = scene.api.events.length;
   scene.restart();
@@ -35,42 +35,42 @@ test("lists the first of 400 overlapping pools and counts the rest", () => {
 });
 
 test("fits the status for 256 duplicate ranges", async () => {
-  const scene = new Scene();
+  const scene = new TestCluster();
   scene.pool("first", Array<string>(256).fill("fd99::1111:2222:3333:4444-fd99::1111:2222:3333:5555"));
   await scene.settle();
-  expect(scene.poolSays("first")).toMatch(/^True Valid: spec.addresses\[1\]: .*; and 239 more$/);
+  expect(scene.poolCondition("first")).toMatch(/^True Valid: spec.addresses\[1\]: .*; and 239 more$/);
   await expectFit(scene, "first");
 });
 
 test("fits the status for 256 invalid ranges and 256 that stay in effect", async () => {
-  const scene = new Scene();
+  const scene = new TestCluster();
   const good = Array.from({ length: 256 }, (_, at) => `10.0.${at}.1-10.0.${at}.100`);
   scene.pool("first", good);
   await scene.settle();
   scene.editPool("first", { addresses: Array<string>(256).fill("fd99::9999-fd99::1111") });
   await scene.settle();
-  expect(scene.poolSays("first")).toMatch(
+  expect(scene.poolCondition("first")).toMatch(
     /^False InvalidRange: .*; and 240 more\. Until this is fixed, .* remain in effect: 10\.0\.0\.1-.* and 240 more$/,
   );
   await expectFit(scene, "first");
 });
 
 test("lists errors before informational notes, however many notes there are", async () => {
-  const scene = new Scene();
+  const scene = new TestCluster();
   scene.pool("last", ["10.0.0.0/24", ...Array<string>(100).fill("10.0.0.0/24")]);
   scene.pool("best", ["10.0.0.1/32"], { priority: 1 });
   await scene.settle();
-  expect(scene.poolSays("last")).toMatch(
+  expect(scene.poolCondition("last")).toMatch(
     /^False Overlap: 10\.0\.0\.1-10\.0\.0\.1 is also in IPPool "best", .*; and 85 more$/,
   );
 });
 
 test("bounds the message for a request of any length, identically on every controller", async () => {
-  const scene = new Scene();
+  const scene = new TestCluster();
   scene.pool("first", ["10.0.0.1/32"]);
   scene.service("web", { annotations: { "berth.dev/pool": "ü".repeat(100_000) } });
   await scene.settle();
-  expect(scene.says("web")).toMatch(/^PoolNotFound: IPPool "ü+…/);
+  expect(scene.serviceCondition("web")).toMatch(/^PoolNotFound: IPPool "ü+…/);
   const service = fields(fields(scene.api.get("services", "default/web"))["status"]);
   for (const { message } of conditionsOf(service)) expect(Buffer.byteLength(`${message}`)).toBeLessThanOrEqual(32_768);
   const from = scene.api.events.length;

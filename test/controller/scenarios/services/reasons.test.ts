@@ -3,16 +3,16 @@
  * list.
  */
 import { describe, expect, test } from "@jest/globals";
-import { Scene } from "../scene.ts";
-import type { ServiceWish } from "../wish.ts";
+import { TestCluster } from "../scene.ts";
+import type { ServiceBodyOptions } from "../wish.ts";
 
 const BOTH = ["IPv4", "IPv6"] as const;
 
 interface Case {
   readonly name: string;
   readonly addresses: readonly string[];
-  readonly spec?: Parameters<Scene["pool"]>[2];
-  readonly wish?: ServiceWish;
+  readonly spec?: Parameters<TestCluster["pool"]>[2];
+  readonly wish?: ServiceBodyOptions;
   readonly says: string;
 }
 
@@ -64,25 +64,25 @@ describe("explains why a Service has no address", () => {
       says: "NoPool: No IPPool found. Create one with free addresses from your network",
     },
   ])("$name", async ({ addresses, spec = {}, wish = {}, says }) => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     if (addresses.length > 0) scene.pool("first", addresses, spec);
     scene.service("web", wish);
     await scene.settle();
-    expect(scene.says("web")).toBe(says);
+    expect(scene.serviceCondition("web")).toBe(says);
     expect(scene.addresses("web")).toEqual([]);
-    expect(scene.table()).toEqual([]);
+    expect(scene.vipTable()).toEqual([]);
     expect(scene.warnings.map(({ reason, message }) => `${reason}: ${message}`)).toEqual([says]);
   });
 
   test("PreferDualStack with a quota of one address gets a single, accurate warning", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1-10.0.0.9", "fd99::1-fd99::9"], { quota: 1 });
     scene.service("web", { families: BOTH, policy: "PreferDualStack" });
     await scene.settle();
     expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
     const says =
       '10.0.0.1 from IPPool first; namespace "default" has reached its quota of 1 addresses in IPPool "first". Delete a Service, or raise the quota';
-    expect(scene.says("web")).toBe(`PartlyAssigned: ${says}`);
+    expect(scene.serviceCondition("web")).toBe(`PartlyAssigned: ${says}`);
     expect(scene.warnings.map(({ message }) => message)).toEqual([says]);
     scene.editPool("first", { quota: 2 });
     await scene.settle();
@@ -91,7 +91,12 @@ describe("explains why a Service has no address", () => {
 });
 
 describe("a pool with addresses of which none can be allocated", () => {
-  const BARE: readonly { name: string; arrange: (scene: Scene) => void; since: string; family?: "IPv4" | "IPv6" }[] = [
+  const BARE: readonly {
+    name: string;
+    arrange: (scene: TestCluster) => void;
+    since: string;
+    family?: "IPv4" | "IPv6";
+  }[] = [
     {
       name: "an overlapping pool owns them",
       arrange: (scene) => {
@@ -128,29 +133,31 @@ describe("a pool with addresses of which none can be allocated", () => {
   test.each(BARE)(
     "$name: gives the cause whether or not the Service requests the pool",
     async ({ arrange, since, family = "IPv4" }) => {
-      const scene = new Scene();
+      const scene = new TestCluster();
       arrange(scene);
       scene.service("named", { families: [family], annotations: { "berth.dev/pool": "a" } });
       scene.service("any", { families: [family] });
       await scene.settle();
       const says = `PoolExhausted: IPPool "a" has no allocatable ${family} addresses: ${since}. Add other addresses, or request a different pool`;
-      expect([scene.says("named"), scene.says("any")]).toEqual([says, says]);
+      expect([scene.serviceCondition("named"), scene.serviceCondition("any")]).toEqual([says, says]);
     },
   );
 
   test("gives the simpler reason when the pool lacks the family or does not allow the Service", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("none", ["fd99::1/128"]);
     scene.pool("others", ["10.0.0.1/32"], { namespaces: ["shop"] });
     scene.pool("first", ["10.0.0.1/32"], { priority: 1, autoAssign: false });
     for (const pool of ["none", "others"]) scene.service(pool, { annotations: { "berth.dev/pool": pool } });
     scene.service("any");
     await scene.settle();
-    expect(scene.says("none")).toBe(
+    expect(scene.serviceCondition("none")).toBe(
       'NoPool: IPPool "none" has no IPv4 addresses. Add some, or request a different pool',
     );
-    expect(scene.says("others")).toMatch(/^PoolNotAllowed: IPPool "others" does not allow namespace "default"/);
-    expect(scene.says("any")).toMatch(/^NoPool: No IPPool with autoAssign has IPv4 addresses\. Add some, /);
+    expect(scene.serviceCondition("others")).toMatch(
+      /^PoolNotAllowed: IPPool "others" does not allow namespace "default"/,
+    );
+    expect(scene.serviceCondition("any")).toMatch(/^NoPool: No IPPool with autoAssign has IPv4 addresses\. Add some, /);
   });
 });
 
@@ -189,17 +196,17 @@ describe("a pool that is not Ready", () => {
       says: 'False InvalidRange: spec.addresses[0]: "10.0.0.200/24" has host bits set: use 10.0.0.0/24 for the whole network or 10.0.0.200/32 for one address',
     },
   ])("$name", async ({ addresses, spec = {}, says }) => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", addresses, spec);
     await scene.settle();
-    expect(scene.poolSays("first")).toBe(says);
+    expect(scene.poolCondition("first")).toBe(says);
     expect(scene.warnings.map(({ kind, message }) => `${kind} ${message}`)).toEqual([
       `IPPool ${says.replace(/^False \S+: /, "")}`,
     ]);
   });
 
   test("also skips the subnet-router anycast address right after an exclusion or another pool's range", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("a", ["fd99::/64"], { autoAssign: false });
     scene.pool("b", ["fd99::/60"], { autoAssign: false });
     scene.pool("c", ["fd98::/60"], { excluded: ["fd98::/63", "fd98:0:0:2::1/128"], autoAssign: false });
@@ -207,7 +214,7 @@ describe("a pool that is not Ready", () => {
       scene.service(pool, { families: ["IPv6"], annotations: { "berth.dev/pool": pool } });
     }
     await scene.settle();
-    expect(scene.table().map((line) => line.split(":").slice(0, -1).join(":"))).toEqual([
+    expect(scene.vipTable().map((line) => line.split(":").slice(0, -1).join(":"))).toEqual([
       "fd98:0:0:2::2 of c",
       "fd99::1 of a",
       "fd99:0:0:1::1 of b",
@@ -215,14 +222,14 @@ describe("a pool that is not Ready", () => {
   });
 
   test("explains how to keep the addresses of a pool that is being deleted", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1/32"]);
     scene.service("web");
     await scene.settle();
     scene.editPoolMeta("first", { finalizers: ["example.com/hold"] });
     scene.deletePool("first");
     await scene.settle();
-    expect(scene.poolSays("first")).toBe(
+    expect(scene.poolCondition("first")).toBe(
       "False Deleting: The pool is being deleted and allocates no new addresses. Assigned addresses are kept, and an IPPool that contains them adopts them unchanged",
     );
   });
@@ -236,7 +243,7 @@ describe("a pool that is not Ready", () => {
     ["fd99:0:0:1::/64", {}, { availableIPv6: Number.MAX_SAFE_INTEGER }, "fd99:0:0:1::1"],
     ["fd99::ffff:ffff:ffff:ffff-fd99:0:0:1::1", {}, { totalIPv6: 2, availableIPv6: 1 }, "fd99::ffff:ffff:ffff:ffff"],
   ] as const)("%s %j is ready: %j", async (range, spec, status, first) => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     // The range is listed twice and part of it three times. Each address is still allocated only once.
     scene.pool(
       "first",
@@ -246,7 +253,7 @@ describe("a pool that is not Ready", () => {
     scene.service("web", { families: [range.includes(":") ? "IPv6" : "IPv4"] });
     await scene.settle();
     expect(scene.addresses("web")).toEqual([first]);
-    expect(scene.poolSays("first")).toMatch(/^True Valid/);
+    expect(scene.poolCondition("first")).toMatch(/^True Valid/);
     expect(scene.poolStatus("first")).toMatchObject(status);
   });
 });

@@ -1,11 +1,14 @@
 /** An address that a pending Service requests is allocated to other Services only as a last resort. */
 import { expect, test } from "@jest/globals";
-import { addressesOf, Scene } from "../scene.ts";
-import type { ServiceWish } from "../wish.ts";
+import { addressesOf, TestCluster } from "../scene.ts";
+import type { ServiceBodyOptions } from "../wish.ts";
 
 /** `any` is older than `dns`, and both wait for a pool. */
-async function waiting(any: ServiceWish = {}, dns: ServiceWish = { loadBalancerIP: "10.0.0.55" }): Promise<Scene> {
-  const scene = new Scene();
+async function waiting(
+  any: ServiceBodyOptions = {},
+  dns: ServiceBodyOptions = { loadBalancerIP: "10.0.0.55" },
+): Promise<TestCluster> {
+  const scene = new TestCluster();
   scene.service("any", any);
   scene.service("dns", dns);
   await scene.settle();

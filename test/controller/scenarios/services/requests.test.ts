@@ -1,10 +1,10 @@
 /** Tests requests for addresses and pools, and what happens to the current address meanwhile. */
 import { describe, expect, test } from "@jest/globals";
-import { Scene } from "../scene.ts";
+import { TestCluster } from "../scene.ts";
 
 /** Creates two pools of three addresses each. The second allocates only on request. */
-function scene(): Scene {
-  const made = new Scene();
+function scene(): TestCluster {
+  const made = new TestCluster();
   made.pool("first", ["10.0.0.1-10.0.0.3", "fd99::1-fd99::3"]);
   made.pool("second", ["10.0.1.1-10.0.1.3", "fd99::1:1-fd99::1:3"], { autoAssign: false });
   return made;
@@ -27,7 +27,7 @@ describe("requesting an address", () => {
     const cluster = scene();
     cluster.service("web", wish);
     await cluster.settle();
-    expect(cluster.table()).toEqual(["10.0.1.2 of second: default/web"]);
+    expect(cluster.vipTable()).toEqual(["10.0.1.2 of second: default/web"]);
     expect(cluster.addresses("web")).toEqual(["10.0.1.2"]);
   });
 
@@ -68,7 +68,7 @@ describe("requesting an address", () => {
     const cluster = scene();
     cluster.service("web", { annotations: { "berth.dev/pool": '["second", "first"]' } });
     await cluster.settle();
-    expect(cluster.says("web")).toContain("from IPPool second");
+    expect(cluster.serviceCondition("web")).toContain("from IPPool second");
   });
 
   test.each([
@@ -106,9 +106,9 @@ describe("requesting an address", () => {
     const cluster = scene();
     cluster.service("web", wish);
     await cluster.settle();
-    expect(cluster.says("web")).toBe(says);
+    expect(cluster.serviceCondition("web")).toBe(says);
     expect(cluster.addresses("web")).toEqual([]);
-    expect(cluster.table()).toEqual([]);
+    expect(cluster.vipTable()).toEqual([]);
     expect(cluster.warnings.map(({ reason }) => reason)).toEqual([says.split(":")[0]]);
   });
 });
@@ -143,7 +143,7 @@ describe("requesting a pool", () => {
       cluster.service("web", { families: [family], annotations: { "berth.dev/pool": "second" } });
       await cluster.settle();
       expect(cluster.addresses("web")).toEqual([address]);
-      expect(cluster.says("web")).toBe(`Assigned: ${address} from IPPool second`);
+      expect(cluster.serviceCondition("web")).toBe(`Assigned: ${address} from IPPool second`);
       expect(cluster.addresses("before")).toEqual(had);
     },
   );
@@ -157,13 +157,13 @@ describe("requesting a pool", () => {
   });
 
   test("names every listed pool when all are full", async () => {
-    const cluster = new Scene();
+    const cluster = new TestCluster();
     cluster.pool("a", ["10.0.0.1/32"], { autoAssign: false });
     cluster.service("x", { annotations: { "berth.dev/pool": "a" } });
     await cluster.settle();
     cluster.service("y", { annotations: { "berth.dev/pool": "a,b" } });
     await cluster.settle();
-    expect(cluster.says("y")).toBe(
+    expect(cluster.serviceCondition("y")).toBe(
       'PoolExhausted: IPPool "a" has no free IPv4 addresses. Add addresses or delete a Service; IPPool "b" not found. Create it, or fix the berth.dev/pool annotation',
     );
   });
@@ -172,7 +172,7 @@ describe("requesting a pool", () => {
     const cluster = scene();
     cluster.service("web", { annotations: { "berth.dev/pool": "first", "metallb.io/address-pool": "second" } });
     await cluster.settle();
-    expect(cluster.says("web")).toBe(
+    expect(cluster.serviceCondition("web")).toBe(
       'BadRequest: annotation berth.dev/pool requests pool "first", but metallb.io/address-pool requests "second". Remove one',
     );
   });
@@ -186,7 +186,7 @@ describe("changing a request", () => {
     const from = cluster.api.events.length;
     cluster.annotate("web", { "berth.dev/ips": "10.0.1.3" });
     await cluster.settle();
-    expect(cluster.table()).toEqual(["10.0.1.3 of second: default/web"]);
+    expect(cluster.vipTable()).toEqual(["10.0.1.3 of second: default/web"]);
     const seen = cluster.api.events.slice(from).flatMap(({ resource, object }) => {
       const { status } = JSON.parse(JSON.stringify(object ?? {}));
       return resource === "services" ? [status?.loadBalancer?.ingress?.[0]?.ip] : [];
@@ -211,11 +211,11 @@ describe("changing a request", () => {
     cluster.annotate("web", annotations);
     await cluster.settle();
     expect(cluster.addresses("web")).toEqual(["10.0.0.1"]);
-    expect(cluster.says("web")).toMatch(/^RequestNotMet: 10.0.0.1 from IPPool first; /);
-    expect(cluster.says("web")).toContain(says);
+    expect(cluster.serviceCondition("web")).toMatch(/^RequestNotMet: 10.0.0.1 from IPPool first; /);
+    expect(cluster.serviceCondition("web")).toContain(says);
     cluster.annotate("web", { "berth.dev/ips": null, "berth.dev/pool": null });
     await cluster.settle();
-    expect(cluster.says("web")).toBe("Assigned: 10.0.0.1 from IPPool first");
+    expect(cluster.serviceCondition("web")).toBe("Assigned: 10.0.0.1 from IPPool first");
   });
 
   test("keeps the old address until the requested pool has a free one", async () => {
@@ -230,12 +230,12 @@ describe("changing a request", () => {
     cluster.restart();
     await cluster.settle();
     expect(cluster.addresses("web")).toEqual(["10.0.0.1"]);
-    expect(cluster.says("web")).toMatch(
+    expect(cluster.serviceCondition("web")).toMatch(
       /^RequestNotMet: 10.0.0.1 from IPPool first; IPPool "second" has no free IPv4 addresses/,
     );
     cluster.delete("other");
     await cluster.settle();
-    expect(cluster.table()).toEqual(["10.0.1.1 of second: default/web"]);
+    expect(cluster.vipTable()).toEqual(["10.0.1.1 of second: default/web"]);
     const seen = cluster.api.events.slice(from).flatMap(({ key, object }) => {
       const { status } = JSON.parse(JSON.stringify(object ?? {}));
       return key === "default/web" ? [status?.loadBalancer?.ingress?.[0]?.ip] : [];

@@ -1,12 +1,12 @@
 /** A Service that is deleted and recreated under the same name gets its previous address. */
 import { describe, expect, test } from "@jest/globals";
-import { addressesOf, Scene } from "../scene.ts";
+import { addressesOf, TestCluster } from "../scene.ts";
 
 const BOTH = ["IPv4", "IPv6"] as const;
 
 /** Assigns 10.0.0.2 and fd99::2 to `web`, leaving lower addresses free. */
-async function served(): Promise<Scene> {
-  const scene = new Scene();
+async function served(): Promise<TestCluster> {
+  const scene = new TestCluster();
   scene.pool("first", ["10.0.0.1-10.0.0.9", "fd99::1-fd99::9"]);
   scene.service("before", { families: BOTH });
   await scene.settle();
@@ -74,7 +74,7 @@ test("gets its previous address after temporarily having another type", async ()
   const scene = await served();
   scene.edit("web", { spec: { type: "ClusterIP" } });
   await scene.settle();
-  expect(scene.table()).toEqual([]);
+  expect(scene.vipTable()).toEqual([]);
   scene.edit("web", { spec: { type: "LoadBalancer" } });
   await scene.settle();
   expect(scene.addresses("web")).toEqual(["10.0.0.2", "fd99::2"]);
@@ -86,5 +86,5 @@ test("the next controller releases the address of a Service deleted while none w
   scene.delete("web");
   scene.restart();
   await scene.settle();
-  expect(scene.table()).toEqual([]);
+  expect(scene.vipTable()).toEqual([]);
 });

@@ -4,11 +4,11 @@
  */
 import { describe, expect, test } from "@jest/globals";
 import type { JsonObject } from "../../../../lib/model/decode.ts";
-import { addressesOf, Scene } from "../scene.ts";
-import type { ServiceWish } from "../wish.ts";
+import { addressesOf, TestCluster } from "../scene.ts";
+import type { ServiceBodyOptions } from "../wish.ts";
 
 const KEY = { "berth.dev/sharing-key": "edge" };
-const JOINER: ServiceWish = { annotations: KEY, ports: [81], labels: { expose: "private" } };
+const JOINER: ServiceBodyOptions = { annotations: KEY, ports: [81], labels: { expose: "private" } };
 const PUBLIC = { serviceSelector: { matchLabels: { expose: "public" } } };
 
 /**
@@ -17,16 +17,16 @@ const PUBLIC = { serviceSelector: { matchLabels: { expose: "public" } } };
  */
 async function join(
   { first = {}, second = {} }: { readonly first?: JsonObject; readonly second?: JsonObject },
-  wish: ServiceWish = {},
-): Promise<Scene> {
-  const scene = new Scene();
+  wish: ServiceBodyOptions = {},
+): Promise<TestCluster> {
+  const scene = new TestCluster();
   scene.pool("first", ["10.0.0.1-10.0.0.9"], first);
   scene.pool("second", ["10.0.1.1/32"]);
   scene.service("a", { annotations: KEY, labels: { expose: "public" } });
   await scene.settle();
-  expect(scene.table()).toEqual(["10.0.0.1 of first: default/a"]);
+  expect(scene.vipTable()).toEqual(["10.0.0.1 of first: default/a"]);
   scene.service("b", { ...JOINER, ...wish });
-  scene.listen();
+  scene.deliverWatchEvents();
   scene.editPool("second", { addresses: ["10.0.0.1/32"], ...second });
   scene.editPool("first", { addresses: ["10.0.0.8-10.0.0.9"] });
   await scene.settle();
@@ -35,7 +35,7 @@ async function join(
 
 describe("joining an address that another pool takes over", () => {
   test("succeeds when both pools allow it", async () => {
-    expect((await join({})).table()).toEqual(["10.0.0.1 of second: default/a, default/b"]);
+    expect((await join({})).vipTable()).toEqual(["10.0.0.1 of second: default/a, default/b"]);
   });
 
   const ALONE = ["10.0.0.1 of second: default/a", "10.0.0.8 of first: default/b"];
@@ -44,40 +44,42 @@ describe("joining an address that another pool takes over", () => {
     { name: "the namespaces", second: { namespaces: ["shop"] } },
     { name: "autoAssign", second: { autoAssign: false } },
   ])("is refused by $name of the new pool, even if the old pool allows it", async ({ second }) => {
-    expect((await join({ second })).table()).toEqual(ALONE);
+    expect((await join({ second })).vipTable()).toEqual(ALONE);
   });
 
   test("is allowed by the new pool, even if the old pool refuses it", async () => {
-    expect((await join({ first: PUBLIC })).table()).toEqual(["10.0.0.1 of second: default/a, default/b"]);
+    expect((await join({ first: PUBLIC })).vipTable()).toEqual(["10.0.0.1 of second: default/a, default/b"]);
   });
 
   test("follows the new pool's sharing setting across namespaces", async () => {
     const across = { sharing: "AcrossNamespaces" };
     const abroad = { namespace: "shop" };
-    expect((await join({ first: across }, abroad)).table()).toEqual([
+    expect((await join({ first: across }, abroad)).vipTable()).toEqual([
       "10.0.0.1 of second: default/a",
       "10.0.0.8 of first: shop/b",
     ]);
-    expect((await join({ second: across }, abroad)).table()).toEqual(["10.0.0.1 of second: default/a, shop/b"]);
+    expect((await join({ second: across }, abroad)).vipTable()).toEqual(["10.0.0.1 of second: default/a, shop/b"]);
   });
 
   test("counts towards the new pool's quota, also for the other family in the same reconcile", async () => {
     const second = { quota: 1, sharing: "AcrossNamespaces", addresses: ["10.0.0.1/32", "fd99::1/128"] };
     const wish = { namespace: "shop", families: ["IPv4", "IPv6"] } as const;
-    expect((await join({ second }, wish)).table()).toEqual(["10.0.0.1 of second: default/a, shop/b"]);
+    expect((await join({ second }, wish)).vipTable()).toEqual(["10.0.0.1 of second: default/a, shop/b"]);
   });
 
   test("with an address and a pool requested, succeeds only if the address ends up in that pool", async () => {
     const named = (pool: string) => ({ annotations: { ...KEY, "berth.dev/ips": "10.0.0.1", "berth.dev/pool": pool } });
-    expect((await join({}, named("second"))).table()).toEqual(["10.0.0.1 of second: default/a, default/b"]);
+    expect((await join({}, named("second"))).vipTable()).toEqual(["10.0.0.1 of second: default/a, default/b"]);
     // Requesting the old pool keeps the address in it, so the request is met.
-    expect((await join({}, named("first"))).table()).toEqual(["10.0.0.1 of first: default/a, default/b"]);
-    expect((await join({ first: { ...PUBLIC } }, named("first"))).table()).toEqual(["10.0.0.1 of second: default/a"]);
+    expect((await join({}, named("first"))).vipTable()).toEqual(["10.0.0.1 of first: default/a, default/b"]);
+    expect((await join({ first: { ...PUBLIC } }, named("first"))).vipTable()).toEqual([
+      "10.0.0.1 of second: default/a",
+    ]);
   });
 
   test("with an address requested, succeeds despite autoAssign: false", async () => {
     const wish = { annotations: { ...KEY, "berth.dev/ips": "10.0.0.1" } };
-    const table = (await join({ second: { autoAssign: false } }, wish)).table();
+    const table = (await join({ second: { autoAssign: false } }, wish)).vipTable();
     expect(table).toEqual(["10.0.0.1 of second: default/a, default/b"]);
   });
 });
@@ -87,7 +89,7 @@ describe("an address that is no longer in its pool", () => {
     ["excluded", { excluded: ["10.0.0.1/32"] }],
     ["removed from the range", { addresses: ["10.0.0.2-10.0.0.9"] }],
   ])("%s: current Services keep it, and others join only by requesting it", async (_, edit) => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
     scene.service("a", { annotations: KEY });
     await scene.settle();
@@ -104,14 +106,14 @@ describe("an address that is no longer in its pool", () => {
     scene.service("d", { annotations: { ...KEY, "berth.dev/ips": "10.0.0.1" }, ports: [83] });
     await scene.settle();
     const table = ["10.0.0.1 of first: default/a, default/d", "10.0.0.2 of first: default/b, default/c"];
-    expect(scene.table()).toEqual(table);
+    expect(scene.vipTable()).toEqual(table);
     scene.restart();
     await scene.settle();
-    expect(scene.table()).toEqual(table);
+    expect(scene.vipTable()).toEqual(table);
   });
 
   test("returns to all Services that shared it when its VirtualIP is lost", async () => {
-    const scene = new Scene();
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1-10.0.0.9"]);
     for (const [at, name] of ["a", "b"].entries()) scene.service(name, { annotations: KEY, ports: [80 + at] });
     await scene.settle();
@@ -125,7 +127,7 @@ describe("an address that is no longer in its pool", () => {
 });
 
 test("counts a taken-over address in the new pool immediately, for the Service's other family", async () => {
-  const scene = new Scene();
+  const scene = new TestCluster();
   const families = ["IPv4", "IPv6"] as const;
   scene.pool("first", ["10.0.0.1/32"]);
   scene.service("a", { families });
@@ -134,16 +136,19 @@ test("counts a taken-over address in the new pool immediately, for the Service's
   scene.deletePool("first");
   scene.restart();
   await scene.settle();
-  expect(scene.table()).toEqual(["10.0.0.1 of second: default/a"]);
-  expect(scene.says("a")).toMatch(/^PartlyAssigned: 10.0.0.1 from IPPool second; .* quota of 1 /);
+  expect(scene.vipTable()).toEqual(["10.0.0.1 of second: default/a"]);
+  expect(scene.serviceCondition("a")).toMatch(/^PartlyAssigned: 10.0.0.1 from IPPool second; .* quota of 1 /);
 });
 
 describe("a join counts towards the quota as soon as it is planned", () => {
   const QUOTA = { quota: 1, sharing: "AcrossNamespaces" };
 
   /** `default/a` has 10.0.0.1. `shop/joins` is about to be added to its VirtualIP while `shop/draws` is reconciled. */
-  async function joining(before: (scene: Scene) => void, last: (scene: Scene) => "done" | "go on"): Promise<Scene> {
-    const scene = new Scene();
+  async function joining(
+    before: (scene: TestCluster) => void,
+    last: (scene: TestCluster) => "done" | "go on",
+  ): Promise<TestCluster> {
+    const scene = new TestCluster();
     scene.pool("first", ["10.0.0.1-10.0.0.9"], QUOTA);
     scene.service("a", { annotations: KEY });
     await scene.settle();
@@ -169,8 +174,8 @@ describe("a join counts towards the quota as soon as it is planned", () => {
       () => {},
       () => "go on",
     );
-    expect(scene.table()).toEqual(["10.0.0.1 of first: default/a, shop/joins"]);
-    expect(scene.says("draws", "shop")).toMatch(/^QuotaExceeded: /);
+    expect(scene.vipTable()).toEqual(["10.0.0.1 of first: default/a, shop/joins"]);
+    expect(scene.serviceCondition("draws", "shop")).toMatch(/^QuotaExceeded: /);
   });
 
   test("assigns the other Service an address automatically if the join fails", async () => {
@@ -181,6 +186,6 @@ describe("a join counts towards the quota as soon as it is planned", () => {
         return "done";
       },
     );
-    expect(scene.table()).toEqual(["10.0.0.1 of first: default/a", "10.0.0.2 of first: shop/draws"]);
+    expect(scene.vipTable()).toEqual(["10.0.0.1 of first: default/a", "10.0.0.2 of first: shop/draws"]);
   });
 });

@@ -1,13 +1,13 @@
 /** Tests a shared address whose VirtualIP is lost while one of its Services has a problem. */
 import { describe, expect, test } from "@jest/globals";
-import { addressesOf, Scene } from "../scene.ts";
+import { addressesOf, TestCluster } from "../scene.ts";
 
 const KEY = { "berth.dev/sharing-key": "edge" };
 const SHARED = ["10.0.0.1"];
 
 /** Creates Services that share one address, oldest first, each with its port. */
-async function sharing(...services: readonly (readonly [string, number])[]): Promise<Scene> {
-  const scene = new Scene();
+async function sharing(...services: readonly (readonly [string, number])[]): Promise<TestCluster> {
+  const scene = new TestCluster();
   scene.pool("first", ["10.0.0.1-10.0.0.9"]);
   for (const [name, port] of services) {
     scene.service(name, { annotations: KEY, ports: [port] });
@@ -17,26 +17,26 @@ async function sharing(...services: readonly (readonly [string, number])[]): Pro
 }
 
 /** Returns the Services listed in each VirtualIP. Only one VirtualIP is expected. */
-function users(scene: Scene): readonly (readonly string[])[] {
+function users(scene: TestCluster): readonly (readonly string[])[] {
   return scene.vips().map((vip) => vip.services.map((one) => one.name).sort());
 }
 
-function takeOut(scene: Scene, name: string): void {
+function takeOut(scene: TestCluster, name: string): void {
   const left = scene.vips()[0]?.services.filter((one) => one.name !== name);
   scene.editVip("10.0.0.1", { spec: { services: JSON.parse(JSON.stringify(left)) } });
 }
 
-function putFirst(scene: Scene, first: string): void {
+function putFirst(scene: TestCluster, first: string): void {
   const services = [...(scene.vips()[0]?.services ?? [])].sort((one) => (one.name === first ? -1 : 1));
   scene.editVip("10.0.0.1", { spec: { services: JSON.parse(JSON.stringify(services)) } });
 }
 
-function moveToPort(scene: Scene, name: string, port: number): void {
+function moveToPort(scene: TestCluster, name: string, port: number): void {
   scene.edit(name, { spec: { ports: [{ name: "p", protocol: "TCP", port }] } });
 }
 
 describe("keeps the shared address when two of three Services collide and the third is compatible with both", () => {
-  const LOSSES: readonly (readonly [string, (scene: Scene) => void])[] = [
+  const LOSSES: readonly (readonly [string, (scene: TestCluster) => void])[] = [
     ["deleted", (scene) => scene.deleteVip("10.0.0.1")],
     ["emptied", (scene) => scene.editVip("10.0.0.1", { spec: { services: [] } })],
     ["loses the edited Service", (scene) => takeOut(scene, "edited")],
@@ -68,8 +68,8 @@ describe("keeps the shared address when two of three Services collide and the th
         });
         expect(users(scene)).toEqual([["edited", "other", "third"]]);
         for (const name of ["edited", "other"])
-          expect(scene.says(name)).toMatch(/^SharingConflict: 10.0.0.1 from IPPool first \(shared\); /);
-        expect(scene.says("third")).toBe("Assigned: 10.0.0.1 from IPPool first");
+          expect(scene.serviceCondition(name)).toMatch(/^SharingConflict: 10.0.0.1 from IPPool first \(shared\); /);
+        expect(scene.serviceCondition("third")).toBe("Assigned: 10.0.0.1 from IPPool first");
       }
       expect(scene.warnings.filter(({ reason }) => reason === "AddressLost")).toEqual([]);
     },
@@ -97,13 +97,13 @@ describe("keeps the shared address when one Service's request is invalid", () =>
       expect(addressesOf(scene, "older", "younger")).toEqual({ older: SHARED, younger: SHARED });
       expect(users(scene)).toEqual([["older", "younger"]]);
       // A Service with a valid key shares normally.
-      expect(scene.says(who).split("; ")[0]).toBe(`RequestNotMet: 10.0.0.1 from IPPool first${note}`);
+      expect(scene.serviceCondition(who).split("; ")[0]).toBe(`RequestNotMet: 10.0.0.1 from IPPool first${note}`);
     }
     scene.annotate(who, Object.fromEntries(Object.keys(annotations).map((name) => [name, null])));
     await scene.settle();
     expect(scene.vips()[0]?.sharingKey).toBe("edge");
     const assigned = "Assigned: 10.0.0.1 from IPPool first";
-    expect([scene.says("older"), scene.says("younger")]).toEqual([assigned, assigned]);
+    expect([scene.serviceCondition("older"), scene.serviceCondition("younger")]).toEqual([assigned, assigned]);
     expect(scene.warnings.filter(({ reason }) => reason === "AddressLost")).toEqual([]);
   });
 });

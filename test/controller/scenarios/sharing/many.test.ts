@@ -1,7 +1,7 @@
 /** Tests the limit on the number of Services per address. */
 import { expect } from "@jest/globals";
 import { longTest } from "../../../long-test.ts";
-import { Scene } from "../scene.ts";
+import { TestCluster } from "../scene.ts";
 
 const KEY = { "berth.dev/sharing-key": "edge" };
 
@@ -9,7 +9,7 @@ const KEY = { "berth.dev/sharing-key": "edge" };
 longTest(
   "shares an address among 256 Services, then assigns a second address with a warning, which later Services join",
   async () => {
-    const cluster = new Scene();
+    const cluster = new TestCluster();
     cluster.pool("first", ["10.0.0.1-10.0.0.9"]);
     for (let at = 0; at < 258; at++) {
       cluster.service(`s${at}`, { annotations: KEY, ports: [1000 + at] });
@@ -24,7 +24,9 @@ longTest(
     ]);
     cluster.service("late", { annotations: { ...KEY, "berth.dev/ips": "10.0.0.1" }, ports: [99] });
     await cluster.settle();
-    expect(cluster.says("late")).toBe("AddressInUse: 10.0.0.1 is in use by 256 Services, which is the maximum");
+    expect(cluster.serviceCondition("late")).toBe(
+      "AddressInUse: 10.0.0.1 is in use by 256 Services, which is the maximum",
+    );
     cluster.delete("s7");
     await cluster.settle();
     expect(cluster.addresses("late")).toEqual(["10.0.0.1"]);

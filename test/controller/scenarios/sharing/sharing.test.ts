@@ -1,17 +1,20 @@
 /** Tests several Services sharing one address. */
 import { describe, expect, test } from "@jest/globals";
-import { addressesOf, Scene } from "../scene.ts";
-import type { ServiceWish } from "../wish.ts";
+import { addressesOf, TestCluster } from "../scene.ts";
+import type { ServiceBodyOptions } from "../wish.ts";
 
 const KEY = { "berth.dev/sharing-key": "edge" };
 
-function scene(spec = {}): Scene {
-  const made = new Scene();
+function scene(spec = {}): TestCluster {
+  const made = new TestCluster();
   made.pool("first", ["10.0.0.1-10.0.0.9", "fd99::1-fd99::9"], spec);
   return made;
 }
 
-async function place(cluster: Scene, ...wishes: readonly (readonly [string, ServiceWish])[]): Promise<void> {
+async function place(
+  cluster: TestCluster,
+  ...wishes: readonly (readonly [string, ServiceBodyOptions])[]
+): Promise<void> {
   for (const [name, wish] of wishes) {
     cluster.service(name, wish);
     await cluster.settle();
@@ -25,7 +28,7 @@ describe("compatible Services", () => {
       const cluster = scene();
       const annotations = { [annotation]: "edge" };
       await place(cluster, ["a", { annotations, ports: [88] }], ["b", { annotations, ports: [8080] }]);
-      expect(cluster.table()).toEqual(["10.0.0.1 of first: default/a, default/b"]);
+      expect(cluster.vipTable()).toEqual(["10.0.0.1 of first: default/a, default/b"]);
       expect(addressesOf(cluster, "a", "b")).toEqual({ a: ["10.0.0.1"], b: ["10.0.0.1"] });
       expect(cluster.warnings).toEqual([]);
     },
@@ -87,26 +90,26 @@ describe("compatible Services", () => {
     const cluster = scene();
     await place(cluster, ["a", { annotations: { ...KEY, "berth.dev/ips": "10.0.0.5" } }]);
     await place(cluster, ["b", { annotations: { ...KEY, "berth.dev/ips": "10.0.0.5" }, ports: [81] }]);
-    expect(cluster.table()).toEqual(["10.0.0.5 of first: default/a, default/b"]);
+    expect(cluster.vipTable()).toEqual(["10.0.0.5 of first: default/a, default/b"]);
   });
 
   test("share with externalTrafficPolicy Local when their selectors are the same", async () => {
     const cluster = scene();
     const local = { annotations: KEY, local: true, selector: { app: "web" } };
     await place(cluster, ["a", { ...local, ports: [80] }], ["b", { ...local, ports: [443] }]);
-    expect(cluster.table()).toEqual(["10.0.0.1 of first: default/a, default/b"]);
+    expect(cluster.vipTable()).toEqual(["10.0.0.1 of first: default/a, default/b"]);
   });
 
   test("share across namespaces when the pool allows it", async () => {
     const cluster = scene({ sharing: "AcrossNamespaces" });
     await place(cluster, ["a", { annotations: KEY }], ["b", { annotations: KEY, namespace: "shop", ports: [81] }]);
-    expect(cluster.table()).toEqual(["10.0.0.1 of first: default/a, shop/b"]);
+    expect(cluster.vipTable()).toEqual(["10.0.0.1 of first: default/a, shop/b"]);
   });
 
   test("count once towards a quota", async () => {
     const cluster = scene({ quota: 1 });
     await place(cluster, ["a", { annotations: KEY }], ["b", { annotations: KEY, ports: [81] }]);
-    expect(cluster.table()).toEqual(["10.0.0.1 of first: default/a, default/b"]);
+    expect(cluster.vipTable()).toEqual(["10.0.0.1 of first: default/a, default/b"]);
   });
 });
 
@@ -141,8 +144,8 @@ describe("a refusal names the other Service and the incompatibility", () => {
   ])("$name", async ({ wish, says }) => {
     const cluster = scene();
     await place(cluster, ["a", { annotations: KEY }], ["b", wish]);
-    expect(cluster.says("b", "namespace" in wish ? wish.namespace : "default")).toBe(says);
-    expect(cluster.table()).toEqual(["10.0.0.1 of first: default/a"]);
+    expect(cluster.serviceCondition("b", "namespace" in wish ? wish.namespace : "default")).toBe(says);
+    expect(cluster.vipTable()).toEqual(["10.0.0.1 of first: default/a"]);
   });
 
   test("externalTrafficPolicy Local with different selectors", async () => {
@@ -152,7 +155,7 @@ describe("a refusal names the other Service and the incompatibility", () => {
       ["a", { annotations: KEY, local: true }],
       ["b", { annotations: ask, local: true, ports: [81] }],
     );
-    expect(cluster.says("b")).toBe(
+    expect(cluster.serviceCondition("b")).toBe(
       "AddressInUse: 10.0.0.1 is in use by default/a, which has a different selector (selectors must match with externalTrafficPolicy Local)",
     );
   });
@@ -243,7 +246,7 @@ describe("a refusal names the other Service and the incompatibility", () => {
     await place(cluster, ["a", { annotations: KEY }], ["b", { annotations: ask }]);
     cluster.edit("a", { spec: { ports: [{ name: "p", protocol: "TCP", port: 8080 }] } });
     await cluster.settle();
-    expect(cluster.table()).toEqual(["10.0.0.1 of first: default/a, default/b"]);
+    expect(cluster.vipTable()).toEqual(["10.0.0.1 of first: default/a, default/b"]);
   });
 
   test("assigns the address as soon as the selectors match", async () => {
@@ -255,7 +258,7 @@ describe("a refusal names the other Service and the incompatibility", () => {
     );
     cluster.edit("a", { spec: { selector: { app: "b" } } });
     await cluster.settle();
-    expect(cluster.table()).toEqual(["10.0.0.1 of first: default/a, default/b"]);
+    expect(cluster.vipTable()).toEqual(["10.0.0.1 of first: default/a, default/b"]);
   });
 });
 
@@ -300,16 +303,16 @@ describe("sharing Services that become incompatible", () => {
         ["b", "a"],
       ] as const) {
         const begin = `SharingConflict: 10.0.0.1 from IPPool first (shared); 10.0.0.1 is shared with default/${other}`;
-        expect(cluster.says(name).slice(0, begin.length)).toBe(begin);
-        expect(cluster.says(name)).toContain(says);
+        expect(cluster.serviceCondition(name).slice(0, begin.length)).toBe(begin);
+        expect(cluster.serviceCondition(name)).toContain(says);
       }
     }
     cluster.edit("b", back);
     await cluster.settle();
     expect(addressesOf(cluster, "a", "b")).toEqual(both);
-    for (const name of ["a", "b"]) expect(cluster.says(name)).toBe("Assigned: 10.0.0.1 from IPPool first");
+    for (const name of ["a", "b"]) expect(cluster.serviceCondition(name)).toBe("Assigned: 10.0.0.1 from IPPool first");
     await place(cluster, ["c", { annotations: KEY, ports: [82] }]);
-    expect(cluster.table()).toEqual(["10.0.0.1 of first: default/a, default/b, default/c"]);
+    expect(cluster.vipTable()).toEqual(["10.0.0.1 of first: default/a, default/b, default/c"]);
   });
 
   test("warns both about differing selectors with externalTrafficPolicy Local, until they match again", async () => {
@@ -318,13 +321,13 @@ describe("sharing Services that become incompatible", () => {
     await place(cluster, ["a", { ...local, ports: [80] }], ["b", { ...local, ports: [81] }]);
     cluster.edit("b", { spec: { selector: { app: "other" } } });
     await cluster.settle();
-    expect([cluster.says("a"), cluster.says("b")].map((text) => text.split(":")[0])).toEqual([
+    expect([cluster.serviceCondition("a"), cluster.serviceCondition("b")].map((text) => text.split(":")[0])).toEqual([
       "SharingConflict",
       "SharingConflict",
     ]);
     cluster.edit("b", { spec: { selector: { app: "web" } } });
     await cluster.settle();
-    expect([cluster.says("a"), cluster.says("b")]).toEqual([
+    expect([cluster.serviceCondition("a"), cluster.serviceCondition("b")]).toEqual([
       "Assigned: 10.0.0.1 from IPPool first",
       "Assigned: 10.0.0.1 from IPPool first",
     ]);
@@ -338,7 +341,7 @@ describe("sharing Services that become incompatible", () => {
     await cluster.settle();
     expect(cluster.vips()[0]?.sharingKey).toBe("new");
     await place(cluster, ["c", { annotations: { "berth.dev/sharing-key": "new" } }]);
-    expect(cluster.table()).toEqual(["10.0.0.1 of first: default/b, default/c"]);
+    expect(cluster.vipTable()).toEqual(["10.0.0.1 of first: default/b, default/c"]);
   });
 
   test("moves only the Service with berth.dev/renumber to a new address", async () => {

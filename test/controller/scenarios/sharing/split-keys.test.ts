@@ -1,12 +1,12 @@
 /** A sharing key that ends up on two addresses is reported. */
 import { expect, test } from "@jest/globals";
-import { Scene } from "../scene.ts";
+import { TestCluster } from "../scene.ts";
 
 const annotations = { "berth.dev/sharing-key": "dns" };
 
 /** `web` has its address before the other two request a different one. */
-async function split(namespace: string, sharing = "SameNamespace"): Promise<Scene> {
-  const scene = new Scene();
+async function split(namespace: string, sharing = "SameNamespace"): Promise<TestCluster> {
+  const scene = new TestCluster();
   scene.pool("lan", ["10.0.0.43-10.0.0.47", "fd00::1"], { sharing });
   scene.service("web", { annotations, namespace, families: ["IPv4", "IPv6"] });
   await scene.settle();
@@ -16,7 +16,7 @@ async function split(namespace: string, sharing = "SameNamespace"): Promise<Scen
   return scene;
 }
 
-function takeWarned(scene: Scene): readonly string[] {
+function takeWarned(scene: TestCluster): readonly string[] {
   const warnings = scene.warnings
     .splice(0)
     .filter(({ message }) => /split across 10.0.0.4. .* and 10.0.0.4/.test(message));

@@ -2,35 +2,35 @@
  * Scenarios in which a node shuts down: with hundreds of addresses, with a slow API server, and with frames in flight
  * when a successor starts.
  */
-import { begin } from "../../random/faults.ts";
-import { ADDRESS, allOnFirst, FOR_LONG_MS, settled, unsound } from "../../stories/story.ts";
+import { injectFault } from "../../random/faults.ts";
+import { ADDRESS, allViolations, clusterWithOneHolder, FOR_LONG_MS, settledCluster } from "../../stories/story.ts";
 import type { Cluster } from "../../world/cluster.ts";
-import type { Sabotage } from "../sabotage.ts";
-import { expected, type SabotageStory } from "./common.ts";
+import type { Mutation } from "../sabotage.ts";
+import { type MutationScenario, violationUnless } from "./common.ts";
 
 /** One node holds every address and shuts down. Its successors may see that up to 100 ms late. */
-export function manyLeave(options: {
-  readonly sabotage?: Sabotage;
+export function shutDownWithManyAddresses(options: {
+  readonly mutation?: Mutation;
   readonly addresses: number;
   readonly slowMs: number;
 }): Cluster {
-  const cluster = allOnFirst({ seed: 7, watchLagMsMax: 100, ...options });
+  const cluster = clusterWithOneHolder({ seed: 7, watchLagMsMax: 100, ...options });
   cluster.api.slowMs = options.slowMs;
-  begin(cluster, "sigterm", "n1", FOR_LONG_MS);
+  injectFault(cluster, "sigterm", "n1", FOR_LONG_MS);
   return cluster;
 }
 
-export function leftWithSlowApi(sabotage: Sabotage, addresses = 300): readonly string[] {
-  const cluster = manyLeave({ sabotage, addresses, slowMs: 2_000 });
+export function shutdownWithSlowApi(mutation: Mutation, addresses = 300): readonly string[] {
+  const cluster = shutDownWithManyAddresses({ mutation, addresses, slowMs: 2_000 });
   cluster.run(12_000);
   const isGone = !cluster.isUp("n1");
   cluster.run(25_000);
-  const { longestGapMs, longestMs } = cluster.invariants;
+  const { longestGapMs, longestOverlapMs } = cluster.invariants;
   return [
-    ...unsound(cluster),
-    ...expected(isGone, "the speaker has not exited"),
-    ...expected(longestGapMs === 0, `unannounced for ${Math.round(longestGapMs)} ms of a planned move`),
-    ...expected(longestMs < 1_000, `overlap of ${Math.round(longestMs)} ms`),
+    ...allViolations(cluster),
+    ...violationUnless(isGone, "the speaker has not exited"),
+    ...violationUnless(longestGapMs === 0, `unannounced for ${Math.round(longestGapMs)} ms of a planned move`),
+    ...violationUnless(longestOverlapMs < 1_000, `overlap of ${Math.round(longestOverlapMs)} ms`),
   ];
 }
 
@@ -38,12 +38,15 @@ export function leftWithSlowApi(sabotage: Sabotage, addresses = 300): readonly s
  * The same with few addresses. A third node that saw the first candidate announce must give it time to write the
  * record.
  */
-export const leftToTheFirst: SabotageStory = (sabotage) =>
+export const defersToFirstCandidate: MutationScenario = (mutation) =>
   [10, 30].flatMap((addresses) => {
-    const cluster = manyLeave({ sabotage, addresses, slowMs: 2_000 });
+    const cluster = shutDownWithManyAddresses({ mutation, addresses, slowMs: 2_000 });
     cluster.run(37_000);
-    const { longestMs } = cluster.invariants;
-    return [...unsound(cluster), ...expected(longestMs < 100, `overlap of ${Math.round(longestMs)} ms`)];
+    const { longestOverlapMs } = cluster.invariants;
+    return [
+      ...allViolations(cluster),
+      ...violationUnless(longestOverlapMs < 100, `overlap of ${Math.round(longestOverlapMs)} ms`),
+    ];
   });
 
 /**
@@ -51,8 +54,8 @@ export const leftToTheFirst: SabotageStory = (sabotage) =>
  * death and take over while the old holder still announces. The old holder must let them write the records, since it
  * would name the dead node.
  */
-export const leavesAsAnotherDies: SabotageStory = (sabotage) => {
-  const { cluster, holder, others } = settled({ sabotage, nodes: 4, addresses: 12 });
+export const shutdownAsPeerDies: MutationScenario = (mutation) => {
+  const { cluster, holder, others } = settledCluster({ mutation, nodes: 4, addresses: 12 });
   const { api, invariants } = cluster;
   const held = [...api.vips.values()].filter((vip) => vip.holder?.node === holder).map(({ address }) => address);
   let written = 0;
@@ -61,24 +64,24 @@ export const leavesAsAnotherDies: SabotageStory = (sabotage) => {
     if (by === holder) written += 1;
     return compareAndSet(name, uid, fromEpoch, resourceVersion, to, by);
   };
-  begin(cluster, "power", others[0] ?? "", FOR_LONG_MS);
+  injectFault(cluster, "power", others[0] ?? "", FOR_LONG_MS);
   cluster.run(50);
-  begin(cluster, "sigterm", holder, FOR_LONG_MS);
+  injectFault(cluster, "sigterm", holder, FOR_LONG_MS);
   cluster.run(12_000);
   const gap = Math.max(...held.map((address) => invariants.gapMsOf(address)));
   return [
-    ...unsound(cluster),
-    ...expected(written === 0, `${written} records written by the node that is shutting down`),
-    ...expected(gap === 0, `unannounced for ${Math.round(gap)} ms of a planned move`),
+    ...allViolations(cluster),
+    ...violationUnless(written === 0, `${written} records written by the node that is shutting down`),
+    ...violationUnless(gap === 0, `unannounced for ${Math.round(gap)} ms of a planned move`),
   ];
 };
 
 /** Runs until a successor starts to announce, and sends an announcement from the old holder at that moment. */
-export function roundAsItBegins(cluster: Cluster, holder: string): readonly string[] {
-  const { invariants, wire } = cluster;
-  for (let ran = 0; ran < 5_000 && invariants.answering(ADDRESS).length < 2; ran += 0.1) cluster.run(0.1);
-  if (invariants.answering(ADDRESS).length < 2) return ["no successor started"];
-  wire.announce(holder, ADDRESS, "request");
+export function crossAnnouncements(cluster: Cluster, holder: string): readonly string[] {
+  const { invariants, network } = cluster;
+  for (let ran = 0; ran < 5_000 && invariants.announcingNodes(ADDRESS).length < 2; ran += 0.1) cluster.run(0.1);
+  if (invariants.announcingNodes(ADDRESS).length < 2) return ["no successor started"];
+  network.announce(holder, ADDRESS, "request");
   return [];
 }
 
@@ -86,14 +89,18 @@ export function roundAsItBegins(cluster: Cluster, holder: string): readonly stri
  * The two nodes' announcements cross. The old holder must stop and the successor must continue, even if its record
  * write times out.
  */
-export const leavesInARound: SabotageStory = (sabotage) => {
+export const shutdownWithCrossingAnnouncements: MutationScenario = (mutation) => {
   return [0, 3_000].flatMap((awayMs) => {
-    const { cluster, holder } = settled({ sabotage });
-    begin(cluster, "sigterm", holder, FOR_LONG_MS);
-    const wrong = roundAsItBegins(cluster, holder);
-    if (awayMs > 0) begin(cluster, "api-down", holder, awayMs);
+    const { cluster, holder } = settledCluster({ mutation });
+    injectFault(cluster, "sigterm", holder, FOR_LONG_MS);
+    const violations = crossAnnouncements(cluster, holder);
+    if (awayMs > 0) injectFault(cluster, "api-down", holder, awayMs);
     cluster.run(20_000);
     const gap = cluster.invariants.longestGapMs;
-    return [...wrong, ...unsound(cluster), ...expected(gap === 0, `unannounced for ${Math.round(gap)} ms`)];
+    return [
+      ...violations,
+      ...allViolations(cluster),
+      ...violationUnless(gap === 0, `unannounced for ${Math.round(gap)} ms`),
+    ];
   });
 };

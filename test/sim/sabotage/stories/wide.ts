@@ -1,18 +1,18 @@
 /** Mutation scenarios that need two segments or hundreds of addresses. */
-import { begin } from "../../random/faults.ts";
-import { FOR_LONG_MS, unsound } from "../../stories/story.ts";
+import { injectFault } from "../../random/faults.ts";
+import { allViolations, FOR_LONG_MS } from "../../stories/story.ts";
 import { breakPort, heldOn, twoSegments } from "../../stories/two-segments.ts";
 import { Cluster } from "../../world/cluster.ts";
 import { nodeObject } from "../../world/objects.ts";
-import { expected, type SabotageStory, told } from "./common.ts";
+import { describeMoves, type MutationScenario, violationUnless } from "./common.ts";
 
 /**
  * A preferred node returns and is due 500 addresses at once. It sees each record up to 700 ms late. Announcing all of
  * them together would take another half second, and the last hand-overs would time out.
  */
-export const manyHandedOver: SabotageStory = (sabotage) => {
+export const manyHandedOver: MutationScenario = (mutation) => {
   const cluster = new Cluster({
-    sabotage,
+    mutation,
     seed: 7,
     nodes: 2,
     addresses: 500,
@@ -34,9 +34,9 @@ export const manyHandedOver: SabotageStory = (sabotage) => {
   const gap = cluster.invariants.longestGapMs;
   const back = cluster.moves.filter(({ reason }) => reason === "taken-back").length;
   return [
-    ...unsound(cluster),
-    ...expected(gap === 0, `unannounced for ${Math.round(gap)} ms of a hand-over`),
-    ...expected(back === 0 && cluster.moves.length === 500, `${cluster.moves.length} moves, ${back} taken back`),
+    ...allViolations(cluster),
+    ...violationUnless(gap === 0, `unannounced for ${Math.round(gap)} ms of a hand-over`),
+    ...violationUnless(back === 0 && cluster.moves.length === 500, `${cluster.moves.length} moves, ${back} taken back`),
   ];
 };
 
@@ -44,48 +44,51 @@ export const manyHandedOver: SabotageStory = (sabotage) => {
  * A node dies in a two-node cluster with 500 addresses. The survivor may send 1,000 frames a second, after a burst of
  * ten.
  */
-export const storm: SabotageStory = (sabotage) => {
-  const cluster = new Cluster({ sabotage, seed: 7, nodes: 2, addresses: 500, hosts: false });
+export const announcementStorm: MutationScenario = (mutation) => {
+  const cluster = new Cluster({ mutation, seed: 7, nodes: 2, addresses: 500, hosts: false });
   cluster.run(12_000);
-  const { wire } = cluster;
+  const { network } = cluster;
   const dead = "n1";
   const lost = [...cluster.api.vips.values()].filter((vip) => vip.holder?.node === dead).length;
   cluster.moves.length = 0;
   const sentMs: number[] = [];
-  const announce = wire.announce.bind(wire);
-  wire.announce = (from, address, form) => {
+  const announce = network.announce.bind(network);
+  network.announce = (from, address, form) => {
     sentMs.push(cluster.timeline.now);
     announce(from, address, form);
   };
-  begin(cluster, "power", dead, FOR_LONG_MS);
+  injectFault(cluster, "power", dead, FOR_LONG_MS);
   cluster.run(10_000);
   const most = Math.max(...sentMs.map((ms, index) => sentMs.findLastIndex((other) => other < ms + 100) + 1 - index));
   return [
-    ...expected(most <= 111, `${most} frames within a tenth of a second`),
-    ...expected(lost > 100 && cluster.moves.length === lost, `${lost} were lost, ${cluster.moves.length} moved`),
+    ...violationUnless(most <= 111, `${most} frames within a tenth of a second`),
+    ...violationUnless(lost > 100 && cluster.moves.length === lost, `${lost} were lost, ${cluster.moves.length} moved`),
   ];
 };
 
 /** The switch port of one interface dies. The node must keep announcing on the other. */
-export const oneInterface: SabotageStory = (sabotage) => {
-  const { cluster, node, wire } = twoSegments({ sabotage });
+export const oneInterface: MutationScenario = (mutation) => {
+  const { cluster, node, network } = twoSegments({ mutation });
   const [here, beside] = [heldOn(cluster, node, 0), heldOn(cluster, node, 1)];
-  breakPort(wire, node);
+  breakPort(network, node);
   cluster.run(15_000);
-  const stayed = here.every((one) => cluster.holder(one) === node && cluster.invariants.gapMsOf(one) === 0);
-  const went = beside.every((one) => cluster.holder(one) !== node && cluster.invariants.gapMsOf(one) < 500);
-  return expected(
+  const stayed = here.every((address) => cluster.holder(address) === node && cluster.invariants.gapMsOf(address) === 0);
+  const went = beside.every((address) => cluster.holder(address) !== node && cluster.invariants.gapMsOf(address) < 500);
+  return violationUnless(
     stayed && went,
-    `of ${here.join(" ")}, and ${beside.join(" ")} behind the dead port: ${told(cluster)}`,
+    `of ${here.join(" ")}, and ${beside.join(" ")} behind the dead port: ${describeMoves(cluster)}`,
   );
 };
 
 /** A node is isolated on one interface by a dead port, but has full connectivity on the other. */
-export const deafOnOne: SabotageStory = (sabotage) => {
-  const { cluster, node, wire } = twoSegments({ sabotage });
+export const isolatedOnOneInterface: MutationScenario = (mutation) => {
+  const { cluster, node, network } = twoSegments({ mutation });
   const other = cluster.names.find((name) => name !== node) ?? "";
   const lost = heldOn(cluster, other, 1).length;
-  breakPort(wire, other);
+  breakPort(network, other);
   cluster.run(15_000);
-  return expected(cluster.moves.length === lost, `${lost} were behind the dead port, moved: ${told(cluster)}`);
+  return violationUnless(
+    cluster.moves.length === lost,
+    `${lost} were behind the dead port, moved: ${describeMoves(cluster)}`,
+  );
 };

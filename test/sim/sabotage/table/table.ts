@@ -5,27 +5,27 @@
 import type { TargetPlan, WatchPlan } from "../../../../speaker/detector/types.ts";
 import type { AddressState } from "../../../../speaker/election/state.ts";
 import type { SpeakerEffect, SpeakerState } from "../../../../speaker/node/state.ts";
-import type { Sabotage } from "../sabotage.ts";
-import * as stories from "../stories/common.ts";
-import * as leaving from "../stories/leave.ts";
-import * as off from "../stories/off.ts";
-import * as wide from "../stories/wide.ts";
+import type { Mutation } from "../sabotage.ts";
+import * as scenarios from "../stories/common.ts";
+import * as shutdown from "../stories/leave.ts";
+import * as quorum from "../stories/off.ts";
+import * as large from "../stories/wide.ts";
 
-export interface Broken {
+export interface MutationCase {
   readonly rule: string;
-  readonly sabotage: Sabotage;
-  readonly story: stories.SabotageStory;
+  readonly mutation: Mutation;
+  readonly scenario: scenarios.MutationScenario;
 }
 
 /** Makes the first candidate claim addresses that a live node holds. */
-function takeBack(effects: readonly SpeakerEffect[], state: SpeakerState, now: number): readonly SpeakerEffect[] {
-  const claims = [...state.addresses.values()].flatMap((one): readonly SpeakerEffect[] => {
-    const first = state.placements.get(one.name)?.ordered[0];
-    const { record, task } = one;
-    const isIdle = task.kind === "none" && record !== undefined && now > one.recordSeenMs + 2_000;
+function preemptHolder(effects: readonly SpeakerEffect[], state: SpeakerState, now: number): readonly SpeakerEffect[] {
+  const claims = [...state.addresses.values()].flatMap((address): readonly SpeakerEffect[] => {
+    const first = state.placements.get(address.name)?.ordered[0];
+    const { record, task } = address;
+    const isIdle = task.kind === "none" && record !== undefined && now > address.recordSeenMs + 2_000;
     if (first?.node !== state.node || !isIdle || record.node === state.node || record.node === "") return [];
     const holder = { ...first, from: "", epoch: record.epoch + 1, reason: "first-holder" };
-    const { name, uid, resourceVersion } = one;
+    const { name, uid, resourceVersion } = address;
     const about = { name, uid, resourceVersion, fromEpoch: record.epoch, hasNoStatus: false, holder };
     return [{ type: "compare-and-set", ...about }];
   });
@@ -33,236 +33,254 @@ function takeBack(effects: readonly SpeakerEffect[], state: SpeakerState, now: n
 }
 
 function justMoved(addresses: Iterable<AddressState>, now: number): boolean {
-  return [...addresses].some((one) => one.record !== undefined && now < one.recordSeenMs + 30_000);
+  return [...addresses].some((address) => address.record !== undefined && now < address.recordSeenMs + 30_000);
 }
 
 /** Applies `change` to every target of a watch plan. */
-export function withStations(plan: WatchPlan, change: (one: TargetPlan) => TargetPlan): WatchPlan {
+export function mapPlanTargets(plan: WatchPlan, change: (target: TargetPlan) => TargetPlan): WatchPlan {
   return { segments: plan.segments.map((segment) => ({ ...segment, targets: segment.targets.map(change) })) };
 }
 
-export const BROKEN: readonly Broken[] = [
+export const CORE_MUTATIONS: readonly MutationCase[] = [
   {
     rule: "the API server rejects a write based on a stale epoch",
-    sabotage: { ignoresEpoch: true },
-    story: stories.twoTakers,
+    mutation: { ignoresEpoch: true },
+    scenario: scenarios.simultaneousTakeOver,
   },
   {
     rule: "an address removed from the table gets no replies",
-    sabotage: { neverYields: true },
-    story: stories.handOver,
+    mutation: { neverWithdraws: true },
+    scenario: scenarios.handOver,
   },
-  { rule: "the worker receives other nodes' announcements", sabotage: { deaf: true }, story: stories.splitWithoutApi },
+  {
+    rule: "the worker receives other nodes' announcements",
+    mutation: { ignoresAnnouncements: true },
+    scenario: scenarios.splitWithoutApi,
+  },
   {
     rule: "a holder that sees a peer announce its address confirms the record or withdraws",
-    sabotage: {
+    mutation: {
       input: (input) => {
         if (input.type !== "worker" || input.message.type !== "heard") return input;
         return input.message.how === "announcement" ? undefined : input;
       },
     },
-    story: stories.splitWithoutApi,
+    scenario: scenarios.splitWithoutApi,
   },
   {
     rule: "the worker withdraws by itself when its main thread is unresponsive",
-    sabotage: { waitsForMain: true },
-    story: stories.stuckAtHealing,
+    mutation: { waitsForMain: true },
+    scenario: scenarios.stalledWhenPartitionHeals,
   },
   {
     rule: "a verdict needs proof of the node's own connectivity",
-    sabotage: { verdict: (verdict) => ({ ...verdict, seen: verdict.stations }) },
-    story: stories.deadPortBeside,
+    mutation: { verdict: (verdict) => ({ ...verdict, seen: verdict.stations }) },
+    scenario: scenarios.deadPortOnStandby,
   },
   {
     rule: "one unresponsive address does not mean that its node failed",
-    sabotage: {
+    mutation: {
       verdict: (verdict) =>
         verdict.kind === "addresses" ? { ...verdict, kind: "gone", seen: verdict.stations } : verdict,
     },
-    story: stories.oneAddressSilent,
+    scenario: scenarios.oneAddressUnresponsive,
   },
   {
     rule: "a node whose kernel replies is not declared failed, only its speaker is",
-    sabotage: {
+    mutation: {
       verdict: (verdict) =>
         verdict.kind === "silent" ? { ...verdict, kind: "gone", seen: verdict.stations } : verdict,
     },
-    story: stories.restartAtHome,
+    scenario: scenarios.containerRestart,
   },
   {
     rule: "an unresponsive speaker gets two seconds to come back",
-    sabotage: { times: { speakerRestartGraceMs: 0 } },
-    story: stories.restartAtHome,
+    mutation: { times: { speakerRestartGraceMs: 0 } },
+    scenario: scenarios.containerRestart,
   },
   {
     rule: "the reply timeout grows with the round-trip time",
-    sabotage: {
+    mutation: {
       detector: (state) => {
-        const stations = [...state.targets].map(([key, one]) => {
-          return [key, { ...one, rtt: { ...one.rtt, worstMs: 0, previousWorstMs: 0 } }] as const;
+        const stations = [...state.targets].map(([key, target]) => {
+          return [key, { ...target, rtt: { ...target.rtt, worstMs: 0, previousWorstMs: 0 } }] as const;
         });
         return { ...state, targets: new Map(stations) };
       },
     },
-    story: stories.slowAnswers,
+    scenario: scenarios.slowReplies,
   },
   {
     rule: "queued frames are read before timeouts are evaluated",
-    sabotage: { judgesUnread: true },
-    story: stories.starvedWatchers,
+    mutation: { evaluatesBeforeReading: true },
+    scenario: scenarios.starvedWatchers,
   },
   {
     rule: "the second candidate waits for the first",
-    sabotage: { times: { detectorRankDelayMs: 0 } },
-    story: stories.oneTaker,
+    mutation: { times: { detectorRankDelayMs: 0 } },
+    scenario: scenarios.singleTakeOver,
   },
-  { rule: "requests queued during a stall get no reply", sabotage: { answersBacklog: true }, story: stories.frozen },
+  {
+    rule: "requests queued during a stall get no reply",
+    mutation: { repliesToBacklog: true },
+    scenario: scenarios.frozen,
+  },
   {
     rule: "the record of a hand-over names the previous holder",
-    sabotage: { forgetsFrom: true },
-    story: stories.handOver,
+    mutation: { omitsFrom: true },
+    scenario: scenarios.handOver,
   },
   {
     rule: "a successor is handed no more addresses than it can announce in time",
-    sabotage: { times: { announceBudgetMs: 1_000_000 } },
-    story: wide.manyHandedOver,
+    mutation: { times: { announceBudgetMs: 1_000_000 } },
+    scenario: large.manyHandedOver,
   },
-  { rule: "a Lease shows that its node is shutting down", sabotage: { forgetsLeaving: true }, story: stories.twoLeave },
+  {
+    rule: "a Lease shows that its node is shutting down",
+    mutation: { omitsLeaving: true },
+    scenario: scenarios.handOverDuringShutdown,
+  },
   {
     rule: "successors start as soon as a Lease shows that its node is shutting down",
-    sabotage: { forgetsLeaving: true },
-    story: leaving.leftWithSlowApi,
+    mutation: { omitsLeaving: true },
+    scenario: shutdown.shutdownWithSlowApi,
   },
   {
     rule: "a node that shuts down gives its successors a second before it writes records",
-    sabotage: { times: { leavingGraceMs: 0 } },
-    story: leaving.leavesAsAnotherDies,
+    mutation: { times: { leavingGraceMs: 0 } },
+    scenario: shutdown.shutdownAsPeerDies,
   },
   {
     rule: "a successor tolerates announcements in flight from the node that is shutting down",
-    sabotage: { times: { inFlightGraceMs: 0 } },
-    story: leaving.leavesInARound,
+    mutation: { times: { inFlightGraceMs: 0 } },
+    scenario: shutdown.shutdownWithCrossingAnnouncements,
   },
   {
     rule: "an address does not move back to a node that returns",
-    sabotage: { effects: takeBack },
-    story: stories.returns,
+    mutation: { effects: preemptHolder },
+    scenario: scenarios.holderReturns,
   },
   {
     rule: "a node that never replied cannot be declared failed",
-    sabotage: {
+    mutation: {
       detector: (state) => {
-        const stations = [...state.targets].map(([key, one]) => {
-          return [key, { ...one, hasSpeakerReplied: true, lastReplyMs: one.lastReplyMs ?? 0 }] as const;
+        const stations = [...state.targets].map(([key, target]) => {
+          return [key, { ...target, hasSpeakerReplied: true, lastReplyMs: target.lastReplyMs ?? 0 }] as const;
         });
         return { ...state, targets: new Map(stations) };
       },
     },
-    story: stories.privateVlan,
+    scenario: scenarios.privateVlan,
   },
   {
     rule: "a node that is off does not count towards the quorum",
-    sabotage: { plan: (plan) => withStations(plan, (one) => ({ ...one, countsForQuorum: true })) },
-    story: off.oneOfThreeIsOff,
+    mutation: { plan: (plan) => mapPlanTargets(plan, (target) => ({ ...target, countsForQuorum: true })) },
+    scenario: quorum.oneOfThreeIsOff,
   },
   {
     rule: "an unresponsive node with a live Lease counts towards the quorum",
-    sabotage: { verdict: (verdict) => ({ ...verdict, stations: verdict.seen + 1 }) },
-    story: off.twoAgainstTwo,
+    mutation: { verdict: (verdict) => ({ ...verdict, stations: verdict.seen + 1 }) },
+    scenario: quorum.twoAgainstTwo,
   },
   {
     rule: "a node that replies without a Lease proves connectivity but has no vote",
-    sabotage: {
+    mutation: {
       verdict: ({ seen, stations, beside, ...verdict }) => {
         return { ...verdict, seen: seen + beside, stations: stations + beside, beside: 0 };
       },
     },
-    story: off.oneBesideOnEachSide,
+    scenario: quorum.deadSpeakerOnEachSide,
   },
   {
     rule: "a gateway that is off does not count towards the quorum",
-    sabotage: {
+    mutation: {
       detector: (state) => {
-        const lastMs = Math.max(...[...state.targets.values()].map((one) => one.lastReplyMs ?? 0));
-        const stations = [...state.targets].map(([key, one]) => {
-          const isSilent = one.plan.node === "" && one.lastReplyMs !== undefined && one.lastReplyMs < lastMs - 2_000;
-          return [key, isSilent ? { ...one, lastReplyMs: lastMs - 2_000 } : one] as const;
+        const lastMs = Math.max(...[...state.targets.values()].map((target) => target.lastReplyMs ?? 0));
+        const stations = [...state.targets].map(([key, target]) => {
+          const isSilent =
+            target.plan.node === "" && target.lastReplyMs !== undefined && target.lastReplyMs < lastMs - 2_000;
+          return [key, isSilent ? { ...target, lastReplyMs: lastMs - 2_000 } : target] as const;
         });
         return { ...state, targets: new Map(stations) };
       },
     },
-    story: off.gatewayIsOff,
+    scenario: quorum.gatewayIsOff,
   },
   {
     rule: "a gateway that stops replying together with the holder counts towards the quorum",
-    sabotage: {
+    mutation: {
       plan: (plan) =>
-        withStations(plan, (one) => ({ ...one, countsForQuorum: one.countsForQuorum && one.node !== "" })),
+        mapPlanTargets(plan, (target) => ({
+          ...target,
+          countsForQuorum: target.countsForQuorum && target.node !== "",
+        })),
     },
-    story: off.gatewayStaysWithTheHolder,
+    scenario: quorum.gatewayStaysWithTheHolder,
   },
   {
     rule: "a node that is off is not assigned as a watcher",
-    sabotage: { plan: (plan) => off.ringOfAll(plan, ["n1", "n2", "n3", "n4", "n5", "n6"]) },
-    story: off.followersAreOff,
+    mutation: { plan: (plan) => quorum.ringOfAll(plan, ["n1", "n2", "n3", "n4", "n5", "n6"]) },
+    scenario: quorum.watchersAreOff,
   },
   {
     rule: "a holder that replies keeps its addresses until its Node is NotReady",
-    sabotage: {
+    mutation: {
       input: (input) =>
         input.type === "node" && input.node !== undefined ? { ...input, node: { ...input.node, ready: false } } : input,
     },
-    story: stories.cutOff,
+    scenario: scenarios.cutOff,
   },
   {
     rule: "earlier moves never delay the take-over of an unannounced address",
-    sabotage: {
+    mutation: {
       input: (input, state, now) => {
         const isVerdict = input.type === "worker" && input.message.type === "verdict";
         return isVerdict && justMoved(state.addresses.values(), now) ? undefined : input;
       },
     },
-    story: stories.threeDeaths,
+    scenario: scenarios.threeDeaths,
   },
   {
     rule: "a verdict applies only to records that are older than it",
-    sabotage: {
+    mutation: {
       state: (state, now) => {
-        const verdicts = [...state.verdicts].map(([key, one]) => [key, { ...one, reportedMs: now + 1_000 }] as const);
+        const verdicts = [...state.verdicts].map(
+          ([key, verdict]) => [key, { ...verdict, reportedMs: now + 1_000 }] as const,
+        );
         return { ...state, verdicts: new Map(verdicts) };
       },
     },
-    story: stories.backInTime,
+    scenario: scenarios.newRecordDuringGrace,
   },
   {
     rule: "the holder announces again when a failed node returns",
-    sabotage: {
+    mutation: {
       input: (input) => (input.type === "worker" && input.message.type === "back" ? undefined : input),
     },
-    story: stories.pausedWithoutApi,
+    scenario: scenarios.pausedWithoutApi,
   },
   {
     rule: "a node that takes over an address sends announcements",
-    sabotage: {
+    mutation: {
       effects: (effects) => effects.filter((effect) => effect.type !== "worker" || effect.message.type !== "announce"),
     },
-    story: stories.deadNode,
+    scenario: scenarios.deadNode,
   },
   {
     rule: "a verdict applies only to the interface on which it was reached",
-    sabotage: { verdict: (verdict) => ({ ...verdict, interface: "eth0" }) },
-    story: wide.oneInterface,
+    mutation: { verdict: (verdict) => ({ ...verdict, interface: "eth0" }) },
+    scenario: large.oneInterface,
   },
   {
     rule: "connectivity is proved per interface",
-    sabotage: {
+    mutation: {
       verdict: (verdict) => (verdict.interface === "eth1" ? { ...verdict, seen: verdict.stations } : verdict),
     },
-    story: wide.deafOnOne,
+    scenario: large.isolatedOnOneInterface,
   },
   {
     rule: "the release is recorded only after the worker has stopped replying",
-    sabotage: { state: (state) => ({ ...state, appliedGeneration: state.generation + 1 }) },
-    story: stories.deleted,
+    mutation: { state: (state) => ({ ...state, appliedGeneration: state.generation + 1 }) },
+    scenario: scenarios.deleted,
   },
 ];

@@ -3,37 +3,37 @@ import type { Candidate } from "../../../../speaker/candidates/order.ts";
 import type { DetectorState } from "../../../../speaker/detector/detector.ts";
 import type { Target } from "../../../../speaker/detector/station.ts";
 import type { SpeakerEffect, SpeakerInput, SpeakerState } from "../../../../speaker/node/state.ts";
-import type { FenceTold } from "../sabotage.ts";
+import type { FenceArguments } from "../sabotage.ts";
 import * as paths from "../stories/broken-paths.ts";
-import * as stories from "../stories/common.ts";
+import * as scenarios from "../stories/common.ts";
 import * as fences from "../stories/fence.ts";
 import * as isolated from "../stories/isolated.ts";
-import * as wire from "../stories/wire.ts";
-import { type Broken, withStations } from "./table.ts";
+import * as network from "../stories/wire.ts";
+import { type MutationCase, mapPlanTargets } from "./table.ts";
 
-export function eachStation(state: DetectorState, change: (one: Target) => Target): DetectorState {
-  return { ...state, targets: new Map([...state.targets].map(([key, one]) => [key, change(one)])) };
+export function mapTargets(state: DetectorState, change: (target: Target) => Target): DetectorState {
+  return { ...state, targets: new Map([...state.targets].map(([key, target]) => [key, change(target)])) };
 }
 
 /** Hides stalls from the fence, and does not count them as time spent waiting for the main thread. */
-function withoutGaps({ input, state }: FenceTold, now: number): FenceTold {
+function hideStalls({ input, state }: FenceArguments, now: number): FenceArguments {
   return { input, state: { ...state, loopAt: now, mainAliveAt: state.mainAliveAt + now - state.loopAt } };
 }
 
 /** Reaches a verdict after two losses in a row instead of sixteen. */
-function judgedSoon(one: Target): Target {
-  const { burst } = one;
-  if (burst === undefined || burst.lost < 2) return one;
-  return { ...one, burst: { ...burst, lost: 16, nodeLost: burst.nodeSent } };
+function failAfterTwoLosses(target: Target): Target {
+  const { burst } = target;
+  if (burst === undefined || burst.lost < 2) return target;
+  return { ...target, burst: { ...burst, lost: 16, nodeLost: burst.nodeSent } };
 }
 
-function nobodyAnswers(input: SpeakerInput): SpeakerInput {
+function dropProbeReplies(input: SpeakerInput): SpeakerInput {
   if (input.type !== "worker" || input.message.type !== "probed") return input;
   return { ...input, message: { ...input.message, answers: [] } };
 }
 
 /** Turns the unicast probe to a host that replied into a broadcast. */
-function askedWithAll(effect: SpeakerEffect): SpeakerEffect {
+function broadcastProbe(effect: SpeakerEffect): SpeakerEffect {
   if (effect.type !== "worker" || effect.message.type !== "probe") return effect;
   return { ...effect, message: { ...effect.message, to: undefined } };
 }
@@ -42,213 +42,217 @@ function withoutSegments(effect: SpeakerEffect): SpeakerEffect {
   return effect.type === "facts" ? { ...effect, facts: { ...effect.facts, segments: {} } } : effect;
 }
 
-function withoutHearing(effect: SpeakerEffect): SpeakerEffect {
+function withoutConnectivity(effect: SpeakerEffect): SpeakerEffect {
   return effect.type === "facts" ? { ...effect, facts: { ...effect.facts, hearing: {} } } : effect;
 }
 
 /** Changes a node's view of itself as a candidate. */
-function asOwn(state: SpeakerState, change: (own: Candidate) => Partial<Candidate>): SpeakerState {
-  const places = [...state.placements].map(([name, place]) => {
-    const ordered = place.ordered.map((one) => (one.node === state.node ? { ...one, ...change(one) } : one));
-    return [name, { ...place, ordered }] as const;
+function changeOwnCandidate(state: SpeakerState, change: (own: Candidate) => Partial<Candidate>): SpeakerState {
+  const placements = [...state.placements].map(([name, placement]) => {
+    const ordered = placement.ordered.map((candidate) =>
+      candidate.node === state.node ? { ...candidate, ...change(candidate) } : candidate,
+    );
+    return [name, { ...placement, ordered }] as const;
   });
-  return { ...state, placements: new Map(places) };
+  return { ...state, placements: new Map(placements) };
 }
 
 /** Makes it look as if the node had already announced under the next record. */
 function asHeldBefore(state: SpeakerState): SpeakerState {
-  const addresses = [...state.addresses].map(([name, one]) => {
-    return [name, { ...one, reportedEpoch: (one.record?.epoch ?? 0) + 1 }] as const;
+  const addresses = [...state.addresses].map(([name, address]) => {
+    return [name, { ...address, reportedEpoch: (address.record?.epoch ?? 0) + 1 }] as const;
   });
   return { ...state, addresses: new Map(addresses) };
 }
 
 /** A node that has had no reply yet assumes that it has connectivity. */
-function asHearing(state: SpeakerState): SpeakerState {
-  const hearing = [...state.connectivity].map(
-    ([name, one]) => [name, { ...one, connected: one.connected ?? true }] as const,
+function assumeConnectivity(state: SpeakerState): SpeakerState {
+  const connectivity = [...state.connectivity].map(
+    ([name, entry]) => [name, { ...entry, connected: entry.connected ?? true }] as const,
   );
-  return { ...state, connectivity: new Map(hearing) };
+  return { ...state, connectivity: new Map(connectivity) };
 }
 
 /** Makes it look as if the node had just received a reply. */
-function asHeardNow(state: SpeakerState, now: number): SpeakerState {
-  const hearing = [...state.connectivity].map(([name, one]) => [name, { ...one, lastReplyMs: now }] as const);
+function assumeRecentReply(state: SpeakerState, now: number): SpeakerState {
+  const hearing = [...state.connectivity].map(([name, entry]) => [name, { ...entry, lastReplyMs: now }] as const);
   return { ...state, connectivity: new Map(hearing) };
 }
 
-export const BROKEN_WIRE: readonly Broken[] = [
-  { rule: "the worker detects its own stalls", sabotage: { fence: withoutGaps }, story: stories.frozen },
+export const NETWORK_MUTATIONS: readonly MutationCase[] = [
+  { rule: "the worker detects its own stalls", mutation: { fence: hideStalls }, scenario: scenarios.frozen },
   {
     rule: "the worker stops replying when the main thread is unresponsive for three seconds",
-    sabotage: { fence: ({ input, state }) => ({ input, state: { ...state, isMainUnresponsive: true } }) },
-    story: fences.mainStandsStill,
+    mutation: { fence: ({ input, state }) => ({ input, state: { ...state, isMainUnresponsive: true } }) },
+    scenario: fences.mainThreadStalls,
   },
   {
     rule: "after a stall in which frames were dropped, every record is read first",
-    sabotage: {
+    mutation: {
       fence: ({ input, state }) => ({ input: input.type === "drained" ? { ...input, dropped: 0 } : input, state }),
     },
-    story: fences.stoppedInAFlood,
+    scenario: fences.frozenDuringFlood,
   },
   {
     rule: "after a stall of more than five seconds, every record is read first",
-    sabotage: {
+    mutation: {
       fence: ({ input, state }) => ({ input, state: { ...state, drainingGapMs: state.drainingGapMs && 0 } }),
     },
-    story: fences.asleep,
+    scenario: fences.suspended,
   },
   {
     rule: "announcements stop for an address that was lost during a stall",
-    sabotage: { keepsRounds: true },
-    story: fences.stoppedWhileItAnnounces,
+    mutation: { keepsRounds: true },
+    scenario: fences.frozenWhileAnnouncing,
   },
   {
     rule: "after a stall, a speaker reads the record before trusting an event that names it",
-    sabotage: { times: { stallBacklogMs: 0 } },
-    story: fences.namedWhileStopped,
+    mutation: { times: { stallBacklogMs: 0 } },
+    scenario: fences.namedWhileFrozen,
   },
   {
     rule: "for a second after a stall, a speaker does not trust a peer's leaving mark",
-    sabotage: { times: { stallBacklogMs: 0 } },
-    story: fences.saidToLeaveWhileStopped,
+    mutation: { times: { stallBacklogMs: 0 } },
+    scenario: fences.peerLeavingWhileFrozen,
   },
   {
     rule: "without a third host as witness, the Lease must also miss a renewal",
-    sabotage: {
+    mutation: {
       verdict: (verdict) => (verdict.stations <= 2 ? { ...verdict, seen: verdict.stations } : verdict),
     },
-    story: wire.twoAlone,
+    scenario: network.twoNodesWithoutGateway,
   },
   {
     rule: "a node detects its isolation even without any verdict",
-    sabotage: {
+    mutation: {
       input: (input) =>
         input.type === "worker" && input.message.type === "hearing" && !input.message.hears ? undefined : input,
     },
-    story: isolated.leaseRunsOut,
+    scenario: isolated.holderLeaseExpires,
   },
   {
     rule: "an isolated node does not take over on Lease expiry while another candidate is connected",
-    sabotage: { state: (state) => asOwn(state, () => ({ isolated: false })) },
-    story: isolated.leaseRunsOut,
+    mutation: { state: (state) => changeOwnCandidate(state, () => ({ isolated: false })) },
+    scenario: isolated.holderLeaseExpires,
   },
   {
     rule: "an isolated node publishes that in its Lease",
-    sabotage: { effects: (effects) => effects.map(withoutHearing) },
-    story: isolated.handedOn("deaf"),
+    mutation: { effects: (effects) => effects.map(withoutConnectivity) },
+    scenario: isolated.holderHandsOver("deaf"),
   },
   {
     rule: "an isolated node does not take over from a node that shuts down",
-    sabotage: { effects: (effects) => effects.map(withoutHearing) },
-    story: isolated.left("deaf"),
+    mutation: { effects: (effects) => effects.map(withoutConnectivity) },
+    scenario: isolated.holderShutsDown("deaf"),
   },
   {
     rule: "a node that has had no reply yet leaves the first addresses to connected nodes",
-    sabotage: { state: asHearing },
-    story: isolated.firstEver("dead-port"),
+    mutation: { state: assumeConnectivity },
+    scenario: isolated.firstAddresses("dead-port"),
   },
   {
     rule: "an isolated node declines a hand-over",
-    sabotage: { state: asHeldBefore },
-    story: isolated.namedTooEarly,
+    mutation: { state: asHeldBefore },
+    scenario: isolated.namedTooEarly,
   },
   {
     rule: "a holder that has had no reply since it started announcing hands over",
-    sabotage: { state: asHeardNow },
-    story: isolated.deafAndUnknown,
+    mutation: { state: assumeRecentReply },
+    scenario: isolated.deafAndUnknown,
   },
   {
     rule: "if all nodes are isolated, they take over as usual",
-    sabotage: { state: (state) => asOwn(state, ({ hasConnectivity }) => ({ isolated: hasConnectivity === false })) },
-    story: isolated.nobodyHears,
+    mutation: {
+      state: (state) => changeOwnCandidate(state, ({ hasConnectivity }) => ({ isolated: hasConnectivity === false })),
+    },
+    scenario: isolated.allIsolated,
   },
   {
     rule: "probes rotate through all addresses of a holder",
-    sabotage: { detector: (state) => eachStation(state, (one) => ({ ...one, nextVipIndex: 0 })) },
-    story: wire.oneOfManySilent,
+    mutation: { detector: (state) => mapTargets(state, (target) => ({ ...target, nextVipIndex: 0 })) },
+    scenario: network.oneOfManyUnresponsive,
   },
   {
     rule: "a candidate on a different segment from the holder waits",
-    sabotage: { effects: (effects) => effects.map(withoutSegments) },
-    story: wire.twoSites,
+    mutation: { effects: (effects) => effects.map(withoutSegments) },
+    scenario: network.twoSites,
   },
   {
     rule: "a verdict needs sixteen lost probes in a row",
-    sabotage: { detector: (state) => eachStation(state, judgedSoon) },
-    story: wire.lossyLink,
+    mutation: { detector: (state) => mapTargets(state, failAfterTwoLosses) },
+    scenario: network.lossyLink,
   },
   {
     rule: "each node is watched by three others",
-    sabotage: { plan: (plan) => withStations(plan, (one) => ({ ...one, watched: one.node !== "" })) },
-    story: wire.manyNodes,
+    mutation: { plan: (plan) => mapPlanTargets(plan, (target) => ({ ...target, watched: target.node !== "" })) },
+    scenario: network.manyNodes,
   },
   {
     rule: "an alarm alerts the candidates that do not watch the holder",
-    sabotage: { watching: (input) => (input.type === "heard" ? { ...input, alarms: [] } : input) },
-    story: wire.diesAmongMany,
+    mutation: { detectorInput: (input) => (input.type === "heard" ? { ...input, alarms: [] } : input) },
+    scenario: network.diesAmongMany,
   },
   {
     rule: "a reply counts only if it has the MAC of the probed node",
-    sabotage: { watching: wire.anyMac },
-    story: wire.strangerAnswers,
+    mutation: { detectorInput: network.acceptAnyMac },
+    scenario: network.foreignHostReplies,
   },
   {
     rule: "a holder that replies after its Lease expired is probed by unicast, to bypass ARP suppression",
-    sabotage: { effects: (effects) => effects.map(askedWithAll) },
-    story: wire.suppressingSwitch,
+    mutation: { effects: (effects) => effects.map(broadcastProbe) },
+    scenario: network.suppressingSwitch,
   },
   {
     rule: "a node probes before it takes over on Lease expiry",
-    sabotage: { input: nobodyAnswers },
-    story: stories.cutOff,
+    mutation: { input: dropProbeReplies },
+    scenario: scenarios.cutOff,
   },
   {
     rule: "an address is probed before its first announcement",
-    sabotage: {
+    mutation: {
       input: (input, state) =>
-        [...state.addresses.values()].some((one) => one.record === undefined) ? nobodyAnswers(input) : input,
+        [...state.addresses.values()].some((address) => address.record === undefined) ? dropProbeReplies(input) : input,
     },
-    story: wire.usedBefore,
+    scenario: network.alreadyInUse,
   },
   {
     rule: "an address is probed again after a period without endpoints",
-    sabotage: { times: { probeAfterIdleMs: Number.POSITIVE_INFINITY } },
-    story: wire.takenWhileIdle,
+    mutation: { times: { probeAfterIdleMs: Number.POSITIVE_INFINITY } },
+    scenario: network.takenWhileIdle,
   },
   {
     rule: "an address is defended after the foreign host has finished announcing",
-    sabotage: { times: { defendDelayMs: 0 } },
-    story: wire.strangerComesUp,
+    mutation: { times: { defendDelayMs: 0 } },
+    scenario: network.foreignHostStartsUp,
   },
   {
     rule: "a holder that sees a peer announce its address continues if the API server confirms its record",
-    sabotage: { times: { confirmReadMs: 0 } },
-    story: wire.peerInError,
+    mutation: { times: { confirmReadMs: 0 } },
+    scenario: network.peerAnnouncesInError,
   },
   {
     rule: "a node with a broken path to a peer leaves failure detection to the other nodes",
-    sabotage: { state: (state) => ({ ...state, brokenPaths: new Map() }) },
-    story: paths.heardByAThird,
+    mutation: { state: (state) => ({ ...state, brokenPaths: new Map() }) },
+    scenario: paths.withThirdNode,
   },
   {
     rule: "without other nodes, the two ends of a broken path back off for a while",
-    sabotage: { times: { brokenPathBackoffMs: 0 } },
-    story: paths.heardByNobodyElse,
+    mutation: { times: { brokenPathBackoffMs: 0 } },
+    scenario: paths.withoutThirdNode,
   },
   {
     rule: "the back-off on a broken path expires, since the other end may have failed",
-    sabotage: { times: { brokenPathBackoffMs: 3_600_000 } },
-    story: paths.takerFallsSilent,
+    mutation: { times: { brokenPathBackoffMs: 3_600_000 } },
+    scenario: paths.newHolderPortDies,
   },
   {
     rule: "a reply from the peer clears the broken path",
-    sabotage: { state: paths.apartForGood() },
-    story: paths.mendedBefore,
+    mutation: { state: paths.keepBrokenPaths() },
+    scenario: paths.deathAfterRepair,
   },
   {
     rule: "a node that was declared failed probes the new holder at once, and records no broken path if it replies",
-    sabotage: { plan: (plan) => withStations(plan, (one) => ({ ...one, reportedUsGone: false })) },
-    story: paths.foundGoneBefore,
+    mutation: { plan: (plan) => mapPlanTargets(plan, (target) => ({ ...target, reportedUsGone: false })) },
+    scenario: paths.deathAfterUnplug,
   },
 ];
