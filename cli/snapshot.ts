@@ -2,15 +2,15 @@
  * A snapshot is the input to the commands: the cluster's objects at one moment, and the state that the controller and
  * speakers derive from them.
  */
-import { vipsOfService } from "../controller/books/ledger.ts";
+import { vipsOfService } from "../controller/allocation/allocations.ts";
 import { isManagedByBerth } from "../controller/plan/plan.ts";
 import { FIELD_MANAGER } from "../controller/rules/other-writers.ts";
 import { type ClusterView, createLeaseExpiryCheck } from "../controller/view/view.ts";
 import { type Service, serviceKey } from "../lib/model/service.ts";
-import type { SliceSummary } from "../speaker/candidates/endpoints.ts";
-import type { ClusterNode } from "../speaker/candidates/order.ts";
-import { toNodeObjectInfo } from "../speaker/candidates/place.ts";
-import { speakerFromLease } from "../speaker/neighbours/neighbours.ts";
+import type { SliceSummary } from "../speaker/eligibility/endpoints.ts";
+import type { ClusterNode } from "../speaker/layer2/candidates/order.ts";
+import { toNodeObjectInfo } from "../speaker/layer2/candidates/placement.ts";
+import { speakerFromLease } from "../speaker/layer2/peers/peers.ts";
 
 export interface Snapshot extends ClusterView {
   /** The EndpointSlices of only those Services that the command is about. */

@@ -8,8 +8,8 @@
 import { relative } from "node:path";
 import { writeArchive } from "./image/archive.ts";
 import { archivePath, imageName, packageVersion, root } from "./image/names.ts";
+import { buildRootFs } from "./image/root-fs.ts";
 import { preparePlatforms } from "./image/tools.ts";
-import { buildRootFs } from "./image/tree.ts";
 
 const megabytes = (bytes: number): string => `${(bytes / 1e6).toFixed(1)} MB`;
 

@@ -5,7 +5,7 @@
 import { join } from "node:path";
 import { root } from "./image/names.ts";
 import { parsePlatforms, platformNames } from "./image/platform.ts";
-import { buildPackage } from "./package/lay.ts";
+import { buildPackage } from "./package/build.ts";
 
 const platforms = process.platform === "linux" ? parsePlatforms("") : undefined;
 if (platforms === undefined) {

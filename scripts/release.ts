@@ -6,7 +6,7 @@ import { root } from "./image/names.ts";
 import { platformNames } from "./image/platform.ts";
 import { preparePlatforms } from "./image/tools.ts";
 import { buildRelease } from "./release/build.ts";
-import { parseReleaseOptions } from "./release/wanted.ts";
+import { parseReleaseOptions } from "./release/options.ts";
 
 /**
  * Returns SOURCE_DATE_EPOCH or else the commit time, so that the build is reproducible. Returns an error message if

@@ -7,7 +7,7 @@ import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { type HostState, hostChanges, readHostState } from "./testing/host-state.ts";
-import { DEFAULT_TESTS, EXTENDED_TESTS, RELEASE_TESTS } from "./testing/lab-stories.ts";
+import { DEFAULT_TESTS, EXTENDED_TESTS, RELEASE_TESTS } from "./testing/lab-tests.ts";
 import { type Slice, selectSlice } from "./testing/slices.ts";
 import { allStages, checkStages, root, type Stage } from "./testing/stages.ts";
 import {

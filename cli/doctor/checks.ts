@@ -9,7 +9,7 @@ import { buildStatus, outsidePoolProblems } from "../../controller/view/status.t
 import { formatRange } from "../../lib/address/range.ts";
 import { serviceKey } from "../../lib/model/service.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
-import { interfacesForAddress } from "../../speaker/candidates/interfaces.ts";
+import { interfacesForAddress } from "../../speaker/layer2/candidates/interfaces.ts";
 import { PROXY_NOT_READY } from "../explain/holder.ts";
 import { isStatusOverwritten, type Snapshot, speakerViewOfNodes } from "../snapshot.ts";
 

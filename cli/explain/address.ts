@@ -1,6 +1,7 @@
 /** `kubectl berth explain ADDRESS`: which Services use an address, and which node announces it. */
-import { poolOf } from "../../controller/books/allocator.ts";
-import { type Owner, ownerOf } from "../../controller/books/ledger.ts";
+
+import { type Owner, ownerOf } from "../../controller/allocation/allocations.ts";
+import { poolOf } from "../../controller/allocation/allocator.ts";
 import { findReservedAddress } from "../../controller/pools/pools.ts";
 import { formatIp, type Ip } from "../../lib/address/ip.ts";
 import { serviceKey } from "../../lib/model/service.ts";

@@ -8,10 +8,10 @@ import { isProblemCondition } from "../../lib/model/conditions.ts";
 import { isDrained } from "../../lib/model/node.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
-import { mergeServiceSlices } from "../../speaker/candidates/endpoints.ts";
-import { mustStayDrained, rankCandidates } from "../../speaker/candidates/order.ts";
-import { addressEndpoints } from "../../speaker/candidates/place.ts";
-import { type ExclusionReason, exclusionText } from "../../speaker/reasons.ts";
+import { mergeServiceSlices } from "../../speaker/eligibility/endpoints.ts";
+import { mustStayDrained, rankCandidates } from "../../speaker/layer2/candidates/order.ts";
+import { addressEndpoints } from "../../speaker/layer2/candidates/placement.ts";
+import { type ExclusionReason, exclusionText } from "../../speaker/layer2/reasons.ts";
 import { type Snapshot, speakerViewOfNodes } from "../snapshot.ts";
 import type { Link } from "./chain.ts";
 

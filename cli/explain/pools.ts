@@ -1,5 +1,5 @@
 /** Explains which pools could allocate an address to a Service, and why the others cannot. */
-import { findPoolSpace } from "../../controller/books/allocator.ts";
+import { findPoolSpace } from "../../controller/allocation/allocator.ts";
 import { describeInvalidPool, type PlanContext } from "../../controller/plan/problems.ts";
 import { size } from "../../controller/pools/interval-set.ts";
 import { quotaProblem, ruleProblem } from "../../controller/rules/pool-rules.ts";

@@ -2,21 +2,21 @@
  * `kubectl berth explain svc/NAME`: why a Service has or lacks an address, and why that address may not be announced.
  */
 
-import { vipsOfService } from "../../controller/books/ledger.ts";
-import { withoutPriorNote } from "../../controller/books/prior-status.ts";
-import { ASSIGNED_CONDITION } from "../../controller/books/published.ts";
+import { vipsOfService } from "../../controller/allocation/allocations.ts";
+import { withoutPriorNote } from "../../controller/allocation/prior-status.ts";
+import { ASSIGNED_CONDITION } from "../../controller/allocation/published.ts";
 import { addressWarning } from "../../controller/plan/address-warnings.ts";
 import { findSplitKeys } from "../../controller/plan/split-keys.ts";
 import { otherWriterMessage } from "../../controller/rules/other-writers.ts";
 import { familiesOf } from "../../controller/rules/requests.ts";
-import { describeUnknownAnnotations } from "../../controller/rules/unread-annotations.ts";
+import { describeUnknownAnnotations } from "../../controller/rules/unknown-annotations.ts";
 import { hasActiveController, NO_CONTROLLER_MESSAGE } from "../../controller/view/view.ts";
 import { findCondition, isProblemCondition } from "../../lib/model/conditions.ts";
 import { LB_CLASS } from "../../lib/model/meta.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
-import { mergeServiceSlices } from "../../speaker/candidates/endpoints.ts";
+import { mergeServiceSlices } from "../../speaker/eligibility/endpoints.ts";
 import { isStatusOverwritten, type Snapshot } from "../snapshot.ts";
 import { buildChain, type Chain, type Link } from "./chain.ts";
 import { holderLink } from "./holder.ts";

@@ -24,7 +24,7 @@ import { metallbMatchers, readMetallbPools } from "./products/metallb.ts";
 import { metallbServiceRules } from "./products/metallb-services.ts";
 import { openelbMatchers, openelbServiceRules, readOpenelbPools } from "./products/openelb.ts";
 import { purelbMatchers, purelbServiceRules, readPurelbPools } from "./products/purelb.ts";
-import type { ServiceRules } from "./services/movers.ts";
+import type { ServiceRules } from "./services/migration.ts";
 import { migrateServices, type ServicePatch } from "./services/services.ts";
 import { formatImportYaml } from "./write.ts";
 

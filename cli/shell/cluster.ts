@@ -18,7 +18,7 @@ import { LEASE_SELECTOR, parseRawNodeNetworks, parseSpeakerLease } from "../../l
 import { parseVirtualIP } from "../../lib/model/virtual-ip.ts";
 import { systemClock } from "../../lib/runtime/clock.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
-import { type SliceSummary, summariseSlice } from "../../speaker/candidates/endpoints.ts";
+import { type SliceSummary, summariseSlice } from "../../speaker/eligibility/endpoints.ts";
 import type { Snapshot } from "../snapshot.ts";
 import { withProgress } from "./progress.ts";
 

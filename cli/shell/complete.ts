@@ -6,7 +6,7 @@ import { fields, items, type Json, parseMeta } from "../../lib/model/decode.ts";
 import { API_VERSION } from "../../lib/model/meta.ts";
 import { parseService } from "../../lib/model/service.ts";
 import { parseVirtualIP, usedByText } from "../../lib/model/virtual-ip.ts";
-import type { Choice, CursorContext } from "../completion/place.ts";
+import type { Choice, CursorContext } from "../completion/cursor-context.ts";
 import { escapeControlCharacters } from "../output/text.ts";
 import { connect, type Session } from "./session.ts";
 

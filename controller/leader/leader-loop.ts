@@ -9,9 +9,9 @@ import type { Clock } from "../../lib/runtime/clock.ts";
 import { assertNever, BerthError } from "../../lib/runtime/errors.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import { counter, gauge } from "../../lib/runtime/metrics.ts";
-import { SerialQueue } from "../../lib/runtime/one-at-a-time.ts";
 import { type Random, randomSeed } from "../../lib/runtime/random.ts";
 import { Alarm, type Scheduler, systemScheduler } from "../../lib/runtime/scheduler.ts";
+import { SerialQueue } from "../../lib/runtime/serial-queue.ts";
 import {
   DEFAULT_TIMING,
   initialLeaderState,

@@ -1,17 +1,16 @@
 /** Decides which address a Service keeps or gets in each of its IP families. It only reads the allocation state. */
 import { type Family, formatIp, type Ip } from "../../lib/address/ip.ts";
 import type { Service } from "../../lib/model/service.ts";
-import { poolOf } from "../books/allocator.ts";
-import { ownerOf } from "../books/ledger.ts";
-import { publishedAndPriorIps } from "../books/prior-status.ts";
-import { formatRenumberPending } from "../books/published.ts";
-import { ipOfVipName } from "../books/vip-names.ts";
+import { ownerOf } from "../allocation/allocations.ts";
+import { poolOf } from "../allocation/allocator.ts";
+import { publishedAndPriorIps } from "../allocation/prior-status.ts";
+import { formatRenumberPending } from "../allocation/published.ts";
+import { ipOfVipName } from "../allocation/vip-names.ts";
 import type { DecidedAllocation } from "../rules/pool-rules.ts";
 import { resolvePool } from "../rules/pool-source.ts";
 import { describeConflict, evaluateConflict } from "../rules/quarantine.ts";
 import { type AddressRequest, familiesOf } from "../rules/requests.ts";
 import { describeSharingConflict, findJoinable, poolRefusal, shareRefusal } from "../rules/sharing.ts";
-import { findPreviousAddress } from "./former.ts";
 import {
   type CurrentAddress,
   type FamilyDecision,
@@ -20,8 +19,9 @@ import {
   fulfilledRenumber,
   isDeleting,
   satisfiesRequest,
-} from "./holding.ts";
+} from "./current-address.ts";
 import { keepFamiliesTogether } from "./keep-together.ts";
+import { findPreviousAddress } from "./previous-address.ts";
 import { explainNoChoice, explainRequestedIp, type PlanContext, type Problem } from "./problems.ts";
 import { chooseRequestedLast, findRequestedBySharer } from "./requested.ts";
 

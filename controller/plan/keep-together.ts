@@ -6,7 +6,7 @@ import { formatIp, sameIp } from "../../lib/address/ip.ts";
 import type { Service } from "../../lib/model/service.ts";
 import { evaluateConflict } from "../rules/quarantine.ts";
 import type { AddressRequest } from "../rules/requests.ts";
-import { type FamilyDecision, findCurrentAddress } from "./holding.ts";
+import { type FamilyDecision, findCurrentAddress } from "./current-address.ts";
 import type { PlanContext } from "./problems.ts";
 
 /**

@@ -10,15 +10,13 @@ import { type Ingress, type Service, serviceKey } from "../../lib/model/service.
 import { truncateToBytes } from "../../lib/model/text.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import type { Result } from "../../lib/runtime/result.ts";
-import { isSharedAddressBeingCreated, ownerOf, vipsOfService } from "../books/ledger.ts";
-import { MAX_PROBLEM_BYTES, priorEntries, withoutPriorNote, withPriorNote } from "../books/prior-status.ts";
-import { ASSIGNED_CONDITION, formatAssignedMessage, isPublished, publishedIps } from "../books/published.ts";
+import { isSharedAddressBeingCreated, ownerOf, vipsOfService } from "../allocation/allocations.ts";
+import { MAX_PROBLEM_BYTES, priorEntries, withoutPriorNote, withPriorNote } from "../allocation/prior-status.ts";
+import { ASSIGNED_CONDITION, formatAssignedMessage, isPublished, publishedIps } from "../allocation/published.ts";
 import { resolvePool } from "../rules/pool-source.ts";
 import { evaluateConflict } from "../rules/quarantine.ts";
 import { type AddressRequest, parseRequest, sharingKeyOf } from "../rules/requests.ts";
 import { canShareWith } from "../rules/sharing.ts";
-import type { Effect, Plan, ReconcileOutcome, ServiceWrite } from "./effects.ts";
-import { decideFamilies, keepCurrentAddresses } from "./families.ts";
 import {
   detectSharingConflict,
   type FamilyDecision,
@@ -27,7 +25,9 @@ import {
   isDeleting,
   isVipBeingCreatedByOther,
   ownVips,
-} from "./holding.ts";
+} from "./current-address.ts";
+import type { Effect, Plan, ReconcileOutcome, ServiceWrite } from "./effects.ts";
+import { decideFamilies, keepCurrentAddresses } from "./families.ts";
 import type { PlanContext } from "./problems.ts";
 import {
   externalIpNotices,

@@ -14,13 +14,13 @@ import { API_VERSION } from "../../lib/model/meta.ts";
 import { serviceKey } from "../../lib/model/service.ts";
 import { byteLength, joinWithLimit, truncateToBytes } from "../../lib/model/text.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
-import { findPoolSpace } from "../books/allocator.ts";
-import { type Allocations, vipsOfPool, vipsOutsidePool } from "../books/ledger.ts";
-import { ipOfVipName } from "../books/vip-names.ts";
+import { type Allocations, vipsOfPool, vipsOutsidePool } from "../allocation/allocations.ts";
+import { findPoolSpace } from "../allocation/allocator.ts";
+import { ipOfVipName } from "../allocation/vip-names.ts";
 import { size } from "../pools/interval-set.ts";
-import { NODE_PORT_HINT, type ReservedAddress } from "../pools/off-limits.ts";
 import { isInformational, type PoolProblem } from "../pools/pool-config.ts";
 import { type ActivePool, findReservedAddress, isInvalid, type PoolEntry } from "../pools/pools.ts";
+import { NODE_PORT_HINT, type ReservedAddress } from "../pools/reserved-addresses.ts";
 import { describeQuarantined } from "../rules/quarantine.ts";
 import { isReleased } from "./vip-release.ts";
 

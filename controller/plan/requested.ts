@@ -4,11 +4,11 @@
  */
 import type { Family } from "../../lib/address/ip.ts";
 import type { Service } from "../../lib/model/service.ts";
-import { type Choice, chooseAddresses, isFree, type PoolSpace, poolOf } from "../books/allocator.ts";
+import { type Choice, chooseAddresses, isFree, type PoolSpace, poolOf } from "../allocation/allocator.ts";
 import { poolOrderFor, remainingQuota } from "../rules/pool-rules.ts";
 import type { AddressRequest } from "../rules/requests.ts";
 import { canShareWith } from "../rules/sharing.ts";
-import type { CurrentAddress } from "./holding.ts";
+import type { CurrentAddress } from "./current-address.ts";
 import { explainRequestedIp, type PlanContext } from "./problems.ts";
 
 /** Chooses a free address for each family. Only a family with no other free address gets a requested one. */

@@ -1,9 +1,9 @@
 /** Finds sharing keys that ended up on several addresses. Services keep their addresses, so this is only reported. */
 import { serviceKey } from "../../lib/model/service.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
-import { findPoolSpace } from "../books/allocator.ts";
-import type { Allocations } from "../books/ledger.ts";
-import { familyOfVipName } from "../books/vip-names.ts";
+import type { Allocations } from "../allocation/allocations.ts";
+import { findPoolSpace } from "../allocation/allocator.ts";
+import { familyOfVipName } from "../allocation/vip-names.ts";
 import { IPS_ANNOTATION, requestedPoolsOf } from "../rules/requests.ts";
 import { joinRefusal, MAX_SERVICES_PER_ADDRESS } from "../rules/sharing.ts";
 import { formatServices } from "./pool-status.ts";

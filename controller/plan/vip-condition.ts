@@ -3,9 +3,9 @@
  */
 import { type DesiredCondition, findCondition, isConditionUpToDate } from "../../lib/model/conditions.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
-import { findPoolSpace } from "../books/allocator.ts";
-import type { Allocations } from "../books/ledger.ts";
-import { ipOfVipName } from "../books/vip-names.ts";
+import type { Allocations } from "../allocation/allocations.ts";
+import { findPoolSpace } from "../allocation/allocator.ts";
+import { ipOfVipName } from "../allocation/vip-names.ts";
 import { hasAddress } from "../pools/pools.ts";
 
 export const IN_POOL_CONDITION = "InPool";

@@ -3,14 +3,14 @@ import { formatIp, parseIp, sameIp, virtualIpName } from "../../lib/address/ip.t
 import { type Service, serviceKey } from "../../lib/model/service.ts";
 import { usedByText, type VirtualIP, type VirtualIPSpec, virtualIPSpecJson } from "../../lib/model/virtual-ip.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
-import { poolOf } from "../books/allocator.ts";
-import { type Owner, ownerOf } from "../books/ledger.ts";
-import { claimedIps, publishedAddresses } from "../books/published.ts";
+import { type Owner, ownerOf } from "../allocation/allocations.ts";
+import { poolOf } from "../allocation/allocator.ts";
+import { claimedIps, publishedAddresses } from "../allocation/published.ts";
 import { createQuarantine } from "../rules/quarantine.ts";
 import { type AddressRequest, IPS_ANNOTATION, sharingKeyOf } from "../rules/requests.ts";
 import { findJoinable } from "../rules/sharing.ts";
+import { type FamilyDecision, findServiceEntry, fulfilledRenumber, isLost } from "./current-address.ts";
 import type { Effect, Notice } from "./effects.ts";
-import { type FamilyDecision, findServiceEntry, fulfilledRenumber, isLost } from "./holding.ts";
 import type { PlanContext } from "./problems.ts";
 import { holderOf } from "./vip-release.ts";
 import { buildServiceEntry, buildVipSpec, withoutService } from "./vip-spec.ts";

@@ -5,8 +5,8 @@ import type { NodeAddressList } from "../../lib/model/node.ts";
 import type { ServiceCidr } from "../../lib/model/service-cidr.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import { overlap } from "./interval-set.ts";
-import type { ReservedAddress } from "./off-limits.ts";
 import type { AddressSets, PoolProblem } from "./pool-config.ts";
+import type { ReservedAddress } from "./reserved-addresses.ts";
 
 export interface ClusterRange extends IpRange {
   /** For messages: "the Service CIDR 10.96.0.0/16 (ServiceCIDR kubernetes)". */

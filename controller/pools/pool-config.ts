@@ -1,7 +1,7 @@
 /** Compiles the spec of an IPPool into the addresses that it can allocate, and lists every problem in the spec. */
 import { type Family, formatIp, type Ip } from "../../lib/address/ip.ts";
 import { formatRange, type IpRange, isUsableRange, rangesOverlap } from "../../lib/address/range.ts";
-import { parseRanges } from "../../lib/address/typed.ts";
+import { parseRanges } from "../../lib/address/user-input.ts";
 import type { IPPoolSpec, PoolAccess, Sharing } from "../../lib/model/ip-pool.ts";
 import type { L2Rules } from "../../lib/model/selector.ts";
 import { addAll, type IntervalSet, type Run, removeAll, runs, size } from "./interval-set.ts";

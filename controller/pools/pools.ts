@@ -6,7 +6,6 @@ import { formatRange, rangeContains } from "../../lib/address/range.ts";
 import type { IPPool, IPPoolSpec } from "../../lib/model/ip-pool.ts";
 import { type ClusterRange, type ClusterRanges, overlapProblems, overlappingRanges } from "./cluster-ranges.ts";
 import { addAll, contains, type IntervalSet, lowest, overlap, type Run, remove, runs, size } from "./interval-set.ts";
-import { guessSubnetEnds, type ReservedAddress, type UnknownSubnets } from "./off-limits.ts";
 import {
   type AddressSets,
   type CompiledPool,
@@ -17,6 +16,7 @@ import {
   type PoolProblem,
   withoutAnycastAddresses,
 } from "./pool-config.ts";
+import { guessSubnetEnds, type ReservedAddress, type UnknownSubnets } from "./reserved-addresses.ts";
 
 const MAX_RANGES_PER_MESSAGE = 3;
 const MAX_RESERVED_PER_MESSAGE = 16;

@@ -7,7 +7,7 @@ import { asText, fields, type Json, type JsonObject } from "../../lib/model/deco
 import { parseService, type Service } from "../../lib/model/service.ts";
 import { byteLength, truncateToBytes } from "../../lib/model/text.ts";
 import { IPS_ANNOTATIONS, POOL_ANNOTATIONS, RENUMBER_ANNOTATION, SHARING_ANNOTATIONS } from "./requests.ts";
-import { mayBeMeantForBerth } from "./unread-annotations.ts";
+import { mayBeMeantForBerth } from "./unknown-annotations.ts";
 
 const SUPPORTED_ANNOTATIONS = [...POOL_ANNOTATIONS, ...IPS_ANNOTATIONS, RENUMBER_ANNOTATION, ...SHARING_ANNOTATIONS];
 /** As many as one message lists. */

@@ -5,13 +5,13 @@ import type { Family } from "../../lib/address/ip.ts";
 import type { Labels } from "../../lib/model/meta.ts";
 import { type LabelSelector, matchesSelector } from "../../lib/model/selector.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
-import type { Allocator, PoolOrder, PoolSpace } from "../books/allocator.ts";
-import { createBitSet, intersection } from "../books/bit-set.ts";
-import { type Allocations, vipsOfService } from "../books/ledger.ts";
-import { familyOfVipName } from "../books/vip-names.ts";
+import { type Allocations, vipsOfService } from "../allocation/allocations.ts";
+import type { Allocator, PoolOrder, PoolSpace } from "../allocation/allocator.ts";
+import { createBitSet, intersection } from "../allocation/bit-set.ts";
+import { familyOfVipName } from "../allocation/vip-names.ts";
 import type { PoolConfig } from "../pools/pool-config.ts";
 import type { ActivePool } from "../pools/pools.ts";
-import { quotaUsage } from "./quota-use.ts";
+import { quotaUsage } from "./quota-usage.ts";
 import { requestedPoolsOf } from "./requests.ts";
 
 /** Per namespace: for how many label sets the allowed pools are cached. */

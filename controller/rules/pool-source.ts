@@ -3,9 +3,9 @@ import type { L2Rules } from "../../lib/model/selector.ts";
 import type { Service } from "../../lib/model/service.ts";
 import { serviceKey } from "../../lib/model/service.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
-import { findPoolSpace, poolOf } from "../books/allocator.ts";
-import type { Allocations } from "../books/ledger.ts";
-import { ipOfVipName } from "../books/vip-names.ts";
+import type { Allocations } from "../allocation/allocations.ts";
+import { findPoolSpace, poolOf } from "../allocation/allocator.ts";
+import { ipOfVipName } from "../allocation/vip-names.ts";
 import { hasAddress, type Pools } from "../pools/pools.ts";
 import { isPoolRequestedByAny } from "./pool-rules.ts";
 

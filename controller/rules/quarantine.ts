@@ -5,13 +5,13 @@
  */
 import type { Family, Ip } from "../../lib/address/ip.ts";
 import type { Quarantine, VirtualIP } from "../../lib/model/virtual-ip.ts";
-import { findPoolSpace, poolOf } from "../books/allocator.ts";
-import { knownForeignMac, reportedForeignMac } from "../books/foreign-host.ts";
-import { type Allocations, hasUnansweredProbe } from "../books/ledger.ts";
-import { familyOfVipName, ipOfVipName } from "../books/vip-names.ts";
+import { type Allocations, hasUnansweredProbe } from "../allocation/allocations.ts";
+import { findPoolSpace, poolOf } from "../allocation/allocator.ts";
+import { knownForeignMac, reportedForeignMac } from "../allocation/foreign-host.ts";
+import { familyOfVipName, ipOfVipName } from "../allocation/vip-names.ts";
 import { contains, size } from "../pools/interval-set.ts";
-import { PROXY_ARP_THRESHOLD } from "../pools/off-limits.ts";
 import type { Pools } from "../pools/pools.ts";
+import { PROXY_ARP_THRESHOLD } from "../pools/reserved-addresses.ts";
 
 const INITIAL_QUARANTINE_MS = 600_000;
 const MAX_QUARANTINE_MS = 86_400_000;

@@ -3,7 +3,7 @@
  * meaning.
  */
 import { type Family, formatIp, type Ip, isUsable, sameIp } from "../../lib/address/ip.ts";
-import { parseAddresses, splitList } from "../../lib/address/typed.ts";
+import { parseAddresses, splitList } from "../../lib/address/user-input.ts";
 import type { Labels } from "../../lib/model/meta.ts";
 import type { Service } from "../../lib/model/service.ts";
 import { RENUMBER_MAX_LENGTH } from "../../lib/model/virtual-ip.ts";

@@ -3,7 +3,7 @@
  * caches warm.
  */
 import type { KubeApi } from "../../lib/kube/api.ts";
-import { createLoop, type Loop } from "../../lib/kube/loop.ts";
+import { createLoop, type Loop } from "../../lib/kube/reconcile-loop.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
 import type { Logger } from "../../lib/runtime/log.ts";

@@ -11,9 +11,6 @@ import { type Service, serviceKey } from "../../lib/model/service.ts";
 import type { ServiceCidr } from "../../lib/model/service-cidr.ts";
 import { type RawNodeNetworks, speakerLeaseName } from "../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
-import { poolOf } from "../books/allocator.ts";
-import { type AssumeCache, createAssumeCache } from "../books/assume-cache.ts";
-import { knownForeignMac } from "../books/foreign-host.ts";
 import {
   type Allocations,
   createAllocations,
@@ -23,19 +20,22 @@ import {
   setSharer,
   setVip,
   vipsOfService,
-} from "../books/ledger.ts";
-import { ipOfVipName } from "../books/vip-names.ts";
+} from "../allocation/allocations.ts";
+import { poolOf } from "../allocation/allocator.ts";
+import { type AssumeCache, createAssumeCache } from "../allocation/assume-cache.ts";
+import { knownForeignMac } from "../allocation/foreign-host.ts";
+import { ipOfVipName } from "../allocation/vip-names.ts";
 import { isManagedByBerth } from "../plan/plan.ts";
 import type { PlanContext } from "../plan/problems.ts";
 import { clusterRanges, reservedClusterIps } from "../pools/cluster-ranges.ts";
-import { reservedExternalIps } from "../pools/off-limits.ts";
 import { activePools, type PoolEntry, type Pools, setPool } from "../pools/pools.ts";
-import { hasServiceLeft, mayUnblockPending, servicesChanged, vipsWithoutPool } from "../queue/wakes.ts";
+import { reservedExternalIps } from "../pools/reserved-addresses.ts";
+import { hasServiceLeft, mayUnblockPending, servicesChanged, vipsWithoutPool } from "../queue/wake-triggers.ts";
 import { isProxyRuledOut, vipsToReevaluate } from "../rules/quarantine.ts";
 import { parseRequest, sharingKeyOf } from "../rules/requests.ts";
 import { sharingInfoOf } from "../rules/sharing.ts";
 import type { Observation } from "./executor.ts";
-import { type ReservedAddressCaches, ReservedAddressSource } from "./off-limit-source.ts";
+import { type ReservedAddressCaches, ReservedAddressSource } from "./reserved-address-source.ts";
 import type { Cache } from "./watches.ts";
 
 export interface Caches extends ReservedAddressCaches {

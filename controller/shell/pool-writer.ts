@@ -1,11 +1,11 @@
 /** Writes the status of each IPPool, at a limited rate, and updates the pool metrics. */
 import type { KubeApi } from "../../lib/kube/api.ts";
-import type { Outcome } from "../../lib/kube/loop.ts";
 import { apiPath } from "../../lib/kube/path.ts";
+import type { Outcome } from "../../lib/kube/reconcile-loop.ts";
 import type { IPPoolStatus } from "../../lib/model/ip-pool.ts";
 import { API_VERSION, POOL_FINALIZER } from "../../lib/model/meta.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
-import { countVips } from "../books/ledger.ts";
+import { countVips } from "../allocation/allocations.ts";
 import * as metrics from "../metrics.ts";
 import type { Warning } from "../plan/events.ts";
 import { MIN_STATUS_INTERVAL_MS, planPoolStatus } from "../plan/pool-status.ts";

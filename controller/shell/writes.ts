@@ -20,7 +20,7 @@ import {
   virtualIPSpecJson,
 } from "../../lib/model/virtual-ip.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
-import { ASSIGNED_CONDITION } from "../books/published.ts";
+import { ASSIGNED_CONDITION } from "../allocation/published.ts";
 import type { ObjectVersion, ServiceWrite } from "../plan/effects.ts";
 import { parseNarrowService } from "../rules/narrow-service.ts";
 import { FIELD_MANAGER } from "../rules/other-writers.ts";

@@ -6,7 +6,7 @@ import { asText, fields, type Json } from "../model/decode.ts";
 import { BerthError } from "../runtime/errors.ts";
 import type { WatchHandle, WatchHandlers } from "./api.ts";
 import { errorFromThrown, KubeError } from "./errors.ts";
-import { LineSplitter, MAX_LINE_BYTES } from "./lines.ts";
+import { LineSplitter, MAX_LINE_BYTES } from "./line-splitter.ts";
 
 /** Calls `onEnd` exactly once, and delivers no events after that. */
 export class OpenWatch implements WatchHandle {

@@ -15,7 +15,7 @@ import { emulatorPrefix, run } from "./tools.ts";
 const programs: Readonly<Record<string, string>> = {
   controller: "controller/main.ts",
   speaker: "speaker/main.ts",
-  "frame-worker": "speaker/worker/frame-worker.ts",
+  "frame-worker": "speaker/layer2/worker/frame-worker.ts",
   "startup-probe": "lib/runtime/startup-probe.ts",
 };
 

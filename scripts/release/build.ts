@@ -20,12 +20,12 @@ import { buildCli } from "../image/cli.ts";
 import { listLibraryPackages } from "../image/cross.ts";
 import { root } from "../image/names.ts";
 import type { Platform } from "../image/platform.ts";
+import { buildRootFs } from "../image/root-fs.ts";
 import { run } from "../image/tools.ts";
-import { buildRootFs } from "../image/tree.ts";
-import { buildPackage } from "../package/lay.ts";
+import { buildPackage } from "../package/build.ts";
 import { packChart } from "./chart.ts";
+import type { ReleaseOptions } from "./options.ts";
 import { buildSbom, type ImageContents } from "./sbom.ts";
-import type { ReleaseOptions } from "./wanted.ts";
 
 const workDirectory = join(root, "build/release");
 

@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { createTar } from "../image/archive.ts";
 import { imageName } from "../image/names.ts";
-import type { ReleaseOptions } from "./wanted.ts";
+import type { ReleaseOptions } from "./options.ts";
 
 /** Applies the replacements to the file. Throws if a pattern does not match. */
 function replaceInFile(path: string, changes: readonly (readonly [RegExp, string])[]): void {

@@ -1,7 +1,7 @@
 /** Builds the software bill of materials for a release image, as CycloneDX 1.6 (ECMA-424) JSON. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { ReleaseOptions } from "./wanted.ts";
+import type { ReleaseOptions } from "./options.ts";
 
 /** The contents of one platform's image. */
 export interface ImageContents {

@@ -2,7 +2,7 @@
 import { globSync } from "node:fs";
 import { join, relative } from "node:path";
 import { writeGroups } from "./groups.ts";
-import { EXTENDED_TESTS } from "./lab-stories.ts";
+import { EXTENDED_TESTS } from "./lab-tests.ts";
 
 export const root = join(import.meta.dirname, "../..");
 const bin = join(root, "node_modules/.bin");
@@ -25,8 +25,8 @@ export interface Stage {
  * tests together, and rarely find anything that the scenario tests miss.
  */
 const SLOW_SIMULATIONS = [
-  "test/sim/{choice,detector,paths,random,sabotage}/**",
-  "test/controller/{crash,sabotage,wild}/**",
+  "test/sim/{detector,mutation,paths,random,voluntary-moves}/**",
+  "test/controller/{crash,mutation,random}/**",
 ];
 
 /**
@@ -59,7 +59,7 @@ export function checkStages(
  * whole machine.
  */
 const isMostlyIdle = (file: string): boolean =>
-  file.startsWith("test/speaker/wire/") && !file.endsWith("-flood.e2e.ts");
+  file.startsWith("test/speaker/network/") && !file.endsWith("-flood.e2e.ts");
 
 const folderGlobs = (folders: readonly string[]): string[] => folders.map((folder) => `test/${folder}/**`);
 
@@ -74,7 +74,7 @@ function localStages(excludedFolders: readonly string[]): readonly Stage[] {
   const image = [process.execPath, join(root, "scripts/image.ts")];
   return [
     ...checkStages("full", excludedFolders),
-    { ...jestStage("wire", idle, ["--maxWorkers=2", TIMEOUT_OPTION], 30), rootFiles: idle },
+    { ...jestStage("network", idle, ["--maxWorkers=2", TIMEOUT_OPTION], 30), rootFiles: idle },
     { ...jestStage("busy", busy, serialOptions, 30), rootFiles: busy },
     { name: "image", command: image, limitMinutes: 10 },
     ...(guest.length > 0

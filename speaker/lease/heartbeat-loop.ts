@@ -10,12 +10,12 @@ import type { Clock } from "../../lib/runtime/clock.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import { counter, histogram } from "../../lib/runtime/metrics.ts";
-import { SerialQueue } from "../../lib/runtime/one-at-a-time.ts";
 import { type Random, randomSeed } from "../../lib/runtime/random.ts";
 import { Alarm, type Scheduler, systemScheduler } from "../../lib/runtime/scheduler.ts";
+import { SerialQueue } from "../../lib/runtime/serial-queue.ts";
 import { initialHeartbeat, stepHeartbeat } from "./heartbeat.ts";
+import { buildLeaseRequest } from "./heartbeat-requests.ts";
 import type { HeartbeatEffect, HeartbeatInput, HeartbeatRole, HeartbeatState, LeaseCall } from "./heartbeat-types.ts";
-import { buildLeaseRequest } from "./heartbeat-write.ts";
 
 const leaseCalls = counter("berth_lease_calls_total", "API requests for this node's Lease, by purpose and outcome.", [
   "call",

@@ -13,8 +13,8 @@ import { compareResourceVersions, indicatesEtcdRestore } from "../../lib/kube/re
 import { isSamePod, type SpeakerLease, type SpeakerNodeInfo } from "../../lib/model/speaker-lease.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
 import { drawRandom } from "../../lib/runtime/random.ts";
-import { applyCallSuccess, applyLease } from "./heartbeat-accept.ts";
-import { hasUrgentNodeInfo, nextCall, shouldQueue, TAKE_OVER_MS } from "./heartbeat-plan.ts";
+import { hasUrgentNodeInfo, nextCall, shouldQueue, TAKE_OVER_MS } from "./heartbeat-next-call.ts";
+import { applyCallSuccess, applyLease } from "./heartbeat-transitions.ts";
 import type { HeartbeatEffect, HeartbeatInput, HeartbeatState, HeartbeatStep } from "./heartbeat-types.ts";
 
 export const RENEW_MS = 3_000;

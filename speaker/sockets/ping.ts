@@ -2,7 +2,7 @@
 import { AddressFamily, createSocket, Protocol, type RawSocket, SocketLevel, SocketOption } from "raw-socket";
 import { formatIp, type Ip } from "../../lib/address/ip.ts";
 import { fail, ok, type Result } from "../../lib/runtime/result.ts";
-import { type Echo, encodeEchoRequest, isEchoReply } from "../packet/icmp-echo.ts";
+import { type Echo, encodeEchoRequest, isEchoReply } from "./icmp-echo.ts";
 
 export type PingFailure = "timeout" | "send-failed" | "not-permitted";
 

@@ -1,4 +1,3 @@
-import type { Link } from "../candidates/link.ts";
 import {
   AF_NETLINK,
   checkSyscall,
@@ -15,7 +14,8 @@ import {
   SOCK_RAW,
   SOL_SOCKET,
 } from "./libc.ts";
-import { createLinks, type LinksInput, type LinksState, listLinks, stepLinks } from "./links.ts";
+import type { Link } from "./link.ts";
+import { createLinks, type LinksInput, type LinksState, listLinks, stepLinks } from "./link-state.ts";
 import { encodeDumpRequest, parseNetlink, RTM_GETADDR, RTM_GETLINK } from "./netlink.ts";
 
 const NETLINK_ROUTE = 0;

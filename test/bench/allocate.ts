@@ -13,7 +13,7 @@ import {
   endCreation,
   setPools,
   setVip,
-} from "../../controller/books/ledger.ts";
+} from "../../controller/allocation/allocations.ts";
 import { planService } from "../../controller/plan/plan.ts";
 import { activePools, type Pools, setPool } from "../../controller/pools/pools.ts";
 import { type Ip, parseIp, virtualIpName } from "../../lib/address/ip.ts";

@@ -16,8 +16,8 @@ import { type Figure, formatFigure, namesFor } from "./figures.ts";
 import { memoryFigures } from "./memory.ts";
 import { measureResponder } from "./responder/measure.ts";
 import { responderNames } from "./responder/plan.ts";
-import { deleteFigure } from "./silent-services.ts";
 import { soakFigure } from "./soak/soak.ts";
+import { deleteFigure } from "./unannounced-services.ts";
 
 /** Needs neither root nor a cluster. */
 const ALLOCATIONS: readonly (readonly [string, OtherPools])[] = [

@@ -1,11 +1,11 @@
 import type { Berth } from "../e2e/berth.ts";
 import { type Figure, runs } from "./figures.ts";
 import { massFigure } from "./mass.ts";
+import { MatrixFixture, SERVICES } from "./matrix/fixture.ts";
+import { missedGoals, type Observations, worstOf } from "./matrix/guarantees.ts";
 import { printServices, samplesOf } from "./matrix/lines.ts";
-import { missedGoals, type Observations, worstOf } from "./matrix/promises.ts";
 import { type Row, rows } from "./matrix/rows.ts";
 import { type RunResult, runRow } from "./matrix/run.ts";
-import { MatrixFixture, SERVICES } from "./matrix/stage.ts";
 
 /**
  * Measures one row of the fault matrix and prints a line for each of its four Services; the caller prints the row's own

@@ -9,11 +9,11 @@ import type { Berth } from "../e2e/berth.ts";
 import { backend, namespace, pool, service } from "../e2e/manifests.ts";
 import { type Figure, type Measurement, runs } from "./figures.ts";
 import { claimsOf } from "./matrix/claims.ts";
+import { MatrixFixture, onlyOn, SERVICES, VICTIM } from "./matrix/fixture.ts";
+import { worstOf } from "./matrix/guarantees.ts";
 import { printServices, samplesOf } from "./matrix/lines.ts";
-import { worstOf } from "./matrix/promises.ts";
 import { MASS } from "./matrix/rows.ts";
 import type { RunResult } from "./matrix/run.ts";
-import { MatrixFixture, onlyOn, SERVICES, VICTIM } from "./matrix/stage.ts";
 
 const ns = "bench-mass";
 /** The number of addresses besides those that have clients. */

@@ -10,7 +10,7 @@
 import { readFileSync } from "node:fs";
 import { type Berth, berthNamespace } from "../e2e/berth.ts";
 import { type Figure, type Measurement, tenths } from "./figures.ts";
-import { createUnannouncedServices, deleteUnannouncedServices } from "./silent-services.ts";
+import { createUnannouncedServices, deleteUnannouncedServices } from "./unannounced-services.ts";
 
 /** Long enough for the first collections after the start. */
 const settleMs = 60_000;

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "@jest/globals";
 import { renderChain, renderStatus } from "../../cli/output/render.ts";
 import { formatTable, formatUsageBar } from "../../cli/output/text.ts";
-import { watchMoves } from "../../cli/shell/moves.ts";
+import { watchMoves } from "../../cli/shell/watch.ts";
 import { parseSubject } from "../../cli/subject.ts";
 import { detectMove, formatMove } from "../../controller/view/moves.ts";
 import { buildStatus } from "../../controller/view/status.ts";

@@ -4,8 +4,8 @@
  */
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
-import { ensurePackages } from "../lab/packages.ts";
-import { runOrThrow } from "../lab/run.ts";
+import { runOrThrow } from "../lab/host/run.ts";
+import { ensurePackages } from "../lab/toolchain/packages.ts";
 import { HEALTHY_CLUSTER, vip } from "./cluster.ts";
 import { CliRunner } from "./program.ts";
 

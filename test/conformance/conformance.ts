@@ -7,9 +7,9 @@ import { join } from "node:path";
 import { root } from "../../scripts/image/names.ts";
 import { Berth } from "../e2e/berth.ts";
 import { pool } from "../e2e/manifests.ts";
+import { runOrThrow } from "../lab/host/run.ts";
 import { type Lab, startLab } from "../lab/lab.ts";
 import { defaultOptions, planLab } from "../lab/plan.ts";
-import { runOrThrow } from "../lab/run.ts";
 import { preparePrograms } from "./programs.ts";
 
 /** This spec requires a finalizer on the Service, which would make an uninstall hang. */

@@ -2,10 +2,10 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { parseLdd } from "../../scripts/image/base.ts";
-import { type ArchiveFile, dockerArchive } from "../lab/archive.ts";
-import { ensurePackages, unpackedPackages } from "../lab/packages.ts";
-import { runOrThrow } from "../lab/run.ts";
-import { goProgram, type LogProgress } from "../lab/toolchain.ts";
+import { runOrThrow } from "../lab/host/run.ts";
+import { type ArchiveFile, dockerArchive } from "../lab/toolchain/archive.ts";
+import { ensurePackages, unpackedPackages } from "../lab/toolchain/packages.ts";
+import { goProgram, type LogProgress } from "../lab/toolchain/toolchain.ts";
 
 export interface Programs {
   readonly specs: string;

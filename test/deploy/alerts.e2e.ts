@@ -11,13 +11,13 @@ import "../../controller/shell/app.ts";
 import "../../lib/kube/client.ts";
 import { counter, gauge, histogram, renderMetrics } from "../../lib/runtime/metrics.ts";
 import "../../speaker/lease/heartbeat-loop.ts";
-import "../../speaker/shell/metrics.ts";
+import "../../speaker/layer2/shell/metrics.ts";
 import { readPage } from "../docs/tables.ts";
-import { runOrThrow, waitFor } from "../lab/run.ts";
-import { Spawned } from "../lab/spawned.ts";
+import { runOrThrow, waitFor } from "../lab/host/run.ts";
+import { Spawned } from "../lab/network/spawned.ts";
 import { type AlertCase, alertCases, healthy } from "./alert-cases.ts";
+import { alerts, expandVariables, queries, rules } from "./monitoring.ts";
 import { hasData, Prometheus, prometheusPrograms } from "./prometheus.ts";
-import { alerts, expandVariables, queries, rules } from "./watch.ts";
 
 describe("the alerts", () => {
   const directory = mkdtempSync(join(tmpdir(), "berth-alerts-"));

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { describe, expect, test } from "@jest/globals";
 import { load } from "js-yaml";
 import { fields, items, type Json, type JsonObject } from "../../lib/model/decode.ts";
-import { TestCluster } from "../controller/scenarios/scene.ts";
+import { TestCluster } from "../controller/scenarios/test-cluster.ts";
 import { argoHealth, changedFields, fluxStatus } from "./gitops.ts";
 
 const crd = load(readFileSync(new URL("../../crds/ippool.yaml", import.meta.url), "utf8")) as Json;

@@ -5,7 +5,7 @@ import type { KubeApi } from "../../lib/kube/api.ts";
 import { errorFromStatus } from "../../lib/kube/errors.ts";
 import { fields, items, type Json, parseMeta } from "../../lib/model/decode.ts";
 import { IP_POOL_CRD, VIRTUAL_IP_CRD } from "../../lib/preflight/crds.ts";
-import { type PreflightOptions, speakerPreflight, takeOverProblem } from "../../speaker/shell/preflight.ts";
+import { type PreflightOptions, speakerPreflight, takeOverProblem } from "../../speaker/lifecycle/preflight.ts";
 import { readCrd, readDocuments, schemaOf, schemaPaths } from "../crds/schema.ts";
 import { FakeApi } from "../lib/kube/fakes.ts";
 

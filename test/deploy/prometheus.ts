@@ -2,10 +2,10 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { unpackedPackages } from "../lab/packages.ts";
-import { waitFor } from "../lab/run.ts";
-import type { Spawned } from "../lab/spawned.ts";
-import type { Rules } from "./watch.ts";
+import { waitFor } from "../lab/host/run.ts";
+import type { Spawned } from "../lab/network/spawned.ts";
+import { unpackedPackages } from "../lab/toolchain/packages.ts";
+import type { Rules } from "./monitoring.ts";
 
 /** The directory with `prometheus` and `promtool`. */
 export async function prometheusPrograms(): Promise<string> {

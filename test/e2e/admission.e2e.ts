@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
-import { type ApiResponse, apiPatchAs } from "../lab/api-probe.ts";
+import { type ApiResponse, apiPatchAs } from "../lab/cluster/api-probe.ts";
 import type { Lab } from "../lab/lab.ts";
 import { sourceDir } from "../lab/paths.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";

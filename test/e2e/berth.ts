@@ -4,8 +4,8 @@ import type { Json } from "../../lib/model/decode.ts";
 import { parseSpeakerLease, type SpeakerLease, speakerLeaseName } from "../../lib/model/speaker-lease.ts";
 import { archivePath } from "../../scripts/image/names.ts";
 import type { Lab } from "../lab/lab.ts";
+import { secondInterfaceOf } from "../lab/network/second-segment.ts";
 import { sourceDir } from "../lab/paths.ts";
-import { secondInterfaceOf } from "../lab/second-segment.ts";
 import { manifest } from "./manifests.ts";
 
 export const berthNamespace = "berth-system";

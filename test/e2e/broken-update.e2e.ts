@@ -2,8 +2,8 @@
 import { afterAll, beforeAll, expect, test } from "@jest/globals";
 import type { Finding } from "../../cli/doctor/checks.ts";
 import { sourceDir } from "../lab/paths.ts";
-import { RELEASED_COMMITS, releasedBerth } from "../lab/released.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
+import { RELEASED_COMMITS, releasedBerth } from "../lab/toolchain/released.ts";
 import { Berth, berthNamespace } from "./berth.ts";
 import { manualPool, Tenant } from "./tenant.ts";
 import { expectNoDisruption } from "./undisturbed.ts";

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "@jest/globals";
 import type { Lab } from "../lab/lab.ts";
+import { failuresOf } from "../lab/network/spawned.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
-import { failuresOf } from "../lab/spawned.ts";
 import { Berth, berthNamespace, target } from "./berth.ts";
 import { backend, namespace, pool, service } from "./manifests.ts";
 

@@ -6,9 +6,9 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "@jest/globals";
-import { runOrThrow } from "../lab/run.ts";
+import { prepareTraefik, type Traefik } from "../lab/addons/traefik.ts";
+import { runOrThrow } from "../lab/host/run.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
-import { prepareTraefik, type Traefik } from "../lab/traefik.ts";
 import { Berth, examplePath as path } from "./berth.ts";
 import { backend, service } from "./manifests.ts";
 

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
 import type { Lab } from "../lab/lab.ts";
-import { secondDevice, secondInterfaceOf } from "../lab/second-segment.ts";
+import { secondDevice, secondInterfaceOf } from "../lab/network/second-segment.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, target } from "./berth.ts";
 import { backend, namespace, pool, service } from "./manifests.ts";

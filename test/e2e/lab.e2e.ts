@@ -147,7 +147,7 @@ describe("the lab", () => {
   test("the control plane does not listen in the host's network namespace", async () => {
     const listening = await lab.exec("cp", ["ss", "-Hltn"]);
     expect(listening.stdout).toContain(":6443");
-    const { run } = await import("../lab/run.ts");
+    const { run } = await import("../lab/host/run.ts");
     expect((await run(["ss", "-Hltn"])).stdout).not.toMatch(/:(6443|2379|2380|10250|10256|10257|10259)\s/);
   });
 
@@ -251,7 +251,7 @@ describe("the lab", () => {
     await lab.restartApiServer({ downMs: 500 });
     expect(lab.programProcess("kube-apiserver")).not.toEqual(before);
     expect((await pods("backend")).length).toBe(2);
-    const { readyNodes } = await import("../lab/api-probe.ts");
+    const { readyNodes } = await import("../lab/cluster/api-probe.ts");
     expect(readyNodes(JSON.stringify(await lab.get("/api/v1/nodes")))).toEqual(["n1", "n2", "n3"]);
     expect(await fetchFrom("c1", `${lab.node("n1").ipv4}:30080`)).toBeDefined();
   }, 90_000);

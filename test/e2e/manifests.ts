@@ -1,4 +1,4 @@
-import { backendImage } from "../lab/toolchain.ts";
+import { backendImage } from "../lab/toolchain/toolchain.ts";
 
 export interface ServiceOptions {
   readonly namespace?: string;

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
 import { measureMass } from "../bench/mass.ts";
-import { violatedGuarantees, worstOf } from "../bench/matrix/promises.ts";
+import { MatrixFixture } from "../bench/matrix/fixture.ts";
+import { violatedGuarantees, worstOf } from "../bench/matrix/guarantees.ts";
 import { MASS, rows } from "../bench/matrix/rows.ts";
 import { runRow } from "../bench/matrix/run.ts";
-import { MatrixFixture } from "../bench/matrix/stage.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth } from "./berth.ts";
 

@@ -1,12 +1,12 @@
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
 import type { Lab } from "../lab/lab.ts";
+import { type ConnectClient, failuresOf } from "../lab/network/spawned.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
-import { type ConnectClient, failuresOf } from "../lab/spawned.ts";
 import { Berth, berthNamespace, target, type VipObject } from "./berth.ts";
 import { backend, namespace, pool, service } from "./manifests.ts";
 
 /**
- * Tests which node announces, following MetalLB's checklist (the item numbers are in test/docs/checklist.md). A
+ * Tests which node announces, following MetalLB's checklist. A
  * voluntary move waits 30 s, so all faults are injected first, the tests that need no wait run meanwhile, and the moves
  * back are checked last.
  */

@@ -16,7 +16,7 @@ describe("raw-socket", () => {
 
   afterAll(() => shared.release(), 60_000);
 
-  const pingOnce = join(sourceDir, "../speaker/wire/ping-once.ts");
+  const pingOnce = join(sourceDir, "../speaker/network/ping-once.ts");
 
   test("pings a lab client over both families, and reports a missing reply", async () => {
     const { ipv4, ipv6 } = lab.host("c1");

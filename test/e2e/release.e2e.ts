@@ -6,12 +6,12 @@ import { root } from "../../scripts/image/names.ts";
 import { platformNames } from "../../scripts/image/platform.ts";
 import { preparePlatforms } from "../../scripts/image/tools.ts";
 import { buildRelease } from "../../scripts/release/build.ts";
-import { useCrossTools } from "../lab/cross-tools.ts";
+import { Registry, registryHost } from "../lab/addons/registry.ts";
+import { runOrThrow } from "../lab/host/run.ts";
 import type { Lab } from "../lab/lab.ts";
 import { nodePaths } from "../lab/paths.ts";
-import { Registry, registryHost } from "../lab/registry.ts";
-import { runOrThrow } from "../lab/run.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
+import { useCrossTools } from "../lab/toolchain/cross-tools.ts";
 import { Berth, berthNamespace, manifestPath, target } from "./berth.ts";
 import { backend, namespace, pool, service } from "./manifests.ts";
 

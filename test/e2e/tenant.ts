@@ -1,6 +1,6 @@
 /** Helpers that create, change and observe Services and pools in one namespace, as a user would. */
 import type { Lab } from "../lab/lab.ts";
-import { Spawned } from "../lab/spawned.ts";
+import { Spawned } from "../lab/network/spawned.ts";
 import { type Berth, type ConditionObject, target } from "./berth.ts";
 import { backend, namespace, pool, type ServiceOptions, service } from "./manifests.ts";
 

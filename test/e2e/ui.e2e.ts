@@ -5,9 +5,9 @@ import { execFile } from "node:child_process";
 import { afterAll, beforeAll, test } from "@jest/globals";
 import { Chromium } from "../controller/view/chromium.ts";
 import type { Lab } from "../lab/lab.ts";
+import { Spawned } from "../lab/network/spawned.ts";
 import { sourceDir } from "../lab/paths.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Spawned } from "../lab/spawned.ts";
 import { Berth, berthNamespace } from "./berth.ts";
 import { manualPool, Tenant } from "./tenant.ts";
 

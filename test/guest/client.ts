@@ -1,7 +1,7 @@
 /** What the client outside the cluster observes. */
 import { target } from "../e2e/berth.ts";
-import { inNamespace, run } from "../lab/run.ts";
-import { Capture, Spawned } from "../lab/spawned.ts";
+import { inNamespace, run } from "../lab/host/run.ts";
+import { Capture, Spawned } from "../lab/network/spawned.ts";
 import { apiAddressOf, namespaceOf, type Segment, segmentOf } from "./network.ts";
 
 const onClient = (argv: readonly string[]): string[] => inNamespace(namespaceOf("client"), argv);

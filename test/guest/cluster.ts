@@ -7,17 +7,17 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { appDirectory, nativeRootFs, root } from "../../scripts/image/names.ts";
-import { PROXY_PORT } from "../../speaker/candidates/proxy-health.ts";
+import { PROXY_PORT } from "../../speaker/eligibility/proxy-health.ts";
 import { target, type VipObject } from "../e2e/berth.ts";
 import { manifest } from "../e2e/manifests.ts";
-import { controlPlanePrograms } from "../lab/control-plane.ts";
-import { createCredentials } from "../lab/credentials.ts";
-import { ensurePackages } from "../lab/packages.ts";
+import { controlPlanePrograms } from "../lab/cluster/control-plane.ts";
+import { createCredentials } from "../lab/cluster/credentials.ts";
+import { inNamespace, runOrThrow, waitFor } from "../lab/host/run.ts";
+import type { Spawned } from "../lab/network/spawned.ts";
 import { outsideLink } from "../lab/plan.ts";
-import { inNamespace, runOrThrow, waitFor } from "../lab/run.ts";
-import type { Spawned } from "../lab/spawned.ts";
-import { prepareToolchain } from "../lab/toolchain.ts";
-import { removeNamespaces } from "../speaker/wire/namespaces.ts";
+import { ensurePackages } from "../lab/toolchain/packages.ts";
+import { prepareToolchain } from "../lab/toolchain/toolchain.ts";
+import { removeNamespaces } from "../speaker/network/namespaces.ts";
 import {
   apiAddressOf,
   createHostNetwork,

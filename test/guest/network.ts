@@ -7,8 +7,9 @@
  * The switch is a namespace in the guest, because the host's kernel may have no VLANs or bonds. The nodes reach the API
  * server over a third bridge, "api", which no test disturbs.
  */
+
+import { inNamespace, runOrThrow } from "../lab/host/run.ts";
 import { defaultOptions, planLab } from "../lab/plan.ts";
-import { inNamespace, runOrThrow } from "../lab/run.ts";
 
 const HOST_NUMBERS = { n1: 11, n2: 12, n3: 13, client: 50 } as const;
 export type Host = keyof typeof HOST_NUMBERS;

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { root } from "../../scripts/image/names.ts";
-import { inNamespace } from "../lab/run.ts";
-import { Spawned } from "../lab/spawned.ts";
+import { inNamespace } from "../lab/host/run.ts";
+import { Spawned } from "../lab/network/spawned.ts";
 
 /** The logs of the last run. */
 export const logDir = join(root, "build/test/guest-logs");

@@ -5,9 +5,9 @@
 import { globSync, mkdirSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { BerthError } from "../../lib/runtime/errors.ts";
-import { libraryPath, unpackedPackages } from "../lab/packages.ts";
-import { inNamespace, runOrThrow, searchPath, shellQuote, waitFor, writeScript } from "../lab/run.ts";
-import type { Spawned } from "../lab/spawned.ts";
+import { inNamespace, runOrThrow, searchPath, shellQuote, waitFor, writeScript } from "../lab/host/run.ts";
+import type { Spawned } from "../lab/network/spawned.ts";
+import { libraryPath, unpackedPackages } from "../lab/toolchain/packages.ts";
 import { logDir, startDaemon } from "./processes.ts";
 
 const SHELL_PORT = "23";

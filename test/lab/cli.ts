@@ -1,9 +1,9 @@
 import { spawn } from "node:child_process";
 import { Command, InvalidArgumentError, Option } from "commander";
 import { BerthError } from "../../lib/runtime/errors.ts";
+import { inNamespace, searchPath } from "./host/run.ts";
 import { attach, type Lab, startLab, stopLab } from "./lab.ts";
 import { defaultOptions, type KubernetesVersion, kubernetesVersions, type ProxyMode } from "./plan.ts";
-import { inNamespace, searchPath } from "./run.ts";
 import { deadPrograms } from "./start.ts";
 import { ownershipOf, readState } from "./state.ts";
 

@@ -1,5 +1,5 @@
 import { BerthError } from "../../lib/runtime/errors.ts";
-import { flannelProgram, startFlannel } from "./flannel.ts";
+import { flannelProgram, startFlannel } from "./addons/flannel.ts";
 import { stopLab } from "./lab.ts";
 import { kubernetesVersions } from "./plan.ts";
 import { type SharedLab, withLab } from "./shared.ts";

@@ -1,12 +1,37 @@
 import { existsSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { BerthError } from "../../lib/runtime/errors.ts";
-import { apiGet } from "./api-probe.ts";
-import { keepBusy } from "./busy.ts";
-import { cleanUp } from "./cleanup.ts";
-import { type ContainerRef, freezeContainers, killContainers, processesOf, thawContainers } from "./containers.ts";
-import { changeFaults, type Fault, type FaultChange, lossFaults, partitionFaults, renderFaults } from "./faults.ts";
-import { setCable } from "./network.ts";
+import { apiGet } from "./cluster/api-probe.ts";
+import {
+  type ContainerRef,
+  freezeContainers,
+  killContainers,
+  processesOf,
+  thawContainers,
+} from "./cluster/containers.ts";
+import { keepBusy } from "./host/busy.ts";
+import { cleanUp } from "./host/cleanup.ts";
+import type { ProcessId } from "./host/processes.ts";
+import {
+  inLabCgroup,
+  type ProgramSpec,
+  programProcess,
+  restartProgram,
+  startProgram,
+  stopProgram,
+} from "./host/programs.ts";
+import { inNamespace, type Output, type RunOptions, run, runOrThrow, waitFor } from "./host/run.ts";
+import {
+  changeFaults,
+  type Fault,
+  type FaultChange,
+  lossFaults,
+  partitionFaults,
+  renderFaults,
+} from "./network/faults.ts";
+import { setCable } from "./network/network.ts";
+import { createSecondSegment, removeSecondSegment } from "./network/second-segment.ts";
+import { Capture, ConnectClient, Spawned } from "./network/spawned.ts";
 import { faultsPath, kubeconfigPath, kubectlPath, loadedPath, logDir } from "./paths.ts";
 import {
   bridgeName,
@@ -17,21 +42,9 @@ import {
   type LabOptions,
   switchNamespace,
 } from "./plan.ts";
-import type { ProcessId } from "./processes.ts";
-import {
-  inLabCgroup,
-  type ProgramSpec,
-  programProcess,
-  restartProgram,
-  startProgram,
-  stopProgram,
-} from "./programs.ts";
-import { inNamespace, type Output, type RunOptions, run, runOrThrow, waitFor } from "./run.ts";
-import { createSecondSegment, removeSecondSegment } from "./second-segment.ts";
-import { Capture, ConnectClient, Spawned } from "./spawned.ts";
 import { importImage, killNodePrograms, restartNodePrograms, startState } from "./start.ts";
 import { type LabState, ownershipOf, readState, withLock } from "./state.ts";
-import type { LogProgress } from "./toolchain.ts";
+import type { LogProgress } from "./toolchain/toolchain.ts";
 
 export interface ConnectOptions {
   /**

@@ -1,9 +1,9 @@
 import { describe, expect, test } from "@jest/globals";
-import { readyNodes } from "./api-probe.ts";
-import { hostSetupLines } from "./network.ts";
-import { missingPackages } from "./packages.ts";
+import { readyNodes } from "./cluster/api-probe.ts";
+import { hostSetupLines } from "./network/network.ts";
+import { secondInterfaceOf } from "./network/second-segment.ts";
 import { defaultOptions, hostsOf, planLab } from "./plan.ts";
-import { secondInterfaceOf } from "./second-segment.ts";
+import { missingPackages } from "./toolchain/packages.ts";
 
 describe("the plan of a lab", () => {
   const plan = planLab(defaultOptions);

@@ -1,5 +1,5 @@
+import { identify } from "./host/processes.ts";
 import { attach, type Lab, type StartLabOptions, startLab } from "./lab.ts";
-import { identify } from "./processes.ts";
 import { ownershipOf, readState } from "./state.ts";
 
 export interface SharedLab {

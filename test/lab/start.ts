@@ -1,19 +1,21 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { BerthError } from "../../lib/runtime/errors.ts";
-import { apiGet, readyNodes } from "./api-probe.ts";
-import { enableControllers } from "./cgroup-controllers.ts";
-import { type CgroupLayout, chooseCgroups, labGroup, programsGroup } from "./cgroups.ts";
-import { cleanUp } from "./cleanup.ts";
-import { controlPlanePrograms } from "./control-plane.ts";
-import { createCredentials } from "./credentials.ts";
-import { inNodeMounts, mountsHolder, mountsReady } from "./mounts.ts";
-import { createNetwork } from "./network.ts";
-import { containerdConfig, kubeletArguments, kubeletConfig, podNetwork, proxyArguments } from "./node-config.ts";
-import { cniPlugins, ensurePackages } from "./packages.ts";
-import { controllersBackupPath, dataDir, kubeconfigPath, kubectlPath, logDir, nodePaths, runDir } from "./paths.ts";
-import { type LabNode, type LabOptions, planLab } from "./plan.ts";
-import { identify } from "./processes.ts";
+import { apiGet, readyNodes } from "./cluster/api-probe.ts";
+import { controlPlanePrograms } from "./cluster/control-plane.ts";
+import { createCredentials } from "./cluster/credentials.ts";
+import {
+  containerdConfig,
+  kubeletArguments,
+  kubeletConfig,
+  podNetwork,
+  proxyArguments,
+} from "./cluster/node-config.ts";
+import { enableControllers } from "./host/cgroup-controllers.ts";
+import { type CgroupLayout, chooseCgroups, labGroup, programsGroup } from "./host/cgroups.ts";
+import { cleanUp } from "./host/cleanup.ts";
+import { inNodeMounts, mountsHolder, mountsReady } from "./host/mounts.ts";
+import { identify } from "./host/processes.ts";
 import {
   logPath,
   type ProgramSpec,
@@ -22,11 +24,15 @@ import {
   restartProgram,
   startProgram,
   stopProgram,
-} from "./programs.ts";
-import { inNamespace, run, runOrThrow, shellQuote, waitFor, writeScript } from "./run.ts";
+} from "./host/programs.ts";
+import { inNamespace, run, runOrThrow, shellQuote, waitFor, writeScript } from "./host/run.ts";
+import { startWatchdog } from "./host/watchdog.ts";
+import { createNetwork } from "./network/network.ts";
+import { controllersBackupPath, dataDir, kubeconfigPath, kubectlPath, logDir, nodePaths, runDir } from "./paths.ts";
+import { type LabNode, type LabOptions, planLab } from "./plan.ts";
 import { bootId, type LabState, readState, refuseWhenUp, withLock, writeState } from "./state.ts";
-import { type LogProgress, prepareToolchain, type Toolchain } from "./toolchain.ts";
-import { startWatchdog } from "./watchdog.ts";
+import { cniPlugins, ensurePackages } from "./toolchain/packages.ts";
+import { type LogProgress, prepareToolchain, type Toolchain } from "./toolchain/toolchain.ts";
 
 function chooseLayout(): CgroupLayout {
   const layout = chooseCgroups(readFileSync("/proc/self/mountinfo", "utf8"));

@@ -1,11 +1,11 @@
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { BerthError } from "../../lib/runtime/errors.ts";
-import type { CgroupLayout } from "./cgroups.ts";
+import type { CgroupLayout } from "./host/cgroups.ts";
+import { isAlive, type ProcessId } from "./host/processes.ts";
 import { runDir, statePath } from "./paths.ts";
 import type { LabPlan } from "./plan.ts";
-import { isAlive, type ProcessId } from "./processes.ts";
-import type { Toolchain } from "./toolchain.ts";
+import type { Toolchain } from "./toolchain/toolchain.ts";
 
 /** What a later process must know to use or to end the lab. */
 export interface LabState {

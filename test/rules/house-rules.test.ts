@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "@jest/globals";
-import { importCycles } from "./circles.ts";
+import { importCycles } from "./cycles.ts";
 import { directions } from "./policy.ts";
 import {
   crowdedFolders,

@@ -42,7 +42,7 @@ export const owners: Readonly<Record<string, Owner>> = {
   koffi: sockets,
   "raw-socket": sockets,
   "node:net": {
-    files: [...sockets.files, "cli/shell/{reach,ui}.ts"],
+    files: [...sockets.files, "cli/shell/{reachability,ui}.ts"],
     reason: `${sockets.reason}; the CLI checks whether an address is reachable, and forwards a port`,
   },
   "node:dgram": sockets,
@@ -54,13 +54,13 @@ export const owners: Readonly<Record<string, Owner>> = {
   "node:https": apiConnections,
   "node:child_process": { files: [], reason: "the image has no other program to run" },
   "node:worker_threads": {
-    files: ["speaker/main.ts", "speaker/worker/**"],
+    files: ["speaker/main.ts", "speaker/layer2/worker/**"],
     reason: "there is only one worker thread, which owns the sockets",
   },
   pino: { files: ["lib/runtime/**"], reason: "everybody else takes a Logger" },
   "prom-client": { files: ["lib/runtime/**"], reason: "metric names and labels stay in one register" },
   commander: {
-    files: ["**/flags.ts", "**/main.ts", "cli/completion/place.ts"],
+    files: ["**/flags.ts", "**/main.ts", "cli/completion/cursor-context.ts"],
     reason: "flags are read once, at the start; completion looks at how they are declared",
   },
 };
@@ -74,15 +74,19 @@ export const shells: readonly string[] = [
   "controller/shell/**",
   "controller/leader/leader-loop.ts",
   "controller/view/browser.ts",
-  "speaker/shell/**",
+  "speaker/layer2/shell/**",
   "cli/shell/**",
   "lib/runtime/**",
-  "lib/kube/{client,informer,kubeconfig,log-level,loop,open-watch,port-forward,transport}.ts",
-  "speaker/lease/*-loop.ts",
-  "speaker/sockets/{libc,packet-socket,netlink,rtnetlink,poller,batch,ping,wireless}.ts",
-  "speaker/frames/{wire,redirects}.ts",
-  "speaker/multicast/{groups,listening}.ts",
-  "speaker/worker/{frame-worker,frame-loop,frame-port}.ts",
+  "lib/kube/{client,informer,kubeconfig,log-level,open-watch,port-forward,reconcile-loop,transport}.ts",
+  "speaker/lease/{heartbeat-loop,lease-owner}.ts",
+  "speaker/watches.ts",
+  "speaker/host/**",
+  "speaker/lifecycle/{metrics-server,preflight}.ts",
+  "speaker/layer2/sockets/**",
+  "speaker/sockets/{libc,netlink,rtnetlink,poller,ping,wireless}.ts",
+  "speaker/layer2/frames/{interface-sockets,redirects}.ts",
+  "speaker/layer2/multicast/{group-membership,mld-listeners}.ts",
+  "speaker/layer2/worker/{frame-worker,frame-loop,frame-port}.ts",
 ];
 
 /**
@@ -129,7 +133,7 @@ export const maxFilesPerFolder = 17;
 export const programs: readonly string[] = [
   "controller/main.ts",
   "speaker/main.ts",
-  "speaker/worker/frame-worker.ts",
+  "speaker/layer2/worker/frame-worker.ts",
   "lib/runtime/startup-probe.ts",
   "cli/main.ts",
 ];
@@ -143,7 +147,7 @@ export const entryPoints: readonly string[] = [
   "*.config.mjs",
   "test/lab/cli.ts",
   "test/sim/cli.ts",
-  "test/controller/sabotage/setup.ts",
+  "test/controller/mutation/setup.ts",
   "test/jest-environment.ts",
   "test/lab/jest-{setup,teardown}.ts",
   "test/demo/demo.ts",
@@ -151,7 +155,7 @@ export const entryPoints: readonly string[] = [
   "test/bench/bench.ts",
   "test/bench/responder/{api.ts,inside.mjs}",
   "test/bench/burst/{inside,load,ideal}.ts",
-  "test/speaker/wire/{agent,station,flooder,ping-once,radio-once,uplink-agent,kernel-agent}.ts",
+  "test/speaker/network/{agent,station,flooder,ping-once,radio-once,uplink-agent,kernel-agent}.ts",
   "**/fixtures/**",
   "test/**/*.{test,e2e}.ts",
 ];

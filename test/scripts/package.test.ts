@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "@jest/globals";
-import { writeLauncher } from "../../scripts/package/lay.ts";
+import { writeLauncher } from "../../scripts/package/build.ts";
 
 let directory = "";
 beforeEach(() => {

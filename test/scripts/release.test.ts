@@ -6,8 +6,8 @@ import { buildManifest, buildReleaseManifest } from "../../scripts/deploy/manife
 import { imageName } from "../../scripts/image/names.ts";
 import { run } from "../../scripts/image/tools.ts";
 import { packChart } from "../../scripts/release/chart.ts";
+import { parseReleaseOptions } from "../../scripts/release/options.ts";
 import { buildSbom } from "../../scripts/release/sbom.ts";
-import { parseReleaseOptions } from "../../scripts/release/wanted.ts";
 
 const wanted = { version: "1.2.3", image: "registry.example.com/berth" };
 

@@ -1,7 +1,7 @@
 import { globSync } from "node:fs";
 import { basename } from "node:path";
 import { describe, expect, test } from "@jest/globals";
-import { DEFAULT_TESTS, EXTENDED_TESTS, RELEASE_TESTS } from "../../scripts/testing/lab-stories.ts";
+import { DEFAULT_TESTS, EXTENDED_TESTS, RELEASE_TESTS } from "../../scripts/testing/lab-tests.ts";
 import { MAX_SLICE_SECONDS, selectSlice, splitIntoSlices } from "../../scripts/testing/slices.ts";
 import { root, unselectedFolders } from "../../scripts/testing/stages.ts";
 import { MASS, rows } from "../bench/matrix/rows.ts";
@@ -43,10 +43,10 @@ describe("the lab scenarios", () => {
     const all = [
       ...files.filter((name) => name !== "matrix"),
       ...[...rows.map(({ name }) => name), MASS].map((name) => `matrix/${name}`),
-      "iptables/first-light",
-      "flannel/first-light",
+      "iptables/smoke",
+      "flannel/smoke",
       "flannel/matrix/cable",
-      ...kubernetesVersions.slice(1).flatMap((version) => [`${version}/crds`, `${version}/first-light`]),
+      ...kubernetesVersions.slice(1).flatMap((version) => [`${version}/crds`, `${version}/smoke`]),
     ];
     const named = [...Object.keys(DEFAULT_TESTS), ...Object.keys(EXTENDED_TESTS), ...RELEASE_TESTS];
     expect(named.filter((name) => !name.startsWith("tests/")).sort()).toEqual(all.sort());
@@ -59,7 +59,7 @@ describe("the lab scenarios", () => {
     );
     expect([folders.length > 0, empty]).toEqual([true, []]);
     expect(unselectedFolders(folders)).toEqual([]);
-    expect(unselectedFolders(["first-light"]).map((folder) => `tests/${folder}`)).toEqual(folders);
+    expect(unselectedFolders(["smoke"]).map((folder) => `tests/${folder}`)).toEqual(folders);
   });
 
   test("those run by `make test` take seven minutes", () => {

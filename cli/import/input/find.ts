@@ -5,9 +5,9 @@
  */
 import { asObject, asText, fields, items, type Json, type JsonObject } from "../../../lib/model/decode.ts";
 import { parseDocuments } from "./documents.ts";
+import { decodeText } from "./encoding.ts";
 import { readString } from "./fields.ts";
 import { addNote, addProblem, childLocation, type InputLocation, type Report } from "./report.ts";
-import { decodeText } from "./text.ts";
 
 export interface SourceFile {
   readonly name: string;

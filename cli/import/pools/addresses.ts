@@ -1,7 +1,7 @@
 /** Converts the address ranges of other load balancers into the form that an IPPool accepts. */
 import { formatIp } from "../../../lib/address/ip.ts";
 import { cidrRange, formatRange, isUsableRange, parseCidr } from "../../../lib/address/range.ts";
-import { type ParsedRange, parseRanges } from "../../../lib/address/typed.ts";
+import { type ParsedRange, parseRanges } from "../../../lib/address/user-input.ts";
 import type { Json } from "../../../lib/model/decode.ts";
 import { readList, readString } from "../input/fields.ts";
 import { addNote, addProblem, childLocation, type InputLocation, type Report } from "../input/report.ts";

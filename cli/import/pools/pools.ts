@@ -1,7 +1,7 @@
 /** Builds IPPools from the pools read from another load balancer's configuration. */
 import { formatIp, type Ip } from "../../../lib/address/ip.ts";
 import { rangeContains } from "../../../lib/address/range.ts";
-import type { ParsedRange } from "../../../lib/address/typed.ts";
+import type { ParsedRange } from "../../../lib/address/user-input.ts";
 import { fields, type JsonObject } from "../../../lib/model/decode.ts";
 import { API_VERSION } from "../../../lib/model/meta.ts";
 import { type L2Rules, type LabelSelector, l2RulesJson, labelSelectorJson } from "../../../lib/model/selector.ts";

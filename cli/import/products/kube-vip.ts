@@ -4,7 +4,7 @@
  */
 import { formatIp, parseIp } from "../../../lib/address/ip.ts";
 import { formatRange, rangeSize } from "../../../lib/address/range.ts";
-import type { ParsedRange } from "../../../lib/address/typed.ts";
+import type { ParsedRange } from "../../../lib/address/user-input.ts";
 import { fields, type Json } from "../../../lib/model/decode.ts";
 import type { Service } from "../../../lib/model/service.ts";
 import { readBoolean, readList, readString } from "../input/fields.ts";
@@ -12,7 +12,7 @@ import type { FoundConfig, FoundObject, ProductMatchers } from "../input/find.ts
 import { addNote, childLocation, type Report } from "../input/report.ts";
 import { readRanges } from "../pools/addresses.ts";
 import { findPoolContaining, type PoolDraft, readValidItems } from "../pools/pools.ts";
-import type { ServiceRequests, ServiceRules } from "../services/movers.ts";
+import type { ServiceRequests, ServiceRules } from "../services/migration.ts";
 
 const RANGE_KEY = /^(cidr|range)-(.+)$/;
 const OPTION_KEY = /^(search-order|skip-end-ips-in-cidr|(allow-share|interface)-.+)$/;

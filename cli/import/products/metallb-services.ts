@@ -3,11 +3,11 @@
  * interpret them differently.
  */
 import { formatIp, sameIp } from "../../../lib/address/ip.ts";
-import { parseAddresses } from "../../../lib/address/typed.ts";
+import { parseAddresses } from "../../../lib/address/user-input.ts";
 import { addNote, type Report } from "../input/report.ts";
 import type { NamedPool } from "../pools/pools.ts";
-import type { AnnotationPatch, ServiceMigration, ServiceRules } from "../services/movers.ts";
-import { findRequestedPool } from "../services/wishes.ts";
+import type { AnnotationPatch, ServiceMigration, ServiceRules } from "../services/migration.ts";
+import { findRequestedPool } from "../services/requests.ts";
 
 const ANNOTATION_NAMES = ["address-pool", "loadBalancerIPs", "allow-shared-ip"];
 const CURRENT_PREFIX = "metallb.io/";

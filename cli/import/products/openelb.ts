@@ -14,7 +14,7 @@ import type { FoundConfig, FoundObject, ProductMatchers } from "../input/find.ts
 import { addNote, addProblem, childLocation, type Report } from "../input/report.ts";
 import { readRanges } from "../pools/addresses.ts";
 import { normalisePriorities, type PoolDraft, readValidItems } from "../pools/pools.ts";
-import type { ServiceRules } from "../services/movers.ts";
+import type { ServiceRules } from "../services/migration.ts";
 import { noteBgpPool, noteBgpSettings } from "./bgp.ts";
 
 export const openelbMatchers: ProductMatchers = {

@@ -1,5 +1,5 @@
 /** Imports from PureLB: ServiceGroups of both API versions, and the interfaces set in its LBNodeAgent. */
-import type { ParsedRange } from "../../../lib/address/typed.ts";
+import type { ParsedRange } from "../../../lib/address/user-input.ts";
 import { fields, type JsonObject } from "../../../lib/model/decode.ts";
 import type { L2Rules } from "../../../lib/model/selector.ts";
 import { noteUnknownFields, readBoolean, readList, readName, readString, readStrings } from "../input/fields.ts";
@@ -7,7 +7,7 @@ import { type FoundConfig, type FoundObject, noteUnknownKinds, type ProductMatch
 import { addNote, childLocation, type InputLocation, type Report } from "../input/report.ts";
 import { readRanges } from "../pools/addresses.ts";
 import { type PoolDraft, readValidItems } from "../pools/pools.ts";
-import type { ServiceRules } from "../services/movers.ts";
+import type { ServiceRules } from "../services/migration.ts";
 import { noteBgpPool, noteBgpSettings } from "./bgp.ts";
 
 export const purelbMatchers: ProductMatchers = {

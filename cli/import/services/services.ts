@@ -8,9 +8,15 @@ import { parseService, type Service, serviceKey } from "../../../lib/model/servi
 import type { FoundObject } from "../input/find.ts";
 import { addNote, addProblem, childLocation, type Report } from "../input/report.ts";
 import { findPoolContaining, type NamedPool } from "../pools/pools.ts";
-import { describeService, planMigration, type ServiceMigration, type ServiceRules, statusAddresses } from "./movers.ts";
+import {
+  describeService,
+  planMigration,
+  type ServiceMigration,
+  type ServiceRules,
+  statusAddresses,
+} from "./migration.ts";
+import { convertAddressRequest, convertPoolRequest } from "./requests.ts";
 import { resolveSharing } from "./sharing.ts";
-import { convertAddressRequest, convertPoolRequest } from "./wishes.ts";
 
 /**
  * A merge patch (RFC 7386) that also carries the Service's namespace and name. A null value removes an annotation or

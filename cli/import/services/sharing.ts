@@ -2,7 +2,7 @@
 import { commonPort, describeIncompatibility } from "../../../controller/rules/sharing.ts";
 import { formatIp, type Ip } from "../../../lib/address/ip.ts";
 import { addNote, type Report } from "../input/report.ts";
-import { markAddressLost, type ServiceMigration, type ServiceRules } from "./movers.ts";
+import { markAddressLost, type ServiceMigration, type ServiceRules } from "./migration.ts";
 
 /**
  * Assigns a sharing key to Services that share an address without one. Returns the addresses shared across namespaces.

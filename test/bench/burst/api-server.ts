@@ -26,12 +26,12 @@ import {
   speakerLeaseName,
 } from "../../../lib/model/speaker-lease.ts";
 import { root } from "../../../scripts/image/names.ts";
-import { controlPlanePrograms } from "../../lab/control-plane.ts";
-import { createCredentials } from "../../lab/credentials.ts";
+import { controlPlanePrograms } from "../../lab/cluster/control-plane.ts";
+import { createCredentials } from "../../lab/cluster/credentials.ts";
+import { runOrThrow, waitFor } from "../../lab/host/run.ts";
 import type { ClusterPaths } from "../../lab/paths.ts";
 import { defaultOptions, outsideLink, planLab } from "../../lab/plan.ts";
-import { runOrThrow, waitFor } from "../../lab/run.ts";
-import { cpuSeconds } from "../processor.ts";
+import { cpuSeconds } from "../cpu-time.ts";
 
 const NAMESPACE = "berth-system";
 const POOL = {

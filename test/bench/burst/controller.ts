@@ -5,7 +5,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { join } from "node:path";
 import { imageEnvironment, nativeRootFs, userId } from "../../../scripts/image/names.ts";
-import { waitFor } from "../../lab/run.ts";
+import { waitFor } from "../../lab/host/run.ts";
 import { type ApiServer, killedWithParent } from "./api-server.ts";
 import { sumOfMetric } from "./plan.ts";
 

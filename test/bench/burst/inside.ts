@@ -6,6 +6,7 @@
  */
 import { formatFigure, medianOf, percentile, runs } from "../figures.ts";
 import { type ApiServer, prepareNamespace } from "./api-server.ts";
+import { idleRound } from "./idle.ts";
 import {
   type Actor,
   actorsFor,
@@ -18,7 +19,6 @@ import {
   summariseBurst,
   summariseIdle,
 } from "./plan.ts";
-import { idleRound } from "./rest.ts";
 import { burstRound, type Restart, restartRound, type Working, writesOf } from "./rounds.ts";
 
 const ROUNDS = 5;

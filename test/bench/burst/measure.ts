@@ -1,8 +1,8 @@
 /** `burst/…` and `restart/…`: runs inside.ts in a network namespace that lives no longer than the bench. */
 import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { searchPath } from "../../lab/run.ts";
-import { prepareToolchain } from "../../lab/toolchain.ts";
+import { searchPath } from "../../lab/host/run.ts";
+import { prepareToolchain } from "../../lab/toolchain/toolchain.ts";
 import { killedWithParent } from "./api-server.ts";
 
 /** Measures the requested figures and prints a line for each. */

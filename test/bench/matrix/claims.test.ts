@@ -1,5 +1,5 @@
 import { describe, expect, test } from "@jest/globals";
-import type { DecodedFrame } from "../../lab/frames.ts";
+import type { DecodedFrame } from "../../lab/network/frames.ts";
 import {
   type Claim,
   claimsOf,

@@ -1,5 +1,5 @@
 /** Pure functions that analyse the captures of outside hosts: which MAC claimed each address, and when. */
-import type { DecodedFrame } from "../../lab/frames.ts";
+import type { DecodedFrame } from "../../lab/network/frames.ts";
 
 /** A frame in which a host maps an address to its MAC: a reply or an announcement. */
 export interface Claim {

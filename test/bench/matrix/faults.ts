@@ -4,10 +4,10 @@
  */
 import { berthNamespace, type VipObject } from "../../e2e/berth.ts";
 import { countStaleFrames, duplicateClaimMs, longestReplyGapMs } from "./claims.ts";
+import { type MatrixFixture, ns, VICTIM } from "./fixture.ts";
+import type { Observations } from "./guarantees.ts";
 import { captureClaimsDuring } from "./listening.ts";
 import { slowApi } from "./loads.ts";
-import type { Observations } from "./promises.ts";
-import { type MatrixFixture, ns, VICTIM } from "./stage.ts";
 
 /** The result of injecting a fault. */
 export interface InjectedFault {

@@ -1,10 +1,10 @@
 /** The fault in which a foreign host on the segment configures the addresses and announces them. */
-import { inNamespace, runOrThrow } from "../../lab/run.ts";
+import { inNamespace, runOrThrow } from "../../lab/host/run.ts";
 import { type Claim, maxAnnouncementsWithin } from "./claims.ts";
 import { type InjectedFault, sleep } from "./faults.ts";
+import { type MatrixFixture, VICTIM } from "./fixture.ts";
+import type { Observations } from "./guarantees.ts";
 import { captureClaimsDuring } from "./listening.ts";
-import type { Observations } from "./promises.ts";
-import { type MatrixFixture, VICTIM } from "./stage.ts";
 
 /** The guaranteed ten seconds between defences, minus a margin for frame delay. */
 const DEFENCE_MS = 9_900;

@@ -1,6 +1,6 @@
 /** Summarises several runs of one row, and prints the lines for its four Services. */
 import { formatFigure, type Measurement } from "../figures.ts";
-import { type Outcome, SERVICES, type ServiceName } from "./stage.ts";
+import { type Outcome, SERVICES, type ServiceName } from "./fixture.ts";
 
 /** Sums the lost and reset connections of all runs, and finds the longest gap in the UDP flows in milliseconds. */
 export function samplesOf(outcomes: readonly Outcome[]): Required<Measurement> {

@@ -1,6 +1,6 @@
 /** Has the outside hosts resolve addresses and capture the replies while a fault runs. */
 import type { Lab } from "../../lab/lab.ts";
-import type { Capture, Spawned } from "../../lab/spawned.ts";
+import type { Capture, Spawned } from "../../lab/network/spawned.ts";
 import { type Claim, claimsOf } from "./claims.ts";
 
 /**

@@ -1,9 +1,9 @@
 /** The rows of the fault matrix. Each is a fault of the node that holds every address, with the allowed outcome. */
 import { berthNamespace } from "../../e2e/berth.ts";
 import * as faults from "./faults.ts";
+import { type MatrixFixture, VICTIM } from "./fixture.ts";
 import { claimFromForeignHost } from "./foreign.ts";
-import type { Guarantees } from "./promises.ts";
-import { type MatrixFixture, VICTIM } from "./stage.ts";
+import type { Guarantees } from "./guarantees.ts";
 
 /** The row that has its own setup (mass.ts). */
 export const MASS = "mass-500";

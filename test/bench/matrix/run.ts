@@ -2,9 +2,10 @@
  * Runs one row: moves every address to the victim, starts the clients, injects the fault, waits for recovery and undoes
  * the fault.
  */
-import type { Observations } from "./promises.ts";
+
+import { type MatrixFixture, type Outcome, SERVICES, type ServiceName, VICTIM } from "./fixture.ts";
+import type { Observations } from "./guarantees.ts";
 import type { Row } from "./rows.ts";
-import { type MatrixFixture, type Outcome, SERVICES, type ServiceName, VICTIM } from "./stage.ts";
 
 export interface RunResult {
   readonly byService: Readonly<Record<ServiceName, Outcome>>;

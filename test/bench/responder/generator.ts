@@ -1,9 +1,9 @@
 import { fileURLToPath } from "node:url";
-import { runOrThrow } from "../../lab/run.ts";
-import { goProgram } from "../../lab/toolchain.ts";
+import { runOrThrow } from "../../lab/host/run.ts";
+import { goProgram } from "../../lab/toolchain/toolchain.ts";
 import { FIRST } from "./cluster.ts";
+import { inGeneratorNamespace, KERNEL_ADDRESS, NODE_MAC, SOURCE_ADDRESSES } from "./fixture.ts";
 import type { RequestKind } from "./plan.ts";
-import { inGeneratorNamespace, KERNEL_ADDRESS, NODE_MAC, SOURCE_ADDRESSES } from "./world.ts";
 
 /** One output line of the generator. Times are in milliseconds of the machine's clock. */
 export interface GeneratorReport {

@@ -2,14 +2,14 @@
  * Measures the responder: starts a speaker for each number of addresses, sends it rounds of requests, and measures its
  * CPU and memory use.
  */
-import { waitFor } from "../../lab/run.ts";
+import { waitFor } from "../../lab/host/run.ts";
+import { cpuSeconds } from "../cpu-time.ts";
 import { formatFigure, type Measurement, medianOf, percentile, runs, tenths } from "../figures.ts";
 import { memoryOfProcess } from "../memory.ts";
-import { cpuSeconds } from "../processor.ts";
+import { buildNamespaces, MeasuredSpeaker, removeNamespaces } from "./fixture.ts";
 import { Generator } from "./generator.ts";
 import { KERNEL_SINGLE, missedGoals, withBaselines } from "./goals.ts";
 import { ADDRESSES, memoryName, type Round, SINGLE, SIZES, summary, workloadsFor } from "./plan.ts";
-import { buildNamespaces, MeasuredSpeaker, removeNamespaces } from "./world.ts";
 
 const ROUNDS = 5;
 const ROUND_MS = 1_000;

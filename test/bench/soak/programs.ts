@@ -1,7 +1,7 @@
 /** The programs that run throughout a soak test, and the readings taken of each. */
 import { readdirSync } from "node:fs";
 import { type Berth, berthNamespace } from "../../e2e/berth.ts";
-import { isAlive, type ProcessId } from "../../lab/processes.ts";
+import { isAlive, type ProcessId } from "../../lab/host/processes.ts";
 import { tenths } from "../figures.ts";
 import { memoryOfProcess } from "../memory.ts";
 import type { Reading } from "./growth.ts";

@@ -11,9 +11,9 @@
 import { seededRandom } from "../../../lib/runtime/random.ts";
 import { type Berth, target } from "../../e2e/berth.ts";
 import { backend, namespace, pool, service } from "../../e2e/manifests.ts";
-import { failuresOf } from "../../lab/spawned.ts";
+import { failuresOf } from "../../lab/network/spawned.ts";
 import { type Figure, formatFigure, type Measurement, tenths } from "../figures.ts";
-import { beginCycle, endCycle, ns, runActions, SERVING, VICTIM } from "./acts.ts";
+import { beginCycle, endCycle, ns, runActions, SERVING, VICTIM } from "./actions.ts";
 import { growth, READINGS_MIN, type Reading } from "./growth.ts";
 import { longRunningPrograms, type Program, readProgram } from "./programs.ts";
 

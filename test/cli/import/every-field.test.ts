@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "@jest/globals";
-import { runImport } from "./imported.ts";
+import { runImport } from "./run-import.ts";
 
 test("converts or reports every MetalLB field", () => {
   const content = readFileSync(new URL("./every-field.yaml", import.meta.url));

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "@jest/globals";
-import { runImport } from "./imported.ts";
 import { joinDocuments, object, service } from "./objects.ts";
+import { runImport } from "./run-import.ts";
 
 const config = (data: object) =>
   JSON.stringify({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "kubevip" }, data });

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "@jest/globals";
-import { runImport } from "./imported.ts";
 import { object as anyObject, joinDocuments, service } from "./objects.ts";
+import { runImport } from "./run-import.ts";
 
 const object = (kind: string, name: string, spec: object, metadata: object = {}) =>
   anyObject("metallb.io/v1beta1", kind, name, spec, metadata);

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "@jest/globals";
-import { runImport } from "./imported.ts";
 import { joinDocuments, object, service } from "./objects.ts";
+import { runImport } from "./run-import.ts";
 
 const DEFAULT = { annotations: { "eip.openelb.kubesphere.io/is-default-eip": "true" } };
 const SERVED = { "lb.kubesphere.io/v1alpha1": "openelb" };

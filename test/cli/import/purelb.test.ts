@@ -1,6 +1,6 @@
 import { describe, expect, test } from "@jest/globals";
-import { runImport } from "./imported.ts";
 import { joinDocuments, object, service } from "./objects.ts";
+import { runImport } from "./run-import.ts";
 
 const group = (name: string, spec: object) => object("purelb.io/v2", "ServiceGroup", name, spec);
 const POOL = { subnet: "10.0.0.0/24", pool: "10.0.0.16/28", aggregation: "default" };

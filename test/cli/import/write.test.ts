@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { expect, test } from "@jest/globals";
 import { formatImportYaml, patchCommand } from "../../../cli/import/write.ts";
-import { runImport } from "./imported.ts";
+import { runImport } from "./run-import.ts";
 
 test("keeps user-supplied text from breaking out of a YAML comment", () => {
   const { pools, yaml } = runImport(

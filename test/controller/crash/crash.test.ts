@@ -11,9 +11,9 @@ import { type Random, seededRandom } from "../../../lib/runtime/random.ts";
 import { IS_FULL } from "../../scale.ts";
 import { must } from "../objects.ts";
 import { ScriptedApi, type StoredEvent } from "../scripted-api.ts";
-import { findVipErrors } from "../vip-truth.ts";
-import { pick, randomBelow } from "./draw.ts";
-import { ControllerProcess } from "./world.ts";
+import { findVipErrors } from "../vip-oracle.ts";
+import { pick, randomBelow } from "./random-choice.ts";
+import { ControllerProcess } from "./simulation.ts";
 
 const SERVICES = 6;
 /** Fewer addresses than the Services need, so some stay pending until others are released. */

@@ -8,8 +8,8 @@ import { parseService } from "../../../lib/model/service.ts";
 import { type VirtualIP, virtualIPSpecJson } from "../../../lib/model/virtual-ip.ts";
 import { IS_FULL } from "../../scale.ts";
 import { must } from "../objects.ts";
-import { TestCluster } from "../scenarios/scene.ts";
-import { findVipErrors } from "../vip-truth.ts";
+import { TestCluster } from "../scenarios/test-cluster.ts";
+import { findVipErrors } from "../vip-oracle.ts";
 import {
   CONFLICT_FAULTS,
   CONNECTION_FAULTS,

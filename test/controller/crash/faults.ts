@@ -1,6 +1,6 @@
 /** Faults that a test can inject at any write of the controller. */
 import { setImmediate as settled } from "node:timers/promises";
-import type { TestCluster } from "../scenarios/scene.ts";
+import type { TestCluster } from "../scenarios/test-cluster.ts";
 import type { Snapshot } from "../scripted-api.ts";
 
 /** The state of the scenario when the write is about to be sent. */

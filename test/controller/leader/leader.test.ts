@@ -9,7 +9,7 @@ import {
   type LeaderState,
   stepLeader,
 } from "../../../controller/leader/leader.ts";
-import { HEALTHY_NETWORK, LEADER_LEASE_PATH, LeaderSimulation, PARTITIONED_NETWORK } from "./world.ts";
+import { HEALTHY_NETWORK, LEADER_LEASE_PATH, LeaderSimulation, PARTITIONED_NETWORK } from "./simulation.ts";
 
 type At = readonly [now: number, input: LeaderInput];
 

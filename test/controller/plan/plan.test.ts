@@ -8,7 +8,7 @@ import {
   setPools,
   setService,
   setVip,
-} from "../../../controller/books/ledger.ts";
+} from "../../../controller/allocation/allocations.ts";
 import type { Effect, Plan } from "../../../controller/plan/effects.ts";
 import { planService } from "../../../controller/plan/plan.ts";
 import { activePools, type Pools, setPool } from "../../../controller/pools/pools.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "@jest/globals";
-import { createAllocations, setPools, setVip } from "../../../controller/books/ledger.ts";
+import { createAllocations, setPools, setVip } from "../../../controller/allocation/allocations.ts";
 import { planPoolStatus } from "../../../controller/plan/pool-status.ts";
 import { activePools, type Pools, setPool } from "../../../controller/pools/pools.ts";
 import { fields } from "../../../lib/model/decode.ts";

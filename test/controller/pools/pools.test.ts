@@ -8,12 +8,12 @@ import {
   markFree,
   markUsed,
   type PoolOrder,
-} from "../../../controller/books/allocator.ts";
-import { createBitSet } from "../../../controller/books/bit-set.ts";
+} from "../../../controller/allocation/allocator.ts";
+import { createBitSet } from "../../../controller/allocation/bit-set.ts";
 import { size } from "../../../controller/pools/interval-set.ts";
-import { collectReservedAddresses } from "../../../controller/pools/off-limits.ts";
 import { compilePool } from "../../../controller/pools/pool-config.ts";
 import { activePools, isInvalid, type Pools, setPool } from "../../../controller/pools/pools.ts";
+import { collectReservedAddresses } from "../../../controller/pools/reserved-addresses.ts";
 import { type Family, formatIp, type Ip } from "../../../lib/address/ip.ts";
 import type { IPPool } from "../../../lib/model/ip-pool.ts";
 import { seededRandom } from "../../../lib/runtime/random.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "@jest/globals";
-import { intersection } from "../../../controller/books/bit-set.ts";
-import { createAllocations, setPools } from "../../../controller/books/ledger.ts";
+import { createAllocations, setPools } from "../../../controller/allocation/allocations.ts";
+import { intersection } from "../../../controller/allocation/bit-set.ts";
 import { activePools, type Pools, setPool } from "../../../controller/pools/pools.ts";
 import { poolOrderFor } from "../../../controller/rules/pool-rules.ts";
 import { type IPPool, parseIPPool } from "../../../lib/model/ip-pool.ts";

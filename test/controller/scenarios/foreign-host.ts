@@ -1,5 +1,5 @@
 /** Simulates the condition that speakers write when a foreign host (one outside the cluster) uses an address. */
-import type { TestCluster } from "./scene.ts";
+import type { TestCluster } from "./test-cluster.ts";
 
 export const FOREIGN_MAC = "02:aa:00:00:00:01";
 

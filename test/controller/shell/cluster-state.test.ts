@@ -1,6 +1,6 @@
 /** Tests which keys each change enqueues. */
 import { describe, expect, test } from "@jest/globals";
-import { beginCreation } from "../../../controller/books/ledger.ts";
+import { beginCreation } from "../../../controller/allocation/allocations.ts";
 import { planPoolStatus } from "../../../controller/plan/pool-status.ts";
 import { ClusterState } from "../../../controller/shell/cluster-state.ts";
 import { type Ip, parseIp } from "../../../lib/address/ip.ts";

@@ -3,7 +3,7 @@ import { setImmediate as settled } from "node:timers/promises";
 import { describe, expect, test } from "@jest/globals";
 import { controllerCommand, readControllerFlags } from "../../../controller/flags.ts";
 import { Controller } from "../../../controller/shell/controller.ts";
-import { createHolderChecker } from "../../../controller/shell/holders.ts";
+import { createHolderChecker } from "../../../controller/shell/holder-checker.ts";
 import { createWarningSender } from "../../../controller/shell/warnings.ts";
 import type { KubeApi } from "../../../lib/kube/api.ts";
 import { KubeError } from "../../../lib/kube/errors.ts";

@@ -2,7 +2,7 @@
 import { afterAll, afterEach, beforeAll, expect, test } from "@jest/globals";
 import { HEALTHY_CLUSTER, node, pool, service, speaker, vip } from "../../cli/cluster.ts";
 import { Chromium } from "./chromium.ts";
-import { type ServedPage, servePage } from "./shown.ts";
+import { type ServedPage, servePage } from "./page-server.ts";
 
 let browser: Chromium;
 let shown: ServedPage;

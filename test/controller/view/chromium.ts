@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Readable, Writable } from "node:stream";
-import { ensurePackages } from "../../lab/packages.ts";
-import { searchPath } from "../../lab/run.ts";
+import { searchPath } from "../../lab/host/run.ts";
+import { ensurePackages } from "../../lab/toolchain/packages.ts";
 
 const LIMIT_MS = 20_000;
 

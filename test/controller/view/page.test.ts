@@ -3,7 +3,7 @@ import { get } from "node:http";
 import { afterEach, expect, test } from "@jest/globals";
 import type { PageState } from "../../../controller/view/page-state.ts";
 import { controller, HEALTHY_CLUSTER, node, pool, speaker, vip } from "../../cli/cluster.ts";
-import { type ServedPage, servePage } from "./shown.ts";
+import { type ServedPage, servePage } from "./page-server.ts";
 
 let shown: ServedPage | undefined;
 afterEach(() => shown?.close());

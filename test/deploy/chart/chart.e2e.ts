@@ -9,7 +9,7 @@ import { load, loadAll } from "js-yaml";
 import { controllerCommand } from "../../../controller/flags.ts";
 import { buildManifest } from "../../../scripts/deploy/manifest.ts";
 import { speakerCommand } from "../../../speaker/flags.ts";
-import { chartPath, type Helm, prepareHelm } from "../../lab/helm.ts";
+import { chartPath, type Helm, prepareHelm } from "../../lab/addons/helm.ts";
 
 type Objects = Readonly<Record<string, unknown>>;
 

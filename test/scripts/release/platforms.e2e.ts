@@ -17,7 +17,7 @@ import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
 import { archivePath, root } from "../../../scripts/image/names.ts";
 import { parsePlatforms } from "../../../scripts/image/platform.ts";
 import { emulatorPrefix, run } from "../../../scripts/image/tools.ts";
-import { useCrossTools } from "../../lab/cross-tools.ts";
+import { useCrossTools } from "../../lab/toolchain/cross-tools.ts";
 
 interface Descriptor {
   readonly digest: string;

@@ -4,7 +4,7 @@
  * reply from every other.
  */
 import { type Random, seededRandom } from "../../../lib/runtime/random.ts";
-import { createDetector, type DetectorState, stepDetector } from "../../../speaker/detector/detector.ts";
+import { createDetector, type DetectorState, stepDetector } from "../../../speaker/layer2/detector/detector.ts";
 import type {
   Alarm,
   DetectorEffect,
@@ -12,10 +12,10 @@ import type {
   LivenessReply,
   SegmentPlan,
   Verdict,
-} from "../../../speaker/detector/types.ts";
+} from "../../../speaker/layer2/detector/types.ts";
 import { addressOf, linkLocalOf, macOf } from "../world/objects.ts";
 import { Timeline } from "../world/timeline.ts";
-import { buildSegmentPlan, type HeldBy, INTERFACE, spreadAddresses } from "./rings.ts";
+import { buildSegmentPlan, type HeldBy, INTERFACE, spreadAddresses } from "./watch-plans.ts";
 
 /** A node reads its frames this long after the first one arrives. */
 const READ_DELAY_MS = 0.4;

@@ -4,9 +4,9 @@
  * formula below, which then predicts the lower rates.
  */
 import { describe, expect, test } from "@jest/globals";
-import type { VerdictKind } from "../../../speaker/detector/types.ts";
+import type { VerdictKind } from "../../../speaker/layer2/detector/types.ts";
 import { IS_FULL } from "../../scale.ts";
-import { createSegment, GATEWAY, TARGETS, targetPlan } from "../../speaker/detector/world.ts";
+import { createSegment, GATEWAY, TARGETS, targetPlan } from "../../speaker/layer2/detector/simulated-segment.ts";
 
 const HOUR_S = 3_600;
 /** A lost probe starts a burst. This many further losses in a row produce a verdict. */

@@ -3,12 +3,12 @@
  * announced an address, so no peer's failure detector evaluates it. Clients must be served by the other nodes.
  */
 import { describe, expect, test } from "@jest/globals";
-import { rendezvousOrder } from "../../../speaker/candidates/rendezvous.ts";
+import { rendezvousOrder } from "../../../speaker/layer2/candidates/rendezvous.ts";
+import { NO_MUTATION } from "../mutation/mutation.ts";
+import { describeMoves } from "../mutation/scenarios/common.ts";
+import * as scenarios from "../mutation/scenarios/isolated.ts";
 import { injectFault } from "../random/faults.ts";
-import { NO_MUTATION } from "../sabotage/sabotage.ts";
-import { describeMoves } from "../sabotage/stories/common.ts";
-import * as scenarios from "../sabotage/stories/isolated.ts";
-import { ADDRESS, allViolations, FOR_LONG_MS, settledCluster } from "../stories/story.ts";
+import { ADDRESS, allViolations, FOR_LONG_MS, settledCluster } from "../scenarios/fixtures.ts";
 import { Cluster } from "../world/cluster.ts";
 import { nodeObject, serviceAddress, virtualIP } from "../world/objects.ts";
 

@@ -3,13 +3,13 @@
  * switches. Each end declares the other failed, while all other nodes reach both.
  */
 import { describe, expect, test } from "@jest/globals";
-import { rendezvousOrder } from "../../../speaker/candidates/rendezvous.ts";
-import { reportedBrokenPaths } from "../../../speaker/neighbours/broken-paths.ts";
-import { isolatedInterfaces } from "../../../speaker/neighbours/verdicts.ts";
+import { rendezvousOrder } from "../../../speaker/layer2/candidates/rendezvous.ts";
+import { reportedBrokenPaths } from "../../../speaker/layer2/peers/broken-paths.ts";
+import { isolatedInterfaces } from "../../../speaker/layer2/peers/verdicts.ts";
 import { longTest } from "../../long-test.ts";
 import { IS_FULL } from "../../scale.ts";
 import { injectFault } from "../random/faults.ts";
-import { allViolations, FOR_LONG_MS, settledCluster } from "../stories/story.ts";
+import { allViolations, FOR_LONG_MS, settledCluster } from "../scenarios/fixtures.ts";
 import type { Cluster } from "../world/cluster.ts";
 import { nodeObject, serviceAddress } from "../world/objects.ts";
 

@@ -1,7 +1,7 @@
 /** A VLAN on which the nodes have no address, not even a link-local one. */
 import { describe, expect, test } from "@jest/globals";
 import { injectFault } from "../random/faults.ts";
-import { allViolations, FOR_LONG_MS } from "../stories/story.ts";
+import { allViolations, FOR_LONG_MS } from "../scenarios/fixtures.ts";
 import { Cluster } from "../world/cluster.ts";
 import { nodeObject } from "../world/objects.ts";
 

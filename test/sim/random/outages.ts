@@ -1,5 +1,5 @@
 /** Measures the client outage caused by each fault of the holder, one fault at a time, over many seeds. */
-import { settledCluster } from "../stories/story.ts";
+import { settledCluster } from "../scenarios/fixtures.ts";
 import { type Fault, injectFault } from "./faults.ts";
 
 export interface Percentiles {

@@ -1,6 +1,6 @@
 import { expect, jest, test } from "@jest/globals";
 import { IS_FULL } from "../../scale.ts";
-import { ADDRESS, allViolations, settledCluster } from "../stories/story.ts";
+import { ADDRESS, allViolations, settledCluster } from "../scenarios/fixtures.ts";
 import { STALLED_FAILOVER_MAX_MS, stalledFailoverMs, stallRepeatedly } from "./stalls.ts";
 
 const SEEDS = Array.from({ length: IS_FULL ? 100 : 10 }, (_, index) => index + 1);

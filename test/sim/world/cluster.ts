@@ -3,15 +3,15 @@
  * inject faults.
  */
 import { type Random, seededRandom } from "../../../lib/runtime/random.ts";
-import { Invariants } from "../promises/invariants.ts";
-import { type Mutation, NO_MUTATION } from "../sabotage/sabotage.ts";
+import { Invariants } from "../invariants/invariants.ts";
+import { type Mutation, NO_MUTATION } from "../mutation/mutation.ts";
 import { SimApi } from "./api.ts";
 import { SimHost } from "./host.ts";
+import { SimNetwork } from "./network.ts";
 import { endpointsOn, macOf, nodeObject, SERVICE, segmentOf, serviceAddress, virtualIP } from "./objects.ts";
 import { SimProcess } from "./process.ts";
 import { type Clocks, Timeline } from "./timeline.ts";
 import { Transcript } from "./transcript.ts";
-import { SimNetwork } from "./wire.ts";
 
 export interface ClusterOptions {
   readonly seed: number;

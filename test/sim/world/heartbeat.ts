@@ -9,7 +9,7 @@ import type {
   HeartbeatState,
   LeaseCall,
 } from "../../../speaker/lease/heartbeat-types.ts";
-import type { Mutation } from "../sabotage/sabotage.ts";
+import type { Mutation } from "../mutation/mutation.ts";
 import type { SimApi } from "./api.ts";
 import { speakerLease } from "./objects.ts";
 import type { MachineTime } from "./timeline.ts";

@@ -3,9 +3,9 @@
  * 7.3.2), and handles gratuitous ARP and unsolicited NA as Linux was measured to. It continuously sends packets to
  * every address and tracks how long they get no response.
  */
-import type { AnnouncementForm } from "../../../speaker/frames/unasked.ts";
+import type { AnnouncementForm } from "../../../speaker/layer2/frames/outgoing-frames.ts";
+import type { SimNetwork } from "./network.ts";
 import type { Timeline } from "./timeline.ts";
-import type { SimNetwork } from "./wire.ts";
 
 /**
  * The kernel's defaults: base_reachable_time (the middle of its spread), delay_first_probe_time, retrans_time,

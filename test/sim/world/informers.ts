@@ -2,7 +2,7 @@
 import type { ReflectorInput } from "../../../lib/kube/reflector-types.ts";
 import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import { type Random, randomSeed } from "../../../lib/runtime/random.ts";
-import type { SpeakerInput } from "../../../speaker/node/state.ts";
+import type { SpeakerInput } from "../../../speaker/layer2/node/state.ts";
 import type { SimApi } from "./api.ts";
 import { SimInformer } from "./informer.ts";
 import { KINDS, type Kind, type Objects } from "./store.ts";

@@ -1,22 +1,22 @@
 /** One speaker process: the real speaker loop and heartbeat, with a simulated worker, API server and network. */
 import type { Random } from "../../../lib/runtime/random.ts";
-import type { Link } from "../../../speaker/candidates/link.ts";
-import type { FromWorker } from "../../../speaker/frames/messages.ts";
+import type { FromWorker } from "../../../speaker/layer2/frames/messages.ts";
+import { initialSpeakerState } from "../../../speaker/layer2/node/initial-state.ts";
+import type { SpeakerEffect, SpeakerInput, SpeakerState } from "../../../speaker/layer2/node/state.ts";
+import { stepSpeaker } from "../../../speaker/layer2/node/step.ts";
+import { heartbeatEventToInputs } from "../../../speaker/layer2/shell/heartbeat-inputs.ts";
 import type { HeartbeatEffect } from "../../../speaker/lease/heartbeat-types.ts";
-import { initialSpeakerState } from "../../../speaker/node/initial.ts";
-import type { SpeakerEffect, SpeakerInput, SpeakerState } from "../../../speaker/node/state.ts";
-import { stepSpeaker } from "../../../speaker/node/step.ts";
-import { heartbeatEventToInputs } from "../../../speaker/shell/news.ts";
-import { checkAnnounceStarts } from "../promises/starting.ts";
-import { checkWithdrawal } from "../promises/yielding.ts";
-import { type Mutation, mutateInputs } from "../sabotage/sabotage.ts";
+import type { Link } from "../../../speaker/sockets/link.ts";
+import { checkAnnounceStarts } from "../invariants/announce-start.ts";
+import { checkWithdrawal } from "../invariants/withdrawal.ts";
+import { type Mutation, mutateInputs } from "../mutation/mutation.ts";
 import type { SimApi } from "./api.ts";
 import { SimHeartbeat } from "./heartbeat.ts";
 import { SimInformers } from "./informers.ts";
+import type { SimNetwork } from "./network.ts";
 import { gatewayOn, link, managementLink } from "./objects.ts";
 import { postCondition, releasesWhileAnnouncing, SimRecords } from "./records.ts";
 import { type Clocks, MachineTime, type Time } from "./timeline.ts";
-import type { SimNetwork } from "./wire.ts";
 import { SimWorker } from "./worker.ts";
 
 export interface ProcessOptions {

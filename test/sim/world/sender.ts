@@ -1,12 +1,12 @@
 /**
  * Sends a simulated worker's announcements and probes, using the real announcer and prober over the simulated network.
  */
-import { type AnnouncerInput, createAnnouncer, stepAnnouncer } from "../../../speaker/frames/announcer.ts";
-import type { FromWorker, ToWorker } from "../../../speaker/frames/messages.ts";
-import { createProber, type ProberInput, stepProber } from "../../../speaker/frames/prober.ts";
-import type { Mutation } from "../sabotage/sabotage.ts";
+import { type AnnouncerInput, createAnnouncer, stepAnnouncer } from "../../../speaker/layer2/frames/announcer.ts";
+import type { FromWorker, ToWorker } from "../../../speaker/layer2/frames/messages.ts";
+import { createProber, type ProberInput, stepProber } from "../../../speaker/layer2/frames/prober.ts";
+import type { Mutation } from "../mutation/mutation.ts";
+import type { SimNetwork } from "./network.ts";
 import type { Time } from "./timeline.ts";
-import type { SimNetwork } from "./wire.ts";
 
 export interface SenderOptions {
   readonly node: string;

@@ -1,8 +1,8 @@
 /** The simulated etcd: every change gets its own revision, and the store can be restored to an earlier one. */
 import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
-import type { ServiceEndpoints } from "../../../speaker/candidates/endpoints.ts";
-import type { NodeObjectInfo } from "../../../speaker/candidates/order.ts";
+import type { ServiceEndpoints } from "../../../speaker/eligibility/endpoints.ts";
+import type { NodeObjectInfo } from "../../../speaker/layer2/candidates/order.ts";
 
 /** The four resource kinds that a speaker watches. */
 export interface Objects {

@@ -2,24 +2,24 @@
  * A frame worker without sockets. It runs the real fence, table, announcer, prober and detector, in the same order as
  * the real frame loop, over the simulated network.
  */
-import { Counters } from "../../../speaker/frames/counters.ts";
-import type { ToWorker } from "../../../speaker/frames/messages.ts";
-import { ObservedAnnouncements } from "../../../speaker/worker/announcements.ts";
-import { createFence, type FenceEffect, type FenceInput, mayReply } from "../../../speaker/worker/fence.ts";
-import { ConflictMonitor } from "../../../speaker/worker/held-news.ts";
-import { AddressTable } from "../../../speaker/worker/table.ts";
-import { ReceivedFrames } from "../promises/starting.ts";
-import { stepMutatedFence } from "../sabotage/sabotage.ts";
+import { Counters } from "../../../speaker/layer2/frames/counters.ts";
+import type { ToWorker } from "../../../speaker/layer2/frames/messages.ts";
+import { AddressTable } from "../../../speaker/layer2/worker/address-table.ts";
+import { ConflictMonitor } from "../../../speaker/layer2/worker/conflict-monitor.ts";
+import { createFence, type FenceEffect, type FenceInput, mayReply } from "../../../speaker/layer2/worker/fence.ts";
+import { ObservedAnnouncements } from "../../../speaker/layer2/worker/observed-announcements.ts";
+import { ReceivedFrames } from "../invariants/announce-start.ts";
+import { stepMutatedFence } from "../mutation/mutation.ts";
+import { SimDetector, type SimDetectorOptions } from "./detector.ts";
 import { type ClaimFrame, type Frame, FrameQueue, NO_REQUESTER, type Requester, replyToAll } from "./frame.ts";
+import type { SimNetwork } from "./network.ts";
 import { interfaceFor } from "./objects.ts";
 import { SimSender } from "./sender.ts";
-import { SimDetector, type SimDetectorOptions } from "./watching.ts";
-import type { SimNetwork } from "./wire.ts";
 
 /** How often an idle worker checks that its main thread is alive. The real one does so twenty times a second. */
 const IDLE_MS = 500;
 
-export interface WorkerOptions extends Omit<SimDetectorOptions, "onAnswer"> {
+export interface WorkerOptions extends Omit<SimDetectorOptions, "onReply"> {
   readonly random: () => number;
   readonly onViolation: (message: string) => void;
 }

@@ -1,7 +1,7 @@
 import { expect, test } from "@jest/globals";
 import { seededRandom } from "../../../lib/runtime/random.ts";
 import { IS_FULL } from "../../scale.ts";
-import { HeartbeatSimulation, type Process, role } from "./heartbeat-world.ts";
+import { HeartbeatSimulation, type Process, role } from "./heartbeat-simulation.ts";
 
 /**
  * Processes on one node are randomly started, killed, frozen, cut off and shut down, and lose responses. After the

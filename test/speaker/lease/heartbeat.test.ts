@@ -9,7 +9,7 @@ import {
   type Process,
   role,
   withActiveProcess,
-} from "./heartbeat-world.ts";
+} from "./heartbeat-simulation.ts";
 
 describe("which process is active on a node", () => {
   test("creates a missing Lease with the node info, and adopts nothing", () => {

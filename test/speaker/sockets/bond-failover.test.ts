@@ -1,6 +1,6 @@
 /** Which link events make the speaker announce its addresses again. test/guest checks this on real bonds. */
 import { expect, test } from "@jest/globals";
-import { createLinks, type LinksInput } from "../../../speaker/sockets/links.ts";
+import { createLinks, type LinksInput } from "../../../speaker/sockets/link-state.ts";
 import type { LinkMessage } from "../../../speaker/sockets/netlink.ts";
 import { play } from "./recorded.ts";
 

@@ -1,12 +1,12 @@
 /** Device types that the test host's kernel lacks, recorded in a VM that has them (fixtures/guest/record.sh). */
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "@jest/globals";
-import { usableInterfaces } from "../../../speaker/candidates/interfaces.ts";
-import type { Link } from "../../../speaker/candidates/link.ts";
-import { arpFilter } from "../../../speaker/packet/bpf.ts";
-import { createLinks, type LinksState, listLinks } from "../../../speaker/sockets/links.ts";
+import { usableInterfaces } from "../../../speaker/layer2/candidates/interfaces.ts";
+import { arpFilter } from "../../../speaker/layer2/packet/bpf.ts";
+import type { Link } from "../../../speaker/sockets/link.ts";
+import { createLinks, type LinksState, listLinks } from "../../../speaker/sockets/link-state.ts";
 import { isWireless } from "../../../speaker/sockets/wireless.ts";
-import { toHex } from "../packet/fixtures.ts";
+import { toHex } from "../layer2/packet/fixtures.ts";
 import { messages, play } from "./recorded.ts";
 
 const recorded = (name: string) => messages(`guest/${name}`);

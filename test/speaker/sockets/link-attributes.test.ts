@@ -1,8 +1,8 @@
 /** Link attributes that neither the test host's kernel nor the recordings have, built byte by byte (rtnetlink(7)). */
 import { expect, test } from "@jest/globals";
 import { parseMac } from "../../../lib/address/mac.ts";
-import { usableInterfaces } from "../../../speaker/candidates/interfaces.ts";
-import { createLinks, type LinksInput, listLinks } from "../../../speaker/sockets/links.ts";
+import { usableInterfaces } from "../../../speaker/layer2/candidates/interfaces.ts";
+import { createLinks, type LinksInput, listLinks } from "../../../speaker/sockets/link-state.ts";
 import { parseNetlink } from "../../../speaker/sockets/netlink.ts";
 import { play } from "./recorded.ts";
 

@@ -1,13 +1,13 @@
 /**
- * Malformed rtnetlink messages must not crash the worker. They are generated from a seed (test/speaker/packet/fuzz.ts).
+ * Malformed rtnetlink messages must not crash the worker. They are generated from a seed (test/speaker/layer2/packet/fuzz.ts).
  */
 import { readdirSync } from "node:fs";
 import { expect, test } from "@jest/globals";
-import { usableInterfaces } from "../../../speaker/candidates/interfaces.ts";
-import { createLinks, type LinksInput, listLinks, stepLinks } from "../../../speaker/sockets/links.ts";
+import { usableInterfaces } from "../../../speaker/layer2/candidates/interfaces.ts";
+import { createLinks, type LinksInput, listLinks, stepLinks } from "../../../speaker/sockets/link-state.ts";
 import { parseNetlink } from "../../../speaker/sockets/netlink.ts";
-import { toHex } from "../packet/fixtures.ts";
-import { decodeTwice, FuzzRandom, mutateBytes, RUNS, SEED } from "../packet/fuzz.ts";
+import { toHex } from "../layer2/packet/fixtures.ts";
+import { decodeTwice, FuzzRandom, mutateBytes, RUNS, SEED } from "../layer2/packet/fuzz.ts";
 import { datagrams } from "./recorded.ts";
 
 const names = ["", "guest/"].flatMap((directory) =>

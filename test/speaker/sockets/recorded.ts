@@ -1,6 +1,6 @@
 /** Loads the recorded rtnetlink messages in fixtures/ as inputs for the link state. */
 import { readFileSync } from "node:fs";
-import { type LinksInput, type LinksState, stepLinks } from "../../../speaker/sockets/links.ts";
+import { type LinksInput, type LinksState, stepLinks } from "../../../speaker/sockets/link-state.ts";
 import { parseNetlink } from "../../../speaker/sockets/netlink.ts";
 
 /** The kernel's recorded datagrams, one per line. */

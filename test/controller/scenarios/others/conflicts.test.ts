@@ -2,8 +2,8 @@
 import { describe, expect, test } from "@jest/globals";
 import { renderMetrics } from "../../../../lib/runtime/metrics.ts";
 import { clearForeignHost, FOREIGN_MAC, reportForeignHost } from "../foreign-host.ts";
-import { addressesOf, TestCluster } from "../scene.ts";
-import type { ServiceBodyOptions } from "../wish.ts";
+import type { ServiceBodyOptions } from "../service-body.ts";
+import { addressesOf, TestCluster } from "../test-cluster.ts";
 
 const MINUTE = 60_000;
 

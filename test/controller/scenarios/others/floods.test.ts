@@ -2,7 +2,7 @@
 import { describe, expect, test } from "@jest/globals";
 import { parseNarrowService } from "../../../../controller/rules/narrow-service.ts";
 import { IS_FULL } from "../../../scale.ts";
-import { TestCluster } from "../scene.ts";
+import { TestCluster } from "../test-cluster.ts";
 
 const SERVICES = IS_FULL ? 5_000 : 500;
 /** The API server accepts 256 KiB of annotations per object. */

@@ -1,7 +1,7 @@
 /** Tests migration from MetalLB: its annotations work unchanged, and every Service keeps its address. */
 import { describe, expect, test } from "@jest/globals";
 import { clearForeignHost, reportForeignHost } from "../foreign-host.ts";
-import { addressesOf, TestCluster } from "../scene.ts";
+import { addressesOf, TestCluster } from "../test-cluster.ts";
 
 const KEY = "metallb.universe.tf/allow-shared-ip";
 

@@ -1,7 +1,7 @@
 /** Tests how Berth treats a Service status that predates it, and writes to the status while the Service is pending. */
 import { describe, expect, test } from "@jest/globals";
 import type { JsonObject } from "../../../../lib/model/decode.ts";
-import { TestCluster } from "../scene.ts";
+import { TestCluster } from "../test-cluster.ts";
 
 const OTHERS = { namespaces: ["other"] };
 

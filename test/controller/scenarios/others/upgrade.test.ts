@@ -1,7 +1,7 @@
 /** Tests upgrades from earlier versions of Berth, which added finalizers that only a running controller removes. */
 import { expect, test } from "@jest/globals";
 import { fields, items, type JsonObject } from "../../../../lib/model/decode.ts";
-import { TestCluster } from "../scene.ts";
+import { TestCluster } from "../test-cluster.ts";
 
 const CLEANUP = "service.kubernetes.io/load-balancer-cleanup";
 const OLD = { services: CLEANUP, virtualips: "berth.dev/held", ippools: "berth.dev/in-use" } as const;

@@ -1,6 +1,6 @@
 /** Addresses that the cluster itself uses are never allocated. */
 import { beforeEach, describe, expect, test } from "@jest/globals";
-import { TestCluster } from "../scene.ts";
+import { TestCluster } from "../test-cluster.ts";
 
 const CIDRS = "/apis/networking.k8s.io/v1/servicecidrs";
 let scene: TestCluster;

@@ -2,7 +2,7 @@
 import { beforeEach, describe, expect, test } from "@jest/globals";
 import { parseNextAddresses } from "../../../../lib/model/next-addresses.ts";
 import { reportForeignHost } from "../foreign-host.ts";
-import { addressesOf, TestCluster } from "../scene.ts";
+import { addressesOf, TestCluster } from "../test-cluster.ts";
 
 const HOST = "02:aa:00:00:00:01";
 const OTHER = "02:aa:00:00:00:02";

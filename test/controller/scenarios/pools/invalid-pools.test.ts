@@ -1,7 +1,7 @@
 /** Tests pools with an invalid spec. The last valid spec stays in effect, even across leader changes. */
 import { describe, expect, test } from "@jest/globals";
 import { readCrd, schemaOf, violations } from "../../../crds/schema.ts";
-import { TestCluster } from "../scene.ts";
+import { TestCluster } from "../test-cluster.ts";
 
 /** A reversed range that the API server accepts, because its validation cannot compare IPv6 addresses. */
 const BACKWARDS = "fd99::9-fd99::1";

@@ -1,6 +1,6 @@
 /** Tests what a pool allocates and what happens to addresses when pools change. */
 import { describe, expect, test } from "@jest/globals";
-import { addressesOf, count, TestCluster } from "../scene.ts";
+import { addressesOf, count, TestCluster } from "../test-cluster.ts";
 
 describe("overlapping pools", () => {
   test("both report the overlap and name the winner, which is the pool that is used first", async () => {

@@ -1,7 +1,7 @@
 /** What happens to an address that is no longer in its pool. */
 import { expect, test } from "@jest/globals";
-import { TestCluster } from "../scene.ts";
-import type { ServiceBodyOptions } from "../wish.ts";
+import type { ServiceBodyOptions } from "../service-body.ts";
+import { TestCluster } from "../test-cluster.ts";
 
 async function served(wish: ServiceBodyOptions = {}): Promise<TestCluster> {
   const scene = new TestCluster();

@@ -1,7 +1,7 @@
 /** A host that answers for several addresses is not proxy ARP while other addresses of the pool go unanswered. */
 import { beforeEach, expect, test } from "@jest/globals";
 import { FOREIGN_MAC, reportForeignHost } from "../foreign-host.ts";
-import { TestCluster } from "../scene.ts";
+import { TestCluster } from "../test-cluster.ts";
 
 let scene: TestCluster;
 

@@ -1,6 +1,6 @@
 /** Tests which Services Berth manages, by loadBalancerClass and `--class-less`. See docs/troubleshooting.md. */
 import { describe, expect, test } from "@jest/globals";
-import { addressesOf, TestCluster } from "../scene.ts";
+import { addressesOf, TestCluster } from "../test-cluster.ts";
 
 const OURS = { loadBalancerClass: "berth.dev/l2" };
 const OTHERS = { loadBalancerClass: "other.example/lb" };

@@ -1,7 +1,7 @@
 /** Tests dual-stack Services. */
 import { describe, expect, test } from "@jest/globals";
 import { reportForeignHost } from "../foreign-host.ts";
-import { TestCluster } from "../scene.ts";
+import { TestCluster } from "../test-cluster.ts";
 
 const BOTH = ["IPv4", "IPv6"] as const;
 const SIX_FIRST = ["IPv6", "IPv4"] as const;

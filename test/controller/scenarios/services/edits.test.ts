@@ -6,7 +6,7 @@ import { describe, expect, test } from "@jest/globals";
 import { parseService } from "../../../../lib/model/service.ts";
 import { injectFault, stopFault } from "../../crash/faults.ts";
 import { must } from "../../objects.ts";
-import { TestCluster } from "../scene.ts";
+import { TestCluster } from "../test-cluster.ts";
 
 interface Scenario {
   readonly name: string;

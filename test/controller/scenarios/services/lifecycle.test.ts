@@ -1,7 +1,7 @@
 /** Tests Service creation and deletion, controller restarts, and writes by other clients. */
 import { describe, expect, test } from "@jest/globals";
 import { fields, items } from "../../../../lib/model/decode.ts";
-import { addressesOf, TestCluster } from "../scene.ts";
+import { addressesOf, TestCluster } from "../test-cluster.ts";
 
 describe("creating and deleting Services", () => {
   test.each(["becomes ClusterIP", "is deleted"])(

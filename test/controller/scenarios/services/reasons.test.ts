@@ -3,8 +3,8 @@
  * list.
  */
 import { describe, expect, test } from "@jest/globals";
-import { TestCluster } from "../scene.ts";
-import type { ServiceBodyOptions } from "../wish.ts";
+import type { ServiceBodyOptions } from "../service-body.ts";
+import { TestCluster } from "../test-cluster.ts";
 
 const BOTH = ["IPv4", "IPv6"] as const;
 

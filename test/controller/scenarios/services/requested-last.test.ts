@@ -1,7 +1,7 @@
 /** An address that a pending Service requests is allocated to other Services only as a last resort. */
 import { expect, test } from "@jest/globals";
-import { addressesOf, TestCluster } from "../scene.ts";
-import type { ServiceBodyOptions } from "../wish.ts";
+import type { ServiceBodyOptions } from "../service-body.ts";
+import { addressesOf, TestCluster } from "../test-cluster.ts";
 
 /** `any` is older than `dns`, and both wait for a pool. */
 async function waiting(

@@ -1,6 +1,6 @@
 /** Tests requests for addresses and pools, and what happens to the current address meanwhile. */
 import { describe, expect, test } from "@jest/globals";
-import { TestCluster } from "../scene.ts";
+import { TestCluster } from "../test-cluster.ts";
 
 /** Creates two pools of three addresses each. The second allocates only on request. */
 function scene(): TestCluster {

@@ -4,8 +4,8 @@
  */
 import { describe, expect, test } from "@jest/globals";
 import type { JsonObject } from "../../../../lib/model/decode.ts";
-import { addressesOf, TestCluster } from "../scene.ts";
-import type { ServiceBodyOptions } from "../wish.ts";
+import type { ServiceBodyOptions } from "../service-body.ts";
+import { addressesOf, TestCluster } from "../test-cluster.ts";
 
 const KEY = { "berth.dev/sharing-key": "edge" };
 const JOINER: ServiceBodyOptions = { annotations: KEY, ports: [81], labels: { expose: "private" } };

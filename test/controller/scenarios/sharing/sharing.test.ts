@@ -1,7 +1,7 @@
 /** Tests several Services sharing one address. */
 import { describe, expect, test } from "@jest/globals";
-import { addressesOf, TestCluster } from "../scene.ts";
-import type { ServiceBodyOptions } from "../wish.ts";
+import type { ServiceBodyOptions } from "../service-body.ts";
+import { addressesOf, TestCluster } from "../test-cluster.ts";
 
 const KEY = { "berth.dev/sharing-key": "edge" };
 

@@ -1,6 +1,6 @@
 /** A sharing key that ends up on two addresses is reported. */
 import { expect, test } from "@jest/globals";
-import { TestCluster } from "../scene.ts";
+import { TestCluster } from "../test-cluster.ts";
 
 const annotations = { "berth.dev/sharing-key": "dns" };
 

@@ -1,0 +1,89 @@
+/** Converts the address and pool requests in another load balancer's annotations into Berth's annotations. */
+import { IPS_ANNOTATION, isUnspecified, POOL_ANNOTATION } from "../../../controller/rules/requests.ts";
+import { formatIp, sameIp } from "../../../lib/address/ip.ts";
+import { parseAddresses, splitList } from "../../../lib/address/user-input.ts";
+import { addNote, type Report } from "../input/report.ts";
+import { findPoolContaining, type NamedPool, type PoolDraft } from "../pools/pools.ts";
+import type { AnnotationPatch, ServiceMigration, ServiceRules } from "./migration.ts";
+
+/**
+ * Carries over a requested address only if the Service can keep it or has no address yet. Requesting any other address
+ * would renumber the Service.
+ */
+export function convertAddressRequest(
+  report: Report,
+  { service, about, keptAddresses, lostAddresses }: ServiceMigration,
+  serviceRules: ServiceRules,
+): AnnotationPatch {
+  const { ips } = serviceRules.readRequests(service);
+  if (ips === undefined || ips === "") return {};
+  const parsed = parseAddresses(ips);
+  if (!parsed.ok) {
+    addNote(report, about, `Keeps its current address, because its address request is invalid: ${parsed.reason}`);
+    return {};
+  }
+  const requested = parsed.value.filter((ip) => !isUnspecified(ip));
+  const hasNoAddress = keptAddresses.length + lostAddresses.length === 0;
+  const hasWildcard = requested.length < parsed.value.length;
+  const wanted = hasNoAddress
+    ? requested
+    : keptAddresses.filter((ip) => hasWildcard || requested.some((other) => sameIp(other, ip)));
+  const ignored = requested.filter((ip) => ![...wanted, ...lostAddresses].some((other) => sameIp(other, ip)));
+  if (ignored.length > 0) {
+    addNote(
+      report,
+      about,
+      `Requests ${ignored.map(formatIp).join(", ")}, which is not assigned to it. The Service keeps its current address`,
+    );
+  }
+  const isAlreadyInSpec = wanted.length === 1 && wanted.every((ip) => formatIp(ip) === service.loadBalancerIP);
+  return wanted.length === 0 || isAlreadyInSpec ? {} : { [IPS_ANNOTATION]: wanted.map(formatIp).join(",") };
+}
+
+export function convertPoolRequest(
+  report: Report,
+  migration: ServiceMigration,
+  pools: readonly NamedPool[],
+  serviceRules: ServiceRules,
+): AnnotationPatch {
+  const { service, about, keptAddresses } = migration;
+  const { pool: requestedPool = "" } = serviceRules.readRequests(service);
+  if (requestedPool === "") return {};
+  const pool = findRequestedPool(report, about, requestedPool, pools);
+  if (pool === undefined) return {};
+  if (keptAddresses.some((ip) => findPoolContaining([pool], ip) === undefined)) {
+    addNote(
+      report,
+      about,
+      `Requests pool "${requestedPool}", but its address is from another pool. The Service keeps its current address`,
+    );
+    return {};
+  }
+  if (allowsNamespace(pool, service.meta.namespace)) return { [POOL_ANNOTATION]: pool.newName };
+  const text = `Keeps its address from pool "${requestedPool}", which is restricted to other namespaces. If recreated, the Service gets no address from that pool unless you add "${service.meta.namespace}" to spec.namespaces`;
+  addNote(report, about, text);
+  return {};
+}
+
+/**
+ * Finds the requested pool. Adds a note if it was not imported, because the Service would get no address if it were
+ * recreated.
+ */
+export function findRequestedPool<T extends PoolDraft>(
+  report: Report,
+  about: string,
+  requestedPool: string,
+  pools: readonly T[],
+): T | undefined {
+  const [name = ""] = splitList(requestedPool);
+  const pool = pools.find((candidate) => candidate.name === requestedPool || candidate.name === name);
+  if (pool === undefined) {
+    const text = `Requests pool "${requestedPool}", which was not imported. The Service keeps its address, but if recreated it stays pending until that IPPool exists`;
+    addNote(report, about, text);
+  }
+  return pool;
+}
+
+function allowsNamespace({ namespaces = [], namespaceSelector }: PoolDraft, namespace: string): boolean {
+  return namespaces.length === 0 || namespaceSelector !== undefined || namespaces.includes(namespace);
+}

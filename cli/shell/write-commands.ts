@@ -1,0 +1,203 @@
+/** The commands that change the cluster: move, drain, undrain, pin and renumber. Each prints its outcome. */
+import { vipsOfPool, vipsOfService } from "../../controller/allocation/allocations.ts";
+import { ASSIGNED_CONDITION } from "../../controller/allocation/published.ts";
+import { familyOfVipName } from "../../controller/allocation/vip-names.ts";
+import { isOutsidePool } from "../../controller/rules/pool-source.ts";
+import {
+  IPS_ANNOTATION,
+  parseRequest,
+  RENUMBER_ANNOTATION,
+  renumberPrefix,
+  requestsSpecificAddress,
+} from "../../controller/rules/requests.ts";
+import { type Family, formatIp } from "../../lib/address/ip.ts";
+import type { KubeApi } from "../../lib/kube/api.ts";
+import { apiPath } from "../../lib/kube/path.ts";
+import { findCondition } from "../../lib/model/conditions.ts";
+import { type Service, serviceKey } from "../../lib/model/service.ts";
+import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
+import { systemClock } from "../../lib/runtime/clock.ts";
+import { BerthError } from "../../lib/runtime/errors.ts";
+import { hasHandOverTarget, ineligibilityMessage, unknownNodeMessage } from "../explain/holder.ts";
+import type { Snapshot } from "../snapshot.ts";
+import { vipsOfSubject } from "../subject.ts";
+import { readCluster, readSlices } from "./cluster.ts";
+import { resolveSubject, type Session } from "./session.ts";
+import { annotate, drain, moveTo, undrain, waitUntil } from "./speaker-requests.ts";
+
+export type PrintLine = (line: string) => void;
+
+/** The timeout is long because Services are renumbered one at a time. */
+const RENUMBER_TIMEOUT_MS = 60_000;
+
+export async function moveAddresses(session: Session, text: string, to: string, printLine: PrintLine): Promise<void> {
+  const { snapshot, subject } = await resolveSubject(session, text);
+  const vips = vipsOfSubject(snapshot, subject);
+  const problem = vips.map((vip) => ineligibilityMessage(snapshot, vip, to)).find((message) => message !== undefined);
+  if (problem !== undefined) throw new BerthError("bad-flag", problem);
+  if (vips.length === 0) throw new BerthError("not-found", `${text} has no assigned address to move`);
+  for (const vip of vips) {
+    if (vip.holder?.node === to) {
+      printLine(`${vip.address} is already announced by ${to}`);
+      continue;
+    }
+    await moveTo(session, vip, to);
+    printLine(`${vip.address}: ${vip.holder?.node || "<none>"} → ${to}`);
+  }
+}
+
+/** Throws "api-timeout" if the node still holds an address that another node could take over. */
+export async function drainNode(session: Session, node: string, printLine: PrintLine): Promise<void> {
+  await assertNodeExists(session.api, node);
+  const remaining = await drain(session, node, currentTimestamp());
+  if (remaining.length === 0) return printLine(`node/${node} drained`);
+  const overdue = await filterMovable(session.api, remaining);
+  const immovable = remaining.filter((address) => !overdue.includes(address));
+  if (immovable.length > 0)
+    printLine(`node/${node} still announces ${immovable.join(", ")}: no other node is eligible`);
+  if (overdue.length === 0) return;
+  const message = `timed out waiting for node "${node}" to hand over ${overdue.join(", ")}, although another node is eligible. The node stays drained. Check its speaker logs`;
+  throw new BerthError("api-timeout", message);
+}
+
+async function filterMovable(api: KubeApi, addresses: readonly string[]): Promise<readonly string[]> {
+  const cluster = await readCluster(api);
+  const vips = cluster.vips.filter(({ address }) => addresses.includes(address));
+  const snapshot = { ...cluster, slices: await readSlices(api, servicesUsing(cluster, vips)) };
+  return vips.filter((vip) => hasHandOverTarget(snapshot, vip)).map(({ address }) => address);
+}
+
+export async function undrainNode({ api }: Session, node: string, printLine: PrintLine): Promise<void> {
+  await assertNodeExists(api, node);
+  await undrain(api, node);
+  printLine(`node/${node} undrained`);
+}
+
+async function assertNodeExists(api: KubeApi, node: string): Promise<void> {
+  const problem = unknownNodeMessage(await readCluster(api), node);
+  if (problem !== undefined) throw new BerthError("not-found", problem);
+}
+
+/** Annotates each Service to request its current addresses, so that it gets the same ones in another cluster. */
+export async function pinAddresses(
+  { api, namespace }: Session,
+  allNamespaces: boolean,
+  printLine: PrintLine,
+): Promise<void> {
+  const snapshot = await readCluster(api);
+  const inScope = snapshot.services.filter(({ meta }) => allNamespaces || meta.namespace === namespace);
+  const pins = inScope
+    .map((service) => ({ service, addresses: vipsOfSubject(snapshot, { service }).map((vip) => vip.address) }))
+    .filter(({ addresses }) => addresses.length > 0);
+  for (const { service, addresses } of pins) {
+    const key = serviceKey(service.meta);
+    if (hasUnmetRequest(service, addresses)) {
+      printLine(
+        `${key} not pinned: its current request is not satisfied. For details, run: kubectl berth explain svc/${key}`,
+      );
+      continue;
+    }
+    await annotate(api, servicePath(service), IPS_ANNOTATION, addresses.join());
+    printLine(`${key} pinned to ${addresses.join(" and ")}`);
+  }
+  if (pins.length > 0) return;
+  const where = allNamespaces
+    ? "any namespace"
+    : `namespace "${namespace}". Use -n for another namespace, or -A for all`;
+  printLine(`No Services with an address found in ${where}`);
+}
+
+/**
+ * Requests new addresses for Services whose address is no longer in the pool. Throws "api-timeout" if a Service does
+ * not get one in time.
+ */
+export async function renumberPool({ api, sleep }: Session, pool: string, printLine: PrintLine): Promise<void> {
+  const before = await readCluster(api);
+  if (!before.context.pools.has(pool) && !before.context.allocations.poolUsage.has(pool)) {
+    const names = [...before.context.pools.keys()].join(", ") || "<none>";
+    throw new BerthError("not-found", `IPPool "${pool}" not found. Available: ${names}`);
+  }
+  const affected = servicesOutsidePool(before, pool);
+  const pinned = affected.filter((service) =>
+    familiesOutsidePool(before, pool, service).some((family) => requestsSpecificAddress(service, family)),
+  );
+  const familiesToRenumber = (snapshot: Snapshot, service: Service) =>
+    familiesOutsidePool(snapshot, pool, service).filter((family) => !requestsSpecificAddress(service, family));
+  const renumberable = affected.filter((service) => familiesToRenumber(before, service).length > 0);
+  for (const service of renumberable)
+    await annotate(
+      api,
+      servicePath(service),
+      RENUMBER_ANNOTATION,
+      renumberValue(service, familiesToRenumber(before, service)),
+    );
+  let after = before;
+  const currentAddresses = (snapshot: Snapshot, service: Service) =>
+    vipsOfSubject(snapshot, { service }).map((vip) => vip.address);
+  let pending = renumberable;
+  const isDone = async (): Promise<boolean> => {
+    after = await readCluster(api);
+    pending = renumberable.filter(
+      (service) => familiesToRenumber(after, service).length > 0 || currentAddresses(after, service).length === 0,
+    );
+    return pending.length === 0;
+  };
+  const finishedInTime = await waitUntil(sleep, "waiting for the new addresses", isDone, RENUMBER_TIMEOUT_MS);
+  for (const service of renumberable.filter((service) => !pending.includes(service)))
+    printLine(
+      `${serviceKey(service.meta)}: ${currentAddresses(before, service).join(", ")} → ${currentAddresses(after, service).join(", ")}`,
+    );
+  for (const { meta } of pinned)
+    printLine(
+      `${serviceKey(meta)} not renumbered: it requests its address explicitly. Change the annotation or field that requests it`,
+    );
+  if (affected.length === 0)
+    printLine(`Nothing to renumber: all addresses assigned from IPPool "${pool}" are still in the pool`);
+  if (finishedInTime) return;
+  const names = pending.map(({ meta }) => serviceKey(meta));
+  const message = `timed out after ${RENUMBER_TIMEOUT_MS / 1_000} s waiting for a new address for ${names.join(", ")}. For details, run: kubectl berth explain svc/${names[0]}`;
+  throw new BerthError("api-timeout", message);
+}
+
+function servicesOutsidePool(snapshot: Snapshot, pool: string): readonly Service[] {
+  const { context } = snapshot;
+  return servicesUsing(
+    snapshot,
+    vipsOfPool(context.allocations, pool).filter((vip) => isOutsidePool(vip, context)),
+  );
+}
+
+/** The families in which the Service has an address that is no longer in this pool. */
+function familiesOutsidePool({ context }: Snapshot, pool: string, { meta }: Service): readonly Family[] {
+  const lost = vipsOfService(context.allocations, serviceKey(meta)).filter(
+    (vip) => vip.pool === pool && isOutsidePool(vip, context),
+  );
+  return [...new Set(lost.map((vip) => familyOfVipName(vip.meta.name)))];
+}
+
+function renumberValue({ ipFamilies }: Service, families: readonly Family[]): string {
+  const [family] = families;
+  return family !== undefined && families.length < ipFamilies.length
+    ? `${renumberPrefix(family)}${currentTimestamp()}`
+    : currentTimestamp();
+}
+
+function servicesUsing({ services }: Snapshot, vips: readonly VirtualIP[]): readonly Service[] {
+  const keys = new Set(vips.flatMap((vip) => vip.services.map(serviceKey)));
+  return services.filter(({ meta }) => keys.has(serviceKey(meta)));
+}
+
+/** Whether the Service has an invalid or unmet request, which pinning would overwrite or contradict. */
+function hasUnmetRequest(service: Service, addresses: readonly string[]): boolean {
+  const request = parseRequest(service);
+  if (!request.ok || findCondition(service.conditions, ASSIGNED_CONDITION)?.reason === "RequestNotMet") return true;
+  return [...request.value.ips.values()].some((ip) => !addresses.includes(formatIp(ip)));
+}
+
+function servicePath({ meta }: Service): string {
+  return apiPath("v1", "services", { namespace: meta.namespace, name: meta.name });
+}
+
+function currentTimestamp(): string {
+  return new Date(systemClock.wallMs()).toISOString();
+}

@@ -1,0 +1,344 @@
+/**
+ * Finds the address that a Service currently has. Three sources record it, and other programs can write to each of
+ * them. They are checked in this order, and the first that has an address of the family wins:
+ *
+ * 1. The addresses that Berth published in the Service's condition. Clients use them, so they must not change, whatever
+ * happened to the VirtualIP:
+ *    - `keep`: the VirtualIP lists the Service.
+ *    - `await`: the VirtualIP is being deleted by hand. It is recreated once the object is gone.
+ *    - `join`: the Service was removed from the VirtualIP.
+ *    - `create`: the VirtualIP was deleted, or is missing from a restored backup.
+ * 2. A VirtualIP that lists the Service (`keep`), left by a reconcile that was interrupted before it published. An
+ * address that was in the status before Berth comes first, since it is in use.
+ * 3. An address that another load balancer wrote to the status before Berth, if a pool contains it (`join` or
+ * `create`).
+ *
+ * An address that now belongs to another Service is skipped (`reclaim`, `belongsToOtherService`). An address that
+ * satisfies the Service's request is preferred to one that does not (`findCurrentAddress`).
+ */
+import { type Family, formatIp, type Ip, parseIp, sameIp } from "../../lib/address/ip.ts";
+import type { L2Rules } from "../../lib/model/selector.ts";
+import { type Service, serviceKey } from "../../lib/model/service.ts";
+import type { VirtualIP, VirtualIPService } from "../../lib/model/virtual-ip.ts";
+import { claimsOn, ownerOf, type StatusClaim, vipsOfService } from "../allocation/allocations.ts";
+import { findPoolSpace, poolOf } from "../allocation/allocator.ts";
+import { priorIps } from "../allocation/prior-status.ts";
+import {
+  findPublishedAddress,
+  isRenumberPending,
+  type PublishedAddress,
+  publishedAddresses,
+} from "../allocation/published.ts";
+import { findReservedAddress } from "../pools/pools.ts";
+import { isPoolRequestedByAny } from "../rules/pool-rules.ts";
+import type { PoolSource } from "../rules/pool-source.ts";
+import { evaluateConflict } from "../rules/quarantine.ts";
+import { type AddressRequest, renumberPrefix, sharingKeyOf } from "../rules/requests.ts";
+import { canShareWith, describeSharingConflict, shareRefusal } from "../rules/sharing.ts";
+import type { PlanContext, Problem } from "./problems.ts";
+
+/** An address of a Service, and what must happen to its VirtualIP. */
+export type CurrentAddress =
+  | { readonly type: "keep"; readonly ip: Ip; readonly vip: VirtualIP }
+  /** The VirtualIP must be created: the address is new, or it is in the status and its VirtualIP was lost. */
+  | { readonly type: "create"; readonly ip: Ip; readonly pool: PoolSource; readonly inUseBefore?: true }
+  /**
+   * The VirtualIP exists, and the Service must be added to it: it shares the address, or was removed from the
+   * VirtualIP.
+   */
+  | { readonly type: "join"; readonly ip: Ip; readonly vip: VirtualIP }
+  /**
+   * The VirtualIP is being deleted by hand. The status keeps the address, and the VirtualIP is recreated once it is
+   * gone.
+   */
+  | { readonly type: "await"; readonly ip: Ip; readonly vip: VirtualIP };
+
+/** The decision for one IP family of a Service. */
+export type FamilyDecision = {
+  readonly family: Family;
+  /** A problem to report to the user. Also set if the address stays although the Service requested another one. */
+  readonly problem: Problem | undefined;
+} & (CurrentAddress | { readonly type: "none" });
+
+/**
+ * Used when the pool is gone and its L2 rules with it. The address is then announced wherever its subnet is connected.
+ */
+const DEFAULT_L2_RULES: L2Rules = { interfaces: [], nodeSelector: undefined, preferred: [] };
+
+/** The VirtualIPs that list this Service by uid, including those being deleted. */
+export function ownVips(context: PlanContext, service: Service): readonly VirtualIP[] {
+  const key = serviceKey(service.meta);
+  return vipsOfService(context.allocations, key).filter((vip) => findServiceEntry(vip, service) !== undefined);
+}
+
+/** The VirtualIP's entry for this Service, matched by name and uid. */
+export function findServiceEntry(vip: VirtualIP, service: Service): VirtualIPService | undefined {
+  const { namespace, name, uid } = service.meta;
+  return vip.services.find((entry) => entry.namespace === namespace && entry.name === name && entry.uid === uid);
+}
+
+export function isDeleting(object: { readonly meta: { readonly deletionTimestamp: string | undefined } }): boolean {
+  return object.meta.deletionTimestamp !== undefined;
+}
+
+/**
+ * The Service's address in this family: the first candidate in the order above, unless only a later one satisfies the
+ * request, which happens when a change was interrupted halfway.
+ *
+ * An address that is recorded as fulfilling `berth.dev/renumber` is preferred to one without such a record. If etcd is
+ * restored in the middle of a change, the Service can be missing from its old VirtualIP while its status still lists
+ * that address.
+ */
+export function findCurrentAddress(
+  context: PlanContext,
+  service: Service,
+  family: Family,
+  request: AddressRequest | undefined,
+): CurrentAddress | undefined {
+  const found = listCandidates(context, service, family, sharingKeyOf(service));
+  if (request === undefined) return found[0];
+  const satisfying = found.filter((current) => satisfiesRequest(context, service, current, family, request));
+  const renumbered =
+    request.renumber !== "" && satisfying.find((current) => recordsRenumber(service, current, request.renumber));
+  return renumbered || (satisfying[0] ?? found[0]);
+}
+
+function recordsRenumber(service: Service, current: CurrentAddress, renumber: string): boolean {
+  const entry = current.type === "create" ? undefined : findServiceEntry(current.vip, service);
+  return entry?.renumber === renumber || findPublishedAddress(service, current.ip)?.renumber === renumber;
+}
+
+/**
+ * In the order given at the top of this file. `sharingKey` is undefined if the annotation is invalid, and the
+ * VirtualIP's key then applies.
+ */
+function listCandidates(
+  context: PlanContext,
+  service: Service,
+  family: Family,
+  sharingKey: string | undefined,
+): readonly CurrentAddress[] {
+  const own = ownVips(context, service).flatMap((vip) => {
+    const ip = parseIp(vip.address);
+    return ip.ok && ip.value.family === family ? [{ vip, ip: ip.value }] : [];
+  });
+  const published = publishedAddresses(service).filter(({ ip }) => ip.family === family);
+  const fromRecord = published.flatMap((record): readonly CurrentAddress[] => {
+    const mine = own.find(({ ip }) => sameIp(ip, record.ip));
+    if (mine !== undefined) return [{ type: isDeleting(mine.vip) ? "await" : "keep", ...mine }];
+    const lost = reclaim(context, service, record.ip, record, sharingKey);
+    return lost === undefined ? [] : [lost];
+  });
+  const listed = priorIps(service).filter((ip) => ip.family === family);
+  const isListed = (ip: Ip) => listed.some((listedIp) => sameIp(listedIp, ip));
+  const active = own.filter(
+    ({ vip, ip }) =>
+      !isDeleting(vip) &&
+      !published.some((record) => sameIp(record.ip, ip)) &&
+      !belongsToOtherService(context, service, vip, ip, sharingKey),
+  );
+  const listedFirst = [...active.filter(({ ip }) => isListed(ip)), ...active.filter(({ ip }) => !isListed(ip))];
+  const fromStatus = listed.flatMap((ip) => {
+    const found = reclaim(context, service, ip, undefined, sharingKey);
+    return found === undefined || fromRecord.some((candidate) => sameIp(candidate.ip, ip)) ? [] : [found];
+  });
+  return [
+    ...fromRecord,
+    ...listedFirst.map((candidate): CurrentAddress => ({ type: "keep", ...candidate })),
+    ...fromStatus,
+  ];
+}
+
+/**
+ * Another Service claims the address and this one cannot share it, so it was not Berth that added this one to the
+ * VirtualIP.
+ */
+function belongsToOtherService(
+  context: PlanContext,
+  service: Service,
+  vip: VirtualIP,
+  ip: Ip,
+  sharingKey: string | undefined,
+): boolean {
+  const claimed = claimsOn(context.allocations, ip).some((claim) => claim.uid !== service.meta.uid);
+  return claimed && !isShareable(context, service, vip, sharingKey);
+}
+
+function isShareable(context: PlanContext, service: Service, vip: VirtualIP, sharingKey: string | undefined): boolean {
+  const key = sharingKey ?? vip.sharingKey ?? "";
+  return key !== "" && vip.sharingKey === key && shareRefusal(context, service, key, vip) === undefined;
+}
+
+/**
+ * Recovers an address that is in the Service's status but in none of its VirtualIPs. Either the VirtualIP was lost, the
+ * Service was removed from it, or the address predates Berth. In the last case `record` is undefined.
+ */
+function reclaim(
+  context: PlanContext,
+  service: Service,
+  ip: Ip,
+  record: PublishedAddress | undefined,
+  sharingKey: string | undefined,
+): CurrentAddress | undefined {
+  const owner = ownerOf(context.allocations, ip);
+  if (owner.type === "creating") return undefined;
+  if (owner.type === "claim" && owner.claim.uid !== service.meta.uid) {
+    // Of several Services that shared the address, the first to be reconciled creates the VirtualIP and the others join
+    // it.
+    const other = context.allocations.sharers.get(owner.claim.key);
+    const isShared = record !== undefined && (sharingKey ?? "") !== "" && other?.sharingKey === sharingKey;
+    const hadSharingConflict = record?.hasSharingConflict === true && owner.claim.hasSharingConflict;
+    if (!isShared && !hadSharingConflict && !canShareWith(context, service, sharingKey ?? "", owner.claim.key, ip))
+      return undefined;
+  }
+  if (owner.type === "vip") {
+    if (owner.vip.quarantine !== undefined || isRejoinRefused(context, service, ip, record, owner.vip, sharingKey)) {
+      return undefined;
+    }
+    if (isDeleting(owner.vip)) return record === undefined ? undefined : { type: "await", ip, vip: owner.vip };
+    return { type: "join", ip, vip: owner.vip };
+  }
+  const pool = poolOf(context.allocations.allocator, ip);
+  if (record === undefined) {
+    // Some load balancers, such as the one in k3s, write node addresses to the status.
+    if (pool === undefined || findReservedAddress(pool, ip)?.isNodeAddress === true) return undefined;
+    return { type: "create", ip, pool, inUseBefore: true };
+  }
+  const claimants = claimsOn(context.allocations, ip).map(({ key }) => key);
+  const isPoolRequested = isPoolRequestedByAny(context.allocations, record.pool, service, claimants);
+  // Shrinking or deleting a pool does not take away an address that Berth has assigned.
+  const source =
+    pool === undefined || isPoolRequested ? { name: record.pool, l2: l2RulesOf(context, record.pool) } : pool;
+  return { type: "create", ip, pool: source, inUseBefore: true };
+}
+
+/**
+ * Whether the Service may not rejoin an existing VirtualIP. It may rejoin if:
+ * - Berth published the address for it, and no Service in the VirtualIP claims the address too;
+ * - the Services shared the address before they became incompatible, as their conditions record; or
+ * - it can share the address now. This also covers addresses that were shared before Berth.
+ */
+function isRejoinRefused(
+  context: PlanContext,
+  service: Service,
+  ip: Ip,
+  record: PublishedAddress | undefined,
+  vip: VirtualIP,
+  sharingKey: string | undefined,
+): boolean {
+  const others = new Set(vip.services.map((entry) => entry.uid));
+  const otherClaims = claimsOn(context.allocations, ip).filter(
+    ({ uid }) => uid !== service.meta.uid && others.has(uid),
+  );
+  if (record !== undefined && otherClaims.length === 0) return false;
+  // If two of three Services conflict, the third has no such record, because it is compatible with both.
+  const isCompatible = (claim: StatusClaim) =>
+    canShareWith(context, service, sharingKey ?? vip.sharingKey ?? "", claim.key, ip);
+  if (
+    record?.hasSharingConflict === true &&
+    otherClaims.every((claim) => claim.hasSharingConflict || isCompatible(claim))
+  )
+    return false;
+  return !isShareable(context, service, vip, sharingKey);
+}
+
+/**
+ * The L2 rules for an address that is in this pool or in none. If the pool is invalid and this process has seen no
+ * valid spec, only its ranges are at fault. Its L2 rules still apply, so that the address is not announced where it
+ * must not be.
+ */
+function l2RulesOf(context: PlanContext, pool: string): L2Rules {
+  return (
+    findPoolSpace(context.allocations.allocator, pool)?.pool.l2 ?? context.pools.get(pool)?.pool.l2 ?? DEFAULT_L2_RULES
+  );
+}
+
+/** Whether an address that Berth published for the Service cannot be recovered because it now has another owner. */
+export function isLost(context: PlanContext, service: Service, record: PublishedAddress, sharingKey: string): boolean {
+  const isOwn = ownVips(context, service).some((vip) => vip.address === formatIp(record.ip));
+  return !isOwn && reclaim(context, service, record.ip, record, sharingKey) === undefined;
+}
+
+/**
+ * Whether incompatible Services share the address. This is read from the VirtualIP, or from the Services' conditions
+ * while the VirtualIP is lost or some of them have not rejoined it yet.
+ */
+export function detectSharingConflict(
+  context: PlanContext,
+  service: Service,
+  ip: Ip,
+  vip: VirtualIP | undefined,
+  key: string,
+): boolean {
+  if (vip !== undefined && describeSharingConflict(context, service, key, vip) !== undefined) return true;
+  const isMissing = ({ uid, hasSharingConflict }: StatusClaim) =>
+    hasSharingConflict && uid !== service.meta.uid && vip?.services.some((entry) => entry.uid === uid) !== true;
+  return (
+    findPublishedAddress(service, ip)?.hasSharingConflict === true && claimsOn(context.allocations, ip).some(isMissing)
+  );
+}
+
+/**
+ * Whether another Service is creating the VirtualIP of one of this Service's published addresses. Whether this one can
+ * join is known only once it exists.
+ */
+export function isVipBeingCreatedByOther(context: PlanContext, service: Service): boolean {
+  const key = serviceKey(service.meta);
+  return publishedAddresses(service).some(({ ip }) => {
+    const owner = ownerOf(context.allocations, ip);
+    return owner.type === "creating" && owner.key !== key;
+  });
+}
+
+/**
+ * The `berth.dev/renumber` value that this address fulfils. `request` is undefined if the Service's request is invalid.
+ *
+ * Both the Service's condition and the VirtualIP record the value. A request is open only if neither has it, so that
+ * editing one of them does not change the address, or if the condition reports it as pending. Otherwise the condition
+ * takes precedence. A condition without a value may come from an older Berth that recorded it only in the VirtualIP.
+ *
+ * Renumbering does not apply to an address that is requested by name. A value that is written into the VirtualIP by
+ * hand before the request is reported as pending counts as fulfilled.
+ */
+export function fulfilledRenumber(
+  service: Service,
+  ip: Ip,
+  entry: VirtualIPService | undefined,
+  request: AddressRequest | undefined,
+): string {
+  const renumber = request?.renumber ?? "";
+  // The other family records the value too, so a controller that ignores the prefix changes nothing after a rollback.
+  if (renumber.startsWith(renumberPrefix(ip.family === 4 ? 6 : 4))) return renumber;
+  const requested = request?.ips.get(ip.family);
+  if (renumber !== "" && requested !== undefined && sameIp(requested, ip)) return renumber;
+  const record = findPublishedAddress(service, ip);
+  const inVip = entry?.renumber ?? "";
+  if (record === undefined) return entry === undefined ? renumber : inVip;
+  if (renumber !== "" && record.renumber !== renumber && isRenumberPending(service, renumber)) return record.renumber;
+  if (renumber !== "" && inVip === renumber) return renumber;
+  if (record.renumber !== "") return record.renumber;
+  if (entry === undefined) return renumber;
+  return request === undefined ? inVip : "";
+}
+
+/**
+ * Whether the Service can stay on this address. Editing a pool never forces a change. Only an explicit request for
+ * another address or pool does, or a foreign host that gets the address quarantined.
+ */
+export function satisfiesRequest(
+  context: PlanContext,
+  service: Service,
+  current: CurrentAddress,
+  family: Family,
+  request: AddressRequest,
+): boolean {
+  const ip = request.ips.get(family);
+  if (ip !== undefined) return sameIp(ip, current.ip);
+  const entry = current.type === "create" ? undefined : findServiceEntry(current.vip, service);
+  if (request.renumber !== "" && fulfilledRenumber(service, current.ip, entry, request) !== request.renumber)
+    return false;
+  if (current.type === "keep" && evaluateConflict(context.allocations, current.vip) === "quarantine") return false;
+  if (request.pools === undefined || current.type === "await") return true;
+  const named = request.pools.includes(current.type === "create" ? current.pool.name : current.vip.pool);
+  return named || request.pools.includes(poolOf(context.allocations.allocator, current.ip)?.name ?? "");
+}

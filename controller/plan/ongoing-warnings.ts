@@ -1,0 +1,91 @@
+/**
+ * Collects the warnings that `kubectl describe svc` should show for as long as they apply, which can be longer than the
+ * one-hour lifetime of an event. Each becomes a reminder with the time at which its event is due.
+ */
+import { findCondition, isProblemCondition } from "../../lib/model/conditions.ts";
+import type { Service } from "../../lib/model/service.ts";
+import { NOTE_MAX_BYTES, truncateToBytes } from "../../lib/model/text.ts";
+import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
+import { withoutPriorNote } from "../allocation/prior-status.ts";
+import { ASSIGNED_CONDITION } from "../allocation/published.ts";
+import { REMINDER_INTERVAL_MS, type Reminder } from "../queue/reminders.ts";
+import { describeUnknownAnnotations } from "../rules/unknown-annotations.ts";
+import { addressWarning } from "./address-warnings.ts";
+import type { Notice, Plan } from "./effects.ts";
+import type { PlanContext } from "./problems.ts";
+import { findSplitKeys } from "./split-keys.ts";
+
+/**
+ * The speaker emits an event when an address stops being announced. Repeat it shortly before it expires after an hour.
+ */
+const SPEAKER_EVENT_REPEAT_MS = 3_480_000;
+/**
+ * Every new Service briefly has these reasons, so speakers emit no event for them. Report them only if they last this
+ * long.
+ */
+const TRANSIENT_GRACE_MS = 300_000;
+const TRANSIENT_REASONS: ReadonlySet<string> = new Set(["NoService", "NoEndpoint"]);
+
+/** The reminders for a Service that Berth manages, given the plan that was just made for it. */
+export function serviceReminders(service: Service, plan: Plan, nowMs: number): readonly Reminder[] {
+  const unread = describeUnknownAnnotations(service);
+  // NotShared was already reported when the address was assigned.
+  const notices = (plan.notices ?? []).map((notice) => ({
+    ...notice,
+    dueMs: notice.reason === "NotShared" ? nowMs + REMINDER_INTERVAL_MS : nowMs,
+  }));
+  const advice =
+    unread === undefined ? notices : [...notices, { reason: "UnknownAnnotation", message: unread, dueMs: nowMs }];
+  if (!plan.isPending) return advice;
+  const written = plan.effects.find((effect) => effect.type === "write-service")?.condition;
+  const existing = findCondition(withoutPriorNote(service.conditions), ASSIGNED_CONDITION);
+  const reason = written?.reason ?? existing?.reason ?? "Assigned";
+  if (reason === "Assigned") return advice;
+  const warned = plan.effects.find((effect) => effect.type === "warn" && effect.reason === reason);
+  if (warned?.type === "warn") return [{ ...truncateNotice(warned), dueMs: nowMs + REMINDER_INTERVAL_MS }, ...advice];
+  // A previous leader may have reported this some time ago, so it is due now.
+  return existing === undefined ? advice : [{ ...truncateNotice(existing), dueMs: nowMs }, ...advice];
+}
+
+/**
+ * The reminders about why an address is not announced, or which other host uses it. `wallMs` is `nowMs` as Unix time.
+ */
+export function vipReminders(vip: Pick<VirtualIP, "conditions">, nowMs: number, wallMs: number): readonly Reminder[] {
+  return vip.conditions.filter(isProblemCondition).map((condition) => {
+    const sinceMs = Date.parse(condition.lastTransitionTime);
+    const ageMs = Number.isNaN(sinceMs) ? 0 : Math.max(0, wallMs - sinceMs);
+    const remainingMs =
+      (TRANSIENT_REASONS.has(condition.reason) ? TRANSIENT_GRACE_MS : SPEAKER_EVENT_REPEAT_MS) - ageMs;
+    return { ...truncateNotice(condition), dueMs: nowMs + Math.max(0, remainingMs) };
+  });
+}
+
+/** The warnings about assigned addresses, by VirtualIP name. Many objects affect them, so the sweep recomputes them. */
+export function addressReminders(context: PlanContext, nowMs: number): ReadonlyMap<string, readonly Reminder[]> {
+  const splits = findSplitKeys(context);
+  const reminders = new Map<string, readonly Reminder[]>();
+  for (const [name, vip] of context.allocations.vips) {
+    const split = splits.get(name);
+    const notShared = split?.isReported === false ? { reason: "NotShared", message: split.message } : undefined;
+    const warnings = [addressWarning(vip, context), notShared].filter((warning) => warning !== undefined);
+    if (warnings.length > 0)
+      reminders.set(
+        name,
+        warnings.map((warning) => ({ ...truncateNotice(warning), dueMs: nowMs })),
+      );
+  }
+  return reminders;
+}
+
+/**
+ * Applies to every address while no speaker is running, since nothing then keeps the VirtualIP's conditions up to date.
+ */
+export function noSpeakerReminder({ address }: VirtualIP, namespace: string, nowMs: number): Reminder {
+  const message = `${address} might not be announced: no speaker is running, or none can reach the API server. Check: kubectl -n ${namespace} describe daemonset,pods`;
+  return { reason: "NoSpeaker", message, dueMs: nowMs };
+}
+
+function truncateNotice({ reason, message }: Notice): Notice {
+  // Truncate as for an event, so that messages that differ only after the limit count as the same.
+  return { reason, message: truncateToBytes(message, NOTE_MAX_BYTES) };
+}

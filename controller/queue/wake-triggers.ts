@@ -1,0 +1,55 @@
+/** Decides which other objects must be reconciled when a VirtualIP or a pool changes. */
+import { serviceKey } from "../../lib/model/service.ts";
+import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
+import type { Allocations } from "../allocation/allocations.ts";
+import { findPoolSpace } from "../allocation/allocator.ts";
+import { reportedForeignMac } from "../allocation/foreign-host.ts";
+
+/** Whether the change may help a pending Service, by freeing quota or making a shared address joinable. */
+export function mayUnblockPending(before: VirtualIP | undefined, after: VirtualIP | undefined): boolean {
+  // A released address is about to become free. A Service woken now would fail and lose its turn to others.
+  if (after?.services.length === 0 && after.quarantine === undefined) return false;
+  const remainingQuotas = new Set(quotaKeysOf(after));
+  return (
+    sharingFingerprint(before) !== sharingFingerprint(after) ||
+    quotaKeysOf(before).some((quotaKey) => !remainingQuotas.has(quotaKey))
+  );
+}
+
+/** Whether a Service was removed from a VirtualIP that still exists. */
+export function hasServiceLeft(before: VirtualIP | undefined, after: VirtualIP | undefined): boolean {
+  const remaining = new Set(after?.services.map(({ uid }) => uid));
+  return after !== undefined && before?.services.some(({ uid }) => !remaining.has(uid)) === true;
+}
+
+/** Whether the VirtualIP's list of Services changed. */
+export function servicesChanged(before: VirtualIP, after: VirtualIP | undefined): boolean {
+  return before.services.map(serviceKey).join() !== (after?.services ?? []).map(serviceKey).join();
+}
+
+/**
+ * The VirtualIPs whose pool does not contain their address ("outside"), is being deleted ("leaving") or is missing
+ * ("gone").
+ */
+export function vipsWithoutPool({
+  allocator,
+  poolUsage,
+}: Allocations): ReadonlyMap<string, "outside" | "leaving" | "gone"> {
+  const entries = [...poolUsage].flatMap(([name, usage]) => {
+    const pool = findPoolSpace(allocator, name)?.pool;
+    const cause = pool === undefined ? "gone" : pool.deleting ? "leaving" : "outside";
+    return [...(cause === "outside" ? usage.outsidePool : usage.names)].map((vipName) => [vipName, cause] as const);
+  });
+  return new Map(entries);
+}
+
+/** The quotas that the VirtualIP counts towards, as pool and namespace. */
+function quotaKeysOf(vip: VirtualIP | undefined): readonly string[] {
+  return (vip?.services ?? []).map(({ namespace }) => `${vip?.pool} ${namespace}`);
+}
+
+/** Serialises what decides which Services can join the VirtualIP. "" if it has no sharing key. */
+function sharingFingerprint(vip: VirtualIP | undefined): string {
+  if (vip === undefined || (vip.sharingKey ?? "") === "") return "";
+  return JSON.stringify([vip.sharingKey, vip.services, reportedForeignMac(vip)]);
+}

@@ -1,0 +1,122 @@
+/**
+ * Derives the reserved addresses, which no Service is assigned, from the current and recent state of the Nodes and the
+ * speakers' Leases.
+ */
+
+import type { Ip } from "../../lib/address/ip.ts";
+import type { NodeAddressList } from "../../lib/model/node.ts";
+import { parseUnanswered, type RawNodeNetworks } from "../../lib/model/speaker-lease.ts";
+import type { Clock } from "../../lib/runtime/clock.ts";
+import {
+  allReservedAddresses,
+  collectReservedAddresses,
+  findUnknownSubnets,
+  likelyGateways,
+  parseNodeNetworks,
+  type ReservedAddress,
+  type ReservedHistory,
+  reservedForeignAddresses,
+  type UnknownSubnets,
+  updateReservedHistory,
+} from "../pools/reserved-addresses.ts";
+import type { Cache } from "./watches.ts";
+
+export interface ReservedAddressCaches {
+  readonly nodes: Cache<NodeAddressList>;
+  /** The speakers' Leases, by `namespace/name`. */
+  readonly leases: Cache<RawNodeNetworks>;
+  readonly clock: Pick<Clock, "monotonicMs">;
+}
+
+const EMPTY_HISTORY: ReservedHistory = { reserved: [], recentlyRemoved: [] };
+/**
+ * A speaker renews its Lease every few seconds. If it stops, it no longer probes the foreign hosts that it reported, so
+ * they expire.
+ */
+const FOREIGN_HOSTS_TTL_MS = 60_000;
+
+export class ReservedAddressSource {
+  readonly #caches: ReservedAddressCaches;
+  #history = EMPTY_HISTORY;
+  /** When each Lease that reports foreign hosts was last seen to change, by node. Bounded by the number of Leases. */
+  readonly #renewedMs = new Map<string, number>();
+  /** The nodes whose foreign hosts were included in the last `read`. */
+  #reportingNodes: ReadonlySet<string> = new Set();
+
+  constructor(caches: ReservedAddressCaches) {
+    this.#caches = caches;
+  }
+
+  /** Computes the reserved addresses from the caches. */
+  read(isProxyRuledOut: (ip: Ip) => boolean): {
+    readonly reserved: readonly ReservedAddress[];
+    readonly unknownSubnets: UnknownSubnets | undefined;
+  } {
+    const { nodes, leases, clock } = this.#caches;
+    const nodeExists = (node: string) => nodes.get(node) !== undefined;
+    const allNodes = nodes.list();
+    // A Lease can outlive its Node. Ignore the addresses and subnets in it once the Node is gone.
+    const nodeLeases = leases.list().filter(({ node }) => nodeExists(node));
+    const networks = nodeLeases.map(parseNodeNetworks);
+    const reports = this.#probeReports();
+    this.#reportingNodes = new Set(reports.map(({ node }) => node));
+    const reserved = collectReservedAddresses(allNodes, networks, [
+      ...reservedForeignAddresses(reports, isProxyRuledOut),
+      ...likelyGateways(allNodes, networks),
+    ]);
+    this.#history = updateReservedHistory(this.#history, reserved, nodeExists, clock.monotonicMs());
+    return { reserved: allReservedAddresses(this.#history), unknownSubnets: findUnknownSubnets(allNodes, networks) };
+  }
+
+  /** The pools and families in which a probe went unanswered, by `poolFamilyKey`. */
+  poolsWithUnansweredProbe(): ReadonlySet<string> {
+    return new Set(this.#probeReports().flatMap(({ foreignHostsJson }) => parseUnanswered(foreignHostsJson)));
+  }
+
+  /**
+   * Call it on every Lease change, including renewals. Returns true if its foreign hosts had expired and now count
+   * again, so that `read` is due.
+   */
+  recordRenewal({ node, foreignHostsJson }: RawNodeNetworks): boolean {
+    const wasExpired = this.#renewedMs.has(node) && !this.#isRecentlyRenewed(node);
+    if (foreignHostsJson === "") this.#renewedMs.delete(node);
+    else this.#renewedMs.set(node, this.#caches.clock.monotonicMs());
+    return wasExpired;
+  }
+
+  /**
+   * Whether `read` is due, because the hold on a removed address has ended or a speaker that reported foreign hosts has
+   * stopped renewing.
+   */
+  needsRefresh(): boolean {
+    const now = this.#caches.clock.monotonicMs();
+    return (
+      this.#history.recentlyRemoved.some(({ untilMs }) => untilMs <= now) ||
+      [...this.#reportingNodes].some((node) => !this.#isRecentlyRenewed(node))
+    );
+  }
+
+  reset(): void {
+    this.#history = EMPTY_HISTORY;
+    this.#renewedMs.clear();
+    this.#reportingNodes = new Set();
+  }
+
+  #probeReports(): readonly RawNodeNetworks[] {
+    const { nodes, leases } = this.#caches;
+    return leases
+      .list()
+      .filter(
+        ({ node, foreignHostsJson }) =>
+          foreignHostsJson !== "" && nodes.get(node) !== undefined && this.#isRecentlyRenewed(node),
+      );
+  }
+
+  /** A new leader has seen no renewal yet, so it counts from the first call. */
+  #isRecentlyRenewed(node: string): boolean {
+    const now = this.#caches.clock.monotonicMs();
+    const renewedMs = this.#renewedMs.get(node);
+    if (renewedMs === undefined) this.#renewedMs.set(node, now);
+    return now - (renewedMs ?? now) < FOREIGN_HOSTS_TTL_MS;
+  }
+}

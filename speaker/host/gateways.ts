@@ -1,0 +1,89 @@
+/**
+ * Reads this node's routes and default gateways. A gateway is one more host whose replies prove that the node has
+ * connectivity. The data comes from /proc/net, which has no change notifications.
+ */
+import { readFileSync } from "node:fs";
+import { formatIp, type Ip, ipFromBytes, isUsable } from "../../lib/address/ip.ts";
+import { GATEWAYS_MAX } from "../../lib/model/speaker-lease.ts";
+import type { Gateway } from "../eligibility/uplink.ts";
+import type { Link } from "../sockets/link.ts";
+
+/** RTF_UP and RTF_GATEWAY (route(8)). */
+const UP_AND_GATEWAY = 0x3;
+
+/**
+ * The default gateway of each interface, in both IP families. If there are several, the first that the kernel lists is
+ * used.
+ */
+export function parseGateways(routes4: string, routes6: string): ReadonlyMap<string, Gateway> {
+  const gateways = new Map<string, Gateway>();
+  for (const { name, gateway } of defaultRoutes4(routes4)) {
+    if (!gateways.has(name)) gateways.set(name, { address4: formatIp(gateway), linkLocal: "" });
+  }
+  for (const { name, gateway } of defaultRoutes6(routes6)) {
+    const before = gateways.get(name);
+    const linkLocal = formatIp(gateway);
+    // Probes are sent from a link-local address, so the gateway's address must be link-local too.
+    if (!/^fe[89ab][0-9a-f]:/.test(linkLocal) || (before?.linkLocal ?? "") !== "") continue;
+    gateways.set(name, { address4: before?.address4 ?? "", linkLocal });
+  }
+  return gateways;
+}
+
+interface DefaultRoute {
+  /** The interface's name. */
+  readonly name: string;
+  readonly gateway: Ip;
+}
+
+function defaultRoutes4(routes: string): readonly DefaultRoute[] {
+  return routes.split("\n").flatMap((line) => {
+    const [name = "", destination, gateway = "", flags = "0"] = line.split(/\s+/);
+    if (destination !== "00000000" || !usesGateway(flags) || !/^[0-9A-F]{8}$/i.test(gateway)) return [];
+    // The address is in host byte order, which is little-endian on every platform that Berth is built for.
+    return [{ name, gateway: ipFromBytes(Uint8Array.fromHex(gateway).reverse()) }];
+  });
+}
+
+function defaultRoutes6(routes: string): readonly DefaultRoute[] {
+  return routes.split("\n").flatMap((line) => {
+    const [destination, length, , , gateway = "", , , , flags = "0", name = ""] = line.trim().split(/\s+/);
+    const isDefault = length === "00" && /^0{32}$/.test(destination ?? "");
+    if (!isDefault || !usesGateway(flags) || !/^[0-9a-f]{32}$/i.test(gateway)) return [];
+    return [{ name, gateway: ipFromBytes(Uint8Array.fromHex(gateway)) }];
+  });
+}
+
+function usesGateway(flags: string): boolean {
+  return (Number.parseInt(flags, 16) & UP_AND_GATEWAY) === UP_AND_GATEWAY;
+}
+
+/** Adds to each link the default gateways that a pool could contain, backup routes included. */
+export function withGateways(links: readonly Link[], routes4: string, routes6: string): readonly Link[] {
+  const routes = [...defaultRoutes4(routes4), ...defaultRoutes6(routes6)].filter(({ gateway }) => isUsable(gateway).ok);
+  return links.map((link) => {
+    const gateways = new Set(routes.filter(({ name }) => name === link.name).map(({ gateway }) => formatIp(gateway)));
+    return gateways.size === 0 ? link : { ...link, gateways: [...gateways].sort().slice(0, GATEWAYS_MAX) };
+  });
+}
+
+/** Reads the routes of this process's network namespace. The file is missing if the kernel lacks that IP family. */
+export function readRoutes4(): string {
+  return readFileOrEmpty("/proc/net/route");
+}
+
+export function readFibTrie(): string {
+  return readFileOrEmpty("/proc/net/fib_trie");
+}
+
+export function readRoutes6(): string {
+  return readFileOrEmpty("/proc/net/ipv6_route");
+}
+
+function readFileOrEmpty(path: string): string {
+  try {
+    return readFileSync(path, "utf8");
+  } catch {
+    return "";
+  }
+}

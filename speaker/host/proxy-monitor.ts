@@ -1,0 +1,71 @@
+/**
+ * Polls the health endpoint of this node's kube-proxy and reports changes in readiness. `stepProxyHealth` interprets
+ * the results.
+ */
+import type { Clock } from "../../lib/runtime/clock.ts";
+import { probeHealth } from "../../lib/runtime/health-probe.ts";
+import type { Logger } from "../../lib/runtime/log.ts";
+import { type Scheduler, systemScheduler } from "../../lib/runtime/scheduler.ts";
+import {
+  assumeProxyReady,
+  initialProxyHealth,
+  PROXY_POLL_MS,
+  PROXY_PORT,
+  PROXY_TIMEOUT_MS,
+  type ProxyCheckResult,
+  type ProxyHealth,
+  stepProxyHealth,
+} from "../eligibility/proxy-health.ts";
+
+export interface ProxyMonitorOptions {
+  readonly clock: Clock;
+  readonly log: Logger;
+  /** The node's own addresses, in case kube-proxy listens on only one of them. */
+  readonly addresses: () => readonly string[];
+  /** Called once at the start, and then on each change. */
+  readonly onReady: (ready: boolean) => void;
+  readonly scheduler?: Scheduler;
+  readonly checkHealth?: (host: string) => Promise<ProxyCheckResult>;
+}
+
+const LOOPBACKS: readonly string[] = ["127.0.0.1", "::1"];
+/** A node has only a few addresses that kube-proxy could be bound to. */
+const ADDRESSES_MAX = 8;
+
+export interface ProxyMonitor {
+  /** Call this if the previous speaker reported kube-proxy as ready a moment ago. */
+  assumeReady(): void;
+  stop(): void;
+}
+
+/** Checks at once, and again 5 s after each round ends. */
+export function startProxyMonitor(options: ProxyMonitorOptions): ProxyMonitor {
+  const { clock, log, onReady, scheduler = systemScheduler } = options;
+  const checkHealth = options.checkHealth ?? ((host) => probeHealth(host, PROXY_PORT, "/healthz", PROXY_TIMEOUT_MS));
+  let health: ProxyHealth = initialProxyHealth(clock.monotonicMs());
+  let stopped = false;
+  let cancel = (): void => {};
+  const setHealth = (next: ProxyHealth): void => {
+    const hasChanged = next.ready !== health.ready;
+    health = next;
+    if (!hasChanged) return;
+    log.info({ ready: health.ready, present: health.present }, "kube-proxy health changed");
+    onReady(health.ready);
+  };
+  const poll = async (): Promise<void> => {
+    const hosts = [...LOOPBACKS, ...options.addresses().slice(0, ADDRESSES_MAX)];
+    const results = await Promise.all(hosts.map(checkHealth));
+    if (stopped) return;
+    setHealth(stepProxyHealth(health, results, clock.monotonicMs()));
+    cancel = scheduler.after(PROXY_POLL_MS, () => void poll());
+  };
+  onReady(health.ready);
+  void poll();
+  return {
+    assumeReady: () => setHealth(assumeProxyReady(health)),
+    stop: () => {
+      stopped = true;
+      cancel();
+    },
+  };
+}

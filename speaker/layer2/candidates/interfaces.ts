@@ -1,0 +1,210 @@
+/**
+ * Decides which interfaces of a node can announce addresses, and which of them suit a given address. The same interface
+ * info is published in the speaker's Lease, so that other nodes know on which interface and with which MAC this node
+ * would announce.
+ */
+import { formatIp, type Ip, parseIp } from "../../../lib/address/ip.ts";
+import { cidrRange, type IpRange, parseCidr, rangeContains } from "../../../lib/address/range.ts";
+import {
+  ALT_NAMES_MAX,
+  BOND_MACS_MAX,
+  OWN_ADDRESSES_MAX,
+  type ProxyArpScope,
+} from "../../../lib/model/speaker-lease.ts";
+import type { Link, LinkAddress } from "../../sockets/link.ts";
+
+/** One usable interface. Lists of these are ordered best first: by lowest route metric, then by lowest index. */
+export interface InterfaceInfo {
+  readonly name: string;
+  /** See SpeakerInterface. */
+  readonly altNames?: readonly string[] | undefined;
+  readonly mac: string;
+  /** See SpeakerInterface. */
+  readonly bondMacs?: readonly string[] | undefined;
+  /** See SpeakerInterface. */
+  readonly proxyArp?: readonly ProxyArpScope[] | undefined;
+  /** See SpeakerInterface. */
+  readonly gateways?: readonly string[] | undefined;
+  /** Connected networks, `network/length`, without link-local ones; sorted. */
+  readonly subnets: readonly string[];
+  readonly carrier: boolean;
+  /** The node's own IPv6 link-local address on the interface; "" if there is none. */
+  readonly linkLocal: string;
+  /** The node's own IPv4 address on the interface, for which the kernel replies to ARP; "" if there is none. */
+  readonly address4: string;
+  /** The node's own addresses on the interface, sorted. Excludes temporary and link-local addresses. */
+  readonly addresses: readonly string[];
+}
+
+/**
+ * An interface with its subnets already parsed. With 1,000 addresses and 100 nodes, parsing them on every change would
+ * be too slow.
+ */
+export interface NodeInterface extends InterfaceInfo {
+  readonly networks: readonly IpRange[];
+}
+
+const LINK_LOCAL_4: IpRange = parseRangeOrThrow("169.254.0.0/16");
+const LINK_LOCAL_6: IpRange = parseRangeOrThrow("fe80::/10");
+
+/**
+ * The usable interfaces of this node: broadcast Ethernet links that are not part of another device (a bridge or bond is
+ * used, its ports are not). Sorted by the lowest route metric of their addresses, then by index.
+ */
+export function usableInterfaces(links: readonly Link[]): readonly InterfaceInfo[] {
+  return links
+    .filter((link) => link.broadcast && link.master === "" && link.mac !== "" && !isPodInterface(link))
+    .map((link) => ({ link, metric: lowestRouteMetric(link) }))
+    .sort((left, right) => left.metric - right.metric || left.link.index - right.link.index)
+    .map(({ link }) => toInterfaceInfo(link));
+}
+
+/**
+ * Link-local addresses are ignored. The kernel gives them no metric, so every interface with IPv6 would tie for the
+ * lowest.
+ */
+function lowestRouteMetric(link: Link): number {
+  return Math.min(
+    ...link.addresses.filter(definesSubnet).map((linkAddress) => linkAddress.metric),
+    Number.MAX_SAFE_INTEGER,
+  );
+}
+
+/**
+ * Whether the link is the host side of a pod's interface (Calico, Cilium, ptp): a veth or netkit device without a
+ * subnet. A node has hundreds, and they come and go with the pods. If they were published, each pod would cost a Lease
+ * write and make every node re-evaluate every address.
+ */
+function isPodInterface(link: Link): boolean {
+  return (
+    (link.kind === "veth" || link.kind === "netkit") &&
+    link.addresses.every((linkAddress) => !definesSubnet(linkAddress))
+  );
+}
+
+function definesSubnet({ address, prefixLength }: LinkAddress): boolean {
+  const ip = parseIp(address);
+  if (!ip.ok || rangeContains(LINK_LOCAL_6, ip.value) || rangeContains(LINK_LOCAL_4, ip.value)) return false;
+  return prefixLength < (ip.value.family === 4 ? 32 : 128);
+}
+
+/**
+ * Includes every configured address, whether or not the kernel is using it at the moment. Duplicate address detection
+ * reruns whenever carrier returns, and the kernel replies for a deprecated address like any other (keepalived adds its
+ * IPv6 addresses as deprecated). Only temporary addresses are left out: they rotate by themselves, and each change
+ * would cost a Lease write and an update on every node.
+ */
+function toInterfaceInfo(link: Link): InterfaceInfo {
+  const subnets = new Set<string>();
+  const permanent = new Set<string>();
+  let linkLocal = "";
+  let address4 = "";
+  for (const linkAddress of link.addresses) {
+    const ip = parseIp(linkAddress.address);
+    if (!ip.ok) continue;
+    if (rangeContains(LINK_LOCAL_6, ip.value)) linkLocal ||= linkAddress.address;
+    else if (!rangeContains(LINK_LOCAL_4, ip.value)) {
+      subnets.add(formatSubnet(linkAddress.address, linkAddress.prefixLength));
+      if (linkAddress.temporary !== true) permanent.add(linkAddress.address);
+      if (ip.value.family === 4) address4 ||= linkAddress.address;
+    }
+  }
+  const { name, mac, carrier, proxyArp, gateways } = link;
+  const altNames = link.altNames?.slice(0, ALT_NAMES_MAX);
+  const bondMacs = link.bondMacs?.slice(0, BOND_MACS_MAX);
+  const addresses = [...permanent].sort().slice(0, OWN_ADDRESSES_MAX);
+  return {
+    name,
+    altNames,
+    mac,
+    bondMacs,
+    proxyArp,
+    gateways,
+    subnets: [...subnets].sort(),
+    carrier,
+    linkLocal,
+    address4,
+    addresses,
+  };
+}
+
+/** The interfaces on which the address may be announced, best first, with or without carrier. */
+export function interfacesForAddress(
+  interfaces: readonly NodeInterface[],
+  globs: readonly string[],
+  address: Ip,
+): readonly NodeInterface[] {
+  if (globs.length === 0) return interfaces.filter((iface) => isInConnectedSubnet(iface, address));
+  // An explicit list may name an interface that has no subnet containing the address. Those that have one come first.
+  const isNamed = (name: string): boolean => globs.some((glob) => matchesGlob(glob, name));
+  const named = interfaces.filter((iface) => allNames(iface).some(isNamed));
+  return [
+    ...named.filter((iface) => isInConnectedSubnet(iface, address)),
+    ...named.filter((iface) => !isInConnectedSubnet(iface, address)),
+  ];
+}
+
+/** A pool may refer to an interface by its name or by any alternative name. */
+function allNames({ name, altNames = [] }: InterfaceInfo): readonly string[] {
+  return [name, ...altNames];
+}
+
+export function isInConnectedSubnet(iface: NodeInterface, address: Ip): boolean {
+  return iface.networks.some((network) => rangeContains(network, address));
+}
+
+/** Parses the subnets of each interface. Invalid ones, which could come from another version's Lease, are skipped. */
+export function withParsedSubnets(interfaces: readonly InterfaceInfo[]): readonly NodeInterface[] {
+  return interfaces.map((iface) => ({
+    ...iface,
+    networks: iface.subnets.flatMap((subnet) => {
+      const cidr = parseCidr(subnet);
+      return cidr.ok ? [cidrRange(cidr.value)] : [];
+    }),
+  }));
+}
+
+/** `*` matches any run of characters and `?` matches one. All other characters are literal. */
+export function matchesGlob(glob: string, name: string): boolean {
+  const pattern = glob
+    .replace(/[.+^${}()|[\]\\]/g, "\\$&")
+    .replaceAll("*", ".*")
+    .replaceAll("?", ".");
+  return new RegExp(`^${pattern}$`).test(name);
+}
+
+function formatSubnet(address: string, prefixLength: number): string {
+  const cidr = parseCidr(`${address}/${prefixLength}`);
+  if (!cidr.ok) return `${address}/${prefixLength}`;
+  const { family, first } = cidrRange(cidr.value);
+  return `${formatIp({ family, value: first })}/${prefixLength}`;
+}
+
+function parseRangeOrThrow(text: string): IpRange {
+  const cidr = parseCidr(text);
+  if (!cidr.ok) throw new RangeError(cidr.reason);
+  return cidrRange(cidr.value);
+}
+
+/** Whether the named interface has carrier. */
+export function hasCarrier(interfaces: readonly InterfaceInfo[], name: string): boolean {
+  return interfaces.some((iface) => iface.carrier && iface.name === name);
+}
+
+/**
+ * Whether an interface of this node and an interface of a peer are on the same L2 segment, going by their subnets. If
+ * neither has a subnet, the pool must list interfaces by name, so we assume that the nodes are cabled alike and compare
+ * names. If such nodes name their interfaces differently, only the holders are known on that segment, and every node
+ * probes each of them instead of sharing the work.
+ */
+export function sharesSegment(own: NodeInterface, peer: NodeInterface): boolean {
+  if (own.subnets.some((subnet) => peer.subnets.includes(subnet))) return true;
+  if (hasSubnet(own) || hasSubnet(peer)) return false;
+  const names = allNames(peer);
+  return allNames(own).some((name) => names.includes(name));
+}
+
+/** A host address (/32 or /128) does not count as a subnet. */
+function hasSubnet(iface: NodeInterface): boolean {
+  return iface.networks.some((network) => network.first !== network.last);
+}

@@ -1,0 +1,262 @@
+/**
+ * Decides which nodes may hold (announce) an address, and ranks these candidates. The functions are pure, so the same
+ * input gives the same order on every node.
+ *
+ * The order ignores load, and addresses are never rebalanced. Load depends on all the other holder records, some of
+ * which are being written, so each node would see a different load. A fast failover needs all nodes to agree on the
+ * order without communicating. A node that comes back therefore holds few addresses until others fail. That only costs
+ * bandwidth, whereas a move breaks every open connection. Users who want a particular node to be used can set
+ * `l2.preferred`.
+ *
+ * Load is ignored even for an address's first holder: the second candidate acts one second later, and would have to
+ * know why the first did not.
+ */
+import type { Ip } from "../../../lib/address/ip.ts";
+import type { Labels } from "../../../lib/model/meta.ts";
+import { type L2Rules, matchesSelector, preferenceScore } from "../../../lib/model/selector.ts";
+import type { ExclusionReason, FaultReason } from "../reasons.ts";
+import { interfacesForAddress, type NodeInterface } from "./interfaces.ts";
+import { rendezvousWeight } from "./rendezvous.ts";
+
+/** One node as this speaker sees it: its Node object and the state of its speaker's Lease. */
+export interface ClusterNode {
+  readonly name: string;
+  /** undefined if there is no Node object. */
+  readonly node: NodeObjectInfo | undefined;
+  /** undefined if there is no Lease. */
+  readonly speaker: SpeakerStatus | undefined;
+}
+
+export interface NodeObjectInfo {
+  readonly labels: Labels;
+  readonly ready: boolean;
+  readonly networkUnavailable: boolean;
+  readonly excluded: boolean;
+  readonly drained: boolean;
+  readonly outOfService: boolean;
+}
+
+export interface SpeakerStatus {
+  readonly instance: string;
+  /** The Lease has not been renewed in time, by the observer's own clock. */
+  readonly expired: boolean;
+  readonly leaving: boolean;
+  readonly interfaces: readonly NodeInterface[];
+  /** kube-proxy on the node is healthy, or is not installed. */
+  readonly proxyReady: boolean;
+  /** Addresses for which the node's kernel replies by itself, with or without a speaker. */
+  readonly kernelAnswers: ReadonlySet<string>;
+  /** Interfaces whose gateway has stopped replying. */
+  readonly uplinkLost: ReadonlySet<string>;
+  /** By interface, whether any other host replies to the node there. */
+  readonly connectivity: Readonly<Record<string, boolean>>;
+  /**
+   * Whether the node may announce as a last resort while it has the exclude label. Each node publishes its own setting.
+   * Otherwise two nodes with different flags would compute different orders.
+   */
+  readonly answersExcluded: boolean;
+}
+
+/**
+ * Where the endpoints of an address's Services are. To hold a shared address, a node needs an endpoint of each of its
+ * Services with externalTrafficPolicy Local.
+ */
+export interface AddressEndpoints {
+  readonly hasServices: boolean;
+  /**
+   * At least one of the Services has a ready or serving endpoint somewhere. A Service without endpoints must not take
+   * down the others that share the address.
+   */
+  readonly hasAny: boolean;
+  /**
+   * With externalTrafficPolicy Local, the nodes that have a ready endpoint. undefined with Cluster, where any node will
+   * do.
+   */
+  readonly readyNodes: ReadonlySet<string> | undefined;
+  /** With externalTrafficPolicy Local, the nodes that have an endpoint that still serves traffic, ready or not. */
+  readonly servingNodes: ReadonlySet<string> | undefined;
+}
+
+/**
+ * 0 for a normal node, 1 if it has the exclude label, 2 if it is drained. The last two differ because every node has
+ * the label in a cluster that consists only of control plane nodes.
+ */
+export type LastResortRank = 0 | 1 | 2;
+
+export interface Candidate {
+  readonly node: string;
+  readonly instance: string;
+  readonly interface: string;
+  readonly mac: string;
+  /**
+   * Whether other hosts reply to the node on that interface. undefined if none has replied to its process yet, which is
+   * normal for a node that is alone on its segment.
+   */
+  readonly hasConnectivity: boolean | undefined;
+  /**
+   * The node has lost connectivity while another candidate still has it. It ranks last and takes nothing over, since
+   * all peers look dead from a dead port. If no candidate has connectivity, none counts as isolated. An isolated node
+   * stays a candidate: when the switch between the nodes is off they cannot reach each other, but clients may still
+   * reach one of them.
+   */
+  readonly isolated: boolean;
+  /**
+   * Non-zero if the Node has the exclude label or is drained. It then comes after all nodes with a lower value, even
+   * demoted ones, and announces only if none of them can. It is still listed as a candidate: a dead node remains one
+   * until its Lease expires, so a node that was added only then would take over ten seconds late.
+   */
+  readonly lastResort: LastResortRank;
+  /**
+   * The node is eligible but unhealthy, for example not Ready or without a working kube-proxy. It comes after the
+   * healthy candidates but is never made to stop announcing. An address that has to move is better off on a node that
+   * will forward traffic in a few seconds than on none.
+   */
+  readonly demoted: boolean;
+  /** The node's score from the pool's `l2.preferred`. Higher scores come first. */
+  readonly preference: number;
+  /**
+   * Why a holder on this node should hand over to a node without a fault. Covers only those causes of demotion that
+   * break traffic.
+   */
+  readonly fault: FaultReason | undefined;
+}
+
+export interface ExcludedNode {
+  readonly node: string;
+  readonly reason: ExclusionReason;
+}
+
+export interface Candidates {
+  /** Best first. */
+  readonly ordered: readonly Candidate[];
+  /** The nodes that may not hold the address, sorted by name, each with the first rule that it fails. */
+  readonly excluded: readonly ExcludedNode[];
+}
+
+export interface AddressInfo {
+  readonly address: string;
+  readonly ip: Ip;
+  readonly l2: L2Rules;
+  readonly endpoints: AddressEndpoints;
+}
+
+/**
+ * Ranks the nodes that may hold the address. The criteria, most significant first:
+ * - isolated nodes come last;
+ * - before them come drained nodes, and before those nodes with the exclude label;
+ * - demoted nodes come after healthy ones;
+ * - the pool's preference;
+ * - rendezvous hashing of the address and the node name.
+ */
+export function rankCandidates(address: AddressInfo, nodes: readonly ClusterNode[]): Candidates {
+  const ordered: (Candidate & { readonly weight: number })[] = [];
+  const excluded: ExcludedNode[] = [];
+  for (const clusterNode of nodes) {
+    const result = evaluateNode(address, clusterNode);
+    if (typeof result === "string") excluded.push({ node: clusterNode.name, reason: result });
+    else ordered.push({ ...result, weight: rendezvousWeight(address.address, clusterNode.name) });
+  }
+  const anyHasConnectivity = ordered.some((entry) => entry.hasConnectivity === true);
+  const ranked = ordered.map((entry) =>
+    anyHasConnectivity && entry.hasConnectivity === false ? { ...entry, isolated: true, demoted: true } : entry,
+  );
+  ranked.sort(
+    (left, right) =>
+      Number(left.isolated) - Number(right.isolated) ||
+      left.lastResort - right.lastResort ||
+      Number(left.demoted) - Number(right.demoted) ||
+      right.preference - left.preference ||
+      right.weight - left.weight ||
+      compare(left.node, right.node),
+  );
+  excluded.sort((left, right) => compare(left.node, right.node));
+  return { ordered: ranked.map(({ weight: _, ...candidate }) => candidate), excluded };
+}
+
+/** Checks the rules in the order in which they are reported to the user: configuration first, then runtime state. */
+function evaluateNode(address: AddressInfo, clusterNode: ClusterNode): Candidate | ExclusionReason {
+  const exclusion = nodeExclusion(address, clusterNode) ?? endpointExclusion(address.endpoints, clusterNode.name);
+  if (exclusion !== undefined) return exclusion;
+  const { speaker } = clusterNode;
+  if (speaker === undefined) return "no-speaker";
+  if (speaker.expired) return "speaker-lease-expired";
+  if (speaker.leaving) return "speaker-leaving";
+  const excludedByKernel = kernelExclusion(speaker.kernelAnswers, address.address);
+  if (excludedByKernel !== undefined) return excludedByKernel;
+  const usable = interfacesForAddress(speaker.interfaces, address.l2.interfaces, address.ip);
+  const chosen = usable.find((iface) => iface.carrier);
+  if (chosen === undefined) return interfaceExclusion(address.l2, usable);
+  const fault = trafficFault(clusterNode.node, speaker.uplinkLost, chosen.name);
+  const demoted = clusterNode.node?.ready !== true || fault !== undefined || !speaker.proxyReady;
+  return {
+    node: clusterNode.name,
+    instance: speaker.instance,
+    interface: chosen.name,
+    mac: chosen.mac,
+    hasConnectivity: speaker.connectivity[chosen.name],
+    isolated: false,
+    lastResort: lastResortRank(clusterNode.node),
+    demoted,
+    preference: preferenceScore(address.l2.preferred, clusterNode.node?.labels ?? {}),
+    fault,
+  };
+}
+
+/** Whether the node is drained while another candidate is not. A requested move does not override that. */
+export function mustStayDrained(candidate: Candidate, ordered: readonly Candidate[]): boolean {
+  return candidate.lastResort === 2 && ordered.some((other) => other.lastResort < 2);
+}
+
+function lastResortRank(node: NodeObjectInfo | undefined): LastResortRank {
+  if (node?.drained === true) return 2;
+  return node?.excluded === true ? 1 : 0;
+}
+
+/**
+ * The fault, if any, that breaks traffic for an address announced on this interface. A NotReady Node and an
+ * unresponsive kube-proxy are not faults, because both come and go while traffic still flows.
+ */
+export function trafficFault(
+  node: NodeObjectInfo | undefined,
+  uplinkLost: ReadonlySet<string>,
+  name: string,
+): FaultReason | undefined {
+  // A failed gateway probe is stronger evidence than a condition written by the network plugin.
+  if (uplinkLost.has(name)) return "hand-over-uplink-lost";
+  return node?.networkUnavailable === true ? "hand-over-network-unavailable" : undefined;
+}
+
+/** Why none of the node's interfaces can announce the address. */
+function interfaceExclusion(l2: L2Rules, usable: readonly NodeInterface[]): ExclusionReason {
+  if (usable.length > 0) return "no-carrier";
+  return l2.interfaces.length > 0 ? "no-such-interface" : "no-interface";
+}
+
+/** Why configuration by the user or the cluster operator excludes the node, if it does. */
+export function nodeExclusion(address: AddressInfo, clusterNode: ClusterNode): ExclusionReason | undefined {
+  if (!address.endpoints.hasServices) return "no-service";
+  if (clusterNode.node === undefined) return "node-unknown";
+  if (clusterNode.node.outOfService) return "out-of-service";
+  // If the node has no speaker, a later rule reports that instead.
+  if (clusterNode.node.excluded && clusterNode.speaker?.answersExcluded === false) return "exclude-label";
+  if (!matchesSelector(address.l2.nodeSelector, clusterNode.node.labels)) return "node-selector";
+  return undefined;
+}
+
+export function endpointExclusion(endpoints: AddressEndpoints, node: string): ExclusionReason | undefined {
+  if (!endpoints.hasAny) return "no-endpoint";
+  if (endpoints.readyNodes === undefined || endpoints.readyNodes.has(node)) return undefined;
+  return endpoints.servingNodes?.has(node) === true ? "local-endpoint-terminating" : "no-local-endpoint";
+}
+
+/**
+ * A kernel that has the address as its own replies with the node's MAC whichever node is the holder. Such a node can
+ * neither take the address over nor give it up.
+ */
+export function kernelExclusion(kernelAnswers: ReadonlySet<string>, address: string): ExclusionReason | undefined {
+  return kernelAnswers.has(address) ? "answered-by-kernel" : undefined;
+}
+
+function compare(left: string, right: string): number {
+  return left < right ? -1 : left > right ? 1 : 0;
+}

@@ -1,0 +1,233 @@
+/**
+ * Computes the placement of an address from a snapshot of the API objects and the kernel's state: which nodes may hold
+ * (announce) it, whether this node may, and on which interfaces. The functions are pure, and the caller tracks changes.
+ */
+import { type Family, parseIp } from "../../../lib/address/ip.ts";
+import { isDrained, isExcluded, isOutOfService, type Node } from "../../../lib/model/node.ts";
+import { matchesSelector } from "../../../lib/model/selector.ts";
+import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
+import type { ServiceEndpoints } from "../../eligibility/endpoints.ts";
+import type { ExclusionReason, FaultReason } from "../reasons.ts";
+import { interfacesForAddress, type NodeInterface } from "./interfaces.ts";
+import {
+  type AddressEndpoints,
+  type AddressInfo,
+  type Candidates,
+  type ClusterNode,
+  endpointExclusion,
+  kernelExclusion,
+  type NodeObjectInfo,
+  nodeExclusion,
+  rankCandidates,
+  type SpeakerStatus,
+  trafficFault,
+} from "./order.ts";
+import { type ArpProxy, findArpProxy } from "./proxy-arp.ts";
+import { rendezvousOrder } from "./rendezvous.ts";
+import type { ReversePathDrop } from "./reverse-path.ts";
+import { groupBySegment, type SameSegmentPairs } from "./segments.ts";
+
+/** What this node knows about the cluster. Bounded by the number of API objects. */
+export interface ClusterSnapshot {
+  readonly node: string;
+  readonly instance: string;
+  /** Node objects by name. */
+  readonly nodes: ReadonlyMap<string, NodeObjectInfo>;
+  /** This node's interfaces, from rtnetlink, best first. */
+  readonly interfaces: readonly NodeInterface[];
+  /** The pairs of this node's interfaces that were found to be on the same L2 segment. */
+  readonly sameSegmentPairs: SameSegmentPairs;
+  /** kube-proxy on this node is healthy, or is not installed. */
+  readonly proxyReady: boolean;
+  /** Addresses for which this node's kernel replies by itself. */
+  readonly kernelAnswers: ReadonlySet<string>;
+  /** Interfaces of this node whose gateway has stopped replying. */
+  readonly uplinkLost: ReadonlySet<string>;
+  /** By interface, the clients whose packets this node's reverse path filter drops. */
+  readonly reversePathDrops: Readonly<Record<string, ReversePathDrop>>;
+  /** By interface of this node, whether any other host replies there. */
+  readonly connectivity: Readonly<Record<string, boolean>>;
+  /** Whether this node may announce as a last resort while it has the exclude label. */
+  readonly answersExcluded: boolean;
+  /** Endpoints by `namespace/name` of the Service. */
+  readonly endpoints: ReadonlyMap<string, ServiceEndpoints>;
+}
+
+/**
+ * An interface of this node that can announce an address, with any problems that would break the address's traffic
+ * there.
+ */
+export interface UsableInterface {
+  readonly interface: string;
+  readonly mac: string;
+  readonly fault?: FaultReason | undefined;
+  /**
+   * The clients whose packets the reverse path filter drops on this interface, even though the address is announced.
+   */
+  readonly reversePathDrop?: ReversePathDrop | undefined;
+}
+
+/** Whether, and on which interfaces, this node may hold an address. */
+export interface Eligibility {
+  /** The node, endpoint or kernel rule that excludes this node, if any. */
+  readonly exclusion: ExclusionReason | undefined;
+  /** The interfaces that have carrier and may announce the address, best first. */
+  readonly usable: readonly UsableInterface[];
+  /**
+   * The names of those interfaces, grouped by L2 segment, best first. The address is announced on one interface per
+   * segment.
+   */
+  readonly segments: readonly (readonly string[])[];
+  /** externalTrafficPolicy is Local, so a node can forward traffic only to its own endpoints. */
+  readonly isLocal: boolean;
+  /** The Node is Ready. Also true if there is no Node object. */
+  readonly isReady: boolean;
+  /** The Node has the drained annotation. */
+  readonly isDrained: boolean;
+  /** Why `usable` is empty. */
+  readonly unusable: "no-interface" | "no-carrier" | undefined;
+}
+
+export interface Placement extends Candidates {
+  readonly eligibility: Eligibility;
+  /** No node can hold the address, and this node is responsible for reporting that. */
+  readonly isReporter: boolean;
+  /** Nodes whose kernel has the address as its own, even if `excluded` lists another reason for them. */
+  readonly kernelAnsweringNodes?: readonly string[];
+  /** Another node whose kernel replies for the address by proxy ARP. */
+  readonly arpProxy?: ArpProxy | undefined;
+}
+
+/**
+ * Lists every node that has a Node object or a speaker, sorted by name. This node's entry comes from its local state.
+ * Called once per change of the cluster.
+ */
+export function listClusterNodes(cluster: ClusterSnapshot, others: Iterable<ClusterNode>): readonly ClusterNode[] {
+  const known = [...others].filter((peer) => peer.node !== undefined || peer.speaker !== undefined);
+  return [ownClusterNode(cluster), ...known].sort((left, right) => (left.name < right.name ? -1 : 1));
+}
+
+function ownClusterNode(cluster: ClusterSnapshot): ClusterNode {
+  const speaker: SpeakerStatus = {
+    instance: cluster.instance,
+    expired: false,
+    leaving: false,
+    interfaces: cluster.interfaces,
+    proxyReady: cluster.proxyReady,
+    kernelAnswers: cluster.kernelAnswers,
+    uplinkLost: cluster.uplinkLost,
+    connectivity: cluster.connectivity,
+    answersExcluded: cluster.answersExcluded,
+  };
+  return { name: cluster.node, node: cluster.nodes.get(cluster.node), speaker };
+}
+
+/** Returns undefined if the address is invalid. No node announces such an address. */
+export function computePlacement(
+  vip: VirtualIP,
+  cluster: ClusterSnapshot,
+  nodes: readonly ClusterNode[],
+): Placement | undefined {
+  const ip = parseIp(vip.address);
+  if (!ip.ok) return undefined;
+  const endpoints = addressEndpoints(vip, ip.value.family, cluster.endpoints);
+  const addressInfo: AddressInfo = { address: vip.address, ip: ip.value, l2: vip.l2, endpoints };
+  const candidates = rankCandidates(addressInfo, nodes);
+  return {
+    ...candidates,
+    eligibility: ownEligibility(addressInfo, cluster),
+    isReporter: candidates.ordered.length === 0 && isReportingNode(addressInfo, cluster.node, nodes),
+    kernelAnsweringNodes: nodes
+      .filter(({ speaker }) => speaker?.expired === false && speaker.kernelAnswers.has(vip.address))
+      .map(({ name }) => name),
+    arpProxy: findArpProxy(ip.value, vip.l2.interfaces, cluster.node, nodes),
+  };
+}
+
+/**
+ * When an address has no candidate, one speaker must report why, and probe whether a foreign host uses it. That is the
+ * first live speaker in rendezvous order, chosen from the nodes that match the pool's selector and interfaces if there
+ * are any, and otherwise from all nodes. Two speakers that disagree about which nodes are alive write the same message,
+ * so the worst outcome is a redundant write.
+ */
+function isReportingNode({ address, ip, l2 }: AddressInfo, node: string, nodes: readonly ClusterNode[]): boolean {
+  const liveNodes = nodes.filter(({ speaker }) => speaker !== undefined && !speaker.expired && !speaker.leaving);
+  const matchingNodes = liveNodes.filter((clusterNode) => {
+    const isSelected = matchesSelector(l2.nodeSelector, clusterNode.node?.labels ?? {});
+    return (
+      isSelected &&
+      interfacesForAddress(clusterNode.speaker?.interfaces ?? [], l2.interfaces, ip).some(({ carrier }) => carrier)
+    );
+  });
+  const choices = matchingNodes.length > 0 ? matchingNodes : liveNodes;
+  return (
+    rendezvousOrder(
+      address,
+      choices.map(({ name }) => name),
+    )[0] === node
+  );
+}
+
+function ownEligibility(addressInfo: AddressInfo, cluster: ClusterSnapshot): Eligibility {
+  const own = ownClusterNode(cluster);
+  const matching = interfacesForAddress(cluster.interfaces, addressInfo.l2.interfaces, addressInfo.ip);
+  const withCarrier = matching.filter((iface) => iface.carrier);
+  const usable = withCarrier.map(
+    ({ name, mac }): UsableInterface => ({
+      interface: name,
+      mac,
+      fault: trafficFault(own.node, cluster.uplinkLost, name),
+      reversePathDrop: addressInfo.ip.family === 4 ? cluster.reversePathDrops[name] : undefined,
+    }),
+  );
+  return {
+    exclusion:
+      nodeExclusion(addressInfo, own) ??
+      endpointExclusion(addressInfo.endpoints, cluster.node) ??
+      kernelExclusion(cluster.kernelAnswers, addressInfo.address),
+    usable,
+    segments: groupBySegment(withCarrier, addressInfo.ip, cluster.sameSegmentPairs),
+    isLocal: addressInfo.endpoints.readyNodes !== undefined,
+    isReady: own.node?.ready !== false,
+    isDrained: own.node?.drained === true,
+    unusable: usable.length > 0 ? undefined : matching.length === 0 ? "no-interface" : "no-carrier",
+  };
+}
+
+/**
+ * Combines the endpoints of the Services that share an address. A node qualifies only if it has endpoints for all of
+ * those with externalTrafficPolicy Local.
+ */
+export function addressEndpoints(
+  vip: VirtualIP,
+  family: Family,
+  byService: ReadonlyMap<string, ServiceEndpoints>,
+): AddressEndpoints {
+  const found = vip.services.map((service) => ({
+    local: service.externalTrafficPolicy === "Local",
+    endpoints: byService.get(`${service.namespace}/${service.name}`)?.[family],
+  }));
+  const local = found.filter((entry) => entry.local).map((one) => one.endpoints);
+  return {
+    hasServices: found.length > 0,
+    hasAny: found.some((entry) => entry.endpoints?.hasAny === true),
+    readyNodes: intersection(local.map((localEndpoints) => localEndpoints?.ready)),
+    servingNodes: intersection(local.map((localEndpoints) => localEndpoints?.serving)),
+  };
+}
+
+function intersection(sets: readonly (ReadonlySet<string> | undefined)[]): ReadonlySet<string> | undefined {
+  const [first, ...rest] = sets.map((set) => set ?? new Set<string>());
+  return first === undefined ? undefined : rest.reduce((left, right) => left.intersection(right), first);
+}
+
+export function toNodeObjectInfo(node: Node): NodeObjectInfo {
+  return {
+    labels: node.meta.labels,
+    ready: node.ready,
+    networkUnavailable: node.networkUnavailable,
+    excluded: isExcluded(node),
+    drained: isDrained(node),
+    outOfService: isOutOfService(node),
+  };
+}

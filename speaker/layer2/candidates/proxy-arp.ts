@@ -1,0 +1,77 @@
+/**
+ * Detects nodes that reply for a virtual IP by proxy ARP. With proxy_arp set, a forwarding kernel (which every node
+ * has) replies on one interface for the addresses that it routes through another (Linux, arp_fwd_proxy). That draws
+ * clients away from the holder, and with externalTrafficPolicy Local their traffic is dropped.
+ *
+ * This is only reported and never excludes a node. We read only the main routing table, and a wrong guess must not stop
+ * an address from being announced.
+ */
+import type { Ip } from "../../../lib/address/ip.ts";
+import type { ProxyArpScope } from "../../../lib/model/speaker-lease.ts";
+import type { Link } from "../../sockets/link.ts";
+import { interfacesForAddress, isInConnectedSubnet } from "./interfaces.ts";
+import type { ClusterNode } from "./order.ts";
+import { bestRoutes, DEFAULT_NETWORK, parseRoutes } from "./reverse-path.ts";
+import { procRouteNetwork } from "./route-metrics.ts";
+
+export interface ArpProxy {
+  readonly node: string;
+  readonly interface: string;
+}
+
+/**
+ * Sets `proxyArp` on each link, going by the routes for the link's subnets and the default route. Other routes come and
+ * go with pods, and each change would cost a Lease write.
+ * @param routes4 the contents of /proc/net/route
+ * @param settings the effective proxy_arp value by interface
+ */
+export function withProxyArp(
+  links: readonly Link[],
+  routes4: string,
+  settings: ReadonlyMap<string, number>,
+): readonly Link[] {
+  if (settings.values().every((value) => value === 0)) return links;
+  const routes = parseRoutes(routes4);
+  const best = bestRoutes(routes);
+  return links.map((link) => {
+    if ((settings.get(link.name) ?? 0) === 0) return link;
+    const isRoutedElsewhere = (network: string): boolean => (best.get(network)?.interface ?? link.name) !== link.name;
+    const subnets = link.addresses.map(procRouteNetwork).filter((network) => best.has(network));
+    // Any other route through this link could be the route to the pool.
+    const hasNoOtherRoutes = routes.every(
+      (route) => route.interface !== link.name || route.network === DEFAULT_NETWORK || subnets.includes(route.network),
+    );
+    const proxyArp: ProxyArpScope[] = [];
+    if (subnets.length > 0 && subnets.every(isRoutedElsewhere)) proxyArp.push("subnets");
+    if (hasNoOtherRoutes && isRoutedElsewhere(DEFAULT_NETWORK)) proxyArp.push("others");
+    return proxyArp.length === 0 ? link : { ...link, proxyArp };
+  });
+}
+
+/**
+ * Finds the first other node, candidate or not, that replies for the address by proxy ARP. This node is skipped: as the
+ * holder, its own replies lead to the right node.
+ */
+export function findArpProxy(
+  ip: Ip,
+  globs: readonly string[],
+  ownNode: string,
+  nodes: readonly ClusterNode[],
+): ArpProxy | undefined {
+  if (ip.family !== 4) return undefined;
+  for (const { name, speaker } of nodes) {
+    if (name === ownNode || speaker === undefined || speaker.expired) continue;
+    if (speaker.interfaces.every((iface) => iface.proxyArp === undefined)) continue;
+    const proxy = interfacesForAddress(speaker.interfaces, globs, ip).find(
+      (iface) => iface.carrier && iface.proxyArp?.includes(isInConnectedSubnet(iface, ip) ? "subnets" : "others"),
+    );
+    if (proxy !== undefined) return { node: name, interface: proxy.name };
+  }
+  return undefined;
+}
+
+/** The message for the user, including the remedy. The sysctl key uses slashes because a VLAN's name contains a dot. */
+export function arpProxyMessage(proxy: ArpProxy): string {
+  const command = `sysctl -w net/ipv4/conf/${proxy.interface}/proxy_arp=0 net/ipv4/conf/all/proxy_arp=0`;
+  return `the kernel on node ${proxy.node} also replies for this address on ${proxy.interface} (proxy ARP) and diverts client traffic. On that node, run ${command}, and persist it in /etc/sysctl.d`;
+}

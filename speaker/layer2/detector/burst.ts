@@ -1,0 +1,153 @@
+/**
+ * Probe bursts. After a lost probe or a peer's alarm (a broadcast probe), the detector probes the target every 10 ms.
+ * It also probes the target's node address and witnesses: other hosts whose replies show that this node is still
+ * connected.
+ */
+import {
+  ALARM_PROBE_NUMBER,
+  BURST_INTERVAL_MS,
+  type Burst,
+  FINAL_BROADCAST_PROBES,
+  LOSSES_FOR_VERDICT,
+  type MutableTarget,
+  NODE_PROBES_PER_BURST,
+  nextVip,
+  nodeAddress,
+  startProbe,
+  type Target,
+} from "./target.ts";
+import type { DetectorEffect } from "./types.ts";
+import { selectWitnesses } from "./witnesses.ts";
+
+export interface TargetContext {
+  readonly target: MutableTarget;
+  readonly now: number;
+  /** This step ran later than scheduled, so replies may have waited in the receive queue. */
+  readonly isLate: boolean;
+  readonly effects: DetectorEffect[];
+  /** All targets, as they were before this step. */
+  readonly targets: ReadonlyMap<string, Target>;
+  /** Keys of the targets, usually witnesses, whose node address is to be probed after this step. */
+  readonly nodesToProbe: string[];
+}
+
+/**
+ * The witnesses are split into this many groups. From the alarm on, one group is probed with each probe of the burst,
+ * so each witness is probed up to three times. Most bursts end with a reply before the alarm, and so cause no witness
+ * traffic.
+ */
+const WITNESS_GROUPS = 4;
+
+export function sendProbe(context: TargetContext, kind: "vip" | "node", address: string, isBroadcast: boolean): void {
+  context.effects.push({
+    type: "send-probe",
+    probe: startProbe(context.target, kind, address, isBroadcast, context.now),
+  });
+}
+
+export function startBurst(context: TargetContext, suspect: string, startedByAlarm: boolean): void {
+  const { target, now } = context;
+  target.burst = {
+    startedMs: now,
+    suspect,
+    isSuspectOnly: false,
+    startedByAlarm,
+    lost: startedByAlarm ? 0 : 1,
+    sent: startedByAlarm ? 0 : 1,
+    nodeSent: 0,
+    nodeLost: 0,
+    nodeReplied: false,
+    witnesses: [],
+    dueAt: now,
+  };
+  target.lastBurstMs = now;
+}
+
+/** Sends the next probe of the burst, if one is due and not all have been sent. */
+export function advanceBurst(context: TargetContext, before: Burst): void {
+  const { target, now } = context;
+  let burst = before;
+  const inFlight = target.pending.filter((probe) => probe.kind === "vip" && !probe.isLost).length;
+  if (now < burst.dueAt) return;
+  burst = { ...burst, dueAt: now + BURST_INTERVAL_MS };
+  target.burst = burst;
+  if (burst.lost + inFlight >= LOSSES_FOR_VERDICT) return;
+  const position = burst.lost + inFlight;
+  const isAlarm = !burst.startedByAlarm && burst.sent + 1 === ALARM_PROBE_NUMBER;
+  const isBroadcast =
+    !burst.isSuspectOnly &&
+    mayBroadcast(target) &&
+    (isAlarm || position >= LOSSES_FOR_VERDICT - FINAL_BROADCAST_PROBES);
+  const address = burst.isSuspectOnly
+    ? burst.suspect
+    : nextVip(
+        target,
+        (vip) => isDeclaredFailed(target, vip) || (target.vips.length > 1 && repeatsLostProbe(target, vip)),
+      );
+  sendProbe(context, "vip", address ?? burst.suspect, isBroadcast);
+  burst = { ...burst, sent: burst.sent + 1 };
+  target.burst = probeNodeAndWitnesses(context, burst, position);
+}
+
+/**
+ * Only the target's three watchers may broadcast, because all other nodes may run a burst at the same time. If all of
+ * them broadcast, one failure among 300 nodes would send each node 1,200 broadcasts in a second. A unicast burst is
+ * just as reliable: a live target replies to the watchers, and every switch relearns its port from those replies.
+ */
+function mayBroadcast(target: Target): boolean {
+  return target.plan.watched;
+}
+
+/**
+ * Keeps the probe right after the first loss from using the same address. After that the rotation varies the address.
+ */
+function repeatsLostProbe(target: Target, address: string): boolean {
+  return target.burst?.sent === 1 && address === target.burst.suspect;
+}
+
+/**
+ * The burst skips a VIP that is already declared failed: its losses do not count, and it is probed every 100 ms anyway.
+ */
+function isDeclaredFailed(target: Target, address: string): boolean {
+  return target.verdict?.addresses.includes(address) === true;
+}
+
+/**
+ * Probes the witnesses and, four times per burst, the target's node address. A watcher broadcasts the last of the four.
+ */
+function probeNodeAndWitnesses(context: TargetContext, before: Burst, position: number): Burst {
+  const nodeIp = nodeAddress(context.target);
+  const burst = probeWitnesses(context, before, position);
+  const isDue = position >= LOSSES_FOR_VERDICT - 1 || burst.sent % (LOSSES_FOR_VERDICT / NODE_PROBES_PER_BURST) === 2;
+  if (nodeIp === "" || burst.isSuspectOnly || burst.nodeSent >= NODE_PROBES_PER_BURST || !isDue) return burst;
+  sendProbe(context, "node", nodeIp, mayBroadcast(context.target) && burst.nodeSent === NODE_PROBES_PER_BURST - 1);
+  return { ...burst, nodeSent: burst.nodeSent + 1 };
+}
+
+function probeWitnesses(context: TargetContext, burst: Burst, position: number): Burst {
+  if (position < ALARM_PROBE_NUMBER - 1) return burst;
+  const witnesses = burst.witnesses.length > 0 ? burst.witnesses : selectWitnesses(context.targets, context.target);
+  const hasNotReplied = (key: string): boolean =>
+    (context.targets.get(key)?.lastReplyMs ?? Number.NEGATIVE_INFINITY) < burst.startedMs;
+  context.nodesToProbe.push(
+    ...witnesses.filter((key, index) => index % WITNESS_GROUPS === position % WITNESS_GROUPS && hasNotReplied(key)),
+  );
+  return { ...burst, witnesses };
+}
+
+export function applyReplyToBurst(target: MutableTarget, kind: "vip" | "node", address: string): void {
+  const { burst } = target;
+  if (burst === undefined) return;
+  if (kind === "node") target.burst = { ...burst, nodeReplied: true };
+  else if (address === burst.suspect) target.burst = undefined;
+  else if (!burst.isSuspectOnly) {
+    // The speaker is alive. Track only the suspect address from now on, and do not count other addresses' losses.
+    target.burst = { ...burst, isSuspectOnly: true, lost: 1, sent: Math.max(burst.sent, ALARM_PROBE_NUMBER) };
+  }
+}
+
+/** When the next probe is due. Infinity once all have been sent and only their replies or timeouts remain. */
+export function burstWakeAt(target: Target, burst: Burst): number {
+  const inFlight = target.pending.filter((probe) => probe.kind === "vip" && !probe.isLost).length;
+  return burst.lost + inFlight >= LOSSES_FOR_VERDICT ? Number.POSITIVE_INFINITY : burst.dueAt;
+}

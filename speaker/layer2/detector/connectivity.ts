@@ -1,0 +1,137 @@
+/**
+ * Tracks whether any host replies to this node on each interface. A node whose port is dead sees all others as dead,
+ * and must not take over their addresses.
+ *
+ * The detector sends a unicast probe to every target (peer or gateway) every few seconds, so a reply proves that the
+ * path works in both directions. This lets a node notice a dead port even if it holds no address and is not being
+ * watched.
+ *
+ * Dedicated probes to three hosts every two seconds would notice three seconds sooner, but would be more traffic to
+ * limit. Probing only the gateway is not enough: many segments have none, and many gateways reply late. A port that was
+ * dead before the first speaker process got any reply is not detected, because that looks like a healthy node alone on
+ * its segment.
+ */
+import { canProbeKernel, type Target } from "./target.ts";
+import type { DetectorEffect } from "./types.ts";
+import { ASSUME_OFF_AFTER_MS } from "./witnesses.ts";
+
+/**
+ * A node is isolated after this long without any reply, which gives a switch time to relearn its MAC table. A node that
+ * watches no peer sends its probes in bunches, so it notices within 6.2 s with up to about 30 targets, within 17 s with
+ * 100 and within 24 s with 300.
+ */
+export const ISOLATED_AFTER_MS = 3_000;
+/**
+ * Lost probes needed to conclude isolation. At most two count per target, since a single target may itself be broken.
+ */
+const LOSSES_FOR_ISOLATION = 4;
+const MAX_LOSSES_PER_TARGET = 2;
+
+interface InterfaceConnectivity {
+  /**
+   * Whether hosts reply, as last reported. Undefined until the first reply, since missing replies prove nothing before
+   * it.
+   */
+  readonly hears: boolean | undefined;
+  /** Probes lost since the last reply from any host, by target key. Bounded by the interface's targets. */
+  readonly lost: ReadonlyMap<string, number>;
+  /** When the first of those probes was lost. */
+  readonly sinceMs: number;
+}
+
+/** Keyed by interface name. */
+export type ConnectivityMap = ReadonlyMap<string, InterfaceConnectivity>;
+
+const UNKNOWN: InterfaceConnectivity = { hears: undefined, lost: new Map(), sinceMs: 0 };
+
+/**
+ * Records a reply, which proves connectivity in both directions. An isolated interface recovers only when one target
+ * has replied to two probes in a row, because a port that passes an occasional frame is not fit to hold addresses.
+ */
+export function recordReply(connectivity: ConnectivityMap, { segment, lossStreak }: Target): ConnectivityMap {
+  const before = connectivity.get(segment.interface);
+  if (before?.hears === true && before.lost.size === 0) return connectivity;
+  if (before?.hears === false && lossStreak.count > 0) return connectivity;
+  return new Map(connectivity).set(segment.interface, { ...UNKNOWN, hears: true });
+}
+
+/** Records lost probes to a target, and marks the interface as isolated if there have been enough. */
+export function recordLosses(
+  connectivity: ConnectivityMap,
+  { key, segment }: Target,
+  lostProbes: number,
+  targets: ReadonlyMap<string, Target>,
+  now: number,
+): ConnectivityMap {
+  const before = connectivity.get(segment.interface);
+  if (before?.hears !== true) return connectivity;
+  const lost = new Map(before.lost).set(key, (before.lost.get(key) ?? 0) + lostProbes);
+  const sinceMs = before.lost.size === 0 ? now : before.sinceMs;
+  const hears = now < sinceMs + ISOLATED_AFTER_MS || !hasEnoughLosses(lost, segment.interface, targets);
+  return new Map(connectivity).set(segment.interface, { hears, lost, sinceMs });
+}
+
+/**
+ * Whether enough probes were lost to targets that count for the quorum and were replying until recently. A target that
+ * had been unresponsive for a minute at the time of the last reply from any host is assumed to be switched off.
+ * Comparing with that time instead of the current time keeps this correct after this node was paused.
+ */
+function hasEnoughLosses(
+  lost: ReadonlyMap<string, number>,
+  interfaceName: string,
+  targets: ReadonlyMap<string, Target>,
+): boolean {
+  const lastMs = lastReplyOnInterfaceMs(interfaceName, targets);
+  let lostProbes = 0;
+  for (const [key, count] of lost) {
+    const target = targets.get(key);
+    if (
+      target?.lastReplyMs === undefined ||
+      !target.plan.countsForQuorum ||
+      lastMs - target.lastReplyMs >= ASSUME_OFF_AFTER_MS
+    )
+      continue;
+    if (canProbeKernel(target)) lostProbes += Math.min(count, MAX_LOSSES_PER_TARGET);
+  }
+  return lostProbes >= LOSSES_FOR_ISOLATION;
+}
+
+function lastReplyOnInterfaceMs(interfaceName: string, targets: ReadonlyMap<string, Target>): number {
+  let lastMs = Number.NEGATIVE_INFINITY;
+  for (const target of targets.values()) {
+    if (target.segment.interface === interfaceName) lastMs = Math.max(lastMs, target.lastReplyMs ?? lastMs);
+  }
+  return lastMs;
+}
+
+/** Forgets the losses so far. They prove nothing if this node was paused or dropped frames. */
+export function resetLosses(connectivity: ConnectivityMap): ConnectivityMap {
+  return new Map([...connectivity].map(([interfaceName, entry]) => [interfaceName, { ...entry, lost: UNKNOWN.lost }]));
+}
+
+/** Keeps the duration of a local stall from counting towards isolation. */
+export function discountStall(connectivity: ConnectivityMap, stallMs: number): ConnectivityMap {
+  return new Map(
+    [...connectivity].map(([interfaceName, entry]) => [interfaceName, { ...entry, sinceMs: entry.sinceMs + stallMs }]),
+  );
+}
+
+/** Drops the state of interfaces that are no longer probed. */
+export function retainInterfaces(connectivity: ConnectivityMap, interfaces: readonly string[]): ConnectivityMap {
+  return new Map([...connectivity].filter(([interfaceName]) => interfaces.includes(interfaceName)));
+}
+
+/** The effect that reports a change in the interface's connectivity, if there was one. */
+export function connectivityEffects(
+  before: ConnectivityMap,
+  after: ConnectivityMap,
+  interfaceName: string,
+  targets: ReadonlyMap<string, Target>,
+  now: number,
+): readonly DetectorEffect[] {
+  const hears = after.get(interfaceName)?.hears;
+  if (hears === undefined || hears === before.get(interfaceName)?.hears) return [];
+  return [
+    { type: "hearing", interface: interfaceName, hears, quietMs: now - lastReplyOnInterfaceMs(interfaceName, targets) },
+  ];
+}

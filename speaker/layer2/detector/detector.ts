@@ -1,0 +1,362 @@
+/**
+ * The failure detector. It probes targets (peer nodes and the gateway) with ARP and NDP and reports a verdict on those
+ * that are unresponsive. A VIP is a Service address that a target announces.
+ *
+ * The election on the main thread decides what to do about a verdict. A failover plan in the worker ("if X dies, take
+ * these addresses") would save a millisecond, but would be a second election that could disagree with the first. The
+ * cost is that a stalled main thread delays a takeover for as long as it stalls.
+ */
+import { assertNever } from "../../../lib/runtime/errors.ts";
+import { rendezvousWeight } from "../candidates/rendezvous.ts";
+import { startBurst, type TargetContext } from "./burst.ts";
+import {
+  type ConnectivityMap,
+  connectivityEffects,
+  discountStall,
+  recordLosses,
+  recordReply,
+  resetLosses,
+  retainInterfaces,
+} from "./connectivity.ts";
+import { keepaliveDelayMs, onReply, targetWakeAt, tickTarget } from "./monitor.ts";
+import {
+  type ActiveVerdict,
+  canBeDeclaredFailed,
+  discardPendingProbes,
+  isFromTarget,
+  KEEPALIVE_INTERVAL_MS,
+  type MutableTarget,
+  nextVip,
+  nodeAddress,
+  probeableVips,
+  REPEAT_INTERVAL_MS,
+  STEADY_INTERVAL_MS,
+  startProbe,
+  type Target,
+  targetKey,
+} from "./target.ts";
+import type {
+  Alarm,
+  DetectorEffect,
+  DetectorInput,
+  LivenessReply,
+  SegmentPlan,
+  TargetPlan,
+  WatchPlan,
+} from "./types.ts";
+import { isProbedContinuously } from "./verdict.ts";
+
+export interface DetectorState {
+  /** Keyed by interface, node and MAC. Bounded by the plan. */
+  readonly targets: ReadonlyMap<string, Target>;
+  readonly connectivity: ConnectivityMap;
+  /** The wake-up time that the last step requested. */
+  readonly dueMs: number;
+}
+
+export interface DetectorStep {
+  readonly state: DetectorState;
+  /** To be executed in order. */
+  readonly effects: readonly DetectorEffect[];
+  /** Monotonic milliseconds; undefined when nothing is watched. */
+  readonly wakeAt: number | undefined;
+}
+
+/** The average spacing of the first probes to new targets, so that a start-up does not flood a large segment. */
+const FIRST_PROBE_SPACING_MS = 30;
+/**
+ * A step that is this late was stalled. The delay does not count against pending probes, or load would move addresses.
+ */
+export const STALL_THRESHOLD_MS = 20;
+
+/** The working state of one step. */
+interface StepContext {
+  /**
+   * The current targets. The map is copied on the first change, since most steps concern one target out of hundreds.
+   */
+  targets: ReadonlyMap<string, Target>;
+  modifiedCopy: Map<string, Target> | undefined;
+  connectivity: ConnectivityMap;
+  readonly effects: DetectorEffect[];
+  readonly now: number;
+  readonly isLate: boolean;
+}
+
+export function createDetector(): DetectorState {
+  return { targets: new Map(), connectivity: new Map(), dueMs: Number.POSITIVE_INFINITY };
+}
+
+/**
+ * `now` is in monotonic milliseconds. In each loop iteration, pass all received frames as `heard` before the `tick`.
+ */
+export function stepDetector(state: DetectorState, input: DetectorInput, now: number): DetectorStep {
+  const effects: DetectorEffect[] = [];
+  const isLate = now - state.dueMs > STALL_THRESHOLD_MS;
+  const { targets, connectivity } = state;
+  const step: StepContext = { targets, connectivity, modifiedCopy: undefined, effects, now, isLate };
+  switch (input.type) {
+    case "plan":
+      step.targets = applyPlan(state, input.plan, now);
+      step.connectivity = retainInterfaces(
+        connectivity,
+        input.plan.segments.map((segment) => segment.interface),
+      );
+      break;
+    case "heard":
+      for (const reply of input.replies) onLivenessReply(step, reply);
+      for (const alarm of input.alarms) onAlarm(step, alarm);
+      break;
+    case "gap":
+      discardAllPendingProbes(step);
+      step.connectivity = resetLosses(connectivity);
+      break;
+    case "tick":
+      if (isLate) {
+        extendDeadlines(step, now - state.dueMs);
+        step.connectivity = discountStall(connectivity, now - state.dueMs);
+      }
+      tickAll(step);
+      break;
+    default:
+      return assertNever(input);
+  }
+  return finishStep(step);
+}
+
+function storeTarget(step: StepContext, target: Target): void {
+  step.modifiedCopy ??= new Map(step.targets);
+  step.modifiedCopy.set(target.key, target);
+  step.targets = step.modifiedCopy;
+}
+
+function finishStep({ targets, connectivity, effects }: StepContext): DetectorStep {
+  let earliest = Number.POSITIVE_INFINITY;
+  for (const target of targets.values()) earliest = Math.min(earliest, targetWakeAt(target));
+  return {
+    state: { targets, connectivity, dueMs: earliest },
+    effects,
+    wakeAt: earliest === Number.POSITIVE_INFINITY ? undefined : earliest,
+  };
+}
+
+/** Keeps what was learned about each target. A verdict on a target that no longer holds any VIP expires by itself. */
+function applyPlan(state: DetectorState, plan: WatchPlan, now: number): ReadonlyMap<string, Target> {
+  const targets = new Map<string, Target>();
+  const targetCount = plan.segments.reduce((sum, segment) => sum + segment.targets.length, 0);
+  for (const segment of plan.segments) {
+    for (const targetPlan of segment.targets) {
+      const key = targetKey(segment.interface, targetPlan);
+      const before = state.targets.get(key);
+      const target =
+        before === undefined
+          ? createTarget(key, segment, targetPlan, targetCount, now)
+          : updateTarget(before, segment, targetPlan, now);
+      targets.set(key, target);
+    }
+  }
+  return targets;
+}
+
+function createTarget(key: string, segment: SegmentPlan, plan: TargetPlan, targetCount: number, now: number): Target {
+  // A target's three watchers must not probe in lockstep. Hashing this node's address gives each a different phase.
+  const phase = rendezvousWeight(key, `${segment.address4} ${segment.linkLocal}`) / 2 ** 32;
+  const target: MutableTarget = {
+    key,
+    plan,
+    segment: { interface: segment.interface, address4: segment.address4, linkLocal: segment.linkLocal },
+    vips: [],
+    mac: plan.mac,
+    lastReplyMs: undefined,
+    hasSpeakerReplied: false,
+    hasKernelReplied: false,
+    lossStreak: { count: 0, sinceMs: now },
+    nextVipIndex: 0,
+    dueAt: Number.POSITIVE_INFINITY,
+    keepaliveAt: now + phase * Math.max(STEADY_INTERVAL_MS, targetCount * FIRST_PROBE_SPACING_MS),
+    pending: [],
+    burst: undefined,
+    lastBurstMs: Number.NEGATIVE_INFINITY,
+    lastRecoveryMs: Number.NEGATIVE_INFINITY,
+    verdict: undefined,
+    reported: undefined,
+    rtt: { sinceMs: now, worstMs: 0, previousWorstMs: 0 },
+  };
+  target.vips = probeableVips(target);
+  return isProbedContinuously(target) ? { ...target, dueAt: now + phase * STEADY_INTERVAL_MS } : target;
+}
+
+function updateTarget(before: Target, segment: SegmentPlan, plan: TargetPlan, now: number): Target {
+  const planned: MutableTarget = {
+    ...before,
+    plan,
+    segment: { interface: segment.interface, address4: segment.address4, linkLocal: segment.linkLocal },
+  };
+  planned.hasKernelReplied &&= nodeAddress(planned) === nodeAddress(before);
+  const vips = probeableVips(planned);
+  const target: Target = {
+    ...planned,
+    vips,
+    nextVipIndex: vips.length === 0 ? 0 : before.nextVipIndex % vips.length,
+    burst: before.burst !== undefined && vips.includes(before.burst.suspect) ? before.burst : undefined,
+    verdict: remainingVerdict(before.verdict, vips, plan),
+    keepaliveAt: plan.reportedUsGone && !before.plan.reportedUsGone ? now : before.keepaliveAt,
+  };
+  if (!isProbedContinuously(target)) {
+    // A verdict that was reported only once still has to expire. Nothing else is scheduled.
+    return target.verdict === undefined ? { ...target, dueAt: Number.POSITIVE_INFINITY } : target;
+  }
+  return target.dueAt > now + STEADY_INTERVAL_MS ? { ...target, dueAt: now } : target;
+}
+
+/**
+ * What remains of a verdict after the plan has changed.
+ * - A VIP that the target no longer holds is dropped, and must fail again if it returns to the target. This includes a
+ *   VIP that was just reassigned to the same target, since it is not in any plan until it is announced.
+ * - A `silent` verdict ends if the target holds new VIPs. Its speaker may have recovered unnoticed, and those VIPs have
+ *   not been probed.
+ */
+function remainingVerdict(
+  verdict: ActiveVerdict | undefined,
+  vips: readonly string[],
+  { watched }: TargetPlan,
+): ActiveVerdict | undefined {
+  if (verdict === undefined || verdict.kind === "gone") return verdict;
+  if (verdict.kind === "silent") {
+    // It is not reported again and is dropped on the next tick. A reply that is in flight can still end it.
+    if (vips.length === 0) return verdict;
+    // A node that is not a watcher would not detect the failure again, so it keeps the verdict and rechecks it before
+    // it expires.
+    if (watched && vips.some((address) => !verdict.addresses.includes(address))) return undefined;
+  }
+  const addresses = verdict.addresses.filter((address) => vips.includes(address));
+  return addresses.length === 0 ? undefined : { ...verdict, addresses };
+}
+
+function modifyTarget(step: StepContext, target: Target, change: (context: TargetContext) => void): void {
+  const { targets, effects, now, isLate } = step;
+  const updated: MutableTarget = { ...target };
+  const nodesToProbe: string[] = [];
+  change({ target: updated, now, isLate, effects, targets, nodesToProbe });
+  storeTarget(step, updated);
+  updateConnectivity(step, target, updated);
+  for (const key of nodesToProbe) probeNodeAddress(step, key);
+}
+
+function updateConnectivity(step: StepContext, before: Target, after: Target): void {
+  const previous = step.connectivity;
+  const interfaceName = after.segment.interface;
+  const lost = after.lossStreak.count - before.lossStreak.count;
+  if (after.lastReplyMs !== before.lastReplyMs) step.connectivity = recordReply(previous, before);
+  else if (lost > 0) step.connectivity = recordLosses(previous, after, lost, step.targets, step.now);
+  step.effects.push(...connectivityEffects(previous, step.connectivity, interfaceName, step.targets, step.now));
+}
+
+function probeNodeAddress(step: StepContext, key: string): void {
+  const target = step.targets.get(key);
+  if (target === undefined) return;
+  const nodeIp = nodeAddress(target);
+  if (nodeIp === "") return;
+  const updated: MutableTarget = { ...target };
+  step.effects.push({ type: "send-probe", probe: startProbe(updated, "node", nodeIp, updated.mac === "", step.now) });
+  storeTarget(step, updated);
+}
+
+/**
+ * A reply only counts if it comes from the target's MAC, since a switch or another kernel may reply for a dead holder.
+ * Any host that replies for the gateway's address is taken to be the gateway.
+ */
+function onLivenessReply(step: StepContext, reply: LivenessReply): void {
+  let [isFromPeer, isForSuspectTarget] = [false, false];
+  for (const target of step.targets.values()) {
+    if (target.segment.interface !== reply.interface) continue;
+    const isGateway = target.plan.node === "" && nodeAddress(target) === reply.address;
+    if (!isFromTarget(target, reply.mac) && !isGateway) {
+      const isSuspect = target.burst !== undefined || target.verdict !== undefined;
+      isForSuspectTarget ||= isSuspect && target.vips.includes(reply.address);
+      continue;
+    }
+    isFromPeer ||= target.plan.node !== "";
+    modifyTarget(step, target, (context) => {
+      if (isGateway) context.target.mac = reply.mac;
+      onReply(context, reply.address);
+    });
+  }
+  // A different node replied to a broadcast probe, so it has taken the VIP over from the unresponsive target.
+  if (isFromPeer && isForSuspectTarget) step.effects.push({ type: "heard", how: "instead", ...reply });
+}
+
+/**
+ * A peer's probes for this VIP are being lost, so every candidate runs a burst of its own, at most once a second. On a
+ * segment of hundreds of nodes that loses a fifth of all frames, the number of alarms grows with the number of nodes.
+ */
+function onAlarm(step: StepContext, alarm: Alarm): void {
+  const { targets, now } = step;
+  const onSegment = [...targets.values()].filter((target) => target.segment.interface === alarm.interface);
+  if (!onSegment.some((target) => isFromTarget(target, alarm.mac) && target.plan.node !== "")) return;
+  for (const target of onSegment) {
+    if (isFromTarget(target, alarm.mac) || !target.vips.includes(alarm.address)) continue;
+    const isBusy = target.burst !== undefined || target.verdict !== undefined;
+    if (isBusy || !canBeDeclaredFailed(target) || now < target.lastBurstMs + REPEAT_INTERVAL_MS) continue;
+    modifyTarget(step, target, (context) => startBurst(context, alarm.address, true));
+  }
+}
+
+/**
+ * The stall may have delayed the probed node too, so a burst's probes get that much longer. They are not discarded: a
+ * busy node would never count enough losses. Outside a burst a loss only starts one, and needs no such care.
+ */
+function extendDeadlines(step: StepContext, stallMs: number): void {
+  for (const target of step.targets.values()) {
+    const updated: MutableTarget = { ...target };
+    if (updated.burst !== undefined)
+      updated.pending = updated.pending.map((probe) =>
+        probe.isLost ? probe : { ...probe, sentMs: probe.sentMs + stallMs },
+      );
+    if (updated.verdict !== undefined && stallMs > STEADY_INTERVAL_MS)
+      updated.verdict = { ...updated.verdict, isStale: true };
+    storeTarget(step, updated);
+  }
+}
+
+function discardAllPendingProbes(step: StepContext): void {
+  const { now } = step;
+  for (const target of step.targets.values()) {
+    const updated: MutableTarget = { ...target };
+    discardPendingProbes(updated);
+    if (updated.burst !== undefined)
+      updated.burst = { ...updated.burst, nodeSent: updated.burst.nodeLost, dueAt: Math.max(updated.burst.dueAt, now) };
+    if (updated.verdict !== undefined) updated.verdict = { ...updated.verdict, isStale: true };
+    storeTarget(step, updated);
+  }
+}
+
+function tickAll(step: StepContext): void {
+  const { targets, now } = step;
+  for (const key of targets.keys()) {
+    // Read it again: it may have been probed as a witness for an earlier target in this loop.
+    const target = step.targets.get(key);
+    if (target === undefined || targetWakeAt(target) > now) continue;
+    modifyTarget(step, target, (context) => {
+      if (now >= context.target.keepaliveAt) sendKeepalive(context, targets.size);
+      tickTarget(context);
+    });
+  }
+}
+
+/** Probes the target periodically. It must have replied before it can be declared failed or serve as a witness. */
+function sendKeepalive(context: TargetContext, targetCount: number): void {
+  const { target, now, nodesToProbe } = context;
+  const needsSpeakerReply = target.lastReplyMs !== undefined && !target.hasSpeakerReplied && target.vips.length > 0;
+  const isKnown = target.lastReplyMs !== undefined && target.lossStreak.count === 0 && !needsSpeakerReply;
+  target.keepaliveAt = now + keepaliveDelayMs(isKnown ? KEEPALIVE_INTERVAL_MS : REPEAT_INTERVAL_MS, targetCount);
+  // Forget the MAC of an unresponsive gateway, in case it has changed. The next probe is then broadcast.
+  if (
+    target.plan.node === "" &&
+    target.lastReplyMs !== undefined &&
+    now - target.lastReplyMs > 3 * KEEPALIVE_INTERVAL_MS
+  )
+    target.mac = "";
+  const address = needsSpeakerReply ? nextVip(target, () => false) : undefined;
+  if (address === undefined) nodesToProbe.push(target.key);
+  else context.effects.push({ type: "send-probe", probe: startProbe(target, "vip", address, false, now) });
+}

@@ -1,0 +1,197 @@
+/**
+ * Monitors one target (a probed peer or gateway). A healthy target is probed every 100 ms. A lost probe starts a burst
+ * of rapid probes, and sixteen consecutive losses lead to a verdict, which is repeated while it lasts. The functions
+ * modify a copy of the target and append effects to the context.
+ */
+import { advanceBurst, applyReplyToBurst, burstWakeAt, sendProbe, startBurst, type TargetContext } from "./burst.ts";
+import {
+  ABSENCE_MIN_LOSSES,
+  ABSENCE_MIN_MS,
+  type ActiveVerdict,
+  type Burst,
+  canBeDeclaredFailed,
+  canProbeKernel,
+  expireProbes,
+  LOSSES_FOR_VERDICT,
+  type MutableTarget,
+  matchReply,
+  nextTimeoutAt,
+  nextVip,
+  nodeAddress,
+  probeableVips,
+  REPEAT_INTERVAL_MS,
+  REPLY_TIMEOUT_MIN_MS,
+  STEADY_INTERVAL_MS,
+  type Target,
+} from "./target.ts";
+import {
+  applyReplyToVerdict,
+  clearVerdict,
+  declareFailed,
+  endsReportedVerdict,
+  isProbedContinuously,
+  probeFailedTarget,
+  reportRecovery,
+  reportVerdict,
+} from "./verdict.ts";
+
+/** A gateway's recovery is reported at most once in this interval. */
+const GATEWAY_RECOVERY_INTERVAL_MS = 30_000;
+/** Limits keepalive probes to ten a second in total, however many targets there are. */
+const KEEPALIVE_SPACING_MS = 100;
+/** A node that has been gone for longer is assumed to be switched off. */
+const PAUSE_MAX_MS = 600_000;
+
+/** The time until a target's next keepalive probe, which is for its node address. */
+export function keepaliveDelayMs(intervalMs: number, targetCount: number): number {
+  return Math.max(intervalMs, targetCount * KEEPALIVE_SPACING_MS);
+}
+
+/** Handles timed-out probes, then sends the probes that are due. */
+export function tickTarget(context: TargetContext): void {
+  const { target, now } = context;
+  for (const lost of expireProbes(target, now)) onLoss(context, lost.kind, lost.address);
+  if (target.verdict !== undefined) tickFailedTarget(context, target.verdict);
+  else if (target.burst !== undefined) tickBurst(context, target.burst);
+  else if (now >= target.dueAt) tickSteady(context);
+  if (mayBePaused(target, now)) {
+    const paused = [...context.targets.values()].filter((other) => mayBePaused(other, now));
+    target.keepaliveAt = Math.min(target.keepaliveAt, now + keepaliveDelayMs(REPEAT_INTERVAL_MS, paused.length));
+  }
+}
+
+/**
+ * A paused machine resumes announcing the addresses that it lost, so its return must be noticed within a second on a
+ * segment of any size.
+ */
+function mayBePaused({ reported, lossStreak }: Target, now: number): boolean {
+  return reported?.kind === "gone" && lossStreak.count > 0 && now < lossStreak.sinceMs + PAUSE_MAX_MS;
+}
+
+function tickSteady(context: TargetContext): void {
+  const { target, now } = context;
+  const address = nextVip(target, () => false);
+  // Keep the target's phase, unless this thread has fallen behind.
+  target.dueAt = target.dueAt + STEADY_INTERVAL_MS > now ? target.dueAt + STEADY_INTERVAL_MS : now + STEADY_INTERVAL_MS;
+  if (address !== undefined) sendProbe(context, "vip", address, false);
+}
+
+function onLoss(context: TargetContext, kind: "vip" | "node", address: string): void {
+  const { target } = context;
+  const { burst, verdict } = target;
+  if (kind === "node") {
+    target.keepaliveAt = Math.min(
+      target.keepaliveAt,
+      context.now + keepaliveDelayMs(REPEAT_INTERVAL_MS, context.targets.size),
+    );
+    if (verdict !== undefined) target.verdict = { ...verdict, nodeLost: verdict.nodeLost + 1 };
+    if (burst !== undefined) target.burst = { ...burst, nodeLost: burst.nodeLost + 1 };
+    return;
+  }
+  if (verdict !== undefined && (verdict.kind !== "addresses" || verdict.addresses.includes(address))) return;
+  if (burst !== undefined) {
+    if (!burst.isSuspectOnly || address === burst.suspect) target.burst = { ...burst, lost: burst.lost + 1 };
+    return;
+  }
+  if (!target.vips.includes(address) || !canBeDeclaredFailed(target)) return;
+  // If the speaker has never replied, the network may be filtering its replies, so its kernel must stop replying too.
+  if (target.hasSpeakerReplied || target.lossStreak.count >= LOSSES_FOR_VERDICT) startBurst(context, address, false);
+  else context.nodesToProbe.push(target.key);
+}
+
+function tickBurst(context: TargetContext, burst: Burst): void {
+  const areNodeProbesResolved = burst.isSuspectOnly || burst.nodeReplied || burst.nodeLost >= burst.nodeSent;
+  if (burst.lost >= LOSSES_FOR_VERDICT && areNodeProbesResolved) concludeBurst(context, burst);
+  else advanceBurst(context, burst);
+}
+
+function concludeBurst(context: TargetContext, burst: Burst): void {
+  const { target } = context;
+  target.burst = undefined;
+  if (burst.isSuspectOnly) {
+    const failedVips = new Set([...(target.verdict?.addresses ?? []), burst.suspect]);
+    const haveAllFailed = target.vips.every((address) => failedVips.has(address));
+    declareFailed(context, haveAllFailed ? "silent" : "addresses", [...failedVips].sort(), burst);
+    return;
+  }
+  // If its kernel cannot be probed, assume that the node is alive. That gives the verdict with the slower takeover.
+  const isGone = canProbeKernel(target) && !burst.nodeReplied;
+  if (isGone || target.hasSpeakerReplied) declareFailed(context, isGone ? "gone" : "silent", target.vips, burst);
+}
+
+function tickFailedTarget(context: TargetContext, before: ActiveVerdict): void {
+  const { target, now } = context;
+  if (now >= before.untilMs || target.vips.length === 0) {
+    clearVerdict(target, now);
+    return;
+  }
+  // While some VIPs are declared failed, a burst may be running for another one.
+  if (target.burst !== undefined) tickBurst(context, target.burst);
+  if (target.verdict?.isStale === true) recheckAfterStall(target, target.verdict, now);
+  let verdict = target.verdict;
+  if (verdict === undefined) return;
+  if (verdict.kind === "silent" && verdict.nodeLost >= LOSSES_FOR_VERDICT && canProbeKernel(target)) {
+    verdict = { ...verdict, kind: "gone" };
+    reportVerdict(context, verdict);
+  } else if (now >= verdict.reportAt) reportVerdict(context, verdict);
+  if (now < target.dueAt) return;
+  probeFailedTarget(context, target.verdict ?? verdict);
+}
+
+/**
+ * The target may have recovered while this node was stalled. Probe it before repeating a verdict that could start a
+ * takeover.
+ */
+function recheckAfterStall(target: MutableTarget, verdict: ActiveVerdict, now: number): void {
+  target.verdict = { ...verdict, isStale: false, reportAt: Math.max(verdict.reportAt, now + REPLY_TIMEOUT_MIN_MS) };
+  if (isProbedContinuously(target)) target.dueAt = now;
+}
+
+/** Handles a reply from the target's MAC. */
+export function onReply(context: TargetContext, address: string): void {
+  const { target, now } = context;
+  const isFirst = target.lastReplyMs === undefined;
+  const probe = matchReply(target, address, now, context.isLate);
+  if (probe === undefined) return;
+  const { node, reportedUsGone } = target.plan;
+  if ((isFirst && node !== "") || reportedUsGone)
+    context.effects.push({ type: "met", node, interface: target.segment.interface });
+  if (address === nodeAddress(target)) noteKernelReply(target, now);
+  else if (probe.kind === "vip") target.hasSpeakerReplied = true;
+  const { count, sinceMs } = target.lossStreak;
+  target.lossStreak = { count: 0, sinceMs: now };
+  const wasAbsent = count >= ABSENCE_MIN_LOSSES && now - sinceMs >= ABSENCE_MIN_MS;
+  const shouldReportRecovery = wasAbsent && (target.plan.node !== "" || mayReportGatewayRecovery(target, now));
+  if (target.verdict === undefined && (shouldReportRecovery || endsReportedVerdict(target, probe.kind, address, now)))
+    reportRecovery(context);
+  if (target.verdict !== undefined) {
+    applyReplyToVerdict(context, target.verdict, probe.kind, address);
+    return;
+  }
+  applyReplyToBurst(target, probe.kind, address);
+}
+
+function noteKernelReply(target: MutableTarget, now: number): void {
+  if (target.hasKernelReplied) return;
+  target.hasKernelReplied = true;
+  target.vips = probeableVips(target);
+  if (isProbedContinuously(target)) target.dueAt = Math.min(target.dueAt, now + STEADY_INTERVAL_MS);
+}
+
+/**
+ * A gateway's recovery stands for all hosts on its side of a healed partition, which have missed the announcements
+ * since the split. Reports are rate-limited so that a flapping gateway cannot make every holder announce endlessly.
+ */
+function mayReportGatewayRecovery(target: Target, now: number): boolean {
+  return now >= target.lastRecoveryMs + GATEWAY_RECOVERY_INTERVAL_MS;
+}
+
+/** When the target next needs a tick. */
+export function targetWakeAt(target: Target): number {
+  let earliest = Math.min(nextTimeoutAt(target), target.keepaliveAt);
+  if (target.verdict !== undefined)
+    earliest = Math.min(earliest, target.verdict.reportAt, target.verdict.untilMs, target.dueAt);
+  if (target.burst !== undefined) earliest = Math.min(earliest, burstWakeAt(target, target.burst));
+  if (target.verdict === undefined && target.burst === undefined) earliest = Math.min(earliest, target.dueAt);
+  return earliest;
+}

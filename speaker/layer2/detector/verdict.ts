@@ -1,0 +1,185 @@
+/**
+ * Handles a target (a probed peer) that has been declared failed. The verdict is repeated while it lasts and ends with
+ * the first reply. The target's three watchers keep probing it. Other nodes, which only probed it after an alarm,
+ * report the verdict once.
+ */
+import { assertNever } from "../../../lib/runtime/errors.ts";
+import { applyReplyToBurst, sendProbe, type TargetContext } from "./burst.ts";
+import {
+  type ActiveVerdict,
+  type Burst,
+  canProbeKernel,
+  type MutableTarget,
+  nextVip,
+  nodeAddress,
+  REPEAT_INTERVAL_MS,
+  STEADY_INTERVAL_MS,
+  type Target,
+} from "./target.ts";
+import type { VerdictKind } from "./types.ts";
+import { countWitnessReplies, selectWitnesses } from "./witnesses.ts";
+
+/**
+ * The main thread acts on a reported verdict for this long. A verdict on a target that this node does not watch expires
+ * after the same time.
+ */
+const VERDICT_TTL_MS = 3_000;
+/**
+ * An unresponsive speaker has two seconds to recover before its addresses are taken over. Its watchers probe it
+ * throughout. Other nodes may number hundreds, so each sends only three probes, timed so that the last reply arrives
+ * before it may take over. The target can then receive over 300 probes in a second, which its kernel can handle.
+ */
+const RECHECK_DELAY_MS = 1_700;
+const RECHECK_DURATION_MS = 200;
+
+export function declareFailed(
+  context: TargetContext,
+  kind: VerdictKind,
+  addresses: readonly string[],
+  burst: Burst,
+): void {
+  const { target, now } = context;
+  const isWatcher = target.plan.watched;
+  target.verdict = {
+    kind,
+    addresses,
+    witnesses: burst.witnesses,
+    // Only count witness replies since the first loss. An earlier reply may predate a failure of this node's own port.
+    witnessesProbedMs: burst.startedMs,
+    reportAt: Number.POSITIVE_INFINITY,
+    untilMs: isWatcher ? Number.POSITIVE_INFINITY : now + VERDICT_TTL_MS,
+    nodeLost: 0,
+    alarmAt: now + REPEAT_INTERVAL_MS,
+    isStale: false,
+  };
+  if (isWatcher) target.dueAt = now;
+  else target.dueAt = kind === "gone" ? Number.POSITIVE_INFINITY : now + RECHECK_DELAY_MS;
+  reportVerdict(context, target.verdict);
+}
+
+/** Reports the verdict. A watcher also probes the witnesses again and schedules the next report in a second. */
+export function reportVerdict(context: TargetContext, verdict: ActiveVerdict): void {
+  const { target, now } = context;
+  const witnessCounts = countWitnessReplies(context.targets, target, verdict.witnesses, verdict.witnessesProbedMs);
+  const { kind, addresses } = verdict;
+  const quietMs = now - (target.lastReplyMs ?? now);
+  const report = {
+    node: target.plan.node,
+    interface: target.segment.interface,
+    kind,
+    addresses,
+    ...witnessCounts,
+    quietMs,
+  };
+  context.effects.push({
+    type: "verdict",
+    verdict: canProbeKernel(target) ? report : { ...report, isKernelUnknown: true },
+  });
+  target.reported = { kind, addresses, untilMs: now + VERDICT_TTL_MS };
+  const isWatcher = target.plan.watched;
+  const witnesses = selectWitnesses(context.targets, target);
+  if (isWatcher) context.nodesToProbe.push(...witnesses);
+  target.verdict = {
+    ...verdict,
+    witnesses,
+    witnessesProbedMs: now,
+    reportAt: isWatcher ? now + REPEAT_INTERVAL_MS : Number.POSITIVE_INFINITY,
+  };
+}
+
+/**
+ * Probes the next VIP and, unless only some VIPs have failed, the node address. A watcher then also broadcasts one
+ * probe a second as an alarm, so that later candidates notice the failure too.
+ */
+export function probeFailedTarget(context: TargetContext, verdict: ActiveVerdict): void {
+  const { target, now } = context;
+  if (!isProbedContinuously(target) && verdict.untilMs !== Number.POSITIVE_INFINITY) {
+    recheckUnwatchedTarget(context, verdict);
+    return;
+  }
+  target.dueAt = now + STEADY_INTERVAL_MS;
+  const address = nextVip(target, () => false);
+  const isAlarm = target.plan.watched && verdict.kind !== "addresses" && now >= verdict.alarmAt;
+  if (isAlarm && target.verdict !== undefined)
+    target.verdict = { ...target.verdict, alarmAt: now + REPEAT_INTERVAL_MS };
+  if (address !== undefined) sendProbe(context, "vip", address, isAlarm);
+  if (verdict.kind === "addresses") {
+    // The rotation alone may not return to a failed VIP before it is taken over.
+    const failedVip = verdict.addresses[Math.floor(now / STEADY_INTERVAL_MS) % verdict.addresses.length];
+    if (failedVip !== undefined && failedVip !== address) sendProbe(context, "vip", failedVip, false);
+  }
+  const nodeIp = nodeAddress(target);
+  if (nodeIp !== "" && verdict.kind !== "addresses") sendProbe(context, "node", nodeIp, false);
+}
+
+function recheckUnwatchedTarget(context: TargetContext, verdict: ActiveVerdict): void {
+  const { target, now } = context;
+  const isLast = now >= verdict.untilMs - VERDICT_TTL_MS + RECHECK_DELAY_MS + RECHECK_DURATION_MS;
+  target.dueAt = isLast ? Number.POSITIVE_INFINITY : now + STEADY_INTERVAL_MS;
+  const address = nextVip(target, (vip) => verdict.kind === "addresses" && !verdict.addresses.includes(vip));
+  if (address !== undefined) sendProbe(context, "vip", address, false);
+}
+
+export function clearVerdict(target: MutableTarget, now: number): void {
+  target.verdict = undefined;
+  target.burst = undefined;
+  target.dueAt = isProbedContinuously(target) ? now + STEADY_INTERVAL_MS : Number.POSITIVE_INFINITY;
+}
+
+/** Whether this node probes the target's VIPs continuously. */
+export function isProbedContinuously(target: Target): boolean {
+  return target.vips.length > 0 && target.plan.watched;
+}
+
+export function applyReplyToVerdict(
+  context: TargetContext,
+  verdict: ActiveVerdict,
+  probeKind: "vip" | "node",
+  address: string,
+): void {
+  const { target, now } = context;
+  const { kind } = verdict;
+  switch (kind) {
+    case "gone":
+      reportRecovery(context);
+      return;
+    case "silent":
+      if (probeKind === "vip") reportRecovery(context);
+      else target.verdict = { ...verdict, nodeLost: 0 };
+      return;
+    case "addresses": {
+      applyReplyToBurst(target, probeKind, address);
+      const addresses = verdict.addresses.filter((vip) => vip !== address);
+      // Check the reported verdict, which may list a VIP that the active one no longer does.
+      if (target.reported?.addresses.includes(address) !== true) return;
+      target.verdict = { ...verdict, addresses, reportAt: now };
+      if (addresses.length === 0) reportRecovery(context);
+      return;
+    }
+    default:
+      assertNever(kind);
+  }
+}
+
+/**
+ * Whether a reply ends the verdict that was last reported. A verdict that is dropped because of a new plan is not
+ * retracted, since its addresses may still be unresponsive. A reply that would have ended it must still retract it.
+ */
+export function endsReportedVerdict(
+  { reported }: Target,
+  probeKind: "vip" | "node",
+  address: string,
+  now: number,
+): boolean {
+  if (reported === undefined || now >= reported.untilMs) return false;
+  if (reported.kind === "addresses") return reported.addresses.includes(address);
+  return reported.kind === "gone" || probeKind === "vip";
+}
+
+export function reportRecovery(context: TargetContext): void {
+  const { target, now } = context;
+  if (target.verdict !== undefined) clearVerdict(target, now);
+  target.reported = undefined;
+  target.lastRecoveryMs = now;
+  context.effects.push({ type: "back", node: target.plan.node, interface: target.segment.interface });
+}

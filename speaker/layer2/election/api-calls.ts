@@ -1,0 +1,137 @@
+/**
+ * The election's API calls for one address: reading the VirtualIP, and writing its holder record (`status.holder`) by
+ * compare-and-set.
+ */
+import type { Holder } from "../../../lib/model/virtual-ip.ts";
+import type { Candidate } from "../candidates/order.ts";
+import type { MoveReason } from "../reasons.ts";
+import { TIMES } from "../times.ts";
+import { hasAnnounceBudget } from "./candidate-order.ts";
+import { type ElectionContext, isDueElseWake, type LocalInterface, stopAnnouncing } from "./context.ts";
+import type { ReadReason } from "./state.ts";
+
+/**
+ * Schedules a GET. If one is pending, the stricter reason is kept: `after-withdrawal` outranks `peer-announced`, which
+ * outranks the rest.
+ */
+export function requestRead(context: ElectionContext, reason: ReadReason): void {
+  const { state } = context;
+  const previous = state.pendingRead?.reason;
+  if (previous === "after-withdrawal" && reason !== "after-withdrawal") return;
+  // Keep `peer-announced`: clients saw the peer's announcement last, so if the read confirms this node it must announce
+  // again.
+  const strictest = previous === "peer-announced" && reason !== "after-withdrawal" ? previous : reason;
+  // Discard any request in flight. It was sent before this event, so its response would prove nothing.
+  state.pendingRead = { reason: strictest, sinceMs: context.now, id: 0, failed: false };
+}
+
+/** Delays the next write or read. The first failure is retried at once; after that the delay doubles each time. */
+export function backOffApiCalls(context: ElectionContext): void {
+  const { state } = context;
+  state.failures = Math.min(state.failures + 1, 10);
+  const pauseMs =
+    state.failures === 1 ? 0 : Math.min(TIMES.apiRetryMs * 2 ** (state.failures - 2), TIMES.apiRetryMaxMs);
+  state.retryAtMs = Math.max(state.retryAtMs, context.now + pauseMs);
+}
+
+/** The next epoch for this uid. It exceeds every epoch seen so far, in case etcd was restored from a backup. */
+export function nextEpoch(context: ElectionContext): number {
+  return Math.max(context.state.record?.epoch ?? 0, context.state.highestEpoch) + 1;
+}
+
+type HolderFields = Pick<Holder, "node" | "instance" | "interface" | "mac" | "from">;
+
+/**
+ * Emits the compare-and-set. Returns false if the API server is unavailable, a write is in flight, or the backoff is
+ * running.
+ */
+export function writeRecord(
+  context: ElectionContext,
+  action: "claim" | "hand-over" | "release",
+  to: HolderFields,
+  reason: MoveReason,
+): boolean {
+  const { state } = context;
+  if (!context.view.hasApi || state.task.kind === "write" || !isDueElseWake(context, state.retryAtMs)) return false;
+  const epoch = nextEpoch(context);
+  state.seenDuringWrite = "";
+  state.task = { kind: "write", action, to: to.node, epoch, reason };
+  context.effects.push({
+    type: "compare-and-set",
+    name: state.name,
+    uid: state.uid,
+    fromEpoch: state.record?.epoch,
+    resourceVersion: state.resourceVersion,
+    hasNoStatus: state.conditions.length === 0,
+    holder: { ...to, epoch, reason },
+  });
+  return true;
+}
+
+/** Writes this node into the record. `from` names a previous holder that is shutting down and still announcing. */
+export function claimAddress(context: ElectionContext, iface: LocalInterface, reason: MoveReason, from = ""): boolean {
+  const { node, instance } = context.view;
+  return writeRecord(context, "claim", { node, instance, interface: iface.interface, mac: iface.mac, from }, reason);
+}
+
+/**
+ * Writes the successor into the record. If this node is still announcing, `from` says so: this is the only intended
+ * overlap.
+ */
+export function handOverTo(context: ElectionContext, to: Candidate, reason: MoveReason): boolean {
+  const from = context.state.announcing === undefined ? "" : context.view.node;
+  if (from !== "" && !hasAnnounceBudget(context, to.node)) return false;
+  return writeRecord(
+    context,
+    "hand-over",
+    { node: to.node, instance: to.instance, interface: to.interface, mac: to.mac, from },
+    reason,
+  );
+}
+
+export function releaseAddress(context: ElectionContext, reason: MoveReason): boolean {
+  return writeRecord(
+    context,
+    "release",
+    { node: "", instance: context.view.instance, interface: "", mac: "", from: "" },
+    reason,
+  );
+}
+
+/**
+ * Sends the pending read as soon as possible. If a peer is announcing the same address, limits how long this node keeps
+ * announcing while it waits for the response.
+ */
+export function advancePendingRead(context: ElectionContext): void {
+  const { state } = context;
+  const pendingRead = state.pendingRead;
+  if (pendingRead === undefined) return;
+  if (
+    pendingRead.id === 0 &&
+    context.view.hasApi &&
+    state.task.kind !== "write" &&
+    isDueElseWake(context, state.retryAtMs)
+  ) {
+    state.lastRequestId += 1;
+    state.pendingRead = {
+      ...pendingRead,
+      id: state.lastRequestId,
+      sinceMs: pendingRead.failed ? pendingRead.sinceMs : context.now,
+    };
+    context.effects.push({ type: "read", name: state.name, id: state.lastRequestId });
+  }
+  if (pendingRead.reason !== "peer-announced" || state.announcing === undefined) return;
+  // Without a timely confirmation, leave the address to the peer, whose announcement clients have seen.
+  if (context.view.hasApi && !pendingRead.failed && !isDueElseWake(context, pendingRead.sinceMs + TIMES.confirmReadMs))
+    return;
+  stopAnnouncing(context, "peer-heard-without-api");
+  // Treat such a slow API server as unavailable, so this node may resume before the response arrives. The exception is
+  // a process that stalled during the read: it may have lost the address in the meantime.
+  const failed = pendingRead.failed || pendingRead.sinceMs > context.view.stalledMs;
+  state.pendingRead = {
+    ...(state.pendingRead ?? pendingRead),
+    reason: "after-withdrawal",
+    sinceMs: context.now,
+    failed,
+  };
+}

@@ -1,0 +1,162 @@
+/**
+ * Computes the VirtualIP conditions `Announced`, `Conflict` and `Unreachable`, and writes them only when they change.
+ */
+import { type DesiredCondition, findCondition, isConditionUpToDate } from "../../../lib/model/conditions.ts";
+import { arpProxyMessage } from "../candidates/proxy-arp.ts";
+import { reversePathDropMessage } from "../candidates/reverse-path.ts";
+import { exclusionText, summariseExclusions } from "../reasons.ts";
+import { TIMES } from "../times.ts";
+import { ownRankForUnheldAddress } from "./candidate-order.ts";
+import { type ElectionContext, isDueElseWake, isRecordedHolder } from "./context.ts";
+
+/** A cluster can have thousands of nodes. */
+const MAX_NODES_PER_MESSAGE = 8;
+
+export function updateConditions(context: ElectionContext): void {
+  if (!context.view.acting || !context.view.hasApi || context.state.deleting) return;
+  const announcedClaim = announcedCondition(context);
+  const claims = [
+    announcedClaim,
+    conflictCondition(context),
+    announcedClaim?.status === "False" ? clearUnreachableCondition(context) : unreachableCondition(context),
+  ].filter((claim) => claim !== undefined);
+  const stillTracked: { claim: DesiredCondition; atMs: number }[] = [];
+  for (const claim of claims) {
+    const posted = context.state.postedConditions.find((entry) => sameClaim(entry.claim, claim));
+    if (isConditionUpToDate(context.state.conditions, claim)) {
+      // Remember the last write. If another node overwrites the condition at once, the two must not fight over it as
+      // fast as the API allows.
+      if (posted !== undefined) stillTracked.push(posted);
+      continue;
+    }
+    if (posted !== undefined && !isDueElseWake(context, posted.atMs + TIMES.conditionRewriteMs)) {
+      stillTracked.push(posted);
+      continue;
+    }
+    stillTracked.push({ claim, atMs: context.now });
+    const { name, uid, conditions } = context.state;
+    context.effects.push({ type: "condition", name, uid, claim, conditions });
+  }
+  context.state.postedConditions = stillTracked;
+}
+
+function announcedCondition(context: ElectionContext): DesiredCondition | undefined {
+  const { state, view, placement } = context;
+  if (state.announcing !== undefined) {
+    if (!isRecordedHolder(context) || view.appliedGeneration < state.announcing.generation) return undefined;
+    const message = `Node ${view.node} announces ${state.address} on ${state.announcing.interface} with MAC ${state.announcing.mac}`;
+    return { type: "Announced", status: "True", reason: "Announced", message };
+  }
+  // The VirtualIP is either about to be deleted, which a write would only delay, or quarantined and already says why.
+  if (placement.eligibility.exclusion === "no-service") return undefined;
+  const noHolder = hasNoHolder(state);
+  // A holder without endpoints keeps its record, so it reports the condition itself.
+  const idle =
+    isRecordedHolder(context) && placement.ordered.length === 0 && placement.eligibility.exclusion !== undefined;
+  if ((noHolder && placement.isReporter) || idle) {
+    return {
+      type: "Announced",
+      status: "False",
+      reason: summariseExclusions(placement.excluded),
+      message: noCandidateMessage(context),
+    };
+  }
+  if (noHolder && state.foreignHost !== undefined) {
+    const message = `${state.foreignHost.mac}, a host outside the cluster, replies for ${state.address}. The address is not announced until that host stops using it`;
+    return { type: "Announced", status: "False", reason: "AddressInUse", message };
+  }
+  return undefined;
+}
+
+function hasNoHolder({ record }: ElectionContext["state"]): boolean {
+  return record === undefined || record.node === "";
+}
+
+function noCandidateMessage(context: ElectionContext): string {
+  const { excluded } = context.placement;
+  const serviceWide = excluded.find(
+    (exclusion) => exclusion.reason === "no-service" || exclusion.reason === "no-endpoint",
+  );
+  if (serviceWide !== undefined)
+    return `No node announces ${context.state.address}: ${exclusionText(serviceWide.reason)}`;
+  const byReason = Map.groupBy(excluded.slice(0, MAX_NODES_PER_MESSAGE), (exclusion) => exclusion.reason);
+  const texts = [...byReason].map(
+    ([reason, nodes]) => `${nodes.map(({ node }) => node).join(", ")}: ${exclusionText(reason)}`,
+  );
+  const more =
+    excluded.length > MAX_NODES_PER_MESSAGE ? `; and ${excluded.length - MAX_NODES_PER_MESSAGE} more nodes` : "";
+  return `No node can announce ${context.state.address}. ${texts.join("; ")}${more}`;
+}
+
+/**
+ * Reports other hosts that reply for the address. Only a node that announces it, is about to, or probes it because
+ * there is no candidate can know about a foreign host.
+ */
+function conflictCondition(context: ElectionContext): DesiredCondition | undefined {
+  const { state } = context;
+  const hasProbed = state.announcing !== undefined || state.foreignHostCheck?.lastProbedMs !== undefined;
+  if (!hasProbed && (!hasNoHolder(state) || ownRankForUnheldAddress(context) !== 0)) return undefined;
+  if (state.foreignHost !== undefined) {
+    const suffix = state.announcing === undefined ? "" : " as well";
+    const message = `${state.foreignHost.mac}, a host outside the cluster, replies for ${state.address}${suffix}. Change that host's address`;
+    return { type: "Conflict", status: "True", reason: "ForeignHost", message };
+  }
+  const rivals = context.placement.kernelAnsweringNodes ?? [];
+  if (state.announcing !== undefined && rivals.length > 0) {
+    const message = `${rivals.slice(0, MAX_NODES_PER_MESSAGE).join(", ")} also replies for ${state.address}: ${exclusionText("answered-by-kernel")}`;
+    return { type: "Conflict", status: "True", reason: "AnsweredByKernel", message };
+  }
+  // Before the first probe nothing is known, so do not clear the condition.
+  if (!hasProbed || findCondition(state.conditions, "Conflict")?.status !== "True") return undefined;
+  const message = `No other host has replied for ${state.address} in the last minute`;
+  return { type: "Conflict", status: "False", reason: "NoConflict", message };
+}
+
+/**
+ * The address is announced, but some clients cannot reach it: either the holder's kernel drops their packets (reverse
+ * path filter), or another node's kernel attracts them (proxy ARP).
+ */
+function unreachableCondition(context: ElectionContext): DesiredCondition | undefined {
+  const { announcing, address, conditions } = context.state;
+  if (announcing === undefined || !isRecordedHolder(context)) return undefined;
+  const type = "Unreachable";
+  const droppedSources = context.placement.eligibility.usable.find(
+    (usable) => usable.interface === announcing.interface,
+  )?.reversePathDrop;
+  if (droppedSources !== undefined) {
+    const message = `${address}: ${reversePathDropMessage(droppedSources, { node: context.view.node, interface: announcing.interface })}`;
+    return { type, status: "True", reason: "ReversePathFilter", message };
+  }
+  // Not reported as Conflict, because while Conflict is true only the first candidate may claim a released address.
+  if (context.placement.arpProxy !== undefined)
+    return {
+      type,
+      status: "True",
+      reason: "NodeProxyARP",
+      message: `${address}: ${arpProxyMessage(context.placement.arpProxy)}`,
+    };
+  if (findCondition(conditions, type)?.status !== "True") return undefined;
+  return {
+    type,
+    status: "False",
+    reason: "Reachable",
+    message: `Node ${context.view.node} accepts traffic for ${address}`,
+  };
+}
+
+/** What the last holder reported no longer applies once the address is not announced. */
+function clearUnreachableCondition({ state }: ElectionContext): DesiredCondition | undefined {
+  const type = "Unreachable";
+  if (findCondition(state.conditions, type)?.status !== "True") return undefined;
+  const message = `No node announces ${state.address}. See the Announced condition for the reason`;
+  return { type, status: "False", reason: "NotAnnounced", message };
+}
+
+function sameClaim(left: DesiredCondition, right: DesiredCondition): boolean {
+  return (
+    left.type === right.type &&
+    left.status === right.status &&
+    left.reason === right.reason &&
+    left.message === right.message
+  );
+}

@@ -1,0 +1,106 @@
+/**
+ * The mutable working state of one address during one election step, and the helpers that start and stop announcing it.
+ * The context never leaves the step, whose inputs and outputs are read-only values.
+ */
+import type { Holder } from "../../../lib/model/virtual-ip.ts";
+import type { Placement } from "../candidates/placement.ts";
+import type { MoveReason, WithdrawalReason } from "../reasons.ts";
+import type { AddressState } from "./state.ts";
+import type { Effect, SpeakerView } from "./types.ts";
+
+type Writable<T> = { -readonly [K in keyof T]: T[K] };
+
+export interface ElectionContext {
+  readonly state: Writable<AddressState>;
+  readonly view: SpeakerView;
+  readonly placement: Placement;
+  readonly now: number;
+  readonly effects: Effect[];
+  wakeAt: number;
+}
+
+/** The interface on which this node announces the address, or would. */
+export interface LocalInterface {
+  readonly interface: string;
+  readonly mac: string;
+}
+
+export function scheduleWake(context: ElectionContext, atMs: number): void {
+  if (atMs < context.wakeAt) context.wakeAt = atMs;
+}
+
+/** Returns whether `atMs` has been reached. If not, schedules a tick for that time. */
+export function isDueElseWake(context: ElectionContext, atMs: number): boolean {
+  if (context.now >= atMs) return true;
+  scheduleWake(context, atMs);
+  return false;
+}
+
+/**
+ * Whether the holder record (`VirtualIP.status.holder`) makes this process the holder: it names this instance, or this
+ * process inherited the node's Lease in a rolling update.
+ *
+ * In the second case instance IDs are not compared. A rolling update does not rewrite records, so after several updates
+ * a record can name an instance older than the direct predecessor.
+ */
+export function isRecordedHolder(context: ElectionContext): boolean {
+  const { record } = context.state;
+  return (
+    record !== undefined &&
+    record.node === context.view.node &&
+    (record.instance === context.view.instance || context.view.adopted)
+  );
+}
+
+/** Starts announcing an address whose record names this node. */
+export function announceAsHolder(context: ElectionContext, iface: LocalInterface): void {
+  startAnnouncing(context, iface, recordedMoveReason(context.state.record), context.state.record?.epoch ?? 0);
+}
+
+/** Whether this node took over ahead of the record, and the record has not changed since. */
+export function isTakeOverUnrecorded(context: ElectionContext): boolean {
+  return context.state.unrecorded !== undefined && context.state.unrecorded.epoch === context.state.record?.epoch;
+}
+
+export function startAnnouncing(
+  context: ElectionContext,
+  iface: LocalInterface,
+  reason: MoveReason,
+  epoch: number,
+): void {
+  const { state } = context;
+  const lastResort =
+    context.placement.ordered.find((candidate) => candidate.node === context.view.node)?.lastResort ?? 0;
+  state.announcing = {
+    interface: iface.interface,
+    mac: iface.mac,
+    sinceMs: context.now,
+    generation: context.view.nextGeneration,
+    lastResort,
+  };
+  state.task = { kind: "none" };
+  state.idleEndedMs = undefined;
+  context.effects.push({ type: "announce", address: state.address, interface: iface.interface, reason });
+  if (epoch > state.reportedEpoch)
+    context.effects.push({ type: "moved", name: state.name, reason, epoch, interface: iface.interface });
+  state.reportedEpoch = Math.max(state.reportedEpoch, epoch);
+}
+
+export function stopAnnouncing(context: ElectionContext, reason: WithdrawalReason): void {
+  const { state } = context;
+  if (state.announcing === undefined) return;
+  state.announcing = undefined;
+  state.handOver = undefined;
+  state.unrecorded = undefined;
+  state.withdrawnGeneration = context.view.nextGeneration;
+  context.effects.push({ type: "yielded", name: state.name, reason, epoch: state.record?.epoch ?? 0 });
+}
+
+/** Whether the frame worker has confirmed that it sends no more frames for the address. */
+export function isWithdrawalConfirmed(context: ElectionContext): boolean {
+  return context.state.announcing === undefined && context.view.appliedGeneration >= context.state.withdrawnGeneration;
+}
+
+function recordedMoveReason(record: Holder | undefined): MoveReason {
+  return (record?.reason ?? "first-holder") as MoveReason;
+}

@@ -1,0 +1,184 @@
+/**
+ * Planned moves (hand-overs). The holder record names the successor, and the previous holder keeps announcing until it
+ * sees the successor's announcement.
+ *
+ * A node that is shutting down instead marks its Lease as leaving, which is one write for all its addresses. The first
+ * candidate for each address announces it at once, the leaving node withdraws when it sees that, and the records are
+ * written afterwards. With a slow API server, writing each record first would be too late for most addresses.
+ */
+import type { Placement } from "../candidates/placement.ts";
+import { type ExclusionReason, lacksEndpoint, type MoveReason } from "../reasons.ts";
+import { TIMES } from "../times.ts";
+import { claimAddress, handOverTo, releaseAddress } from "./api-calls.ts";
+import { bestSuccessor, hasAnnounceBudget, ownCandidate, ownRankWithout } from "./candidate-order.ts";
+import {
+  type ElectionContext,
+  isDueElseWake,
+  isWithdrawalConfirmed,
+  type LocalInterface,
+  stopAnnouncing,
+} from "./context.ts";
+import type { AddressState } from "./state.ts";
+import { announceBeforeRecord, recordTakeOver } from "./take-over.ts";
+import type { SpeakerView } from "./types.ts";
+
+/**
+ * Starts announcing an address whose holder is shutting down. Returns false if this node is not the one to do so.
+ *
+ * If the first candidate has a fresh Lease but no running process, the address is unannounced for 30 to 60 ms, until
+ * the next record is written.
+ */
+export function takeOverFromLeavingNode(context: ElectionContext, iface: LocalInterface): boolean {
+  const { state, view } = context;
+  const { record, lastAnnouncer } = state;
+  const peer = view.peers.get(record?.node ?? "");
+  if (record === undefined || peer?.speaker?.leaving !== true || peer.lease !== "fresh" || record.node === view.node)
+    return false;
+  if (state.skippedNodes.some((skipped) => skipped.node === record.node && skipped.untilMs > context.now)) return false;
+  if (
+    !view.hasApi ||
+    view.shutdownRequested ||
+    state.deleting ||
+    state.pendingRead !== undefined ||
+    ownRankWithout(context, record.node) !== 0
+  )
+    return false;
+  // Another node has already taken over and should appear in the record soon. If it does not, it has given up or
+  // failed.
+  const isTaken =
+    lastAnnouncer !== undefined && lastAnnouncer.node !== record.node && lastAnnouncer.atMs >= state.recordSeenMs;
+  if (isTaken && !isDueElseWake(context, lastAnnouncer.atMs + TIMES.trustAnnouncementMs)) return false;
+  // After a stall the watch delivers old events: the holder may have left and returned long ago.
+  if (
+    !isDueElseWake(context, view.stalledMs + TIMES.stallBacklogMs) ||
+    state.task.kind === "write" ||
+    !hasAnnounceBudget(context, view.node)
+  )
+    return true;
+  announceBeforeRecord(context, iface, "hand-over-shutdown", record.node);
+  recordTakeOver(context);
+  return true;
+}
+
+/**
+ * Handles an announcement or probe reply from the leaving node that this node took over from. At first such frames may
+ * still have been in flight, and are ignored. A later announcement means that the node is staying and its Lease is out
+ * of date, for example after etcd was restored, so this node withdraws.
+ *
+ * Returns false if the frame was not handled: it came from another node, or is a late reply.
+ */
+export function handleFrameFromLeavingNode(
+  context: ElectionContext,
+  owner: string,
+  how: "announcement" | "answer",
+): boolean {
+  const { state } = context;
+  if (state.unrecorded === undefined || state.unrecorded.from !== owner) return false;
+  if (context.now < state.unrecorded.sinceMs + TIMES.inFlightGraceMs) return true;
+  if (how === "answer") return false;
+  stopAnnouncing(context, "record-names-other");
+  state.skippedNodes = [...state.skippedNodes, { node: owner, untilMs: context.now + TIMES.skipNodeMs }];
+  return true;
+}
+
+/**
+ * Whether this process is shutting down and `owner`, which announced the address, is a candidate. If so, `owner` has
+ * the address even if the record does not say so yet.
+ */
+export function isTakenOverDuringShutdown(context: ElectionContext, owner: string): boolean {
+  const { view, placement, state } = context;
+  const isHandingToAnother =
+    state.task.kind === "write" && state.task.action === "hand-over" && state.task.to !== owner;
+  return (
+    view.shutdownRequested &&
+    !isHandingToAnother &&
+    owner !== view.node &&
+    placement.ordered.some((candidate) => candidate.node === owner)
+  );
+}
+
+/**
+ * The node that took over during this shutdown writes the record. A write from this node would only conflict with it.
+ */
+export function shouldLetNewHolderWrite(context: ElectionContext): boolean {
+  const { lastAnnouncer, recordSeenMs, announcing } = context.state;
+  if (
+    !context.view.shutdownRequested ||
+    announcing !== undefined ||
+    lastAnnouncer === undefined ||
+    lastAnnouncer.node === context.view.node
+  )
+    return false;
+  return lastAnnouncer.atMs >= recordSeenMs && !isDueElseWake(context, lastAnnouncer.atMs + TIMES.trustAnnouncementMs);
+}
+
+/**
+ * The record names the successor and this node is still announcing. Handles the timeout if the successor is not seen in
+ * time.
+ */
+export function continueHandOver(context: ElectionContext): void {
+  const { state } = context;
+  const handOver = state.handOver;
+  if (handOver === undefined || !isDueElseWake(context, handOver.untilMs)) return;
+  stopAnnouncing(context, "hand-over-timeout");
+  state.skippedNodes = [...state.skippedNodes, { node: handOver.to, untilMs: context.now + TIMES.skipNodeMs }];
+  const iface = ownCandidate(context);
+  // An isolated node cannot see its successor announce, so the timeout says nothing about the successor.
+  if (iface?.isolated === true) return;
+  const next = bestSuccessor(context);
+  if (next !== undefined && (iface === undefined || context.view.handingOverAll))
+    handOverTo(context, next, context.view.handingOverAll ? "hand-over-shutdown" : "hand-over-not-candidate");
+  // Take the address back; a leaving node with no other successor keeps it until it exits. It does not take it back
+  // from a successor that claimed it by itself, which would claim it again, with both announcing each time.
+  else if (iface !== undefined && (handOver.writtenByThisNode || !context.view.handingOverAll))
+    claimAddress(context, iface, "taken-back");
+}
+
+/**
+ * The record names this node but it cannot hold the address: hand over, or release the record. A previous holder that
+ * is still announcing is first given time to take the address back.
+ */
+export function declineAddress(context: ElectionContext): void {
+  const { state } = context;
+  const from = state.record?.from ?? "";
+  if (from !== "" && from !== context.view.node && !isDueElseWake(context, state.recordSeenMs + TIMES.declineDelayMs))
+    return;
+  if (state.pendingRead !== undefined && state.pendingRead.reason !== "after-withdrawal") return;
+  if (state.task.kind !== "none") state.task = { kind: "none" };
+  if (!isWithdrawalConfirmed(context)) return;
+  const next = bestSuccessor(context);
+  const { exclusion } = context.placement.eligibility;
+  const reason = context.view.handingOverAll ? "hand-over-shutdown" : handOverReason(exclusion);
+  if (next !== undefined) handOverTo(context, next, reason);
+  // Keep the record if there are no endpoints, since no node could hold the address. Releasing it would move it to the
+  // first candidate whenever the Service's only pod restarts.
+  else if (context.view.handingOverAll || !lacksEndpoint(exclusion)) releaseAddress(context, "holder-not-candidate");
+}
+
+export function handOverReason(exclusion: ExclusionReason | undefined): MoveReason {
+  return exclusion === "local-endpoint-terminating" || requiresImmediateWithdrawal(exclusion)
+    ? "hand-over-no-endpoint"
+    : "hand-over-not-candidate";
+}
+
+/**
+ * Whether the node could not deliver any traffic, so that announcing would only attract packets to drop.
+ *
+ * The successor waits until the record names it. If the first candidate claimed the address as soon as it saw the
+ * endpoint go, the median gap would be 30 ms instead of 51 ms and the longest no shorter (20 simulated runs). Also,
+ * records and endpoints arrive through different watches, so a node with outdated endpoints would claim an address that
+ * has just moved.
+ */
+export function requiresImmediateWithdrawal(exclusion: ExclusionReason | undefined): boolean {
+  return exclusion === "no-service" || lacksEndpoint(exclusion);
+}
+
+/**
+ * Whether a node that is shutting down has finished with the address: no write or hand-over is in progress, and either
+ * the worker has confirmed the withdrawal or there is no other candidate.
+ */
+export function isReadyForShutdown(state: AddressState, placement: Placement, view: SpeakerView): boolean {
+  if (state.task.kind === "write" || state.handOver !== undefined) return false;
+  if (state.announcing === undefined) return view.appliedGeneration >= state.withdrawnGeneration;
+  return !placement.ordered.some((candidate) => candidate.node !== view.node);
+}

@@ -1,0 +1,153 @@
+/**
+ * Decides whether the holder of an address has failed: by the failure detector's verdict or, where probing cannot tell,
+ * by the holder's Lease.
+ */
+import type { Holder } from "../../../lib/model/virtual-ip.ts";
+import { assertNever } from "../../../lib/runtime/errors.ts";
+import { pathKey } from "../peers/path.ts";
+import { type EvaluatedVerdict, isUnreachable } from "../peers/verdicts.ts";
+import type { MoveReason } from "../reasons.ts";
+import { TIMES } from "../times.ts";
+import { ownCandidate, ownRankWithout, responsiveCandidates } from "./candidate-order.ts";
+import { type ElectionContext, isDueElseWake, type LocalInterface } from "./context.ts";
+
+export interface DetectedFailure {
+  readonly reason: MoveReason;
+  /** Until this time, higher-ranked candidates may take over or the holder's speaker may restart. */
+  readonly notBeforeMs: number;
+  /**
+   * Probe before taking over, because another node has announced the address or this node withdrew in favour of one.
+   */
+  readonly probeFirst: boolean;
+}
+
+/**
+ * Why and when this node should take over according to the failure detector. Undefined if there is no verdict that it
+ * may act on.
+ */
+export function detectedHolderFailure(context: ElectionContext, iface: LocalInterface): DetectedFailure | undefined {
+  const { state, view } = context;
+  const { record, lastAnnouncer, pendingRead } = state;
+  if (
+    record === undefined ||
+    record.node === "" ||
+    record.node === view.node ||
+    view.shutdownRequested ||
+    state.deleting
+  )
+    return undefined;
+  const verdict = view.verdicts.get(pathKey(record.node, iface.interface));
+  if (verdict === undefined || !verdict.actionable || ownRankWithout(context, record.node) < 0) return undefined;
+  if (shouldDeferOnBrokenPath(context, iface, record.node, verdict)) return undefined;
+  // If the node is alive, the verdict covers only the addresses that were probed. It may have acquired others since.
+  if (!isUnreachable(verdict) && !verdict.addresses.has(state.address)) return undefined;
+  // Ignore a verdict that predates the record or the holder's last announcement: its speaker may have restarted. A
+  // verdict reported just before the new watch plan reaches the worker can still count for up to a second.
+  const holderAnnouncedMs = lastAnnouncer?.node === record.node ? lastAnnouncer.atMs : Number.NEGATIVE_INFINITY;
+  if (verdict.reportedMs <= Math.max(state.recordSeenMs, holderAnnouncedMs)) return undefined;
+  const failedAtMs = verdict.sinceMs + (verdict.kind === "gone" ? 0 : TIMES.speakerRestartGraceMs);
+  const turnMs = failedAtMs + ownRankWithout(context, record.node) * TIMES.detectorRankDelayMs;
+  const recentAnnouncer =
+    lastAnnouncer !== undefined && lastAnnouncer.atMs >= state.recordSeenMs ? lastAnnouncer : undefined;
+  const reason = moveReasonForVerdict(verdict);
+  if (recentAnnouncer !== undefined && recentAnnouncer.node !== record.node) {
+    return {
+      reason,
+      notBeforeMs: Math.max(turnMs, recentAnnouncer.atMs + TIMES.trustAnnouncementMs),
+      probeFirst: true,
+    };
+  }
+  if (pendingRead !== undefined) {
+    // If the API server is available, the record decides. Otherwise resume after a delay by rank, and probe first.
+    if (view.hasApi && !pendingRead.failed) return undefined;
+    const resumeMs =
+      pendingRead.sinceMs + (ownRankWithout(context, record.node) + 1) * TIMES.resumeRankDelayMs + jitterMs(context);
+    return { reason, notBeforeMs: Math.max(turnMs, resumeMs), probeFirst: true };
+  }
+  const graceEndsMs = recentAnnouncer === undefined ? state.recordSeenMs + TIMES.newRecordGraceMs : 0;
+  return { reason, notBeforeMs: Math.max(turnMs, graceEndsMs), probeFirst: false };
+}
+
+/**
+ * Two nodes with a broken path between them each declare the other gone, and would take over from each other forever.
+ * So a node that was declared gone leaves that peer to the other candidates, which can reach it. If there are none, it
+ * waits for a while, as long as the peer renews its Lease.
+ *
+ * If the only other candidate is isolated and does not know it, no node takes over from that peer. That takes three
+ * simultaneous faults.
+ */
+function shouldDeferOnBrokenPath(
+  context: ElectionContext,
+  iface: LocalInterface,
+  node: string,
+  { kind, brokenPath }: EvaluatedVerdict,
+): boolean {
+  if (kind !== "gone" || brokenPath === undefined || context.view.peers.get(node)?.lease !== "fresh") return false;
+  return (
+    hasOtherCandidateOnSegment(context, iface, node) ||
+    (brokenPath.isRenewingLease && !isDueElseWake(context, brokenPath.untilMs))
+  );
+}
+
+/** Whether this segment has another candidate that is responsive and not isolated. */
+function hasOtherCandidateOnSegment(context: ElectionContext, iface: LocalInterface, node: string): boolean {
+  const ownSegment = context.view.segments[iface.interface];
+  return responsiveCandidates(context, node).some((candidate) => {
+    const candidateSegment = context.view.peers.get(candidate.node)?.segments[candidate.interface];
+    return (
+      candidate.node !== context.view.node &&
+      !candidate.isolated &&
+      (ownSegment === undefined || candidateSegment === undefined || candidateSegment === ownSegment)
+    );
+  });
+}
+
+function moveReasonForVerdict({ kind }: EvaluatedVerdict): MoveReason {
+  switch (kind) {
+    case "gone":
+      return "holder-unreachable";
+    case "silent":
+      return "holder-speaker-silent";
+    case "addresses":
+      return "holder-address-silent";
+    default:
+      return assertNever(kind);
+  }
+}
+
+/**
+ * Keeps two nodes that withdrew for each other from resuming together. While a read is pending, this matters far more
+ * than the delay by rank.
+ */
+function jitterMs(context: ElectionContext): number {
+  return (context.state.lastRequestId * 37) % 50;
+}
+
+/**
+ * Why the holder counts as failed according to its Lease and Node, if it does. It does not matter which process renews
+ * the Lease: only the node itself decides which of its processes owns its records.
+ */
+export function holderFailureByLease(context: ElectionContext, node: string): MoveReason | undefined {
+  const peer = context.view.peers.get(node);
+  if (peer === undefined || peer.lease === "none" || peer.node === undefined) return "holder-node-gone";
+  if (peer.lease === "released") return "holder-released";
+  return peer.lease === "expired" ? "holder-lease-expired" : undefined;
+}
+
+/**
+ * A candidate on a different segment from the holder cannot tell whether the holder is still announcing, and probing
+ * its own segment proves nothing. It waits until the Leases of all non-isolated candidates on the holder's segment have
+ * expired too. If segment names are missing, as with older speakers, all nodes are assumed to share a segment.
+ */
+export function shouldDeferToHolderSegment(context: ElectionContext, record: Holder): boolean {
+  const { peers, segments } = context.view;
+  const holderSegment = peers.get(record.node)?.segments[record.interface];
+  const ownSegment = segments[ownCandidate(context)?.interface ?? ""];
+  if (holderSegment === undefined || ownSegment === undefined || holderSegment === ownSegment) return false;
+  return context.placement.ordered.some(
+    (candidate) =>
+      !candidate.isolated &&
+      candidate.node !== context.view.node &&
+      peers.get(candidate.node)?.segments[candidate.interface] === holderSegment,
+  );
+}

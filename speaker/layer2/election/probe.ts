@@ -1,0 +1,152 @@
+/** Probes an address before taking it over, in case another host still announces it, and acts on the replies. */
+import type { MoveReason } from "../reasons.ts";
+import { TIMES } from "../times.ts";
+import { claimAddress, releaseAddress, requestRead } from "./api-calls.ts";
+import { ownCandidate } from "./candidate-order.ts";
+import { announceAsHolder, type ElectionContext, isDueElseWake, isRecordedHolder, scheduleWake } from "./context.ts";
+import { handleForeignHostProbeResult } from "./foreign-host-check.ts";
+import { detectedHolderFailure } from "./holder-failure.ts";
+import { nextConflictBackoffMs } from "./received-frames.ts";
+import type { ProbeReason } from "./state.ts";
+import { takeOverNow } from "./take-over.ts";
+import type { Input } from "./types.ts";
+
+type ProbeResult = Extract<Input, { type: "probed" }>;
+
+export function onProbeResult(context: ElectionContext, result: ProbeResult): void {
+  const { state } = context;
+  if (handleForeignHostProbeResult(context, result)) return;
+  const task = state.task;
+  if (task.kind !== "probe" || task.id !== result.id) return;
+  state.task = { kind: "none" };
+  if (!result.sent) {
+    retryAfter(context, TIMES.leaseRankDelayMs);
+    return;
+  }
+  const peerMacs = result.replies.filter(
+    (mac) => (context.view.macOwners.get(mac) ?? context.view.node) !== context.view.node,
+  );
+  const foreignMacs = result.replies.filter((mac) => !context.view.macOwners.has(mac) && mac !== state.record?.mac);
+  if (task.reason === "resume-without-api") {
+    onResumeProbeResult(context, peerMacs);
+    return;
+  }
+  if (task.reason === "after-idle") {
+    onIdleProbeResult(context, peerMacs, foreignMacs[0]);
+    return;
+  }
+  const holderMac = findHolderReply(context, result.replies);
+  if (holderMac !== undefined) {
+    // The holder's speaker is alive and has only lost the API server. Do not move the address while its Node is Ready.
+    const peer = context.view.peers.get(state.record?.node ?? "");
+    if (peer?.node?.ready === true) {
+      // A switch may reply to broadcasts on the holder's behalf, as EVPN fabrics and access points do. They forward
+      // unicast, so confirm with a probe to the holder's MAC.
+      if (task.to === undefined) startProbe(context, task.reason, holderMac);
+      else retryAfter(context, TIMES.cutOffRetryMs);
+      return;
+    }
+  } else if (peerMacs.some((mac) => couldBeHolder(context, mac))) {
+    requestRead(context, "write-outcome");
+    retryAfter(context, TIMES.peerRetryMs);
+    return;
+  }
+  const mac = foreignMacs[0];
+  if (mac !== undefined) state.foreignHost = { mac, sinceMs: context.now };
+  if ((state.record?.node ?? "") === "" && mac !== undefined) {
+    retryAfter(context, nextConflictBackoffMs(context));
+    return;
+  }
+  if (mac === undefined) state.foreignHost = undefined;
+  takeOverAfterProbe(context, task.reason);
+}
+
+/** The MAC with which the recorded holder replied: the one in the record, or that of another of its interfaces. */
+function findHolderReply(context: ElectionContext, replies: readonly string[]): string | undefined {
+  const { record } = context.state;
+  if (record === undefined || record.node === "" || record.node === context.view.node) return undefined;
+  return replies.find((mac) => mac === record.mac || context.view.macOwners.get(mac) === record.node);
+}
+
+/**
+ * A peer with an expired Lease on a Node that is not Ready does not count. It cannot read the record and withdraws only
+ * when it sees an announcement, so waiting for it to stop would never end.
+ */
+function couldBeHolder(context: ElectionContext, mac: string): boolean {
+  const peer = context.view.peers.get(context.view.macOwners.get(mac) ?? "");
+  return peer !== undefined && (peer.lease === "fresh" || peer.node?.ready === true);
+}
+
+/**
+ * The API server is unavailable. If no peer replied, the recorded holder resumes announcing and reads the record as
+ * soon as it can.
+ */
+function onResumeProbeResult(context: ElectionContext, peerMacs: readonly string[]): void {
+  const iface = ownCandidate(context);
+  if (peerMacs.length > 0 || iface === undefined || !isRecordedHolder(context)) {
+    retryAfter(context, TIMES.peerRetryMs);
+    return;
+  }
+  context.state.pendingRead = undefined;
+  requestRead(context, "write-outcome");
+  announceAsHolder(context, iface);
+}
+
+/**
+ * The address was unannounced for a while for lack of endpoints. A foreign host that took it in the meantime keeps it.
+ * The record is then released, so that peers do not mistake the missing replies for a failed holder.
+ */
+function onIdleProbeResult(context: ElectionContext, peerMacs: readonly string[], mac: string | undefined): void {
+  const { state } = context;
+  if (peerMacs.some((peerMac) => couldBeHolder(context, peerMac))) {
+    requestRead(context, "write-outcome");
+    retryAfter(context, TIMES.peerRetryMs);
+    return;
+  }
+  if (mac === undefined) state.idleEndedMs = undefined;
+  state.foreignHost = mac === undefined ? undefined : { mac, sinceMs: context.now };
+  if (mac !== undefined && !releaseAddress(context, "address-in-use")) retryAfter(context, TIMES.peerRetryMs);
+}
+
+/**
+ * An isolated node must not claim an address for these reasons. The others rest on a detector verdict or on the node's
+ * own earlier record.
+ */
+const REASONS_NEEDING_CONNECTIVITY: ReadonlySet<ProbeReason> = new Set([
+  "first-holder",
+  "holder-lease-expired",
+  "holder-node-gone",
+]);
+
+function takeOverAfterProbe(context: ElectionContext, reason: MoveReason): void {
+  const iface = ownCandidate(context);
+  // An isolated node would not have received a reply, so its probe proves nothing.
+  if (iface === undefined || (iface.isolated && REASONS_NEEDING_CONNECTIVITY.has(reason))) return;
+  // Without the API server, take over only while the failure detector still reports the holder as failed.
+  if (context.view.hasApi) claimAddress(context, iface, reason);
+  else if (detectedHolderFailure(context, iface) !== undefined) takeOverNow(context, iface, reason);
+}
+
+function retryAfter(context: ElectionContext, delayMs: number): void {
+  context.state.retryAtMs = Math.max(context.state.retryAtMs, context.now + delayMs);
+}
+
+/**
+ * Probes the address on the interface where this node would announce it, once any retry delay has passed. With `to`,
+ * the probe is sent to that MAC only.
+ */
+export function startProbe(context: ElectionContext, reason: ProbeReason, to?: string): void {
+  const { state } = context;
+  const iface = ownCandidate(context);
+  if (iface === undefined || state.task.kind === "probe" || !isDueElseWake(context, state.retryAtMs)) return;
+  state.lastRequestId += 1;
+  state.task = { kind: "probe", reason, id: state.lastRequestId, sinceMs: context.now, to };
+  scheduleWake(context, context.now + TIMES.probeTimeoutMs);
+  context.effects.push({
+    type: "probe",
+    id: state.lastRequestId,
+    address: state.address,
+    interface: iface.interface,
+    to,
+  });
+}

@@ -1,0 +1,232 @@
+/**
+ * Handles ARP and NDP frames that other hosts send about an address: peers (other nodes) and foreign hosts (RFC 5227).
+ * A node sees announcements, probes, and replies to its own probes. A switch does not forward it the replies between
+ * other hosts.
+ */
+import { FRAMES_PER_SECOND } from "../frames/announcer.ts";
+import type { MoveReason } from "../reasons.ts";
+import { TIMES } from "../times.ts";
+import { requestRead } from "./api-calls.ts";
+import { type ElectionContext, isDueElseWake, stopAnnouncing } from "./context.ts";
+import { onForeignHostSeen } from "./foreign-host-check.ts";
+import { handleFrameFromLeavingNode, isTakenOverDuringShutdown } from "./hand-over.ts";
+import type { Announcing } from "./state.ts";
+import type { Input } from "./types.ts";
+
+type FrameInput = Extract<Input, { type: "heard" }>;
+
+/** A probe from another host is not a conflict, and says nothing about who announces the address. */
+export function onFrameReceived(context: ElectionContext, mac: string, how: FrameInput["how"]): void {
+  const { state, view } = context;
+  const owner = view.macOwners.get(mac);
+  if (owner === view.node) return;
+  if (how === "probe") {
+    if (owner !== undefined) onPeerProbe(context);
+    return;
+  }
+  if (how === "instead") {
+    // Another node replied to a probe for the unresponsive holder. That is a take-over only if it is a candidate;
+    // otherwise its kernel may be replying by itself. A burst broadcasts probes for at most four addresses. If the
+    // other node took more, a node resuming from a pause takes over the rest, and withdraws at the next round of
+    // announcements, 1.1 s later.
+    const hasTakenOver =
+      state.announcing === undefined && context.placement.ordered.some((candidate) => candidate.node === owner);
+    if (hasTakenOver && owner !== undefined) noteReplyFromNewHolder(context, owner);
+    return;
+  }
+  if (owner !== undefined && how === "announcement") {
+    state.lastAnnouncer = { node: owner, atMs: context.now };
+    state.idleEndedMs = undefined;
+  }
+  if (state.announcing === undefined) {
+    if (owner === undefined) onForeignHostSeen(context);
+    return;
+  }
+  if (owner === undefined) {
+    defendAddress(context, mac);
+    return;
+  }
+  if (state.handOver !== undefined) {
+    if (owner === state.handOver.to) stopAnnouncing(context, "successor-heard");
+    return;
+  }
+  const isLateFromPredecessor = owner === state.record?.from && isJustAfterHandOver(context, state.announcing);
+  if (how === "announcement" && !isLateFromPredecessor && isTakenOverDuringShutdown(context, owner)) {
+    stopAnnouncing(context, "successor-heard");
+    return;
+  }
+  // The successor may see the new record before this node gets the response to its write.
+  if (state.task.kind === "write" && state.task.action === "hand-over") state.seenDuringWrite = owner;
+  if (isLateFromPredecessor) return;
+  if (handleFrameFromLeavingNode(context, owner, how)) return;
+  if (how === "announcement" && resolveTakeOverRace(context, owner)) return;
+  if (state.pendingRead?.reason !== "peer-announced") requestRead(context, "peer-announced");
+}
+
+/**
+ * Replies extend the trust in a new holder only if it was also seen announcing. Otherwise it is probed when the trust
+ * expires, which makes it announce (see onPeerProbe).
+ */
+function noteReplyFromNewHolder({ state, now }: ElectionContext, node: string): void {
+  const known = state.lastAnnouncer;
+  if (known?.node !== node || known.atMs < state.recordSeenMs)
+    state.lastAnnouncer = { node, atMs: now, onlyReplied: true };
+  else if (known.onlyReplied !== true) state.lastAnnouncer = { node, atMs: now };
+}
+
+/**
+ * Just after a hand-over, the previous holder's announcements may still be in flight and are ignored. This needs a time
+ * limit because the record keeps `from` indefinitely: a node that resumes under an old record must treat that peer like
+ * any other, or both would keep announcing.
+ */
+function isJustAfterHandOver(context: ElectionContext, { sinceMs }: Announcing): boolean {
+  return context.now < Math.min(context.state.recordSeenMs, sinceMs) + TIMES.declineDelayMs;
+}
+
+/**
+ * Two nodes took over from the same failed holder, because the second candidate started before it saw the first. No
+ * record can decide yet. The lower-ranked node withdraws at once, and the higher-ranked one ignores its announcement
+ * for a grace period. If both waited for a slow API server, both would withdraw. If they disagree on the order, they
+ * see each other again in the next round. Returns whether the announcement was handled.
+ */
+function resolveTakeOverRace(context: ElectionContext, owner: string): boolean {
+  const { state, placement, view } = context;
+  if (state.unrecorded === undefined || state.announcing === undefined || owner === state.record?.node) return false;
+  const [ownRank, otherRank] = [view.node, owner].map((node) =>
+    placement.ordered.findIndex((candidate) => candidate.node === node),
+  );
+  if (ownRank === undefined || otherRank === undefined || ownRank < 0 || otherRank < 0) return false;
+  if (otherRank > ownRank) {
+    const isInGracePeriod = context.now < state.announcing.sinceMs + takeOverGraceMs(context);
+    if (isInGracePeriod) state.unrecorded = { ...state.unrecorded, contested: true };
+    return isInGracePeriod;
+  }
+  stopAnnouncing(context, "first-in-line-heard");
+  return true;
+}
+
+/**
+ * How long a competing node may not yet have seen this node's announcement. Announcements are rate-limited, and each
+ * address that was taken over needs two frames.
+ */
+function takeOverGraceMs({ view }: ElectionContext): number {
+  return Math.min(TIMES.handOverTimeoutMs, TIMES.inFlightGraceMs + (view.unrecordedCount * 2_000) / FRAMES_PER_SECOND);
+}
+
+/**
+ * We ignored a lower-ranked node's announcement. It may own a record that we could not read, and both nodes may have
+ * sent all their announcements within the grace period. So announce again afterwards. If that node owns the record, it
+ * announces in response and is no longer ignored. If it only missed our announcement, it withdraws.
+ */
+export function reannounceAfterTakeOverRace(context: ElectionContext): void {
+  const { state } = context;
+  const { unrecorded, announcing } = state;
+  if (
+    unrecorded?.contested !== true ||
+    announcing === undefined ||
+    !isDueElseWake(context, announcing.sinceMs + takeOverGraceMs(context))
+  )
+    return;
+  state.unrecorded = { ...unrecorded, contested: false };
+  context.effects.push({
+    type: "announce",
+    address: state.address,
+    interface: announcing.interface,
+    reason: unrecorded.reason,
+  });
+}
+
+/**
+ * A peer is probing before a take-over, so it sees no valid record for this node. Usually this node has lost its API
+ * connection. But if etcd was restored to a state less than one Lease renewal old, no resourceVersion reveals that, and
+ * only a read does.
+ */
+function onPeerProbe(context: ElectionContext): void {
+  const { state, now } = context;
+  if (
+    state.announcing === undefined ||
+    state.handOver !== undefined ||
+    state.unrecorded !== undefined ||
+    state.pendingRead !== undefined
+  )
+    return;
+  if (now < state.lastPeerProbeMs + TIMES.peerProbeReadIntervalMs) return;
+  state.lastPeerProbeMs = now;
+  requestRead(context, "peer-probed");
+  // The peer will leave the address to this node. Clients may still use a holder that this node never learned of.
+  if (context.view.hasApi) return;
+  context.effects.push({
+    type: "announce",
+    address: state.address,
+    interface: state.announcing.interface,
+    reason: "taken-back",
+  });
+}
+
+/**
+ * A peer is replying again. It may have been across a partition, or in a paused VM whose clocks show no gap, and may
+ * still be announcing addresses that it has lost. Announce at once so that it learns who holds this one.
+ */
+export function onPeerReturned(context: ElectionContext): void {
+  const { state } = context;
+  if (state.announcing === undefined || state.handOver !== undefined) return;
+  context.effects.push({
+    type: "announce",
+    address: state.address,
+    interface: state.announcing.interface,
+    reason: "taken-back",
+  });
+}
+
+/** The worker withdrew the address by itself. A read decides whether this node still holds it. */
+export function onDroppedByWorker(context: ElectionContext): void {
+  if (context.state.announcing === undefined) return;
+  stopAnnouncing(context, "peer-announced-in-gap");
+  requestRead(context, "after-withdrawal");
+}
+
+/**
+ * Defends the address against a foreign host as in RFC 5227 section 2.4 (c): at most one announcement in ten seconds,
+ * and never withdraw. Otherwise two forged frames could take an address down.
+ */
+function defendAddress(context: ElectionContext, mac: string): void {
+  const { state } = context;
+  // Keep reporting the first host until it goes quiet, so that alternating hosts do not cause a condition write each
+  // time.
+  const previous = state.foreignHost;
+  if (previous === undefined || previous.mac === mac || context.now >= previous.sinceMs + TIMES.conflictExpiryMs)
+    state.foreignHost = { mac, sinceMs: context.now };
+  state.defencePendingSinceMs ??= context.now;
+  sendDefenceIfDue(context);
+}
+
+/**
+ * Sends the pending defence once ten seconds have passed since the last one, and the foreign host has had time to
+ * finish its start-up announcements.
+ *
+ * Only one defence is allowed, and the last announcement stays in neighbour caches until the entry expires, which takes
+ * a minute. If it were sent at once, the host's next announcement would override it and clients would be cut off for 8
+ * to 10 s. A second defence would violate the RFC.
+ */
+export function sendDefenceIfDue(context: ElectionContext): void {
+  const { state } = context;
+  if (state.defencePendingSinceMs === undefined) return;
+  const dueMs = Math.max(state.defendedMs + TIMES.defendIntervalMs, state.defencePendingSinceMs + TIMES.defendDelayMs);
+  if (state.announcing !== undefined && !isDueElseWake(context, dueMs)) return;
+  state.defencePendingSinceMs = undefined;
+  if (state.announcing === undefined) return;
+  state.defendedMs = context.now;
+  const reason = (state.record?.reason ?? "first-holder") as MoveReason;
+  context.effects.push({
+    type: "announce",
+    address: state.address,
+    interface: state.announcing.interface,
+    reason,
+    once: true,
+  });
+}
+
+export function nextConflictBackoffMs(context: ElectionContext): number {
+  context.state.failures = Math.min(context.state.failures + 1, 10);
+  return Math.min(TIMES.conflictRetryMs * 2 ** (context.state.failures - 1), TIMES.conflictRetryMaxMs);
+}

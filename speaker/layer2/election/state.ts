@@ -1,0 +1,259 @@
+/**
+ * The election state of one address, as one immutable value. "The record" is the holder record,
+ * `VirtualIP.status.holder`.
+ */
+import type { DesiredCondition } from "../../../lib/model/conditions.ts";
+import type { Condition } from "../../../lib/model/meta.ts";
+import { type Holder, requestedMoveTarget, type VirtualIP } from "../../../lib/model/virtual-ip.ts";
+import type { LastResortRank } from "../candidates/order.ts";
+import type { FaultReason, MoveReason } from "../reasons.ts";
+
+/** How this node announces the address, as last sent to the frame worker. */
+export interface Announcing {
+  readonly interface: string;
+  readonly mac: string;
+  readonly sinceMs: number;
+  /** The generation of the first worker table that contains the address. */
+  readonly generation: number;
+  /**
+   * Above 0 if the Node has the exclude label or is drained, and there was no better candidate when announcing began or
+   * the mark was set.
+   */
+  readonly lastResort: LastResortRank;
+}
+
+/** A take-over from a holder that failed or is shutting down. The record still names that holder, at `epoch`. */
+interface UnrecordedTakeOver {
+  readonly epoch: number;
+  /** The node that is shutting down and announces until it sees this node; "" if the holder failed. */
+  readonly from: string;
+  readonly reason: MoveReason;
+  readonly sinceMs: number;
+  /** A lower-ranked node also announced the address and was ignored, so one more announcement is due. */
+  readonly contested?: boolean;
+}
+
+/** A hand-over in progress: the record names the successor and this node is still announcing. */
+interface HandOver {
+  readonly to: string;
+  readonly epoch: number;
+  readonly untilMs: number;
+  /**
+   * The API server confirmed this node's write. Otherwise the successor may have claimed the address after seeing the
+   * leaving mark, which proves that it is running even if its announcement is not seen here.
+   */
+  readonly writtenByThisNode: boolean;
+}
+
+/** A speaker that is preferred over the current holder. */
+export interface PreferredCandidate {
+  readonly node: string;
+  readonly instance: string;
+  readonly sinceMs: number;
+}
+
+/** The operation in progress. There is at most one. */
+export type Task =
+  | { readonly kind: "none" }
+  /** Waiting for higher-ranked candidates, one second per rank. */
+  | { readonly kind: "wait"; readonly reason: ProbeReason; readonly sinceMs: number }
+  /**
+   * With `to`, the probe is unicast, to check that a reply to a broadcast came from that MAC and not from a switch on
+   * its behalf.
+   */
+  | {
+      readonly kind: "probe";
+      readonly reason: ProbeReason;
+      readonly id: number;
+      readonly sinceMs: number;
+      readonly to?: string | undefined;
+    }
+  /** A compare-and-set is in flight. */
+  | {
+      readonly kind: "write";
+      readonly action: "claim" | "hand-over" | "release";
+      /** The node being written into the record; "" for a release. */
+      readonly to: string;
+      readonly epoch: number;
+      readonly reason: MoveReason;
+    };
+
+export type ProbeReason = MoveReason | "resume-without-api" | "after-idle";
+
+export type ReadReason =
+  /** An event had a lower epoch than one already seen: a lagging server, or a restored etcd. */
+  | "lower-epoch"
+  /** A write was refused, or its outcome is unknown. */
+  | "write-outcome"
+  /** A peer announced an address that this node is announcing. */
+  | "peer-announced"
+  /** A peer probed an address that this node is announcing, so it may have read a different record. */
+  | "peer-probed"
+  /** This node stopped announcing and may have missed a change, for example after carrier loss, fencing or a stall. */
+  | "after-withdrawal";
+
+/** A consistent GET (without resourceVersion) that must complete before further decisions. */
+export interface PendingRead {
+  readonly reason: ReadReason;
+  readonly sinceMs: number;
+  /** The ID of the request in flight; 0 if there is none. */
+  readonly id: number;
+  /** At least one attempt failed, or the response took longer than `TIMES.confirmReadMs`. */
+  readonly failed: boolean;
+}
+
+/** The VirtualIP as this node last saw it. Maintained by record.ts. */
+interface ObservedVirtualIP {
+  readonly name: string;
+  readonly address: string;
+  readonly uid: string;
+  readonly resourceVersion: string;
+  readonly deleting: boolean;
+  readonly conditions: readonly Condition[];
+  readonly record: Holder | undefined;
+  /**
+   * Where the record came from: the initial state, the watch (which may lag), or the response to a request of this
+   * process.
+   */
+  readonly recordSource: "start" | "watch" | "answer";
+  /** When this process first saw the record's epoch. */
+  readonly recordSeenMs: number;
+  /** The node that the user asked to move the address to; "" if none. */
+  readonly moveTo: string;
+  /** The highest epoch ever seen for this uid. */
+  readonly highestEpoch: number;
+}
+
+/** Whether this node is announcing, and on what basis: the record, unless `unrecorded` or `handOver` is set. */
+interface AnnounceState {
+  readonly announcing: Announcing | undefined;
+  /**
+   * The first worker table generation without the address. The withdrawal is confirmed once the worker has applied it.
+   */
+  readonly withdrawnGeneration: number;
+  /** The last epoch for which a move was reported. */
+  readonly reportedEpoch: number;
+  readonly unrecorded: UnrecordedTakeOver | undefined;
+  readonly handOver: HandOver | undefined;
+  /**
+   * Nodes to ignore for a while: successors that never announced, and holders that stayed although marked as leaving.
+   * Bounded, because entries expire and at most one is added per second.
+   */
+  readonly skippedNodes: readonly { readonly node: string; readonly untilMs: number }[];
+}
+
+/** Operations in progress, at most one of each kind. */
+interface PendingOperations {
+  readonly task: Task;
+  readonly pendingRead: PendingRead | undefined;
+  readonly retryAtMs: number;
+  readonly failures: number;
+  /** Numbers probes and reads, so that a late result is not mistaken for a current one. */
+  readonly lastRequestId: number;
+}
+
+/** What this node has seen peers send. Maintained by received-frames.ts. */
+interface PeerObservations {
+  /** The peer that was last seen announcing the address. */
+  readonly lastAnnouncer:
+    | {
+        readonly node: string;
+        readonly atMs: number;
+        readonly onlyReplied?: boolean;
+        readonly holderPrompted?: boolean;
+      }
+    | undefined;
+  /**
+   * The peer seen announcing during this node's hand-over write. The successor may see the record before the write
+   * returns.
+   */
+  readonly seenDuringWrite: string;
+  /** When a peer's probe last triggered a read. */
+  readonly lastPeerProbeMs: number;
+}
+
+/** Conflicts with hosts outside the cluster. */
+interface ForeignHostState {
+  readonly foreignHost: { readonly mac: string; readonly sinceMs: number } | undefined;
+  readonly defendedMs: number;
+  /** Since when no node could hold the address for lack of endpoints. */
+  readonly idleSinceMs: number | undefined;
+  /**
+   * When the idle period ended, if it was long enough for a foreign host to take the address. Cleared by a probe
+   * without replies, or when a node announces the address.
+   */
+  readonly idleEndedMs: number | undefined;
+  /**
+   * Set while this node probes for foreign hosts because the address has no candidate: the probe in flight (0 if none),
+   * the time of the last result, and when to probe next.
+   */
+  readonly foreignHostCheck:
+    | { readonly id: number; readonly lastProbedMs: number | undefined; readonly dueMs: number }
+    | undefined;
+  /** When a foreign host first announced the address after the last defence, making another defence due. */
+  readonly defencePendingSinceMs: number | undefined;
+}
+
+/** Reasons for the holder to hand over although it could stay. Maintained by voluntary-moves.ts. */
+interface VoluntaryMoveState {
+  /** Candidates preferred over this holder, and since when without a gap. At most the first three. */
+  readonly preferredCandidates: readonly PreferredCandidate[];
+  /** The fault of the holder's node, and since when it has lasted while a healthy candidate was available. */
+  readonly fault: { readonly reason: FaultReason; readonly sinceMs: number } | undefined;
+  /** The number of recent voluntary moves by any node, and when the last one was seen. */
+  readonly voluntaryMoves: { readonly count: number; readonly atMs: number };
+}
+
+export interface AddressState
+  extends ObservedVirtualIP,
+    AnnounceState,
+    PendingOperations,
+    PeerObservations,
+    ForeignHostState,
+    VoluntaryMoveState {
+  /**
+   * The conditions last written, so that none is rewritten too soon, whether or not it shows on the object. At most
+   * three.
+   */
+  readonly postedConditions: readonly { readonly claim: DesiredCondition; readonly atMs: number }[];
+}
+
+export function initialAddressState(vip: VirtualIP, now: number): AddressState {
+  return {
+    name: vip.meta.name,
+    address: vip.address,
+    uid: vip.meta.uid,
+    resourceVersion: vip.meta.resourceVersion,
+    deleting: vip.meta.deletionTimestamp !== undefined,
+    conditions: vip.conditions,
+    record: vip.holder,
+    recordSource: "start",
+    recordSeenMs: now,
+    moveTo: requestedMoveTarget(vip),
+    highestEpoch: vip.holder?.epoch ?? 0,
+    announcing: undefined,
+    withdrawnGeneration: 0,
+    handOver: undefined,
+    unrecorded: undefined,
+    lastAnnouncer: undefined,
+    task: { kind: "none" },
+    pendingRead: undefined,
+    retryAtMs: 0,
+    failures: 0,
+    skippedNodes: [],
+    preferredCandidates: [],
+    fault: undefined,
+    voluntaryMoves: { count: 0, atMs: 0 },
+    seenDuringWrite: "",
+    defendedMs: Number.NEGATIVE_INFINITY,
+    defencePendingSinceMs: undefined,
+    lastPeerProbeMs: Number.NEGATIVE_INFINITY,
+    foreignHost: undefined,
+    idleSinceMs: undefined,
+    idleEndedMs: undefined,
+    foreignHostCheck: undefined,
+    postedConditions: [],
+    lastRequestId: 0,
+    reportedEpoch: 0,
+  };
+}

@@ -1,0 +1,66 @@
+/**
+ * Takes over an address from a node that failed or is shutting down by announcing first and writing the holder record
+ * afterwards. The node that the record finally names keeps the address.
+ */
+import type { MoveReason } from "../reasons.ts";
+import { TIMES } from "../times.ts";
+import { claimAddress, nextEpoch, requestRead } from "./api-calls.ts";
+import type { ElectionContext, LocalInterface } from "./context.ts";
+import { startAnnouncing, stopAnnouncing } from "./context.ts";
+
+/**
+ * Starts announcing before the record names this node. `from` names a holder that is shutting down and announces until
+ * it sees this node.
+ */
+export function announceBeforeRecord(
+  context: ElectionContext,
+  iface: LocalInterface,
+  reason: MoveReason,
+  from = "",
+): void {
+  const { record } = context.state;
+  if (record === undefined) return;
+  context.state.unrecorded = { epoch: record.epoch, from, reason, sinceMs: context.now };
+  startAnnouncing(context, iface, reason, nextEpoch(context));
+}
+
+/**
+ * A failed node's addresses are announced first and recorded afterwards. For a single unresponsive address there is
+ * time to write the record first.
+ */
+export function takeOverNow(context: ElectionContext, iface: LocalInterface, reason: MoveReason): void {
+  if (reason === "holder-address-silent" && context.view.hasApi) {
+    claimAddress(context, iface, reason);
+    return;
+  }
+  // The pending read concerned a withdrawal that ends now. Still read the record once the API server responds.
+  if (context.state.pendingRead !== undefined) {
+    context.state.pendingRead = undefined;
+    requestRead(context, "write-outcome");
+  }
+  announceBeforeRecord(context, iface, reason);
+  recordTakeOver(context);
+}
+
+/**
+ * Writes the record for an address that this node already announces, with the usual compare-and-set, as soon as the API
+ * server allows.
+ */
+export function recordTakeOver(context: ElectionContext): void {
+  const { state } = context;
+  const { unrecorded, announcing, record, lastAnnouncer } = state;
+  if (
+    unrecorded === undefined ||
+    announcing === undefined ||
+    state.pendingRead !== undefined ||
+    state.task.kind === "write"
+  )
+    return;
+  // The recorded holder is alive after all, and it wins against a holder without a record.
+  const holderAliveAfterMs = unrecorded.from === "" ? unrecorded.sinceMs : unrecorded.sinceMs + TIMES.inFlightGraceMs;
+  if (lastAnnouncer !== undefined && lastAnnouncer.node === record?.node && lastAnnouncer.atMs >= holderAliveAfterMs) {
+    stopAnnouncing(context, "record-names-other");
+    return;
+  }
+  claimAddress(context, announcing, unrecorded.reason, unrecorded.from);
+}

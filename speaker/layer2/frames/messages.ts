@@ -1,0 +1,147 @@
+/**
+ * The messages between the main thread and the frame worker. The main thread makes decisions from the holder records in
+ * the API server. The worker owns all sockets: it replies, announces, probes and listens. It also fences itself (stops
+ * replying) after a stall. The "table" is the set of addresses that this node announces.
+ */
+import type { Link } from "../../sockets/link.ts";
+import type { Verdict, WatchPlan } from "../detector/types.ts";
+import type { MoveReason } from "../reasons.ts";
+import type { ProbeRequest } from "./prober.ts";
+
+/** An address that this node announces. */
+export interface TableEntry {
+  readonly address: string;
+  readonly interface: string;
+}
+
+export type ToWorker =
+  /** The complete set of addresses to announce. The worker confirms the generation with `applied`. */
+  | {
+      readonly type: "table";
+      readonly generation: number;
+      readonly entries: readonly TableEntry[];
+      /**
+       * The number of the last `lost` message that the main thread had read when it built this table. Set by FramePort.
+       */
+      readonly lossSeen?: number;
+    }
+  /** Starts announcing an address in the table: five rounds, the first at once and then every 1.1 s. */
+  | {
+      readonly type: "announce";
+      readonly address: string;
+      readonly interface: string;
+      readonly reason: MoveReason;
+      /**
+       * Send a single round, and none if rounds are in progress. Used to defend against a foreign host, and to refresh
+       * equipment that forgets its entries.
+       */
+      readonly once?: boolean;
+    }
+  /**
+   * Checks whether any host replies for the address, with three probes 100 ms apart, or six unicast probes if `to` is
+   * set. Results in one `probed`.
+   */
+  | ({ readonly type: "probe" } & ProbeRequest)
+  /** The interfaces to keep sockets on, and the addresses for which other hosts' announcements are to be reported. */
+  | { readonly type: "listen"; readonly interfaces: readonly string[]; readonly addresses: readonly string[] }
+  /** Replaces the plan of what the failure detector watches. */
+  | { readonly type: "watch"; readonly plan: WatchPlan }
+  /** The main thread is alive. The worker stops replying after 3 s without one. Also acknowledges `heard`. */
+  | { readonly type: "main-alive" }
+  /**
+   * Follows `fenced`: the main thread has reread the holder records, so the worker may reply for the current table
+   * again.
+   */
+  | { readonly type: "resume"; readonly fence: number }
+  | { readonly type: "stop" };
+
+export type FromWorker =
+  /** The loop has started. `wakeFd` is an eventfd that only FramePort uses, to interrupt the worker's poll. */
+  | { readonly type: "ready"; readonly wakeFd: number }
+  /** Sent once a second to show that the loop is running. Consumed by FramePort. */
+  | { readonly type: "worker-alive" }
+  /** All links, sent on every change. Driven by rtnetlink events, not by polling. */
+  | { readonly type: "links"; readonly links: readonly Link[] }
+  /** From now on no frame is sent for an address that is not in this generation of the table. */
+  | { readonly type: "applied"; readonly generation: number }
+  /**
+   * The result of a probe. `answers` lists the MACs that replied, in order and without duplicates or this node's own.
+   */
+  | {
+      readonly type: "probed";
+      readonly id: number;
+      readonly address: string;
+      readonly answers: readonly string[];
+      readonly sent: boolean;
+    }
+  /**
+   * Another host announced, replied for or probed an address in the table or the listen set. At most 10 a second per
+   * address.
+   */
+  | {
+      readonly type: "heard";
+      readonly address: string;
+      readonly interface: string;
+      readonly mac: string;
+      readonly how: ClaimKind;
+    }
+  /**
+   * Other hosts announced addresses that this node does not hold. Repeats from the same MAC are reported once a second.
+   */
+  | { readonly type: "announced"; readonly entries: readonly Announcement[] }
+  /** A verdict of the failure detector, repeated every second while it lasts. */
+  | ({ readonly type: "verdict" } & Verdict)
+  /** A peer or gateway replies again after a verdict or a long absence. */
+  | { readonly type: "back"; readonly node: string; readonly interface: string }
+  /**
+   * Whether any host replies on the interface. Sent on the first reply and on each change. `quietMs` is the time since
+   * the last reply.
+   */
+  | { readonly type: "hearing"; readonly interface: string; readonly hears: boolean; readonly quietMs: number }
+  /** A peer has replied to a probe on this interface for the first time. */
+  | { readonly type: "met"; readonly node: string; readonly interface: string }
+  /**
+   * A frame sent on one of these interfaces arrived on the other, so they are on the same segment. The names are
+   * sorted. Sent again after the links change.
+   */
+  | { readonly type: "one-segment"; readonly interfaces: readonly [string, string] }
+  /** The loop stalled for too long or the main thread was unresponsive. The worker sends no replies until `resume`. */
+  | {
+      readonly type: "fenced";
+      readonly fence: number;
+      readonly reason: "loop-gap" | "main-silent" | "drops";
+      readonly gapMs: number;
+    }
+  /**
+   * Peers announced these addresses, either during a short stall after which the worker resumed by itself, or while the
+   * main thread was unresponsive. They are suspended until a table arrives that was built after this message was read.
+   */
+  | {
+      readonly type: "lost";
+      readonly loss: number;
+      readonly addresses: readonly { readonly address: string; readonly mac: string }[];
+    }
+  /**
+   * Running totals, at most every 10 s. `senders` has the source MAC of the last malformed frame for each drop reason.
+   */
+  | {
+      readonly type: "counters";
+      readonly counters: Readonly<Record<string, number>>;
+      readonly senders: Readonly<Record<string, string>>;
+    }
+  /**
+   * If `fatal`, the worker has exited and no longer replies. Otherwise an interface has no sockets and the worker will
+   * retry.
+   */
+  | { readonly type: "failed"; readonly message: string; readonly fatal: boolean }
+  /** All interfaces have their sockets again. */
+  | { readonly type: "recovered" };
+
+export interface Announcement {
+  readonly address: string;
+  readonly interface: string;
+  readonly mac: string;
+}
+
+/** How another host claimed an address. "instead" means that it replied to a probe meant for an unresponsive node. */
+export type ClaimKind = "announcement" | "answer" | "probe" | "instead";

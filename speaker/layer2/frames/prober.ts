@@ -1,0 +1,191 @@
+/**
+ * Checks whether any host, or one particular host, replies for an address. It sends three probes 100 ms apart, or six
+ * to a particular host. It reports the MACs that replied as soon as there is a reply, or 100 ms after the last probe.
+ * This is a documented departure from the timers of RFC 5227 section 1.1, which would take 4 to 7 s.
+ *
+ * Another host's probe does not count as a reply, because all candidates probe during an election.
+ */
+import { assertNever } from "../../../lib/runtime/errors.ts";
+import { createTokenBucket, refill, spendTokens, type TokenBucket, tokensAvailableAt } from "./token-bucket.ts";
+
+export const BROADCAST_PROBES = 3;
+/** A particular host gets more probes. It replied a moment ago, and a few lost frames must not make it look dead. */
+export const UNICAST_PROBES = 6;
+export const PROBE_INTERVAL_MS = 100;
+export const PROBE_FRAMES_PER_SECOND = 500;
+const BURST_FRAMES = 10;
+/** More concurrent probes than the largest node has addresses. Further requests are refused, not queued. */
+export const MAX_CONCURRENT_PROBES = 16_384;
+/** MACs kept per address. A segment on which more hosts than this claim one address is broken anyway. */
+const MAX_REPLIES = 16;
+
+interface Probe {
+  readonly id: number;
+  readonly address: string;
+  readonly interface: string;
+  readonly to: string | undefined;
+  readonly from: string | undefined;
+  readonly sentCount: number;
+  /** When the next frame is due or, after the last one, when the probe ends. */
+  readonly dueAt: number;
+  readonly answers: readonly string[];
+}
+
+export interface ProberState {
+  /** Keyed by id, oldest first. Bounded by MAX_CONCURRENT_PROBES. */
+  readonly probes: ReadonlyMap<number, Probe>;
+  /** Keyed by interface name. Bounded by the interfaces with a probe in progress. */
+  readonly buckets: ReadonlyMap<string, TokenBucket>;
+}
+
+export interface ProbeRequest {
+  readonly id: number;
+  readonly address: string;
+  readonly interface: string;
+  /** The MAC to send the probe to. If absent, the probe is broadcast. */
+  readonly to?: string | undefined;
+  /**
+   * A local address to use as the sender, which makes this an ordinary ARP request or solicitation. If absent, the
+   * probe is duplicate address detection, and a host that is just configuring the address would give it up (RFC 5227
+   * section 2.1.1, RFC 4862 section 5.4.3).
+   */
+  readonly from?: string | undefined;
+}
+
+/** Another host, with this MAC, claimed the address on this interface. */
+export interface ProbeReply {
+  readonly address: string;
+  readonly interface: string;
+  readonly mac: string;
+  /** The frame replies to the failure detector, which sometimes broadcasts. It does not count for a unicast probe. */
+  readonly isLivenessReply: boolean;
+}
+
+/** Requests and replies are batched per loop iteration, so that a step makes one pass over the probes. */
+export type ProberInput =
+  | { readonly type: "probe"; readonly requests: readonly ProbeRequest[] }
+  | { readonly type: "answers"; readonly answers: readonly ProbeReply[] }
+  /**
+   * Sending failed on this interface or, if it is undefined, frames were lost on all. The affected probes end as not
+   * sent.
+   */
+  | { readonly type: "failed"; readonly interface: string | undefined }
+  | { readonly type: "tick" };
+
+export type ProberEffect =
+  | ({ readonly type: "send-probe" } & Omit<ProbeRequest, "id">)
+  | {
+      readonly type: "probed";
+      readonly id: number;
+      readonly address: string;
+      readonly answers: readonly string[];
+      readonly sent: boolean;
+    };
+
+export interface ProberStep {
+  readonly state: ProberState;
+  readonly effects: readonly ProberEffect[];
+  readonly wakeAt: number | undefined;
+}
+
+export function createProber(): ProberState {
+  return { probes: new Map(), buckets: new Map() };
+}
+
+/** `now` is in monotonic milliseconds. */
+export function stepProber(state: ProberState, input: ProberInput, now: number): ProberStep {
+  switch (input.type) {
+    case "probe":
+      return startProbes(state, input.requests, now);
+    case "answers":
+      return applyReplies(state, input.answers, now);
+    case "failed":
+      return failProbes(state, input.interface, now);
+    case "tick":
+      return advanceProbes(state, now, []);
+    default:
+      return assertNever(input);
+  }
+}
+
+function startProbes(state: ProberState, requests: readonly ProbeRequest[], now: number): ProberStep {
+  const probes = new Map(state.probes);
+  const refused: ProberEffect[] = [];
+  for (const { id, address, interface: name, to, from } of requests) {
+    const probe = { id, address, interface: name, to, from, sentCount: 0, dueAt: now, answers: [] };
+    if (probes.size < MAX_CONCURRENT_PROBES) probes.set(id, probe);
+    else refused.push({ type: "probed", id, address, answers: [], sent: false });
+  }
+  return advanceProbes({ ...state, probes }, now, refused);
+}
+
+function applyReplies(state: ProberState, answers: readonly ProbeReply[], now: number): ProberStep {
+  const allMacs = groupMacs(answers);
+  const macsForUnicast = groupMacs(answers.filter(({ isLivenessReply }) => !isLivenessReply));
+  const probes = new Map(state.probes);
+  for (const probe of state.probes.values()) {
+    const macs = (probe.to === undefined ? allMacs : macsForUnicast).get(`${probe.interface} ${probe.address}`);
+    if (macs !== undefined) probes.set(probe.id, { ...probe, answers: [...macs] });
+  }
+  return advanceProbes({ ...state, probes }, now, []);
+}
+
+/** Groups the replying MACs by interface and address. */
+function groupMacs(answers: readonly ProbeReply[]): ReadonlyMap<string, ReadonlySet<string>> {
+  const macs = new Map<string, Set<string>>();
+  for (const reply of answers) {
+    const key = `${reply.interface} ${reply.address}`;
+    const known = macs.get(key) ?? new Set();
+    if (known.size < MAX_REPLIES) macs.set(key, known.add(reply.mac));
+  }
+  return macs;
+}
+
+function failProbes(state: ProberState, name: string | undefined, now: number): ProberStep {
+  const probes = new Map(state.probes);
+  const effects: ProberEffect[] = [];
+  for (const probe of state.probes.values()) {
+    if (name !== undefined && probe.interface !== name) continue;
+    probes.delete(probe.id);
+    effects.push({ type: "probed", id: probe.id, address: probe.address, answers: probe.answers, sent: false });
+  }
+  return advanceProbes({ ...state, probes }, now, effects);
+}
+
+function advanceProbes(state: ProberState, now: number, earlierEffects: readonly ProberEffect[]): ProberStep {
+  const probes = new Map<number, Probe>();
+  const buckets = new Map<string, TokenBucket>();
+  const waiting = new Map<string, number>();
+  const effects: ProberEffect[] = [...earlierEffects];
+  const wakeTimes: number[] = [];
+  for (const probe of state.probes.values()) {
+    const name = probe.interface;
+    const previousBucket = state.buckets.get(name) ?? createTokenBucket(PROBE_FRAMES_PER_SECOND, BURST_FRAMES, now);
+    const bucket = buckets.get(name) ?? refill(previousBucket, now);
+    const next = advanceProbe(probe, bucket.tokens >= 1, now, effects);
+    buckets.set(name, next !== undefined && next.sentCount > probe.sentCount ? spendTokens(bucket, 1) : bucket);
+    if (next === undefined) continue;
+    probes.set(probe.id, next);
+    if (next.dueAt > now) wakeTimes.push(next.dueAt);
+    else waiting.set(name, (waiting.get(name) ?? 0) + 1);
+  }
+  for (const [name, bucket] of buckets) {
+    const waitingFrames = waiting.get(name);
+    if (waitingFrames !== undefined) wakeTimes.push(tokensAvailableAt(bucket, waitingFrames));
+  }
+  const wakeAt = wakeTimes.length === 0 ? undefined : wakeTimes.reduce((first, time) => Math.min(first, time));
+  return { state: { probes, buckets }, effects, wakeAt };
+}
+
+/** Returns the updated probe, or undefined if it has ended. Appends to `effects`. */
+function advanceProbe(probe: Probe, hasToken: boolean, now: number, effects: ProberEffect[]): Probe | undefined {
+  const { id, address, to, from } = probe;
+  const hasTimedOut = probe.sentCount === (to === undefined ? BROADCAST_PROBES : UNICAST_PROBES) && probe.dueAt <= now;
+  if (probe.answers.length > 0 || hasTimedOut) {
+    effects.push({ type: "probed", id, address, answers: probe.answers, sent: true });
+    return undefined;
+  }
+  if (probe.dueAt > now || !hasToken) return probe;
+  effects.push({ type: "send-probe", address, interface: probe.interface, to, from });
+  return { ...probe, sentCount: probe.sentCount + 1, dueAt: now + PROBE_INTERVAL_MS };
+}

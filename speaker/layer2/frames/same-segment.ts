@@ -1,0 +1,60 @@
+import type { InterfaceSockets, OutgoingFrame } from "./interface-sockets.ts";
+import type { FromWorker } from "./messages.ts";
+import { writeProbe } from "./outgoing-frames.ts";
+
+/**
+ * Detects pairs of local interfaces that are on the same L2 segment. Each pair is reported once, and again after the
+ * links change, since they may then be on different segments.
+ *
+ * A single frame with the other interface's MAC could be forged, and a reported pair stays joined. So the receiving
+ * interface sends a frame of its own, and the pair is reported only if the other interface receives that. An attacker
+ * would have to be on both segments.
+ */
+export class SameSegmentDetector {
+  readonly #post: (message: FromWorker) => void;
+  readonly #sockets: Pick<InterfaceSockets, "send">;
+  /** Bounded by the pairs of interfaces in use. */
+  readonly #reportedPairs = new Set<string>();
+  /**
+   * When a frame last triggered a confirmation probe, keyed by "RECEIVER SENDER". Bounded by twice the number of pairs.
+   */
+  readonly #receivedAt = new Map<string, number>();
+
+  constructor(sockets: Pick<InterfaceSockets, "send">, post: (message: FromWorker) => void) {
+    this.#sockets = sockets;
+    this.#post = post;
+  }
+
+  /** Interface `receiver` got a frame with the MAC of interface `sender`. `now` is in monotonic milliseconds. */
+  onSiblingFrame(receiver: string, sender: string, now: number): void {
+    const interfaces = receiver < sender ? ([receiver, sender] as const) : ([sender, receiver] as const);
+    const pair = interfaces.join(" ");
+    if (this.#reportedPairs.has(pair)) return;
+    if (this.#wasReceivedRecently(`${sender} ${receiver}`, now)) {
+      this.#reportedPairs.add(pair);
+      this.#post({ type: "one-segment", interfaces });
+      return;
+    }
+    // Send at most one probe per timeout, so that a flood of forged frames does not cause a flood of probes.
+    if (this.#wasReceivedRecently(`${receiver} ${sender}`, now)) return;
+    this.#receivedAt.set(`${receiver} ${sender}`, now);
+    this.#sockets.send([confirmationProbe(receiver)], "probes-sent");
+  }
+
+  reset(): void {
+    this.#reportedPairs.clear();
+    this.#receivedAt.clear();
+  }
+
+  #wasReceivedRecently(key: string, now: number): boolean {
+    return now - (this.#receivedAt.get(key) ?? Number.NEGATIVE_INFINITY) < CONFIRMATION_TIMEOUT_MS;
+  }
+}
+
+/** A harmless broadcast: an ARP probe (RFC 5227 section 2.1.1) for 0.0.0.0, which no host owns. */
+function confirmationProbe(interfaceName: string): OutgoingFrame {
+  return { interface: interfaceName, family: 4, write: (mac, out, offset) => writeProbe("0.0.0.0", mac, out, offset) };
+}
+
+/** How long a received frame counts as evidence. The confirmation normally arrives within milliseconds. */
+const CONFIRMATION_TIMEOUT_MS = 1_000;

@@ -1,0 +1,105 @@
+/** Runs the announcer and the prober, and sends their frames. */
+import { type AnnounceRequest, createAnnouncer, stepAnnouncer } from "./announcer.ts";
+import type { InterfaceSockets, OutgoingFrame } from "./interface-sockets.ts";
+import { writeAnnouncement, writeProbe } from "./outgoing-frames.ts";
+import {
+  createProber,
+  type ProbeReply,
+  type ProbeRequest,
+  type ProberEffect,
+  type ProberInput,
+  stepProber,
+} from "./prober.ts";
+
+export type ProbeResult = Extract<ProberEffect, { type: "probed" }>;
+
+export class FrameSender {
+  readonly #sockets: InterfaceSockets;
+  readonly #onProbeResult: (result: ProbeResult) => void;
+  #announcer = createAnnouncer();
+  #prober = createProber();
+  /** When the next step is due. Until then `tick` does nothing. */
+  #wakeAt = Number.POSITIVE_INFINITY;
+
+  constructor(sockets: InterfaceSockets, onProbeResult: (probed: ProbeResult) => void) {
+    this.#sockets = sockets;
+    this.#onProbeResult = onProbeResult;
+  }
+
+  announce(entries: readonly AnnounceRequest[], now: number): void {
+    this.#updateAnnouncer({ type: "plan", entries }, now);
+  }
+
+  /** Cancels the announcements of addresses that are no longer held. */
+  cancelUnheldAnnouncements(held: (entry: AnnounceRequest) => boolean, now: number): void {
+    this.#updateAnnouncer({ type: "keep", held }, now);
+  }
+
+  cancelAllAnnouncements(now: number): void {
+    this.#updateAnnouncer({ type: "clear" }, now);
+  }
+
+  #updateAnnouncer(input: Parameters<typeof stepAnnouncer>[1], now: number): void {
+    this.#announcer = stepAnnouncer(this.#announcer, input, now).state;
+    this.#wakeAt = now;
+  }
+
+  probe(requests: readonly ProbeRequest[], now: number): void {
+    this.#stepProber({ type: "probe", requests }, now);
+  }
+
+  onReplies(answers: readonly ProbeReply[], now: number): void {
+    this.#stepProber({ type: "answers", answers }, now);
+  }
+
+  /**
+   * Fails all probes in progress. Called when frames were lost on every interface, so that no result can be trusted.
+   */
+  failProbes(now: number): void {
+    this.#stepProber({ type: "failed", interface: undefined }, now);
+  }
+
+  /** Sends the frames that are due and returns when to call again. */
+  tick(now: number): number {
+    if (now < this.#wakeAt) return this.#wakeAt;
+    this.#wakeAt = Number.POSITIVE_INFINITY;
+    const { state, effects, wakeAt } = stepAnnouncer(this.#announcer, { type: "tick" }, now);
+    this.#announcer = state;
+    this.#sockets.send(
+      effects.map(({ address, interface: name, form }): OutgoingFrame => {
+        const write = (mac: string, out: Uint8Array, offset: number) =>
+          writeAnnouncement(form, address, mac, out, offset);
+        return { interface: name, family: form === "advertisement" ? 6 : 4, write };
+      }),
+      "announcements-sent",
+    );
+    this.#scheduleWake(wakeAt);
+    this.#stepProber({ type: "tick" }, now);
+    return this.#wakeAt;
+  }
+
+  /** The loop is bounded: each failure ends all probes on one interface, and the interfaces are finite. */
+  #stepProber(first: ProberInput, now: number): void {
+    const inputs: ProberInput[] = [first];
+    for (let input = inputs.shift(); input !== undefined; input = inputs.shift()) {
+      const { state, effects, wakeAt } = stepProber(this.#prober, input, now);
+      this.#prober = state;
+      this.#scheduleWake(wakeAt);
+      for (const effect of effects) if (effect.type === "probed") this.#onProbeResult(effect);
+      const probesToSend = effects.filter((effect) => effect.type === "send-probe");
+      const failed = this.#sockets.send(
+        probesToSend.map(({ address, interface: name, to, from }): OutgoingFrame => {
+          const write = (mac: string, out: Uint8Array, offset: number) =>
+            writeProbe(address, mac, out, offset, to, from);
+          return { interface: name, family: address.includes(":") ? 6 : 4, write };
+        }),
+        "probes-sent",
+      );
+      for (const name of failed) inputs.push({ type: "failed", interface: name });
+    }
+  }
+
+  #scheduleWake(time: number | undefined): void {
+    if (time !== undefined && time < this.#wakeAt) this.#wakeAt = time;
+  }
+}

@@ -1,0 +1,331 @@
+/** Applies inputs to the speaker's state and notes which addresses are affected. No decisions are made here. */
+import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
+import { assertNever } from "../../../lib/runtime/errors.ts";
+import { type PeersInput, stepPeers } from "../../lease/peer-leases.ts";
+import { usableInterfaces, withParsedSubnets } from "../candidates/interfaces.ts";
+import { findKernelAnsweredAddresses, localAddresses, parseNetworkRanges } from "../candidates/kernel-replies.ts";
+import { addSameSegmentPair, retainValidPairs } from "../candidates/segments.ts";
+import type { Input } from "../election/types.ts";
+import type { FromWorker } from "../frames/messages.ts";
+import { withoutPath } from "../peers/broken-paths.ts";
+import { onConnectivityChanged } from "../peers/connectivity.ts";
+import { pathKey } from "../peers/path.ts";
+import { reachedPathsWithCarrier } from "../peers/segment-names.ts";
+import { keepPathsWithCarrier, onVerdict } from "../peers/verdicts.ts";
+import { onScanProbeResult } from "../scan/scan.ts";
+import { type Batch, queueInput } from "./batch.ts";
+import { publishedInterfaces } from "./node-info.ts";
+import { FULL_RELIST_INTERVAL_MS, type SpeakerInput, type SpeakerState } from "./state.ts";
+
+export function applyInputs(before: SpeakerState, inputs: readonly SpeakerInput[], now: number): Batch {
+  const batch: Batch = {
+    state: before,
+    effects: [],
+    inputs: new Map(),
+    stalePlacements: new Set(),
+    due: new Set(),
+    shutdownRequested: false,
+    events: [],
+    fence: undefined,
+  };
+  const copiedLists = new Set<keyof ObjectLists>();
+  const services = new Set<string>();
+  for (const input of inputs) {
+    if (input.type === "endpoints") services.add(input.service);
+    applyInput(batch, input, copiedLists, now);
+  }
+  updateKernelAddresses(batch, before);
+  if (services.size > 0) {
+    for (const vip of batch.state.vips.values())
+      if (usesAnyService(vip, services)) batch.stalePlacements.add(vip.meta.name);
+  }
+  // Check the earlier wake time too: a Lease in this batch may have moved it, but a timer that was due must still fire.
+  if (now >= Math.min(before.peerLeasesWakeAt, batch.state.peerLeasesWakeAt)) onLease(batch, { type: "tick" }, now);
+  return batch;
+}
+
+/** The watched API objects other than Leases. */
+type ObjectLists = Pick<SpeakerState, "vips" | "endpoints" | "nodes">;
+
+/**
+ * `copiedLists` names the maps that this batch has already copied. They are copied on first write, because they hold
+ * thousands of objects and most batches change none.
+ */
+function applyInput(batch: Batch, input: SpeakerInput, copiedLists: Set<keyof ObjectLists>, now: number): void {
+  switch (input.type) {
+    case "virtual-ip":
+      onVirtualIP(batch, copiedLists, input);
+      break;
+    case "node":
+      if (JSON.stringify(batch.state.nodes.get(input.name)) === JSON.stringify(input.node)) break;
+      updateList(batch, copiedLists, "nodes", input.name, input.node);
+      break;
+    case "endpoints":
+      updateList(batch, copiedLists, "endpoints", input.service, input.endpoints);
+      break;
+    case "lease":
+      onLease(batch, input.input, now);
+      break;
+    case "own-lease":
+      onOwnLease(batch, input, now);
+      break;
+    case "api":
+      batch.state = { ...batch.state, apiUp: input.up };
+      break;
+    case "next-addresses":
+      batch.state = { ...batch.state, scan: { ...batch.state.scan, next: input.next } };
+      break;
+    case "synced":
+      batch.state = { ...batch.state, synced: true };
+      break;
+    case "proxy":
+      if (batch.state.proxyReady === input.ready) break;
+      batch.state = { ...batch.state, proxyReady: input.ready };
+      break;
+    case "uplink":
+      batch.state = { ...batch.state, uplinkLost: new Set(input.lost) };
+      break;
+    case "gateways":
+      batch.state = { ...batch.state, gateways: input.byInterface };
+      break;
+    case "arp-ignore":
+      batch.state = { ...batch.state, arpIgnore: input.byInterface };
+      break;
+    case "local-routes":
+      batch.state = { ...batch.state, localRoutes: parseNetworkRanges(input.networks) };
+      break;
+    case "unheard":
+      batch.state = { ...batch.state, reversePathDrops: input.byInterface };
+      break;
+    case "worker":
+      onWorkerMessage(batch, input.message, now);
+      break;
+    case "read":
+      queueInput(batch, input.name, { type: "read", id: input.id, result: input.result });
+      break;
+    case "written":
+      queueInput(batch, input.name, { type: "written", epoch: input.epoch, result: input.result });
+      break;
+    case "lease-event":
+      batch.events.push(input.event);
+      break;
+    case "shutdown":
+      batch.shutdownRequested = true;
+      break;
+    case "tick":
+      break;
+    default:
+      assertNever(input);
+  }
+}
+
+function onVirtualIP(
+  batch: Batch,
+  copiedLists: Set<keyof ObjectLists>,
+  { name, vip }: Extract<SpeakerInput, { type: "virtual-ip" }>,
+): void {
+  if (batch.state.vips.has(name) !== (vip !== undefined)) markListenSetStale(batch);
+  updateList(batch, copiedLists, "vips", name, vip);
+  batch.stalePlacements.add(name);
+  batch.due.add(name);
+  if (vip !== undefined) queueInput(batch, name, { type: "watch-event", vip });
+}
+
+/** The set of addresses to listen for has changed. */
+function markListenSetStale(batch: Batch): void {
+  const { listening } = batch.state;
+  if (!listening.isStale) batch.state = { ...batch.state, listening: { ...listening, isStale: true } };
+}
+
+function onLease(batch: Batch, input: PeersInput, now: number): void {
+  const { state, effects, wakeAt } = stepPeers(batch.state.peerLeases, input, now);
+  batch.state = { ...batch.state, peerLeases: state, peerLeasesWakeAt: wakeAt ?? Number.POSITIVE_INFINITY };
+  if (effects.length > 0) requestRelist(batch, now);
+}
+
+/**
+ * The Lease watch is stale. The other watches have no such check and may be stale too, so they are occasionally
+ * relisted as well.
+ */
+function requestRelist(batch: Batch, now: number): void {
+  const all = now - batch.state.lastFullRelistMs >= FULL_RELIST_INTERVAL_MS;
+  if (all) batch.state = { ...batch.state, lastFullRelistMs: now };
+  batch.effects.push({ type: "relist", all });
+}
+
+function onOwnLease(batch: Batch, input: Extract<SpeakerInput, { type: "own-lease" }>, now: number): void {
+  const { phase, adopted } = input;
+  const before = batch.state.ownLease;
+  if (phase === "acting") {
+    // `adopted` is taken only from the first event. After that, this process holds its addresses in its own right.
+    const sinceMs = before.phase === "acting" ? before.sinceMs : now;
+    batch.state = {
+      ...batch.state,
+      ownLease: { phase, sinceMs, adopted: before.phase === "acting" ? before.adopted : adopted },
+    };
+  } else {
+    batch.state = { ...batch.state, ownLease: { phase } };
+  }
+}
+
+function onWorkerMessage(batch: Batch, message: FromWorker, now: number): void {
+  const { state } = batch;
+  switch (message.type) {
+    case "links":
+      onLinks(batch, message);
+      return;
+    case "applied":
+      onTableApplied(batch, message.generation);
+      return;
+    case "probed": {
+      const probe = state.probes.get(message.id);
+      if (probe === undefined) {
+        const foreignMac = message.answers.find((mac) => !state.macOwners.has(mac));
+        batch.state = { ...state, scan: onScanProbeResult(state.scan, message.id, message.sent, foreignMac, now) };
+        return;
+      }
+      const probes = new Map(state.probes);
+      probes.delete(message.id);
+      batch.state = { ...state, probes };
+      queueInput(batch, probe.name, { type: "probed", id: probe.id, replies: message.answers, sent: message.sent });
+      return;
+    }
+    case "heard":
+      queueInputByAddress(batch, message.address, { type: "heard", mac: message.mac, how: message.how });
+      return;
+    case "lost":
+      for (const entry of message.addresses)
+        queueInputByAddress(batch, entry.address, { type: "lost", mac: entry.mac });
+      return;
+    case "fenced":
+      batch.fence = message.fence;
+      for (const name of state.addresses.keys()) queueInput(batch, name, { type: "fenced" });
+      // Renewals that were missed during a long stall must not count against peers.
+      if (message.gapMs > 1_000) onLease(batch, { type: "pulse-lost" }, now);
+      return;
+    case "announced":
+      for (const entry of message.entries) {
+        queueInputByAddress(batch, entry.address, { type: "heard", mac: entry.mac, how: "announcement" });
+      }
+      return;
+    case "met":
+      onPeerReached(batch, pathKey(message.node, message.interface));
+      return;
+    case "hearing": {
+      const sinceMs = now - message.quietMs;
+      const connectivity = onConnectivityChanged(state.connectivity, message.interface, message.hears, sinceMs);
+      batch.state = { ...state, connectivity };
+      return;
+    }
+    case "one-segment":
+      batch.state = { ...state, sameSegmentPairs: addSameSegmentPair(state.sameSegmentPairs, message.interfaces) };
+      return;
+    case "verdict":
+      batch.state = { ...state, verdicts: onVerdict(state, message, now) };
+      return;
+    case "back":
+      onPeerReturned(batch, message.node, message.interface);
+      return;
+    case "ready":
+    case "worker-alive":
+    case "counters":
+    case "failed":
+    case "recovered":
+      return;
+    default:
+      assertNever(message);
+  }
+}
+
+function onLinks(batch: Batch, message: Extract<FromWorker, { type: "links" }>): void {
+  const { state } = batch;
+  const linkInfo = usableInterfaces(message.links);
+  const same = state.linksLoaded && JSON.stringify(linkInfo) === JSON.stringify(publishedInterfaces(state));
+  const interfaces = same ? state.interfaces : withParsedSubnets(linkInfo);
+  const sameSegmentPairs = retainValidPairs(state.sameSegmentPairs, state.interfaces, interfaces);
+  const reachedPaths = reachedPathsWithCarrier(state.reachedPaths, interfaces);
+  const verdicts = keepPathsWithCarrier(state.verdicts, interfaces);
+  const brokenPaths = keepPathsWithCarrier(state.brokenPaths, interfaces);
+  const local = localAddresses(message.links);
+  batch.state = {
+    ...state,
+    linksLoaded: true,
+    interfaces,
+    sameSegmentPairs,
+    reachedPaths,
+    verdicts,
+    brokenPaths,
+    local,
+  };
+}
+
+/** A peer replied on this path for the first time, or for the first time since the path was suspected to be broken. */
+function onPeerReached(batch: Batch, key: string): void {
+  const { state } = batch;
+  const reachedPaths = state.reachedPaths.has(key) ? state.reachedPaths : new Set(state.reachedPaths).add(key);
+  batch.state = { ...state, reachedPaths, brokenPaths: withoutPath(state.brokenPaths, key) };
+}
+
+/**
+ * An unresponsive peer is replying again. Clear its verdict, and announce this node's addresses so that it learns of
+ * them.
+ */
+function onPeerReturned(batch: Batch, node: string, ownInterface: string): void {
+  const { state } = batch;
+  const key = pathKey(node, ownInterface);
+  const brokenPaths = withoutPath(state.brokenPaths, key);
+  batch.state = { ...state, verdicts: withoutPath(state.verdicts, key), brokenPaths };
+  for (const address of state.addresses.values()) {
+    if (address.announcing?.interface === ownInterface) queueInput(batch, address.name, { type: "back" });
+  }
+}
+
+/**
+ * Recomputes which addresses the kernel replies for by itself. That depends on the links, local routes, arp_ignore and
+ * the VirtualIPs.
+ */
+function updateKernelAddresses(batch: Batch, before: SpeakerState): void {
+  const { state } = batch;
+  const isSame = (["local", "localRoutes", "arpIgnore"] as const).every((field) => state[field] === before[field]);
+  if (batch.stalePlacements.size === 0 && isSame) return;
+  const addresses = findKernelAnsweredAddresses([...state.vips.values()], state);
+  if (addresses.join(" ") === [...before.kernelAnswers].join(" ")) return;
+  batch.state = { ...state, kernelAnswers: new Set(addresses) };
+}
+
+/** Wakes the elections that wait for this table generation to report an announcement or record a withdrawal. */
+function onTableApplied(batch: Batch, generation: number): void {
+  const before = batch.state.appliedGeneration;
+  if (generation <= before) return;
+  batch.state = { ...batch.state, appliedGeneration: generation };
+  for (const address of batch.state.addresses.values()) {
+    const awaited = address.announcing?.generation ?? address.withdrawnGeneration;
+    if (awaited > before && awaited <= generation) batch.due.add(address.name);
+  }
+}
+
+function queueInputByAddress(batch: Batch, address: string, input: Input): void {
+  const name = batch.state.vipNames.get(address);
+  if (name !== undefined) queueInput(batch, name, input);
+}
+
+function usesAnyService(vip: VirtualIP, services: ReadonlySet<string>): boolean {
+  return services.size > 0 && vip.services.some((service) => services.has(`${service.namespace}/${service.name}`));
+}
+
+type Item<K extends keyof ObjectLists> = ObjectLists[K] extends ReadonlyMap<string, infer T> ? T : never;
+
+function updateList<K extends keyof ObjectLists>(
+  batch: Batch,
+  copiedLists: Set<keyof ObjectLists>,
+  list: K,
+  key: string,
+  value: Item<K> | undefined,
+): void {
+  if (!copiedLists.has(list)) batch.state = { ...batch.state, [list]: new Map<string, unknown>(batch.state[list]) };
+  copiedLists.add(list);
+  // Safe to mutate, because this batch has its own copy.
+  const map = batch.state[list] as Map<string, unknown>;
+  if (value === undefined) map.delete(key);
+  else map.set(key, value);
+}

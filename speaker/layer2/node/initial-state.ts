@@ -1,0 +1,60 @@
+/** The state of a speaker before its first input. */
+
+import { initialPeers } from "../../lease/peer-leases.ts";
+import { NO_SAME_SEGMENT_PAIRS } from "../candidates/segments.ts";
+import { INITIAL_SCAN } from "../scan/scan.ts";
+import type { SpeakerState } from "./state.ts";
+import { initialView } from "./view.ts";
+
+export function initialSpeakerState(node: string, instance: string, now: number, answersExcluded = true): SpeakerState {
+  return {
+    node,
+    instance,
+    answersExcluded,
+    ownLease: { phase: "waiting" },
+    apiUp: true,
+    synced: false,
+    linksLoaded: false,
+    shutdown: undefined,
+    vips: new Map(),
+    nodes: new Map(),
+    endpoints: new Map(),
+    interfaces: [],
+    sameSegmentPairs: NO_SAME_SEGMENT_PAIRS,
+    reachedPaths: new Set(),
+    // Assume that kube-proxy is healthy until the shell has checked.
+    proxyReady: true,
+    local: new Map(),
+    localRoutes: [],
+    arpIgnore: new Map(),
+    reversePathDrops: {},
+    kernelAnswers: new Set(),
+    uplinkLost: new Set(),
+    peerLeases: initialPeers(node, now),
+    peerLeasesWakeAt: Number.POSITIVE_INFINITY,
+    lastFullRelistMs: Number.NEGATIVE_INFINITY,
+    canEvaluateLeases: false,
+    peers: new Map(),
+    macOwners: new Map(),
+    connectivity: new Map(),
+    segments: {},
+    verdicts: new Map(),
+    brokenPaths: new Map(),
+    scan: INITIAL_SCAN,
+    gateways: new Map(),
+    sentWatchPlan: { text: "", wakeAt: Number.POSITIVE_INFINITY },
+    view: initialView(node, instance),
+    addresses: new Map(),
+    placements: new Map(),
+    wakeTimes: new Map(),
+    vipNames: new Map(),
+    nextStepMs: Number.POSITIVE_INFINITY,
+    stalledMs: Number.NEGATIVE_INFINITY,
+    generation: 0,
+    appliedGeneration: 0,
+    table: [],
+    listening: { interfaces: [], isStale: false, sentMs: Number.NEGATIVE_INFINITY },
+    lastProbeId: 0,
+    probes: new Map(),
+  };
+}

@@ -1,0 +1,87 @@
+/**
+ * Recomputes the placement (candidates and usable interfaces) of addresses: all of them when anything about a node
+ * changed, otherwise only those affected by the batch.
+ */
+import { computePlacement, listClusterNodes, type Placement } from "../candidates/placement.ts";
+import { connectivityForElection, sameConnectivity, trackInterfaces } from "../peers/connectivity.ts";
+import { invalidateScanTargets, type ScanState } from "../scan/scan.ts";
+import { findPoolInterfaces } from "../scan/targets.ts";
+import type { SpeakerState } from "./state.ts";
+
+export interface PlacementUpdate {
+  readonly state: SpeakerState;
+  /** The VirtualIPs whose placement was recomputed. */
+  readonly names: readonly string[];
+  /** An address that this node holds must now be announced on different interfaces. */
+  readonly interfacesChanged: boolean;
+}
+
+/** @param stalePlacements addresses whose own object or endpoints changed */
+export function refreshPlacements(
+  before: SpeakerState,
+  state: SpeakerState,
+  stalePlacements: Iterable<string>,
+  now: number,
+): PlacementUpdate {
+  const recomputeAll = clusterChanged(before, state);
+  const nextAddressesChanged = state.scan.next !== before.scan.next;
+  const scanNeedsUpdate = nextAddressesChanged || (recomputeAll && state.scan.next.length > 0);
+  const names = recomputeAll ? [...state.vips.keys()] : [...stalePlacements];
+  if (!state.synced || !state.linksLoaded || (names.length === 0 && !scanNeedsUpdate))
+    return { state, names: [], interfacesChanged: false };
+  const cluster = { ...state, connectivity: connectivityForElection(state) };
+  const nodes = listClusterNodes(cluster, state.peers.values());
+  const scan = scanNeedsUpdate ? retargetScan(state, nextAddressesChanged, now) : state.scan;
+  const placements = new Map<string, Placement>(recomputeAll ? [] : state.placements);
+  let interfacesChanged = false;
+  for (const name of names) {
+    const vip = state.vips.get(name);
+    const placement = vip && computePlacement(vip, cluster, nodes);
+    const isHeld = state.addresses.get(name)?.announcing !== undefined;
+    if (isHeld && !hasSameInterfaces(state.placements.get(name), placement)) interfacesChanged = true;
+    if (placement === undefined) placements.delete(name);
+    else placements.set(name, placement);
+  }
+  return { state: updateListenInterfaces({ ...state, placements, scan }, now), names, interfacesChanged };
+}
+
+function retargetScan({ scan, interfaces }: SpeakerState, nextAddressesChanged: boolean, now: number): ScanState {
+  return invalidateScanTargets(scan, findPoolInterfaces(scan.next, interfaces), nextAddressesChanged, now);
+}
+
+/** Whether any input of the candidate order or of this node's eligibility changed. */
+function clusterChanged(before: SpeakerState, state: SpeakerState): boolean {
+  return (
+    state.synced !== before.synced ||
+    state.linksLoaded !== before.linksLoaded ||
+    state.peers !== before.peers ||
+    state.nodes !== before.nodes ||
+    state.interfaces !== before.interfaces ||
+    state.sameSegmentPairs !== before.sameSegmentPairs ||
+    state.proxyReady !== before.proxyReady ||
+    state.kernelAnswers !== before.kernelAnswers ||
+    state.uplinkLost !== before.uplinkLost ||
+    state.reversePathDrops !== before.reversePathDrops ||
+    state.connectivity !== before.connectivity ||
+    (state.peerLeases !== before.peerLeases &&
+      !sameConnectivity(connectivityForElection(state), connectivityForElection(before)))
+  );
+}
+
+function hasSameInterfaces(before: Placement | undefined, after: Placement | undefined): boolean {
+  return JSON.stringify(before?.eligibility.segments) === JSON.stringify(after?.eligibility.segments);
+}
+
+/**
+ * The worker listens on every interface where an address may be announced or scanned. A change is sent at once, before
+ * any announcement there.
+ */
+function updateListenInterfaces(state: SpeakerState, now: number): SpeakerState {
+  const used = [...state.placements.values()].flatMap((placement) =>
+    placement.eligibility.usable.map((usable) => usable.interface),
+  );
+  const interfaces = [...new Set([...used, ...state.scan.interfaces])].sort();
+  if (interfaces.join(" ") === state.listening.interfaces.join(" ")) return state;
+  const connectivity = trackInterfaces(state.connectivity, interfaces, now);
+  return { ...state, connectivity, listening: { interfaces, isStale: false, sentMs: now } };
+}

@@ -1,0 +1,163 @@
+/**
+ * Runs the election for each address that has new inputs or a due timer, and rebuilds the worker's address table if
+ * needed.
+ */
+import type { Placement } from "../candidates/placement.ts";
+import type { AddressState } from "../election/state.ts";
+import { applyFramesFirst, handOverTarget, initialAddressState, stepElection } from "../election/step.ts";
+import type { Effect, Input, SpeakerView } from "../election/types.ts";
+import { onDeclaredUnreachable } from "../peers/broken-paths.ts";
+import type { Batch } from "./batch.ts";
+import { type EffectSink, routeEffect } from "./effects.ts";
+import type { SpeakerEffect, SpeakerState } from "./state.ts";
+import { buildTable, reannouncements } from "./table.ts";
+import { hasHolderAnnounced } from "./watch-plan.ts";
+
+interface ElectionsResult {
+  readonly state: SpeakerState;
+  readonly effects: readonly SpeakerEffect[];
+  /** The failure detector's watch plan may have changed. */
+  readonly watchPlanStale: boolean;
+}
+
+interface AddressResult {
+  readonly address: AddressState;
+  readonly effects: readonly Effect[];
+  readonly wakeAt: number;
+  /** Announcing started, stopped, or both. */
+  readonly announcingChanged: boolean;
+}
+
+/**
+ * By name, so that equal inputs give equal effects. A new generation of the table whenever an address began or ended to
+ * be answered, even if both: who waits for one must get it.
+ * @param due the addresses that have to look
+ * @param interfacesChanged the table is another although nobody decides anything
+ */
+export function runElections(
+  state: SpeakerState,
+  view: SpeakerView,
+  { inputs }: Pick<Batch, "inputs">,
+  due: readonly string[],
+  interfacesChanged: boolean,
+  now: number,
+): ElectionsResult {
+  // Avoid copying the maps: on a node with thousands of addresses, most steps concern none of them.
+  if (due.length === 0 && !interfacesChanged) return { state, effects: [], watchPlanStale: false };
+  const addresses = new Map(state.addresses);
+  const wakeTimes = new Map(state.wakeTimes);
+  const vipNames = new Map(state.vipNames);
+  const probeRegistry = { lastId: state.lastProbeId, probes: new Map(state.probes) };
+  const effects: SpeakerEffect[] = [];
+  const sink: EffectSink = { effects, probeRegistry, declaredUnreachableBy: new Set() };
+  const handOversInFlight = countHandOversInFlight(addresses.values(), state.node, now);
+  const sharedView: SpeakerView = { ...view, handOversInFlight, unrecordedCount: countUnrecorded(addresses.values()) };
+  let announcingChanged = interfacesChanged;
+  let watchPlanStale = false;
+  for (const name of due) {
+    const placement = state.placements.get(name);
+    const vip = state.vips.get(name);
+    const known = addresses.get(name);
+    if (vip === undefined) {
+      if (known?.announcing !== undefined) {
+        announcingChanged = true;
+        effects.push({ type: "yielded", name, reason: "deleted", epoch: known.record?.epoch ?? 0 });
+      }
+      addresses.delete(name);
+      wakeTimes.delete(name);
+      if (known !== undefined) vipNames.delete(known.address);
+      continue;
+    }
+    if (placement === undefined) continue;
+    vipNames.set(vip.address, name);
+    const result = runAddressElection(
+      known ?? initialAddressState(vip, now),
+      inputsForAddress(inputs.get(name), known),
+      sharedView,
+      placement,
+      now,
+    );
+    for (const effect of result.effects) routeEffect(effect, result.address, placement, sink);
+    moveCount(
+      handOversInFlight,
+      known && handOverTarget(known, state.node, now),
+      handOverTarget(result.address, state.node, now),
+    );
+    announcingChanged ||= result.announcingChanged;
+    watchPlanStale ||= !hasSameWatchInputs(known, result.address);
+    addresses.set(name, result.address);
+    wakeTimes.set(name, result.wakeAt);
+  }
+  const brokenPaths = onDeclaredUnreachable(state, sink.declaredUnreachableBy, now);
+  const { lastId: lastProbeId, probes } = probeRegistry;
+  const updated = { ...state, addresses, wakeTimes, vipNames, brokenPaths, lastProbeId, probes };
+  return { state: announcingChanged ? rebuildTable(updated, effects) : updated, effects, watchPlanStale };
+}
+
+/** A new address is initialised from the latest object, so its earlier watch events in the same batch are dropped. */
+function inputsForAddress(inputs: readonly Input[] = [], known: AddressState | undefined): readonly Input[] {
+  const fresh = known === undefined ? inputs.filter((input) => input.type !== "watch-event") : inputs;
+  return fresh.length > 0 ? fresh : [{ type: "tick" }];
+}
+
+function runAddressElection(
+  before: AddressState,
+  inputs: readonly Input[],
+  view: SpeakerView,
+  placement: Placement,
+  now: number,
+): AddressResult {
+  let address = applyFramesFirst(before, inputs, view, placement, now);
+  let wakeAt = Number.POSITIVE_INFINITY;
+  let announcingChanged = false;
+  const effects: Effect[] = [];
+  for (const input of inputs) {
+    const stepResult = stepElection(address, input, view, placement, now);
+    announcingChanged ||= stepResult.state.announcing !== address.announcing;
+    address = stepResult.state;
+    wakeAt = stepResult.wakeAt;
+    effects.push(...stepResult.effects);
+  }
+  return { address, effects, wakeAt, announcingChanged };
+}
+
+function rebuildTable(state: SpeakerState, effects: SpeakerEffect[]): SpeakerState {
+  const table = buildTable(state.addresses, state.placements);
+  const placementOfAddress = (address: string): Placement | undefined =>
+    state.placements.get(state.vipNames.get(address) ?? "");
+  for (const message of reannouncements(state.table, table, placementOfAddress))
+    effects.push({ type: "worker", message });
+  return { ...state, table, generation: state.generation + 1 };
+}
+
+/** Counts the addresses that are announced ahead of their records. */
+function countUnrecorded(addresses: Iterable<AddressState>): number {
+  let count = 0;
+  for (const address of addresses) if (address.unrecorded !== undefined) count += 1;
+  return count;
+}
+
+/** Counts the addresses being handed to each successor. */
+function countHandOversInFlight(addresses: Iterable<AddressState>, node: string, now: number): Map<string, number> {
+  const count = new Map<string, number>();
+  for (const address of addresses) moveCount(count, undefined, handOverTarget(address, node, now));
+  return count;
+}
+
+function moveCount(count: Map<string, number>, from: string | undefined, to: string | undefined): void {
+  if (from === to) return;
+  if (from !== undefined) count.set(from, (count.get(from) ?? 1) - 1);
+  if (to !== undefined) count.set(to, (count.get(to) ?? 0) + 1);
+}
+
+/** Whether the fields that the watch plan depends on are unchanged. */
+function hasSameWatchInputs(before: AddressState | undefined, after: AddressState): boolean {
+  return (
+    before !== undefined &&
+    before.record?.epoch === after.record?.epoch &&
+    before.recordSeenMs === after.recordSeenMs &&
+    (before.announcing === undefined) === (after.announcing === undefined) &&
+    hasHolderAnnounced(before) === hasHolderAnnounced(after) &&
+    before.deleting === after.deleting
+  );
+}

@@ -1,0 +1,84 @@
+/**
+ * Builds the frame worker's table of which addresses to announce on which interfaces, and the announcements needed when
+ * those interfaces change.
+ */
+import type { Placement } from "../candidates/placement.ts";
+import type { AddressState } from "../election/state.ts";
+import type { TableEntry, ToWorker } from "../frames/messages.ts";
+import type { MoveReason } from "../reasons.ts";
+
+type Announce = Extract<ToWorker, { type: "announce" }>;
+
+/**
+ * The interfaces on which a held address is announced: the recorded one, plus one on each other eligible segment. Two
+ * on one segment would give clients two MACs.
+ *
+ * The extra interfaces are derived at each step and need no record. They are neither probed before first use nor
+ * monitored, so a foreign host there is found only when it announces the address, and an outage there only by clients.
+ */
+export function announcingInterfaces(state: AddressState, placement: Placement | undefined): readonly string[] {
+  const { announcing } = state;
+  if (announcing === undefined) return [];
+  const others = (placement?.eligibility.segments ?? []).filter((names) => !names.includes(announcing.interface));
+  return [announcing.interface, ...others.flatMap((names) => names.slice(0, 1))];
+}
+
+/** Sorted by address, with the recorded interface first. */
+export function buildTable(
+  addresses: ReadonlyMap<string, AddressState>,
+  placements: ReadonlyMap<string, Placement>,
+): readonly TableEntry[] {
+  return [...addresses.values()]
+    .filter((state) => state.announcing !== undefined)
+    .sort((left, right) => (left.address < right.address ? -1 : left.address > right.address ? 1 : 0))
+    .flatMap((state) =>
+      announcingInterfaces(state, placements.get(state.name)).map((name) => ({
+        address: state.address,
+        interface: name,
+      })),
+    );
+}
+
+/**
+ * Announcements for addresses that stay on this node. An added interface announces so that its segment learns the
+ * address. The recorded interface announces if another one turned out to share its segment, because clients may have
+ * that one's MAC.
+ */
+export function reannouncements(
+  before: readonly TableEntry[],
+  after: readonly TableEntry[],
+  placementOfAddress: (address: string) => Placement | undefined,
+): readonly Announce[] {
+  const previousByAddress = Map.groupBy(before, (entry) => entry.address);
+  return [...Map.groupBy(after, (entry) => entry.address)].flatMap(([address, entries]) => {
+    const names = entries.map((entry) => entry.interface);
+    const previousNames = previousByAddress.get(address)?.map((entry) => entry.interface) ?? [];
+    if (previousNames.length === 0 || previousNames[0] !== names[0]) return [];
+    const added = names.filter((name) => !previousNames.includes(name));
+    const usable = placementOfAddress(address)?.eligibility.usable ?? [];
+    const merged = previousNames.some(
+      (name) => !names.includes(name) && usable.some((state) => state.interface === name),
+    );
+    return [...added, ...(merged ? names.slice(0, 1) : [])].map(
+      (name): Announce => ({ type: "announce", address, interface: name, reason: "interface-changed" }),
+    );
+  });
+}
+
+/**
+ * One more round of announcements for each address whose record names this node. Addresses in a hand-over or take-over
+ * are skipped, so as not to compete with the other node.
+ */
+export function announceHeldAddressesOnce(
+  { node, table }: { readonly node: string; readonly table: readonly TableEntry[] },
+  addresses: Iterable<AddressState>,
+): readonly Announce[] {
+  const settled = [...addresses].filter(
+    ({ record, handOver, task }) => record?.node === node && handOver === undefined && task.kind !== "write",
+  );
+  const held = new Map(settled.map((state) => [state.address, (state.record?.reason ?? "first-holder") as MoveReason]));
+  return table.flatMap(({ address, interface: name }) => {
+    const reason = held.get(address);
+    return reason === undefined ? [] : [{ type: "announce", address, interface: name, reason, once: true }];
+  });
+}

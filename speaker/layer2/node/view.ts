@@ -1,0 +1,71 @@
+import type { SpeakerView } from "../election/types.ts";
+import type { SpeakerState } from "./state.ts";
+
+/** The view of a process that has just started and may not act yet. */
+export function initialView(node: string, instance: string): SpeakerView {
+  return {
+    node,
+    instance,
+    acting: false,
+    actingSinceMs: 0,
+    adopted: false,
+    hasApi: true,
+    stalledMs: Number.NEGATIVE_INFINITY,
+    shutdownRequested: false,
+    handingOverAll: false,
+    leavingPublishedMs: Number.NEGATIVE_INFINITY,
+    peers: new Map(),
+    segments: {},
+    connectivity: new Map(),
+    macOwners: new Map(),
+    verdicts: new Map(),
+    handOversInFlight: new Map(),
+    unrecordedCount: 0,
+    nextGeneration: 1,
+    appliedGeneration: 0,
+  };
+}
+
+/** `handOversInFlight` and `unrecordedCount` are left empty here. runElections fills them in. */
+export function buildView(state: SpeakerState): SpeakerView {
+  const { ownLease, shutdown } = state;
+  const isActing = ownLease.phase === "acting";
+  const isHandingOverAll =
+    shutdown?.kind === "handing-over" || shutdown?.kind === "releasing" || shutdown?.kind === "done";
+  return {
+    node: state.node,
+    instance: state.instance,
+    acting: isActing && state.synced && state.linksLoaded,
+    actingSinceMs: isActing ? ownLease.sinceMs : 0,
+    adopted: isActing && ownLease.adopted,
+    // Once the Lease names the next process, this one keeps announcing but writes nothing.
+    hasApi: state.apiUp && shutdown?.kind !== "transferring-lease" && shutdown?.kind !== "done",
+    stalledMs: state.stalledMs,
+    shutdownRequested: shutdown !== undefined,
+    handingOverAll: isHandingOverAll,
+    leavingPublishedMs: shutdown?.kind === "handing-over" ? shutdown.leavingPublishedMs : Number.NEGATIVE_INFINITY,
+    peers: state.peers,
+    segments: state.segments,
+    connectivity: state.connectivity,
+    macOwners: state.macOwners,
+    verdicts: state.verdicts,
+    handOversInFlight: new Map(),
+    unrecordedCount: 0,
+    nextGeneration: state.generation + 1,
+    appliedGeneration: state.appliedGeneration,
+  };
+}
+
+/** Whether every election must run again. Changes to a single address reach it as an input or a timer. */
+export function viewChanged(view: SpeakerView, before: SpeakerView): boolean {
+  return (
+    view.acting !== before.acting ||
+    view.hasApi !== before.hasApi ||
+    view.handingOverAll !== before.handingOverAll ||
+    view.peers !== before.peers ||
+    view.segments !== before.segments ||
+    view.connectivity !== before.connectivity ||
+    view.macOwners !== before.macOwners ||
+    view.verdicts !== before.verdicts
+  );
+}

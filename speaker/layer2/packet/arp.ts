@@ -1,0 +1,142 @@
+/**
+ * ARP for IPv4 over Ethernet (RFC 826; announcements and probes: RFC 5227 sections 1.1, 2.1 and 2.3).
+ *
+ *      0                   1                   2                   3
+ *      0 1 2 3 4 5 6 7 8 9 0 1 2 3 4 5 6 7 8 9 0 1 2 3 4 5 6 7 8 9 0 1
+ *     +-------------------------------+-------------------------------+
+ *   0 |  hardware type = 1 (Ethernet) |  protocol type = 0x0800 (IPv4)|
+ *     +---------------+---------------+-------------------------------+
+ *   4 | hw length = 6 | pr length = 4 | operation: 1 request, 2 reply |
+ *     +---------------+---------------+-------------------------------+
+ *   8 |                  sender MAC, SHA (6 bytes)                    |
+ *     +                               +-------------------------------+
+ *  12 |                               |       sender IPv4, SPA        |
+ *     +-------------------------------+-------------------------------+
+ *  16 |      sender IPv4, SPA         |                               |
+ *     +-------------------------------+                               +
+ *  20 |                  target MAC, THA (6 bytes)                    |
+ *     +---------------------------------------------------------------+
+ *  24 |                  target IPv4, TPA                             |
+ *     +---------------------------------------------------------------+
+ */
+import { fail, ok, type Result } from "../../../lib/runtime/result.ts";
+import {
+  addressBytes,
+  addressText,
+  copyBytes,
+  macBytes,
+  macText,
+  read16,
+  read32,
+  write16,
+} from "../../sockets/bytes.ts";
+import {
+  ETHER_TYPE_ARP,
+  ETHER_TYPE_OFFSET,
+  ETHERNET_HEADER_BYTES,
+  ETHERNET_SOURCE_OFFSET,
+  isUnicastMac,
+} from "./ethernet.ts";
+
+export const ARP_BYTES = 28;
+export const ARP_FRAME_BYTES = ETHERNET_HEADER_BYTES + ARP_BYTES;
+export const ARP_REQUEST = 1;
+export const ARP_REPLY = 2;
+export const ARP_OPERATION_OFFSET = 6;
+export const ARP_SENDER_MAC_OFFSET = 8;
+export const ARP_SENDER_IP_OFFSET = 14;
+export const ARP_TARGET_MAC_OFFSET = 18;
+export const ARP_TARGET_IP_OFFSET = 24;
+
+/** Ethernet and IPv4, with address lengths of 6 and 4 bytes. */
+const HARDWARE_TYPE = 1;
+const PROTOCOL_TYPE = 0x0800;
+const LENGTHS = 0x0604;
+
+export interface ArpPacket {
+  readonly operation: "request" | "reply";
+  readonly senderMac: string;
+  readonly senderIp: string;
+  readonly targetMac: string;
+  readonly targetIp: string;
+}
+
+export type ArpDrop =
+  | "arp-short"
+  | "arp-hardware-type"
+  | "arp-protocol-type"
+  | "arp-lengths"
+  | "arp-operation"
+  | "arp-sender-mac";
+
+/**
+ * Returns the drop reason if the packet at `offset` is invalid. Trailing bytes are Ethernet padding. Does not allocate.
+ */
+export function validateArp(bytes: Uint8Array, offset: number, end: number): ArpDrop | undefined {
+  if (end - offset < ARP_BYTES) return "arp-short";
+  if (read16(bytes, offset) !== HARDWARE_TYPE) return "arp-hardware-type";
+  if (read16(bytes, offset + 2) !== PROTOCOL_TYPE) return "arp-protocol-type";
+  if (read16(bytes, offset + 4) !== LENGTHS) return "arp-lengths";
+  const operation = read16(bytes, offset + ARP_OPERATION_OFFSET);
+  if (operation !== ARP_REQUEST && operation !== ARP_REPLY) return "arp-operation";
+  if (!isUnicastMac(bytes, offset + ARP_SENDER_MAC_OFFSET)) return "arp-sender-mac";
+  return undefined;
+}
+
+/** Decodes the packet at `offset`. `end` is the end of the frame. */
+export function decodeArp(bytes: Uint8Array, offset: number, end: number): Result<ArpPacket, ArpDrop> {
+  const problem = validateArp(bytes, offset, end);
+  if (problem !== undefined) return fail(problem);
+  return ok({
+    operation: read16(bytes, offset + ARP_OPERATION_OFFSET) === ARP_REQUEST ? "request" : "reply",
+    senderMac: macText(bytes, offset + ARP_SENDER_MAC_OFFSET),
+    senderIp: addressText(bytes, offset + ARP_SENDER_IP_OFFSET, 4),
+    targetMac: macText(bytes, offset + ARP_TARGET_MAC_OFFSET),
+    targetIp: addressText(bytes, offset + ARP_TARGET_IP_OFFSET, 4),
+  });
+}
+
+/** Writes the packet at `offset` and returns its end offset. Throws on malformed addresses. */
+export function encodeArp(packet: ArpPacket, out: Uint8Array, offset: number): number {
+  writeArpHeader(out, offset, packet.operation === "request" ? ARP_REQUEST : ARP_REPLY);
+  copyBytes(macBytes(packet.senderMac), 0, out, offset + ARP_SENDER_MAC_OFFSET, 6);
+  copyBytes(addressBytes(packet.senderIp, 4), 0, out, offset + ARP_SENDER_IP_OFFSET, 4);
+  copyBytes(macBytes(packet.targetMac), 0, out, offset + ARP_TARGET_MAC_OFFSET, 6);
+  copyBytes(addressBytes(packet.targetIp, 4), 0, out, offset + ARP_TARGET_IP_OFFSET, 4);
+  return offset + ARP_BYTES;
+}
+
+/**
+ * Writes the complete reply frame for the validated ARP request at `requestOffset`. The reply is unicast to the
+ * requester from the receiving interface's MAC (RFC 826, "Packet Reception"; RFC 5227 section 2.1.1 for a sender of
+ * 0.0.0.0).
+ */
+export function writeArpReply(
+  request: Uint8Array,
+  requestOffset: number,
+  mac: Uint8Array,
+  out: Uint8Array,
+  offset: number,
+): number {
+  const arpOffset = offset + ETHERNET_HEADER_BYTES;
+  copyBytes(request, requestOffset + ARP_SENDER_MAC_OFFSET, out, offset, 6);
+  copyBytes(mac, 0, out, offset + ETHERNET_SOURCE_OFFSET, 6);
+  write16(out, offset + ETHER_TYPE_OFFSET, ETHER_TYPE_ARP);
+  writeArpHeader(out, arpOffset, ARP_REPLY);
+  copyBytes(mac, 0, out, arpOffset + ARP_SENDER_MAC_OFFSET, 6);
+  copyBytes(request, requestOffset + ARP_TARGET_IP_OFFSET, out, arpOffset + ARP_SENDER_IP_OFFSET, 4);
+  copyBytes(request, requestOffset + ARP_SENDER_MAC_OFFSET, out, arpOffset + ARP_TARGET_MAC_OFFSET, 10);
+  return offset + ARP_FRAME_BYTES;
+}
+
+/** Whether the validated packet is an ARP probe, which has a sender address of 0.0.0.0 (RFC 5227 section 1.1). */
+export function isArpProbe(bytes: Uint8Array, offset: number): boolean {
+  return read32(bytes, offset + ARP_SENDER_IP_OFFSET) === 0;
+}
+
+function writeArpHeader(out: Uint8Array, offset: number, operation: number): void {
+  write16(out, offset, HARDWARE_TYPE);
+  write16(out, offset + 2, PROTOCOL_TYPE);
+  write16(out, offset + 4, LENGTHS);
+  write16(out, offset + ARP_OPERATION_OFFSET, operation);
+}

@@ -1,0 +1,56 @@
+/**
+ * The Ethernet II header (IEEE 802.3 clause 3, RFC 894).
+ *
+ *      0                   1                   2                   3
+ *      0 1 2 3 4 5 6 7 8 9 0 1 2 3 4 5 6 7 8 9 0 1 2 3 4 5 6 7 8 9 0 1
+ *     +-------------------------------------------------------+-------+
+ *   0 |                  destination (6 bytes)                        |
+ *     +                               +-------------------------------+
+ *   4 |                               |                               |
+ *     +-------------------------------+                               +
+ *   8 |                    source (6 bytes)                           |
+ *     +-------------------------------+-------------------------------+
+ *  12 |           EtherType           |  payload …
+ *     +-------------------------------+
+ */
+import { fail, ok, type Result } from "../../../lib/runtime/result.ts";
+import { copyBytes, isZero, macBytes, macText, read16, write16 } from "../../sockets/bytes.ts";
+
+export const ETHERNET_HEADER_BYTES = 14;
+export const ETHERNET_DESTINATION_OFFSET = 0;
+export const ETHERNET_SOURCE_OFFSET = 6;
+export const ETHER_TYPE_OFFSET = 12;
+export const ETHER_TYPE_ARP = 0x0806;
+export const ETHER_TYPE_IPV6 = 0x86dd;
+export const BROADCAST_MAC = "ff:ff:ff:ff:ff:ff";
+
+export interface EthernetHeader {
+  readonly destination: string;
+  readonly source: string;
+  readonly etherType: number;
+}
+
+export type EthernetDrop = "ethernet-short";
+
+/** Decodes the header at `offset`. `end` is the end of the frame. */
+export function decodeEthernet(bytes: Uint8Array, offset: number, end: number): Result<EthernetHeader, EthernetDrop> {
+  if (end - offset < ETHERNET_HEADER_BYTES) return fail("ethernet-short");
+  return ok({
+    destination: macText(bytes, offset),
+    source: macText(bytes, offset + ETHERNET_SOURCE_OFFSET),
+    etherType: read16(bytes, offset + ETHER_TYPE_OFFSET),
+  });
+}
+
+/** Writes the header at `offset` and returns the offset of the payload. Throws on malformed MACs. */
+export function encodeEthernet(header: EthernetHeader, out: Uint8Array, offset: number): number {
+  copyBytes(macBytes(header.destination), 0, out, offset, 6);
+  copyBytes(macBytes(header.source), 0, out, offset + ETHERNET_SOURCE_OFFSET, 6);
+  write16(out, offset + ETHER_TYPE_OFFSET, header.etherType);
+  return offset + ETHERNET_HEADER_BYTES;
+}
+
+/** Whether the MAC can belong to a host: it is neither a group address (the I/G bit) nor all zeroes. */
+export function isUnicastMac(bytes: Uint8Array, offset: number): boolean {
+  return ((bytes[offset] as number) & 1) === 0 && !isZero(bytes, offset, 6);
+}

@@ -1,0 +1,90 @@
+/**
+ * Tracks on which interfaces this node gets replies from other hosts, as reported by the frame worker. The result is
+ * published in the node's Lease and affects the candidate order: a node with a dead port is isolated and must not take
+ * over addresses.
+ */
+import type { PeersState } from "../../lease/peer-leases.ts";
+
+const NEVER = Number.NEGATIVE_INFINITY;
+
+export interface InterfaceConnectivity {
+  /** Whether any host replies on the interface; undefined until that is known. */
+  readonly connected: boolean | undefined;
+  /** When probing began on the interface. */
+  readonly sinceMs: number;
+  /** When the last reply arrived; meaningful once `connected` is false. -Infinity if there never was one. */
+  readonly lastReplyMs: number;
+}
+
+/** Has an entry for each local interface that the worker listens on. */
+export type Connectivity = ReadonlyMap<string, InterfaceConnectivity>;
+
+/** By interface name, whether any host replies there. */
+type ConnectivityFlags = Readonly<Record<string, boolean>>;
+
+export interface ConnectivityState {
+  readonly connectivity: Connectivity;
+  readonly peerLeases: PeersState;
+}
+
+/** Sets the tracked interfaces. New ones start as unknown, and existing ones keep their state. */
+export function trackInterfaces(before: Connectivity, interfaces: readonly string[], now: number): Connectivity {
+  return new Map(
+    interfaces.map((name) => [name, before.get(name) ?? { connected: undefined, sinceMs: now, lastReplyMs: NEVER }]),
+  );
+}
+
+export function onConnectivityChanged(
+  before: Connectivity,
+  name: string,
+  connected: boolean,
+  lastReplyMs: number,
+): Connectivity {
+  const known = before.get(name);
+  // The worker may report on an interface before it learns that it is no longer tracked.
+  if (known === undefined || known.connected === connected) return before;
+  return new Map(before).set(name, { ...known, connected, lastReplyMs });
+}
+
+/**
+ * The flags for the Lease. While connectivity is unknown, an isolated state published by the previous process or before
+ * a carrier loss is kept, because a restart does not fix a port. A connected state is never inherited.
+ */
+export function connectivityToPublish(state: ConnectivityState): ConnectivityFlags {
+  const published = publishedConnectivity(state.peerLeases);
+  return toFlags(state.connectivity, (name, connected) => connected ?? falseIfPublishedIsolated(published, name));
+}
+
+/**
+ * The flags for the candidate order. This node counts as isolated as soon as it knows, and until its Lease says
+ * otherwise. If not, it could rank itself first while its peers rank it last.
+ */
+export function connectivityForElection(state: ConnectivityState): ConnectivityFlags {
+  const published = publishedConnectivity(state.peerLeases);
+  return toFlags(state.connectivity, (name, connected) => falseIfPublishedIsolated(published, name) ?? connected);
+}
+
+function toFlags(
+  connectivity: Connectivity,
+  evaluate: (name: string, connected: boolean | undefined) => boolean | undefined,
+): ConnectivityFlags {
+  const flags: Record<string, boolean> = {};
+  for (const [name, { connected }] of connectivity) {
+    const flag = evaluate(name, connected);
+    if (flag !== undefined) flags[name] = flag;
+  }
+  return flags;
+}
+
+function falseIfPublishedIsolated(published: ConnectivityFlags, name: string): false | undefined {
+  return published[name] === false ? false : undefined;
+}
+
+/** The flags in this node's Lease, as its peers see them. */
+function publishedConnectivity(peerLeases: PeersState): ConnectivityFlags {
+  return peerLeases.peers.get(peerLeases.self)?.lease.nodeInfo.hearing ?? {};
+}
+
+export function sameConnectivity(left: ConnectivityFlags, right: ConnectivityFlags): boolean {
+  return JSON.stringify(left) === JSON.stringify(right);
+}

@@ -1,0 +1,157 @@
+/** What this node knows about each peer (other node): its Node object, and its speaker as described by its Lease. */
+import { interfaceMacs, isRenewed, nodeInfoAnnotations, type SpeakerLease } from "../../../lib/model/speaker-lease.ts";
+import { findMacOwner, getLeaseStatus, type PeersState } from "../../lease/peer-leases.ts";
+import { type NodeInterface, withParsedSubnets } from "../candidates/interfaces.ts";
+import type { ClusterNode, NodeObjectInfo, SpeakerStatus } from "../candidates/order.ts";
+
+/** `speaker` is set while the Lease is fresh or expired. A released or missing Lease describes no process. */
+export interface Peer extends ClusterNode {
+  /** The state of the peer's Lease, with its age measured on this node's clock. */
+  readonly lease: "fresh" | "expired" | "released" | "none";
+  /**
+   * The Lease is fresh, so the peer counts towards the majority in a partition and monitors other nodes. A Lease that
+   * expired before this node lost the API server is treated as fresh during the outage, but does not count until it is
+   * renewed.
+   */
+  readonly countsForQuorum: boolean;
+  /** The L2 segment name of each of its interfaces, where known. */
+  readonly segments: Readonly<Record<string, string>>;
+  /** The Lease's content as one string, to detect cheaply that a renewal changed nothing. */
+  readonly leaseFingerprint: string;
+}
+
+/** Keyed and sorted by node name. Bounded by the cluster's nodes plus those that had a speaker in the last hour. */
+export type Peers = ReadonlyMap<string, Peer>;
+
+export interface PeerSources {
+  readonly peerLeases: PeersState;
+  readonly nodes: ReadonlyMap<string, NodeObjectInfo>;
+  /** This node's own renewals are arriving through the watch, so the age of other Leases is meaningful. */
+  readonly canEvaluateLeases: boolean;
+  readonly peers: Peers;
+}
+
+/** Returns the previous map if no peer was added, removed or changed. */
+export function evaluatePeers(sources: Omit<PeerSources, "peers">, before: PeerSources, now: number): Peers {
+  const { peerLeases, nodes, canEvaluateLeases } = sources;
+  const names = new Set([...peerLeases.peers.keys(), ...nodes.keys()]);
+  names.delete(peerLeases.self);
+  const peers = new Map<string, Peer>();
+  let changed = canEvaluateLeases !== before.canEvaluateLeases;
+  for (const name of [...names].sort()) {
+    const known = before.peers.get(name);
+    const peer = peerLeases.peers.has(name)
+      ? evaluatePeerWithLease(name, sources, before, now)
+      : { name, node: nodes.get(name), speaker: undefined, ...withoutLease(canEvaluateLeases) };
+    const isSame = known !== undefined && isSamePeerState(known, peer);
+    peers.set(name, isSame ? known : peer);
+    changed ||= !isSame;
+  }
+  return changed || peers.size !== before.peers.size ? peers : before.peers;
+}
+
+/**
+ * While this node's own renewals are not arriving through the watch, a missing Lease may simply not have been
+ * delivered.
+ */
+function withoutLease(canEvaluateLeases: boolean): Omit<Peer, keyof ClusterNode> {
+  return { lease: canEvaluateLeases ? "none" : "fresh", countsForQuorum: false, segments: {}, leaseFingerprint: "" };
+}
+
+function isSamePeerState(left: Peer, right: Omit<Peer, "speaker">): boolean {
+  return (
+    left.leaseFingerprint === right.leaseFingerprint &&
+    left.lease === right.lease &&
+    left.countsForQuorum === right.countsForQuorum &&
+    left.node === right.node
+  );
+}
+
+function evaluatePeerWithLease(
+  name: string,
+  { peerLeases, nodes }: Omit<PeerSources, "peers">,
+  before: PeerSources,
+  now: number,
+): Peer {
+  const known = before.peers.get(name);
+  const previousLease = before.peerLeases.peers.get(name)?.lease;
+  const currentLease = peerLeases.peers.get(name)?.lease as SpeakerLease;
+  const lease = leaseStatus(peerLeases, name, now);
+  const countsForQuorum =
+    lease === "fresh" &&
+    (previousLease === undefined || isRenewed(previousLease, currentLease) || known?.countsForQuorum !== false);
+  const leaseFingerprint =
+    known !== undefined && previousLease === currentLease ? known.leaseFingerprint : fingerprintLease(currentLease);
+  const evaluated = {
+    name,
+    node: nodes.get(name),
+    lease,
+    countsForQuorum,
+    segments: currentLease.nodeInfo.segments,
+    leaseFingerprint,
+  };
+  // Hundreds of Leases are renewed constantly, and almost none of them change.
+  if (known !== undefined && isSamePeerState(known, evaluated)) return known;
+  const isPresent = lease === "fresh" || lease === "expired";
+  const unchangedSpeaker = known?.leaseFingerprint === leaseFingerprint ? known.speaker : undefined;
+  return {
+    ...evaluated,
+    speaker: isPresent ? speakerFromLease(currentLease, lease === "expired", unchangedSpeaker) : undefined,
+  };
+}
+
+/**
+ * An unknown state counts as fresh. A node that is itself cut off from the API server must not declare others failed.
+ */
+function leaseStatus(peerLeases: PeersState, node: string, now: number): Peer["lease"] {
+  const verdict = getLeaseStatus(peerLeases, node, now);
+  if (verdict === "absent") return "none";
+  return verdict === "unknown" ? "fresh" : verdict;
+}
+
+function fingerprintLease(lease: SpeakerLease): string {
+  return `${lease.instance} ${isLeaving(lease)} ${JSON.stringify(nodeInfoAnnotations(lease.nodeInfo))}`;
+}
+
+/** `known` is the result for an earlier Lease with the same content, whose parsed fields are reused. */
+export function speakerFromLease(lease: SpeakerLease, expired: boolean, known?: SpeakerStatus): SpeakerStatus {
+  return {
+    instance: lease.instance,
+    expired,
+    leaving: isLeaving(lease),
+    interfaces: known?.interfaces ?? withParsedSubnets(lease.nodeInfo.interfaces),
+    proxyReady: lease.nodeInfo.proxyReady,
+    kernelAnswers: known?.kernelAnswers ?? new Set(lease.nodeInfo.kernelAnswers),
+    uplinkLost: known?.uplinkLost ?? new Set(lease.nodeInfo.uplinkLost),
+    connectivity: lease.nodeInfo.hearing,
+    answersExcluded: lease.nodeInfo.answersExcluded,
+  };
+}
+
+/**
+ * If a new process is waiting on the node, the old one gives it the Lease even if it had already marked it as leaving.
+ * No address moves.
+ */
+function isLeaving(lease: SpeakerLease): boolean {
+  return lease.leaving && lease.nextInstance === "";
+}
+
+/** The instance ID of the node's speaker; "" if there is none. */
+export function peerInstance(peers: Peers, node: string): string {
+  return peers.get(node)?.speaker?.instance ?? "";
+}
+
+/** Maps each MAC to its node, from the Leases of the last hour and this node's own interfaces. */
+export function buildMacOwners(
+  peerLeases: PeersState,
+  interfaces: readonly NodeInterface[],
+  now: number,
+): ReadonlyMap<string, string> {
+  const owners = new Map<string, string>();
+  for (const mac of peerLeases.macs.keys()) {
+    const owner = findMacOwner(peerLeases, mac, now);
+    if (owner !== undefined) owners.set(mac, owner);
+  }
+  for (const mac of interfaces.flatMap(interfaceMacs)) owners.set(mac, peerLeases.self);
+  return owners;
+}

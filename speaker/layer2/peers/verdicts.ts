@@ -1,0 +1,179 @@
+/**
+ * Stores the failure detector's verdicts on peers until they expire, and decides which ones this node may act on. A
+ * node with a dead port sees every peer as gone, and must not take over their addresses.
+ */
+
+import { hasMissedRenewal, type PeersState } from "../../lease/peer-leases.ts";
+import { hasCarrier, type InterfaceInfo } from "../candidates/interfaces.ts";
+import type { Verdict } from "../detector/types.ts";
+import type { BrokenPath, BrokenPaths } from "./broken-paths.ts";
+import { type ConnectivityState, connectivityToPublish } from "./connectivity.ts";
+import { parsePathKey, pathKey } from "./path.ts";
+import { type Peers, peerInstance } from "./peers.ts";
+
+/** The worker repeats a verdict every second. One that is not repeated belonged to an earlier watch plan. */
+export const VERDICT_TTL_MS = 3_000;
+
+/** A verdict on one peer as seen through one interface, and whether this node may act on it. */
+export interface EvaluatedVerdict extends Omit<Verdict, "addresses" | "quietMs"> {
+  /** The unresponsive addresses. If the node is gone, all its addresses are affected regardless of this set. */
+  readonly addresses: ReadonlySet<string>;
+  /** The speaker process that the verdict is about. */
+  readonly instance: string;
+  /** When this kind of verdict was first reported for this process. */
+  readonly sinceMs: number;
+  /** When the peer last replied, on this node's clock. */
+  readonly lastReplyMs: number;
+  /** When the detector last reported the verdict. It may not reflect later records or announcements. */
+  readonly reportedMs: number;
+  /** Enough other hosts reply to this node to rule out a local fault. Only then does the verdict count. */
+  readonly actionable: boolean;
+  /** Set if the path to the peer is known to be broken, so that missing replies mean little. */
+  readonly brokenPath: { readonly untilMs: number; readonly isRenewingLease: boolean } | undefined;
+}
+
+/** Keyed by pathKey. Bounded by the targets in the watch plan. */
+export type Verdicts = ReadonlyMap<string, EvaluatedVerdict>;
+
+interface VerdictState {
+  readonly verdicts: Verdicts;
+  readonly peers: Peers;
+  readonly linksLoaded: boolean;
+  readonly interfaces: readonly InterfaceInfo[];
+}
+
+/** Stores a verdict. The detector repeats it every second while it applies. */
+export function onVerdict(
+  { verdicts, peers, linksLoaded, interfaces }: VerdictState,
+  verdict: Verdict,
+  now: number,
+): Verdicts {
+  // The detector reported this before it learned of the carrier loss.
+  if (linksLoaded && !hasCarrier(interfaces, verdict.interface)) return verdicts;
+  const key = pathKey(verdict.node, verdict.interface);
+  const instance = peerInstance(peers, verdict.node);
+  const before = verdicts.get(key);
+  const continues = before?.instance === instance && before.kind === verdict.kind;
+  return new Map(verdicts).set(key, {
+    ...verdict,
+    addresses: new Set(verdict.addresses),
+    instance,
+    sinceMs: continues ? before.sinceMs : now,
+    lastReplyMs: now - verdict.quietMs,
+    reportedMs: now,
+    actionable: false,
+    brokenPath: undefined,
+  });
+}
+
+/** Drops the entries, keyed by pathKey, of interfaces without carrier. The detector forgets its targets there too. */
+export function keepPathsWithCarrier<T>(
+  byPath: ReadonlyMap<string, T>,
+  interfaces: readonly InterfaceInfo[],
+): ReadonlyMap<string, T> {
+  const kept = [...byPath].filter(([key]) => hasCarrier(interfaces, parsePathKey(key).ownInterface));
+  return kept.length === byPath.size ? byPath : new Map(kept);
+}
+
+interface EvaluationState {
+  readonly verdicts: Verdicts;
+  readonly brokenPaths: BrokenPaths;
+  readonly peers: Peers;
+  readonly peerLeases: PeersState;
+  readonly canEvaluateLeases: boolean;
+  readonly apiUp: boolean;
+}
+
+/**
+ * Drops expired verdicts and re-evaluates the rest. Returns the same map if nothing changed. Cheap when there are no
+ * verdicts, which is almost always.
+ */
+export function evaluateVerdicts(state: EvaluationState, now: number): Verdicts {
+  const { verdicts, peers, brokenPaths } = state;
+  if (verdicts.size === 0) return verdicts;
+  const kept = new Map<string, EvaluatedVerdict>();
+  let changed = false;
+  for (const [key, verdict] of verdicts) {
+    // A verdict does not carry over to a new speaker process on the node.
+    const isCurrent =
+      now - verdict.reportedMs <= VERDICT_TTL_MS && peerInstance(peers, verdict.node) === verdict.instance;
+    const actionable = isCurrent && isActionable(state, verdict, now);
+    const brokenPath = isCurrent ? brokenPathDelay(state, verdict.node, brokenPaths.get(key), now) : undefined;
+    const isSame =
+      verdict.actionable === actionable &&
+      verdict.brokenPath?.untilMs === brokenPath?.untilMs &&
+      verdict.brokenPath?.isRenewingLease === brokenPath?.isRenewingLease;
+    if (isCurrent) kept.set(key, isSame ? verdict : { ...verdict, actionable, brokenPath });
+    changed ||= !isCurrent || !isSame;
+  }
+  return changed ? kept : verdicts;
+}
+
+/**
+ * If no other node could take over from the peer, this node waits until `untilMs`, provided that the peer keeps
+ * renewing its Lease.
+ */
+function brokenPathDelay(
+  state: EvaluationState,
+  node: string,
+  path: BrokenPath | undefined,
+  now: number,
+): EvaluatedVerdict["brokenPath"] {
+  if (path === undefined) return undefined;
+  return {
+    untilMs: path.untilMs,
+    isRenewingLease: hasFreshLease(state, node) && !hasMissedRenewal(state.peerLeases, node, now),
+  };
+}
+
+/** The Lease is fresh according to an API server that is currently reachable. */
+function hasFreshLease({ canEvaluateLeases, apiUp, peers }: EvaluationState, node: string): boolean {
+  return canEvaluateLeases && apiUp && peers.get(node)?.lease === "fresh";
+}
+
+/**
+ * If the peer itself still replies to something, this node's connectivity is proven. Otherwise another host must have
+ * replied. While the peer's Lease is fresh, both sides of a partition may reach the API server, so only the side that
+ * sees more than half of the voting hosts may take over.
+ *
+ * Without a third voting host, the Lease must miss a renewal, which takes up to 7 s. Acting sooner would move addresses
+ * whenever the API server is briefly slow, and more frequent renewals would add API load. If two nodes die within 10 s
+ * and leave no majority, the second failure is acted on when the first Lease expires.
+ */
+function isActionable(state: EvaluationState, verdict: EvaluatedVerdict, now: number): boolean {
+  const { node, seen, stations } = verdict;
+  if (!isUnreachable(verdict)) return true;
+  if (isLocallyIsolated(verdict)) return false;
+  if (!hasNoWitness(verdict)) {
+    if (!hasFreshLease(state, node) || seen * 2 > stations) return true;
+  }
+  return stations <= 2 && hasMissedRenewal(state.peerLeases, node, now);
+}
+
+/** Whether nothing at all is received from the node. The verdict then needs witnesses, and covers all its addresses. */
+export function isUnreachable({ kind, isKernelUnknown }: EvaluatedVerdict): boolean {
+  return kind === "gone" || (kind === "silent" && isKernelUnknown === true);
+}
+
+/** No other host replies to this node. */
+function hasNoWitness({ seen, beside }: EvaluatedVerdict): boolean {
+  return seen + beside <= 1;
+}
+
+/** No host replies, although there is one besides the failed peer that should. */
+function isLocallyIsolated(verdict: EvaluatedVerdict): boolean {
+  return hasNoWitness(verdict) && verdict.stations > 2;
+}
+
+/**
+ * The local interfaces on which no host replies, according to the connectivity check or to verdicts without witnesses.
+ */
+export function isolatedInterfaces(state: ConnectivityState & { readonly verdicts: Verdicts }): readonly string[] {
+  const withoutConnectivity = Object.entries(connectivityToPublish(state)).flatMap(([name, connected]) =>
+    connected ? [] : [name],
+  );
+  const unwitnessed = [...state.verdicts.values()].filter(
+    (verdict) => verdict.kind === "gone" && isLocallyIsolated(verdict),
+  );
+  return [...new Set([...withoutConnectivity, ...unwitnessed.map((verdict) => verdict.interface)])].sort();
+}

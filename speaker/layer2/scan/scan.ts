@@ -1,0 +1,180 @@
+/**
+ * Scans the free addresses that the controller will allocate next, to find those used by foreign hosts (hosts outside
+ * the cluster). The results are published in this node's Lease, where the controller reads them. Probing only when a
+ * Service arrives would delay each Service by 300 ms, or indefinitely if no speaker can probe.
+ *
+ * The controller lists the next addresses in its own Lease. If speakers read the IPPools instead, they would need
+ * another permission and a copy of the allocator's rules, and would receive every change to a pool's counts.
+ */
+import type { NextAddresses } from "../../../lib/model/next-addresses.ts";
+import { FOREIGN_HOSTS_MAX } from "../../../lib/model/speaker-lease.ts";
+import type { ScanTarget } from "./targets.ts";
+
+/**
+ * Batch sizes, with a second between batches. New addresses are probed quickly, before the first Service arrives.
+ * Rescans are slower.
+ */
+const FIRST_SCAN_BATCH_SIZE = 50;
+const RESCAN_BATCH_SIZE = 10;
+const BATCH_INTERVAL_MS = 1_000;
+/** Including the time that a full scan takes, a result is at most ten minutes old. */
+const RESCAN_FREE_MS = 480_000;
+/** Addresses in use are rescanned sooner, so that a pending Service gets an address soon after the user frees it. */
+const RESCAN_USED_MS = 60_000;
+/** The delay after a probe could not be sent. */
+const RETRY_MS = 10_000;
+/** The worker reports a result for every probe. This timeout only covers a result that was lost. */
+const BATCH_TIMEOUT_MS = 60_000;
+/** If every probe gets a reply, three addresses from one host are enough for the controller to assume proxy ARP. */
+const MAX_ADDRESSES_PER_HOST = 3;
+
+interface ScanResult {
+  readonly dueMs: number;
+  /**
+   * The MAC of the foreign host that replied, or "" if none did. Undefined until a probe has been sent successfully.
+   */
+  readonly mac: string | undefined;
+}
+
+export interface ScanState {
+  /** The addresses that the controller will allocate next, as it last published them. */
+  readonly next: readonly NextAddresses[];
+  /** The addresses that this node probes. Bounded by MAX_SCAN_TARGETS, as are the maps. */
+  readonly targets: readonly ScanTarget[];
+  /**
+   * False if the pools or the cluster have changed since `targets` was computed. Recomputing takes milliseconds, so it
+   * waits until the next batch is due.
+   */
+  readonly areTargetsCurrent: boolean;
+  /** The interfaces on which the pools' addresses could be announced. */
+  readonly interfaces: readonly string[];
+  /** Keyed by address. */
+  readonly results: ReadonlyMap<string, ScanResult>;
+  /** The current batch of probes, keyed by probe id. `result` is undefined until the probe has finished. */
+  readonly inFlight: ReadonlyMap<number, { readonly address: string; readonly result: ScanResult | undefined }>;
+  /** The addresses that foreign hosts reply for, with their MACs. Keeps its identity while its content is unchanged. */
+  readonly hosts: Readonly<Record<string, string>>;
+  /** The pools and families in which a probe got no reply. Keeps its identity while its content is unchanged. */
+  readonly unanswered: readonly string[];
+  readonly wakeAt: number;
+}
+
+export const INITIAL_SCAN: ScanState = {
+  next: [],
+  targets: [],
+  areTargetsCurrent: true,
+  interfaces: [],
+  results: new Map(),
+  inFlight: new Map(),
+  hosts: {},
+  unanswered: [],
+  wakeAt: Number.POSITIVE_INFINITY,
+};
+
+/**
+ * Marks the targets as out of date. A new pool is scanned at once. After a cluster change the scan waits a second, so
+ * that failover finishes first. A batch in flight is always completed first.
+ */
+export function invalidateScanTargets(
+  scan: ScanState,
+  interfaces: readonly string[],
+  isNewPool: boolean,
+  now: number,
+): ScanState {
+  const dueMs = Math.min(scan.wakeAt, isNewPool ? now : now + BATCH_INTERVAL_MS);
+  return { ...scan, interfaces, areTargetsCurrent: false, wakeAt: scan.inFlight.size > 0 ? scan.wakeAt : dueMs };
+}
+
+/** Sets the targets and forgets the results for all other addresses. */
+export function setScanTargets(scan: ScanState, targets: readonly ScanTarget[]): ScanState {
+  const addresses = new Set(targets.map((target) => target.address));
+  const results = new Map([...scan.results].filter(([address]) => addresses.has(address)));
+  return updateForeignHosts({ ...scan, targets, areTargetsCurrent: true, results });
+}
+
+/**
+ * Starts the next batch of probes if it is due. They are numbered from `firstId`. Addresses for which `isAllocated` is
+ * true are skipped.
+ */
+export function startScanBatch(
+  scan: ScanState,
+  firstId: number,
+  isAllocated: (name: string) => boolean,
+  now: number,
+): { readonly scan: ScanState; readonly probes: readonly ScanTarget[] } {
+  if (now < scan.wakeAt) return { scan, probes: [] };
+  const unscanned: ScanTarget[] = [];
+  const dueForRescan: ScanTarget[] = [];
+  let nextDueMs = Number.POSITIVE_INFINITY;
+  for (const target of scan.targets) {
+    if (isAllocated(target.name)) continue;
+    const dueMs = scan.results.get(target.address)?.dueMs;
+    if (dueMs === undefined) unscanned.push(target);
+    else if (dueMs <= now) dueForRescan.push(target);
+    else nextDueMs = Math.min(nextDueMs, dueMs);
+    if (unscanned.length === FIRST_SCAN_BATCH_SIZE) break;
+  }
+  const probes = unscanned.length > 0 ? unscanned : dueForRescan.slice(0, RESCAN_BATCH_SIZE);
+  if (probes.length === 0) return { scan: { ...scan, inFlight: new Map(), wakeAt: nextDueMs }, probes };
+  const inFlight = new Map(probes.map(({ address }, index) => [firstId + index, { address, result: undefined }]));
+  return { scan: { ...scan, inFlight, wakeAt: now + BATCH_TIMEOUT_MS }, probes };
+}
+
+/**
+ * Records the result of a probe. `foreignMac` is the MAC of a foreign host that replied. The next batch is scheduled
+ * once the whole batch has finished.
+ */
+export function onScanProbeResult(
+  scan: ScanState,
+  id: number,
+  sent: boolean,
+  foreignMac: string | undefined,
+  now: number,
+): ScanState {
+  const pending = scan.inFlight.get(id);
+  if (pending === undefined) return scan;
+  const { address } = pending;
+  const mac = sent ? (foreignMac ?? "") : scan.results.get(address)?.mac;
+  const pauseMs = !sent ? RETRY_MS : mac === "" ? RESCAN_FREE_MS : RESCAN_USED_MS;
+  const inFlight = new Map(scan.inFlight).set(id, { address, result: { dueMs: now + pauseMs, mac } });
+  const finished = [...inFlight.values()].flatMap(({ result, ...probe }) =>
+    result === undefined ? [] : [[probe.address, result] as const],
+  );
+  if (finished.length < inFlight.size) return { ...scan, inFlight };
+  return updateForeignHosts({
+    ...scan,
+    inFlight: new Map(),
+    results: new Map([...scan.results, ...finished]),
+    wakeAt: now + BATCH_INTERVAL_MS,
+  });
+}
+
+function updateForeignHosts(scan: ScanState): ScanState {
+  const hosts: Record<string, string> = {};
+  const countByMac = new Map<string, number>();
+  let room = FOREIGN_HOSTS_MAX;
+  const unanswered = unansweredPools(scan);
+  for (const { address, poolFamily } of scan.targets) {
+    const mac = scan.results.get(address)?.mac ?? "";
+    const count = countByMac.get(mac) ?? 0;
+    if (mac === "" || room === 0) continue;
+    if (count >= MAX_ADDRESSES_PER_HOST && !unanswered.includes(poolFamily)) continue;
+    hosts[address] = mac;
+    countByMac.set(mac, count + 1);
+    room -= 1;
+  }
+  const isSame = JSON.stringify([hosts, unanswered]) === JSON.stringify([scan.hosts, scan.unanswered]);
+  return isSame ? scan : { ...scan, hosts, unanswered };
+}
+
+/**
+ * A pool stays listed when Services take its last unanswered address, or the hosts' addresses would be allocated next.
+ * It is dropped when a host starts to answer for that address instead, as after proxy ARP was turned on.
+ */
+function unansweredPools({ targets, results, hosts, unanswered }: ScanState): readonly string[] {
+  return [...Map.groupBy(targets, ({ poolFamily }) => poolFamily)].flatMap(([key, group]) => {
+    const hasUnanswered = group.some(({ address }) => results.get(address)?.mac === "");
+    const hasNewAnswer = group.some(({ address }) => results.get(address)?.mac !== hosts[address]);
+    return hasUnanswered || (unanswered.includes(key) && !hasNewAnswer) ? [key] : [];
+  });
+}

@@ -1,0 +1,130 @@
+/**
+ * Chooses which of the free addresses that will be allocated next this node probes for foreign hosts. On each segment,
+ * only the first candidate for a pool probes its addresses.
+ */
+import { type Family, formatIp, type Ip, parseIp, virtualIpName } from "../../../lib/address/ip.ts";
+import { type IpRange, rangeContains } from "../../../lib/address/range.ts";
+import type { NextAddresses } from "../../../lib/model/next-addresses.ts";
+import { poolFamilyKey } from "../../../lib/model/speaker-lease.ts";
+import { interfacesForAddress, type NodeInterface } from "../candidates/interfaces.ts";
+import { type AddressEndpoints, type Candidate, type ClusterNode, rankCandidates } from "../candidates/order.ts";
+
+export interface ScanTarget {
+  readonly address: string;
+  /** The name that its VirtualIP would have. */
+  readonly name: string;
+  /** Its `poolFamilyKey`. */
+  readonly poolFamily: string;
+  readonly interface: string;
+  /** The local address to send the probe from. Undefined if this node has none in the same network. */
+  readonly from: string | undefined;
+}
+
+/**
+ * This node, its interfaces, and the segment that any node's interface is on. `segmentOf` returns undefined if that is
+ * unknown.
+ */
+export interface ScanTopology {
+  readonly node: string;
+  readonly interfaces: readonly NodeInterface[];
+  readonly segmentOf: (node: string, name: string) => string | undefined;
+}
+
+/** More than the scan can probe in ten minutes. */
+export const MAX_SCAN_TARGETS = 4_096;
+/** The ranges come from the controller's Lease and could have any length, so they are truncated. */
+const MAX_RANGE_LENGTH = 1_024n;
+
+/**
+ * The interfaces on which this node could announce the pools' addresses, whether or not it is the node that scans them.
+ * All nodes start listening there before the first address is allocated. Otherwise the first node to confirm its
+ * connectivity would take all addresses of the first Services.
+ */
+export function findPoolInterfaces(
+  next: readonly NextAddresses[],
+  interfaces: readonly NodeInterface[],
+): readonly string[] {
+  const names = next.flatMap(({ l2, ranges }) =>
+    ranges.flatMap(({ family, first }) => {
+      const matching = interfacesForAddress(interfaces, l2.interfaces, { family, value: first });
+      return matching.filter((iface) => iface.carrier).map((one) => one.name);
+    }),
+  );
+  return [...new Set(names)].sort();
+}
+
+/** No Service has the address yet, so endpoints do not restrict the candidates. */
+const ANY_ENDPOINT: AddressEndpoints = {
+  hasServices: true,
+  hasAny: true,
+  readyNodes: undefined,
+  servingNodes: undefined,
+};
+
+/** Returns the targets in allocation order. `nodes` includes this node. */
+export function selectScanTargets(
+  next: readonly NextAddresses[],
+  topology: ScanTopology,
+  nodes: readonly ClusterNode[],
+): readonly ScanTarget[] {
+  const targets: ScanTarget[] = [];
+  for (const { pool, l2, ranges } of next) {
+    /** Keyed by interface name. */
+    const isScanner = new Map<string, boolean>();
+    for (const range of ranges) {
+      const ip = { family: range.family, value: range.first };
+      const own = interfacesForAddress(topology.interfaces, l2.interfaces, ip).find((iface) => iface.carrier);
+      if (own === undefined) continue;
+      // Hash the pool's name instead of an address. The first free address changes with every allocation, which would
+      // keep moving the scan to another speaker.
+      const facts = { address: pool, ip, l2, endpoints: ANY_ENDPOINT };
+      if (!isScanner.has(own.name))
+        isScanner.set(own.name, isFirstOnSegment(rankCandidates(facts, nodes).ordered, topology));
+      if (isScanner.get(own.name) !== true) continue;
+      const limit = MAX_SCAN_TARGETS - targets.length;
+      if (limit === 0) return targets;
+      targets.push(...targetsInRange(pool, range, own, limit));
+    }
+  }
+  return targets;
+}
+
+/** Two nodes that do not know yet that they share a segment both scan, which is harmless. */
+function isFirstOnSegment(ordered: readonly Candidate[], { node, segmentOf }: ScanTopology): boolean {
+  const own = ordered.find((candidate) => candidate.node === node);
+  if (own === undefined) return false;
+  const ownSegment = segmentOf(node, own.interface);
+  const isOnOwnSegment = (candidate: Candidate): boolean => {
+    const otherSegment = segmentOf(candidate.node, candidate.interface);
+    return ownSegment === undefined || otherSegment === undefined || otherSegment === ownSegment;
+  };
+  return ordered.find(isOnOwnSegment) === own;
+}
+
+function targetsInRange(
+  pool: string,
+  { family, first, last }: IpRange,
+  own: NodeInterface,
+  limit: number,
+): readonly ScanTarget[] {
+  const rangeLength = last - first + 1n;
+  const length = Math.min(Number(rangeLength < MAX_RANGE_LENGTH ? rangeLength : MAX_RANGE_LENGTH), limit);
+  const from = sourceAddressFor({ family, value: first }, own);
+  const poolFamily = poolFamilyKey(pool, family);
+  return Array.from({ length }, (_, index) => {
+    const ip = { family, value: first + BigInt(index) };
+    return { address: formatIp(ip), name: virtualIpName(ip), poolFamily, interface: own.name, from };
+  });
+}
+
+/** Picks a source address in the same network as `ip`, since a kernel may drop requests from other networks. */
+function sourceAddressFor(ip: Ip, own: NodeInterface): string | undefined {
+  if (ip.family === 6) return own.linkLocal === "" ? undefined : own.linkLocal;
+  const network = own.networks.find((subnet) => rangeContains(subnet, ip));
+  return own.addresses.find((text) => isInNetwork(network, text, ip.family));
+}
+
+function isInNetwork(network: IpRange | undefined, text: string, family: Family): boolean {
+  const ip = parseIp(text);
+  return network !== undefined && ip.ok && ip.value.family === family && rangeContains(network, ip.value);
+}

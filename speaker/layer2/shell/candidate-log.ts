@@ -1,0 +1,43 @@
+/** Logs at debug level the candidate nodes of each address, in order, and why the other nodes are excluded. */
+import { joinWithLimit } from "../../../lib/model/text.ts";
+import type { Logger } from "../../../lib/runtime/log.ts";
+import type { Placement } from "../candidates/placement.ts";
+import type { SpeakerState } from "../node/state.ts";
+
+/** A cluster can have thousands of nodes. */
+const LOGGED_NODES_MAX = 16;
+
+export class CandidateLog {
+  readonly #log: Logger;
+  #placements: ReadonlyMap<string, Placement> = new Map();
+  /** The last text logged for each address. Bounded by the number of VirtualIPs, and empty at other log levels. */
+  readonly #lastLogged = new Map<string, string>();
+
+  constructor(log: Logger) {
+    this.#log = log;
+  }
+
+  /** Logs every address when debug logging has just been enabled, and after that only those that change. */
+  update({ placements }: Pick<SpeakerState, "placements">): void {
+    if (this.#log.level !== "debug") {
+      this.#lastLogged.clear();
+      this.#placements = new Map();
+      return;
+    }
+    if (placements === this.#placements) return;
+    this.#placements = placements;
+    for (const name of this.#lastLogged.keys()) if (!placements.has(name)) this.#lastLogged.delete(name);
+    for (const [name, { ordered, excluded }] of placements) {
+      const candidateTexts = ordered.map(({ node, fault }) => (fault === undefined ? node : `${node} (${fault})`));
+      const excludedTexts = excluded.map(({ node, reason }) => `${node}: ${reason}`);
+      const [candidates, others] = [
+        joinWithLimit(candidateTexts, LOGGED_NODES_MAX),
+        joinWithLimit(excludedTexts, LOGGED_NODES_MAX),
+      ];
+      const text = `${candidates}; ${others}`;
+      if (this.#lastLogged.get(name) === text) continue;
+      this.#lastLogged.set(name, text);
+      this.#log.debug({ vip: name, candidates, others }, "Candidate nodes for address, best first");
+    }
+  }
+}

@@ -1,0 +1,23 @@
+import type { Logger } from "../../../lib/runtime/log.ts";
+import { initialDropLog, stepDropLog } from "../frames/drops.ts";
+import type { FromWorker } from "../frames/messages.ts";
+
+/**
+ * Logs dropped frames that no well-behaved host would send, at most once a minute, with the last sender of each kind.
+ */
+export class DropLog {
+  readonly #log: Logger;
+  #state = initialDropLog;
+
+  constructor(log: Logger) {
+    this.#log = log;
+  }
+
+  update({ counters, senders }: Extract<FromWorker, { type: "counters" }>, nowMs: number): void {
+    const { state, line } = stepDropLog(this.#state, counters, nowMs);
+    this.#state = state;
+    if (line === undefined) return;
+    const last = Object.fromEntries(Object.entries(senders).filter(([reason]) => reason in line));
+    this.#log.warn({ frames: line, lastSender: last }, "Dropped invalid frames");
+  }
+}

@@ -1,0 +1,73 @@
+/**
+ * Writes Kubernetes events, with a rate limit. An event that cannot be written is dropped, since the condition and the
+ * log carry the same information.
+ */
+import type { KubeApi } from "../../../lib/kube/api.ts";
+import { apiPath } from "../../../lib/kube/path.ts";
+import type { DesiredCondition } from "../../../lib/model/conditions.ts";
+import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
+import type { Clock } from "../../../lib/runtime/clock.ts";
+import { BerthError } from "../../../lib/runtime/errors.ts";
+import type { Logger } from "../../../lib/runtime/log.ts";
+import type { ConcurrencyLimiter } from "./concurrency-limiter.ts";
+import {
+  buildMoveEvents,
+  buildWarningEvents,
+  type EventStamp,
+  type EventToWrite,
+  initialEventBudget,
+  type MoveEvent,
+  spendEventBudget,
+} from "./events.ts";
+import { eventsDropped } from "./metrics.ts";
+
+export interface EventWriterOptions {
+  readonly api: KubeApi;
+  readonly clock: Clock;
+  readonly log: Logger;
+  /** The name of this pod, or of the node. */
+  readonly instance: string;
+  readonly limiter: ConcurrencyLimiter;
+}
+
+export class EventWriter {
+  readonly #options: EventWriterOptions;
+  #budget = initialEventBudget;
+  #serial = 0;
+
+  constructor(options: EventWriterOptions) {
+    this.#options = options;
+  }
+
+  emitMove(event: MoveEvent): void {
+    this.#write("moved", event.vip.meta.name, (stamp) => buildMoveEvents(event, stamp));
+  }
+
+  /** Called after a condition was written. Emits warnings if it needs the user's attention. */
+  emitWarnings(vip: VirtualIP, condition: DesiredCondition): void {
+    this.#write(condition.type, vip.meta.name, (stamp) => buildWarningEvents(vip, condition, stamp));
+  }
+
+  #write(topic: string, vip: string, buildEvents: (stamp: EventStamp) => readonly EventToWrite[]): void {
+    const { api, clock, log, instance, limiter } = this.#options;
+    this.#serial += 1;
+    const serial = `${clock.wallMs().toString(16)}${this.#serial.toString(16)}`;
+    const events = buildEvents({ nowText: new Date(clock.wallMs()).toISOString(), instance, serial });
+    if (events.length === 0) return;
+    const spent = spendEventBudget(this.#budget, clock.monotonicMs(), Math.max(1, events.length - 1));
+    this.#budget = spent.budget;
+    if (!spent.admitted) {
+      eventsDropped.inc({});
+      return;
+    }
+    for (const [index, { namespace, body }] of events.entries()) {
+      limiter.run(`event ${topic} ${vip} ${index}`, async () => {
+        try {
+          await api.create(apiPath("events.k8s.io/v1", "events", { namespace }), body);
+        } catch (thrown) {
+          log.debug({ vip, error: BerthError.from(thrown).message }, "Failed to write event");
+        }
+      });
+    }
+  }
+}

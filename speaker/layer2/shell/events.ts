@@ -1,0 +1,139 @@
+/**
+ * Builds the Kubernetes events (events.k8s.io/v1) that report a move of an address, or a problem that keeps it from
+ * being announced. Warnings go on the VirtualIP and all its Services. A move goes on the VirtualIP and its first
+ * Service only.
+ */
+import { type DesiredCondition, isProblemCondition } from "../../../lib/model/conditions.ts";
+import type { Json } from "../../../lib/model/decode.ts";
+import { API_VERSION } from "../../../lib/model/meta.ts";
+import { microTime, NOTE_MAX_BYTES, truncateToBytes } from "../../../lib/model/text.ts";
+import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
+import type { AnnounceFailure, MoveReason } from "../reasons.ts";
+
+export interface MoveEvent {
+  readonly vip: VirtualIP;
+  readonly node: string;
+  readonly interface: string;
+  readonly reason: MoveReason;
+  readonly epoch: number;
+}
+
+/**
+ * A token bucket for events. A node that takes over 500 addresses at once reports 50 of them, and only counts the rest.
+ */
+export interface EventBudget {
+  readonly tokens: number;
+  readonly atMs: number;
+}
+
+const BUDGET_BURST = 50;
+const BUDGET_REFILL_PER_SECOND = 1;
+
+export const initialEventBudget: EventBudget = { tokens: BUDGET_BURST, atMs: 0 };
+
+/**
+ * Spends one token per Service. The events of one address are sent all or not at all, so the balance may go negative.
+ */
+export function spendEventBudget(
+  budget: EventBudget,
+  now: number,
+  services = 1,
+): { readonly budget: EventBudget; readonly admitted: boolean } {
+  const tokens = Math.min(BUDGET_BURST, budget.tokens + ((now - budget.atMs) / 1000) * BUDGET_REFILL_PER_SECOND);
+  return tokens < 1
+    ? { budget: { tokens, atMs: now }, admitted: false }
+    : { budget: { tokens: tokens - services, atMs: now }, admitted: true };
+}
+
+export interface EventSubject {
+  readonly namespace: string;
+  readonly regarding: Json;
+}
+
+function eventSubjects(vip: VirtualIP): readonly EventSubject[] {
+  const { name, uid } = vip.meta;
+  const vipReference = { kind: "VirtualIP", apiVersion: API_VERSION, name, uid };
+  // Events of cluster-scoped objects go in the `default` namespace, as in Kubernetes itself.
+  const subjects: EventSubject[] = [{ namespace: "default", regarding: vipReference }];
+  for (const service of vip.services) {
+    const { namespace } = service;
+    const regarding = { kind: "Service", apiVersion: "v1", namespace, name: service.name, uid: service.uid };
+    subjects.push({ namespace, regarding });
+  }
+  return subjects;
+}
+
+/** When and by which speaker an event was emitted. The serial makes its name unique. */
+export interface EventStamp {
+  readonly nowText: string;
+  readonly instance: string;
+  readonly serial: string;
+}
+
+export interface EventToWrite {
+  readonly namespace: string;
+  readonly body: Json;
+}
+
+export interface EventContent {
+  readonly type: "Normal" | "Warning";
+  readonly reason: string;
+  readonly action: string;
+  readonly note: string;
+}
+
+export function buildMoveEvents(event: MoveEvent, stamp: EventStamp): readonly EventToWrite[] {
+  const note = `${event.vip.address} is announced by node ${event.node} on ${event.interface} (${event.reason}, epoch ${event.epoch})`;
+  const vip = { ...event.vip, services: event.vip.services.slice(0, 1) };
+  return buildEventsForVip(vip, { type: "Normal", reason: "Announced", action: "Announce", note }, stamp);
+}
+
+/**
+ * These occur briefly for every new Service, and when a workload is scaled to zero. They appear in the condition but
+ * cause no event.
+ */
+const ROUTINE_REASONS: ReadonlySet<string> = new Set<AnnounceFailure>(["NoService", "NoEndpoint"]);
+
+/** Builds warnings for a condition that reports why clients cannot reach the address. Other conditions produce none. */
+export function buildWarningEvents(
+  vip: VirtualIP,
+  condition: DesiredCondition,
+  stamp: EventStamp,
+): readonly EventToWrite[] {
+  if (!isProblemCondition(condition) || ROUTINE_REASONS.has(condition.reason)) return [];
+  return buildEventsForVip(
+    vip,
+    { type: "Warning", reason: condition.reason, action: "Announce", note: condition.message },
+    stamp,
+  );
+}
+
+/** Builds one event for the VirtualIP and one for each of its Services. */
+function buildEventsForVip(vip: VirtualIP, content: EventContent, stamp: EventStamp): readonly EventToWrite[] {
+  return eventSubjects(vip).map((subject, index) =>
+    buildEvent(`${vip.meta.name}.${stamp.serial}${index}`, subject, content, stamp),
+  );
+}
+
+export function buildEvent(
+  name: string,
+  { namespace, regarding }: EventSubject,
+  content: EventContent,
+  stamp: EventStamp,
+): EventToWrite {
+  return {
+    namespace,
+    body: {
+      apiVersion: "events.k8s.io/v1",
+      kind: "Event",
+      metadata: { name, namespace },
+      eventTime: microTime(Date.parse(stamp.nowText)),
+      ...content,
+      // A message that lists many nodes can exceed the API server's limit.
+      note: truncateToBytes(content.note, NOTE_MAX_BYTES),
+      reportingController: "berth.dev/speaker",
+      reportingInstance: stamp.instance,
+      regarding,
+    },
+  };
+}

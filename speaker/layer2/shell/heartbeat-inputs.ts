@@ -1,0 +1,35 @@
+import { assertNever } from "../../../lib/runtime/errors.ts";
+import type { HeartbeatEffect } from "../../lease/heartbeat-types.ts";
+import type { SpeakerInput } from "../node/state.ts";
+
+/**
+ * Translates a heartbeat event into inputs for the speaker's main loop. The caller handles any consequences for the
+ * informers.
+ */
+export function heartbeatEventToInputs(event: Exclude<HeartbeatEffect, { type: "request" }>): readonly SpeakerInput[] {
+  switch (event.type) {
+    case "acting":
+      return [{ type: "own-lease", phase: "acting", adopted: event.adopt !== "" }];
+    case "lost":
+      return [{ type: "own-lease", phase: "lost", adopted: false }];
+    case "api-responded":
+      return [{ type: "api", up: true }];
+    case "pulse-lost":
+      return [
+        { type: "api", up: false },
+        { type: "lease", input: { type: "pulse-lost" } },
+      ];
+    case "renewed":
+      return [{ type: "lease", input: { type: "renewed", resourceVersion: event.resourceVersion } }];
+    case "leaving":
+    case "handed-over":
+    case "successor-acting":
+    case "ended":
+      return [{ type: "lease-event", event: event.type }];
+    case "queued":
+    case "rollback":
+      return [];
+    default:
+      return assertNever(event);
+  }
+}

@@ -1,0 +1,67 @@
+/**
+ * Polls the kernel state that is read from files without change notifications: arp_ignore, proxy_arp, rp_filter and the
+ * routes.
+ */
+
+import { parseGateways, readFibTrie, readRoutes4, readRoutes6, withGateways } from "../../../host/gateways.ts";
+import type { Link } from "../../../sockets/link.ts";
+import { usableInterfaces } from "../../candidates/interfaces.ts";
+import { localAddresses, parseLocalRoutes } from "../../candidates/kernel-replies.ts";
+import { withProxyArp } from "../../candidates/proxy-arp.ts";
+import { findReversePathDrops } from "../../candidates/reverse-path.ts";
+import { withRouteMetrics } from "../../candidates/route-metrics.ts";
+import type { SpeakerInput } from "../../node/state.ts";
+import { readKernelSetting } from "./kernel-settings.ts";
+
+/**
+ * Local routes are read only on every twelfth poll. With kube-proxy in IPVS mode the table has every Service address of
+ * the cluster, about 100 kB per 1,000.
+ */
+const READS_PER_FIB_TRIE_READ = 12;
+
+export class KernelReader {
+  readonly #post: (input: SpeakerInput) => void;
+  #links: readonly Link[] | undefined;
+  #readCount = 0;
+  /** The last value posted, as JSON, by input type. */
+  readonly #lastPosted = new Map<string, string>();
+
+  constructor(post: (input: SpeakerInput) => void) {
+    this.#post = post;
+  }
+
+  /** Takes new links from the frame worker, and posts them with their route metrics. */
+  setLinks(links: readonly Link[]): void {
+    this.#links = links;
+    this.#lastPosted.delete("worker");
+    this.read();
+  }
+
+  /** Reads everything and posts what has changed since the last read. Does nothing until the links are known. */
+  read(): void {
+    if (this.#links === undefined) return;
+    const interfaces = usableInterfaces(this.#links).map((iface) => iface.name);
+    const [routes4, routes6] = [readRoutes4(), readRoutes6()];
+    const arpIgnore = readKernelSetting("arp_ignore", interfaces);
+    this.#postIfChanged({ type: "arp-ignore", byInterface: arpIgnore }, [...arpIgnore]);
+    const gateways = parseGateways(routes4, routes6);
+    this.#postIfChanged({ type: "gateways", byInterface: gateways }, [...gateways]);
+    const drops = findReversePathDrops(routes4, readKernelSetting("rp_filter", interfaces), this.#links);
+    this.#postIfChanged({ type: "unheard", byInterface: drops }, drops);
+    if (this.#readCount++ % READS_PER_FIB_TRIE_READ === 0) {
+      const networks = parseLocalRoutes(readFibTrie(), localAddresses(this.#links));
+      this.#postIfChanged({ type: "local-routes", networks }, networks);
+    }
+    const linksWithProxyArp = withProxyArp(this.#links, routes4, readKernelSetting("proxy_arp", interfaces));
+    const links = withGateways(withRouteMetrics(linksWithProxyArp, routes4, routes6), routes4, routes6);
+    const usable = links.filter((link) => link.broadcast);
+    this.#postIfChanged({ type: "worker", message: { type: "links", links } }, usable);
+  }
+
+  #postIfChanged(input: SpeakerInput, value: unknown): void {
+    const text = JSON.stringify(value);
+    if (this.#lastPosted.get(input.type) === text) return;
+    this.#lastPosted.set(input.type, text);
+    this.#post(input);
+  }
+}

@@ -1,0 +1,87 @@
+import { counter, gauge, histogram } from "../../../lib/runtime/metrics.ts";
+import { MOVE_REASONS } from "../reasons.ts";
+import { FENCE_REASONS } from "../worker/fence.ts";
+
+export const addressesHeld = gauge("berth_speaker_addresses_held", "Addresses announced by this node");
+export const addressesContested = gauge(
+  "berth_speaker_addresses_contested",
+  "Addresses announced by this node that a host outside the cluster also replies for",
+);
+export const highestEpoch = gauge(
+  "berth_speaker_epoch_max",
+  "Highest epoch among the addresses announced by this node",
+);
+export const moves = counter("berth_speaker_moves_total", "Addresses that moved to this node, by reason", ["reason"]);
+export const failoverSeconds = histogram(
+  "berth_speaker_failover_seconds",
+  "Time from a failed node's last reply until this node announces one of its addresses",
+  [],
+  [0.1, 0.2, 0.3, 0.4, 0.5, 0.75, 1, 2.5, 5, 10, 30],
+);
+export const withdrawals = counter(
+  "berth_speaker_yields_total",
+  "Addresses that this node stopped announcing, by reason",
+  ["reason"],
+);
+export const recordCalls = counter(
+  "berth_speaker_record_calls_total",
+  "API requests for VirtualIPs, by call and result",
+  ["call", "result"],
+);
+export const fences = counter(
+  "berth_speaker_fences_total",
+  "Times the frame worker fenced itself and stopped replying, by reason",
+  ["reason"],
+);
+export const actingGauge = gauge(
+  "berth_speaker_acting",
+  "1 if this process is the active speaker of its node, 0 if it is waiting or has lost its Lease",
+);
+export const isolated = gauge(
+  "berth_speaker_isolated_interfaces",
+  "Interfaces that receive no traffic although they did before or a peer is unresponsive. This node takes over no addresses on them and ranks last as a candidate",
+);
+export const brokenPathsGauge = gauge(
+  "berth_speaker_broken_paths",
+  "Peers that report this running node as down and do not reply to it, which indicates a broken path between the two",
+);
+export const wirelessInterfaces = gauge(
+  "berth_speaker_wireless_interfaces",
+  "Wireless interfaces on which this node announces or would announce addresses. Announcements on them may not reach all clients",
+);
+export const unresponsivePeers = gauge(
+  "berth_speaker_silent_peers",
+  "Peers that this node's probes find down or unresponsive",
+);
+export const uplinkLostInterfaces = gauge(
+  "berth_speaker_uplink_lost_interfaces",
+  "Interfaces whose default gateway has stopped replying (--uplink-check). Their addresses move to other nodes",
+);
+export const uplinksKnown = gauge(
+  "berth_speaker_uplinks_known",
+  "Interfaces whose default gateway has replied to a ping from this process (--uplink-check). Only these are evaluated",
+);
+export const eventsDropped = counter("berth_speaker_events_dropped_total", "Events dropped by the rate limit");
+/** The frame worker's counts: frames by outcome, and drops by reason. */
+export const frames = counter("berth_speaker_frames_total", "Frames handled by the frame worker, by outcome", ["what"]);
+
+/*
+ * Start these series at 0. Prometheus sees no increase in a series that begins at 1, so the first event of a kind would
+ * appear in no alert or graph.
+ */
+for (const reason of MOVE_REASONS) moves.inc({ reason }, 0);
+for (const reason of FENCE_REASONS) fences.inc({ reason }, 0);
+frames.inc({ what: "receive-dropped" }, 0);
+
+/** Turns the frame worker's running totals into increments. Bounded by the worker's fixed set of counter names. */
+export class FrameCounters {
+  readonly #last = new Map<string, number>();
+
+  update(counters: Readonly<Record<string, number>>): void {
+    for (const [what, total] of Object.entries(counters)) {
+      const increase = total - (this.#last.get(what) ?? 0);
+      this.#last.set(what, total);
+      if (increase > 0) frames.inc({ what }, increase);
+    }
+  }
+}

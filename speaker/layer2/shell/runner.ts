@@ -1,0 +1,104 @@
+/**
+ * Runs the speaker's main loop: collects inputs, calls the pure step function once per turn of the event loop, and
+ * executes its effects in order. Inputs are only queued when they arrive, so a burst of them costs a single step.
+ */
+import type { Clock } from "../../../lib/runtime/clock.ts";
+import { assertNever } from "../../../lib/runtime/errors.ts";
+import { Alarm, type Scheduler, systemScheduler } from "../../../lib/runtime/scheduler.ts";
+import { initialSpeakerState } from "../node/initial-state.ts";
+import type { SpeakerEffect, SpeakerInput, SpeakerState } from "../node/state.ts";
+import { stepSpeaker } from "../node/step.ts";
+
+/** One executor per effect type. The result of an effect comes back later as an input. */
+export type Executors = {
+  readonly [K in SpeakerEffect["type"]]: (effect: Extract<SpeakerEffect, { type: K }>, state: SpeakerState) => void;
+};
+
+export interface RunnerOptions {
+  readonly node: string;
+  readonly instance: string;
+  readonly answersExcluded: boolean;
+  readonly clock: Clock;
+  readonly executors: Executors;
+  /** Called after each step. */
+  readonly onStep: (state: SpeakerState) => void;
+  readonly scheduler?: Scheduler;
+}
+
+export class Runner {
+  readonly #options: RunnerOptions;
+  readonly #alarm: Alarm;
+  /** Bounded by the inputs that arrive within one turn of the event loop. */
+  #inbox: SpeakerInput[] = [];
+  #state: SpeakerState;
+  #scheduled = false;
+
+  constructor(options: RunnerOptions) {
+    this.#options = options;
+    const { node, instance, clock, answersExcluded } = options;
+    this.#state = initialSpeakerState(node, instance, clock.monotonicMs(), answersExcluded);
+    this.#alarm = new Alarm(options.scheduler ?? systemScheduler, () => this.post({ type: "tick" }));
+  }
+
+  get state(): SpeakerState {
+    return this.#state;
+  }
+
+  post(input: SpeakerInput): void {
+    this.#inbox.push(input);
+    if (this.#scheduled) return;
+    this.#scheduled = true;
+    setImmediate(() => this.#step());
+  }
+
+  #step(): void {
+    this.#scheduled = false;
+    const inputs = this.#inbox;
+    this.#inbox = [];
+    const now = this.#options.clock.monotonicMs();
+    const { state, effects, wakeAt } = stepSpeaker(this.#state, inputs, now);
+    this.#state = state;
+    for (const effect of effects) this.#execute(effect);
+    this.#alarm.set(wakeAt === Number.POSITIVE_INFINITY ? undefined : wakeAt, now);
+    this.#options.onStep(state);
+  }
+
+  #execute(effect: SpeakerEffect): void {
+    const { executors } = this.#options;
+    const state = this.#state;
+    switch (effect.type) {
+      case "compare-and-set":
+        executors["compare-and-set"](effect, state);
+        break;
+      case "read":
+        executors.read(effect, state);
+        break;
+      case "condition":
+        executors.condition(effect, state);
+        break;
+      case "moved":
+        executors.moved(effect, state);
+        break;
+      case "yielded":
+        executors.yielded(effect, state);
+        break;
+      case "worker":
+        executors.worker(effect, state);
+        break;
+      case "facts":
+        executors.facts(effect, state);
+        break;
+      case "heartbeat":
+        executors.heartbeat(effect, state);
+        break;
+      case "relist":
+        executors["relist"](effect, state);
+        break;
+      case "exit":
+        executors.exit(effect, state);
+        break;
+      default:
+        assertNever(effect);
+    }
+  }
+}

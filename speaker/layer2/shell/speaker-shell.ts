@@ -1,0 +1,295 @@
+/**
+ * Connects the speaker's main loop to the watches, the heartbeat and the frame worker (the thread that sends and
+ * receives frames), and executes the loop's effects.
+ */
+import type { KubeApi } from "../../../lib/kube/api.ts";
+import type { SpeakerNodeInfo } from "../../../lib/model/speaker-lease.ts";
+import type { Clock } from "../../../lib/runtime/clock.ts";
+import { BerthError } from "../../../lib/runtime/errors.ts";
+import type { Logger } from "../../../lib/runtime/log.ts";
+import type { Scheduler } from "../../../lib/runtime/scheduler.ts";
+import type { Effect } from "../election/types.ts";
+import type { FromWorker, ToWorker } from "../frames/messages.ts";
+import { announcedVipNames, type SpeakerEffect, type SpeakerInput, type SpeakerState } from "../node/state.ts";
+import { announceHeldAddressesOnce } from "../node/table.ts";
+import { CandidateLog } from "./candidate-log.ts";
+import { CONCURRENT_RECORD_CALLS_MAX, ConcurrencyLimiter } from "./concurrency-limiter.ts";
+import { DropLog } from "./drop-log.ts";
+import { EventWriter } from "./event-writer.ts";
+import { KernelReader } from "./host/kernel-reader.ts";
+import { WirelessWarning } from "./host/wireless-warning.ts";
+import { FrameCounters, failoverSeconds, fences, moves, recordCalls, withdrawals } from "./metrics.ts";
+import { readRecord, writeCondition, writeRecord } from "./record-api.ts";
+import { Runner } from "./runner.ts";
+import { failoverDurationMs, StateReporter } from "./state-reporter.ts";
+
+/** The main thread's connection to the frame worker: a FramePort, or a fake in tests. */
+export interface FramePortLike {
+  send(message: ToWorker): void;
+  onMessage(callback: (message: FromWorker) => void): void;
+}
+
+/** What the main loop needs from the heartbeat, which manages this node's Lease. */
+export interface HeartbeatPort {
+  setNodeInfo(nodeInfo: SpeakerNodeInfo): void;
+  send(input: "shutdown" | "release"): void;
+}
+
+export interface SpeakerShellOptions {
+  readonly node: string;
+  readonly instance: string;
+  /** Whether this node may announce as a last resort while it has the exclude label. */
+  readonly answersExcluded: boolean;
+  readonly podName: string;
+  readonly api: KubeApi;
+  readonly clock: Clock;
+  /** Defaults to the system's timers. Tests override it. */
+  readonly scheduler?: Scheduler;
+  readonly log: Logger;
+  readonly frames: FramePortLike;
+  readonly heartbeat: HeartbeatPort;
+  /** Called when the Lease watch has stopped delivering. With `all`, the other watches are relisted as well. */
+  readonly relistIfStale: (all: boolean) => void;
+  /** Called once the informers have synced and the interfaces are known. The heartbeat may then acquire the Lease. */
+  readonly onReady: () => void;
+}
+
+/** Writes of conditions and events have their own, lower concurrency limit, separate from that of holder records. */
+const CONCURRENT_OTHER_CALLS_MAX = 4;
+
+export class SpeakerShell {
+  readonly #options: SpeakerShellOptions;
+  readonly #runner: Runner;
+  readonly #recordLimiter = new ConcurrencyLimiter(CONCURRENT_RECORD_CALLS_MAX);
+  readonly #otherLimiter = new ConcurrencyLimiter(CONCURRENT_OTHER_CALLS_MAX);
+  readonly #counters = new FrameCounters();
+  readonly #events: EventWriter;
+  readonly #kernel = new KernelReader((input) => this.post(input));
+  readonly #stateReporter: StateReporter;
+  readonly #wireless: WirelessWarning;
+  readonly #dropLog: DropLog;
+  readonly #candidateLog: CandidateLog;
+  #ready = false;
+  #workerFailure: string | undefined;
+  /** Set while an interface has no sockets. The worker carries on without it. */
+  #interfaceFailure: string | undefined;
+  #onExit: ((reason: string) => void) | undefined;
+  #onLost: () => Promise<void> = async () => {};
+  #leaving = false;
+  #exitReason: string | undefined;
+
+  constructor(options: SpeakerShellOptions) {
+    this.#options = options;
+    this.#stateReporter = new StateReporter(options.log);
+    this.#wireless = new WirelessWarning(options.log);
+    this.#dropLog = new DropLog(options.log);
+    this.#candidateLog = new CandidateLog(options.log);
+    const { api, clock, log, podName, node } = options;
+    this.#events = new EventWriter({ api, clock, log, instance: podName || node, limiter: this.#otherLimiter });
+    this.#runner = new Runner({
+      node: options.node,
+      instance: options.instance,
+      answersExcluded: options.answersExcluded,
+      clock: options.clock,
+      ...(options.scheduler === undefined ? {} : { scheduler: options.scheduler }),
+      onStep: (state) => this.#afterStep(state),
+      executors: {
+        "compare-and-set": (effect) => this.#compareAndSet(effect),
+        read: (effect) => this.#readRecord(effect.name, effect.id),
+        condition: (effect) => this.#writeCondition(effect),
+        moved: (effect, state) => this.#reportMove(effect, state),
+        yielded: (effect) => {
+          withdrawals.inc({ reason: effect.reason });
+          options.log.info(
+            { vip: effect.name, reason: effect.reason, epoch: effect.epoch },
+            "Stopped announcing address",
+          );
+        },
+        worker: (effect) => options.frames.send(effect.message),
+        facts: (effect) => options.heartbeat.setNodeInfo(effect.facts),
+        heartbeat: (effect) => options.heartbeat.send(effect.input),
+        relist: (effect) => options.relistIfStale(effect.all),
+        exit: (effect) => this.#exit(effect),
+      },
+    });
+    options.frames.onMessage((message) => this.#onWorkerMessage(message));
+  }
+
+  get state(): SpeakerState {
+    return this.#runner.state;
+  }
+
+  post(input: SpeakerInput): void {
+    this.#runner.post(input);
+  }
+
+  /**
+   * Sends one more gratuitous ARP or unsolicited NA for each held address, for equipment that forgets addresses that
+   * are in use.
+   */
+  announceAgain(): void {
+    const { state } = this.#runner;
+    for (const message of announceHeldAddressesOnce(state, state.addresses.values()))
+      this.#options.frames.send(message);
+  }
+
+  /**
+   * Why the speaker is not ready; undefined if it is. A process that is waiting for its predecessor's Lease counts as
+   * ready.
+   */
+  notReady(): string | undefined {
+    const { synced, linksLoaded } = this.#runner.state;
+    const failure = this.#workerFailure ?? this.#interfaceFailure;
+    if (failure !== undefined) return failure;
+    if (!synced) return "waiting for caches to sync";
+    return linksLoaded ? undefined : "waiting for the node's network interfaces to be listed";
+  }
+
+  /** Why the process must be restarted; undefined if it is healthy. Without the frame worker no replies are sent. */
+  notAlive(): string | undefined {
+    return this.#workerFailure;
+  }
+
+  /**
+   * Sets the handler for when the process must exit without a shutdown request: another process acts for this node, or
+   * the frame worker has failed.
+   */
+  onLost(handler: () => Promise<void>): void {
+    this.#onLost = handler;
+  }
+
+  /** Hands over all addresses. Resolves when the process may exit. */
+  leave(): Promise<void> {
+    this.#leaving = true;
+    this.post({ type: "shutdown" });
+    if (this.#exitReason !== undefined) return Promise.resolve();
+    return new Promise((resolve) => {
+      this.#onExit = () => resolve();
+    });
+  }
+
+  #onWorkerMessage(message: FromWorker): void {
+    const { log } = this.#options;
+    switch (message.type) {
+      case "counters":
+        this.#counters.update(message.counters);
+        this.#dropLog.update(message, this.#options.clock.monotonicMs());
+        return;
+      case "failed":
+        log.error({ error: message.message, fatal: message.fatal }, "Frame worker failed");
+        if (message.fatal) this.#onWorkerFailure(message.message);
+        else this.#interfaceFailure = message.message;
+        return;
+      case "recovered":
+        this.#interfaceFailure = undefined;
+        return;
+      case "fenced":
+        fences.inc({ reason: message.reason });
+        log.warn(
+          { reason: message.reason, gapMs: Math.round(message.gapMs) },
+          "Stopped announcing until the holder records are read again",
+        );
+        break;
+      case "lost":
+        log.warn(
+          { addresses: message.addresses },
+          "Addresses were announced by other nodes during a stall or while the main thread was unresponsive",
+        );
+        break;
+      case "links":
+        this.#kernel.setLinks(message.links);
+        return;
+      default:
+        log.debug({ ...message }, "Received frame worker message");
+    }
+    this.post({ type: "worker", message });
+  }
+
+  /** Polls the kernel state that has no change notifications. */
+  readKernel(): void {
+    this.#kernel.read();
+  }
+
+  /**
+   * The Lease would still be renewed although no replies are sent. The process must exit now, so that its replacement
+   * or another node takes over.
+   */
+  #onWorkerFailure(message: string): void {
+    this.#workerFailure = `the frame worker failed: ${message}`;
+    if (!this.#leaving) void this.#onLost();
+  }
+
+  #compareAndSet(effect: Extract<Effect, { type: "compare-and-set" }>): void {
+    const { api, clock, log } = this.#options;
+    this.#recordLimiter.run(`write ${effect.name}`, async () => {
+      const { result, error } = await writeRecord(api, effect, new Date(clock.wallMs()).toISOString());
+      recordCalls.inc({ call: "write", result: result.kind });
+      const { name, holder } = effect;
+      const fields = { vip: name, node: holder.node, from: holder.from, epoch: holder.epoch, reason: holder.reason };
+      if (error === undefined) log.info(fields, "Updated holder record");
+      else log.warn({ ...fields, result: result.kind, error: error.message }, "Failed to update holder record");
+      this.post({ type: "written", name, epoch: holder.epoch, result });
+    });
+  }
+
+  #readRecord(name: string, id: number): void {
+    this.#recordLimiter.run(`read ${name}`, async () => {
+      const { result, error } = await readRecord(this.#options.api, name);
+      recordCalls.inc({ call: "read", result: result.kind });
+      if (result.kind === "failed")
+        this.#options.log.warn({ vip: name, error: error?.message }, "Failed to read holder record");
+      this.post({ type: "read", name, id, result });
+    });
+  }
+
+  #writeCondition(effect: Extract<Effect, { type: "condition" }>): void {
+    const { api, clock, log } = this.#options;
+    this.#otherLimiter.run(`condition ${effect.name} ${effect.claim.type}`, async () => {
+      try {
+        await writeCondition(api, effect, new Date(clock.wallMs()).toISOString());
+        recordCalls.inc({ call: "condition", result: "ok" });
+        const { type, status, reason, message } = effect.claim;
+        log.info({ vip: effect.name, condition: `${type}=${status}`, reason }, message);
+        const vip = this.state.vips.get(effect.name);
+        if (vip !== undefined) this.#events.emitWarnings(vip, effect.claim);
+      } catch (thrown) {
+        // No retry here: the main loop requests the write again if the condition does not appear on the object.
+        recordCalls.inc({ call: "condition", result: "failed" });
+        log.warn(
+          { vip: effect.name, type: effect.claim.type, error: BerthError.from(thrown).message },
+          "Failed to update condition",
+        );
+      }
+    });
+  }
+
+  #reportMove(effect: Extract<Effect, { type: "moved" }>, state: SpeakerState): void {
+    const { log, node } = this.#options;
+    const { name, reason, epoch } = effect;
+    moves.inc({ reason });
+    const outageMs = failoverDurationMs(state, effect, this.#options.clock.monotonicMs());
+    if (outageMs !== undefined) failoverSeconds.observe({}, outageMs / 1_000);
+    log.info({ vip: name, reason, epoch, interface: effect.interface }, "answering");
+    const vip = state.vips.get(name);
+    if (vip !== undefined) this.#events.emitMove({ vip, node, interface: effect.interface, reason, epoch });
+  }
+
+  #exit(effect: Extract<SpeakerEffect, { type: "exit" }>): void {
+    this.#options.log.info(
+      { reason: effect.reason, stillHeld: announcedVipNames(this.state).length },
+      "Speaker finished, exiting",
+    );
+    this.#exitReason = effect.reason;
+    if (!this.#leaving) void this.#onLost();
+    this.#onExit?.(effect.reason);
+  }
+
+  #afterStep(state: SpeakerState): void {
+    this.#stateReporter.update(state);
+    this.#candidateLog.update(state);
+    this.#wireless.update(state.listening.interfaces);
+    if (this.#ready || !state.synced || !state.linksLoaded) return;
+    this.#ready = true;
+    this.#options.onReady();
+  }
+}

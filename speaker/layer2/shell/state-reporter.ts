@@ -1,0 +1,97 @@
+/**
+ * Exports the speaker's state as gauges, and logs the changes that need attention: failed peers, isolated interfaces
+ * and broken paths.
+ */
+import type { Logger } from "../../../lib/runtime/log.ts";
+import type { SpeakerState } from "../node/state.ts";
+import { reportedBrokenPaths } from "../peers/broken-paths.ts";
+import { parsePathKey, pathKey } from "../peers/path.ts";
+import { isolatedInterfaces, type Verdicts } from "../peers/verdicts.ts";
+import type { MoveReason } from "../reasons.ts";
+import {
+  actingGauge,
+  addressesContested,
+  addressesHeld,
+  brokenPathsGauge,
+  highestEpoch,
+  isolated,
+  unresponsivePeers,
+} from "./metrics.ts";
+
+export class StateReporter {
+  readonly #log: Logger;
+  #isolatedOn = "";
+  #brokenPaths: readonly string[] = [];
+  #verdicts: Verdicts = new Map();
+
+  constructor(log: Logger) {
+    this.#log = log;
+  }
+
+  update(state: SpeakerState): void {
+    actingGauge.set({}, state.view.acting ? 1 : 0);
+    const announced = [...state.addresses.values()].filter((address) => address.announcing !== undefined);
+    addressesHeld.set({}, announced.length);
+    addressesContested.set({}, announced.filter((address) => address.foreignHost !== undefined).length);
+    highestEpoch.set(
+      {},
+      announced.reduce((highest, address) => Math.max(highest, address.record?.epoch ?? 0), 0),
+    );
+    unresponsivePeers.set({}, state.verdicts.size);
+    this.#reportVerdicts(state.verdicts);
+    const isolatedNames = isolatedInterfaces(state);
+    this.#reportIsolation(isolatedNames);
+    this.#reportBrokenPaths(reportedBrokenPaths(state.brokenPaths, isolatedNames));
+  }
+
+  #reportIsolation(interfaces: readonly string[]): void {
+    isolated.set({}, interfaces.length);
+    const text = interfaces.join();
+    if (text !== this.#isolatedOn && text !== "")
+      this.#log.warn({ interfaces }, "Interfaces are isolated: no traffic received, not taking over addresses on them");
+    this.#isolatedOn = text;
+  }
+
+  /** Logs the failure detector's new and cleared verdicts. A verdict about a gateway has an empty node name. */
+  #reportVerdicts(current: Verdicts): void {
+    if (current === this.#verdicts) return;
+    for (const [key, { node, interface: interfaceName, kind }] of current)
+      if (this.#verdicts.get(key)?.kind !== kind)
+        this.#log.info({ node, interface: interfaceName, reason: kind }, "Probed host is unresponsive");
+    for (const [key, { node, interface: interfaceName, kind }] of this.#verdicts)
+      if (!current.has(key))
+        this.#log.info({ node, interface: interfaceName, reason: kind }, "Probed host is no longer unresponsive");
+    this.#verdicts = current;
+  }
+
+  #reportBrokenPaths(paths: readonly string[]): void {
+    brokenPathsGauge.set({}, paths.length);
+    for (const path of paths.filter((key) => !this.#brokenPaths.includes(key)))
+      this.#log.warn(
+        pathLogFields(path),
+        "Path to peer is broken: it reports this node as down, and this node receives nothing from it",
+      );
+    for (const path of this.#brokenPaths.filter((key) => !paths.includes(key)))
+      this.#log.info(pathLogFields(path), "Path to peer is no longer broken: the peer is reachable or gone");
+    this.#brokenPaths = paths;
+  }
+}
+
+/**
+ * For an address that was just taken over from a dead node, the time since that node last replied; undefined for other
+ * moves. The holder record still names the dead node at this point.
+ */
+export function failoverDurationMs(
+  { vips, verdicts }: Pick<SpeakerState, "vips" | "verdicts">,
+  moved: { readonly name: string; readonly interface: string; readonly reason: MoveReason },
+  now: number,
+): number | undefined {
+  if (moved.reason !== "holder-unreachable") return undefined;
+  const verdict = verdicts.get(pathKey(vips.get(moved.name)?.holder?.node ?? "", moved.interface));
+  return verdict && now - verdict.lastReplyMs;
+}
+
+function pathLogFields(path: string): { readonly peer: string; readonly interface: string } {
+  const { node, ownInterface } = parsePathKey(path);
+  return { peer: node, interface: ownInterface };
+}

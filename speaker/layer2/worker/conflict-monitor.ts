@@ -1,0 +1,115 @@
+/**
+ * Handles other hosts' claims on addresses that this node holds. They are reported to the main thread, which decides
+ * from the holder record.
+ *
+ * If a known peer announces such an address and the main thread does not respond promptly, the worker withdraws the
+ * address by itself. Clients have already received the peer's announcement, and with a stalled main thread both nodes
+ * would otherwise reply until the worker fences itself 3 s later.
+ */
+import type { ClaimKind, FromWorker, TableEntry } from "../frames/messages.ts";
+import type { AddressTable } from "./address-table.ts";
+import type { LostAddress } from "./fence.ts";
+import { HELD_LIMITS, ReportLimiter } from "./report-limiter.ts";
+
+/**
+ * FramePort acknowledges at once, so this only has to allow for a busy main thread. If it takes longer, the address is
+ * withdrawn for as long as it takes to read the holder record.
+ */
+export const MAIN_ACK_TIMEOUT_MS = 50;
+/** For this long after a hand-over, the previous holder's remaining announcements may still arrive. */
+export const NEW_ADDRESS_GRACE_MS = 1_500;
+
+interface ObservedClaim {
+  readonly address: string;
+  readonly interface: string;
+  readonly mac: string;
+}
+
+export class ConflictMonitor {
+  readonly #table: AddressTable;
+  readonly #post: (message: FromWorker) => void;
+  readonly #limiter = new ReportLimiter(HELD_LIMITS);
+  /**
+   * Reports that the main thread has not acknowledged yet, with their deadlines. Bounded by HELD_LIMITS, since each
+   * expires after MAIN_ACK_TIMEOUT_MS.
+   */
+  readonly #unacknowledged = new Map<string, { readonly mac: string; readonly dueAt: number }>();
+  /**
+   * Addresses that peers announced during the stall whose backlog is being read. Undefined at other times. Bounded by
+   * the table.
+   */
+  #lostDuringStall: Map<string, LostAddress> | undefined;
+  /** When each address was added to the table. Bounded by the table. */
+  #heldSince: ReadonlyMap<string, number> = new Map();
+
+  constructor(table: AddressTable, post: (message: FromWorker) => void) {
+    this.#table = table;
+    this.#post = post;
+  }
+
+  /** When `tick` next has work to do. Infinity if nothing is unacknowledged. */
+  get wakeAt(): number {
+    // The map is in reporting order, so its first deadline is the earliest.
+    for (const { dueAt } of this.#unacknowledged.values()) return dueAt;
+    return Number.POSITIVE_INFINITY;
+  }
+
+  onTableChanged(entries: readonly TableEntry[], now: number): void {
+    const before = this.#heldSince;
+    this.#heldSince = new Map(entries.map(({ address }) => [address, before.get(address) ?? now]));
+  }
+
+  /** Marks the start of reading the frames that queued up while the loop was stalled. */
+  beginBacklog(): void {
+    this.#lostDuringStall = new Map();
+  }
+
+  /**
+   * Marks the end of the backlog and returns the addresses that peers took over during the stall. A foreign host's
+   * announcement is reported as usual but never causes a withdrawal, or forged frames could take an address down.
+   *
+   * A node that joined too recently for its MAC to be in the watch plan counts as a foreign host, which is safe. To
+   * take over an address it must have read the holder records and written its Lease. If this node can reach the API
+   * server, the new record's higher epoch makes it withdraw. If not, it defends the address as it would against any
+   * foreign host. The new node knows this node's MAC from the Leases, so it reads the record and yields unless the
+   * record names it. In that case both reply until this node reaches the API server again, just as they would without a
+   * stall.
+   */
+  endBacklog(): readonly LostAddress[] {
+    const announced = [...(this.#lostDuringStall?.values() ?? [])];
+    this.#lostDuringStall = undefined;
+    return announced;
+  }
+
+  /** Reports a claim to the main thread. Returns false if the rate limit suppressed it. */
+  onClaim(
+    { address, interface: interfaceName, mac }: ObservedClaim,
+    how: ClaimKind,
+    isPeer: boolean,
+    now: number,
+  ): boolean {
+    const isTakeOver = how === "announcement" && isPeer;
+    if (isTakeOver) this.#lostDuringStall?.set(address, { address, mac });
+    if (!this.#limiter.tryAcquire(address, how, isPeer, now)) return false;
+    this.#post({ type: "heard", address, interface: interfaceName, mac, how });
+    const isNew = now < (this.#heldSince.get(address) ?? now) + NEW_ADDRESS_GRACE_MS;
+    if (isTakeOver && this.#lostDuringStall === undefined && !isNew && !this.#unacknowledged.has(address))
+      this.#unacknowledged.set(address, { mac, dueAt: now + MAIN_ACK_TIMEOUT_MS });
+    return true;
+  }
+
+  /** Called on any message from the main thread, which shows that it is running and will decide. */
+  onMainThreadAlive(): void {
+    this.#unacknowledged.clear();
+  }
+
+  /** Withdraws the addresses whose reports were not acknowledged in time. Returns true if there were any. */
+  tick(now: number): boolean {
+    if (now < this.wakeAt) return false;
+    const overdue = [...this.#unacknowledged].filter(([, { dueAt }]) => dueAt <= now);
+    const addresses = overdue.map(([address, { mac }]) => ({ address, mac }));
+    for (const { address } of addresses) this.#unacknowledged.delete(address);
+    this.#post({ type: "lost", loss: this.#table.markLost(addresses), addresses });
+    return true;
+  }
+}

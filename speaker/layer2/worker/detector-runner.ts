@@ -1,0 +1,133 @@
+/**
+ * Runs the failure detector in the frame worker: feeds it replies and alarms, sends its probes and posts its findings
+ * to the main thread. A target is a peer or gateway that it probes. An alarm is a peer's broadcast probe for an
+ * unresponsive address.
+ */
+import { interfaceMacs } from "../../../lib/model/speaker-lease.ts";
+import { createDetector, STALL_THRESHOLD_MS, stepDetector } from "../detector/detector.ts";
+import type {
+  Alarm,
+  DetectorEffect,
+  DetectorInput,
+  LivenessProbe,
+  LivenessReply,
+  WatchPlan,
+} from "../detector/types.ts";
+import type { Counters } from "../frames/counters.ts";
+import type { InterfaceSockets, OutgoingFrame } from "../frames/interface-sockets.ts";
+import type { FromWorker } from "../frames/messages.ts";
+import { writeLivenessProbe } from "../frames/outgoing-frames.ts";
+import { ANNOUNCED_LIMITS, ReportLimiter } from "./report-limiter.ts";
+
+/** Further alarms in the same loop iteration add no information. */
+const MAX_ALARMS_PER_ITERATION = 256;
+
+export class DetectorRunner {
+  readonly #sockets: InterfaceSockets;
+  readonly #counters: Counters;
+  readonly #post: (message: FromWorker) => void;
+  readonly #limiter = new ReportLimiter(ANNOUNCED_LIMITS);
+  #detector = createDetector();
+  #wakeAt = Number.POSITIVE_INFINITY;
+  #addresses: readonly string[] = [];
+  #peers: ReadonlySet<string> = new Set();
+  /** Bounded by the frames of one loop iteration, and by MAX_ALARMS_PER_ITERATION. */
+  #replies: LivenessReply[] = [];
+  #alarms: Alarm[] = [];
+
+  constructor(sockets: InterfaceSockets, counters: Counters, post: (message: FromWorker) => void) {
+    this.#sockets = sockets;
+    this.#counters = counters;
+    this.#post = post;
+  }
+
+  /** The targets' node addresses and VIPs. They must be in the address index for replies to be recognised. */
+  get addresses(): readonly string[] {
+    return this.#addresses;
+  }
+
+  /** The MACs of the nodes in the plan, excluding gateways. */
+  get peers(): Iterable<string> {
+    return this.#peers;
+  }
+
+  /** Whether the MAC is that of another node of the cluster. */
+  isPeer(mac: string): boolean {
+    return this.#peers.has(mac);
+  }
+
+  setPlan(plan: WatchPlan, now: number): void {
+    const targets = plan.segments.flatMap((segment) => segment.targets);
+    const addresses = targets.flatMap((target) => [target.address4, target.linkLocal, ...target.vips]);
+    this.#addresses = [...new Set(addresses)].filter((address) => address !== "");
+    this.#peers = new Set(targets.flatMap((target) => (target.node === "" ? [] : interfaceMacs(target))));
+    this.#step({ type: "plan", plan }, now);
+  }
+
+  onReply(reply: LivenessReply): void {
+    this.#replies.push(reply);
+  }
+
+  onAlarm(alarm: Alarm): void {
+    this.#counters.add("alarms-heard");
+    if (this.#alarms.length < MAX_ALARMS_PER_ITERATION) this.#alarms.push(alarm);
+  }
+
+  /** Whether the detector's next tick is overdue. */
+  isLate(now: number): boolean {
+    return now - this.#wakeAt > STALL_THRESHOLD_MS;
+  }
+
+  /** Discards pending probes, which prove nothing after the worker was fenced or frames were dropped. */
+  discardPending(now: number): void {
+    this.#replies = [];
+    this.#alarms = [];
+    this.#step({ type: "gap" }, now);
+  }
+
+  /**
+   * Passes on the replies and alarms received, then handles timeouts. A probe may only count as lost if no frame is
+   * waiting to be read, which is what `isDrained` means. Returns when to call again, or Infinity if not drained, since
+   * the next iteration calls again anyway.
+   */
+  tick(now: number, isDrained: boolean): number {
+    if (this.#replies.length > 0 || this.#alarms.length > 0) {
+      const [replies, alarms] = [this.#replies, this.#alarms];
+      this.#replies = [];
+      this.#alarms = [];
+      this.#counters.add("liveness-answered", replies.length);
+      this.#step({ type: "heard", replies, alarms }, now);
+    }
+    if (!isDrained) return Number.POSITIVE_INFINITY;
+    if (now >= this.#wakeAt) this.#step({ type: "tick" }, now);
+    return this.#wakeAt;
+  }
+
+  #step(input: DetectorInput, now: number): void {
+    const { state, effects, wakeAt } = stepDetector(this.#detector, input, now);
+    this.#detector = state;
+    this.#wakeAt = wakeAt ?? Number.POSITIVE_INFINITY;
+    for (const effect of effects) this.#report(effect, now);
+    const probeFrames = effects.flatMap((effect) =>
+      effect.type === "send-probe" ? [toOutgoingFrame(effect.probe)] : [],
+    );
+    if (probeFrames.length > 0) this.#sockets.send(probeFrames, "liveness-sent");
+  }
+
+  #report(effect: DetectorEffect, now: number): void {
+    if (effect.type === "send-probe") return;
+    // Replies can be forged at any rate, so these reports are rate-limited.
+    if (effect.type === "heard" && !this.#limiter.tryAcquire(effect.address, effect.how, true, now)) {
+      this.#counters.add("heard-not-told");
+      return;
+    }
+    if (effect.type !== "met" && effect.type !== "hearing")
+      this.#counters.add(effect.type === "verdict" ? "verdicts" : effect.type);
+    this.#post(effect.type === "verdict" ? { type: "verdict", ...effect.verdict } : effect);
+  }
+}
+
+function toOutgoingFrame(probe: LivenessProbe): OutgoingFrame {
+  const write = (mac: string, out: Uint8Array, offset: number) => writeLivenessProbe(probe, mac, out, offset);
+  return { interface: probe.interface, family: probe.address.includes(":") ? 6 : 4, write };
+}

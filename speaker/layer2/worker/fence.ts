@@ -1,0 +1,133 @@
+/**
+ * Self-fencing: decides when the frame worker must stop replying. A process that was stalled cannot know whether
+ * another node has taken over its addresses in the meantime. A "gap" is the time between two loop iterations.
+ *
+ *     running ──gap > 150 ms──▶ draining ──queue read──▶ running   (minus addresses that peers announced)
+ *        │                         └── gap > 5 s, or frames were dropped ──▶ fenced
+ *        └── main thread unresponsive for 3 s ─────────────────────────────▶ fenced ──resume──▶ running
+ *
+ * Times are milliseconds of CLOCK_BOOTTIME, which keeps counting while the machine is suspended.
+ */
+import { assertNever } from "../../../lib/runtime/errors.ts";
+
+/** The loop polls for at most 50 ms, so this is three missed iterations. */
+export const LOOP_GAP_MS = 150;
+/**
+ * After a gap this long the receive queue is no longer reliable evidence, since a peer's announcements ended long ago.
+ */
+export const LONG_GAP_MS = 5000;
+export const MAIN_THREAD_TIMEOUT_MS = 3000;
+
+export const FENCE_REASONS = ["loop-gap", "main-silent", "drops"] as const;
+export type FenceReason = (typeof FENCE_REASONS)[number];
+
+export interface FenceState {
+  /** When the last loop iteration began. */
+  readonly loopAt: number;
+  /** When the last message from the main thread arrived. */
+  readonly mainAliveAt: number;
+  /** The number of the latest fence. `resume` must carry the same number. */
+  readonly fence: number;
+  readonly fenced: boolean;
+  /** The length of the gap whose queued frames are being read. Undefined when not draining. */
+  readonly drainingGapMs: number | undefined;
+  /** The main thread has been reported as unresponsive. Its next message clears this. */
+  readonly isMainUnresponsive: boolean;
+}
+
+export interface LostAddress {
+  readonly address: string;
+  readonly mac: string;
+}
+
+export type FenceInput =
+  /** A loop iteration begins. This must be its first input. */
+  | { readonly type: "turn" }
+  /** All frames that queued up during the gap have been read. */
+  | { readonly type: "drained"; readonly dropped: number; readonly announced: readonly LostAddress[] }
+  /** Any message arrived from the main thread. */
+  | { readonly type: "main-alive" }
+  | { readonly type: "resume"; readonly fence: number };
+
+export type FenceEffect =
+  /** Read the receive queues without replying, to find out what peers announced. Then pass `drained`. */
+  | { readonly type: "drain" }
+  | { readonly type: "fenced"; readonly fence: number; readonly reason: FenceReason; readonly gapMs: number }
+  | { readonly type: "lost"; readonly addresses: readonly LostAddress[] };
+
+export interface FenceStep {
+  readonly state: FenceState;
+  readonly effects: readonly FenceEffect[];
+}
+
+export function createFence(now: number): FenceState {
+  return {
+    loopAt: now,
+    mainAliveAt: now,
+    fence: 0,
+    fenced: false,
+    drainingGapMs: undefined,
+    isMainUnresponsive: false,
+  };
+}
+
+/** Whether the worker may send replies and announcements. */
+export function mayReply(state: FenceState): boolean {
+  return !state.fenced && state.drainingGapMs === undefined;
+}
+
+/** Whether replies to a batch received in the iteration that began at `loopAt` may still be sent at `now`. */
+export function isInTime(loopAt: number, now: number): boolean {
+  return now - loopAt <= LOOP_GAP_MS;
+}
+
+/**
+ * Whether an iteration at `now` would change nothing but `loopAt`: there was no gap and the main thread has not just
+ * timed out. This is the hot path, and checking first lets the caller avoid allocating a new state.
+ */
+export function isUneventfulIteration(state: FenceState, loopAt: number, now: number): boolean {
+  if (now - loopAt > LOOP_GAP_MS) return false;
+  return state.isMainUnresponsive || now - state.mainAliveAt <= MAIN_THREAD_TIMEOUT_MS;
+}
+
+export function stepFence(state: FenceState, input: FenceInput, now: number): FenceStep {
+  switch (input.type) {
+    case "turn":
+      return onIteration(state, now);
+    case "drained":
+      return onDrained(state, input.dropped, input.announced, now);
+    case "main-alive":
+      return { state: { ...state, mainAliveAt: now, isMainUnresponsive: false }, effects: [] };
+    case "resume":
+      return { state: { ...state, fenced: state.fenced && input.fence !== state.fence }, effects: [] };
+    default:
+      return assertNever(input);
+  }
+}
+
+function onIteration(state: FenceState, now: number): FenceStep {
+  const gapMs = now - state.loopAt;
+  if (gapMs > LOOP_GAP_MS) {
+    // The main thread was probably stalled too, so the gap does not count towards its timeout.
+    const mainAliveAt = state.mainAliveAt + gapMs;
+    return { state: { ...state, loopAt: now, mainAliveAt, drainingGapMs: gapMs }, effects: [{ type: "drain" }] };
+  }
+  const next = { ...state, loopAt: now };
+  if (next.isMainUnresponsive || now - next.mainAliveAt <= MAIN_THREAD_TIMEOUT_MS) return { state: next, effects: [] };
+  return enterFence({ ...next, isMainUnresponsive: true }, "main-silent", now - next.mainAliveAt);
+}
+
+function onDrained(state: FenceState, dropped: number, announced: readonly LostAddress[], now: number): FenceStep {
+  const gapMs = state.drainingGapMs ?? 0;
+  const next: FenceState = { ...state, loopAt: now, drainingGapMs: undefined };
+  const lost: FenceEffect[] = announced.length > 0 ? [{ type: "lost", addresses: announced }] : [];
+  if (gapMs <= LONG_GAP_MS && dropped === 0) return { state: next, effects: lost };
+  const step = enterFence(next, gapMs > LONG_GAP_MS ? "loop-gap" : "drops", gapMs);
+  return { state: step.state, effects: [...lost, ...step.effects] };
+}
+
+/** Each fence gets a new number, so that a `resume` sent for an earlier one is ignored. */
+function enterFence(state: FenceState, reason: FenceReason, gapMs: number): FenceStep {
+  const fence = state.fence + 1;
+  return { state: { ...state, fence, fenced: true }, effects: [{ type: "fenced", fence, reason, gapMs }] };
+}

@@ -1,0 +1,110 @@
+/**
+ * The main thread's handle on the frame worker: starts and stops it, exchanges messages with it and checks that it is
+ * alive.
+ */
+import { closeSync, writeSync } from "node:fs";
+import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
+import { BerthError } from "../../../lib/runtime/errors.ts";
+import type { FromWorker, ToWorker } from "../frames/messages.ts";
+import { MAX_MISSED_TICKS, WorkerWatchdog } from "./worker-watchdog.ts";
+
+const ALIVE_INTERVAL_MS = 1000;
+const EVENTFD_INCREMENT = Uint8Array.from([1, 0, 0, 0, 0, 0, 0, 0]);
+
+/**
+ * The worker's entry point is next to this file: TypeScript when running from source, otherwise the bundler's second
+ * output.
+ */
+export function defaultWorkerUrl(): URL {
+  return new URL(import.meta.url.endsWith(".ts") ? "./frame-worker.ts" : "./frame-worker.js", import.meta.url);
+}
+
+export class FramePort {
+  readonly #port: MessagePort;
+  readonly #worker: Worker;
+  readonly #aliveTimer: NodeJS.Timeout;
+  readonly #exited: Promise<void>;
+  readonly #watchdog = new WorkerWatchdog();
+  #isHung = false;
+  #callback: (message: FromWorker) => void = () => {};
+  #wakeFd: number | undefined;
+  #lossSeen = 0;
+  #closing = false;
+
+  /**
+   * Starts the worker. Its errors arrive as `failed` messages. After a fatal one the worker no longer replies to any
+   * request.
+   */
+  constructor(options: { readonly workerUrl?: URL } = {}) {
+    const { port1, port2 } = new MessageChannel();
+    this.#port = port1;
+    const url = options.workerUrl ?? defaultWorkerUrl();
+    this.#worker = new Worker(url, { workerData: { port: port2 }, transferList: [port2], name: "berth-frames" });
+    port1.on("message", (message: FromWorker) => this.#receive(message));
+    this.#worker.on("error", (error) => {
+      const message = `the frame worker exited: ${BerthError.from(error).message}`;
+      this.#callback({ type: "failed", message, fatal: true });
+    });
+    this.#exited = new Promise((resolve) => {
+      this.#worker.on("exit", () => {
+        this.#onWorkerExit();
+        resolve();
+      });
+    });
+    this.#aliveTimer = setInterval(() => this.#onAliveTimer(), ALIVE_INTERVAL_MS);
+  }
+
+  /**
+   * Sets the only message callback. Messages arrive in the order they were sent. Call this before the first `await`.
+   */
+  onMessage(callback: (message: FromWorker) => void): void {
+    this.#callback = callback;
+  }
+
+  /** Sends the message and wakes the worker. Does nothing after the worker has exited. */
+  send(message: ToWorker): void {
+    this.#port.postMessage(message.type === "table" ? { ...message, lossSeen: this.#lossSeen } : message);
+    if (this.#wakeFd !== undefined) writeSync(this.#wakeFd, EVENTFD_INCREMENT);
+  }
+
+  /**
+   * Stops the worker, which ends all replies. Resolves when its sockets are closed, or at once if it is known to be
+   * hung, since they then close with the process. A worker that hangs during this call keeps the process alive until
+   * the kubelet kills it.
+   */
+  async close(): Promise<void> {
+    if (this.#isHung) return;
+    if (!this.#closing) this.send({ type: "stop" });
+    this.#closing = true;
+    await this.#exited;
+  }
+
+  #onAliveTimer(): void {
+    this.send({ type: "main-alive" });
+    if (this.#closing || !this.#watchdog.tick()) return;
+    this.#isHung = true;
+    const message = `the frame worker is stuck: its loop has not run for ${(MAX_MISSED_TICKS * ALIVE_INTERVAL_MS) / 1_000} s`;
+    this.#callback({ type: "failed", message, fatal: true });
+  }
+
+  #receive(message: FromWorker): void {
+    this.#watchdog.onWorkerMessage();
+    if (message.type === "worker-alive") return;
+    if (message.type === "ready") this.#wakeFd = message.wakeFd;
+    if (message.type === "lost") this.#lossSeen = message.loss;
+    // Acknowledge at once. If this thread seems stalled, the worker withdraws the address by itself.
+    if (message.type === "heard" && message.how === "announcement") this.send({ type: "main-alive" });
+    this.#callback(message);
+  }
+
+  /**
+   * The eventfd is closed here, not by the worker, so that its number cannot be reused while this thread still writes
+   * to it.
+   */
+  #onWorkerExit(): void {
+    clearInterval(this.#aliveTimer);
+    this.#port.close();
+    if (this.#wakeFd !== undefined) closeSync(this.#wakeFd);
+    this.#wakeFd = undefined;
+  }
+}

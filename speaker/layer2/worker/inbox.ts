@@ -1,0 +1,67 @@
+/**
+ * The main thread's messages for one loop iteration, grouped so that each kind is handled once. Only the last table,
+ * listen set and watch plan count.
+ */
+import { assertNever } from "../../../lib/runtime/errors.ts";
+import type { AnnounceRequest } from "../frames/announcer.ts";
+import type { ToWorker } from "../frames/messages.ts";
+import type { ProbeRequest } from "../frames/prober.ts";
+
+type Message<Type extends ToWorker["type"]> = Extract<ToWorker, { type: Type }>;
+
+export class Inbox {
+  table: Message<"table"> | undefined;
+  listen: Message<"listen"> | undefined;
+  watch: Message<"watch"> | undefined;
+  stop = false;
+  readonly generations: number[] = [];
+  readonly announceRequests: AnnounceRequest[] = [];
+  readonly probes: ProbeRequest[] = [];
+  readonly resumedFences: number[] = [];
+
+  /** Collects up to `limit` queued messages. Returns undefined, without allocating, if there are none. */
+  static gather(next: () => ToWorker | undefined, limit: number): Inbox | undefined {
+    let message = next();
+    if (message === undefined) return undefined;
+    const inbox = new Inbox();
+    for (let count = 1; message !== undefined; count++) {
+      inbox.add(message);
+      message = count < limit ? next() : undefined;
+    }
+    return inbox;
+  }
+
+  add(message: ToWorker): void {
+    switch (message.type) {
+      case "table":
+        this.table = message;
+        this.generations.push(message.generation);
+        return;
+      case "listen":
+        this.listen = message;
+        return;
+      case "watch":
+        this.watch = message;
+        return;
+      case "announce": {
+        const family = message.address.includes(":") ? 6 : 4;
+        const { address, interface: interfaceName, once } = message;
+        this.announceRequests.push({ address, family, interface: interfaceName, ...(once === true ? { once } : {}) });
+        return;
+      }
+      case "probe":
+        this.probes.push(message);
+        return;
+      case "resume":
+        this.resumedFences.push(message.fence);
+        return;
+      case "main-alive":
+        return;
+      case "stop":
+        this.stop = true;
+        return;
+      default:
+        assertNever(message);
+    }
+  }
+}

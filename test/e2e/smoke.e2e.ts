@@ -1,0 +1,159 @@
+import { readFileSync } from "node:fs";
+import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
+import { loadAll } from "js-yaml";
+import { fields, items, type Json } from "../../lib/model/decode.ts";
+import { changedFields, fluxStatus } from "../deploy/gitops.ts";
+import type { Lab } from "../lab/lab.ts";
+import { type SharedLab, withLab } from "../lab/shared.ts";
+import { Berth, berthNamespace, manifestPath, target } from "./berth.ts";
+import { backend, namespace, pool, service } from "./manifests.ts";
+
+/**
+ * The basic end-to-end test: a Service gets an address that a client outside the cluster can reach. `make test-all`
+ * runs this file with kube-proxy in both nftables and iptables mode (BERTH_LAB_PROXY).
+ */
+
+const ns = "smoke";
+const pools = [pool("smoke", ["10.99.0.200-10.99.0.209", "fd99::200-fd99::209"], { autoAssign: false })];
+const annotations = { "berth.dev/pool": "smoke" };
+
+describe("smoke test", () => {
+  let shared: SharedLab;
+  let lab: Lab;
+  let berth: Berth;
+
+  beforeAll(async () => {
+    shared = await withLab();
+    lab = shared.lab;
+    berth = new Berth(lab);
+    await berth.install();
+    await berth.apply(namespace(ns), ...pools, backend("web", ["n2", "n3"], ns));
+    await berth.rollout("web", ns);
+  }, 600_000);
+
+  afterAll(async () => {
+    await berth.deleteNamespace(ns);
+    await berth.kubectl("delete", "ippool", "smoke");
+    await shared.release();
+  }, 120_000);
+
+  test("an address of each family is reached from outside, over HTTP, TCP and UDP", async () => {
+    await berth.apply(service("web", { namespace: ns, families: "RequireDualStack", annotations }));
+    const addresses = await berth.addresses("web", 2, ns);
+    expect(addresses).toEqual([expect.stringMatching(/^10\.99\.0\.20\d$/), expect.stringMatching(/^fd99::20\d$/)]);
+    expect((await berth.ingress("web", ns)).map(({ ipMode }) => ipMode)).toEqual(["VIP", "VIP"]);
+    for (const address of addresses) {
+      await berth.holder(address);
+      for (const [mode, port] of [
+        ["http", 80],
+        ["tcp", 9000],
+        ["udp", 9000],
+      ] as const) {
+        await berth.waitUntilReachable("c1", target(address, port), mode);
+        const client = lab.connect("c1", target(address, port), { mode });
+        await client.untilOk(20);
+        expect(await client.finish()).toMatchObject({ failed: 0, errors: {} });
+      }
+    }
+    const row = await berth.kubectl("-n", ns, "get", "service", "web");
+    expect(row).toContain(addresses.join(","));
+  });
+
+  test("Flux and Argo CD would report every object as ready and in sync", async () => {
+    const flux = ["--server-side", "--force-conflicts", "--field-manager=kustomize-controller"];
+    for (const options of [[], flux]) {
+      expect(await lab.kubectl(["diff", ...options, "-f", manifestPath])).toMatchObject({ code: 0, stdout: "" });
+    }
+    const written = loadAll(readFileSync(manifestPath, "utf8")) as Json[];
+    const stored = items(fields(JSON.parse(await berth.kubectl("get", "-f", manifestPath, "-o", "json")))["items"]);
+    expect(stored.flatMap((object, at) => changedFields(written[at], object))).toEqual([]);
+    const found = JSON.parse(await berth.kubectl("get", "ippool", "smoke", "-o", "json"));
+    expect([...stored, found].map(fluxStatus)).toEqual([...written, found].map(() => "Current"));
+  });
+
+  test("exactly one node replies for an address, with the MAC in the holder record", async () => {
+    for (const address of await berth.addresses("web", 2, ns)) {
+      const node = await berth.holder(address);
+      const { status } = await berth.vip(address);
+      expect(status?.holder?.mac).toBe(lab.node(node).mac);
+      expect(await berth.replyingMacs(address)).toEqual([lab.node(node).mac]);
+    }
+  });
+
+  test("probes the address first, then sends five rounds of gratuitous ARP in both forms, 1.1 s apart", async () => {
+    const capture = await lab.capture("c1", "arp");
+    await berth.apply(service("announced", { namespace: ns, annotations, app: "web" }));
+    const address = await berth.address("announced", ns);
+    const { mac } = lab.node(await berth.holder(address));
+    const announcements = () =>
+      capture.views.filter(({ arp }) => arp?.senderIp === address && arp.targetIp === address);
+    await lab.waitFor("ten announcements", () => (announcements().length >= 10 ? true : undefined));
+    await new Promise((resolve) => setTimeout(resolve, 2_500));
+    await capture.stop();
+    const sent = announcements();
+    const probes = capture.views.filter(({ arp }) => arp?.senderIp === "0.0.0.0" && arp.targetIp === address);
+    expect(probes.filter(({ timeMs }) => timeMs < (sent[0]?.timeMs ?? 0)).length).toBeGreaterThanOrEqual(3);
+    expect(sent.map(({ arp }) => arp?.operation)).toEqual(Array(5).fill(["request", "reply"]).flat());
+    expect(sent.every(({ source, arp }) => source === mac && arp?.senderMac === mac)).toBe(true);
+    expect(new Set(sent.filter(({ arp }) => arp?.operation === "reply").map(({ arp }) => arp?.targetMac))).toEqual(
+      new Set([mac]),
+    );
+    const requests = sent.filter(({ arp }) => arp?.operation === "request").map(({ timeMs }) => timeMs);
+    for (const [index, timeMs] of requests.slice(1).entries()) {
+      expect(timeMs - (requests[index] ?? 0)).toBeGreaterThanOrEqual(1_000);
+    }
+    await berth.kubectl("-n", ns, "delete", "service", "announced");
+  });
+
+  test("with externalTrafficPolicy Local a node with the endpoint holds it, and the pod sees the client's address", async () => {
+    await berth.apply(backend("local", ["n3"], ns));
+    await berth.rollout("local", ns);
+    const local = { namespace: ns, policy: "Local", families: "RequireDualStack", annotations } as const;
+    await berth.apply(service("local", local));
+    const addresses = await berth.addresses("local", 2, ns);
+    for (const address of addresses) {
+      expect(await berth.holder(address)).toBe("n3");
+      const client = lab.connect("c1", target(address));
+      await client.untilOk(20);
+      const summary = await client.finish();
+      const seen = address.includes(":") ? lab.host("c1").ipv6 : lab.host("c1").ipv4;
+      expect(Object.keys(summary.seenClients)).toEqual([seen]);
+      expect(Object.keys(summary.nodes)).toEqual(["n3"]);
+    }
+    await berth.apply(backend("local", ["n2"], ns));
+    await berth.rollout("local", ns);
+    for (const address of addresses) {
+      expect(await berth.holder(address, (node) => node === "n2")).toBe("n2");
+      expect(await berth.replyingMacs(address)).toEqual([lab.node("n2").mac]);
+      const client = lab.connect("c1", target(address));
+      await client.untilOk(20);
+      await client.finish();
+    }
+  });
+
+  test("a node annotation raises the log level of the running programs until it is removed", async () => {
+    const logs = async (component: string): Promise<string> => {
+      const ofIt = `app.kubernetes.io/component=${component}`;
+      return berth.kubectl("-n", berthNamespace, "logs", "-l", ofIt, "--since=30s", "--tail=-1");
+    };
+    const said = (text: string) => async () =>
+      (await logs("speaker")).includes(text) && (await logs("controller")).includes(text) ? true : undefined;
+    await berth.kubectl("annotate", "node", "--all", "berth.dev/log-level=debug");
+    await lab.waitFor("both programs to say more", said('"to":"debug"'));
+    await lab.waitFor("the speakers to explain", async () =>
+      (await logs("speaker")).includes("best first") ? true : undefined,
+    );
+    await berth.kubectl("annotate", "node", "--all", "berth.dev/log-level-");
+    await lab.waitFor("both programs to say less", said('"to":"info"'));
+  });
+
+  test("a Service of another load balancer's class is left alone", async () => {
+    const foreign = service("foreign", { namespace: ns, annotations, app: "web" }) as { spec: object };
+    await berth.apply({ ...foreign, spec: { ...foreign.spec, loadBalancerClass: "example.com/other" } });
+    await berth.apply(service("after", { namespace: ns, annotations, app: "web" }));
+    await berth.address("after", ns);
+    const { metadata, status } = await berth.service("foreign", ns);
+    expect(status).toEqual({ loadBalancer: {} });
+    expect(metadata.finalizers).toBeUndefined();
+  });
+});

@@ -1,0 +1,99 @@
+/** Kubernetes' official release binaries, verified against the published checksums. */
+import { createHash } from "node:crypto";
+import { createReadStream, existsSync, statSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { BerthError } from "../../../lib/runtime/errors.ts";
+import { findProgram, run, runOrThrow, shellQuote, writeScript } from "../host/run.ts";
+import { cacheDir } from "../paths.ts";
+import { cachedDirectory } from "./cache.ts";
+import { unpackedPackages } from "./packages.ts";
+import type { LogProgress } from "./toolchain.ts";
+
+/** SHA-512 of each archive, by its path on the server: "Server Binaries" in Kubernetes' CHANGELOG-1.36.md. */
+export const sums: Readonly<Record<string, string>> = {
+  "v1.36.3/kubernetes-server-linux-amd64.tar.gz":
+    "b0fc15554233d9dcf7284bca259bc238aa89003dc2d821f7074f385f3825dead854ae175482ccb5632a0930ffc1d3c0eff1cda2ada972fba9a5d46033a8b1e52",
+  "v1.36.3/kubernetes-server-linux-arm64.tar.gz":
+    "65c78d6893d683fc5e7f232f8638243886c8b1b7dbe055746ae7d38fdf8016456b1710ce4fc1133127880a65aed9492f737995694462baad13495a7f3d9ef0c5",
+};
+
+export const kubernetesPrograms = [
+  "kube-apiserver",
+  "kube-controller-manager",
+  "kube-scheduler",
+  "kube-proxy",
+  "kubelet",
+  "kubectl",
+];
+
+/** Runs the program in its directory that the first argument names, like the compiled multi-call binary. */
+export const launcher = '#!/bin/sh\nexec "$(dirname "$0")/$@"\n';
+
+/** From a server that stays slower than this, downloading takes as long as fetching the sources and compiling. */
+const slowBytesPerSecond = 500_000;
+const slowSecondsMax = 20;
+const fetchMsMax = 900_000;
+
+export interface Archive {
+  readonly url: string;
+  readonly sha512: string;
+  /** Default 20. */
+  readonly slowSecondsMax?: number;
+}
+
+async function fetchArchive(archive: Archive, path: string, say: LogProgress): Promise<void> {
+  const startedAt = performance.now();
+  const timer = setInterval(() => {
+    const megabytes = existsSync(path) ? Math.round(statSync(path).size / 1e6) : 0;
+    say(`fetching Kubernetes: ${megabytes} MB, ${Math.round((performance.now() - startedAt) / 1000)} s`);
+  }, 5000);
+  const limits = ["--connect-timeout", "10", "--speed-limit", `${slowBytesPerSecond}`];
+  const slow = ["--speed-time", `${archive.slowSecondsMax ?? slowSecondsMax}`];
+  const command = ["curl", "--fail", "--location", "--silent", "--show-error", ...limits, ...slow, "--output", path];
+  const fetched = await run([...command, archive.url], { timeoutMs: fetchMsMax }).finally(() => clearInterval(timer));
+  if (fetched.code !== 0) throw new BerthError("os", `${archive.url}: ${fetched.stderr.trim()}`);
+  const hash = createHash("sha512");
+  for await (const chunk of createReadStream(path)) hash.update(chunk as Buffer);
+  if (hash.digest("hex") !== archive.sha512)
+    throw new BerthError("os", `${archive.url} does not have the SHA-512 sum that Kubernetes published`);
+}
+
+/**
+ * Downloads an archive of Kubernetes' server programs into a directory, which appears only once it is complete and
+ * verified. On failure it leaves no files and throws BerthError "os" with the cause.
+ */
+export async function fetchPrograms(archive: Archive, directory: string, say: LogProgress): Promise<void> {
+  await cachedDirectory(directory, async (partial, scratch) => {
+    const packed = join(scratch, "server.tar.gz");
+    await fetchArchive(archive, packed, say);
+    const members = kubernetesPrograms.map((name) => `kubernetes/server/bin/${name}`);
+    await runOrThrow(["tar", "-xzf", packed, "-C", partial, "--strip-components=3", ...members], {
+      timeoutMs: 300_000,
+    });
+    await writeFile(join(partial, "cluster"), launcher, { mode: 0o755 });
+    // Only the kubelet is linked against the C library, which may be too old on this machine.
+    await runOrThrow([join(partial, "cluster"), "kubelet", "--version"]);
+  });
+}
+
+export function officialDirectory(release: string): string {
+  return join(cacheDir(), `kubernetes-${release}`);
+}
+
+/**
+ * Downloads a release and returns its launcher. The release has no etcd, so that is the machine's or Debian's.
+ * BerthError says why the programs are unavailable.
+ */
+export async function officialCluster(server: string, release: string, say: LogProgress): Promise<string> {
+  const path = `${release}/kubernetes-server-linux-${process.arch === "arm64" ? "arm64" : "amd64"}.tar.gz`;
+  const sha512 = sums[path];
+  if (sha512 === undefined) throw new BerthError("not-found", `no checksum of ${path} is known`);
+  const directory = officialDirectory(release);
+  await fetchPrograms({ url: `${server.replace(/\/+$/, "")}/${path}`, sha512 }, directory, say);
+  const etcd = findProgram("etcd") ?? join(await unpackedPackages("etcd-server"), "usr/bin/etcd");
+  // The lab needs this flag, which etcd lacks before 3.4.
+  await runOrThrow([etcd, "--unsafe-no-fsync", "--version"]);
+  writeScript(join(directory, "etcd"), `#!/bin/sh\nexec ${shellQuote(etcd)} "$@"\n`);
+  return join(directory, "cluster");
+}

@@ -1,0 +1,47 @@
+/** Builds released versions of Berth from this repository's history, to test updates from them. */
+import { existsSync } from "node:fs";
+import { mkdir, readFile, rename, rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { root } from "../../../scripts/image/names.ts";
+import { runOrThrow } from "../host/run.ts";
+import { cacheDir } from "../paths.ts";
+
+/** The released commits, oldest first. */
+export const RELEASED_COMMITS = ["2b0f25c", "462cd09"] as const;
+
+export interface Release {
+  readonly archivePath: string;
+  readonly manifestPath: string;
+}
+
+/** Most of this time goes into installing the packages in the commit's lock file. */
+const BUILD_MS = 900_000;
+const NAMED = ["deploy/berth.yaml", "scripts/image/names.ts"];
+
+/**
+ * Returns the image and manifest of a commit, cached across labs and clones. The image is tagged with the commit, so
+ * that a node can have it next to the current one.
+ */
+export async function releasedBerth(commit: string): Promise<Release> {
+  const directory = join(cacheDir(), `released-${commit}`);
+  const release = { archivePath: join(directory, "berth.tar"), manifestPath: join(directory, "berth.yaml") };
+  if (existsSync(release.manifestPath)) return release;
+  const source = join(directory, "source");
+  await rm(directory, { recursive: true, force: true });
+  await mkdir(source, { recursive: true });
+  const archive = join(directory, "source.tar");
+  await runOrThrow(["git", "-C", root, "archive", "-o", archive, commit]);
+  await runOrThrow(["tar", "-x", "-f", archive, "-C", source]);
+  for (const name of NAMED) {
+    const path = join(source, name);
+    await writeFile(
+      path,
+      (await readFile(path, "utf8")).replaceAll("localhost/berth:dev", `localhost/berth:${commit}`),
+    );
+  }
+  await runOrThrow(["make", "--no-print-directory", "-C", source, "image"], { timeoutMs: BUILD_MS });
+  await rename(join(source, "build/image/berth.tar"), release.archivePath);
+  await rename(join(source, "deploy/berth.yaml"), release.manifestPath);
+  await Promise.all([archive, source].map((path) => rm(path, { recursive: true, force: true })));
+  return release;
+}

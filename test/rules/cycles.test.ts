@@ -1,0 +1,70 @@
+import { expect, test } from "@jest/globals";
+import { importCycles } from "./cycles.ts";
+import { readSource } from "./source.ts";
+
+const circles = (entries: Record<string, string>): readonly string[] =>
+  importCycles(Object.entries(entries).map(([path, text]) => readSource(path, text))).map(({ rule }) => rule);
+
+test.each([
+  {
+    name: "a one-way import is not a cycle, nor are two paths to one file",
+    files: {
+      "controller/main.ts": 'import "./a/x.ts"; import "./b/y.ts";',
+      "controller/a/x.ts": 'import { z } from "../b/z.ts";',
+      "controller/b/y.ts": 'import { z } from "./z.ts";',
+      "controller/b/z.ts": 'import "node:fs"; import "./gone.ts";',
+    },
+    found: [],
+  },
+  {
+    name: "reports files that import each other, including type imports",
+    files: {
+      "controller/a/x.ts": 'import { y as other, type Z } from "./y.ts";',
+      "controller/a/y.ts": 'import type { X } from "./x.ts";',
+    },
+    found: [
+      "a circle of files: controller/a/x.ts takes y, Z from controller/a/y.ts; controller/a/y.ts takes X from controller/a/x.ts",
+    ],
+  },
+  {
+    name: "reports the shortest cycle, and another for a file that is not in it",
+    files: {
+      "lib/a/1.ts": 'import * as two from "./2.ts";',
+      "lib/a/2.ts": 'import "./3.ts"; export { four } from "./4.ts";',
+      "lib/a/3.ts": 'import "./4.ts";',
+      "lib/a/4.ts": 'import one from "./1.ts";',
+    },
+    found: [
+      "a circle of files: lib/a/1.ts takes * from lib/a/2.ts; lib/a/2.ts takes four from lib/a/4.ts; lib/a/4.ts takes default from lib/a/1.ts",
+      "a circle of files: lib/a/3.ts imports lib/a/4.ts; lib/a/4.ts takes default from lib/a/1.ts; lib/a/1.ts takes * from lib/a/2.ts; lib/a/2.ts imports lib/a/3.ts",
+    ],
+  },
+  {
+    name: "reports a cycle of folders whose files form no cycle",
+    files: {
+      "controller/a/x.ts": 'import { y } from "../b/y.ts";',
+      "controller/b/y.ts": "",
+      "controller/b/deep/z.ts": 'import { w } from "../../a/w.ts";',
+      "controller/a/w.ts": "",
+    },
+    found: [
+      "a circle of folders: controller/a/x.ts takes y from controller/b/y.ts; controller/b/deep/z.ts takes w from controller/a/w.ts",
+    ],
+  },
+  {
+    name: "treats a file at the top of a program as its own folder",
+    files: {
+      "controller/main.ts": 'import "./a/x.ts";',
+      "controller/a/x.ts": 'import "../metrics.ts";',
+      "controller/metrics.ts": "",
+    },
+    found: [],
+  },
+  {
+    name: "tests may",
+    files: { "test/a.ts": 'import "./b.ts";', "test/b.ts": 'import "./a.ts";' },
+    found: [],
+  },
+])("$name", ({ files, found }) => {
+  expect(circles(files)).toEqual(found);
+});

@@ -1,0 +1,190 @@
+/**
+ * What clients see: within one announcement round of any move, their neighbour caches point to the announcing node, and
+ * a planned move causes no outage.
+ */
+import { describe, expect, test } from "@jest/globals";
+import { IS_FULL } from "../../scale.ts";
+import { type Fault, injectFault } from "../random/faults.ts";
+import { percentiles } from "../random/outages.ts";
+import type { Cluster } from "../world/cluster.ts";
+import { endpointsOn, nodeObject, SERVICE } from "../world/objects.ts";
+import { ADDRESS, allViolations, cachedNodes, settledCluster } from "./fixtures.ts";
+
+/** Tracks the longest time that a cache pointed to a non-announcing node while another node announced the address. */
+function watchCaches(cluster: Cluster): { readonly longestMs: number } {
+  const seen = { longestMs: 0 };
+  const since = new Map<string, number>();
+  const look = (): void => {
+    for (const host of cluster.hosts) {
+      for (const address of cluster.api.vips.keys()) {
+        const key = `${host.name} ${address}`;
+        const node = host.nodeOf(address);
+        const answering = cluster.invariants.announcingNodes(address);
+        const isWrong = node !== undefined && answering.length > 0 && !answering.includes(node);
+        if (isWrong && !since.has(key)) since.set(key, cluster.timeline.now);
+        if (!isWrong) since.delete(key);
+        else seen.longestMs = Math.max(seen.longestMs, cluster.timeline.now - (since.get(key) ?? 0));
+      }
+    }
+    cluster.timeline.afterQuiet(1, look);
+  };
+  look();
+  return seen;
+}
+
+const MIXED = { addresses: 3, addresses6: 3 } as const;
+
+describe("a planned move causes no client outage and no stale cache entry", () => {
+  const seeds = IS_FULL ? [1, 2, 3, 4, 5] : [1];
+
+  test.each(["sigterm", "rolling-update"] as const)("%s", (fault: Fault) => {
+    for (const seed of seeds) {
+      const { cluster, holder } = settledCluster({ seed, ...MIXED });
+      const caches = watchCaches(cluster);
+      injectFault(cluster, fault, holder, 20_000);
+      cluster.run(15_000);
+      expect({ seed, outageMs: cluster.longestOutageMs }).toEqual({ seed, outageMs: 0 });
+      expect(cluster.invariants.longestGapMs).toBe(0);
+      // Clients and the previous holder receive the same announcement at nearly the same time.
+      expect(caches.longestMs).toBeLessThan(3);
+      expect(allViolations(cluster)).toEqual([]);
+    }
+  });
+
+  test("the holder gets the exclude label", () => {
+    for (const seed of seeds) {
+      const { cluster, holder } = settledCluster({ seed, ...MIXED });
+      const caches = watchCaches(cluster);
+      cluster.api.putNode(holder, nodeObject({ outOfService: true }));
+      cluster.run(5_000);
+      expect(cluster.holder(ADDRESS)).not.toBe(holder);
+      expect({ seed, outageMs: cluster.longestOutageMs }).toEqual({ seed, outageMs: 0 });
+      expect(caches.longestMs).toBeLessThan(3);
+      expect(allViolations(cluster)).toEqual([]);
+    }
+  });
+
+  test("the last ready endpoint of a node turns terminating", () => {
+    const { cluster, holder, others } = settledCluster(MIXED);
+    for (const vip of cluster.api.vips.values()) {
+      const services = vip.services.map((one) => ({ ...one, externalTrafficPolicy: "Local" as const }));
+      cluster.api.putVip({ ...vip, services });
+    }
+    cluster.run(1_000);
+    const caches = watchCaches(cluster);
+    cluster.api.putEndpoints(SERVICE, endpointsOn(others, [holder, ...others]));
+    cluster.run(5_000);
+    expect(cluster.holder(ADDRESS)).not.toBe(holder);
+    expect(cluster.longestOutageMs).toBe(0);
+    expect(caches.longestMs).toBeLessThan(3);
+    expect(allViolations(cluster)).toEqual([]);
+  });
+});
+
+test("a new process that inherits a hand-over from its predecessor announces it, and all caches follow", () => {
+  const { cluster, holder, others } = settledCluster({ nodes: 2, ...MIXED });
+  const [other = ""] = others;
+  const [old] = cluster.processes.get(other) ?? [];
+  injectFault(cluster, "rolling-update", other, 0);
+  cluster.run(5_900);
+  // The holder misses the change, as with a lagging watch or an etcd restore.
+  cluster.api.stallWatches(holder);
+  for (let ran = 0; ran < 2_000 && cluster.processes.get(other)?.length === 2; ran += 5) cluster.run(5);
+  cluster.resetOutages();
+  cluster.unplug(holder);
+  cluster.run(700);
+  expect(cluster.api.vips.get(ADDRESS)?.holder).toMatchObject({ node: other, instance: old?.instance });
+  expect(cachedNodes(cluster)).toEqual([other]);
+  expect(cluster.longestOutageMs).toBeLessThan(500);
+  expect(allViolations(cluster)).toEqual([]);
+});
+
+/** Few seeds in `make check`, which must finish within a minute. */
+const SEEDS = IS_FULL ? 40 : 2;
+
+describe("a dead holder causes a client outage of under half a second, whatever the state of the cache", () => {
+  test.each(["power", "unplug", "dead-port", "partition"] as const)("%s, over many seeds", (fault: Fault) => {
+    const outages: number[] = [];
+    for (let seed = 1; seed <= SEEDS; seed++) {
+      const { cluster, holder } = settledCluster({ seed, ...MIXED });
+      injectFault(cluster, fault, holder, 100_000);
+      cluster.run(4_000);
+      outages.push(cluster.longestOutageMs);
+      expect(cachedNodes(cluster)).toEqual([cluster.holder(ADDRESS)]);
+      expect(cluster.invariants.violations).toEqual([]);
+    }
+    expect(percentiles(outages).max).toBeLessThan(500);
+  });
+});
+
+describe("clients accept every announcement at once", () => {
+  test("the lock time does not keep a recently updated entry at the old MAC", () => {
+    const { cluster, holder } = settledCluster(MIXED);
+    injectFault(cluster, "power", holder, 3_000);
+    cluster.run(1_000);
+    const taker = cluster.holder(ADDRESS);
+    expect(cachedNodes(cluster)).toEqual([taker]);
+    // The address moves again within the lock time that the first move started.
+    for (const process of cluster.processes.get(taker ?? "") ?? []) process.shutDown();
+    cluster.run(800);
+    expect(cluster.holder(ADDRESS)).not.toBe(taker);
+    expect(cachedNodes(cluster)).toEqual([cluster.holder(ADDRESS)]);
+  });
+
+  test("repeated rounds make up for 20 % frame loss", () => {
+    const { cluster, holder } = settledCluster({ addresses: 10, addresses6: 10 });
+    cluster.network.loss = 0.2;
+    injectFault(cluster, "power", holder, 100_000);
+    cluster.run(8_000);
+    for (const address of cluster.api.vips.keys()) {
+      expect(cachedNodes(cluster, address)).toEqual([cluster.holder(address)]);
+    }
+  });
+});
+
+describe("the clients were on the other side of a partition", () => {
+  test("the new holder announces again when the partition heals", () => {
+    const { cluster, holder } = settledCluster(MIXED);
+    cluster.network.sides.set(holder, 1);
+    for (const host of cluster.hosts) cluster.network.sides.set(host.name, 1);
+    cluster.run(10_000);
+    cluster.network.sides.clear();
+    cluster.run(3_000);
+    expect(cachedNodes(cluster)).toEqual([cluster.holder(ADDRESS)]);
+    expect(allViolations(cluster)).toEqual([]);
+  });
+
+  test("a flapping router does not cause continuous announcements", () => {
+    const { cluster } = settledCluster({ addresses: 1 });
+    let announced = 0;
+    const announce = cluster.network.announce.bind(cluster.network);
+    cluster.network.announce = (from, address, form) => {
+      announced += 1;
+      announce(from, address, form);
+    };
+    for (let round = 0; round < 12; round++) {
+      cluster.network.hasGateway = false;
+      cluster.run(7_000);
+      cluster.network.hasGateway = true;
+      cluster.run(3_000);
+    }
+    // Over two minutes: five rounds of two frames every 30 s, plus one more set at the boundary.
+    expect(announced).toBeGreaterThanOrEqual(10);
+    expect(announced).toBeLessThanOrEqual(50);
+    expect(cluster.moves).toEqual([]);
+  });
+
+  test("if the holder died on their side, the new holder announces again when it reaches the router", () => {
+    const { cluster, holder, others } = settledCluster(MIXED);
+    for (const node of others) cluster.network.sides.set(node, 1);
+    cluster.run(500);
+    injectFault(cluster, "power", holder, 100_000);
+    cluster.run(15_000);
+    expect(cluster.holder(ADDRESS)).not.toBe(holder);
+    expect(cachedNodes(cluster)).not.toContain(cluster.holder(ADDRESS));
+    cluster.network.sides.clear();
+    cluster.run(4_000);
+    expect(cachedNodes(cluster)).toEqual([cluster.holder(ADDRESS)]);
+    expect(allViolations(cluster)).toEqual([]);
+  });
+});

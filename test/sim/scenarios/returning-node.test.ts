@@ -1,0 +1,85 @@
+/**
+ * A node that was rightly declared failed comes back. It must not mistake the take-over for a broken path: if the new
+ * holder dies later, it detects that as fast as usual.
+ */
+import { describe, expect, test } from "@jest/globals";
+import { IS_FULL } from "../../scale.ts";
+import type { Mutation } from "../mutation/mutation.ts";
+import { injectFault } from "../random/faults.ts";
+import type { Cluster } from "../world/cluster.ts";
+import { ADDRESS, allViolations, FOR_LONG_MS, settledCluster } from "./fixtures.ts";
+
+/** Injects a fault into the holder and returns the function that clears it. */
+type FaultInjector = (cluster: Cluster, node: string) => () => void;
+
+const CABLE: FaultInjector = (cluster, node) => {
+  cluster.unplug(node);
+  return () => cluster.plug(node);
+};
+const SPLIT: FaultInjector = (cluster, node) => {
+  cluster.network.sides.set(node, 1);
+  return () => cluster.network.sides.delete(node);
+};
+const PAUSE: FaultInjector = (cluster, node) => {
+  cluster.pause(node);
+  return () => cluster.resume(node);
+};
+
+/** The API server is reached over the same network, so the node sees the new record only when it is reconnected. */
+function withApi(inject: FaultInjector): FaultInjector {
+  return (cluster, node) => {
+    cluster.setApiReachable(node, false);
+    const clear = inject(cluster, node);
+    return () => {
+      clear();
+      cluster.timeline.after(500, () => cluster.setApiReachable(node, true));
+    };
+  };
+}
+
+/** The baseline, meant to disable broken path tracking. */
+const BASELINE: Mutation = { state: (state) => ({ ...state, apart: new Map() }) };
+
+interface Options {
+  readonly seed: number;
+  readonly nodes: number;
+  readonly mutation?: Mutation;
+}
+
+/** Returns the gap when the new holder dies `afterMs` after the fault is cleared. */
+function measureGap(inject: FaultInjector, options: Options, afterMs: number): number {
+  const { cluster, holder } = settledCluster({ ...options, addresses: 3 });
+  const clear = inject(cluster, holder);
+  cluster.run(3_000);
+  clear();
+  cluster.run(afterMs);
+  const newHolder = cluster.holder(ADDRESS) ?? "";
+  expect(newHolder).not.toBe(holder);
+  cluster.invariants.resetGaps();
+  injectFault(cluster, "power", newHolder, FOR_LONG_MS);
+  cluster.run(20_000);
+  expect(allViolations(cluster)).toEqual([]);
+  return cluster.invariants.longestGapMs;
+}
+
+const SEEDS = IS_FULL ? [1, 2, 3, 4] : [1];
+const NODES = IS_FULL ? [3, 4, 6] : [3];
+const EVERY = NODES.flatMap((nodes) => SEEDS.map((seed) => [seed, nodes] as const));
+
+describe.each([
+  ["unplugged and plugged in", CABLE],
+  ["unplugged and plugged in, losing API access too", withApi(CABLE)],
+  ["partitioned and healed", SPLIT],
+  ["partitioned and healed, losing API access too", withApi(SPLIT)],
+  ["paused and resumed", PAUSE],
+])("%s, then the new holder dies", (_, inject) => {
+  test.each(EVERY)("failover is as fast as the baseline (seed %i, %i nodes)", (seed, nodes) => {
+    const gapMs = measureGap(inject, { seed, nodes }, 4_000);
+    expect(gapMs).toBeLessThan(measureGap(inject, { seed, nodes, mutation: BASELINE }, 4_000) + 50);
+  });
+
+  test.each(SEEDS)("failover is just as fast with two nodes and a gateway (seed %i)", (seed) => {
+    const gapMs = measureGap(inject, { seed, nodes: 2 }, 4_000);
+    expect(gapMs).toBeLessThan(measureGap(inject, { seed, nodes: 2, mutation: BASELINE }, 4_000) + 50);
+  });
+});

@@ -1,0 +1,150 @@
+/**
+ * A node that shuts down marks its Lease as leaving. Its successors start on that mark, without waiting for the holder
+ * records.
+ */
+import { describe, expect, test } from "@jest/globals";
+import { longTest } from "../../long-test.ts";
+import { IS_FULL } from "../../scale.ts";
+import { NO_MUTATION } from "../mutation/mutation.ts";
+import { shutDownWithManyAddresses, shutdownWithSlowApi } from "../mutation/scenarios/shutdown.ts";
+import { injectFault } from "../random/faults.ts";
+import { nodeObject } from "../world/objects.ts";
+import { ADDRESS, allViolations, clusterWithOneHolder, FOR_LONG_MS, settledCluster } from "./fixtures.ts";
+
+/** Writing this many records, 32 at a time, takes longer than a process has to exit. */
+const SLOW_RECORDS = 300;
+/** More than the hundred addresses that a successor takes over in one batch. */
+const MULTIPLE_BATCHES = 250;
+
+describe("a node shuts down", () => {
+  longTest(
+    "hundreds of addresses move without a gap and the process exits in time, although API calls take two seconds",
+    () => {
+      expect(shutdownWithSlowApi(NO_MUTATION, SLOW_RECORDS)).toEqual([]);
+    },
+  );
+
+  test.each(IS_FULL ? [20, MULTIPLE_BATCHES] : [20])(
+    "%i addresses move once each, without a gap and with an overlap of under a second",
+    (addresses) => {
+      const cluster = shutDownWithManyAddresses({ addresses, slowMs: 0 });
+      cluster.run(6_000);
+      expect(cluster.isUp("n1")).toBe(false);
+      expect(cluster.invariants.longestGapMs).toBe(0);
+      expect(cluster.invariants.longestOverlapMs).toBeLessThan(1_000);
+      expect(cluster.moves.map(({ name }) => name).sort()).toEqual([...cluster.api.vips.keys()].sort());
+      expect(new Set(cluster.moves.map(({ reason }) => reason))).toEqual(new Set(["hand-over-shutdown"]));
+      expect(allViolations(cluster)).toEqual([]);
+    },
+  );
+
+  test("each address moves back once when the successor shuts down later", () => {
+    const cluster = shutDownWithManyAddresses({ addresses: 20, slowMs: 0 });
+    cluster.run(6_000);
+    // Otherwise the third node would take them.
+    cluster.api.putNode("n3", nodeObject({ outOfService: true }));
+    cluster.start("n1");
+    cluster.run(20_000);
+    cluster.moves.length = 0;
+    injectFault(cluster, "sigterm", "n2", FOR_LONG_MS);
+    cluster.run(6_000);
+    expect(cluster.moves.map(({ reason }) => reason)).toEqual(cluster.moves.map(() => "hand-over-shutdown"));
+    expect(new Set(cluster.moves.map(({ name }) => name)).size).toBe(cluster.moves.length);
+    expect([...cluster.api.vips.values()].map(({ holder }) => holder?.node)).toEqual(Array(20).fill("n1"));
+    expect(allViolations(cluster)).toEqual([]);
+  });
+});
+
+test.each([3, 20, 36])(
+  "a successor ignores a reply in flight from the node that shuts down, although API calls take two seconds (seed %i)",
+  (seed) => {
+    const { cluster, holder } = settledCluster({ seed });
+    cluster.api.slowMs = 2_000;
+    injectFault(cluster, "sigterm", holder, FOR_LONG_MS);
+    cluster.run(6_000);
+    expect(cluster.invariants.longestGapMs).toBe(0);
+    expect(allViolations(cluster)).toEqual([]);
+  },
+);
+
+longTest.each([1, 2])(
+  "if a new process registers after the leaving mark, addresses that were not taken over yet stay (seed %i)",
+  (seed) => {
+    const cluster = clusterWithOneHolder({ seed, addresses: 220 });
+    cluster.api.putNode("n3", nodeObject({ outOfService: true }));
+    cluster.run(1_000);
+    const epochs = new Map([...cluster.api.vips].map(([name, vip]) => [name, vip.holder?.epoch]));
+    injectFault(cluster, "sigterm", "n1", FOR_LONG_MS);
+    const lease = () => cluster.api.leases.get("n1");
+    for (let ran = 0; ran < 1_000 && lease()?.leaving !== true; ran += 5) cluster.run(5);
+    expect(lease()).toMatchObject({ leaving: true, nextInstance: "" });
+    const next = cluster.start("n1");
+    cluster.run(4_000);
+    expect(lease()).toMatchObject({ leaving: false, instance: next.instance });
+    expect(cluster.processes.get("n1")).toEqual([next]);
+    // The other node has started at most its first batch. The second would have followed 100 ms later.
+    const taken = new Set(cluster.moves.filter(({ node }) => node === "n2").map(({ name }) => name));
+    expect(taken.size).toBeLessThanOrEqual(200);
+    const kept = [...cluster.api.vips].filter(([name, { holder }]) => holder?.epoch === epochs.get(name));
+    expect(kept.length).toBeGreaterThanOrEqual(20);
+    expect(cluster.invariants.longestGapMs).toBeLessThan(2);
+    expect(allViolations(cluster)).toEqual([]);
+  },
+);
+
+/** One of two nodes shuts down. The other's process has just died, which its Lease does not show yet. */
+function shutDownWithDeadSuccessor(seed: number) {
+  const { cluster, holder, others } = settledCluster({ seed, nodes: 2 });
+  const [other = ""] = others;
+  const pod = cluster.processes.get(other)?.[0]?.instance.split("/")[0];
+  cluster.kill(other);
+  cluster.run(500);
+  injectFault(cluster, "sigterm", holder, FOR_LONG_MS);
+  return { cluster, holder, other, pod };
+}
+
+describe("the only successor is not running", () => {
+  test.each([1, 2, 3, 4, 5])(
+    "the node that shuts down takes the address back and keeps it until the successor's Lease expires (seed %i)",
+    (seed) => {
+      const { cluster, holder } = shutDownWithDeadSuccessor(seed);
+      cluster.run(4_000);
+      expect(cluster.moves.map(({ node, reason }) => `${node} ${reason}`)).toEqual([`${holder} taken-back`]);
+      // The gap between the hand-over timeout and the response to the record write.
+      expect(cluster.invariants.longestGapMs).toBeLessThan(50);
+      expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([holder]);
+      // At most ten seconds after the signal, plus a release.
+      cluster.run(6_500);
+      expect(cluster.isUp(holder)).toBe(false);
+      expect(cluster.invariants.violations).toEqual([]);
+    },
+  );
+
+  test.each([1, 2, 3, 4, 5])("the successor's next process takes over as soon as it starts (seed %i)", (seed) => {
+    const { cluster, holder, other, pod } = shutDownWithDeadSuccessor(seed);
+    cluster.run(3_000);
+    cluster.start(other, pod);
+    cluster.run(2_500);
+    expect(cluster.holder(ADDRESS)).toBe(other);
+    expect(cluster.isUp(holder)).toBe(false);
+    expect(cluster.invariants.longestGapMs).toBeLessThan(50);
+    expect(allViolations(cluster)).toEqual([]);
+  });
+
+  test("if the successor runs but its announcement is lost, the old holder exits after a second and takes nothing back", () => {
+    const { cluster, holder, others } = settledCluster({ nodes: 2 });
+    cluster.network.blocked.add(`${others[0]}>${holder}`);
+    injectFault(cluster, "sigterm", holder, FOR_LONG_MS);
+    cluster.run(4_000);
+    expect(cluster.isUp(holder)).toBe(false);
+    expect(cluster.moves.map(({ node, reason }) => `${node} ${reason}`)).toEqual([`${others[0]} hand-over-shutdown`]);
+    expect(allViolations(cluster)).toEqual([]);
+  });
+
+  test("without any successor, the process exits at once", () => {
+    const { cluster, holder } = settledCluster({ nodes: 1 });
+    injectFault(cluster, "sigterm", holder, FOR_LONG_MS);
+    cluster.run(500);
+    expect(cluster.isUp(holder)).toBe(false);
+  });
+});

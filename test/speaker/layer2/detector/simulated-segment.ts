@@ -1,0 +1,148 @@
+/** A simulated L2 segment for the detector's tests, with configurable replies, loss and delay, and its own clock. */
+import { type Random, seededRandom } from "../../../../lib/runtime/random.ts";
+import { createDetector, type DetectorState, stepDetector } from "../../../../speaker/layer2/detector/detector.ts";
+import type {
+  Alarm,
+  DetectorEffect,
+  DetectorInput,
+  LivenessProbe,
+  TargetPlan,
+  Verdict,
+  WatchPlan,
+} from "../../../../speaker/layer2/detector/types.ts";
+
+export const macOf = (node: string): string => `02:00:00:00:00:${node.charCodeAt(0).toString(16)}`;
+
+export function targetPlan(node: string, changes: Partial<TargetPlan> = {}): TargetPlan {
+  const last = node.charCodeAt(0);
+  const base = { node, mac: macOf(node), address4: `10.0.0.${last}`, linkLocal: `fe80::${last}` };
+  return { ...base, vips: [], watched: false, countsForQuorum: true, reportedUsGone: false, ...changes };
+}
+
+export function planOf(...stations: readonly TargetPlan[]): WatchPlan {
+  return { segments: [{ interface: "eth0", address4: "10.0.0.9", linkLocal: "fe80::9", targets: stations }] };
+}
+
+interface Arrival {
+  readonly at: number;
+  readonly address: string;
+  readonly mac: string;
+}
+
+export class SimulatedSegment {
+  now = 1_000;
+  state: DetectorState = createDetector();
+  readonly probes: { readonly at: number; readonly probe: LivenessProbe }[] = [];
+  readonly reports: {
+    readonly at: number;
+    readonly effect: Exclude<DetectorEffect, { type: "send-probe" | "met" | "hearing" }>;
+  }[] = [];
+  /** The peers reported as having replied for the first time. */
+  readonly firstReplies: string[] = [];
+  /** Each connectivity report, with its time. */
+  readonly connectivityReports: { readonly at: number; readonly hears: boolean }[] = [];
+  /** Returns the MAC that replies to a probe, or undefined for no reply. */
+  answer: (probe: LivenessProbe) => string | undefined;
+  loss = 0;
+  delayMs = 0.3;
+  #wakeAt: number | undefined;
+  #arrivals: Arrival[] = [];
+  readonly #random: Random;
+
+  constructor(random: Random, answer: (probe: LivenessProbe) => string | undefined) {
+    this.#random = random;
+    this.answer = answer;
+  }
+
+  input(input: DetectorInput): void {
+    const { state, effects, wakeAt } = stepDetector(this.state, input, this.now);
+    this.state = state;
+    this.#wakeAt = wakeAt;
+    for (const effect of effects) this.#execute(effect);
+  }
+
+  alarm(alarm: Omit<Alarm, "interface">): void {
+    this.input({ type: "heard", replies: [], alarms: [{ interface: "eth0", ...alarm }] });
+  }
+
+  /** Advances time. Every tick runs `lateMs` later than requested. */
+  run(forMs: number, lateMs = 0): void {
+    const until = this.now + forMs;
+    for (;;) {
+      const arrival = this.#arrivals[0];
+      const wake = this.#wakeAt === undefined ? Number.POSITIVE_INFINITY : Math.max(this.#wakeAt + lateMs, this.now);
+      const at = Math.min(arrival?.at ?? Number.POSITIVE_INFINITY, wake);
+      if (at > until) break;
+      this.now = at;
+      if (arrival !== undefined && arrival.at <= at) {
+        this.#arrivals.shift();
+        const { address, mac } = arrival;
+        this.input({ type: "heard", replies: [{ interface: "eth0", address, mac }], alarms: [] });
+      } else {
+        this.input({ type: "tick" });
+      }
+    }
+    this.now = until;
+  }
+
+  /** Stalls this node, then delivers the replies that arrived meanwhile. */
+  stall(forMs: number): void {
+    this.now += forMs;
+    const waiting = this.#arrivals.filter(({ at }) => at <= this.now);
+    this.#arrivals = this.#arrivals.filter(({ at }) => at > this.now);
+    const answers = waiting.map(({ address, mac }) => ({ interface: "eth0", address, mac }));
+    this.input({ type: "heard", replies: answers, alarms: [] });
+    this.input({ type: "tick" });
+  }
+
+  get verdicts(): readonly Verdict[] {
+    return this.reports.flatMap(({ effect }) => (effect.type === "verdict" ? [effect.verdict] : []));
+  }
+
+  #execute(effect: DetectorEffect): void {
+    if (effect.type === "met") {
+      this.firstReplies.push(`${effect.node} on ${effect.interface}`);
+      return;
+    }
+    if (effect.type === "hearing") {
+      this.connectivityReports.push({ at: this.now, hears: effect.hears });
+      return;
+    }
+    if (effect.type !== "send-probe") {
+      this.reports.push({ at: this.now, effect });
+      return;
+    }
+    this.probes.push({ at: this.now, probe: effect.probe });
+    const mac = this.#random() < this.loss || this.#random() < this.loss ? undefined : this.answer(effect.probe);
+    if (mac === undefined) return;
+    this.#arrivals.push({ at: this.now + this.delayMs, address: effect.probe.address, mac });
+    this.#arrivals.sort((left, right) => left.at - right.at);
+  }
+}
+
+export const TARGETS = ["10.0.0.100", "10.0.0.101", "10.0.0.102", "fd00::1"];
+export const GATEWAY = targetPlan("g", { node: "", mac: "", linkLocal: "" });
+
+/** A holds four addresses, B is another speaker, and there is a gateway. */
+export function createSegment(
+  options: { readonly seed?: number; readonly stations?: readonly TargetPlan[]; readonly loss?: number } = {},
+) {
+  const silent = new Set<string>();
+  const ownerOf = (address: string): string => {
+    if (TARGETS.includes(address)) return "a";
+    return (
+      ["a", "b", "g"].find(
+        (one) => address === `10.0.0.${one.charCodeAt(0)}` || address === `fe80::${one.charCodeAt(0)}`,
+      ) ?? ""
+    );
+  };
+  const answer = (probe: LivenessProbe): string | undefined => {
+    const owner = ownerOf(probe.address);
+    return owner === "" || silent.has(owner) || silent.has(probe.address) ? undefined : macOf(owner);
+  };
+  const segment = new SimulatedSegment(seededRandom(options.seed ?? 1), answer);
+  segment.loss = options.loss ?? 0;
+  const stations = options.stations ?? [targetPlan("a", { vips: TARGETS, watched: true }), targetPlan("b"), GATEWAY];
+  segment.input({ type: "plan", plan: planOf(...stations) });
+  return { segment, silent };
+}

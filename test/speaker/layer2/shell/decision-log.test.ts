@@ -1,0 +1,156 @@
+/** The speaker logs each decision with its reason, and at debug level also its inputs. */
+import { expect, test } from "@jest/globals";
+import type { KubeApi } from "../../../../lib/kube/api.ts";
+import { fields, items, type Json } from "../../../../lib/model/decode.ts";
+import { virtualIPJson } from "../../../../lib/model/virtual-ip.ts";
+import { createLogger, type LogLevel } from "../../../../lib/runtime/log.ts";
+import type { FromWorker, ToWorker } from "../../../../speaker/layer2/frames/messages.ts";
+import type { SpeakerInput } from "../../../../speaker/layer2/node/state.ts";
+import { SpeakerShell } from "../../../../speaker/layer2/shell/speaker-shell.ts";
+import { clientOf } from "../../../controller/scripted-api.ts";
+import { FakeTime } from "../../../lib/kube/fakes.ts";
+import { macOf, nodeObject, virtualIP } from "../../../sim/world/objects.ts";
+import { ADDRESS, record, STARTUP_INPUTS, vipEvent, worker } from "../node/startup-inputs.ts";
+
+const FOREIGN = "de:ad:00:00:00:01";
+
+/** An API server that accepts every write. */
+function writes(): KubeApi {
+  const vip = virtualIP(ADDRESS, 11);
+  const { meta, ...spec } = vip;
+  return clientOf(async (_verb, _path, body, patch): Promise<Json> => {
+    if (patch !== "json") return {};
+    const { value } = fields(items(body).at(-1));
+    const holder = fields(value)["holder"] ?? value ?? null;
+    return { ...fields(virtualIPJson(meta.name, spec)), metadata: { ...meta }, status: { holder } };
+  });
+}
+
+class Speaker {
+  readonly time = new FakeTime();
+  readonly log;
+  readonly #lines: Readonly<Record<string, unknown>>[] = [];
+  readonly #toWorker: ToWorker[] = [];
+  readonly #shell: SpeakerShell;
+  #fromWorker: (message: FromWorker) => void = () => {};
+
+  constructor(level: LogLevel) {
+    this.log = createLogger({ name: "s", level, sink: { write: (line) => this.#lines.push(JSON.parse(line)) } });
+    this.#shell = new SpeakerShell({
+      ...{ node: "n1", instance: "i-n1", answersExcluded: true, podName: "pod" },
+      ...{ api: writes(), clock: this.time, scheduler: this.time, log: this.log },
+      frames: {
+        send: (message) => void this.#toWorker.push(message),
+        onMessage: (callback) => {
+          this.#fromWorker = callback;
+        },
+      },
+      heartbeat: { setNodeInfo: () => {}, send: () => {} },
+      ...{ relistIfStale: () => {}, onReady: () => {} },
+    });
+  }
+
+  async told(...inputs: readonly SpeakerInput[]): Promise<void> {
+    for (const input of inputs) {
+      if (input.type === "worker") this.#fromWorker(input.message);
+      else this.#shell.post(input);
+    }
+    await this.time.advance(50);
+    const table = this.#toWorker.findLast((one) => one.type === "table");
+    if (table !== undefined) this.#fromWorker({ type: "applied", generation: table.generation });
+    await this.time.advance(50);
+  }
+
+  /** Completes the worker's pending probes without any reply. */
+  async unanswered(): Promise<void> {
+    await this.time.advance(5_000);
+    const probe = this.#toWorker.findLast((one) => one.type === "probe");
+    if (probe === undefined) throw new Error("nothing was asked");
+    await this.told(worker({ type: "probed", id: probe.id, address: ADDRESS, answers: [], sent: true }));
+  }
+
+  /** `level reason: message` of each line since the last call. */
+  logSummaries(): readonly string[] {
+    return this.#lines.splice(0).map(({ level, reason, msg }) => `${String(level)} ${String(reason)}: ${String(msg)}`);
+  }
+
+  /** The log lines, except the worker's table confirmations. */
+  lines(): readonly Readonly<Record<string, unknown>>[] {
+    return this.#lines.splice(0).filter(({ type }) => type !== "applied");
+  }
+}
+
+async function holding(level: LogLevel = "info"): Promise<Speaker> {
+  const speaker = new Speaker(level);
+  await speaker.told(...STARTUP_INPUTS, vipEvent(record("n1", 3)));
+  return speaker;
+}
+
+test("logs an address getting its first holder", async () => {
+  const speaker = new Speaker("info");
+  await speaker.told(...STARTUP_INPUTS, { type: "virtual-ip", name: ADDRESS, vip: virtualIP(ADDRESS, 10) });
+  await speaker.unanswered();
+  expect(speaker.logSummaries()).toEqual([
+    "info first-holder: Updated holder record",
+    "info first-holder: answering",
+    `info Announced: Node n1 announces ${ADDRESS} on eth0 with MAC ${macOf("n1")}`,
+  ]);
+});
+
+test("logs each address that moves off a drained node", async () => {
+  const speaker = await holding();
+  speaker.lines();
+  await speaker.told({ type: "node", name: "n1", node: nodeObject({ drained: true }) });
+  await speaker.told(
+    worker({ type: "heard", address: ADDRESS, interface: "eth0", mac: macOf("n2"), how: "announcement" }),
+  );
+  expect(speaker.logSummaries()).toEqual([
+    "info hand-over-drained: Updated holder record",
+    "info successor-heard: Stopped announcing address",
+  ]);
+});
+
+test("logs a foreign host that also replies for the address", async () => {
+  const speaker = await holding();
+  speaker.lines();
+  await speaker.told(worker({ type: "heard", address: ADDRESS, interface: "eth0", mac: FOREIGN, how: "announcement" }));
+  expect(speaker.logSummaries()).toEqual([
+    `info ForeignHost: ${FOREIGN}, a host outside the cluster, replies for ${ADDRESS} as well. Change that host's address`,
+  ]);
+});
+
+test("logs a peer becoming unresponsive and recovering, but not each repeat of the verdict", async () => {
+  const speaker = await holding();
+  speaker.lines();
+  const verdict: FromWorker = {
+    ...{ type: "verdict", node: "n2", interface: "eth0", kind: "gone", addresses: [] },
+    ...{ seen: 1, stations: 2, beside: 0, quietMs: 300 },
+  };
+  await speaker.told(worker(verdict));
+  await speaker.told(worker(verdict));
+  expect(speaker.logSummaries()).toEqual(["info gone: Probed host is unresponsive"]);
+  await speaker.told(worker({ type: "back", node: "n2", interface: "eth0" }));
+  expect(speaker.logSummaries()).toEqual(["info gone: Probed host is no longer unresponsive"]);
+});
+
+test("at debug level, logs received frames and each address's candidates, even when nothing changes", async () => {
+  const speaker = await holding();
+  speaker.lines();
+  speaker.log.level = "debug";
+  await speaker.told(worker({ type: "met", node: "n2", interface: "eth0" }));
+  expect(speaker.lines()).toMatchObject([
+    { msg: "Received frame worker message", type: "met", node: "n2" },
+    {
+      msg: "Candidate nodes for address, best first",
+      vip: ADDRESS,
+      candidates: expect.stringMatching(/^(n1, n2|n2, n1)$/),
+    },
+  ]);
+  await speaker.told({ type: "node", name: "n2", node: nodeObject({ outOfService: true }) });
+  expect(speaker.lines()).toMatchObject([{ vip: ADDRESS, candidates: "n1", others: "n2: out-of-service" }]);
+  speaker.log.level = "info";
+  await speaker.told({ type: "tick" });
+  speaker.log.level = "debug";
+  await speaker.told({ type: "tick" });
+  expect(speaker.lines()).toMatchObject([{ vip: ADDRESS }]);
+});

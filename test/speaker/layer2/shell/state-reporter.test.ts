@@ -1,0 +1,70 @@
+/** Speaker states that are reported to the operator, once when they begin and once when they end. */
+import { expect, test } from "@jest/globals";
+import { type Logger, silentLogger } from "../../../../lib/runtime/log.ts";
+import { renderMetrics } from "../../../../lib/runtime/metrics.ts";
+import { initialAddressState } from "../../../../speaker/layer2/election/state.ts";
+import { initialSpeakerState } from "../../../../speaker/layer2/node/initial-state.ts";
+import type { BrokenPath } from "../../../../speaker/layer2/peers/broken-paths.ts";
+import { onVerdict } from "../../../../speaker/layer2/peers/verdicts.ts";
+import { failoverDurationMs, StateReporter } from "../../../../speaker/layer2/shell/state-reporter.ts";
+import { vipOf } from "../../../controller/objects.ts";
+
+const BROKEN: BrokenPath = { instance: "i-n2", sinceMs: 0, untilMs: 30_000, count: 0, isReported: false };
+
+test("reports broken paths by peer and interface, and counts them", async () => {
+  const lines: string[] = [];
+  const say = (level: string) => (fields: Record<string, unknown>, message: string) =>
+    void lines.push(`${level} ${String(fields["peer"])} ${String(fields["interface"])}: ${message}`);
+  const log: Logger = { ...silentLogger, warn: say("warn"), info: say("info") };
+  const gauges = new StateReporter(log);
+  const show = (...paths: readonly (readonly [string, boolean])[]): void => {
+    const map = new Map(paths.map(([key, isReported]) => [key, { ...BROKEN, isReported }]));
+    gauges.update({ ...initialSpeakerState("n1", "i-n1", 0), brokenPaths: map });
+  };
+  show();
+  show(["n2 eth0", false]);
+  expect(lines).toEqual([]);
+  show(["n2 eth0", true]);
+  show(["n2 eth0", true], ["n3 eth1", true]);
+  show(["n2 eth0", true], ["n3 eth1", true]);
+  expect(await renderMetrics()).toMatch(/^berth_speaker_broken_paths 2$/m);
+  show(["n3 eth1", true]);
+  expect(lines).toEqual([
+    "warn n2 eth0: Path to peer is broken: it reports this node as down, and this node receives nothing from it",
+    "warn n3 eth1: Path to peer is broken: it reports this node as down, and this node receives nothing from it",
+    "info n2 eth0: Path to peer is no longer broken: the peer is reachable or gone",
+  ]);
+});
+
+test("counts addresses in conflict with a foreign host while this node holds them", async () => {
+  const foreign = { mac: "02:aa:00:00:00:01", sinceMs: 0 };
+  const serving = { interface: "eth0", mac: "02:00:00:00:00:01", generation: 1, sinceMs: 0, lastResort: 0 } as const;
+  const held = { ...initialAddressState(vipOf("10.0.0.1", undefined), 0), announcing: serving, foreignHost: foreign };
+  const addresses = [held, { ...held, foreignHost: undefined }, { ...held, announcing: undefined }];
+  const state = initialSpeakerState("n1", "i-n1", 0);
+  new StateReporter(silentLogger).update({
+    ...state,
+    addresses: new Map(addresses.map((one, at) => [String(at), one])),
+  });
+  expect(await renderMetrics()).toMatch(/^berth_speaker_addresses_contested 1$/m);
+});
+
+test("measures an outage from the dead node's last reply until its address is announced again", () => {
+  const held = vipOf("10.0.0.1", undefined, { holder: { node: "n2", epoch: 3 } });
+  const verdicts = onVerdict(
+    { ...initialSpeakerState("n1", "i-n1", 0), linksLoaded: false },
+    {
+      ...{ node: "n2", interface: "eth0", kind: "gone", addresses: [] },
+      seen: 2,
+      stations: 3,
+      beside: 0,
+      quietMs: 250,
+    },
+    1_000,
+  );
+  const state = { vips: new Map([["a", held]]), verdicts };
+  const moved = { name: "a", interface: "eth0", reason: "holder-unreachable" } as const;
+  expect(failoverDurationMs(state, moved, 1_060)).toBe(310);
+  expect(failoverDurationMs(state, { ...moved, reason: "hand-over-shutdown" }, 1_060)).toBeUndefined();
+  expect(failoverDurationMs(state, { ...moved, interface: "eth1" }, 1_060)).toBeUndefined();
+});

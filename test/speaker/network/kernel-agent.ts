@@ -1,0 +1,28 @@
+/**
+ * Prints the interface order and local routes that a speaker reads from the kernel in this namespace, as a JSON line on
+ * each change.
+ */
+import { createInterface } from "node:readline";
+import { usableInterfaces } from "../../../speaker/layer2/candidates/interfaces.ts";
+import { KernelReader } from "../../../speaker/layer2/shell/host/kernel-reader.ts";
+import { Rtnetlink } from "../../../speaker/sockets/rtnetlink.ts";
+
+export interface KernelReport {
+  readonly order?: string;
+  readonly localRoutes?: readonly string[];
+}
+
+const say = (said: KernelReport) => process.stdout.write(`${JSON.stringify(said)}\n`);
+const links = new Rtnetlink();
+const kernel = new KernelReader((input) => {
+  if (input.type === "local-routes") say({ localRoutes: input.networks });
+  if (input.type !== "worker" || input.message.type !== "links") return;
+  const order = usableInterfaces(input.message.links).map((one) => one.name);
+  say({ order: order.join(" ") });
+});
+setInterval(() => {
+  const changed = links.drain();
+  if (changed === undefined) kernel.read();
+  else kernel.setLinks(changed);
+}, 50);
+createInterface({ input: process.stdin }).on("close", () => process.exit(0));

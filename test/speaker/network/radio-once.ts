@@ -1,0 +1,18 @@
+/**
+ * Opens the sockets on eth0, treating it as wireless if an argument says so, and prints the interface's state in the
+ * kernel.
+ */
+import { execFileSync } from "node:child_process";
+import { Counters } from "../../../speaker/layer2/frames/counters.ts";
+import { InterfaceSockets } from "../../../speaker/layer2/frames/interface-sockets.ts";
+
+const shown = (): { readonly ifindex: number; readonly address: string; readonly promiscuity: number } =>
+  JSON.parse(execFileSync("ip", ["-details", "-json", "link", "show", "eth0"], { encoding: "utf8" }))[0];
+
+const { ifindex: index, address: mac } = shown();
+const link = { index, name: "eth0", mac, carrier: true, master: "", kind: "veth", broadcast: true, addresses: [] };
+const wire = new InterfaceSockets(new Counters(), () => process.argv.includes("radio"));
+const { failures } = wire.reconcile([link], new Set(["eth0"]));
+const open = shown().promiscuity;
+wire.reconcile([], new Set());
+console.log(JSON.stringify({ failures, open, closed: shown().promiscuity }));

@@ -1,0 +1,25 @@
+/**
+ * Runs the uplink monitor as a separate process, for tests in a network namespace. Prints ping results and the uplink
+ * state as JSON lines.
+ */
+import { createInterface } from "node:readline";
+import { silentLogger } from "../../../lib/runtime/log.ts";
+import { uplinkTargets } from "../../../speaker/eligibility/uplink.ts";
+import { parseGateways, readRoutes4, readRoutes6 } from "../../../speaker/host/gateways.ts";
+import { startUplinkMonitor } from "../../../speaker/host/uplink-monitor.ts";
+import { ping } from "../../../speaker/sockets/ping.ts";
+
+const say = (message: object) => process.stdout.write(`${JSON.stringify(message)}\n`);
+const stop = startUplinkMonitor({
+  log: silentLogger,
+  initiallyLost: [],
+  interfaces: () => ["eth0", "eth1"],
+  targets: () => uplinkTargets(["eth0", "eth1"], parseGateways(readRoutes4(), readRoutes6())),
+  onLost: (lost) => say({ lost }),
+  sendPing: async (target, timeoutMs, name) => {
+    const pong = await ping(target, timeoutMs, name);
+    say({ asked: name, family: target.family, answered: pong.ok });
+    return pong;
+  },
+});
+createInterface({ input: process.stdin }).on("close", stop);
