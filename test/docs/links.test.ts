@@ -1,12 +1,19 @@
-/** Whoever reads a page finds what it points to: the file, and the heading in it. */
+/** Checks that the files and headings that the documentation refers to exist. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "@jest/globals";
 
 const ROOT = new URL("../../", import.meta.url);
 const names = readdirSync(new URL("docs/", ROOT)).filter((name) => name.endsWith(".md"));
-const pages = ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", ...names.map((name) => `docs/${name}`)];
+const pages = [
+  "README.md",
+  "CHANGELOG.md",
+  "CONTRIBUTING.md",
+  "SECURITY.md",
+  "charts/berth/README.md",
+  ...names.map((name) => `docs/${name}`),
+];
 
-/** As GitHub makes an anchor of a heading. */
+/** The anchors that GitHub generates for the headings. */
 function anchorsOf(text: string): readonly string[] {
   return [...text.matchAll(/^#+ (.+)$/gm)].map(([, heading = ""]) =>
     heading
@@ -27,6 +34,8 @@ test.each(pages)("%s", (page) => {
   const text = readFileSync(new URL(page, ROOT), "utf8");
   const targets = [...text.matchAll(/\]\(([^)\s]+)\)/g)].map(([, target = ""]) => target);
   expect(targets.filter((target) => !target.startsWith("https:") && isDead(page, target))).toEqual([]);
-  const files = [...text.matchAll(/`((?:examples|deploy)\/[^`\s]+)`/g)].map(([, path = ""]) => path);
+  const files = [...text.matchAll(/`((?:examples|deploy|lib|controller|speaker|cli|scripts|test)\/[^`\s]+)`/g)].map(
+    ([, path = ""]) => path,
+  );
   expect(files.filter((path) => !existsSync(new URL(path, ROOT)))).toEqual([]);
 });

@@ -1,6 +1,6 @@
 /**
- * Checks that the bounds used by the invariants are exactly those stated at the start of docs/election.md, and that a
- * run which exceeds a bound is reported.
+ * Checks that the bounds used by the invariants are exactly those under Guarantees in docs/election.md, and that a run
+ * which exceeds a bound is reported.
  */
 import { describe, expect, test } from "@jest/globals";
 import { readPage } from "../../docs/tables.ts";
@@ -10,8 +10,11 @@ import type { Cluster } from "../world/cluster.ts";
 import { OVERLAP_BOUNDS, type OverlapConditions, overlapBoundFor } from "./overlap-bounds.ts";
 import { RECOVERY_BOUNDS, recoveryBoundFor } from "./recovery-bounds.ts";
 
-/** The introduction of the page must state every bound. */
-const [introduction = ""] = readPage("election.md").replace(/\s+/g, " ").split("## 1.");
+/** The section of the page that must state every bound. */
+const guarantees = readPage("election.md")
+  .split(/^## /m)
+  .find((section) => section.startsWith("Guarantees\n"))
+  ?.replace(/\s+/g, " ");
 
 /** Two connected nodes on a segment without recent faults. */
 const HEALTHY: OverlapConditions = {
@@ -26,7 +29,7 @@ const BROKEN: OverlapConditions = { ...HEALTHY, isBroken: true };
 test.each([...OVERLAP_BOUNDS, ...RECOVERY_BOUNDS])(
   "$name: election.md states the bound and its time",
   ({ docsQuote, ms }) => {
-    expect(introduction).toContain(docsQuote);
+    expect(guarantees).toContain(docsQuote);
     // Two bounds have no number: "never", and the one that equals the watch lag.
     const words = [`${ms} ms`, `${ms / 1_000} s`, ms === 1_000 ? "a second" : `${ms} ms`];
     expect(ms === 0 || words.some((word) => docsQuote.includes(word))).toBe(true);

@@ -35,13 +35,13 @@ const NEW_MS = 1_500;
 const HEALTHY: Bound = {
   name: "healthy",
   ms: 0,
-  docsQuote: "Two nodes that hear each other never answer at once in a healthy network",
+  docsQuote: "In a healthy network, two connected nodes never announce the same address at once",
 };
 const OVERLAP: Bound = {
   name: "hand-over or fault",
   // The worst case: a paused node resumes, is probed, sees the holder announce, and cannot read the record.
   ms: PROBE_MS + READ_MS,
-  docsQuote: "during a hand-over or after a fault | 1.2 s",
+  docsQuote: "During a hand-over or after a fault | 1.2 s",
 };
 
 /** This bound and the following ones are added to OVERLAP. */
@@ -49,19 +49,19 @@ const LOSSY: Bound = {
   name: "with losses",
   // An announcement is two frames. The chance that two whole rounds are lost is one in six hundred.
   ms: 2 * ROUND_MS,
-  docsQuote: "added where frames get lost | 2.2 s",
+  docsQuote: "If frames are being lost | 2.2 s more",
 };
 const LATE: Bound = {
   name: "with late watches",
   // Replaced by the actual watch lag.
   ms: 0,
-  docsQuote: "added where watches are late, or the store was put back | as late as they are",
+  docsQuote: "If watches lag, or etcd was restored from a backup | Longer by the lag",
 };
 const STUCK: Bound = {
   name: "with a stalled main thread",
   // Capped at the length of the stall, because the main thread then acts on its queued messages.
   ms: WORKER_MS + NEW_MS + ROUND_MS,
-  docsQuote: "added while the main thread of one stands still | 2.65 s",
+  docsQuote: "If either node's main thread is stalled | 2.65 s more",
 };
 
 export const OVERLAP_BOUNDS: readonly Bound[] = [HEALTHY, OVERLAP, LOSSY, LATE, STUCK];

@@ -45,32 +45,32 @@ const CASES: readonly BoundCase<RecoveryConditions>[] = [
     name: "etcd restored",
     applies: ({ wasRestored }) => wasRestored,
     ms: RENEWAL_MS + LEASE_MS,
-    docsQuote: "the API server's store was put back | 13 s",
+    docsQuote: "etcd was restored from a backup | 13 s",
   },
   {
     name: "the recorded process runs",
     applies: ({ isHolderRunning }) => isHolderRunning,
     // It withdrew because another node replied to its probe, and now probes again.
     ms: PROBE_RETRY_MS + PROBE_MS,
-    docsQuote: "the recorded process runs | 2.3 s",
+    docsQuote: "The recorded process is running | 2.3 s",
   },
   {
     name: "another announcer trusted",
     applies: ({ isWatched, wasAnnounced }) => isWatched && wasAnnounced,
     ms: TRUST_ANNOUNCEMENT_MS + PROBE_MS,
-    docsQuote: "another node had announced the address | 5.3 s",
+    docsQuote: "after another node announced the address | 5.3 s",
   },
   {
     name: "speaker unresponsive",
     applies: ({ isWatched }) => isWatched,
     ms: DETECTION_MS + RESTART_GRACE_MS,
-    docsQuote: "the wire finds the holder's speaker silent | 3 s",
+    docsQuote: "Probes find the holder's speaker unresponsive | 3 s",
   },
   {
     name: "Lease expiry",
     applies: () => true,
     ms: CALL_MS + LEASE_MS + PROBE_MS,
-    docsQuote: "only the Lease can tell | 12.3 s, and 1 s for each earlier candidate",
+    docsQuote: "Only the Lease shows the failure | 12.3 s, plus 1 s per higher-ranked candidate",
   },
 ];
 
