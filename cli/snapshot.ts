@@ -8,8 +8,8 @@ import { FIELD_MANAGER } from "../controller/rules/other-writers.ts";
 import { type ClusterView, createLeaseExpiryCheck } from "../controller/view/view.ts";
 import { type Service, serviceKey } from "../lib/model/service.ts";
 import type { SliceSummary } from "../speaker/eligibility/endpoints.ts";
+import { toNodeObjectInfo } from "../speaker/eligibility/node.ts";
 import type { ClusterNode } from "../speaker/layer2/candidates/order.ts";
-import { toNodeObjectInfo } from "../speaker/layer2/candidates/placement.ts";
 import { speakerFromLease } from "../speaker/layer2/peers/peers.ts";
 
 export interface Snapshot extends ClusterView {

@@ -1,27 +1,34 @@
 /**
- * Watches VirtualIPs, Nodes, Leases and EndpointSlices, parses them as they arrive, and turns them into inputs for the
- * speaker's main loop.
+ * Watches VirtualIPs, Nodes, Leases and EndpointSlices, parses them as they arrive, and reports each change as a
+ * WatchEvent.
  */
 import type { Informer, KubeApi } from "../lib/kube/api.ts";
 import { createInformer, type InformerDeps } from "../lib/kube/informer.ts";
 import { apiPath } from "../lib/kube/path.ts";
 import { parseEndpointSlice, SERVICE_NAME_LABEL } from "../lib/model/endpoint-slice.ts";
 import { API_VERSION } from "../lib/model/meta.ts";
-import { parseNextAddresses, readNextAddressesAnnotation } from "../lib/model/next-addresses.ts";
+import { type NextAddresses, parseNextAddresses, readNextAddressesAnnotation } from "../lib/model/next-addresses.ts";
 import { LOG_LEVEL_ANNOTATION, parseNode } from "../lib/model/node.ts";
 import { LEASE_SELECTOR, parseSpeakerLease, type SpeakerLease } from "../lib/model/speaker-lease.ts";
-import { parseVirtualIP } from "../lib/model/virtual-ip.ts";
-import type { SliceSummary } from "./eligibility/endpoints.ts";
+import { parseVirtualIP, type VirtualIP } from "../lib/model/virtual-ip.ts";
+import type { ServiceEndpoints, SliceSummary } from "./eligibility/endpoints.ts";
 import { mergeServiceSlices, summariseSlice } from "./eligibility/endpoints.ts";
-import { toNodeObjectInfo } from "./layer2/candidates/placement.ts";
-import type { SpeakerInput } from "./layer2/node/state.ts";
+import { type NodeObjectInfo, toNodeObjectInfo } from "./eligibility/node.ts";
+
+/** A change in the cluster. An undefined object has been deleted. `synced` follows the first list of every watch. */
+export type WatchEvent =
+  | { readonly type: "virtual-ip"; readonly name: string; readonly vip: VirtualIP | undefined }
+  | { readonly type: "node"; readonly name: string; readonly node: NodeObjectInfo | undefined }
+  | { readonly type: "endpoints"; readonly service: string; readonly endpoints: ServiceEndpoints | undefined }
+  | { readonly type: "next-addresses"; readonly next: readonly NextAddresses[] }
+  | { readonly type: "synced" };
 
 export interface WatchOptions {
   readonly api: KubeApi;
   /** The namespace of the speakers' Leases. */
   readonly namespace: string;
   readonly deps: InformerDeps;
-  readonly post: (input: SpeakerInput) => void;
+  readonly post: (event: WatchEvent) => void;
   /** Called for each change to a speaker's Lease, including this node's. `lease` is undefined if it was deleted. */
   readonly onLease: (name: string, lease: SpeakerLease | undefined) => void;
   /** Called for each change to a Node, with its berth.dev/log-level annotation, or undefined if it has none. */

@@ -1,5 +1,6 @@
 import type { Family } from "../../lib/address/ip.ts";
 import type { EndpointSlice } from "../../lib/model/endpoint-slice.ts";
+import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 
 /**
  * The endpoints of one Service in one IP family. Families are kept apart because kube-proxy forwards an address only to
@@ -58,4 +59,60 @@ export function mergeServiceSlices(slices: readonly SliceSummary[]): ServiceEndp
     };
   };
   return { 4: mergeFamily("IPv4"), 6: mergeFamily("IPv6") };
+}
+
+/**
+ * Where the endpoints of an address's Services are. To hold a shared address, a node needs an endpoint of each of its
+ * Services with externalTrafficPolicy Local.
+ */
+export interface AddressEndpoints {
+  readonly hasServices: boolean;
+  /**
+   * At least one of the Services has a ready or serving endpoint somewhere. A Service without endpoints must not take
+   * down the others that share the address.
+   */
+  readonly hasAny: boolean;
+  /**
+   * With externalTrafficPolicy Local, the nodes that have a ready endpoint. undefined with Cluster, where any node will
+   * do.
+   */
+  readonly readyNodes: ReadonlySet<string> | undefined;
+  /** With externalTrafficPolicy Local, the nodes that have an endpoint that still serves traffic, ready or not. */
+  readonly servingNodes: ReadonlySet<string> | undefined;
+}
+
+/**
+ * Combines the endpoints of the Services that share an address. A node qualifies only if it has endpoints for all of
+ * those with externalTrafficPolicy Local.
+ */
+export function addressEndpoints(
+  vip: VirtualIP,
+  family: Family,
+  byService: ReadonlyMap<string, ServiceEndpoints>,
+): AddressEndpoints {
+  const found = vip.services.map((service) => ({
+    local: service.externalTrafficPolicy === "Local",
+    endpoints: byService.get(`${service.namespace}/${service.name}`)?.[family],
+  }));
+  const local = found.filter((entry) => entry.local).map((one) => one.endpoints);
+  return {
+    hasServices: found.length > 0,
+    hasAny: found.some((entry) => entry.endpoints?.hasAny === true),
+    readyNodes: intersection(local.map((localEndpoints) => localEndpoints?.ready)),
+    servingNodes: intersection(local.map((localEndpoints) => localEndpoints?.serving)),
+  };
+}
+
+function intersection(sets: readonly (ReadonlySet<string> | undefined)[]): ReadonlySet<string> | undefined {
+  const [first, ...rest] = sets.map((set) => set ?? new Set<string>());
+  return first === undefined ? undefined : rest.reduce((left, right) => left.intersection(right), first);
+}
+
+export type EndpointExclusion = "no-endpoint" | "local-endpoint-terminating" | "no-local-endpoint";
+
+/** Why the endpoints keep a node from announcing the address, if they do. */
+export function endpointExclusion(endpoints: AddressEndpoints, node: string): EndpointExclusion | undefined {
+  if (!endpoints.hasAny) return "no-endpoint";
+  if (endpoints.readyNodes === undefined || endpoints.readyNodes.has(node)) return undefined;
+  return endpoints.servingNodes?.has(node) === true ? "local-endpoint-terminating" : "no-local-endpoint";
 }

@@ -15,8 +15,8 @@ import {
   type Uplink,
   type UplinkTarget,
 } from "../eligibility/uplink.ts";
-import { uplinkLostInterfaces, uplinksKnown } from "../layer2/shell/metrics.ts";
 import { type PingFailure, type Pong, ping } from "../sockets/ping.ts";
+import { uplinkLostInterfaces, uplinksKnown } from "./metrics.ts";
 
 export interface UplinkMonitorOptions {
   readonly log: Logger;

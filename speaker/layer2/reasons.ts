@@ -1,4 +1,7 @@
 /** Faults of a node that is still announcing. The holder hands over to a healthy node, if there is one. */
+import type { EndpointExclusion } from "../eligibility/endpoints.ts";
+import type { NodeExclusion } from "../eligibility/node.ts";
+
 const FAULT_REASONS = [
   "hand-over-network-unavailable",
   /** The optional uplink check found that the gateway has stopped replying. */
@@ -75,20 +78,15 @@ export type WithdrawalReason =
 /** Why a node is not a candidate for an address. Appears in the `Announced` condition when there are no candidates. */
 export type ExclusionReason =
   | "no-service"
-  | "no-endpoint"
-  | "node-unknown"
-  | "out-of-service"
-  | "exclude-label"
-  | "node-selector"
+  | NodeExclusion
+  | EndpointExclusion
   | "no-speaker"
   | "speaker-lease-expired"
   | "speaker-leaving"
   | "answered-by-kernel"
   | "no-interface"
   | "no-such-interface"
-  | "no-carrier"
-  | "local-endpoint-terminating"
-  | "no-local-endpoint";
+  | "no-carrier";
 
 export function lacksEndpoint(exclusion: ExclusionReason | undefined): boolean {
   return exclusion === "no-endpoint" || exclusion === "no-local-endpoint";

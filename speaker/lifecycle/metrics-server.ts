@@ -9,7 +9,7 @@ import type { Clock } from "../../lib/runtime/clock.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { type HealthOptions, type HealthServer, startHealthServer } from "../../lib/runtime/health.ts";
 import { type Scheduler, systemScheduler } from "../../lib/runtime/scheduler.ts";
-import { buildEvent } from "../layer2/shell/events.ts";
+import { buildEvent } from "../event.ts";
 
 const RETRY_MS = 60_000;
 /** Events expire after an hour. */

@@ -6,29 +6,79 @@
  * have started announcing an address. Only this process saw that, so the new one takes the address back a second later.
  */
 import { assertNever } from "../../lib/runtime/errors.ts";
-import { isReadyForShutdown } from "../layer2/election/hand-over.ts";
-import {
-  type ExitReason,
-  LEASE_RELEASE_TIMEOUT_MS,
-  LEASE_TRANSFER_OVERLAP_MS,
-  type LeaseEvent,
-  SHUTDOWN_MODE_TIMEOUT_MS,
-  SHUTDOWN_TIMEOUT_MS,
-  type SpeakerEffect,
-  type SpeakerState,
-} from "../layer2/node/state.ts";
+
+/**
+ * If the Lease heartbeat has not reported how to shut down by then, addresses are handed over without the leaving mark.
+ */
+export const SHUTDOWN_MODE_TIMEOUT_MS = 1_500;
+/** Once the next process is acting, both reply (with the same MAC) for this long before this one exits. */
+export const LEASE_TRANSFER_OVERLAP_MS = 1_000;
+/** If the Lease is not released within this time, it is left to expire. */
+export const LEASE_RELEASE_TIMEOUT_MS = 2_000;
+/** The speaker exits after this time regardless of what is left. The kubelet kills it after 30 s. */
+export const SHUTDOWN_TIMEOUT_MS = 10_000;
+
+/** This process's relation to its node's Lease, which decides whether it may act for the node. */
+export type OwnLease =
+  /** The previous process still holds the Lease (rolling update), or the first renewal is in flight. */
+  | { readonly phase: "waiting" }
+  /**
+   * `adopted`: the previous process handed over the Lease while running, so this one inherits its holder records
+   * unchanged.
+   */
+  | { readonly phase: "acting"; readonly sinceMs: number; readonly adopted: boolean }
+  | { readonly phase: "lost" };
+
+export type ShutdownState =
+  /** Waiting for the Lease heartbeat to report whether a new process on this node takes over. */
+  | { readonly kind: "requested"; readonly sinceMs: number }
+  /** The Lease names the next process on this node. No address moves, and this process writes nothing more. */
+  | { readonly kind: "transferring-lease"; readonly sinceMs: number; readonly successorActingMs: number }
+  /**
+   * Handing all addresses to other nodes. `leavingPublishedMs` is when the Lease was marked as leaving; -Infinity until
+   * then.
+   */
+  | { readonly kind: "handing-over"; readonly sinceMs: number; readonly leavingPublishedMs: number }
+  /** The hand-overs are finished and the Lease is being released. */
+  | { readonly kind: "releasing"; readonly sinceMs: number }
+  | { readonly kind: "done" };
+
+/** Shutdown progress reported by the Lease heartbeat. */
+export type LeaseEvent = "leaving" | "handed-over" | "successor-acting" | "ended";
+
+export type ExitReason = "lease-given" | "lease-lost" | "handed-over" | "deadline";
+
+export type ShutdownEffect =
+  /** For the Lease heartbeat: shutdown has begun, or all addresses are handed over and the Lease can be released. */
+  | { readonly type: "heartbeat"; readonly input: "shutdown" | "release" }
+  /** The process may exit. */
+  | { readonly type: "exit"; readonly reason: ExitReason };
+
+/** The part of the speaker's state that the shutdown sequence reads and changes. */
+interface Lifecycle {
+  readonly ownLease: OwnLease;
+  /** undefined until the process is told to stop. */
+  readonly shutdown: ShutdownState | undefined;
+}
 
 export interface ShutdownInputs {
   readonly shutdownRequested: boolean;
   readonly events: readonly LeaseEvent[];
+  /** Whether every address that another node can announce has been handed over or withdrawn. */
+  readonly allHandedOver: () => boolean;
 }
 
-export function advanceShutdown(
-  state: SpeakerState,
+/** Effects are appended to the caller's list, which may hold other kinds too. */
+interface Effects {
+  push(effect: ShutdownEffect): void;
+}
+
+export function advanceShutdown<State extends Lifecycle>(
+  state: State,
   inputs: ShutdownInputs,
   now: number,
-  effects: SpeakerEffect[],
-): SpeakerState {
+  effects: Effects,
+): State {
   const { shutdown } = state;
   if (state.ownLease.phase === "lost" && shutdown?.kind !== "done") return exit(state, "lease-lost", effects);
   if (shutdown === undefined) return inputs.shutdownRequested ? beginShutdown(state, now, effects) : state;
@@ -53,7 +103,7 @@ export function advanceShutdown(
       // handing over too.
       if (inputs.events.includes("handed-over")) return startLeaseTransfer(state, shutdown.sinceMs, inputs, now);
       if (inputs.events.includes("leaving")) return { ...state, shutdown: { ...shutdown, leavingPublishedMs: now } };
-      if (!allHandedOver(state)) return exitIfOverdue(state, shutdown.sinceMs, now, effects);
+      if (!inputs.allHandedOver()) return exitIfOverdue(state, shutdown.sinceMs, now, effects);
       effects.push({ type: "heartbeat", input: "release" });
       return { ...state, shutdown: { kind: "releasing", sinceMs: now } };
     case "releasing":
@@ -67,7 +117,12 @@ export function advanceShutdown(
 }
 
 /** The next process has the Lease. This one keeps announcing until that one is acting. */
-function startLeaseTransfer(state: SpeakerState, sinceMs: number, inputs: ShutdownInputs, now: number): SpeakerState {
+function startLeaseTransfer<State extends Lifecycle>(
+  state: State,
+  sinceMs: number,
+  inputs: ShutdownInputs,
+  now: number,
+): State {
   const successorActingMs = inputs.events.includes("successor-acting") ? now : Number.POSITIVE_INFINITY;
   return { ...state, shutdown: { kind: "transferring-lease", sinceMs, successorActingMs } };
 }
@@ -77,24 +132,16 @@ function leavingPublishedAt(inputs: ShutdownInputs, now: number): number {
 }
 
 /** Always notify the Lease heartbeat. Even a process with nothing to hand over may be named in the Lease. */
-function beginShutdown(state: SpeakerState, now: number, effects: SpeakerEffect[]): SpeakerState {
+function beginShutdown<State extends Lifecycle>(state: State, now: number, effects: Effects): State {
   effects.push({ type: "heartbeat", input: "shutdown" });
   return { ...state, shutdown: { kind: "requested", sinceMs: now } };
 }
 
-function exitIfOverdue(state: SpeakerState, sinceMs: number, now: number, effects: SpeakerEffect[]): SpeakerState {
+function exitIfOverdue<State extends Lifecycle>(state: State, sinceMs: number, now: number, effects: Effects): State {
   return now - sinceMs < SHUTDOWN_TIMEOUT_MS ? state : exit(state, "deadline", effects);
 }
 
-/** An address without a successor does not block the exit, and is announced until then. */
-function allHandedOver(state: SpeakerState): boolean {
-  return [...state.addresses.values()].every((address) => {
-    const placement = state.placements.get(address.name);
-    return placement === undefined || isReadyForShutdown(address, placement, state.view);
-  });
-}
-
-function exit(state: SpeakerState, reason: ExitReason, effects: SpeakerEffect[]): SpeakerState {
+function exit<State extends Lifecycle>(state: State, reason: ExitReason, effects: Effects): State {
   effects.push({ type: "exit", reason });
   return { ...state, shutdown: { kind: "done" } };
 }

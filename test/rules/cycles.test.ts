@@ -2,7 +2,7 @@ import { expect, test } from "@jest/globals";
 import { importCycles } from "./cycles.ts";
 import { readSource } from "./source.ts";
 
-const circles = (entries: Record<string, string>): readonly string[] =>
+const cycles = (entries: Record<string, string>): readonly string[] =>
   importCycles(Object.entries(entries).map(([path, text]) => readSource(path, text))).map(({ rule }) => rule);
 
 test.each([
@@ -23,7 +23,7 @@ test.each([
       "controller/a/y.ts": 'import type { X } from "./x.ts";',
     },
     found: [
-      "a circle of files: controller/a/x.ts takes y, Z from controller/a/y.ts; controller/a/y.ts takes X from controller/a/x.ts",
+      "a cycle of files: controller/a/x.ts imports y, Z from controller/a/y.ts; controller/a/y.ts imports X from controller/a/x.ts",
     ],
   },
   {
@@ -35,8 +35,19 @@ test.each([
       "lib/a/4.ts": 'import one from "./1.ts";',
     },
     found: [
-      "a circle of files: lib/a/1.ts takes * from lib/a/2.ts; lib/a/2.ts takes four from lib/a/4.ts; lib/a/4.ts takes default from lib/a/1.ts",
-      "a circle of files: lib/a/3.ts imports lib/a/4.ts; lib/a/4.ts takes default from lib/a/1.ts; lib/a/1.ts takes * from lib/a/2.ts; lib/a/2.ts imports lib/a/3.ts",
+      "a cycle of files: lib/a/1.ts imports * from lib/a/2.ts; lib/a/2.ts imports four from lib/a/4.ts; lib/a/4.ts imports default from lib/a/1.ts",
+      "a cycle of files: lib/a/3.ts imports lib/a/4.ts; lib/a/4.ts imports default from lib/a/1.ts; lib/a/1.ts imports * from lib/a/2.ts; lib/a/2.ts imports lib/a/3.ts",
+    ],
+  },
+  {
+    name: "reports a cycle of folders inside a protocol's folder",
+    files: {
+      "speaker/layer2/a/x.ts": 'import "../b/y.ts";',
+      "speaker/layer2/a/w.ts": "",
+      "speaker/layer2/b/y.ts": 'import "../a/w.ts";',
+    },
+    found: [
+      "a cycle of folders: speaker/layer2/a/x.ts imports speaker/layer2/b/y.ts; speaker/layer2/b/y.ts imports speaker/layer2/a/w.ts",
     ],
   },
   {
@@ -48,7 +59,7 @@ test.each([
       "controller/a/w.ts": "",
     },
     found: [
-      "a circle of folders: controller/a/x.ts takes y from controller/b/y.ts; controller/b/deep/z.ts takes w from controller/a/w.ts",
+      "a cycle of folders: controller/a/x.ts imports y from controller/b/y.ts; controller/b/deep/z.ts imports w from controller/a/w.ts",
     ],
   },
   {
@@ -66,5 +77,5 @@ test.each([
     found: [],
   },
 ])("$name", ({ files, found }) => {
-  expect(circles(files)).toEqual(found);
+  expect(cycles(files)).toEqual(found);
 });

@@ -3,7 +3,7 @@
  * has to read the other.
  */
 import { acyclicPaths } from "./policy.ts";
-import { matchesAny, targetOf, type Violation } from "./rules.ts";
+import { matchesAny, protocolOf, targetOf, type Violation } from "./rules.ts";
 import type { Source } from "./source.ts";
 
 /** One import, and the two files or folders that it connects. */
@@ -17,8 +17,8 @@ interface Edge {
 }
 
 /**
- * Reports the shortest path around each cycle. Folders are those directly below a program or lib/; a file at that level
- * counts as its own folder.
+ * Reports the shortest path around each cycle. Folders are those directly below a program, a protocol's folder or
+ * lib/; a file at that level counts as its own folder.
  */
 export function importCycles(sources: readonly Source[]): Violation[] {
   const covered = sources.filter(({ path }) => matchesAny(path, acyclicPaths));
@@ -28,7 +28,10 @@ export function importCycles(sources: readonly Source[]): Violation[] {
 }
 
 function folderOf(path: string): string {
-  return path.split("/").slice(0, 2).join("/");
+  return path
+    .split("/")
+    .slice(0, protocolOf(path) === undefined ? 2 : 3)
+    .join("/");
 }
 
 function edgesOf(sources: readonly Source[], vertexOf: (path: string) => string): readonly Edge[] {
@@ -77,13 +80,13 @@ function shortestCycle(vertex: string, edgesFrom: ReadonlyMap<string, readonly E
 function violation(cycle: readonly Edge[], what: "files" | "folders"): Violation {
   const [first] = cycle;
   const edges = cycle.map(({ file, target, names }) =>
-    names.length === 0 ? `${file} imports ${target}` : `${file} takes ${names.join(", ")} from ${target}`,
+    names.length === 0 ? `${file} imports ${target}` : `${file} imports ${names.join(", ")} from ${target}`,
   );
   return {
     file: first?.file ?? "",
     line: first?.line ?? 1,
-    rule: `a circle of ${what}: ${edges.join("; ")}`,
+    rule: `a cycle of ${what}: ${edges.join("; ")}`,
     reason: "the files in an import cycle can only be read, moved and tested together",
-    wayOut: "move the declaration to the file that owns it, or move what both need to a module below them",
+    remedy: "move the declaration to the file that owns it, or move what both need to a module below them",
   };
 }

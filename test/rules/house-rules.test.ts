@@ -11,6 +11,7 @@ import {
   describeViolation,
   importDirections,
   packageOwners,
+  protocolBoundaries,
   purity,
   registryNames,
   sizes,
@@ -44,6 +45,10 @@ describe("house rules", () => {
 
   test("imports follow the allowed directions", () => {
     expectNone(sources.flatMap(importDirections));
+  });
+
+  test("only speaker/main.ts imports a protocol's folder", () => {
+    expectNone(sources.flatMap(protocolBoundaries));
   });
 
   test("there are no import cycles", () => {

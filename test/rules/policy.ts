@@ -10,6 +10,9 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   test: ["test", "scripts", "lib", "controller", "speaker", "cli"],
 };
 
+/** The speaker's ways of announcing. Only speaker/main.ts imports them, and neither imports the other. */
+export const protocolFolders: readonly string[] = ["speaker/layer2", "speaker/bgp"];
+
 /** The top-level folders that are shipped. The others may use any installed package. */
 export const productParts: readonly string[] = ["lib", "controller", "speaker", "cli"];
 

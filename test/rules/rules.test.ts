@@ -7,6 +7,7 @@ import {
   describeViolation,
   importDirections,
   packageOwners,
+  protocolBoundaries,
   purity,
   registryNames,
   sizes,
@@ -21,6 +22,17 @@ test("crowdedFolders reports a shipped folder with too many files", () => {
   const files = (folder: string, count: number) => Array.from({ length: count }, (_, at) => `${folder}/${at}.ts`);
   const paths = [...files("lib/a", 17), ...files("lib/a/b", 18), ...files("test/a", 18)];
   expect(crowdedFolders(paths).map(({ file }) => file)).toEqual(["lib/a/b"]);
+});
+
+test.each([
+  ["speaker/main.ts", "./layer2/a.ts", []],
+  ["speaker/layer2/a/b.ts", "../c.ts", []],
+  ["speaker/bgp/a.ts", "../lease/a.ts", []],
+  ["speaker/lease/a.ts", "../layer2/a.ts", ["1: only speaker/main.ts may import speaker/layer2/"]],
+  ["speaker/bgp/a.ts", "../layer2/a.ts", ["1: only speaker/main.ts may import speaker/layer2/"]],
+  ["speaker/layer2/a.ts", "../bgp/a.ts", ["1: only speaker/main.ts may import speaker/bgp/"]],
+])("protocolBoundaries checks %s importing %s", (path, target, expected) => {
+  expect(found(protocolBoundaries(readSource(path, `import type { A } from "${target}";`)))).toEqual(expected);
 });
 
 describe("importDirections", () => {
@@ -59,7 +71,7 @@ describe("packageOwners", () => {
     [
       "speaker/loop.ts",
       'import { connect } from "node:net";',
-      ["1: node:net is imported by speaker/sockets/**, cli/shell/{reach,ui}.ts only"],
+      ["1: node:net is imported by speaker/sockets/**, cli/shell/{reachability,ui}.ts only"],
     ],
     [
       "controller/plan.ts",
@@ -177,6 +189,6 @@ test("registryNames finds each of the hosts, at its line", () => {
 });
 
 test("a violation shows the file, line, rule, reason and remedy", () => {
-  const violation = { file: "a.ts", line: 3, rule: "R", reason: "because", wayOut: "so" };
-  expect(describeViolation(violation)).toBe("a.ts:3: R\n  why: because\n  way out: so");
+  const violation = { file: "a.ts", line: 3, rule: "R", reason: "because", remedy: "so" };
+  expect(describeViolation(violation)).toBe("a.ts:3: R\n  why: because\n  remedy: so");
 });

@@ -13,6 +13,7 @@ import {
   owners,
   productParts,
   programs,
+  protocolFolders,
   pureImports,
   registryHosts,
   shells,
@@ -24,11 +25,11 @@ export interface Violation {
   readonly line: number;
   readonly rule: string;
   readonly reason: string;
-  readonly wayOut: string;
+  readonly remedy: string;
 }
 
-export function describeViolation({ file, line, rule, reason, wayOut }: Violation): string {
-  return `${file}:${line}: ${rule}\n  why: ${reason}\n  way out: ${wayOut}`;
+export function describeViolation({ file, line, rule, reason, remedy }: Violation): string {
+  return `${file}:${line}: ${rule}\n  why: ${reason}\n  remedy: ${remedy}`;
 }
 
 const partOf = (path: string): string => path.split("/")[0] ?? "";
@@ -56,7 +57,27 @@ export function importDirections({ path, imports }: Source): Violation[] {
       line: each.line,
       rule: `${partOf(path)}/ may not import ${partOf(target)}/ (${target})`,
       reason: "imports point one way, so that each program can be read, tested and shipped without the others",
-      wayOut: "move what both need to lib/, or pass it as a parameter",
+      remedy: "move what both need to lib/, or pass it as a parameter",
+    };
+  });
+}
+
+export function protocolOf(path: string): string | undefined {
+  return protocolFolders.find((folder) => path.startsWith(`${folder}/`));
+}
+
+/** Within the speaker, only main.ts may import a protocol's folder from outside. */
+export function protocolBoundaries({ path, imports }: Source): Violation[] {
+  if (partOf(path) !== "speaker" || path === "speaker/main.ts") return [];
+  return imports.flatMap((each) => {
+    const protocol = protocolOf(targetOf(path, each) ?? "");
+    if (protocol === undefined || protocol === protocolOf(path)) return [];
+    return {
+      file: path,
+      line: each.line,
+      rule: `only speaker/main.ts may import ${protocol}/`,
+      reason: "each protocol must work without the others, so the code that they share cannot depend on one of them",
+      remedy: "move what is shared out of the protocol's folder, or pass it as a parameter",
     };
   });
 }
@@ -78,7 +99,7 @@ export function packageOwners({ path, imports }: Source): Violation[] {
       rule: files ? `${name} is imported by ${files} only` : `no shipped file imports ${name}`,
       reason:
         owner?.reason ?? "every dependency of the shipped programs must be listed, with the files that may import it",
-      wayOut: files ? `use what ${files} exports` : "do without it, or name its owner in test/rules/policy.ts",
+      remedy: files ? `use what ${files} exports` : "do without it, or name its owner in test/rules/policy.ts",
     };
   });
 }
@@ -108,7 +129,7 @@ export function purity({ path, imports, globals }: Source): Violation[] {
       rule: `a pure file may not import ${target}`,
       reason:
         "the core is a pure function, (state, input, now) → {state, effects, wakeAt}, so its imports must be pure too",
-      wayOut: remedyFor("take it by parameter, or import only its types (`import type`)"),
+      remedy: remedyFor("take it by parameter, or import only its types (`import type`)"),
     };
   });
   const fromGlobals = globals.flatMap(({ name, line }) => {
@@ -119,7 +140,7 @@ export function purity({ path, imports, globals }: Source): Violation[] {
       line,
       rule: `a pure file may not use ${name}`,
       reason: "the same state, input and time must give the same decisions, in a test and in a cluster",
-      wayOut: remedyFor(how),
+      remedy: remedyFor(how),
     };
   });
   return [...fromImports, ...fromGlobals];
@@ -134,7 +155,7 @@ export function sizes({ path, lines, tableLines, functions }: Source): Violation
       line: each.line,
       rule: `${each.name} has ${each.lines} lines, of ${maxFunctionLines} at most`,
       reason: "a function should fit on one screen",
-      wayOut: "branch in the parent and move each branch's work to a function of its own",
+      remedy: "branch in the parent and move each branch's work to a function of its own",
     };
   });
   const counted = lines - tableLines;
@@ -144,7 +165,7 @@ export function sizes({ path, lines, tableLines, functions }: Source): Violation
     line: maxFileLines,
     rule: `the file has ${counted} lines besides its tables, of ${maxFileLines} at most`,
     reason: "a file should cover only the subject that it is named after",
-    wayOut: "split it by subject",
+    remedy: "split it by subject",
   };
   return [...long, big];
 }
@@ -158,7 +179,7 @@ export function crowdedFolders(paths: readonly string[]): Violation[] {
       line: 1,
       rule: `the folder has ${files.length} files, of ${maxFilesPerFolder} at most`,
       reason: "a folder should cover one topic and be easy to scan",
-      wayOut: "move the files that cover a separate topic to their own folder",
+      remedy: "move the files that cover a separate topic to their own folder",
     }));
 }
 
@@ -175,7 +196,7 @@ export function deadFiles(sources: readonly Source[]): Violation[] {
       line: 1,
       rule: used.has(path) ? "only tests and scripts import this file" : "nothing imports this file",
       reason: "unused code still has to be read and maintained, and misleads readers",
-      wayOut:
+      remedy:
         "import it from a program, move it to test/, or delete it; entry points are listed in test/rules/policy.ts",
     };
   });
@@ -206,7 +227,7 @@ export function registryNames(path: string, text: string): Violation[] {
       line: index + 1,
       rule: `${host} is a package registry`,
       reason: "machines may reach registries through their own mirrors",
-      wayOut: "name the package and let the client's configuration find it",
+      remedy: "name the package and let the client's configuration find it",
     };
   });
 }

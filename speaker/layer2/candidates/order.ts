@@ -11,9 +11,11 @@
  * Load is ignored even for an address's first holder: the second candidate acts one second later, and would have to
  * know why the first did not.
  */
+
 import type { Ip } from "../../../lib/address/ip.ts";
-import type { Labels } from "../../../lib/model/meta.ts";
-import { type L2Rules, matchesSelector, preferenceScore } from "../../../lib/model/selector.ts";
+import { type L2Rules, preferenceScore } from "../../../lib/model/selector.ts";
+import { type AddressEndpoints, endpointExclusion } from "../../eligibility/endpoints.ts";
+import { type LastResortRank, lastResortRank, type NodeObjectInfo, nodeExclusion } from "../../eligibility/node.ts";
 import type { ExclusionReason, FaultReason } from "../reasons.ts";
 import { interfacesForAddress, type NodeInterface } from "./interfaces.ts";
 import { rendezvousWeight } from "./rendezvous.ts";
@@ -25,15 +27,6 @@ export interface ClusterNode {
   readonly node: NodeObjectInfo | undefined;
   /** undefined if there is no Lease. */
   readonly speaker: SpeakerStatus | undefined;
-}
-
-export interface NodeObjectInfo {
-  readonly labels: Labels;
-  readonly ready: boolean;
-  readonly networkUnavailable: boolean;
-  readonly excluded: boolean;
-  readonly drained: boolean;
-  readonly outOfService: boolean;
 }
 
 export interface SpeakerStatus {
@@ -56,32 +49,6 @@ export interface SpeakerStatus {
    */
   readonly answersExcluded: boolean;
 }
-
-/**
- * Where the endpoints of an address's Services are. To hold a shared address, a node needs an endpoint of each of its
- * Services with externalTrafficPolicy Local.
- */
-export interface AddressEndpoints {
-  readonly hasServices: boolean;
-  /**
-   * At least one of the Services has a ready or serving endpoint somewhere. A Service without endpoints must not take
-   * down the others that share the address.
-   */
-  readonly hasAny: boolean;
-  /**
-   * With externalTrafficPolicy Local, the nodes that have a ready endpoint. undefined with Cluster, where any node will
-   * do.
-   */
-  readonly readyNodes: ReadonlySet<string> | undefined;
-  /** With externalTrafficPolicy Local, the nodes that have an endpoint that still serves traffic, ready or not. */
-  readonly servingNodes: ReadonlySet<string> | undefined;
-}
-
-/**
- * 0 for a normal node, 1 if it has the exclude label, 2 if it is drained. The last two differ because every node has
- * the label in a cluster that consists only of control plane nodes.
- */
-export type LastResortRank = 0 | 1 | 2;
 
 export interface Candidate {
   readonly node: string;
@@ -175,7 +142,7 @@ export function rankCandidates(address: AddressInfo, nodes: readonly ClusterNode
 
 /** Checks the rules in the order in which they are reported to the user: configuration first, then runtime state. */
 function evaluateNode(address: AddressInfo, clusterNode: ClusterNode): Candidate | ExclusionReason {
-  const exclusion = nodeExclusion(address, clusterNode) ?? endpointExclusion(address.endpoints, clusterNode.name);
+  const exclusion = clusterExclusion(address, clusterNode);
   if (exclusion !== undefined) return exclusion;
   const { speaker } = clusterNode;
   if (speaker === undefined) return "no-speaker";
@@ -207,11 +174,6 @@ export function mustStayDrained(candidate: Candidate, ordered: readonly Candidat
   return candidate.lastResort === 2 && ordered.some((other) => other.lastResort < 2);
 }
 
-function lastResortRank(node: NodeObjectInfo | undefined): LastResortRank {
-  if (node?.drained === true) return 2;
-  return node?.excluded === true ? 1 : 0;
-}
-
 /**
  * The fault, if any, that breaks traffic for an address announced on this interface. A NotReady Node and an
  * unresponsive kube-proxy are not faults, because both come and go while traffic still flows.
@@ -232,21 +194,15 @@ function interfaceExclusion(l2: L2Rules, usable: readonly NodeInterface[]): Excl
   return l2.interfaces.length > 0 ? "no-such-interface" : "no-interface";
 }
 
-/** Why configuration by the user or the cluster operator excludes the node, if it does. */
-export function nodeExclusion(address: AddressInfo, clusterNode: ClusterNode): ExclusionReason | undefined {
+/** Applies the rules that do not depend on the node's interfaces: its Services, the Node object and the endpoints. */
+export function clusterExclusion(
+  address: AddressInfo,
+  { name, node, speaker }: ClusterNode,
+): ExclusionReason | undefined {
   if (!address.endpoints.hasServices) return "no-service";
-  if (clusterNode.node === undefined) return "node-unknown";
-  if (clusterNode.node.outOfService) return "out-of-service";
-  // If the node has no speaker, a later rule reports that instead.
-  if (clusterNode.node.excluded && clusterNode.speaker?.answersExcluded === false) return "exclude-label";
-  if (!matchesSelector(address.l2.nodeSelector, clusterNode.node.labels)) return "node-selector";
-  return undefined;
-}
-
-export function endpointExclusion(endpoints: AddressEndpoints, node: string): ExclusionReason | undefined {
-  if (!endpoints.hasAny) return "no-endpoint";
-  if (endpoints.readyNodes === undefined || endpoints.readyNodes.has(node)) return undefined;
-  return endpoints.servingNodes?.has(node) === true ? "local-endpoint-terminating" : "no-local-endpoint";
+  // If the node has no speaker, a later rule reports that instead of the label.
+  const rules = { nodeSelector: address.l2.nodeSelector, strictExcludeLabel: speaker?.answersExcluded === false };
+  return nodeExclusion(node, rules) ?? endpointExclusion(address.endpoints, name);
 }
 
 /**

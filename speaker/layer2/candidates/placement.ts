@@ -2,22 +2,19 @@
  * Computes the placement of an address from a snapshot of the API objects and the kernel's state: which nodes may hold
  * (announce) it, whether this node may, and on which interfaces. The functions are pure, and the caller tracks changes.
  */
-import { type Family, parseIp } from "../../../lib/address/ip.ts";
-import { isDrained, isExcluded, isOutOfService, type Node } from "../../../lib/model/node.ts";
+import { parseIp } from "../../../lib/address/ip.ts";
 import { matchesSelector } from "../../../lib/model/selector.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
-import type { ServiceEndpoints } from "../../eligibility/endpoints.ts";
+import { addressEndpoints, type ServiceEndpoints } from "../../eligibility/endpoints.ts";
+import type { NodeObjectInfo } from "../../eligibility/node.ts";
 import type { ExclusionReason, FaultReason } from "../reasons.ts";
 import { interfacesForAddress, type NodeInterface } from "./interfaces.ts";
 import {
-  type AddressEndpoints,
   type AddressInfo,
   type Candidates,
   type ClusterNode,
-  endpointExclusion,
+  clusterExclusion,
   kernelExclusion,
-  type NodeObjectInfo,
-  nodeExclusion,
   rankCandidates,
   type SpeakerStatus,
   trafficFault,
@@ -181,53 +178,12 @@ function ownEligibility(addressInfo: AddressInfo, cluster: ClusterSnapshot): Eli
     }),
   );
   return {
-    exclusion:
-      nodeExclusion(addressInfo, own) ??
-      endpointExclusion(addressInfo.endpoints, cluster.node) ??
-      kernelExclusion(cluster.kernelAnswers, addressInfo.address),
+    exclusion: clusterExclusion(addressInfo, own) ?? kernelExclusion(cluster.kernelAnswers, addressInfo.address),
     usable,
     segments: groupBySegment(withCarrier, addressInfo.ip, cluster.sameSegmentPairs),
     isLocal: addressInfo.endpoints.readyNodes !== undefined,
     isReady: own.node?.ready !== false,
     isDrained: own.node?.drained === true,
     unusable: usable.length > 0 ? undefined : matching.length === 0 ? "no-interface" : "no-carrier",
-  };
-}
-
-/**
- * Combines the endpoints of the Services that share an address. A node qualifies only if it has endpoints for all of
- * those with externalTrafficPolicy Local.
- */
-export function addressEndpoints(
-  vip: VirtualIP,
-  family: Family,
-  byService: ReadonlyMap<string, ServiceEndpoints>,
-): AddressEndpoints {
-  const found = vip.services.map((service) => ({
-    local: service.externalTrafficPolicy === "Local",
-    endpoints: byService.get(`${service.namespace}/${service.name}`)?.[family],
-  }));
-  const local = found.filter((entry) => entry.local).map((one) => one.endpoints);
-  return {
-    hasServices: found.length > 0,
-    hasAny: found.some((entry) => entry.endpoints?.hasAny === true),
-    readyNodes: intersection(local.map((localEndpoints) => localEndpoints?.ready)),
-    servingNodes: intersection(local.map((localEndpoints) => localEndpoints?.serving)),
-  };
-}
-
-function intersection(sets: readonly (ReadonlySet<string> | undefined)[]): ReadonlySet<string> | undefined {
-  const [first, ...rest] = sets.map((set) => set ?? new Set<string>());
-  return first === undefined ? undefined : rest.reduce((left, right) => left.intersection(right), first);
-}
-
-export function toNodeObjectInfo(node: Node): NodeObjectInfo {
-  return {
-    labels: node.meta.labels,
-    ready: node.ready,
-    networkUnavailable: node.networkUnavailable,
-    excluded: isExcluded(node),
-    drained: isDrained(node),
-    outOfService: isOutOfService(node),
   };
 }

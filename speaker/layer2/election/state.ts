@@ -5,7 +5,7 @@
 import type { DesiredCondition } from "../../../lib/model/conditions.ts";
 import type { Condition } from "../../../lib/model/meta.ts";
 import { type Holder, requestedMoveTarget, type VirtualIP } from "../../../lib/model/virtual-ip.ts";
-import type { LastResortRank } from "../candidates/order.ts";
+import type { LastResortRank } from "../../eligibility/node.ts";
 import type { FaultReason, MoveReason } from "../reasons.ts";
 
 /** How this node announces the address, as last sent to the frame worker. */

@@ -1,5 +1,6 @@
+import type { LeaseEvent } from "../../lifecycle/shutdown.ts";
 import type { Input } from "../election/types.ts";
-import type { LeaseEvent, SpeakerEffect, SpeakerState } from "./state.ts";
+import type { SpeakerEffect, SpeakerState } from "./state.ts";
 
 /**
  * The result of applying one batch of inputs. Node-wide changes are found later by comparing states, so only changes to

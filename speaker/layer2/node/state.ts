@@ -2,15 +2,17 @@
  * The complete state of one node's speaker as an immutable value, with its inputs and effects. step.ts has the
  * transition function.
  */
+
 import type { IpRange } from "../../../lib/address/range.ts";
-import type { NextAddresses } from "../../../lib/model/next-addresses.ts";
 import type { SpeakerNodeInfo as LeaseFacts } from "../../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { ServiceEndpoints } from "../../eligibility/endpoints.ts";
+import type { NodeObjectInfo } from "../../eligibility/node.ts";
 import type { Gateway } from "../../eligibility/uplink.ts";
 import type { PeersInput, PeersState } from "../../lease/peer-leases.ts";
+import type { LeaseEvent, OwnLease, ShutdownEffect, ShutdownState } from "../../lifecycle/shutdown.ts";
+import type { WatchEvent } from "../../watches.ts";
 import type { NodeInterface } from "../candidates/interfaces.ts";
-import type { NodeObjectInfo } from "../candidates/order.ts";
 import type { Placement } from "../candidates/placement.ts";
 import type { ReversePathDrop } from "../candidates/reverse-path.ts";
 import type { SameSegmentPairs } from "../candidates/segments.ts";
@@ -22,34 +24,6 @@ import type { Connectivity } from "../peers/connectivity.ts";
 import type { Peers } from "../peers/peers.ts";
 import type { Verdicts } from "../peers/verdicts.ts";
 import type { ScanState } from "../scan/scan.ts";
-
-/** This process's relation to its node's Lease, which decides whether it may act for the node. */
-export type OwnLease =
-  /** The previous process still holds the Lease (rolling update), or the first renewal is in flight. */
-  | { readonly phase: "waiting" }
-  /**
-   * `adopted`: the previous process handed over the Lease while running, so this one inherits its holder records
-   * unchanged.
-   */
-  | { readonly phase: "acting"; readonly sinceMs: number; readonly adopted: boolean }
-  | { readonly phase: "lost" };
-
-export type ShutdownState =
-  /** Waiting for the Lease heartbeat to report whether a new process on this node takes over. */
-  | { readonly kind: "requested"; readonly sinceMs: number }
-  /** The Lease names the next process on this node. No address moves, and this process writes nothing more. */
-  | { readonly kind: "transferring-lease"; readonly sinceMs: number; readonly successorActingMs: number }
-  /**
-   * Handing all addresses to other nodes. `leavingPublishedMs` is when the Lease was marked as leaving; -Infinity until
-   * then.
-   */
-  | { readonly kind: "handing-over"; readonly sinceMs: number; readonly leavingPublishedMs: number }
-  /** The hand-overs are finished and the Lease is being released. */
-  | { readonly kind: "releasing"; readonly sinceMs: number }
-  | { readonly kind: "done" };
-
-/** Shutdown progress reported by the Lease heartbeat. */
-export type LeaseEvent = "leaving" | "handed-over" | "successor-acting" | "ended";
 
 export interface SpeakerState {
   readonly node: string;
@@ -143,14 +117,10 @@ interface ListenSet {
 }
 
 export type SpeakerInput =
-  | { readonly type: "virtual-ip"; readonly name: string; readonly vip: VirtualIP | undefined }
-  | { readonly type: "node"; readonly name: string; readonly node: NodeObjectInfo | undefined }
-  | { readonly type: "endpoints"; readonly service: string; readonly endpoints: ServiceEndpoints | undefined }
+  | WatchEvent
   | { readonly type: "lease"; readonly input: PeersInput }
   | { readonly type: "own-lease"; readonly phase: OwnLease["phase"]; readonly adopted: boolean }
   | { readonly type: "api"; readonly up: boolean }
-  | { readonly type: "next-addresses"; readonly next: readonly NextAddresses[] }
-  | { readonly type: "synced" }
   | { readonly type: "worker"; readonly message: FromWorker }
   | { readonly type: "arp-ignore"; readonly byInterface: ReadonlyMap<string, number> }
   | { readonly type: "local-routes"; readonly networks: readonly string[] }
@@ -170,17 +140,12 @@ export type SpeakerEffect =
   | { readonly type: "worker"; readonly message: ToWorker }
   /** The node info to publish in this node's Lease. */
   | { readonly type: "facts"; readonly facts: LeaseFacts }
-  /** For the Lease heartbeat: shutdown has begun, or all addresses are handed over and the Lease can be released. */
-  | { readonly type: "heartbeat"; readonly input: "shutdown" | "release" }
   /**
    * The Lease watch is stale, so relist Leases. With `all`, relist everything, because the other watches may be stale
    * too.
    */
   | { readonly type: "relist"; readonly all: boolean }
-  /** The process may exit. */
-  | { readonly type: "exit"; readonly reason: ExitReason };
-
-export type ExitReason = "lease-given" | "lease-lost" | "handed-over" | "deadline";
+  | ShutdownEffect;
 
 export interface SpeakerStep {
   readonly state: SpeakerState;
@@ -195,16 +160,6 @@ export const MAX_PENDING_PROBES = 10_000;
  * every node sees at once and which full lists would slow further. A watch that stays idle times out by itself.
  */
 export const FULL_RELIST_INTERVAL_MS = 60_000;
-/**
- * If the Lease heartbeat has not reported how to shut down by then, addresses are handed over without the leaving mark.
- */
-export const SHUTDOWN_MODE_TIMEOUT_MS = 1_500;
-/** Once the next process is acting, both reply (with the same MAC) for this long before this one exits. */
-export const LEASE_TRANSFER_OVERLAP_MS = 1_000;
-/** If the Lease is not released within this time, it is left to expire. */
-export const LEASE_RELEASE_TIMEOUT_MS = 2_000;
-/** The speaker exits after this time regardless of what is left. The kubelet kills it after 30 s. */
-export const SHUTDOWN_TIMEOUT_MS = 10_000;
 
 export function announcedVipNames(state: SpeakerState): readonly string[] {
   return [...state.addresses.values()]

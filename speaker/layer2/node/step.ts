@@ -1,5 +1,11 @@
+/**
+ * One step of the layer 2 speaker: applies a batch of inputs, runs the elections of the affected addresses and updates
+ * the frame worker, the thread that replies to ARP and NDP. The step is pure, and returns its actions as effects.
+ */
+
 import { isWatchOutage } from "../../lease/peer-leases.ts";
-import { advanceShutdown } from "../../lifecycle/shutdown.ts";
+import { advanceShutdown, type ShutdownInputs } from "../../lifecycle/shutdown.ts";
+import { isReadyForShutdown } from "../election/hand-over.ts";
 import type { SpeakerView } from "../election/types.ts";
 import { refreshBrokenPaths } from "../peers/broken-paths.ts";
 import { buildMacOwners, evaluatePeers } from "../peers/peers.ts";
@@ -8,7 +14,7 @@ import { applyInputs } from "./apply-inputs.ts";
 import type { Batch } from "./batch.ts";
 import { nextScanAt, probeFreeAddresses, updateScanTargets } from "./free-address-scan.ts";
 import { changedNodeInfo, updateSegmentNames } from "./node-info.ts";
-import { refreshPlacements } from "./placements.ts";
+import { type PlacementUpdate, refreshPlacements } from "./placements.ts";
 import { runElections } from "./run-elections.ts";
 import type { SpeakerEffect, SpeakerInput, SpeakerState, SpeakerStep } from "./state.ts";
 import { buildView, viewChanged } from "./view.ts";
@@ -16,36 +22,80 @@ import { buildWatchPlan } from "./watch-plan.ts";
 
 export function stepSpeaker(before: SpeakerState, inputs: readonly SpeakerInput[], now: number): SpeakerStep {
   const batch = applyInputs(before, inputs, now);
-  const { effects } = batch;
-  const evaluated = evaluatePeerState(before, advanceShutdown(batch.state, batch, now, effects), now);
-  const placementUpdate = refreshPlacements(before, evaluated, batch.stalePlacements, now);
-  const listenSetChanged = placementUpdate.state.listening !== evaluated.listening;
-  if (listenSetChanged) effects.push(listenEffect(placementUpdate.state));
-  const prepared = updateScanTargets(updateSegmentNames(before, placementUpdate.state), now);
-  const nodeInfo = changedNodeInfo(before, prepared);
-  if (nodeInfo !== undefined) effects.unshift({ type: "facts", facts: nodeInfo });
+  const step: Step = { before, batch, now, effects: batch.effects };
+  let state = continueShutdown(step, batch.state, batch);
+  state = evaluatePeerState(before, state, now);
+  const placed = updatePlacements(step, state);
+  state = updateSegmentNames(before, placed.state);
+  state = updateScanTargets(state, now);
+  publishNodeInfo(step, state);
+  const elected = electHolders(step, state, placed);
+  state = syncWorker(step, elected.state, placed.watchPlanStale || elected.watchPlanStale);
+  resumeAfterFence(step);
+  // The elections may have completed the last hand-over.
+  state = continueShutdown(step, state, { shutdownRequested: false, events: [] });
+  state = probeFreeAddresses(state, now, step.effects);
+  const wakeAt = nextWakeAt(state, now);
+  return { state: { ...state, nextStepMs: wakeAt }, effects: step.effects, wakeAt };
+}
 
-  const view = buildView(prepared);
-  const due = dueVipNames(prepared, view, [...batch.due, ...batch.inputs.keys(), ...placementUpdate.names], now);
-  const elections = runElections({ ...prepared, view }, view, batch, due, placementUpdate.interfacesChanged, now);
-  let { state } = elections;
-  if (state.generation !== before.generation)
-    effects.push({ type: "worker", message: { type: "table", generation: state.generation, entries: state.table } });
+/** What all phases of one step share. The phases add to `effects`. */
+interface Step {
+  readonly before: SpeakerState;
+  readonly batch: Batch;
+  readonly now: number;
+  readonly effects: SpeakerEffect[];
+}
+
+interface PhaseResult {
+  readonly state: SpeakerState;
+  /** The list of hosts that the failure detector probes must be rebuilt. */
+  readonly watchPlanStale: boolean;
+}
+
+function continueShutdown(
+  { now, effects }: Step,
+  state: SpeakerState,
+  { shutdownRequested, events }: Omit<ShutdownInputs, "allHandedOver">,
+): SpeakerState {
+  return advanceShutdown(state, { shutdownRequested, events, allHandedOver: () => allHandedOver(state) }, now, effects);
+}
+
+/** An address without a successor does not block the exit, and is announced until then. */
+function allHandedOver(state: SpeakerState): boolean {
+  return [...state.addresses.values()].every((address) => {
+    const placement = state.placements.get(address.name);
+    return placement === undefined || isReadyForShutdown(address, placement, state.view);
+  });
+}
+
+/** Recomputes which nodes may announce each address, and on which interfaces the worker must listen. */
+function updatePlacements({ before, batch, now, effects }: Step, state: SpeakerState): PlacementUpdate & PhaseResult {
+  const update = refreshPlacements(before, state, batch.stalePlacements, now);
+  const listenSetChanged = update.state.listening !== state.listening;
+  if (listenSetChanged) effects.push(listenEffect(update.state));
+  return { ...update, watchPlanStale: update.names.length > 0 || listenSetChanged };
+}
+
+function publishNodeInfo({ before, effects }: Step, state: SpeakerState): void {
+  const nodeInfo = changedNodeInfo(before, state);
+  if (nodeInfo !== undefined) effects.unshift({ type: "facts", facts: nodeInfo });
+}
+
+/** Runs the election of each affected address, and sends the worker the table of addresses to announce. */
+function electHolders(
+  { before, batch, now, effects }: Step,
+  state: SpeakerState,
+  placed: PlacementUpdate,
+): PhaseResult {
+  const view = buildView(state);
+  const due = dueVipNames(state, view, [...batch.due, ...batch.inputs.keys(), ...placed.names], now);
+  const elections = runElections({ ...state, view }, view, batch, due, placed.interfacesChanged, now);
+  const { generation, table } = elections.state;
+  if (generation !== before.generation)
+    effects.push({ type: "worker", message: { type: "table", generation, entries: table } });
   effects.push(...elections.effects);
-  const watchPlanStale =
-    placementUpdate.names.length > 0 ||
-    listenSetChanged ||
-    elections.watchPlanStale ||
-    watchInputsChanged(before, state);
-  state = syncWorker(state, watchPlanStale, now, effects);
-  resumeAfterFence(batch, effects);
-  state = probeFreeAddresses(
-    advanceShutdown(state, { shutdownRequested: false, events: [] }, now, effects),
-    now,
-    effects,
-  );
-  const nextStepMs = nextWakeAt(state, now);
-  return { state: { ...state, nextStepMs }, effects, wakeAt: nextStepMs };
+  return elections;
 }
 
 /**
@@ -92,7 +142,7 @@ function dueVipNames(
  * Resumes the worker after it fenced itself. The new table holds only re-confirmed addresses; the rest are added as
  * their records are read.
  */
-function resumeAfterFence({ fence }: Batch, effects: SpeakerEffect[]): void {
+function resumeAfterFence({ batch: { fence }, effects }: Step): void {
   if (fence === undefined) return;
   const tableIndex = effects.findIndex((effect) => effect.type === "worker" && effect.message.type === "table");
   // After the table, and before the announcements that depend on it.
@@ -118,19 +168,14 @@ function watchInputsChanged(before: SpeakerState, state: SpeakerState): boolean 
 }
 
 /** Sends the worker its listen set and the failure detector's watch plan, if they changed. */
-function syncWorker(
-  before: SpeakerState,
-  watchPlanStale: boolean,
-  now: number,
-  effects: SpeakerEffect[],
-): SpeakerState {
-  let state = before;
+function syncWorker({ before, now, effects }: Step, current: SpeakerState, watchPlanStale: boolean): SpeakerState {
+  let state = current;
   const { listening, sentWatchPlan } = state;
   if (listening.isStale && now >= listening.sentMs + LISTEN_UPDATE_INTERVAL_MS && state.linksLoaded) {
     effects.push(listenEffect(state));
     state = { ...state, listening: { ...listening, isStale: false, sentMs: now } };
   }
-  if (!watchPlanStale && now < sentWatchPlan.wakeAt) return state;
+  if (!watchPlanStale && !watchInputsChanged(before, state) && now < sentWatchPlan.wakeAt) return state;
   const { plan, wakeAt: planAt } = buildWatchPlan(state, now);
   const text = JSON.stringify(plan);
   if (text !== sentWatchPlan.text) effects.push({ type: "worker", message: { type: "watch", plan } });

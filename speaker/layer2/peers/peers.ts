@@ -1,8 +1,9 @@
 /** What this node knows about each peer (other node): its Node object, and its speaker as described by its Lease. */
 import { interfaceMacs, isRenewed, nodeInfoAnnotations, type SpeakerLease } from "../../../lib/model/speaker-lease.ts";
+import type { NodeObjectInfo } from "../../eligibility/node.ts";
 import { findMacOwner, getLeaseStatus, type PeersState } from "../../lease/peer-leases.ts";
 import { type NodeInterface, withParsedSubnets } from "../candidates/interfaces.ts";
-import type { ClusterNode, NodeObjectInfo, SpeakerStatus } from "../candidates/order.ts";
+import type { ClusterNode, SpeakerStatus } from "../candidates/order.ts";
 
 /** `speaker` is set while the Lease is fresh or expired. A released or missing Lease describes no process. */
 export interface Peer extends ClusterNode {

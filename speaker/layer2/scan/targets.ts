@@ -6,8 +6,9 @@ import { type Family, formatIp, type Ip, parseIp, virtualIpName } from "../../..
 import { type IpRange, rangeContains } from "../../../lib/address/range.ts";
 import type { NextAddresses } from "../../../lib/model/next-addresses.ts";
 import { poolFamilyKey } from "../../../lib/model/speaker-lease.ts";
+import type { AddressEndpoints } from "../../eligibility/endpoints.ts";
 import { interfacesForAddress, type NodeInterface } from "../candidates/interfaces.ts";
-import { type AddressEndpoints, type Candidate, type ClusterNode, rankCandidates } from "../candidates/order.ts";
+import { type Candidate, type ClusterNode, rankCandidates } from "../candidates/order.ts";
 
 export interface ScanTarget {
   readonly address: string;

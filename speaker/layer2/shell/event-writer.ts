@@ -9,16 +9,9 @@ import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { Clock } from "../../../lib/runtime/clock.ts";
 import { BerthError } from "../../../lib/runtime/errors.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
+import type { EventStamp, EventToWrite } from "../../event.ts";
 import type { ConcurrencyLimiter } from "./concurrency-limiter.ts";
-import {
-  buildMoveEvents,
-  buildWarningEvents,
-  type EventStamp,
-  type EventToWrite,
-  initialEventBudget,
-  type MoveEvent,
-  spendEventBudget,
-} from "./events.ts";
+import { buildMoveEvents, buildWarningEvents, initialEventBudget, type MoveEvent, spendEventBudget } from "./events.ts";
 import { eventsDropped } from "./metrics.ts";
 
 export interface EventWriterOptions {

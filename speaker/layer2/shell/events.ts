@@ -3,11 +3,11 @@
  * being announced. Warnings go on the VirtualIP and all its Services. A move goes on the VirtualIP and its first
  * Service only.
  */
+
 import { type DesiredCondition, isProblemCondition } from "../../../lib/model/conditions.ts";
-import type { Json } from "../../../lib/model/decode.ts";
 import { API_VERSION } from "../../../lib/model/meta.ts";
-import { microTime, NOTE_MAX_BYTES, truncateToBytes } from "../../../lib/model/text.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
+import { buildEvent, type EventContent, type EventStamp, type EventSubject, type EventToWrite } from "../../event.ts";
 import type { AnnounceFailure, MoveReason } from "../reasons.ts";
 
 export interface MoveEvent {
@@ -45,11 +45,6 @@ export function spendEventBudget(
     : { budget: { tokens: tokens - services, atMs: now }, admitted: true };
 }
 
-export interface EventSubject {
-  readonly namespace: string;
-  readonly regarding: Json;
-}
-
 function eventSubjects(vip: VirtualIP): readonly EventSubject[] {
   const { name, uid } = vip.meta;
   const vipReference = { kind: "VirtualIP", apiVersion: API_VERSION, name, uid };
@@ -61,25 +56,6 @@ function eventSubjects(vip: VirtualIP): readonly EventSubject[] {
     subjects.push({ namespace, regarding });
   }
   return subjects;
-}
-
-/** When and by which speaker an event was emitted. The serial makes its name unique. */
-export interface EventStamp {
-  readonly nowText: string;
-  readonly instance: string;
-  readonly serial: string;
-}
-
-export interface EventToWrite {
-  readonly namespace: string;
-  readonly body: Json;
-}
-
-export interface EventContent {
-  readonly type: "Normal" | "Warning";
-  readonly reason: string;
-  readonly action: string;
-  readonly note: string;
 }
 
 export function buildMoveEvents(event: MoveEvent, stamp: EventStamp): readonly EventToWrite[] {
@@ -113,27 +89,4 @@ function buildEventsForVip(vip: VirtualIP, content: EventContent, stamp: EventSt
   return eventSubjects(vip).map((subject, index) =>
     buildEvent(`${vip.meta.name}.${stamp.serial}${index}`, subject, content, stamp),
   );
-}
-
-export function buildEvent(
-  name: string,
-  { namespace, regarding }: EventSubject,
-  content: EventContent,
-  stamp: EventStamp,
-): EventToWrite {
-  return {
-    namespace,
-    body: {
-      apiVersion: "events.k8s.io/v1",
-      kind: "Event",
-      metadata: { name, namespace },
-      eventTime: microTime(Date.parse(stamp.nowText)),
-      ...content,
-      // A message that lists many nodes can exceed the API server's limit.
-      note: truncateToBytes(content.note, NOTE_MAX_BYTES),
-      reportingController: "berth.dev/speaker",
-      reportingInstance: stamp.instance,
-      regarding,
-    },
-  };
 }

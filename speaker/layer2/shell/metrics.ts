@@ -53,14 +53,6 @@ export const unresponsivePeers = gauge(
   "berth_speaker_silent_peers",
   "Peers that this node's probes find down or unresponsive",
 );
-export const uplinkLostInterfaces = gauge(
-  "berth_speaker_uplink_lost_interfaces",
-  "Interfaces whose default gateway has stopped replying (--uplink-check). Their addresses move to other nodes",
-);
-export const uplinksKnown = gauge(
-  "berth_speaker_uplinks_known",
-  "Interfaces whose default gateway has replied to a ping from this process (--uplink-check). Only these are evaluated",
-);
 export const eventsDropped = counter("berth_speaker_events_dropped_total", "Events dropped by the rate limit");
 /** The frame worker's counts: frames by outcome, and drops by reason. */
 export const frames = counter("berth_speaker_frames_total", "Frames handled by the frame worker, by outcome", ["what"]);

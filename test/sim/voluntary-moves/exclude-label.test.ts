@@ -3,7 +3,7 @@
  * every control plane node.
  */
 import { describe, expect, test } from "@jest/globals";
-import type { NodeObjectInfo } from "../../../speaker/layer2/candidates/order.ts";
+import type { NodeObjectInfo } from "../../../speaker/eligibility/node.ts";
 import { injectFault } from "../random/faults.ts";
 import { Cluster } from "../world/cluster.ts";
 import { nodeObject } from "../world/objects.ts";

@@ -5,7 +5,7 @@ import { type SpeakerLease, serializeSpeakerLease } from "../../../lib/model/spe
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { Random } from "../../../lib/runtime/random.ts";
 import type { ServiceEndpoints } from "../../../speaker/eligibility/endpoints.ts";
-import type { NodeObjectInfo } from "../../../speaker/layer2/candidates/order.ts";
+import type { NodeObjectInfo } from "../../../speaker/eligibility/node.ts";
 import type { HolderIntent, ReadResult, WriteResult } from "../../../speaker/layer2/election/types.ts";
 import type { Mutation } from "../mutation/mutation.ts";
 import { type Change, type Kind, SimStore } from "./store.ts";

@@ -3,8 +3,8 @@ import type { ObjectMeta } from "../../../lib/model/meta.ts";
 import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import type { ExternalTrafficPolicy, VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { FamilyEndpoints, ServiceEndpoints } from "../../../speaker/eligibility/endpoints.ts";
+import type { NodeObjectInfo } from "../../../speaker/eligibility/node.ts";
 import type { Gateway } from "../../../speaker/eligibility/uplink.ts";
-import type { NodeObjectInfo } from "../../../speaker/layer2/candidates/order.ts";
 import type { Link } from "../../../speaker/sockets/link.ts";
 
 export const SERVICE = "default/web";

@@ -2,7 +2,7 @@
 import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { ServiceEndpoints } from "../../../speaker/eligibility/endpoints.ts";
-import type { NodeObjectInfo } from "../../../speaker/layer2/candidates/order.ts";
+import type { NodeObjectInfo } from "../../../speaker/eligibility/node.ts";
 
 /** The four resource kinds that a speaker watches. */
 export interface Objects {

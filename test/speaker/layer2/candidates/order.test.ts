@@ -1,11 +1,11 @@
 import { describe, expect, test } from "@jest/globals";
 import { parseIp } from "../../../../lib/address/ip.ts";
+import type { AddressEndpoints } from "../../../../speaker/eligibility/endpoints.ts";
+import type { NodeObjectInfo } from "../../../../speaker/eligibility/node.ts";
 import { withParsedSubnets } from "../../../../speaker/layer2/candidates/interfaces.ts";
 import {
-  type AddressEndpoints,
   type AddressInfo,
   type ClusterNode,
-  type NodeObjectInfo,
   rankCandidates,
   type SpeakerStatus,
 } from "../../../../speaker/layer2/candidates/order.ts";

@@ -3,8 +3,9 @@
  */
 import { describe, expect, test } from "@jest/globals";
 import { type NextAddresses, parseNextAddresses } from "../../../../lib/model/next-addresses.ts";
+import type { NodeObjectInfo } from "../../../../speaker/eligibility/node.ts";
 import { type InterfaceInfo, withParsedSubnets } from "../../../../speaker/layer2/candidates/interfaces.ts";
-import type { ClusterNode, NodeObjectInfo } from "../../../../speaker/layer2/candidates/order.ts";
+import type { ClusterNode } from "../../../../speaker/layer2/candidates/order.ts";
 import { MAX_SCAN_TARGETS, type ScanTarget, selectScanTargets } from "../../../../speaker/layer2/scan/targets.ts";
 
 const NAMES = ["a", "b", "c"] as const;

@@ -1,0 +1,56 @@
+/** Decides from a Node object whether the node may announce an address, whatever the protocol. */
+import type { Labels } from "../../lib/model/meta.ts";
+import { isDrained, isExcluded, isOutOfService, type Node } from "../../lib/model/node.ts";
+import { type LabelSelector, matchesSelector } from "../../lib/model/selector.ts";
+
+/** The parts of a Node object that affect announcing. */
+export interface NodeObjectInfo {
+  readonly labels: Labels;
+  readonly ready: boolean;
+  readonly networkUnavailable: boolean;
+  /** The node has the label node.kubernetes.io/exclude-from-external-load-balancers. */
+  readonly excluded: boolean;
+  /** The node has the annotation berth.dev/drained. */
+  readonly drained: boolean;
+  readonly outOfService: boolean;
+}
+
+export function toNodeObjectInfo(node: Node): NodeObjectInfo {
+  return {
+    labels: node.meta.labels,
+    ready: node.ready,
+    networkUnavailable: node.networkUnavailable,
+    excluded: isExcluded(node),
+    drained: isDrained(node),
+    outOfService: isOutOfService(node),
+  };
+}
+
+export type NodeExclusion = "node-unknown" | "out-of-service" | "exclude-label" | "node-selector";
+
+export interface NodeRules {
+  /** The pool's node selector; undefined selects every node. */
+  readonly nodeSelector: LabelSelector | undefined;
+  /** The exclude label rules the node out. Otherwise the label only makes it a last resort. */
+  readonly strictExcludeLabel: boolean;
+}
+
+/** Why configuration by the user or the cluster operator excludes the node, if it does. */
+export function nodeExclusion(node: NodeObjectInfo | undefined, rules: NodeRules): NodeExclusion | undefined {
+  if (node === undefined) return "node-unknown";
+  if (node.outOfService) return "out-of-service";
+  if (node.excluded && rules.strictExcludeLabel) return "exclude-label";
+  if (!matchesSelector(rules.nodeSelector, node.labels)) return "node-selector";
+  return undefined;
+}
+
+/**
+ * 0 for a normal node, 1 if it has the exclude label, 2 if it is drained. The last two differ because every node has
+ * the label in a cluster that consists only of control plane nodes.
+ */
+export type LastResortRank = 0 | 1 | 2;
+
+export function lastResortRank(node: NodeObjectInfo | undefined): LastResortRank {
+  if (node?.drained === true) return 2;
+  return node?.excluded === true ? 1 : 0;
+}

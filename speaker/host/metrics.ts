@@ -1,0 +1,11 @@
+/** The metrics of the uplink check. */
+import { gauge } from "../../lib/runtime/metrics.ts";
+
+export const uplinkLostInterfaces = gauge(
+  "berth_speaker_uplink_lost_interfaces",
+  "Interfaces whose default gateway has stopped replying (--uplink-check). Their addresses move to other nodes",
+);
+export const uplinksKnown = gauge(
+  "berth_speaker_uplinks_known",
+  "Interfaces whose default gateway has replied to a ping from this process (--uplink-check). Only these are evaluated",
+);
