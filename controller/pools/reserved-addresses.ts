@@ -5,7 +5,8 @@
  */
 import { compareIps, type Family, formatIp, type Ip, parseIp, virtualIpName } from "../../lib/address/ip.ts";
 import { cidrRange, type IpRange, parseCidr, rangeContains } from "../../lib/address/range.ts";
-import { parseForeignHosts, parseInterfaces, type RawNodeNetworks } from "../../lib/model/speaker-lease.ts";
+import { parseInterfaces } from "../../lib/model/speaker-interface.ts";
+import { parseForeignHosts, type RawNodeNetworks } from "../../lib/model/speaker-lease.ts";
 
 export interface ReservedAddress {
   readonly ip: Ip;

@@ -1,4 +1,5 @@
 /** The reconciler: takes one key at a time from the work queue, plans from the current state and executes the plan. */
+
 import { virtualIpName } from "../../lib/address/ip.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import type { Outcome } from "../../lib/kube/reconcile-loop.ts";
@@ -7,32 +8,26 @@ import { NEXT_ADDRESSES_ANNOTATION } from "../../lib/model/next-addresses.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
-import { assertNever, BerthError } from "../../lib/runtime/errors.ts";
+import { BerthError } from "../../lib/runtime/errors.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
-import { beginCreation, claimsOn, endCreation, isClaimedByOtherService } from "../allocation/allocations.ts";
+import { beginCreation, endCreation, isClaimedByOtherService } from "../allocation/allocations.ts";
 import { formatNextAddresses } from "../allocation/next-addresses.ts";
 import { ASSIGNED_CONDITION } from "../allocation/published.ts";
-import { ipOfVipName } from "../allocation/vip-names.ts";
 import * as metrics from "../metrics.ts";
 import { speakerProblems } from "../plan/address-warnings.ts";
 import { plannedCreations, vipWrites } from "../plan/effects.ts";
 import type { Warning } from "../plan/events.ts";
 import { addressReminders, noSpeakerReminder, serviceReminders, vipReminders } from "../plan/ongoing-warnings.ts";
-import { isManagedByBerth, isStatusRepair, planService } from "../plan/plan.ts";
-import { planVipCondition } from "../plan/vip-condition.ts";
-import { evaluateRelease, HOLDER_CHECK_MS, holderOf } from "../plan/vip-release.ts";
+import { isStatusRepair, planService } from "../plan/plan.ts";
 import { PendingQueue } from "../queue/pending-queue.ts";
 import { type Reminder, Reminders } from "../queue/reminders.ts";
 import { VipLocks } from "../queue/vip-locks.ts";
 import { FIELD_MANAGER, otherWriterMessage } from "../rules/other-writers.ts";
-import { isMovingToOtherPool } from "../rules/pool-source.ts";
-import { isInNoPool, remainingQuarantineMs } from "../rules/quarantine.ts";
 import { beginPendingWrites, endPendingWrites } from "../rules/quota-usage.ts";
 import { ClusterState, type ClusterStateDeps } from "./cluster-state.ts";
 import { type ExecutorDeps, executePlan } from "./executor.ts";
-import { createHolderChecker, type HolderChecker } from "./holder-checker.ts";
 import { PoolWriter } from "./pool-writer.ts";
-import { deleteVip, removeVipFinalizer, writeVipCondition } from "./writes.ts";
+import { VipReconciler } from "./vip-reconciler.ts";
 
 export interface ControllerDeps extends ClusterStateDeps {
   readonly api: KubeApi;
@@ -47,10 +42,6 @@ export interface ControllerDeps extends ClusterStateDeps {
   readonly namespace: string;
 }
 
-/** The wall clock may be adjusted, so a long quarantine is checked at this interval. */
-const QUARANTINE_RECHECK_MS = 600_000;
-/** How often to check a VirtualIP that was emptied by hand and that its Service has not rejoined yet. */
-const CLAIMED_RECHECK_MS = 60_000;
 const DONE: Outcome = { type: "done" };
 /** If another controller keeps overwriting a status, repair it at most this often to avoid a write storm. */
 const MIN_REPAIR_INTERVAL_MS = 1_000;
@@ -62,7 +53,7 @@ const NO_SPEAKER_MS = 30_000;
 export class Controller {
   readonly #deps: ControllerDeps;
   readonly #cluster: ClusterState;
-  readonly #holderChecker: HolderChecker;
+  readonly #vipReconciler: VipReconciler;
   readonly #poolWriter: PoolWriter;
   /** The dependencies that all reconciles share. */
   readonly #executorDeps: Omit<ExecutorDeps, "isOutdated">;
@@ -85,7 +76,12 @@ export class Controller {
       if (!this.#poolWriter.isQueued(key)) deps.enqueue(key);
     };
     this.#cluster = new ClusterState({ ...deps, enqueue }, (name) => this.#pending.requestersOf(name));
-    this.#holderChecker = createHolderChecker(deps.api, deps.namespace, deps.clock);
+    this.#vipReconciler = new VipReconciler(this.#cluster, {
+      ...deps,
+      isLeader: () => this.#executorDeps.isLeader(),
+      enqueueServices: (keys) => this.#enqueueServices(keys),
+      nowText: () => this.#nowText(),
+    });
     this.#executorDeps = {
       api: deps.api,
       nowText: () => this.#nowText(),
@@ -94,7 +90,7 @@ export class Controller {
       warn: ({ meta }, reason, message) =>
         deps.warn({ kind: "Service", apiVersion: "v1", meta, reason, action: "AssignAddress", message }),
       onStatusWritten: (service) => this.#logStatusWrite(service),
-      onAddressReleased: (address) => this.#reportRelease(address, "released"),
+      onAddressReleased: (address) => this.#vipReconciler.reportRelease(address, "released"),
     };
   }
 
@@ -175,7 +171,7 @@ export class Controller {
   /** Housekeeping; call it every ten seconds. */
   sweep(): void {
     const now = this.#deps.clock.monotonicMs();
-    this.#holderChecker.expire(now);
+    this.#vipReconciler.sweep(now);
     for (const [key, repairedMs] of this.#lastRepairMs)
       if (now - repairedMs >= REPAIR_MEMORY_MS) this.#lastRepairMs.delete(key);
     if (!this.#active) return;
@@ -331,86 +327,7 @@ export class Controller {
   async #reconcileVip(name: string): Promise<Outcome> {
     const vip = this.#cluster.vips.get(name);
     this.#updateVipReminders(name, vip);
-    if (vip === undefined) return DONE;
-    const decision = evaluateRelease(vip);
-    switch (decision.type) {
-      case "stays":
-        return vip.meta.deletionTimestamp === undefined ? this.#updateInPoolCondition(vip) : DONE;
-      case "remove-finalizer":
-        return this.#requeueOnConflict(removeVipFinalizer(this.#deps.api, vip));
-      case "quarantined": {
-        const { allocations, pools } = this.#cluster.planContext();
-        const remainingMs = remainingQuarantineMs(decision.quarantine, this.#deps.clock.wallMs());
-        const pool = pools.get(vip.pool)?.pool;
-        // The address was excluded in the meantime, as the pool's condition advises, so no Service can get it anyway.
-        const isExcluded = isInNoPool(allocations, vip);
-        if (remainingMs === 0 || isExcluded || pool === undefined || pool.meta.deletionTimestamp !== undefined) {
-          return this.#release(vip);
-        }
-        return { type: "requeue", afterMs: Math.min(remainingMs, QUARANTINE_RECHECK_MS) };
-      }
-      case "released":
-        return this.#isStillClaimed(vip) ? { type: "requeue", afterMs: CLAIMED_RECHECK_MS } : this.#release(vip);
-      default:
-        return assertNever(decision);
-    }
-  }
-
-  async #updateInPoolCondition(vip: VirtualIP): Promise<Outcome> {
-    const { allocations } = this.#cluster.planContext();
-    const claim = planVipCondition(vip, allocations);
-    if (claim === undefined) return DONE;
-    // The condition would be out of date in a moment. If the move does not happen, the next reconcile writes it.
-    const isAboutToMove = isMovingToOtherPool(vip, (key) => this.#cluster.services.get(key), allocations);
-    if (isAboutToMove) return { type: "requeue", afterMs: HOLDER_CHECK_MS };
-    await this.#requeueOnConflict(writeVipCondition(this.#deps.api, vip, claim, this.#nowText()));
-    return DONE;
-  }
-
-  /**
-   * Whether a Service still claims a VirtualIP that was emptied by hand. Such Services are enqueued so that they rejoin
-   * it.
-   */
-  #isStillClaimed({ meta }: VirtualIP): boolean {
-    const { allocations, services } = this.#cluster;
-    const ip = ipOfVipName(meta.name);
-    if (ip === undefined || meta.deletionTimestamp !== undefined) return false;
-    const listed = claimsOn(allocations, ip).flatMap(({ key }) => services.get(key) ?? []);
-    // A Service of another class got the address elsewhere and never joins the VirtualIP.
-    const claims = listed.filter((service) => isManagedByBerth(service, this.#deps.classLess));
-    this.#enqueueServices(claims.map((service) => serviceKey(service.meta)));
-    return claims.length > 0 || allocations.creating.has(meta.name);
-  }
-
-  /**
-   * A conflict means that the object has changed. The watch delivers the new version and triggers another reconcile.
-   */
-  async #requeueOnConflict(write: Promise<void>): Promise<Outcome> {
-    try {
-      await write;
-    } catch (thrown) {
-      if (BerthError.from(thrown).code !== "conflict") throw thrown;
-      return { type: "requeue", afterMs: HOLDER_CHECK_MS };
-    }
-    return DONE;
-  }
-
-  /** Deletes the VirtualIP, which frees the address, once its holder has stopped announcing it. */
-  async #release(vip: VirtualIP): Promise<Outcome> {
-    const { api, clock } = this.#deps;
-    const node = holderOf(vip);
-    const because = node === undefined ? "released" : await this.#holderChecker.check(node, clock.monotonicMs());
-    if (because === "holding") return { type: "requeue", afterMs: HOLDER_CHECK_MS };
-    if (!this.#executorDeps.isLeader()) return DONE;
-    const isDeleting = vip.meta.deletionTimestamp !== undefined;
-    const outcome = await this.#requeueOnConflict(isDeleting ? removeVipFinalizer(api, vip) : deleteVip(api, vip.meta));
-    if (outcome.type === "done") this.#reportRelease(vip.address, because, node);
-    return outcome;
-  }
-
-  #reportRelease(address: string, because: string, holder = ""): void {
-    metrics.addressesReleased.inc({ because });
-    this.#deps.log.info({ address, reason: because, holder }, "Released address");
+    return vip === undefined ? DONE : this.#vipReconciler.reconcile(vip);
   }
 
   #nowText(): string {

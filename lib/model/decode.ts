@@ -89,3 +89,12 @@ export function sortedJson(raw: Json | undefined): string {
 function isList(raw: Json | undefined): raw is readonly Json[] {
   return Array.isArray(raw);
 }
+
+/** Parses an annotation. Invalid JSON is treated as an empty list. */
+export function parseJson(text: string): Json {
+  try {
+    return JSON.parse(text) as Json;
+  } catch {
+    return [];
+  }
+}

@@ -4,9 +4,9 @@
  * renewal, so it costs no extra requests.
  */
 import { formatRange, type IpRange, parseRange } from "../address/range.ts";
-import { asText, fields, items, type Json, parseMeta, texts } from "./decode.ts";
+import { asText, fields, items, type Json, parseJson, parseMeta, texts } from "./decode.ts";
 import { type L2Rules, l2RulesJson, parseL2Rules } from "./selector.ts";
-import { COMPONENT_LABEL, CONTROLLER_COMPONENT, parseJson } from "./speaker-lease.ts";
+import { COMPONENT_LABEL, CONTROLLER_COMPONENT } from "./speaker-lease.ts";
 
 export const NEXT_ADDRESSES_ANNOTATION = "berth.dev/next-addresses";
 

@@ -6,11 +6,18 @@
  * Its timestamps are not used to decide expiry. Each observer measures the age of a Lease on its own clock, from the
  * moment it saw the last renewal.
  */
-import { type Family, formatIp, type Ip, parseIp } from "../address/ip.ts";
+
+import { type Family, type Ip, parseIp } from "../address/ip.ts";
 import { formatMac, parseMac } from "../address/mac.ts";
-import { parseCidr } from "../address/range.ts";
-import { asInteger, asObject, asText, fields, items, type Json, parseMeta, textMap, texts } from "./decode.ts";
+import { asInteger, asText, fields, type Json, parseJson, parseMeta, textMap, texts } from "./decode.ts";
 import type { ObjectMeta } from "./meta.ts";
+import {
+  INTERFACES_MAX,
+  LINK_NAME,
+  parseInterfaces,
+  type SpeakerInterface,
+  serializeInterfaces,
+} from "./speaker-interface.ts";
 
 export const COMPONENT_LABEL = "berth.dev/component";
 export const SPEAKER_COMPONENT = "speaker";
@@ -55,20 +62,6 @@ export const PREVIOUS_INSTANCE_ANNOTATION = "berth.dev/previous-instance";
 export const FENCED_BY_ANNOTATION = "berth.dev/fenced-by";
 
 const NAME_PREFIX = "berth-speaker-";
-/** At most this many interfaces per Lease are written or read. A node announces on only a few. */
-const INTERFACES_MAX = 64;
-/** Limits an interface to 3 KB of annotations. If it has more addresses, the first in string order are published. */
-export const OWN_ADDRESSES_MAX = 64;
-/** An interface usually has one default gateway per IP family. */
-export const GATEWAYS_MAX = 16;
-/** systemd gives an interface up to five alternative names. */
-export const ALT_NAMES_MAX = 16;
-/** A bond has a few members, with at most two MACs each. */
-export const BOND_MACS_MAX = 32;
-/** A valid Linux interface name: up to 15 characters, without white space, `/` or `:`. */
-const LINK_NAME = /^[^\s/:]{1,15}$/;
-/** The length is limited by the kernel's ALTIFNAMSIZ. */
-const ALT_NAME = /^[^\s/:]{1,127}$/;
 /**
  * Uses 16 KB of an object's 256 KB of annotations. The node still refuses to hold addresses beyond this limit; other
  * nodes only find out later.
@@ -76,57 +69,6 @@ const ALT_NAME = /^[^\s/:]{1,127}$/;
 const KERNEL_ANSWERS_MAX = 1_000;
 /** Uses 16 KB of annotations, and is enough for all the hosts of a /24. */
 export const FOREIGN_HOSTS_MAX = 256;
-
-/** The addresses that proxy ARP can cover on an interface: those in its own subnets, and all others. */
-const PROXY_ARP_SCOPES = ["subnets", "others"] as const;
-export type ProxyArpScope = (typeof PROXY_ARP_SCOPES)[number];
-
-/** One interface that the node may announce on. */
-export interface SpeakerInterface {
-  readonly name: string;
-  /**
-   * Alternative names of the interface (`altname` in `ip link`). Absent if there are none, or if an older speaker wrote
-   * the Lease.
-   */
-  readonly altNames?: readonly string[] | undefined;
-  /** Six lower-case hex pairs. */
-  readonly mac: string;
-  /**
-   * The MACs of the bond's members, sorted and excluding `mac`. In balance-alb mode the kernel may send ARP replies
-   * from any of them. Absent if there is no bond, or if an older speaker wrote the Lease.
-   */
-  readonly bondMacs?: readonly string[] | undefined;
-  /**
-   * The addresses for which the kernel replies by proxy ARP on this interface. Absent if there are none, or if an older
-   * speaker wrote the Lease.
-   */
-  readonly proxyArp?: readonly ProxyArpScope[] | undefined;
-  /**
-   * The interface's default gateways, which the controller never allocates. Absent if there are none, or if an older
-   * speaker wrote the Lease.
-   */
-  readonly gateways?: readonly string[] | undefined;
-  /** Connected subnets in CIDR form, both families. */
-  readonly subnets: readonly string[];
-  readonly carrier: boolean;
-  /** Canonical link-local IPv6 address, the target of probes by neighbour solicitation; "" if there is none. */
-  readonly linkLocal: string;
-  /**
-   * The node's own IPv4 address on the interface, for which the kernel replies even if the speaker is down; "" if there
-   * is none.
-   */
-  readonly address4: string;
-  /**
-   * The node's own addresses on the interface, of both families, sorted. Excludes temporary and link-local addresses.
-   * Empty if an older speaker wrote the Lease.
-   */
-  readonly addresses: readonly string[];
-}
-
-/** All the MACs from which an interface may send. */
-export function interfaceMacs({ mac, bondMacs = [] }: Pick<SpeakerInterface, "mac" | "bondMacs">): readonly string[] {
-  return [mac, ...bondMacs];
-}
 
 /** Unallocated addresses that are in use by foreign hosts (hosts outside the cluster), with the MACs of those hosts. */
 export interface ForeignHosts {
@@ -256,28 +198,6 @@ export function parseSpeakerLease(raw: Json): SpeakerLease | undefined {
 }
 
 /**
- * Serialises the annotation `berth.dev/interfaces`. Equal input gives equal text. The interfaces keep the node's own
- * order, best first, because a node that hands an address over must name the interface that this node would choose.
- */
-export function serializeInterfaces(nodeInfo: Pick<SpeakerNodeInfo, "interfaces">): string {
-  return JSON.stringify(
-    nodeInfo.interfaces.slice(0, INTERFACES_MAX).map((iface) => ({
-      name: iface.name,
-      ...(iface.altNames === undefined || iface.altNames.length === 0 ? {} : { altNames: iface.altNames }),
-      mac: iface.mac,
-      ...(interfaceMacs(iface).length === 1 ? {} : { bondMacs: iface.bondMacs }),
-      proxyArp: iface.proxyArp,
-      gateways: iface.gateways,
-      subnets: [...iface.subnets].sort(),
-      carrier: iface.carrier,
-      linkLocal: iface.linkLocal,
-      address4: iface.address4,
-      addresses: iface.addresses,
-    })),
-  );
-}
-
-/**
  * The node info as annotations. All of them are always present, so an update never has to remove one. Equal input gives
  * equal text.
  */
@@ -360,13 +280,6 @@ export function parseUnanswered(text: string): readonly string[] {
   return texts(fields(parseJson(text))["unanswered"]);
 }
 
-export function parseInterfaces(text: string): readonly SpeakerInterface[] {
-  return items(parseJson(text))
-    .slice(0, INTERFACES_MAX)
-    .map(parseInterface)
-    .filter((iface) => iface !== undefined);
-}
-
 function parseStringList(text: string): readonly string[] {
   return texts(parseJson(text));
 }
@@ -376,61 +289,4 @@ function parseConnectivity(text: string): Readonly<Record<string, boolean>> {
     ([name, hasConnectivity]) => LINK_NAME.test(name) && typeof hasConnectivity === "boolean",
   );
   return Object.fromEntries(entries.slice(0, INTERFACES_MAX)) as Record<string, boolean>;
-}
-
-/** Parses an annotation. Invalid JSON is treated as an empty list. */
-export function parseJson(text: string): Json {
-  try {
-    return JSON.parse(text) as Json;
-  } catch {
-    return [];
-  }
-}
-
-/**
- * Parses one published interface. Unknown fields from newer versions are ignored, and an interface without a valid name
- * or MAC is dropped. Every node sends probes to these addresses, so invalid ones must be filtered out here, whatever
- * wrote them.
- */
-function parseInterface(raw: Json): SpeakerInterface | undefined {
-  const entry = asObject(raw);
-  const name = asText(entry?.["name"]) ?? "";
-  const mac = parseMac(asText(entry?.["mac"]) ?? "");
-  if (entry === undefined || !LINK_NAME.test(name) || !mac.ok) return undefined;
-  const bondMacs = texts(entry["bondMacs"])
-    .slice(0, BOND_MACS_MAX)
-    .map(parseMac)
-    .flatMap((parsed) => (parsed.ok ? [formatMac(parsed.value)] : []));
-  const altNames = texts(entry["altNames"])
-    .slice(0, ALT_NAMES_MAX)
-    .filter((text) => ALT_NAME.test(text));
-  const gateways = texts(entry["gateways"]).slice(0, GATEWAYS_MAX);
-  const proxyArp = PROXY_ARP_SCOPES.filter((kind) => texts(entry["proxyArp"]).includes(kind));
-  return {
-    name,
-    ...(altNames.length === 0 ? {} : { altNames }),
-    mac: formatMac(mac.value),
-    ...(bondMacs.length === 0 ? {} : { bondMacs }),
-    ...(proxyArp.length === 0 ? {} : { proxyArp }),
-    ...(gateways.length === 0 ? {} : { gateways }),
-    subnets: texts(entry["subnets"]).filter((subnet) => parseCidr(subnet).ok),
-    carrier: entry["carrier"] === true,
-    linkLocal: canonicalAddressOrEmpty(asText(entry["linkLocal"]), isLinkLocal6),
-    address4: canonicalAddressOrEmpty(asText(entry["address4"]), (ip) => ip.family === 4),
-    addresses: texts(entry["addresses"])
-      .slice(0, OWN_ADDRESSES_MAX)
-      .map((text) => canonicalAddressOrEmpty(text, () => true))
-      .filter((text) => text !== ""),
-  };
-}
-
-/** The canonical form of an address that passes `isAccepted`; "" for anything else. */
-function canonicalAddressOrEmpty(text: string | undefined, isAccepted: (ip: Ip) => boolean): string {
-  const ip = parseIp(text ?? "");
-  return ip.ok && isAccepted(ip.value) ? formatIp(ip.value) : "";
-}
-
-/** fe80::/10 (RFC 4291 section 2.5.6). */
-function isLinkLocal6(ip: Ip): boolean {
-  return ip.family === 6 && ip.value >> 118n === 0xfe80n >> 6n;
 }

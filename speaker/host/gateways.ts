@@ -4,7 +4,7 @@
  */
 import { readFileSync } from "node:fs";
 import { formatIp, type Ip, ipFromBytes, isUsable } from "../../lib/address/ip.ts";
-import { GATEWAYS_MAX } from "../../lib/model/speaker-lease.ts";
+import { GATEWAYS_MAX } from "../../lib/model/speaker-interface.ts";
 import type { Gateway } from "../eligibility/uplink.ts";
 import type { Link } from "../sockets/link.ts";
 

@@ -7,7 +7,9 @@
  * are not seen, no Lease is declared expired. After an API outage, a freeze or a dead watch, the age of every Lease
  * restarts when our next renewal is seen. Otherwise all nodes would look dead.
  */
-import { interfaceMacs, isRenewed, LEASE_EXPIRY_MS, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
+
+import { interfaceMacs } from "../../lib/model/speaker-interface.ts";
+import { isRenewed, LEASE_EXPIRY_MS, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
 
 /** After this long without a renewal, at least one was missed (3 s plus 20% jitter, plus a second for delivery). */

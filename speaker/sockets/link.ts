@@ -1,4 +1,4 @@
-import type { ProxyArpScope } from "../../lib/model/speaker-lease.ts";
+import type { ProxyArpScope } from "../../lib/model/speaker-interface.ts";
 
 /** One network link of this node, as reported by rtnetlink (netlink(7), RTM_NEWLINK and RTM_NEWADDR). */
 export interface Link {

@@ -10,7 +10,7 @@ import {
   BOND_MACS_MAX,
   OWN_ADDRESSES_MAX,
   type ProxyArpScope,
-} from "../../../lib/model/speaker-lease.ts";
+} from "../../../lib/model/speaker-interface.ts";
 import type { Link, LinkAddress } from "../../sockets/link.ts";
 
 /** One usable interface. Lists of these are ordered best first: by lowest route metric, then by lowest index. */

@@ -7,7 +7,7 @@
  * an address from being announced.
  */
 import type { Ip } from "../../../lib/address/ip.ts";
-import type { ProxyArpScope } from "../../../lib/model/speaker-lease.ts";
+import type { ProxyArpScope } from "../../../lib/model/speaker-interface.ts";
 import type { Link } from "../../sockets/link.ts";
 import { interfacesForAddress, isInConnectedSubnet } from "./interfaces.ts";
 import type { ClusterNode } from "./order.ts";

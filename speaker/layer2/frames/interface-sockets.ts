@@ -3,7 +3,7 @@
  * and sends frames for the state machines. The responder decides what to reply, and this file does the I/O.
  */
 import { parseMac } from "../../../lib/address/mac.ts";
-import { interfaceMacs } from "../../../lib/model/speaker-lease.ts";
+import { interfaceMacs } from "../../../lib/model/speaker-interface.ts";
 import { BerthError } from "../../../lib/runtime/errors.ts";
 import type { Link } from "../../sockets/link.ts";
 import { isWireless } from "../../sockets/wireless.ts";

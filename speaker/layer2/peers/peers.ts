@@ -1,5 +1,7 @@
 /** What this node knows about each peer (other node): its Node object, and its speaker as described by its Lease. */
-import { interfaceMacs, isRenewed, nodeInfoAnnotations, type SpeakerLease } from "../../../lib/model/speaker-lease.ts";
+
+import { interfaceMacs } from "../../../lib/model/speaker-interface.ts";
+import { isRenewed, nodeInfoAnnotations, type SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import type { NodeObjectInfo } from "../../eligibility/node.ts";
 import { findMacOwner, getLeaseStatus, type PeersState } from "../../lease/peer-leases.ts";
 import { type NodeInterface, withParsedSubnets } from "../candidates/interfaces.ts";

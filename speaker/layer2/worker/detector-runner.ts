@@ -3,7 +3,7 @@
  * to the main thread. A target is a peer or gateway that it probes. An alarm is a peer's broadcast probe for an
  * unresponsive address.
  */
-import { interfaceMacs } from "../../../lib/model/speaker-lease.ts";
+import { interfaceMacs } from "../../../lib/model/speaker-interface.ts";
 import { createDetector, STALL_THRESHOLD_MS, stepDetector } from "../detector/detector.ts";
 import type {
   Alarm,

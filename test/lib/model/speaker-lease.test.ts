@@ -1,12 +1,12 @@
 import { describe, expect, test } from "@jest/globals";
 import type { Json } from "../../../lib/model/decode.ts";
+import { serializeInterfaces } from "../../../lib/model/speaker-interface.ts";
 import {
   instanceId,
   isSamePod,
   nodeInfoAnnotations,
   parseSpeakerLease,
   type SpeakerLease,
-  serializeInterfaces,
   serializeSpeakerLease,
   speakerLeaseName,
 } from "../../../lib/model/speaker-lease.ts";

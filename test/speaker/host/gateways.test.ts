@@ -1,5 +1,5 @@
 import { describe, expect, test } from "@jest/globals";
-import { parseInterfaces, serializeInterfaces } from "../../../lib/model/speaker-lease.ts";
+import { parseInterfaces, serializeInterfaces } from "../../../lib/model/speaker-interface.ts";
 import { parseGateways, withGateways } from "../../../speaker/host/gateways.ts";
 import { usableInterfaces } from "../../../speaker/layer2/candidates/interfaces.ts";
 

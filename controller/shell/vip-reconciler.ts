@@ -1,0 +1,137 @@
+import type { KubeApi } from "../../lib/kube/api.ts";
+import type { Outcome } from "../../lib/kube/reconcile-loop.ts";
+import { serviceKey } from "../../lib/model/service.ts";
+import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
+import type { Clock } from "../../lib/runtime/clock.ts";
+import { assertNever, BerthError } from "../../lib/runtime/errors.ts";
+import type { Logger } from "../../lib/runtime/log.ts";
+import { claimsOn } from "../allocation/allocations.ts";
+import { ipOfVipName } from "../allocation/vip-names.ts";
+import * as metrics from "../metrics.ts";
+import { isManagedByBerth } from "../plan/plan.ts";
+import { planVipCondition } from "../plan/vip-condition.ts";
+import { evaluateRelease, HOLDER_CHECK_MS, holderOf } from "../plan/vip-release.ts";
+import { isMovingToOtherPool } from "../rules/pool-source.ts";
+import { isInNoPool, remainingQuarantineMs } from "../rules/quarantine.ts";
+import type { ClusterState } from "./cluster-state.ts";
+import { createHolderChecker, type HolderChecker } from "./holder-checker.ts";
+import { deleteVip, removeVipFinalizer, writeVipCondition } from "./writes.ts";
+
+/** The wall clock may be adjusted, so a long quarantine is checked at this interval. */
+const QUARANTINE_RECHECK_MS = 600_000;
+/** How often to check a VirtualIP that was emptied by hand and that its Service has not rejoined yet. */
+const CLAIMED_RECHECK_MS = 60_000;
+const DONE: Outcome = { type: "done" };
+
+export interface VipReconcilerDeps {
+  readonly api: KubeApi;
+  readonly clock: Clock;
+  readonly log: Logger;
+  /** Whether Berth manages Services that have no loadBalancerClass. */
+  readonly classLess: boolean;
+  /** The namespace of the speakers' Leases. */
+  readonly namespace: string;
+  isLeader(): boolean;
+  enqueueServices(keys: readonly string[]): void;
+  /** The current time in RFC 3339 format. */
+  nowText(): string;
+}
+
+export class VipReconciler {
+  readonly #cluster: ClusterState;
+  readonly #deps: VipReconcilerDeps;
+  readonly #holderChecker: HolderChecker;
+
+  constructor(cluster: ClusterState, deps: VipReconcilerDeps) {
+    this.#cluster = cluster;
+    this.#deps = deps;
+    this.#holderChecker = createHolderChecker(deps.api, deps.namespace, deps.clock);
+  }
+
+  /** Forgets old observations of the speakers' Leases. */
+  sweep(now: number): void {
+    this.#holderChecker.expire(now);
+  }
+
+  async reconcile(vip: VirtualIP): Promise<Outcome> {
+    const decision = evaluateRelease(vip);
+    switch (decision.type) {
+      case "stays":
+        return vip.meta.deletionTimestamp === undefined ? this.#updateInPoolCondition(vip) : DONE;
+      case "remove-finalizer":
+        return this.#requeueOnConflict(removeVipFinalizer(this.#deps.api, vip));
+      case "quarantined": {
+        const { allocations, pools } = this.#cluster.planContext();
+        const remainingMs = remainingQuarantineMs(decision.quarantine, this.#deps.clock.wallMs());
+        const pool = pools.get(vip.pool)?.pool;
+        // The address was excluded in the meantime, as the pool's condition advises, so no Service can get it anyway.
+        const isExcluded = isInNoPool(allocations, vip);
+        if (remainingMs === 0 || isExcluded || pool === undefined || pool.meta.deletionTimestamp !== undefined) {
+          return this.#release(vip);
+        }
+        return { type: "requeue", afterMs: Math.min(remainingMs, QUARANTINE_RECHECK_MS) };
+      }
+      case "released":
+        return this.#isStillClaimed(vip) ? { type: "requeue", afterMs: CLAIMED_RECHECK_MS } : this.#release(vip);
+      default:
+        return assertNever(decision);
+    }
+  }
+
+  async #updateInPoolCondition(vip: VirtualIP): Promise<Outcome> {
+    const { allocations } = this.#cluster.planContext();
+    const claim = planVipCondition(vip, allocations);
+    if (claim === undefined) return DONE;
+    // The condition would be out of date in a moment. If the move does not happen, the next reconcile writes it.
+    const isAboutToMove = isMovingToOtherPool(vip, (key) => this.#cluster.services.get(key), allocations);
+    if (isAboutToMove) return { type: "requeue", afterMs: HOLDER_CHECK_MS };
+    await this.#requeueOnConflict(writeVipCondition(this.#deps.api, vip, claim, this.#deps.nowText()));
+    return DONE;
+  }
+
+  /**
+   * Whether a Service still claims a VirtualIP that was emptied by hand. Such Services are enqueued so that they rejoin
+   * it.
+   */
+  #isStillClaimed({ meta }: VirtualIP): boolean {
+    const { allocations, services } = this.#cluster;
+    const ip = ipOfVipName(meta.name);
+    if (ip === undefined || meta.deletionTimestamp !== undefined) return false;
+    const listed = claimsOn(allocations, ip).flatMap(({ key }) => services.get(key) ?? []);
+    // A Service of another class got the address elsewhere and never joins the VirtualIP.
+    const claims = listed.filter((service) => isManagedByBerth(service, this.#deps.classLess));
+    this.#deps.enqueueServices(claims.map((service) => serviceKey(service.meta)));
+    return claims.length > 0 || allocations.creating.has(meta.name);
+  }
+
+  /**
+   * A conflict means that the object has changed. The watch delivers the new version and triggers another reconcile.
+   */
+  async #requeueOnConflict(write: Promise<void>): Promise<Outcome> {
+    try {
+      await write;
+    } catch (thrown) {
+      if (BerthError.from(thrown).code !== "conflict") throw thrown;
+      return { type: "requeue", afterMs: HOLDER_CHECK_MS };
+    }
+    return DONE;
+  }
+
+  /** Deletes the VirtualIP, which frees the address, once its holder has stopped announcing it. */
+  async #release(vip: VirtualIP): Promise<Outcome> {
+    const { api, clock } = this.#deps;
+    const node = holderOf(vip);
+    const because = node === undefined ? "released" : await this.#holderChecker.check(node, clock.monotonicMs());
+    if (because === "holding") return { type: "requeue", afterMs: HOLDER_CHECK_MS };
+    if (!this.#deps.isLeader()) return DONE;
+    const isDeleting = vip.meta.deletionTimestamp !== undefined;
+    const outcome = await this.#requeueOnConflict(isDeleting ? removeVipFinalizer(api, vip) : deleteVip(api, vip.meta));
+    if (outcome.type === "done") this.reportRelease(vip.address, because, node);
+    return outcome;
+  }
+
+  reportRelease(address: string, because: string, holder = ""): void {
+    metrics.addressesReleased.inc({ because });
+    this.#deps.log.info({ address, reason: because, holder }, "Released address");
+  }
+}
