@@ -38,7 +38,7 @@ function withApi(inject: FaultInjector): FaultInjector {
 }
 
 /** The baseline, meant to disable broken path tracking. */
-const BASELINE: Mutation = { state: (state) => ({ ...state, apart: new Map() }) };
+const BASELINE: Mutation = { state: (state) => ({ ...state, brokenPaths: new Map() }) };
 
 interface Options {
   readonly seed: number;
