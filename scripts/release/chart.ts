@@ -20,8 +20,8 @@ function replaceInFile(path: string, changes: readonly (readonly [RegExp, string
 
 /**
  * @param source the chart's folder
- * @param workDirectory a folder of ours, written anew
- * @param path of the archive
+ * @param workDirectory a scratch folder, which is recreated
+ * @param path where to write the archive
  */
 export function packChart(
   source: string,

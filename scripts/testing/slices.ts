@@ -7,8 +7,8 @@
 export const MAX_SLICE_SECONDS = 600;
 
 /**
- * As few slices as keep to `secondsMax`, about equally long: the longest story first, each into the slice that has
- * least. A story that is longer by itself has a slice of its own.
+ * Returns the fewest slices of about equal length that each fit in `maxSeconds`. Tests are added longest first, each to
+ * the slice that is shortest so far.
  * @param durations usual seconds by name
  */
 export function splitIntoSlices(

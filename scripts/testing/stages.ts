@@ -30,8 +30,8 @@ const SLOW_SIMULATIONS = [
 ];
 
 /**
- * What `make check` runs; it needs no root and leaves nothing behind. The simulation is a part of the whole one.
- * @param excludedFolders folders below test/ that are left out of the whole one
+ * Returns the stages of `make check`, which need no root. By default they run only part of the simulation tests.
+ * @param excludedFolders folders below test/ to leave out when running all simulation tests
  */
 export function checkStages(
   simulation: "part" | "full" = "part",
@@ -101,7 +101,7 @@ export function unselectedFolders(tests: readonly string[]): readonly string[] {
   return folders.map((test) => test.slice(FOLDER_PREFIX.length));
 }
 
-/** `make test`, and `make test-all`. @param tests of the lab, by the names of lab-stories.ts */
+/** Returns the stages of `make test` and `make test-all`, given the names of the lab tests to run (lab-tests.ts). */
 export function allStages(tests: readonly string[]): readonly Stage[] {
   const labOf = (test: string): string => Object.keys(LAB_VARIANTS).find((lab) => test.startsWith(`${lab}/`)) ?? "lab";
   const byLab = Map.groupBy(

@@ -40,7 +40,7 @@ export function onReadResult(context: ElectionContext, id: number, result: ReadR
     case "failed":
       backOffApiCalls(context);
       state.pendingRead = { ...pendingRead, id: 0, failed: true };
-      // The API server was already unreachable when the peer probed, but this node did not know yet (onAsked).
+      // The API server was already unreachable when the peer probed, but this node did not know yet.
       if (pendingRead.reason === "peer-probed" && !pendingRead.failed) announceAgain(context);
       return;
     case "gone":

@@ -29,10 +29,11 @@ interface AddressResult {
 }
 
 /**
- * By name, so that equal inputs give equal effects. A new generation of the table whenever an address began or ended to
- * be answered, even if both: who waits for one must get it.
- * @param due the addresses that have to look
- * @param interfacesChanged the table is another although nobody decides anything
+ * Runs the elections in name order, so that equal inputs give equal effects. The worker's address table gets a new
+ * generation whenever an address starts or stops being announced, even if it does both in one step, because an election
+ * may be waiting for the worker to confirm that generation.
+ * @param due the addresses whose elections must run
+ * @param interfacesChanged the table must be rebuilt even if no election changes anything
  */
 export function runElections(
   state: SpeakerState,

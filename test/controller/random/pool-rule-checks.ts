@@ -85,7 +85,7 @@ class RecentFacts {
 export class AllocationChecker {
   readonly #wild: RandomRun;
   readonly #process: ControllerProcess;
-  /** `mayDraw uid pool`, `pool gives address`, `shares pool`, `has uid address`. */
+  /** `mayUsePool uid pool`, `pool gives address`, `shares pool`, `has uid address`. */
   readonly #lately: RecentFacts;
   /**
    * The names of all VirtualIPs seen, since the cache may still hold a deleted one. Bounded by the pools' addresses.
@@ -144,7 +144,7 @@ export class AllocationChecker {
         for (const ip of claimed(service)) yield `has ${uid} ${ip}`;
         for (const pool of known)
           if (mayUsePool(pool, service, namespace) && isWelcome(pool, service))
-            yield `mayDraw ${uid} ${pool.meta.name}`;
+            yield `mayUsePool ${uid} ${pool.meta.name}`;
       }
     }
   }
@@ -160,7 +160,7 @@ export class AllocationChecker {
       // An address that the Service already has, in its status or a VirtualIP, is kept rather than allocated.
       if (this.#lately.has(`has ${uid} ${address}`)) continue;
       const what = `${verb} ${address} of ${pool} for ${namespace}/${name}`;
-      if (!this.#lately.has(`mayDraw ${uid} ${pool}`)) this.#wild.faults.push(`${what}, which may not draw from it`);
+      if (!this.#lately.has(`mayUsePool ${uid} ${pool}`)) this.#wild.faults.push(`${what}, which may not draw from it`);
       const isGiven = verb !== "create" || this.#lately.has(`${pool} gives ${address}`);
       if (!isGiven) this.#wild.faults.push(`${what}, which does not give it out`);
       const abroad = entries.some((one) => one["namespace"] !== namespace);

@@ -15,14 +15,15 @@ export interface RandomFaultCase {
 }
 
 /**
- * Safety always, liveness after healing. A failing run prints its seed; BERTH_SIM_SEED runs one alone.
+ * Checks safety throughout, and liveness once the faults have ended.
+ * A failing run prints its seed; BERTH_SIM_SEED runs one alone.
  *
  * Two combinations of at least three overlapping faults still break an invariant. They are accepted limits
  * (docs/election.md), and a new seed may draw them:
- * - S2: a node is paused for a minute while the API server lags and a peer's speaker shuts down and restarts. It
+ * - A node is paused for a minute while the API server lags and a peer's speaker shuts down and restarts. It
  *   resumes with that peer's stale `leaving` mark and takes over its addresses. Both nodes reply for about 1.3 s.
- * - C1: of two nodes, the holder is paused during an API outage and the new holder's main thread then hangs for a
- *   minute. A client with an open connection keeps the hung node's MAC for longer than C1 allows.
+ * - Of two nodes, the holder is paused during an API outage and the new holder's main thread then hangs for a
+ *   minute. A client with an open connection keeps the hung node's MAC for over 40 s.
  */
 export function testRandomFaults(cases: readonly RandomFaultCase[]): void {
   let runs = 0;

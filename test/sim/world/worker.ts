@@ -35,7 +35,7 @@ export class SimWorker {
   #held: ReadonlySet<string> = new Set();
   readonly #announcements = new ObservedAnnouncements(new Counters());
   #sentTable = new Set<string>();
-  /** Every address that was ever in the table. The `neverYields` mutation keeps replying for them. */
+  /** Every address that was ever in the table. The `neverWithdraws` mutation keeps replying for them. */
   readonly #everHeld = new Set<string>();
   readonly #queue = new FrameQueue();
   readonly #messages: ToWorker[] = [];

@@ -63,7 +63,7 @@ export function runStandbyRole(context: ElectionContext): void {
 /**
  * The recorded holder is alive, but another node announced the address last and has gone quiet. A holder that was
  * paused cannot learn that without the API server, and clients keep the other node's MAC. One probe makes it announce
- * (onAsked).
+ *.
  */
 function promptResumedHolder(context: ElectionContext, iface: LocalInterface): void {
   const { state } = context;
