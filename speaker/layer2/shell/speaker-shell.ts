@@ -269,7 +269,7 @@ export class SpeakerShell {
     moves.inc({ reason });
     const outageMs = failoverDurationMs(state, effect, this.#options.clock.monotonicMs());
     if (outageMs !== undefined) failoverSeconds.observe({}, outageMs / 1_000);
-    log.info({ vip: name, reason, epoch, interface: effect.interface }, "answering");
+    log.info({ vip: name, reason, epoch, interface: effect.interface }, "Started announcing address");
     const vip = state.vips.get(name);
     if (vip !== undefined) this.#events.emitMove({ vip, node, interface: effect.interface, reason, epoch });
   }

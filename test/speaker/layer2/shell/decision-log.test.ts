@@ -92,7 +92,7 @@ test("logs an address getting its first holder", async () => {
   await speaker.unanswered();
   expect(speaker.logSummaries()).toEqual([
     "info first-holder: Updated holder record",
-    "info first-holder: answering",
+    "info first-holder: Started announcing address",
     `info Announced: Node n1 announces ${ADDRESS} on eth0 with MAC ${macOf("n1")}`,
   ]);
 });
