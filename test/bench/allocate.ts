@@ -49,7 +49,7 @@ export function measureAllocation(samples: number, others: OtherPools): Measurem
     const started = performance.now();
     const given = allocate(stage, service);
     const tookUs = (performance.now() - started) * 1_000;
-    if (given.length !== 2) throw new Error(`${given.length} addresses were given, not 2`);
+    if (given.length !== 2) throw new Error(`expected 2 allocated addresses, got ${given.length}`);
     if (at >= WARM_UP) values.push(tookUs / given.length);
     settle(stage, given);
   }
@@ -135,7 +135,7 @@ function serviceOf(at: number): Service {
       ports: [{ name: "http", protocol: "TCP", port: 80 }],
     },
   });
-  if (service === undefined) throw new Error("a Service of the benchmark cannot be read");
+  if (service === undefined) throw new Error("cannot parse a benchmark Service");
   return service;
 }
 

@@ -43,7 +43,7 @@ async function main(only: string): Promise<void> {
   const chosen = new Set(namesFor(only, allNames));
   if (chosen.size === 0) {
     const names = [...allNames, "soak/60m (or any other number of minutes)"];
-    throw new Error(`no figure's name starts with "${only}"; there are ${names.join(", ")}`);
+    throw new Error(`no figure name starts with "${only}". Available: ${names.join(", ")}`);
   }
   for (const [name, others] of ALLOCATIONS)
     if (chosen.has(name)) console.log(formatFigure({ name, unit: "us", ...measureAllocation(5_000, others) }));

@@ -26,7 +26,7 @@ async function measure(berth: Berth, row: Row) {
     console.error(
       `bench: ${row.name} ${run} of ${times}: ${told} ms; ${worst.lost} lost, ${worst.cut} cut, ${result.moved.length} moved`,
       ...Object.entries(result.seen).map(([name, value]) => `${name} ${Math.round(value)}`),
-      ...missed.map((what) => `NOT AS PROMISED: ${what}`),
+      ...missed.map((what) => `TARGET MISSED: ${what}`),
     );
     results.push(result);
   }

@@ -59,6 +59,6 @@ export function runs(usual: number): number {
   const asked = process.env["BERTH_BENCH_RUNS"];
   if (asked === undefined) return usual;
   if (!/^[1-9]\d{0,3}$/.test(asked))
-    throw new Error(`BERTH_BENCH_RUNS is "${asked}": it takes a number from 1 to 9999`);
+    throw new Error(`invalid BERTH_BENCH_RUNS "${asked}". Expected a number from 1 to 9999`);
   return Number(asked);
 }

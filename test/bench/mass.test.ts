@@ -11,9 +11,19 @@ const byService = (outageMs: number) => ({
 
 test.each([
   ["all within two seconds", [700, 2_000], 2_000, []],
-  ["one address is late", [700, 2_001], 610, ["the last address claimed by another: 2001 ms, promised 2000"]],
-  ["one client waited longer", [700], 2_040, ["a client without an answer: 2040 ms, promised 2000"]],
-  ["a time was not measured", [Number.NaN], 0, ["the last address claimed by another: NaN ms, promised 2000"]],
+  [
+    "one address is late",
+    [700, 2_001],
+    610,
+    ["the last address claimed by another node: 2001 ms, expected at most 2000"],
+  ],
+  ["one client waited longer", [700], 2_040, ["the longest client outage: 2040 ms, expected at most 2000"]],
+  [
+    "a time was not measured",
+    [Number.NaN],
+    0,
+    ["the last address claimed by another node: NaN ms, expected at most 2000"],
+  ],
 ])("a node with 500 addresses dies: %s", (_, claimedMs, outageMs, missed) =>
   expect(missedMassGoals({ claimedMs, byService: byService(outageMs) })).toEqual(missed),
 );

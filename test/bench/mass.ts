@@ -107,7 +107,7 @@ async function runMass(berth: Berth, stage: MatrixFixture, addresses: readonly s
   await lab.pullCable(VICTIM);
   const isRecorded = async (): Promise<number | undefined> =>
     (await onVictim(berth, addresses)) === 0 ? Date.now() - pulledAt : undefined;
-  const recordedMs = await lab.waitFor("the records", isRecorded, { timeoutMs: RECORDED_MS, everyMs: 1_000 });
+  const recordedMs = await lab.waitFor("the holder records", isRecorded, { timeoutMs: RECORDED_MS, everyMs: 1_000 });
   await new Promise((resolve) => setTimeout(resolve, Math.max(0, pulledAt + LISTEN_MS - Date.now())));
   await stage.waitForConnections(100);
   const byService = await stage.finish(pulledAt);
@@ -128,11 +128,11 @@ async function runMass(berth: Berth, stage: MatrixFixture, addresses: readonly s
 /** Describes each guarantee from docs/announcing.md that the run missed. */
 export function missedMassGoals({ claimedMs, byService }: Pick<MassRun, "claimedMs" | "byService">): readonly string[] {
   const times = {
-    "the last address claimed by another": Math.max(...claimedMs),
-    "a client without an answer": worstOf({ byService }).outageMs,
+    "the last address claimed by another node": Math.max(...claimedMs),
+    "the longest client outage": worstOf({ byService }).outageMs,
   };
   const late = Object.entries(times).filter(([, ms]) => !(ms <= PROMISED_MS));
-  return late.map(([what, ms]) => `${what}: ${Math.round(ms)} ms, promised ${PROMISED_MS}`);
+  return late.map(([what, ms]) => `${what}: ${Math.round(ms)} ms, expected at most ${PROMISED_MS}`);
 }
 
 /** The time until the last of the addresses is claimed again, for each run. */
@@ -150,8 +150,8 @@ export async function measureMass(berth: Berth, times: number): Promise<Measurem
       const missed = missedMassGoals(result);
       broken += Number(missed.length > 0);
       console.error(
-        `bench: mass-500 ${run} of ${times}: the last claimed after ${last} ms, recorded after ${result.recordedMs} ms; clients ${Math.round(outageMs)} ms, ${lost} lost, ${cut} cut`,
-        ...missed.map((what) => `NOT AS PROMISED: ${what}`),
+        `bench: mass-500 ${run} of ${times}: last address claimed after ${last} ms, recorded after ${result.recordedMs} ms; client outage ${Math.round(outageMs)} ms, ${lost} lost, ${cut} cut`,
+        ...missed.map((what) => `TARGET MISSED: ${what}`),
       );
       results.push(result);
       await berth.lab.heal();

@@ -64,7 +64,7 @@ async function startDns(lab: Lab, program: string): Promise<void> {
   const corefile = join(directory, "Corefile");
   await writeFile(corefile, `. {\n  kubernetes cluster.local {\n    kubeconfig ${lab.kubeconfigPath}\n  }\n}\n`);
   const dns = lab.spawn("cp", [program, "-conf", corefile]);
-  await dns.until("CoreDNS to serve", ({ lines }) => lines.some((line) => line.startsWith("CoreDNS-")), 60_000);
+  await dns.until("CoreDNS to be ready", ({ lines }) => lines.some((line) => line.startsWith("CoreDNS-")), 60_000);
 }
 
 /** Runs one spec in its own process and prints the result. */
@@ -81,7 +81,7 @@ async function passes(lab: Lab, specs: string, name: string, number: number): Pr
   const { stdout, stderr } = await lab.exec("c1", argv, { timeoutMs: (minutes + 5) * 60_000, env: {} });
   await writeFile(join(directory, `${number}.log`), stdout + stderr);
   const isPassed = (await passedIn(report).catch(() => [])).length === 1;
-  const failure = isDecided ? "failed by decision" : `FAILED (build/conformance/${number}.log)`;
+  const failure = isDecided ? "failed as expected" : `FAILED (build/conformance/${number}.log)`;
   const seconds = Math.round((performance.now() - startedAt) / 1000);
   console.log(`${isPassed ? "passed" : failure}, ${seconds} s: ${name.replace(/ ?\[.*?\]/g, "").trim()}`);
   return isPassed;
@@ -93,7 +93,7 @@ async function main(only: string): Promise<void> {
   const programs = await preparePrograms(directory, console.error);
   const all = await listSpecs(programs.specs);
   const names = all.filter((name) => name.includes(only));
-  if (names.length === 0) throw new Error(`no spec has "${only}" in its name; there are:\n${all.join("\n")}`);
+  if (names.length === 0) throw new Error(`no spec has "${only}" in its name. Available:\n${all.join("\n")}`);
   const clusterDns = [planLab(defaultOptions).controlPlane.ipv4];
   // One spec tries the health check port on every node address, but kube-proxy serves it only in the Service's family.
   const lab = await startLab({ dualStackNodes: false, clusterDns });

@@ -31,7 +31,7 @@ async function ask(lab: Lab, address: string): Promise<void> {
 
 async function lab(): Promise<Lab> {
   if (ownershipOf(readState()) === "kept") {
-    say("a lab is up already; using it");
+    say("using the lab that is already running");
     const running = attach();
     await running.heal();
     return running;
@@ -50,58 +50,58 @@ async function runPodsOnOtherNodes(berth: Berth, node: string): Promise<void> {
 async function failover(berth: Berth, address: string): Promise<void> {
   const holder = await berth.holder(address);
   await runPodsOnOtherNodes(berth, holder);
-  heading(`Failover: ${holder} holds ${address}; its cable is pulled while c1 opens a connection every 10 ms`);
+  heading(`Failover: ${holder} announces ${address}. Disconnecting it while c1 opens a connection every 10 ms`);
   const client = berth.lab.connect("c1", target(address));
   await client.untilOk(100);
   await ask(berth.lab, address);
   await berth.lab.pullCable(holder);
-  say(`cable of ${holder} pulled`);
+  say(`disconnected ${holder} from the network`);
   const next = await berth.holder(address, (node) => node !== holder, 60_000);
-  say(`${next} holds ${address} now`);
+  say(`${next} took over ${address}`);
   await client.untilOk(100, 60_000);
   const summary = await client.finish();
   await ask(berth.lab, address);
   await show(berth, "get", "vip");
   console.log(
-    `\nThe client waited ${Math.round(summary.longestGapMs)} ms. ` +
-      `Of ${summary.attempts} new connections ${summary.failed} failed, all of them in that time.`,
+    `\nThe longest outage that the client saw was ${Math.round(summary.longestGapMs)} ms. ` +
+      `${summary.failed} of ${summary.attempts} new connections failed during the failover.`,
   );
   await berth.lab.plugCable(holder);
   await berth.kubectl("uncordon", holder);
-  say(`cable of ${holder} plugged in again; the address stays with ${next}`);
+  say(`reconnected ${holder}; the address stays on ${next}`);
 }
 
 async function main(): Promise<void> {
   const running = await lab();
   const berth = new Berth(running);
-  say("installing Berth: its image on every node, then deploy/berth.yaml");
+  say("installing Berth: loading its image on every node, then applying deploy/berth.yaml");
   await berth.install();
-  say("Berth is ready: two controllers, a speaker on every node");
+  say("Berth is ready: two controllers, and a speaker on every node");
   await running.apply(`${examples}/first-pool.yaml`);
   await running.apply(`${examples}/first-service.yaml`);
   await berth.rollout("hello");
   const addresses = await berth.addresses("hello", 2);
   for (const address of addresses) await berth.holder(address);
 
-  heading("A Service of type LoadBalancer has its addresses (examples/first-pool.yaml, examples/first-service.yaml)");
+  heading("A Service of type LoadBalancer gets its addresses (examples/first-pool.yaml, examples/first-service.yaml)");
   await show(berth, "get", "svc", "hello");
   await show(berth, "get", "ipp");
   await show(berth, "get", "vip");
-  heading("A client outside the cluster reaches them");
+  heading("A client outside the cluster connects to both addresses");
   for (const address of addresses) {
     await berth.waitUntilReachable("c1", target(address));
     await ask(running, address);
   }
   await failover(berth, addresses[0] ?? "");
 
-  heading("The cluster stays up. Look around:");
+  heading("The cluster is still running. Commands to try:");
   console.log(`  export KUBECONFIG=${running.kubeconfigPath} PATH=${running.kubectlPath.replace(/\/kubectl$/, "")}:$PATH
   kubectl get vip -w
   kubectl -n berth-system get pods -o wide
   kubectl describe ipp first
   npx node test/lab/cli.ts exec c1 -- arping -c 3 -i eth0 ${addresses[0]}
-  npx node test/lab/cli.ts pull n2          (and: plug n2)
-End it:
+  npx node test/lab/cli.ts pull n2          # disconnect n2; "plug n2" reconnects it
+To stop the lab:
   make lab-down`);
 }
 

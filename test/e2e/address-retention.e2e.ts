@@ -53,7 +53,7 @@ describe("address retention", () => {
         const { assignedIPv4, availableIPv4 } = (await tenant.poolObject("two")).status ?? {};
         return assignedIPv4 === 2 && availableIPv4 === 0 ? true : undefined;
       };
-      await lab.waitFor("the counters to be right again", undone, { timeoutMs: 60_000 });
+      await lab.waitFor("the counters to be corrected", undone, { timeoutMs: 60_000 });
     }
     await berth.ready();
     expect({ picture: await berth.snapshot(), status: await status() }).toEqual(before);
@@ -153,7 +153,7 @@ describe("address retention", () => {
       await tenant.patch("service", "firm", { status: { loadBalancer: { ingress } } }, ...asK3s);
       const back = async () =>
         (await berth.ingress("firm", ns)).map(({ ip }) => ip).join() === address ? true : undefined;
-      await lab.waitFor("the status to be Berth's again", back, { timeoutMs: 10_000 });
+      await lab.waitFor("the status to be restored", back, { timeoutMs: 10_000 });
     }
     expect((await berth.events("firm", "StatusOverwritten", ns)).map(({ message }) => message)).toContainEqual(
       expect.stringMatching(/field manager "k3s".*--disable=servicelb/),
@@ -164,7 +164,7 @@ describe("address retention", () => {
     await lab.waitFor("the VirtualIP to name its Service again", whole, { timeoutMs: 20_000 });
     await berth.kubectl("delete", "virtualip", metadata.name, "--wait=true", "--timeout=30s");
     const again = async () => ((await berth.vip(address)).metadata.uid === metadata.uid ? undefined : true);
-    await lab.waitFor("the VirtualIP to come again", again, { timeoutMs: 20_000 });
+    await lab.waitFor("the VirtualIP to be recreated", again, { timeoutMs: 20_000 });
     expect(await tenant.address("firm")).toBe(address);
     await tenant.expectReachable(address);
   });

@@ -82,7 +82,7 @@ describe("address allocation", () => {
     await client.untilOk(20);
     expect(await client.finish()).toMatchObject({ failed: 0, errors: {} });
     const states = tenant.watchAddresses("asks");
-    await states.until("the watch has begun", ({ lines }) => lines.length > 0);
+    await states.until("the watch to start", ({ lines }) => lines.length > 0);
     await tenant.annotate("asks", "berth.dev/ips=10.99.0.51");
     const changed = async () => ((await tenant.address("asks")) === "10.99.0.51" ? true : undefined);
     await lab.waitFor("the new address", changed);

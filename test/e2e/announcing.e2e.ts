@@ -93,7 +93,9 @@ describe("editing a pool's l2 block while its address is in use", () => {
         const { status } = await berth.vip(address);
         return status?.conditions?.find((one) => one.type === "Announced" && one.status === "False");
       };
-      const condition = await lab.waitFor("the condition to say that nobody announces", said, { timeoutMs: 20_000 });
+      const condition = await lab.waitFor("the condition to report that no node announces", said, {
+        timeoutMs: 20_000,
+      });
       expect(condition.reason).toBe(reason);
       expect(condition.message).toContain("n1, n2, n3: ");
       expect(await berth.replyingMacs(address)).toEqual([]);

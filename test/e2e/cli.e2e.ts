@@ -152,7 +152,7 @@ test("moves an address and drains a node under traffic without losing a connecti
 
 test("doctor passes on a healthy cluster and reaches its address", async () => {
   await tenant.remove("none", "second", "outside");
-  const text = await lab.waitFor("doctor to find no fault", async () => {
+  const text = await lab.waitFor("doctor to find no problems", async () => {
     const found = await run("doctor");
     return found.startsWith("✓") ? found : undefined;
   });

@@ -105,12 +105,12 @@ describe("failover", () => {
       const { status } = await berth.vip(address);
       return (status?.holder?.epoch ?? 0) > epoch ? status?.holder?.node : undefined;
     };
-    await lab.waitFor("a record after the kill", recorded, { timeoutMs: 20_000 });
+    await lab.waitFor("a holder record after the kill", recorded, { timeoutMs: 20_000 });
     const answered = async (): Promise<readonly string[] | undefined> => {
       const macs = await berth.replyingMacs(address, "c2", 1);
       return macs.length > 0 ? macs : undefined;
     };
-    await lab.waitFor("an answer", answered, { timeoutMs: 20_000 });
+    await lab.waitFor("a reply", answered, { timeoutMs: 20_000 });
     expect(Date.now() - killedAt).toBeLessThan(25_000);
     const after = await berth.holder(address);
     expect(await berth.replyingMacs(address)).toEqual([lab.node(after).mac]);
@@ -165,10 +165,12 @@ describe("failover", () => {
     const own = { "berth.dev/pool": "deaf" };
     const names = ["one", "two", "three", "four"];
     await backendsBeside(deaf);
-    await lab.waitFor("n3 to hear others", async () => ((await hasConnectivity(deaf)) === true ? true : undefined));
+    await lab.waitFor("n3 to have connectivity", async () =>
+      (await hasConnectivity(deaf)) === true ? true : undefined,
+    );
     await isolate(deaf);
     const silent = async (): Promise<true | undefined> => ((await hasConnectivity(deaf)) === false ? true : undefined);
-    await lab.waitFor("n3 to say that it hears nobody", silent, { timeoutMs: 30_000 });
+    await lab.waitFor("n3 to report that it is isolated", silent, { timeoutMs: 30_000 });
     await berth.apply(
       // n3 is the first candidate for two of these four addresses.
       pool("deaf", ["10.99.0.216/30"], { autoAssign: false }),
@@ -180,7 +182,7 @@ describe("failover", () => {
       await berth.waitUntilReachable("c1", target(address));
     }
     await lab.heal();
-    await lab.waitFor("n3 to hear others again", async () =>
+    await lab.waitFor("n3 to regain connectivity", async () =>
       (await hasConnectivity(deaf)) === true ? true : undefined,
     );
     await berth.kubectl("-n", ns, "delete", "service", ...names, "--timeout=60s");

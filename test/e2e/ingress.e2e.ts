@@ -79,7 +79,7 @@ async function get(url: string): Promise<{ readonly node: string; readonly forwa
 async function expectSites(): Promise<void> {
   const forwarded = shared.lab.host("c1").ipv4;
   for (const site of [`https://${HOST}`, `http://${HOST}`]) {
-    await shared.lab.waitFor(`an answer from ${site}`, () => get(`${site}/admin`), { timeoutMs: 30_000 });
+    await shared.lab.waitFor(`a response from ${site}`, () => get(`${site}/admin`), { timeoutMs: 30_000 });
     expect(await get(`${site}/`)).toMatchObject({ node: "n1", forwarded });
     expect(await get(`${site}/admin/users`)).toMatchObject({ node: "n2", forwarded });
   }
@@ -100,7 +100,7 @@ test("Ingress routes two paths of a host name through Traefik's address, with an
 test("Gateway API routes the same paths through the same address", async () => {
   await berth.kubectl("delete", "-f", path("ingress"), "--ignore-not-found");
   const isGone = async () => ((await get(`http://${HOST}/`)) === undefined ? true : undefined);
-  await berth.lab.waitFor("Traefik to forget the Ingress", isGone, { timeoutMs: 30_000 });
+  await berth.lab.waitFor("Traefik to stop routing the Ingress", isGone, { timeoutMs: 30_000 });
   await berth.lab.apply(path("gateway"));
   await expectSites();
   await published("gateway", ".status.addresses[0].value");

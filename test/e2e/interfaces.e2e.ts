@@ -62,7 +62,9 @@ describe("nodes with two interfaces", () => {
       const conditions = (await berth.vip(address)).status?.conditions ?? [];
       return conditions.find((one) => one.type === "Unreachable" && one.status === status)?.message;
     };
-    const message = await lab.waitFor(`${address} to say what is in the way`, told("True"), { timeoutMs: 30_000 });
+    const message = await lab.waitFor(`${address} to report why it is unreachable`, told("True"), {
+      timeoutMs: 30_000,
+    });
     expect(message).toContain(`the kernel on node ${node}`);
     const [command = ""] = /sysctl -w [^,]+/.exec(message) ?? [];
     await lab.exec(node, command.split(" "));
@@ -147,7 +149,7 @@ describe("nodes with two interfaces", () => {
       return answers.every((macs) => macs.length === 1) ? true : undefined;
     };
     await forEach(async (address) => {
-      await lab.waitFor(`${address} to be answered on both`, () => both(address), { timeoutMs: 20_000 });
+      await lab.waitFor(`${address} to be announced on both interfaces`, () => both(address), { timeoutMs: 20_000 });
       await reachedOver(address, await berth.holder(address), DEVICES);
     });
   });

@@ -111,7 +111,7 @@ describe("the lab", () => {
   test("a client reaches a NodePort of every node, over both families and all protocols", async () => {
     for (const node of lab.nodes) {
       for (const address of [node.ipv4, `[${node.ipv6}]`]) {
-        const answer = await lab.waitFor(`${address} to answer`, () => fetchFrom("c1", `${address}:30080`));
+        const answer = await lab.waitFor(`${address} to respond`, () => fetchFrom("c1", `${address}:30080`));
         expect(answer["node"]).toMatch(/^n[23]$/);
         for (const mode of ["tcp", "stream", "udp"] as const) {
           const connecting = lab.connect("c1", `${address}:30090`, { mode });
@@ -175,17 +175,17 @@ describe("the lab", () => {
     await lab.pullCable("n3");
     expect(await ping("c1", lab.node("n3").ipv4)).toBe(false);
     await lab.plugCable("n3");
-    await lab.waitFor("n3 to answer again", async () => ((await ping("c1", lab.node("n3").ipv4)) ? true : undefined));
+    await lab.waitFor("n3 to respond again", async () => ((await ping("c1", lab.node("n3").ipv4)) ? true : undefined));
   }, 30_000);
 
   test("a frozen container is unresponsive and resumes when thawed", async () => {
     const ref = { node: "n2", pod: await podOn("host", "n2") };
     const ask = (): Promise<unknown> => fetchFrom("c1", `${lab.node("n2").ipv4}:8080`);
-    await lab.waitFor("the host pod to answer", ask);
+    await lab.waitFor("the host pod to respond", ask);
     await lab.freeze(ref);
     expect(await ask()).toBeUndefined();
     await lab.thaw(ref);
-    await lab.waitFor("the thawed pod to answer", ask);
+    await lab.waitFor("the thawed pod to respond", ask);
   }, 30_000);
 
   test("a killed container is started again by its kubelet", async () => {

@@ -50,7 +50,7 @@ describe("the fault matrix", () => {
   async function tryMass(): Promise<void> {
     const { samples, also = {} } = await measureMass(berth, 1);
     console.log(
-      `${MASS}: the last of 500 addresses is claimed again after ${Math.round(samples[0] ?? Number.NaN)} ms, recorded after ${also["recordedMs"]} ms; clients ${also["outageMs"]} ms`,
+      `${MASS}: the last of 500 addresses is claimed again after ${Math.round(samples[0] ?? Number.NaN)} ms, recorded after ${also["recordedMs"]} ms; client outage ${also["outageMs"]} ms`,
     );
     expect(also["outageMs"]).toBeLessThan(MASS_GENEROUS_MS);
     expect(samples[0]).toBeLessThan(MASS_GENEROUS_MS);

@@ -44,7 +44,7 @@ describe("monitoring", () => {
     // Prometheus sees no increase for anything that happens before a program's first scrape.
     const programs = lab.nodes.length + controllers.split(" ").length;
     const asked = async () => ((await prometheus.range("up == 1", 2)).length === programs ? true : undefined);
-    await lab.waitFor("every program to be asked", asked);
+    await lab.waitFor("every program to be scraped", asked);
   }, 600_000);
 
   afterAll(async () => {
@@ -86,7 +86,7 @@ describe("monitoring", () => {
     await lab.waitFor("the alert about the failover", told, { timeoutMs: 60_000 });
     const shown = async () => {
       const answers = await Promise.all(queries.map(async ({ expr }) => ((await isAnswered(expr)) ? [] : [expr])));
-      if (answers.flat().length > 0) throw new Error(`nothing for ${answers.flat().join("; ")}`);
+      if (answers.flat().length > 0) throw new Error(`no data for ${answers.flat().join("; ")}`);
       return true;
     };
     // A speaker updates its frame counters every ten seconds.

@@ -34,7 +34,7 @@ describe("allocating and releasing addresses", () => {
     await berth.apply(pool("small", ["10.99.0.230/32"], { autoAssign: false }), inPool("first", "small"));
     expect(await berth.address("first", ns)).toBe("10.99.0.230");
     await berth.apply(inPool("second", "small"));
-    const event = await lab.waitFor("an event that says why", async () =>
+    const event = await lab.waitFor("an event with the reason", async () =>
       (await berth.events("second", "PoolExhausted", ns)).at(-1),
     );
     expect(event.message).toMatch(/small/);
@@ -68,7 +68,7 @@ describe("allocating and releasing addresses", () => {
 
   test("a Service stays pending and reports it while no pool exists, and gets an address once one does", async () => {
     await berth.apply(service("waiting", { namespace: ns, app: "web" }));
-    await lab.waitFor("an event that says why", async () => (await berth.events("waiting", "NoPool", ns)).at(-1));
+    await lab.waitFor("an event with the reason", async () => (await berth.events("waiting", "NoPool", ns)).at(-1));
     await berth.apply(pool("later", ["10.99.0.240/32"]));
     expect(await berth.address("waiting", ns)).toBe("10.99.0.240");
     await berth.kubectl("-n", ns, "delete", "service", "waiting", "--wait=true", "--timeout=30s");

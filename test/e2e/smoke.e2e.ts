@@ -139,12 +139,12 @@ describe("smoke test", () => {
     const said = (text: string) => async () =>
       (await logs("speaker")).includes(text) && (await logs("controller")).includes(text) ? true : undefined;
     await berth.kubectl("annotate", "node", "--all", "berth.dev/log-level=debug");
-    await lab.waitFor("both programs to say more", said('"to":"debug"'));
-    await lab.waitFor("the speakers to explain", async () =>
+    await lab.waitFor("both programs to switch to log level debug", said('"to":"debug"'));
+    await lab.waitFor("the speakers to log the candidate order", async () =>
       (await logs("speaker")).includes("best first") ? true : undefined,
     );
     await berth.kubectl("annotate", "node", "--all", "berth.dev/log-level-");
-    await lab.waitFor("both programs to say less", said('"to":"info"'));
+    await lab.waitFor("both programs to switch to log level info", said('"to":"info"'));
   });
 
   test("a Service of another load balancer's class is left alone", async () => {

@@ -87,7 +87,7 @@ export class Tenant {
       const { conditions = [] } = (await this.berth.service(name, this.ns)).status;
       return conditions.find((one) => one.type === ASSIGNED && one.reason === reason)?.message;
     };
-    return this.#lab.waitFor(`${name} to say ${reason}`, probe, { timeoutMs: 20_000 });
+    return this.#lab.waitFor(`${name} to report ${reason}`, probe, { timeoutMs: 20_000 });
   }
 
   poolObject(name: string): Promise<PoolObject> {
@@ -101,7 +101,7 @@ export class Tenant {
       const is = text === undefined ? found === undefined : `${found?.reason}: ${found?.message}`.includes(text);
       return is ? true : undefined;
     };
-    await this.#lab.waitFor(`${type} of the pool ${name} to say ${text ?? "nothing"}`, probe, { timeoutMs: 20_000 });
+    await this.#lab.waitFor(`${type} of the pool ${name} to report ${text ?? "nothing"}`, probe, { timeoutMs: 20_000 });
   }
 
   async free(...addresses: readonly string[]): Promise<void> {

@@ -44,7 +44,7 @@ describe("the uplink check", () => {
     await berth.waitUntilReachable("c1", target(address));
     for (const { name } of lab.nodes) {
       const known = async () => ((await metric(name, "berth_speaker_uplinks_known")) === 1 ? true : undefined);
-      await lab.waitFor(`the gateway to answer ${name}`, known, { timeoutMs: 30_000 });
+      await lab.waitFor(`the gateway to reply to ${name}`, known, { timeoutMs: 30_000 });
     }
   }, 600_000);
 
@@ -98,7 +98,7 @@ describe("the uplink check", () => {
     expect(await metric(before, "berth_speaker_uplink_lost_interfaces")).toBe(1);
     await mend(before);
     const found = async () => ((await lostBy(before)) === "[]" ? true : undefined);
-    await lab.waitFor("the uplink to be found again", found, { timeoutMs: 60_000 });
+    await lab.waitFor("the uplink to recover", found, { timeoutMs: 60_000 });
     expect(await berth.holder(address)).toBe(after);
   });
 

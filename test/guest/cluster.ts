@@ -57,7 +57,7 @@ export class GuestCluster {
 
   /** Returns when all speakers are ready. Call `stop` even if this fails. */
   async start(): Promise<void> {
-    if (process.getuid?.() !== 0) throw new BerthError("os", "the guest tests need root, for network namespaces");
+    if (process.getuid?.() !== 0) throw new BerthError("os", "the guest tests need root to create network namespaces");
     if (!existsSync(nativeRootFs)) throw new BerthError("not-found", `${nativeRootFs} is missing: run make image`);
     const say = (line: string) => process.stderr.write(`guest: ${line}\n`);
     await ensurePackages(say);

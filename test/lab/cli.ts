@@ -8,7 +8,7 @@ import { deadPrograms } from "./start.ts";
 import { ownershipOf, readState } from "./state.ts";
 
 function integer(text: string): number {
-  if (!/^\d+$/.test(text)) throw new InvalidArgumentError("not a whole number");
+  if (!/^\d+$/.test(text)) throw new InvalidArgumentError("Expected a whole number.");
   return Number(text);
 }
 
@@ -19,11 +19,11 @@ function describe(lab: Lab): string {
   );
   return `${stations.join("\n")}
 ${lab.kubernetesDescription}, kube-proxy mode ${lab.options.proxyMode}; logs in ${lab.logDir}
-Use it:
+Commands to try:
   ${lab.kubectlPath} get nodes -o wide        (or KUBECONFIG=${lab.kubeconfigPath})
   npx node test/lab/cli.ts exec c1 -- curl http://10.99.0.200/
-  npx node test/lab/cli.ts pull n2              (and: plug n2)
-End it:
+  npx node test/lab/cli.ts pull n2              # disconnect n2; "plug n2" reconnects it
+To stop the lab:
   make lab-down`;
 }
 
@@ -51,19 +51,19 @@ interface UpFlags {
 async function up(flags: UpFlags): Promise<void> {
   const { nodes, clients, proxy: proxyMode, kubernetes, taint: controlPlaneNode } = flags;
   const lab = await startLab({ nodes, clients, proxyMode, kubernetes, controlPlaneNode, keep: true });
-  console.log(`The lab is up.\n${describe(lab)}`);
+  console.log(`The lab is running.\n${describe(lab)}`);
 }
 
 function statusText(): string {
   const state = readState();
   const standing = ownershipOf(state);
-  if (standing === "none") return "No lab is up.";
-  if (standing === "left-over") return "A lab was cut off; the next start, or `make lab-down`, sweeps it away.";
-  const whose = standing === "kept" ? "kept until it is taken down" : `belongs to process ${state?.owner?.pid}`;
-  if (state?.phase !== "up") return `A lab is being started, ${whose}.`;
+  if (standing === "none") return "No lab is running.";
+  if (standing === "left-over") return "A lab was interrupted. The next start, or `make lab-down`, cleans it up.";
+  const whose = standing === "kept" ? "kept until `make lab-down`" : `owned by process ${state?.owner?.pid}`;
+  if (state?.phase !== "up") return `A lab is starting (${whose}).`;
   const dead = deadPrograms();
-  const note = dead.length === 0 ? "" : ` NOT running: ${dead.join(", ")}.`;
-  return `A lab is up, ${whose}.${note}\n${describe(attach())}`;
+  const note = dead.length === 0 ? "" : ` These programs are NOT running: ${dead.join(", ")}.`;
+  return `A lab is running (${whose}).${note}\n${describe(attach())}`;
 }
 
 const program = new Command("lab")
@@ -73,39 +73,39 @@ const program = new Command("lab")
 program
   .command("up")
   .description("start the lab and leave it running")
-  .option("--nodes <number>", "nodes n1, n2, …", integer, defaultOptions.nodes)
-  .option("--clients <number>", "outside clients c1, c2, …", integer, defaultOptions.clients)
-  .addOption(new Option("--proxy <mode>", "how kube-proxy works").choices(["nftables", "iptables"]).default("nftables"))
+  .option("--nodes <number>", "number of nodes: n1, n2, …", integer, defaultOptions.nodes)
+  .option("--clients <number>", "number of clients outside the cluster: c1, c2, …", integer, defaultOptions.clients)
+  .addOption(new Option("--proxy <mode>", "kube-proxy mode").choices(["nftables", "iptables"]).default("nftables"))
   .addOption(
-    new Option("--kubernetes <version>", "exactly this version, compiled if it is not available prebuilt").choices(
+    new Option("--kubernetes <version>", "use exactly this version, compiled if it is not available prebuilt").choices(
       kubernetesVersions,
     ),
   )
-  .option("--no-taint", "let n1 be a plain node, without the control-plane label and taint")
+  .option("--no-taint", "make n1 a plain node, without the control-plane label and taint")
   .action(up);
-program.command("down").description("end the lab and remove all of it").action(stopLab);
+program.command("down").description("stop the lab and clean up").action(stopLab);
 program
   .command("status")
-  .description("say whether a lab is up, and how to use it")
+  .description("show whether a lab is running, and how to use it")
   .action(() => console.log(statusText()));
 program
-  .command("exec <station> <command...>")
-  .description("run a command in the network of n1…, c1…, cp or switch")
+  .command("exec <host> <command...>")
+  .description("run a command in the network namespace of n1…, c1…, cp or switch")
   .passThroughOptions()
   .action((station: string, command: string[]) =>
     inherit(inNamespace(attach().namespaceOf(station), commandOf(command))),
   );
 program
-  .command("pull <station>")
-  .description("pull a cable")
+  .command("pull <host>")
+  .description("disconnect a host from the switch")
   .action((name: string) => attach().pullCable(name));
 program
-  .command("plug <station>")
-  .description("plug a cable in again")
+  .command("plug <host>")
+  .description("reconnect a host to the switch")
   .action((name: string) => attach().plugCable(name));
 program
   .command("heal")
-  .description("plug all cables, end all faults of the switch")
+  .description("reconnect all hosts and remove all faults injected at the switch")
   .action(() => attach().heal());
 program
   .command("load-image <archive>")

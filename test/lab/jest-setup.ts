@@ -16,7 +16,8 @@ function envChoice<T extends string>(name: string, values: readonly T[]): T | un
   const wanted = process.env[name];
   if (wanted === undefined) return undefined;
   const found = values.find((value) => value === wanted);
-  if (found === undefined) throw new BerthError("bad-flag", `${name} is "${wanted}": it takes ${values.join(", ")}`);
+  if (found === undefined)
+    throw new BerthError("bad-flag", `invalid ${name} "${wanted}". Expected one of: ${values.join(", ")}`);
   return found;
 }
 
@@ -27,7 +28,7 @@ function envChoice<T extends string>(name: string, values: readonly T[]): T | un
 async function endForgottenLab(): Promise<void> {
   const { CI: ci, BERTH_LAB: wanted } = process.env;
   if (ci === undefined || wanted === "keep" || ownershipOf(readState()) !== "kept") return;
-  console.error("a lab was left running on this machine: ending it");
+  console.error("stopping a lab that was left running on this machine");
   await stopLab();
 }
 

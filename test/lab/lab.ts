@@ -95,7 +95,7 @@ export class Lab {
   /** Throws BerthError "not-found" for an unknown name. */
   host(name: string): LabHost {
     const found = hostsOf(this.#state.plan).find((station) => station.name === name);
-    if (found === undefined) throw new BerthError("not-found", `the lab has no station named ${name}`);
+    if (found === undefined) throw new BerthError("not-found", `the lab has no host named ${name}`);
     return found;
   }
 
@@ -346,7 +346,7 @@ export function attach(): Lab {
   const state = readState();
   const standing = ownershipOf(state);
   if (state === undefined || state.phase !== "up" || standing === "none" || standing === "left-over") {
-    throw new BerthError("not-found", "no lab is up; start one with `make lab-up`");
+    throw new BerthError("not-found", "no lab is running; start one with `make lab-up`");
   }
   return new Lab(state);
 }

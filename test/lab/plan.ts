@@ -88,7 +88,7 @@ function station(kind: LabHost["kind"], name: string, host: number): LabHost {
 
 function count(what: string, wanted: number): number {
   if (!Number.isInteger(wanted) || wanted < 1 || wanted > 9) {
-    throw new BerthError("bad-flag", `the lab takes 1 to 9 ${what}, not ${wanted}`);
+    throw new BerthError("bad-flag", `the lab supports 1 to 9 ${what}, not ${wanted}`);
   }
   return wanted;
 }

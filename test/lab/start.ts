@@ -97,7 +97,7 @@ async function startContainerd(state: LabState, node: LabNode, cniPluginsDir: st
 /** The kubelet exits if it cannot reach containerd at start-up. */
 async function waitForContainerd({ name }: { readonly name: string }): Promise<void> {
   const { socket } = nodePaths(name);
-  await waitFor(`containerd-${name} to answer`, async () => {
+  await waitFor(`containerd-${name} to respond`, async () => {
     const version = await run(["ctr", "--address", socket, "--timeout", "1s", "version"]);
     return version.code === 0 ? true : undefined;
   });
@@ -150,7 +150,7 @@ async function waitAlive<T>(what: string, probe: () => Promise<T | undefined>, t
   );
   if ("value" in outcome) return outcome.value;
   const tail = readFileSync(logPath(outcome.dead), "utf8").trim().split("\n").slice(-8).join("\n");
-  throw new BerthError("os", `${outcome.dead} ended while the lab waited for ${what}:\n${tail}`);
+  throw new BerthError("os", `${outcome.dead} exited while the lab was waiting for ${what}:\n${tail}`);
 }
 
 async function proxyHealthy(node: LabNode): Promise<boolean> {
@@ -196,7 +196,7 @@ async function bringUp(state: LabState, cniPluginsDir: string, say: LogProgress)
   const { plan, cgroups, toolchain } = state;
   const start = (spec: ProgramSpec): unknown => startProgram(spec, cgroups.recordRoot);
   await settleAll([createNetwork(plan), createCredentials(plan)]);
-  say("network and keys made");
+  say("network and keys created");
   const programs = controlPlanePrograms(plan, toolchain.cluster);
   programs.first.forEach(start);
   const containerds = settleAll(plan.nodes.map((node) => startContainerd(state, node, cniPluginsDir)));
@@ -206,7 +206,7 @@ async function bringUp(state: LabState, cniPluginsDir: string, say: LogProgress)
       programs.second.forEach(start);
     },
   );
-  await settleAll([containerds.then(() => say("containerd up on all nodes, images loaded")), api]);
+  await settleAll([containerds.then(() => say("containerd running on all nodes, images loaded")), api]);
   for (const node of plan.nodes) nodePrograms(state, node).forEach(start);
   await waitForNodes(state, say);
   // The NodeRestriction admission plugin does not let a kubelet set this label.
@@ -235,7 +235,7 @@ export function startState(options: StartOptions): Promise<LabState> {
   const { keep, say, ...labOptions } = options;
   const plan = planLab(labOptions);
   if (process.getuid?.() !== 0)
-    throw new BerthError("os", "the lab needs root: it makes network namespaces and mounts");
+    throw new BerthError("os", "the lab needs root: it creates network namespaces and mounts");
   return withLock(async () => {
     refuseWhenUp(readState());
     reportBridgeNetfilter(say);
@@ -255,7 +255,7 @@ export function startState(options: StartOptions): Promise<LabState> {
       writeKubectl(toolchain);
       await bringUp(starting, cniPluginsDir, say);
     } catch (thrown) {
-      say(`the lab did not come up; the logs of all its programs are in ${logDir}`);
+      say(`the lab failed to start; the logs of all its programs are in ${logDir}`);
       await cleanUp();
       throw thrown;
     }

@@ -89,7 +89,7 @@ export async function withLock<T>(work: () => Promise<T>): Promise<T> {
     server = await tryLock();
   }
   if (server === undefined) {
-    throw new BerthError("conflict", "another process is starting or ending the lab just now; wait for it");
+    throw new BerthError("conflict", "another process is starting or stopping the lab; wait for it to finish");
   }
   try {
     return await work();
@@ -102,12 +102,15 @@ export async function withLock<T>(work: () => Promise<T>): Promise<T> {
 export function refuseWhenUp(state: LabState | undefined, machine: Machine = thisMachine()): void {
   const standing = ownershipOf(state, machine);
   if (standing === "kept") {
-    throw new BerthError("conflict", "a lab is already up; end it with `make lab-down`, or use it with BERTH_LAB=keep");
+    throw new BerthError(
+      "conflict",
+      "a lab is already running; stop it with `make lab-down`, or use it with BERTH_LAB=keep",
+    );
   }
   if (standing === "owned") {
     throw new BerthError(
       "conflict",
-      `a lab is already up, it belongs to process ${state?.owner?.pid}; it ends soon after that process, or with \`make lab-down\``,
+      `a lab is already running, owned by process ${state?.owner?.pid}; it stops soon after that process exits, or with \`make lab-down\``,
     );
   }
 }

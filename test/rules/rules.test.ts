@@ -131,20 +131,20 @@ describe("sizes", () => {
 
   test.each([
     ["70 lines", `function f() ${body(70)}`, []],
-    ["71 lines", `function f() ${body(71)}`, ["1: f has 71 lines, of 70 at most"]],
-    ["an arrow function", `\nconst f = () => ${body(71)};`, ["2: f has 71 lines, of 70 at most"]],
-    ["a method", `class C { m() ${body(71)} }`, ["1: m has 71 lines, of 70 at most"]],
-    ["a method of an object", `const o = { m() ${body(71)} };`, ["1: m has 71 lines, of 70 at most"]],
+    ["71 lines", `function f() ${body(71)}`, ["1: f has 71 lines; the limit is 70"]],
+    ["an arrow function", `\nconst f = () => ${body(71)};`, ["2: f has 71 lines; the limit is 70"]],
+    ["a method", `class C { m() ${body(71)} }`, ["1: m has 71 lines; the limit is 70"]],
+    ["a method of an object", `const o = { m() ${body(71)} };`, ["1: m has 71 lines; the limit is 70"]],
     ["a describe block", `describe("x", () => ${body(90)});`, []],
     ["a describe.each block", `describe.each([1])("x", () => ${body(90)});`, []],
-    ["a long test", `test("x", () => ${body(90)});`, ["1: (anonymous) has 90 lines, of 70 at most"]],
+    ["a long test", `test("x", () => ${body(90)});`, ["1: (anonymous) has 90 lines; the limit is 70"]],
     ["400 lines", lines(400, "g();"), []],
-    ["401 lines", lines(401, "g();"), ["400: the file has 401 lines besides its tables, of 400 at most"]],
+    ["401 lines", lines(401, "g();"), ["400: the file has 401 lines besides its tables; the limit is 400"]],
     ["a table", `const t = [\n${lines(400, "  { a: 1 },")}\n];`, []],
     [
       "functions in an array",
       `const t = [\n${lines(400, "  () => g(),")}\n];`,
-      ["400: the file has 402 lines besides its tables, of 400 at most"],
+      ["400: the file has 402 lines besides its tables; the limit is 400"],
     ],
   ])("%s", (_name, text, expected) => {
     expect(found(sizes(readSource("controller/plan.ts", text)))).toEqual(expected);

@@ -99,7 +99,9 @@ export function packageOwners({ path, imports }: Source): Violation[] {
       rule: files ? `${name} is imported by ${files} only` : `no shipped file imports ${name}`,
       reason:
         owner?.reason ?? "every dependency of the shipped programs must be listed, with the files that may import it",
-      remedy: files ? `use what ${files} exports` : "do without it, or name its owner in test/rules/policy.ts",
+      remedy: files
+        ? `use what ${files} exports`
+        : "do without it, or list the files that may import it in test/rules/policy.ts",
     };
   });
 }
@@ -115,7 +117,7 @@ function packageOf(specifier: string): string | undefined {
  */
 export function purity({ path, imports, globals }: Source): Violation[] {
   if (!isProduct(path) || isShell(path)) return [];
-  const remedyFor = (how: string): string => `${how}; if this file is a shell, name it in test/rules/policy.ts`;
+  const remedyFor = (how: string): string => `${how}; if this file is a shell, list it in test/rules/policy.ts`;
   const fromImports = imports.flatMap((each) => {
     const target = targetOf(path, each) ?? packageOf(each.specifier) ?? "";
     const isPure = target.endsWith(".ts") && isProduct(target) && !isShell(target);
@@ -129,7 +131,7 @@ export function purity({ path, imports, globals }: Source): Violation[] {
       rule: `a pure file may not import ${target}`,
       reason:
         "the core is a pure function, (state, input, now) → {state, effects, wakeAt}, so its imports must be pure too",
-      remedy: remedyFor("take it by parameter, or import only its types (`import type`)"),
+      remedy: remedyFor("pass it as a parameter, or import only its types (`import type`)"),
     };
   });
   const fromGlobals = globals.flatMap(({ name, line }) => {
@@ -153,7 +155,7 @@ export function sizes({ path, lines, tableLines, functions }: Source): Violation
     return {
       file: path,
       line: each.line,
-      rule: `${each.name} has ${each.lines} lines, of ${maxFunctionLines} at most`,
+      rule: `${each.name} has ${each.lines} lines; the limit is ${maxFunctionLines}`,
       reason: "a function should fit on one screen",
       remedy: "branch in the parent and move each branch's work to a function of its own",
     };
@@ -163,7 +165,7 @@ export function sizes({ path, lines, tableLines, functions }: Source): Violation
   const big: Violation = {
     file: path,
     line: maxFileLines,
-    rule: `the file has ${counted} lines besides its tables, of ${maxFileLines} at most`,
+    rule: `the file has ${counted} lines besides its tables; the limit is ${maxFileLines}`,
     reason: "a file should cover only the subject that it is named after",
     remedy: "split it by subject",
   };
@@ -177,7 +179,7 @@ export function crowdedFolders(paths: readonly string[]): Violation[] {
     .map(([folder, files]) => ({
       file: folder,
       line: 1,
-      rule: `the folder has ${files.length} files, of ${maxFilesPerFolder} at most`,
+      rule: `the folder has ${files.length} files; the limit is ${maxFilesPerFolder}`,
       reason: "a folder should cover one topic and be easy to scan",
       remedy: "move the files that cover a separate topic to their own folder",
     }));

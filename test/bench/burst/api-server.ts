@@ -187,7 +187,7 @@ export class ApiServer {
       return true;
     };
     await waitFor("the API server", ready, { timeoutMs: 120_000 }).catch((thrown) => {
-      throw new Error(`the API server does not start: ${this.#lastWords()}`, { cause: thrown });
+      throw new Error(`the API server failed to start: ${this.#lastWords()}`, { cause: thrown });
     });
     await this.kubectl(["apply", "--server-side", "-f", join(root, "deploy/berth.yaml")]);
     await this.kubectl(["wait", "--for=condition=Established", "crd", "--all", "--timeout=60s"]);
@@ -213,7 +213,7 @@ export class ApiServer {
       await sleep(1_000);
       return used() - before < IDLE_S ? true : undefined;
     };
-    await waitFor("the API server to come to rest", idle, { timeoutMs: 60_000 });
+    await waitFor("the API server to become idle", idle, { timeoutMs: 60_000 });
   }
 
   async #writeControllerKubeconfig(): Promise<void> {

@@ -50,7 +50,7 @@ export class MeasuredController {
   get pid(): number {
     const { pid, exitCode, signalCode } = this.#child;
     if (pid === undefined || exitCode !== null || signalCode !== null) {
-      throw new Error(`the controller has ended: ${this.#said.join("")}`);
+      throw new Error(`the controller exited: ${this.#said.join("")}`);
     }
     return pid;
   }
@@ -69,7 +69,7 @@ export class MeasuredController {
         ? true
         : undefined;
     };
-    await waitFor("the controller to have nothing to do", settled, { timeoutMs: 120_000, everyMs: 20 });
+    await waitFor("the controller to become idle", settled, { timeoutMs: 120_000, everyMs: 20 });
   }
 
   /** Stops the controller gracefully, so that it releases its Lease. */

@@ -74,7 +74,7 @@ async function restart(server: ApiServer, working: Working | undefined, times: n
 }
 
 function say(what: string, { seconds, latenciesMs = [], writes, cpuS }: Restart & Partial<Round>): void {
-  const cpu = cpuS === undefined ? "" : `, ${cpuS.toFixed(2)} s of a processor`;
+  const cpu = cpuS === undefined ? "" : `, ${cpuS.toFixed(2)} s of CPU time`;
   const p99 = latenciesMs.length === 0 ? "" : `, p99 ${Math.round(percentile(latenciesMs, 0.99))} ms`;
   console.error(`bench: ${what}: ${seconds.toFixed(2)} s${p99}${cpu}, writes ${JSON.stringify(writes)}`);
 }
@@ -86,7 +86,7 @@ for (const size of SIZES) {
 }
 if (wanted.has(REST)) {
   const rest = await idleRound(cluster);
-  console.error(`bench: ${REST}: in ${rest.seconds} s ${JSON.stringify(rest.asked)}`);
+  console.error(`bench: ${REST}: requests in ${rest.seconds} s: ${JSON.stringify(rest.asked)}`);
   console.log(formatFigure({ name: REST, unit: "requests", ...summariseIdle(rest) }));
 }
 process.exit(0);

@@ -7,7 +7,7 @@ import { killedWithParent } from "./api-server.ts";
 
 /** Measures the requested figures and prints a line for each. */
 export async function measureBurst(wanted: ReadonlySet<string>): Promise<void> {
-  if (process.getuid?.() !== 0) throw new Error("bursts are measured as root, for a network namespace");
+  if (process.getuid?.() !== 0) throw new Error("the burst benchmark needs root to create a network namespace");
   const { cluster } = await prepareToolchain((line) => console.error(`bench: ${line}`));
   const inside = fileURLToPath(new URL("inside.ts", import.meta.url));
   // The namespace is unnamed, so it disappears with its last process, and each process dies with its parent. The
@@ -27,5 +27,5 @@ export async function measureBurst(wanted: ReadonlySet<string>): Promise<void> {
   const [command = "", ...args] = argv;
   const child = spawn(command, args, { stdio: "inherit", env: { ...process.env, PATH: searchPath } });
   const code = await new Promise((resolve, reject) => child.on("error", reject).on("exit", resolve));
-  if (code !== 0) throw new Error(`the bursts ended with ${code}`);
+  if (code !== 0) throw new Error(`the burst benchmark exited with ${code}`);
 }

@@ -104,7 +104,7 @@ async function startActor(actor: Actor, server: ApiServer): Promise<Working | un
   const child = spawn(command, args, { stdio: ["ignore", "pipe", "inherit"], env });
   const watching = new Promise((resolve, reject) => {
     child.stdout.once("data", resolve);
-    child.once("exit", (code) => reject(new Error(`the ideal client has ended with ${code}`)));
+    child.once("exit", (code) => reject(new Error(`the ideal client exited with ${code}`)));
   });
   await watching;
   return { pid: child.pid ?? 0, stop: () => ended(child) };

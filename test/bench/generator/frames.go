@@ -10,12 +10,12 @@ import (
 const (
 	etherTypeARP  = 0x0806
 	etherTypeIPv6 = 0x86dd
-	macAt         = 6  // of the sender, in the Ethernet header
-	payloadAt     = 14 // behind the Ethernet header
+	macAt         = 6  // offset of the source MAC in the Ethernet header
+	payloadAt     = 14 // offset of the first byte after the Ethernet header
 )
 
-// tag is the number of a question. It travels as the asker's MAC, which every answer is sent to: so questions for one
-// and the same address can be told apart, and the tables of the kernel hold one neighbour only.
+// tag identifies a request. It is encoded in the sender's MAC, to which the reply is sent. Requests for the same
+// address can therefore be distinguished, while the kernel's neighbour cache holds only one entry.
 type tag struct {
 	slot  uint16
 	round uint16
@@ -40,14 +40,14 @@ func readTag(mac []byte) (tag, bool) {
 type protocol struct {
 	etherType uint16
 	bytes     int
-	// ask writes the question for the address into a frame that holds the template.
+	// ask writes the request for the address into a frame that holds the template.
 	ask func(frame []byte, address netip.Addr, t tag)
-	// answer reads whose question the frame answers, and for which address.
+	// answer parses a reply and returns the request's tag and the address.
 	answer   func(frame []byte) (tag, netip.Addr, bool)
 	template []byte
 }
 
-// arpProtocol asks by broadcast requests (RFC 826).
+// arpProtocol sends broadcast ARP requests (RFC 826).
 func arpProtocol(source netip.Addr) protocol {
 	template := make([]byte, 42)
 	copy(template, []byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff})
@@ -74,8 +74,8 @@ func arpProtocol(source netip.Addr) protocol {
 	}
 }
 
-// ndProtocol asks by solicitations with a source link-layer option (RFC 4861 section 4.3): to the solicited-node group, as who
-// does not know the address yet, or with a MAC to the address itself, as who wants to know whether it is still there.
+// ndProtocol sends neighbour solicitations with a source link-layer option (RFC 4861 section 4.3). They go to the
+// solicited-node group (address resolution) or, if a MAC is given, to the address itself (reachability check).
 func ndProtocol(source netip.Addr, mac net.HardwareAddr) protocol {
 	const icmpAt = payloadAt + 40
 	template := make([]byte, icmpAt+32)
@@ -118,7 +118,7 @@ func ndProtocol(source netip.Addr, mac net.HardwareAddr) protocol {
 	}
 }
 
-// icmpv6Checksum is that of RFC 4443 section 2.3 over the IPv6 packet, whose checksum field is zero.
+// icmpv6Checksum computes the checksum of RFC 4443 section 2.3. The packet's checksum field must be zero.
 func icmpv6Checksum(packet []byte) uint16 {
 	sum := uint32(len(packet)-40) + 58
 	for at := 8; at+1 < len(packet); at += 2 {

@@ -1,5 +1,5 @@
-// Command generator asks for addresses by ARP or neighbour solicitation and times the answers. It keeps a number of
-// questions in flight and turns on its processor for as long as it measures, so that its own sleep is in no latency.
+// Command generator sends ARP requests or neighbour solicitations and times the replies. It keeps a fixed number of
+// requests in flight and busy-polls while it measures, so that its own wake-up time does not count as latency.
 package main
 
 import (
@@ -15,12 +15,12 @@ import (
 )
 
 func main() {
-	name := flag.String("interface", "eth0", "interface to ask on")
-	source := flag.String("source", "", "address to ask from; its family decides between ARP and neighbour discovery")
-	first := flag.String("first", "", "first address to ask for")
-	count := flag.Int("count", 1, "how many addresses, one after the other")
-	inFlight := flag.Int("in-flight", 1, "questions in flight; 0: never wait for an answer")
-	forTime := flag.Duration("for", time.Second, "how long to measure; 0: ask for each address once")
+	name := flag.String("interface", "eth0", "interface to send on")
+	source := flag.String("source", "", "source address; its family selects ARP or neighbour discovery")
+	first := flag.String("first", "", "first target address")
+	count := flag.Int("count", 1, "number of consecutive target addresses")
+	inFlight := flag.Int("in-flight", 1, "requests in flight; 0: never wait for a reply")
+	forTime := flag.Duration("for", time.Second, "how long to measure; 0: send one request per address")
 	unicast := flag.String("unicast", "", "MAC to send solicitations to; without it they go to the solicited-node groups")
 	flag.Parse()
 	measured, err := measure(*name, *source, *first, *count, *inFlight, *forTime, *unicast)
@@ -64,7 +64,7 @@ func measure(name, source, first string, count, inFlight int, forTime time.Durat
 	if err != nil {
 		return result{}, err
 	}
-	// Nothing is allocated while it measures, and no collection may stop it.
+	// Nothing is allocated during the measurement, and garbage collection must not pause it.
 	debug.SetGCPercent(-1)
 	runtime.LockOSThread()
 	if inFlight == 0 {

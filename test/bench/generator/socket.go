@@ -20,8 +20,8 @@ type mmsghdr struct {
 	_      uint32
 }
 
-// batch is memory for recvmmsg(2) and sendmmsg(2), laid out once. The kernel follows pointers into the batch itself,
-// which stays where it is: Go does not move what is on the heap.
+// batch is memory for recvmmsg(2) and sendmmsg(2), set up once. It contains pointers into itself for the kernel.
+// They stay valid because Go does not move heap objects.
 type batch struct {
 	frames  [batchFrames][slotBytes]byte
 	vectors [batchFrames]syscall.Iovec
@@ -55,7 +55,7 @@ func openSocket(name string, protocol uint16) (*socket, error) {
 	if err != nil {
 		return nil, fmt.Errorf("socket(AF_PACKET): %w", err)
 	}
-	// A full buffer here would be taken for a request that was not answered.
+	// A full buffer here would drop replies, and the requests would be counted as lost.
 	if err := syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_RCVBUFFORCE, receiveBuffer); err != nil {
 		return nil, fmt.Errorf("SO_RCVBUFFORCE: %w", err)
 	}
@@ -69,7 +69,7 @@ func openSocket(name string, protocol uint16) (*socket, error) {
 	return &socket{fd: uintptr(fd), mac: link.HardwareAddr}, nil
 }
 
-// send sends the first count frames of the batch, all of bytes length, and returns how many the kernel took.
+// send sends the first count frames of the batch, all of the same length, and returns how many the kernel accepted.
 func (s *socket) send(b *batch, count int) (int, error) {
 	pointer := uintptr(unsafe.Pointer(&b.headers[0]))
 	taken, _, errno := syscall.RawSyscall6(sysSendmmsg, s.fd, pointer, uintptr(count), 0, 0, 0)
@@ -82,7 +82,7 @@ func (s *socket) send(b *batch, count int) (int, error) {
 	return int(taken), nil
 }
 
-// receive fills the batch with what waits and returns how many frames that were; 0 when none wait.
+// receive fills the batch with the queued frames and returns their number, or 0 if there are none.
 func (s *socket) receive(b *batch) (int, error) {
 	pointer := uintptr(unsafe.Pointer(&b.headers[0]))
 	count, _, errno := syscall.RawSyscall6(sysRecvmmsg, s.fd, pointer, batchFrames, syscall.MSG_DONTWAIT, 0, 0)

@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// lostAfter is when a question counts as lost and its place in the window is used again.
+// lostAfter is the time after which a request counts as lost and its slot in the window is reused.
 const lostAfter = 200 * time.Millisecond
 
-// result is what the program prints, as one line of JSON. The times of begin and end are those of the machine's clock.
+// result is what the program prints, as one line of JSON. BeganMs and EndedMs are wall-clock times.
 type result struct {
 	Sent      int     `json:"sent"`
 	Replies   int     `json:"replies"`
@@ -29,7 +29,7 @@ type question struct {
 	waiting bool
 }
 
-// window keeps a number of questions in flight: each answer makes room for the next one.
+// window keeps a fixed number of requests in flight: each reply frees a slot for the next request.
 type window struct {
 	socket    *socket
 	protocol  protocol
@@ -63,7 +63,7 @@ func templateBatch(p protocol) *batch {
 	return out
 }
 
-// run asks for the given time, or until every address was asked once if that is zero, and then waits for what is in flight.
+// run sends requests for the given time (if zero, one request per address) and then waits for the outstanding replies.
 func (w *window) run(forTime time.Duration) (result, error) {
 	w.began = time.Now()
 	swept := func() bool { return forTime == 0 && w.next >= len(w.addresses) }
@@ -104,12 +104,12 @@ func (w *window) ask(now time.Duration, once bool) error {
 		w.protocol.ask(w.out.frames[index][:], w.addresses[q.address], tag{slot: slot, round: q.round + 1})
 	}
 	taken, err := w.socket.send(w.out, count)
-	// The times of all are those of the first: the last of them is said to have waited longer than it has.
+	// All requests in the batch get the send time of the first, so the latency of the later ones is overestimated.
 	for _, slot := range places[:taken] {
 		q := &w.questions[slot]
 		q.round, q.asked, q.waiting = q.round+1, now, true
 	}
-	// The ones that were not taken stay free. They are the last of the places, so these are moved down.
+	// Slots whose frames the kernel did not accept stay free. They are at the end of places, so move them down.
 	w.free = append(w.free[:len(w.free)-count], places[taken:]...)
 	w.next += taken
 	w.sent += taken
@@ -132,7 +132,7 @@ func (w *window) listen() error {
 			continue
 		}
 		if address != w.addresses[q.address] {
-			return fmt.Errorf("asked for %v, answered for %v", w.addresses[q.address], address)
+			return fmt.Errorf("requested %v, but the reply is for %v", w.addresses[q.address], address)
 		}
 		q.waiting = false
 		w.latencies = append(w.latencies, now-q.asked)
@@ -168,7 +168,7 @@ func (w *window) result(elapsed time.Duration, ended time.Time) result {
 	return r
 }
 
-// blast sends questions for the given time without looking at any answer.
+// blast sends requests for the given time and ignores the replies.
 func blast(s *socket, p protocol, addresses []netip.Addr, forTime time.Duration) (result, error) {
 	out := templateBatch(p)
 	began := time.Now()

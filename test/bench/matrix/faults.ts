@@ -99,7 +99,10 @@ export async function stopApiAndFailOver(stage: MatrixFixture): Promise<Injected
   await lab.startApiServer();
   // The new holders learn at their next Lease renewal that they can write.
   const recorded = async (): Promise<true | undefined> => ((await stage.holders()).includes(VICTIM) ? undefined : true);
-  await lab.waitFor("the records of what was taken meanwhile", recorded, { timeoutMs: 20_000, everyMs: 200 });
+  await lab.waitFor("the holder records of the addresses taken over in the meantime", recorded, {
+    timeoutMs: 20_000,
+    everyMs: 200,
+  });
   return {};
 }
 

@@ -129,7 +129,7 @@ export class MatrixFixture {
       if (now.every((node) => node === VICTIM)) return;
       // A victim that has just returned may become the holder before it is ready, and then loses the address again.
       if (attempt === ATTEMPTS_MAX)
-        throw new Error(`${VICTIM} did not keep the addresses: ${now.join(", ")} hold them`);
+        throw new Error(`${VICTIM} did not keep the addresses; the holders are ${now.join(", ")}`);
     }
   }
 

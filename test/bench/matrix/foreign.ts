@@ -84,7 +84,7 @@ export async function claimFromForeignHost(stage: MatrixFixture): Promise<Inject
 function seenIn(claims: readonly Claim[], { berth: { lab }, addresses }: MatrixFixture, fromMs: number): Observations {
   const { mac } = lab.node(VICTIM);
   const unclaimed = addresses.filter((of) => !claims.some(({ address, mac: by }) => address === of && by !== mac));
-  if (unclaimed.length > 0) throw new Error(`the foreign hosts announced nothing of ${unclaimed.join(", ")}`);
+  if (unclaimed.length > 0) throw new Error(`the foreign hosts did not announce ${unclaimed.join(", ")}`);
   const defences = addresses.map((of) => {
     const own = claims.filter(({ address }) => address === of);
     return maxAnnouncementsWithin(own, mac, fromMs, DEFENCE_MS);

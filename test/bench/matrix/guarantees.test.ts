@@ -28,14 +28,14 @@ test("takes the worst of the four Services, not their sum", () => {
 
 test.each<[string, Guarantees, readonly string[]]>([
   ["kept", { moved: "local", within: { outageMs: [0, 340], stale: [0, 0] } }, []],
-  ["something moved", { moved: "none", within: {} }, ["moved: v4-local, v6-local, promised: none"]],
-  ["not all moved", { moved: "all", within: {} }, ["moved: v4-local, v6-local, promised: all"]],
+  ["something moved", { moved: "none", within: {} }, ["moved: v4-local, v6-local, expected: none"]],
+  ["not all moved", { moved: "all", within: {} }, ["moved: v4-local, v6-local, expected: all"]],
   [
     "lost connections and failure verdicts",
     { within: { lost: [0, 0], verdicts: [0, 0] } },
-    ["lost is 35, promised 0 to 0", "verdicts is 1, promised 0 to 0"],
+    ["lost is 35, expected 0 to 0", "verdicts is 1, expected 0 to 0"],
   ],
-  ["a value that was not measured", { within: { double: [0, 1_000] } }, ["double is NaN, promised 0 to 1000"]],
+  ["a value that was not measured", { within: { double: [0, 1_000] } }, ["double is NaN, expected 0 to 1000"]],
 ])("%s", (_, promised, broken) => expect(violatedGuarantees(promised, run)).toEqual(broken));
 
 test("reports addresses that moved other than those with policy Local", () => {
@@ -50,15 +50,15 @@ test("reports addresses that moved other than those with policy Local", () => {
 });
 
 test.each<[string, Partial<RunResult>, readonly string[]]>([
-  ["kill", { seen: { anew: 3_001, hasty: 0 } }, ["anew is 3001, promised 0 to 3000"]],
-  ["kill", { seen: { anew: 0, hasty: 4 } }, ["hasty is 4, promised 0 to 0"]],
-  ["api-cut", { seen: { early: 0 }, moved: ["v4-local"] }, ["moved: v4-local, promised: all"]],
+  ["kill", { seen: { anew: 3_001, hasty: 0 } }, ["anew is 3001, expected 0 to 3000"]],
+  ["kill", { seen: { anew: 0, hasty: 4 } }, ["hasty is 4, expected 0 to 0"]],
+  ["api-cut", { seen: { early: 0 }, moved: ["v4-local"] }, ["moved: v4-local, expected: all"]],
   [
     "api-cut",
     { seen: { early: 0 }, moved: [...SERVICES], byService: withOutage(101) },
-    ["outageMs is 101, promised 0 to 100"],
+    ["outageMs is 101, expected 0 to 100"],
   ],
-  ["foreign", { seen: { defences: 1, undefended: 2 }, moved: [] }, ["undefended is 2, promised 0 to 0"]],
+  ["foreign", { seen: { defences: 1, undefended: 2 }, moved: [] }, ["undefended is 2, expected 0 to 0"]],
 ])("%s: checks each run against the guarantees in docs/announcing.md", (name, result, broken) => {
   const promised = rows.find((row) => row.name === name)?.promised ?? { within: {} };
   expect(missedGoals(promised, { ...run, byService: withOutage(0), ...result })).toEqual(broken);
@@ -76,7 +76,7 @@ test("a violation says when and how connections failed", () => {
   const byService = { ...run.byService, "v4-local": { ...whole, lost: 2, told: 'from 90 ms on, {"timeout":2}' } };
   const promised: Guarantees = { within: { lost: [0, 0] } };
   expect(violatedGuarantees(promised, { ...run, byService: { ...byService, "v6-cluster": whole } })).toEqual([
-    "lost is 2, promised 0 to 0",
+    "lost is 2, expected 0 to 0",
     'v4-local from 90 ms on, {"timeout":2}',
   ]);
 });

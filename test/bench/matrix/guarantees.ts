@@ -82,10 +82,10 @@ export function violatedGuarantees(promised: Guarantees, result: RunResult): rea
   };
   const ranges = Object.entries(promised.within).flatMap(([name, [least, most]]) => {
     const value = figures[name] ?? Number.NaN;
-    return value >= least && value <= most ? [] : [`${name} is ${value}, promised ${least} to ${most}`];
+    return value >= least && value <= most ? [] : [`${name} is ${value}, expected ${least} to ${most}`];
   });
   const moves = movedWrongly(result, promised.moved)
-    ? [`moved: ${result.moved.join(", ") || "none"}, promised: ${promised.moved}`]
+    ? [`moved: ${result.moved.join(", ") || "none"}, expected: ${promised.moved}`]
     : [];
   const broken = [...moves, ...ranges];
   return broken.length > 0 && told !== "" ? [...broken, told] : broken;

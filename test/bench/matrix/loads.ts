@@ -9,7 +9,7 @@ const ROUNDS_MAX = 60;
 /** Repeatedly pauses the API server for two seconds and lets it run briefly. */
 export function slowApi(lab: Lab): () => Promise<void> {
   const { pid } = lab.programProcess("kube-apiserver") ?? {};
-  if (pid === undefined) throw new Error("the API server does not run");
+  if (pid === undefined) throw new Error("the API server is not running");
   let over = false;
   const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
   const done = (async () => {

@@ -46,8 +46,8 @@ export function inGeneratorNamespace(argv: readonly string[]): readonly string[]
 
 /** Creates the three namespaces and their links, after removing what a killed run left behind. */
 export async function buildNamespaces(): Promise<void> {
-  if (process.getuid?.() !== 0) throw new Error("the responder is measured as root, for network namespaces");
-  if (availableParallelism() < 2) throw new Error("the responder is measured on two processors or more");
+  if (process.getuid?.() !== 0) throw new Error("the responder benchmark needs root to create network namespaces");
+  if (availableParallelism() < 2) throw new Error("the responder benchmark needs at least two CPUs");
   await removeNamespaces();
   for (const ns of [NODE_NS, ASK_NS, KERNEL_NS]) {
     await ip("netns", "add", ns);
@@ -136,7 +136,7 @@ export class MeasuredSpeaker {
   get pid(): number {
     const child = this.#speaker;
     if (child?.pid === undefined || child.exitCode !== null || child.signalCode !== null) {
-      throw new Error(`the speaker has ended: ${this.#said.join("")}`);
+      throw new Error(`the speaker exited: ${this.#said.join("")}`);
     }
     return child.pid;
   }
@@ -161,7 +161,7 @@ export class MeasuredSpeaker {
     type Fitting = Extract<FromInside, Readonly<Record<Key, number>>>;
     return new Promise<Fitting>((resolve, reject) => {
       const child = this.#speaker;
-      const timer = setTimeout(() => reject(new Error(`the speaker did not say ${key}`)), timeoutMs);
+      const timer = setTimeout(() => reject(new Error(`the speaker did not report ${key}`)), timeoutMs);
       const listen = (message: unknown): void => {
         if (typeof message !== "object" || message === null || !(key in message)) return;
         clearTimeout(timer);

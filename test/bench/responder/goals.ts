@@ -27,9 +27,10 @@ export function missedGoals(
   kernelP50Us = Number.NaN,
 ): readonly string[] | undefined {
   const median = percentile(samples, 0.5);
-  const atLeast = (least: number): readonly string[] => (median >= least ? [] : [`${median}/s, promised ${least}`]);
+  const atLeast = (least: number): readonly string[] =>
+    median >= least ? [] : [`${median}/s, expected at least ${least}`];
   const atMost = (value: number, most: number, unit: string): readonly string[] =>
-    value <= most ? [] : [`${value} ${unit}, promised ${most} at most`];
+    value <= most ? [] : [`${value} ${unit}, expected at most ${most}`];
   if (name === SINGLE.generator) return atLeast(GENERATOR_PER_SECOND);
   if (FAST.includes(name)) return atLeast(REPLIES_PER_SECOND);
   if (PROMPT.includes(name)) return atMost(also["p50Us"] ?? Number.NaN, kernelP50Us + ABOVE_KERNEL_US, "us");

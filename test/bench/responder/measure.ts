@@ -32,7 +32,7 @@ function printing(wanted: ReadonlySet<string>): Print {
     // The kernel is measured first in every round.
     if (name === KERNEL_SINGLE) kernelP50Us = measured.also?.["p50Us"];
     const missed = missedGoals(name, measured, kernelP50Us);
-    for (const what of missed ?? []) console.error(`bench: ${name} NOT AS PROMISED: ${what}`);
+    for (const what of missed ?? []) console.error(`bench: ${name} TARGET MISSED: ${what}`);
     const broken = missed === undefined ? {} : { broken: Number(missed.length > 0) };
     console.log(formatFigure({ name, unit, samples: measured.samples, also: { ...measured.also, ...broken } }));
   };
@@ -94,12 +94,12 @@ class Session {
     };
     const answered = async (): Promise<true | undefined> =>
       this.#speaker.pid > 0 && (await sweep("arp")) && (await sweep("nd")) ? true : undefined;
-    await waitFor(`an answer for each of ${this.#addresses} addresses`, answered, { timeoutMs: 120_000, everyMs: 500 });
+    await waitFor(`a reply for each of ${this.#addresses} addresses`, answered, { timeoutMs: 120_000, everyMs: 500 });
     const idle = async (): Promise<true | undefined> => {
       const { cpuS } = await this.#timed(() => new Promise((resolve) => setTimeout(resolve, 1_000)));
       return cpuS < 0.1 ? true : undefined;
     };
-    await waitFor("the speaker to come to rest", idle, { timeoutMs: 120_000 });
+    await waitFor("the speaker to become idle", idle, { timeoutMs: 120_000 });
   }
 
   /** Measures the frames per second that the generator can send when it does not wait for replies. */
@@ -172,7 +172,7 @@ class Session {
       const { blockedFromMs, blockedToMs } = await ended;
       if (told.beganMs < blockedFromMs || told.endedMs > blockedToMs) {
         throw new Error(
-          `asked from ${told.beganMs} to ${told.endedMs}, blocked from ${blockedFromMs} to ${blockedToMs}`,
+          `the requests (${told.beganMs} to ${told.endedMs}) were not all sent while the main thread was blocked (${blockedFromMs} to ${blockedToMs})`,
         );
       }
       rounds.push(told);

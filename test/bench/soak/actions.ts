@@ -92,7 +92,7 @@ async function forceLeaderChange({ berth }: Cycle): Promise<void> {
     const holder = (await lab.get<{ spec: { holderIdentity?: string } }>(path)).spec.holderIdentity ?? "";
     return (await berth.pods("controller")).find(({ metadata }) => isSamePod(holder, `${metadata.uid}/`));
   };
-  const before = await lab.waitFor("a controller to lead", leader);
+  const before = await lab.waitFor("a controller to become leader", leader);
   const pod = { node: before.spec.nodeName, pod: before.metadata.name, namespace: berthNamespace };
   await lab.freeze(pod);
   try {
@@ -100,7 +100,7 @@ async function forceLeaderChange({ berth }: Cycle): Promise<void> {
       const now = await leader();
       return now?.metadata.uid === before.metadata.uid ? undefined : now;
     };
-    await lab.waitFor("the other controller to lead", other, { timeoutMs: LEADER_MS });
+    await lab.waitFor("the other controller to become leader", other, { timeoutMs: LEADER_MS });
   } finally {
     await lab.thaw(pod);
   }

@@ -34,7 +34,7 @@ export async function longRunningPrograms(berth: Berth, except: string): Promise
 
 /** Throws if the program has exited, which nothing in a soak test may cause. */
 export async function readProgram(berth: Berth, { name, process, metricsPath }: Program): Promise<Reading> {
-  if (!isAlive(process)) throw new Error(`the process of ${name} has ended, and should have lived through everything`);
+  if (!isAlive(process)) throw new Error(`the process of ${name} exited, but should have run for the whole soak test`);
   const metrics = await berth.kubectl("get", "--raw", metricsPath);
   const sum = (metric: string): number =>
     [...metrics.matchAll(new RegExp(`^${metric}\\{.*\\} (\\d+)$`, "gm"))].reduce(

@@ -112,7 +112,7 @@ function summaryOf(
   for (const program of Object.keys(warm[0] ?? {})) {
     const { by, steady } = growth(warm.flatMap((rest) => rest[program] ?? []));
     const { anon, ...also } = by;
-    for (const what of steady) console.error(`NOT AS PROMISED: ${what} of ${program} grows steadily`);
+    for (const what of steady) console.error(`TARGET MISSED: ${what} of ${program} grows steadily`);
     console.log(
       formatFigure({
         name: `${name}/${program}`,

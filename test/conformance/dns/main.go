@@ -1,4 +1,4 @@
-// Command dns is CoreDNS with the one plugin that the names of a cluster take.
+// Command dns is CoreDNS with only the plugin that is needed to resolve cluster names.
 package main
 
 import (

@@ -1,4 +1,5 @@
-// Command specs runs Kubernetes' own end-to-end specs of networking, unchanged. Its other areas are left out: they would only take minutes to compile.
+// Command specs runs Kubernetes' own end-to-end networking specs, unchanged.
+// The other specs are left out because they would add minutes of compile time.
 package main
 
 import (
@@ -18,7 +19,7 @@ func main() {
 	testing.Init()
 	framework.RegisterCommonFlags(flag.CommandLine)
 	framework.RegisterClusterFlags(flag.CommandLine)
-	imageName := flag.Bool("image-name", false, "Print the name of the image that the pods run, and end.")
+	imageName := flag.Bool("image-name", false, "Print the name of the image that the pods run, and exit.")
 	flag.Parse()
 	if *imageName {
 		fmt.Println(image.GetE2EImage(image.Agnhost))

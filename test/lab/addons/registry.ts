@@ -60,7 +60,7 @@ export class Registry {
       const { code } = await lab.exec(client, ["curl", "--silent", "--fail", "--max-time", "1", `http://${host}/v2/`]);
       return code === 0 ? true : undefined;
     };
-    await lab.waitFor("the registry to answer", answers);
+    await lab.waitFor("the registry to respond", answers);
     return registry;
   }
 

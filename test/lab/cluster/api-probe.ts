@@ -36,7 +36,7 @@ function ask(options: RequestOptions, sent = ""): Promise<ApiResponse> {
   const ca = readFileSync(join(pkiDir, "ca.crt"));
   return new Promise((resolve, reject) => {
     const failed = (cause: unknown): void => {
-      const why = `the lab's API does not answer: ${BerthError.from(cause).message}`;
+      const why = `the lab's API server does not respond: ${BerthError.from(cause).message}`;
       reject(new BerthError("api-unreachable", why, { cause }));
     };
     const call = request(
@@ -49,7 +49,7 @@ function ask(options: RequestOptions, sent = ""): Promise<ApiResponse> {
         response.on("error", failed).on("end", () => resolve({ status: response.statusCode ?? 0, body }));
       },
     );
-    call.on("timeout", () => call.destroy(new Error(`no answer within ${options.timeout} ms`)));
+    call.on("timeout", () => call.destroy(new Error(`no response within ${options.timeout} ms`)));
     call.on("error", failed).end(sent);
   });
 }

@@ -29,7 +29,7 @@ export async function keepBusy(roots: readonly string[], perCore: number, second
     return new Promise<void>((resolve, reject) => {
       child.on("error", reject);
       child.on("close", (code) =>
-        code === TIMED_OUT ? resolve() : reject(new Error(`a busy process ended with code ${code}`)),
+        code === TIMED_OUT ? resolve() : reject(new Error(`a CPU load process exited with code ${code}`)),
       );
     });
   });

@@ -35,7 +35,7 @@ export function labProcesses(recordRoot: string, below = labGroup): number[] {
 
 async function endProcesses(recordRoot: string): Promise<void> {
   await waitFor(
-    "the lab's processes to end",
+    "the lab's processes to exit",
     () => {
       const pids = labProcesses(recordRoot).filter((pid) => pid !== process.pid);
       for (const pid of pids) {
@@ -56,7 +56,8 @@ async function unmountAll(): Promise<void> {
   }
   const left = mountsBelow(mountinfo(), [runDir, dataDir]);
   // Continuing would delete through the mounts, into directories that are not ours.
-  if (left.length > 0) throw new BerthError("os", `cannot unmount ${left.join(" ")}; nothing below was deleted`);
+  if (left.length > 0)
+    throw new BerthError("os", `cannot unmount ${left.join(" ")}; nothing under these paths was deleted`);
 }
 
 async function removeGroups(roots: readonly string[]): Promise<void> {

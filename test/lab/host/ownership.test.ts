@@ -75,8 +75,8 @@ describe("the ownership of a lab", () => {
 
   test("refuses to start while a lab is up, and explains how to stop it", () => {
     const machine = { bootId: "today", alive: () => true };
-    expect(() => refuseWhenUp(kept, machine)).toThrow(/already up.*make lab-down/);
-    expect(() => refuseWhenUp(owned, machine)).toThrow(/belongs to process 77/);
+    expect(() => refuseWhenUp(kept, machine)).toThrow(/already running.*make lab-down/);
+    expect(() => refuseWhenUp(owned, machine)).toThrow(/owned by process 77/);
     expect(() => refuseWhenUp(owned, { ...machine, alive: () => false })).not.toThrow();
     expect(() => refuseWhenUp(undefined, machine)).not.toThrow();
   });

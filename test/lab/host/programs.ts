@@ -79,7 +79,7 @@ export async function stopProgram(name: string, stopSignal: NodeJS.Signals = "SI
   const gone = (): true | undefined => (isAlive(process) ? undefined : true);
   signal(process, stopSignal);
   try {
-    await waitFor(`${name} to end`, gone, { timeoutMs: graceMs, everyMs: 20 });
+    await waitFor(`${name} to exit`, gone, { timeoutMs: graceMs, everyMs: 20 });
   } catch {
     signal(process, "SIGKILL");
     await waitFor(`${name} to be killed`, gone, { timeoutMs: 5000, everyMs: 20 });

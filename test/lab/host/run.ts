@@ -77,7 +77,7 @@ export async function runOrThrow(argv: readonly string[], options: RunOptions = 
   const output = await run(argv, options);
   if (output.code === 0) return output.stdout;
   const said = (output.stderr || output.stdout).trim().slice(-2000);
-  throw new BerthError("os", `${argv.join(" ").slice(0, 300)} ended with ${output.code}: ${said}`);
+  throw new BerthError("os", `${argv.join(" ").slice(0, 300)} exited with ${output.code}: ${said}`);
 }
 
 /** The argv that runs a command inside a network namespace; `ip netns exec` would remount /sys and hide the cgroups. */

@@ -81,7 +81,7 @@ export class Spawned {
       everyMs: 20,
     });
     if (outcome === "ended")
-      throw new BerthError("os", `the process ended before ${what}: ${this.stderr.slice(-1000)}`);
+      throw new BerthError("os", `the process exited while waiting for ${what}: ${this.stderr.slice(-1000)}`);
   }
 }
 
@@ -140,7 +140,7 @@ export class ConnectClient {
     const from = this.process.lines.length;
     const ok = (process: Spawned): boolean =>
       process.lines.slice(from).filter((line) => line.includes('"ok":true')).length >= count;
-    await this.process.until(`${count} answered connections`, ok, timeoutMs);
+    await this.process.until(`${count} successful connections`, ok, timeoutMs);
   }
 
   /** Stops the client and returns its summary. */
@@ -148,7 +148,7 @@ export class ConnectClient {
     await this.process.stop();
     const last = this.process.lines.at(-1);
     if (last === undefined || !last.startsWith('{"summary"')) {
-      throw new BerthError("os", `connect ended without a summary: ${this.process.stderr.slice(-1000)}`);
+      throw new BerthError("os", `connect exited without a summary: ${this.process.stderr.slice(-1000)}`);
     }
     return JSON.parse(last) as ConnectSummary;
   }
@@ -167,7 +167,7 @@ export class Capture {
   }
 
   async ready(): Promise<void> {
-    await this.#process.until("tcpdump listens", (process) => process.stderr.includes("listening on"));
+    await this.#process.until("tcpdump to listen", (process) => process.stderr.includes("listening on"));
   }
 
   /** Frames so far, as bytes. */
@@ -188,7 +188,7 @@ export class Capture {
     await new Promise((resolve) => setTimeout(resolve, settleMs));
     await this.#process.stop("SIGINT");
     const dropped = droppedByKernel(this.#process.stderr);
-    if (dropped > 0) throw new BerthError("os", `the capture is not whole: ${dropped} frames dropped by the kernel`);
+    if (dropped > 0) throw new BerthError("os", `the capture is incomplete: ${dropped} frames dropped by the kernel`);
     return this.views;
   }
 }

@@ -76,7 +76,7 @@ describe("the official Kubernetes binaries", () => {
       path: "/incomplete",
       because: /kubernetes\/server\/bin\/kubectl: Not found/,
     },
-    { what: "a kubelet that does not run here", path: "/foreign", because: /cluster kubelet --version ended with 3/ },
+    { what: "a kubelet that does not run here", path: "/foreign", because: /cluster kubelet --version exited with 3/ },
   ])("$what: reports the error and leaves no files behind", async ({ path, because }) => {
     const sent: Record<string, Buffer> = {
       "/other": serverArchive(work, names),

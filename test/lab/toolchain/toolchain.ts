@@ -119,7 +119,7 @@ async function compile(module: Module, output: string, say: LogProgress): Promis
     else if (step === "compiled") compiled += 1;
     else if (line !== "" && errors.length < 50) errors.push(line);
   };
-  say(`building ${module.output} from Go source (minutes on the first run, kept for the next)`);
+  say(`building ${module.output} from Go source (takes minutes on the first run, then cached)`);
   const timer = setInterval(() => {
     const of = total === undefined ? "" : ` of at most ${total}`;
     say(`building ${module.output}: ${fetched} modules fetched, ${compiled}${of} packages compiled, ${seconds()}`);

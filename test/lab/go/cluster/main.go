@@ -1,4 +1,4 @@
-// Command cluster holds every Kubernetes program the lab runs, so that one build and one file serve them all.
+// Command cluster bundles every Kubernetes program that the lab runs into one binary, so that one build is enough.
 // The first argument names the program; the rest are its flags.
 package main
 
@@ -41,7 +41,7 @@ func main() {
 		os.Exit(2)
 	}
 	name := os.Args[1]
-	// Each program reads os.Args itself and expects its own name in front.
+	// Each program reads os.Args itself and expects its own name as the first element.
 	os.Args = os.Args[1:]
 	if name == "etcd" {
 		etcdmain.Main(os.Args)

@@ -11,19 +11,19 @@ import (
 	"time"
 )
 
-// answer is what the backend says, over every protocol: who answered and whom it saw.
+// answer is the backend's response in every protocol: which pod responded and which client address it saw.
 type answer struct {
 	Pod      string `json:"pod"`
 	Node     string `json:"node"`
 	Client   string `json:"client"`
 	Protocol string `json:"protocol"`
-	// Forwarded is the client as a proxy in front names it: the header X-Forwarded-For.
+	// Forwarded is the client address that a proxy reported in the X-Forwarded-For header.
 	Forwarded string `json:"forwarded,omitempty"`
-	// Echo is the request's text in the line and datagram protocols, so that a reply can be told from another one.
+	// Echo is the request's text in the line and datagram protocols, so that a reply can be matched to its request.
 	Echo string `json:"echo,omitempty"`
 }
 
-// answerTo completes what the protocol's server knows.
+// answerTo adds the pod's details to the fields that the protocol's server filled in.
 func answerTo(client net.Addr, reply answer) []byte {
 	host, _, _ := net.SplitHostPort(client.String())
 	ip := net.ParseIP(host)
@@ -35,7 +35,7 @@ func answerTo(client net.Addr, reply answer) []byte {
 	return append(text, '\n')
 }
 
-// linger is how long the backend serves on after SIGTERM: what a preStop hook buys a server that ends at once. LINGER, default 0.
+// linger is how long the backend keeps serving after SIGTERM, like a server with a preStop hook. Set by LINGER, default 0.
 func linger() (time.Duration, error) {
 	text := os.Getenv("LINGER")
 	if text == "" {

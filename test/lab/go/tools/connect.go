@@ -30,14 +30,14 @@ type connector struct {
 	opened  int
 }
 
-// connect opens a connection every so often, or holds one open, and says how each attempt went. One JSON line per attempt
-// with --lines, and always a summary as the last line: when --duration is over, or on SIGTERM and SIGINT.
+// connect opens a connection at a fixed interval, or keeps one open, and reports the results. It prints one JSON line
+// per attempt with --lines, and always a final summary when --duration is over or on SIGTERM or SIGINT.
 func connect(args []string) error {
 	flags := flag.NewFlagSet("connect", flag.ContinueOnError)
 	mode := flags.String("mode", "http", "http or tcp: a new connection per attempt; stream: one TCP connection; udp: one flow")
 	everyMs := flags.Int("every", 10, "milliseconds between attempts")
 	timeoutMs := flags.Int("timeout", 1000, "milliseconds an attempt may take")
-	duration := flags.Duration("duration", 0, "end after this time; 0 means on SIGTERM")
+	duration := flags.Duration("duration", 0, "exit after this time; 0 means on SIGTERM")
 	lines := flags.Bool("lines", false, "print a line per attempt")
 	if err := flags.Parse(args); err != nil {
 		return err
@@ -70,7 +70,7 @@ func connect(args []string) error {
 	case "udp":
 		c.flow(ticker.C, done)
 	default:
-		return fmt.Errorf("no mode %q", *mode)
+		return fmt.Errorf("unknown mode %q", *mode)
 	}
 	s := summarise(c.results)
 	s.Connections = c.opened
@@ -95,8 +95,8 @@ func (c *connector) note(start time.Time, reply answer, err error) {
 	}
 }
 
-// errStalled is the end of a connection that was accepted and then had no answer in time. It is told from one that was never
-// accepted ("timeout"): connection tracking that drops what it does not know makes the first, a silent address the second.
+// errStalled means that a connection was accepted but got no response in time, as when connection tracking drops an
+// unknown flow. A connection that was never accepted, as when no node announces the address, is a "timeout".
 var errStalled = errors.New("stalled")
 
 func onceOpen(err error) error {
@@ -111,7 +111,7 @@ func isTimeout(err error) bool {
 	return ok && timeout.Timeout()
 }
 
-// reason is the innermost error without addresses and ports, so that equal failures count as equal.
+// reason is the innermost error without addresses and ports, so that failures of the same kind are counted together.
 func reason(err error) string {
 	if isTimeout(err) {
 		return "timeout"
@@ -122,7 +122,7 @@ func reason(err error) string {
 	return strings.TrimSpace(err.Error())
 }
 
-// each starts an attempt at every tick whether or not the ones before have ended, as many clients would.
+// each starts an attempt at every tick even if earlier attempts have not finished, like many independent clients.
 func (c *connector) each(tick <-chan time.Time, done <-chan struct{}, mode string) {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -198,7 +198,7 @@ func exchange(conn net.Conn, reader *bufio.Reader, text string) (reply answer, e
 	return reply, json.Unmarshal(line, &reply)
 }
 
-// stream holds one connection and asks on it again and again; a broken one is counted and opened anew.
+// stream sends repeated requests on one connection. A broken connection is counted and reopened.
 func (c *connector) stream(tick <-chan time.Time, done <-chan struct{}) {
 	var conn net.Conn
 	var reader *bufio.Reader
@@ -230,7 +230,7 @@ func (c *connector) stream(tick <-chan time.Time, done <-chan struct{}) {
 	}
 }
 
-// flow sends numbered datagrams from one port; what has no reply in time was lost.
+// flow sends numbered datagrams from one port. A datagram without a reply in time counts as lost.
 func (c *connector) flow(tick <-chan time.Time, done <-chan struct{}) {
 	conn, err := net.Dial("udp", c.address)
 	if err != nil {
@@ -255,7 +255,7 @@ func (c *connector) flow(tick <-chan time.Time, done <-chan struct{}) {
 				return
 			}
 			var reply answer
-			// A refused datagram is an error of the read; its own time-out counts it.
+			// A refused datagram causes a read error. It is counted later, when it times out.
 			if err != nil || json.Unmarshal(bytes.TrimSpace(buffer[:n]), &reply) != nil {
 				continue
 			}

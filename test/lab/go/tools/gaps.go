@@ -14,7 +14,7 @@ type result struct {
 }
 
 // gap is a time without success: from the start of the last success before it to the start of the first one after it.
-// Where there is none before or after, it begins or ends with the first or the last attempt.
+// Without an earlier success it begins at the first attempt; without a later one it ends at the last attempt.
 type gap struct {
 	StartMs    float64 `json:"startMs"`
 	DurationMs float64 `json:"durationMs"`
@@ -42,7 +42,7 @@ func gapsOf(results []result) []gap {
 	return gaps
 }
 
-// summary is what a run of attempts comes to.
+// summary aggregates the results of a run.
 type summary struct {
 	Summary      bool           `json:"summary"`
 	Attempts     int            `json:"attempts"`
@@ -54,7 +54,7 @@ type summary struct {
 	Pods         map[string]int `json:"pods"`
 	Nodes        map[string]int `json:"nodes"`
 	SeenClients  map[string]int `json:"seenClients"`
-	// Connections counts how often a stream had to be opened; attempts that open one each do not set it.
+	// Connections counts how often a stream had to be opened; it is unset in modes with one connection per attempt.
 	Connections int `json:"connections,omitempty"`
 }
 

@@ -69,7 +69,7 @@ func TestReason(t *testing.T) {
 }
 
 func TestStalledIsNotTimeout(t *testing.T) {
-	// The kernel accepts for a listener that never looks: a connection that opens and has no answer.
+	// The kernel completes the handshake even if the listener never calls Accept, so the connection opens but gets no response.
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -78,10 +78,10 @@ func TestStalledIsNotTimeout(t *testing.T) {
 	c := &connector{address: listener.Addr().String()}
 	for mode, ask := range map[string]func(time.Time) (answer, error){"http": c.askHTTP, "tcp": c.askLine} {
 		if _, err := ask(time.Now().Add(50 * time.Millisecond)); reason(err) != "stalled" {
-			t.Errorf("%s, open without an answer: got %q", mode, reason(err))
+			t.Errorf("%s, connected without a response: got %q", mode, reason(err))
 		}
 		if _, err := ask(time.Now().Add(-time.Millisecond)); reason(err) != "timeout" {
-			t.Errorf("%s, never open: got %q", mode, reason(err))
+			t.Errorf("%s, never connected: got %q", mode, reason(err))
 		}
 	}
 }

@@ -13,8 +13,8 @@ import (
 
 const accountDir = "/var/run/secrets/kubernetes.io/serviceaccount/"
 
-// get fetches one URL. With an URL that begins with "/" it asks the API as the pod's service account would: address from
-// the environment, authority and token from the mounted account. It is how a pod without a shell shows that this works.
+// get fetches one URL. A URL that begins with "/" goes to the API server as the pod's service account, with the address
+// from the environment and the mounted CA and token. This lets tests check API access from a pod without a shell.
 func get(args []string) error {
 	if len(args) != 1 {
 		return fmt.Errorf("usage: tools get URL|/API-PATH")

@@ -1,4 +1,4 @@
-// Command tools holds the small programs of the lab: what pods run, and what an outside client runs.
+// Command tools bundles the lab's small helper programs, which run in pods and on clients outside the cluster.
 package main
 
 import (
@@ -32,7 +32,7 @@ func main() {
 	}
 }
 
-// pause is the first process of every pod: it holds the namespaces and buries the dead.
+// pause is the first process of every pod: it keeps the namespaces alive and reaps zombie processes.
 func pause() {
 	stop := make(chan os.Signal, 1)
 	signal.Notify(stop, syscall.SIGINT, syscall.SIGTERM)
