@@ -11,14 +11,17 @@ export const addressCollisions = counter(
 );
 export const addressesReleased = counter(
   "berth_addresses_released_total",
-  "VirtualIPs released, by how the holder was known to have stopped announcing",
+  "Addresses released for reuse, by the evidence that their node had stopped announcing them",
   ["because"],
 );
 export const eventsDropped = counter("berth_events_dropped_total", "Events dropped as duplicates or by the rate limit");
 export const addressesInUse = gauge("berth_addresses_in_use", "Number of VirtualIPs, including those being released", [
   "family",
 ]);
-export const pendingServices = gauge("berth_services_waiting", "Services with no address or with a partly met request");
+export const pendingServices = gauge(
+  "berth_services_waiting",
+  "Services that have no address, or lack an address that they request",
+);
 export const poolsInvalid = gauge("berth_pools_invalid", "IPPools with an invalid spec");
 /* Bounded by the number of IPPools: these series are removed with their pool. */
 export const poolAddresses = gauge("berth_pool_addresses", "Allocatable addresses in an IPPool, both used and free", [

@@ -11,6 +11,8 @@ export const referencePath = join(root, "docs/reference.md");
 const header = `# Reference
 
 This page is generated from the code by \`make manifest\`. For event and condition reasons, see [Troubleshooting](troubleshooting.md).
+
+Berth's *controller* assigns addresses from IPPools to Services, and creates a *VirtualIP* object for each address. A *speaker* runs on every node and renews a Lease as its heartbeat. One node, the *holder*, announces each address by replying to ARP or NDP. [The election](election.md) explains how it is chosen.
 `;
 
 interface Schema {

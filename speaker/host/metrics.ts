@@ -7,5 +7,5 @@ export const uplinkLostInterfaces = gauge(
 );
 export const uplinksKnown = gauge(
   "berth_speaker_uplinks_known",
-  "Interfaces whose default gateway has replied to a ping from this process (--uplink-check). Only these are evaluated",
+  "Interfaces whose default gateway has replied to a ping from this process (--uplink-check). Only these can be reported as having lost their gateway",
 );

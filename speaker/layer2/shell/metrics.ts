@@ -9,7 +9,7 @@ export const addressesContested = gauge(
 );
 export const highestEpoch = gauge(
   "berth_speaker_epoch_max",
-  "Highest epoch among the addresses announced by this node",
+  "Highest status.holder.epoch among the addresses announced by this node. An address's epoch increases each time it is claimed, moved or released",
 );
 export const moves = counter("berth_speaker_moves_total", "Addresses that moved to this node, by reason", ["reason"]);
 export const failoverSeconds = histogram(
@@ -25,25 +25,25 @@ export const withdrawals = counter(
 );
 export const recordCalls = counter(
   "berth_speaker_record_calls_total",
-  "API requests for VirtualIPs, by call and result",
+  "API requests that read or write VirtualIPs, by purpose and result",
   ["call", "result"],
 );
 export const fences = counter(
   "berth_speaker_fences_total",
-  "Times the frame worker fenced itself and stopped replying, by reason",
+  "Times this speaker stopped replying to ARP and NDP as a precaution after a stall (self-fencing), by reason",
   ["reason"],
 );
 export const actingGauge = gauge(
   "berth_speaker_acting",
-  "1 if this process is the active speaker of its node, 0 if it is waiting or has lost its Lease",
+  "1 if this process holds its node's Lease and may announce addresses. 0 if it has lost the Lease or is waiting for it, as during a rolling update",
 );
 export const isolated = gauge(
   "berth_speaker_isolated_interfaces",
-  "Interfaces that receive no traffic although they did before or a peer is unresponsive. This node takes over no addresses on them and ranks last as a candidate",
+  "Interfaces on which other hosts have stopped replying to this node, which suggests a dead cable or switch port. This node does not take over addresses on them",
 );
 export const brokenPathsGauge = gauge(
   "berth_speaker_broken_paths",
-  "Peers that report this running node as down and do not reply to it, which indicates a broken path between the two",
+  "Other nodes that wrongly consider this node down and do not reply to it, which indicates a broken network path between the two",
 );
 export const wirelessInterfaces = gauge(
   "berth_speaker_wireless_interfaces",
@@ -51,11 +51,15 @@ export const wirelessInterfaces = gauge(
 );
 export const unresponsivePeers = gauge(
   "berth_speaker_silent_peers",
-  "Peers that this node's probes find down or unresponsive",
+  "Other nodes and gateways that have stopped replying to this node's ARP or NDP probes",
 );
 export const eventsDropped = counter("berth_speaker_events_dropped_total", "Events dropped by the rate limit");
 /** The frame worker's counts: frames by outcome, and drops by reason. */
-export const frames = counter("berth_speaker_frames_total", "Frames handled by the frame worker, by outcome", ["what"]);
+export const frames = counter(
+  "berth_speaker_frames_total",
+  "ARP, NDP and MLD frames handled by this speaker, by outcome",
+  ["what"],
+);
 
 /*
  * Start these series at 0. Prometheus sees no increase in a series that begins at 1, so the first event of a kind would
