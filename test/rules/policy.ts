@@ -41,7 +41,7 @@ export const owners: Readonly<Record<string, Owner>> = {
     files: ["lib/kube/kubeconfig.ts", "cli/**"],
     reason: "only files written by users are YAML; everything else that the programs read is JSON",
   },
-  "ip-address": { files: ["lib/address/**"], reason: "an address is parsed once, at the border, into Ip" },
+  "ip-address": { files: ["lib/address/**"], reason: "an address is parsed once, on input, into Ip" },
   koffi: sockets,
   "raw-socket": sockets,
   "node:net": {
@@ -60,8 +60,8 @@ export const owners: Readonly<Record<string, Owner>> = {
     files: ["speaker/main.ts", "speaker/layer2/worker/**"],
     reason: "there is only one worker thread, which owns the sockets",
   },
-  pino: { files: ["lib/runtime/**"], reason: "everybody else takes a Logger" },
-  "prom-client": { files: ["lib/runtime/**"], reason: "metric names and labels stay in one register" },
+  pino: { files: ["lib/runtime/**"], reason: "all other code receives a Logger as a parameter" },
+  "prom-client": { files: ["lib/runtime/**"], reason: "metric names and labels stay in one registry" },
   commander: {
     files: ["**/flags.ts", "**/main.ts", "cli/completion/cursor-context.ts"],
     reason: "flags are read once, at the start; completion looks at how they are declared",
@@ -106,20 +106,20 @@ export const pureImports: Readonly<Record<string, readonly string[] | "all">> = 
 
 /** Globals that a pure file may not use, each with the remedy. A name that ends in a dot matches all members. */
 export const impureGlobals: Readonly<Record<string, string>> = {
-  "Date.now": "take the time as `now`",
-  "new Date()": "take the time as `now`",
-  "Date()": "take the time as `now`",
-  "performance.": "take the time as `now`",
-  "Math.random": "take a Prng by parameter (lib/runtime/random.ts)",
-  "crypto.": "take a Prng by parameter (lib/runtime/random.ts)",
+  "Date.now": "pass the time as `now`",
+  "new Date()": "pass the time as `now`",
+  "Date()": "pass the time as `now`",
+  "performance.": "pass the time as `now`",
+  "Math.random": "pass a Prng as a parameter (lib/runtime/random.ts)",
+  "crypto.": "pass a Prng as a parameter (lib/runtime/random.ts)",
   "setTimeout()": "return `wakeAt` and let the shell set the timer",
   "setInterval()": "return `wakeAt` and let the shell set the timer",
   "setImmediate()": "return an effect",
   "queueMicrotask()": "return an effect",
   "fetch()": "return an effect",
-  "process.": "take what is needed of the process by parameter",
+  "process.": "pass the needed process data as a parameter",
   "console.": "return an effect; the shell logs",
-  "globalThis.": "take what is needed by parameter",
+  "globalThis.": "pass what is needed as a parameter",
 };
 
 /** Where import cycles are forbidden, both between files and between folders. */
@@ -153,7 +153,7 @@ export const entryPoints: readonly string[] = [
   "test/controller/mutation/setup.ts",
   "test/jest-environment.ts",
   "test/lab/jest-{setup,teardown}.ts",
-  "test/demo/demo.ts",
+  "test/demo/{demo,pictures}.ts",
   "test/conformance/conformance.ts",
   "test/bench/bench.ts",
   "test/bench/responder/{api.ts,inside.mjs}",
