@@ -205,7 +205,8 @@ const done =
 done.catch((thrown: unknown) => {
   const error = styleText("red", "error", { stream: process.stderr });
   console.error(`${error}: ${escapeControlCharacters(formatError(BerthError.from(thrown)))}`);
-  // process.exit() can deadlock with V8's background compiler, so it is only the fallback for a request that hangs.
+  // Set the exit code and let the process end by itself, because process.exit() can deadlock with V8's background
+  // compiler. The timer forces an exit only if a hanging request keeps the process alive.
   process.exitCode = EXIT_FAILED;
   setTimeout(() => process.exit(), 500).unref();
 });

@@ -1,6 +1,6 @@
 /**
  * A snapshot is the input to the commands: the cluster's objects at one moment, and the state that the controller and
- * speakers derive from them.
+ * the speakers (Berth's per-node pods) derive from them.
  */
 import { vipsOfService } from "../controller/allocation/allocations.ts";
 import { isManagedByBerth } from "../controller/plan/plan.ts";
@@ -23,6 +23,8 @@ export function speakerViewOfNodes(snapshot: Snapshot): readonly ClusterNode[] {
   const speakers = new Map(snapshot.speakers.map((lease) => [lease.node, lease]));
   return snapshot.nodes.map((node) => {
     const lease = speakers.get(node.meta.name);
+    // `instance` identifies the speaker process that holds the node's Lease. It is "" once that process has released
+    // the Lease.
     const hasSpeaker = lease !== undefined && lease.instance !== "";
     const speaker = hasSpeaker ? speakerFromLease(lease, isExpired(lease.renewTime)) : undefined;
     return { name: node.meta.name, node: toNodeObjectInfo(node), speaker };
@@ -30,9 +32,10 @@ export function speakerViewOfNodes(snapshot: Snapshot): readonly ClusterNode[] {
 }
 
 /**
- * Whether another program has written addresses other than Berth's into the Service's status. The field manager's name
- * is not enough to decide this, because a list that Berth adopted unchanged keeps the name of the previous load
- * balancer.
+ * Whether another program has written addresses other than Berth's into the Service's status. `ingressWriter` is the
+ * field manager of status.loadBalancer.ingress. A foreign name there is not proof: if the previous load balancer had
+ * already written the addresses that Berth assigned, Berth leaves the field unchanged and the old name stays. So the
+ * addresses are compared too.
  */
 export function isStatusOverwritten({ context }: Snapshot, service: Service): boolean {
   const { ingress, ingressWriter = FIELD_MANAGER, meta } = service;

@@ -36,6 +36,7 @@ export function parseSubject(text: string, namespace: string, services: readonly
   return fail(`Service "${key}" not found. Specify svc/NAME with -n NAMESPACE, or an IP address`);
 }
 
+/** Returns the VirtualIP objects, one for each assigned address, that belong to the Service or address. */
 export function vipsOfSubject({ vips }: Pick<Snapshot, "vips">, subject: Subject): readonly VirtualIP[] {
   if ("ip" in subject) return vips.filter(({ address }) => address === formatIp(subject.ip));
   const key = serviceKey(subject.service.meta);
@@ -43,7 +44,8 @@ export function vipsOfSubject({ vips }: Pick<Snapshot, "vips">, subject: Subject
 }
 
 /**
- * Returns the Services whose endpoints affect placement: the subject itself, and all Services that use its addresses.
+ * Returns the Services whose endpoints affect which node announces the subject's addresses: the subject itself if it is
+ * a Service, and all Services that use those addresses.
  */
 export function relatedServices(snapshot: Pick<Snapshot, "vips" | "services">, subject: Subject): readonly Service[] {
   const subjectKeys = "service" in subject ? [serviceKey(subject.service.meta)] : [];

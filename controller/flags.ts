@@ -4,6 +4,7 @@ import { addCommonFlags, type CommonFlags, parseBoolean, parseIntegerInRange } f
 
 export interface ControllerFlags extends CommonFlags {
   readonly nodeName: string;
+  /** Whether to manage Services that have no loadBalancerClass. */
   readonly classLess: boolean;
   readonly probeFreeAddresses: boolean;
   readonly concurrency: number;

@@ -1,3 +1,7 @@
+/**
+ * The controller's Prometheus metrics. A VirtualIP is the custom resource for one allocated address, and its holder is
+ * the node that announces that address. A quarantined address is withheld from Services for a while.
+ */
 import { counter, gauge, histogram } from "../lib/runtime/metrics.ts";
 
 export const reconciles = counter("berth_service_passes_total", "Service reconciles, by outcome", ["outcome"]);

@@ -1,10 +1,13 @@
-// The first part of the "prepare" script, which npm runs after `npm ci`. Compiles raw-socket against the Node 26 from
-// the npm package "node", whichever Node started npm, and fails early with a clear message if the install is
-// incomplete.
+// The first part of the "prepare" script, which npm runs after `npm ci`. Compiles the native addon raw-socket against
+// Node 26 as installed by the npm package "node", regardless of which Node version runs npm. Fails early with a clear
+// message if the install is incomplete.
 //
-// npm's own compile step for raw-socket is disabled ("allowScripts" in package.json). It would get its headers from the
-// machine's configuration or the network, and the setting that overrides this is being removed. npm before version 11
-// ignores "allowScripts" and compiles twice. "overrides" raises nan to a version that compiles against Node 26.
+// npm's own compile step for raw-socket is disabled ("allowScripts" in package.json), because it would take the Node
+// headers from the machine's configuration or download them. npm is removing the setting with which a project could
+// choose other headers. npm before version 11 ignores "allowScripts", so there the addon is compiled by npm and again
+// by this script.
+//
+// "overrides" in package.json raises nan, a dependency of raw-socket, to a version that compiles against Node 26.
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { createRequire } from "node:module";

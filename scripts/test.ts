@@ -1,7 +1,12 @@
 /**
- * Runs the tests: `test.ts check`, `test.ts test` or `test.ts all`. `test.ts test NUMBER` also runs that slice of the
- * extended end-to-end tests. Each stage streams to the terminal. At the end the counts are added up, failures are
- * printed again, and the summary is the last line of standard output.
+ * Runs the tests in stages, each of which is one command:
+ * - `test.ts check`: types, lint and unit tests.
+ * - `test.ts test`: also the default end-to-end tests.
+ * - `test.ts test NUMBER`: also one slice (a numbered subset) of the extended end-to-end tests.
+ * - `test.ts all`: every test.
+ *
+ * Each stage streams to the terminal. At the end the counts are added up, failures are printed again, and the summary
+ * is the last line of standard output.
  */
 import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
@@ -27,7 +32,8 @@ function runCommand(stage: Stage): Promise<number | null> {
   const [program = "", ...args] = stage.command;
   const child = spawn(program, args, {
     cwd: root,
-    // Jest and the lab both write their progress to stderr, so that it stays in order.
+    // Jest writes its progress to stderr. The stdout of a Jest stage, such as the test cluster's progress, is sent
+    // there too (descriptor 2), so that the lines stay in order.
     stdio: ["ignore", stage.report === undefined ? "inherit" : 2, "inherit"],
     env: { ...process.env, FORCE_COLOR: process.stderr.isTTY ? "1" : "0" },
   });
@@ -49,6 +55,7 @@ function runCommand(stage: Stage): Promise<number | null> {
 
 /** @param failedStages The names of earlier stages that had a failure. */
 async function runStage(stage: Stage, failedStages: ReadonlySet<string>): Promise<Tally> {
+  // `rootFiles` lists the stage's test files if they need root privileges.
   if (stage.rootFiles?.length === 0) {
     return failureTally(`${stage.name}: no test files found`);
   }

@@ -2,15 +2,19 @@
 import type { Json } from "../lib/model/decode.ts";
 import { microTime, NOTE_MAX_BYTES, truncateToBytes } from "../lib/model/text.ts";
 
+/** The object that an event is about (`regarding` is an ObjectReference), and the namespace to create the event in. */
 export interface EventSubject {
   readonly namespace: string;
   readonly regarding: Json;
 }
 
-/** When and by which speaker an event was emitted. The serial makes its name unique. */
+/** When and by which speaker an event was emitted. */
 export interface EventStamp {
+  /** The current time in RFC 3339 format. */
   readonly nowText: string;
+  /** The name of the speaker's pod, or of its node. */
   readonly instance: string;
+  /** A suffix that makes the event's name unique. */
   readonly serial: string;
 }
 

@@ -9,8 +9,8 @@ import {
 } from "../lib/runtime/flags.ts";
 
 /**
- * The speaker uses the host network. No other common cluster component is known to use this port, and it is below the
- * ephemeral range.
+ * The default port for the kubelet's liveness and readiness probes. The speaker uses the host network, so the port must
+ * be free on the node. No other common cluster component is known to use this one, and it is below the ephemeral range.
  */
 const PROBE_PORT = 17_473;
 
@@ -18,6 +18,7 @@ export interface SpeakerFlags extends CommonFlags {
   readonly nodeName: string;
   readonly probePort: number;
   readonly uplinkCheck: boolean;
+  /** In seconds; 0 turns the repetition off. */
   readonly announceEvery: number;
   readonly strictExcludeLabel: boolean;
 }

@@ -1,4 +1,11 @@
-/** The speaker's entry point: reads the flags, starts its components, and hands its addresses over on shutdown. */
+/**
+ * The entry point of the speaker, which runs on every node and announces Service addresses by ARP and NDP. Reads the
+ * flags, starts the components, and passes the node's addresses on at shutdown. The components are:
+ * - `shell`: runs the main loop that decides which addresses this node announces;
+ * - `frames`: the connection to the frame worker, the thread that sends and receives the frames;
+ * - `heartbeat`: acquires and renews this node's Lease, which names the active speaker process (`instance`);
+ * - `watches`: the informers for the API objects.
+ */
 import { randomUUID } from "node:crypto";
 import { networkInterfaces } from "node:os";
 import type { KubeApi } from "../lib/kube/api.ts";
@@ -82,7 +89,7 @@ async function start(options: SpeakerFlags, log: ProgramLogger): Promise<void> {
     },
   });
   shell.onLost(async () => {
-    // Another process acts for this node, or the frame worker has died or hung. Exit, so that the container is
+    // Another process has taken this node's Lease, or the frame worker has died or hung. Exit, so that the container is
     // restarted.
     await frames.close();
     exitImmediately(1);
@@ -111,8 +118,9 @@ async function openPorts(options: SpeakerFlags, shell: SpeakerShell, api: KubeAp
 }
 
 /**
- * Starts the heartbeat only after the step that picks up the previous process's lost uplinks, so that the first Lease
- * write does not report them as working.
+ * Starts the heartbeat once the previous process's Lease is known. That Lease may list lost uplinks (interfaces whose
+ * gateway stopped replying), which `watchUplink` posts to the main loop. setImmediate lets the loop process them first,
+ * so that the first Lease write does not report them as working.
  */
 function startHeartbeat(
   shell: SpeakerShell,

@@ -15,7 +15,11 @@ import type { ServiceEndpoints, SliceSummary } from "./eligibility/endpoints.ts"
 import { mergeServiceSlices, summariseSlice } from "./eligibility/endpoints.ts";
 import { type NodeObjectInfo, toNodeObjectInfo } from "./eligibility/node.ts";
 
-/** A change in the cluster. An undefined object has been deleted. `synced` follows the first list of every watch. */
+/**
+ * A change in the cluster. An undefined object has been deleted. `next-addresses` lists the addresses that the
+ * controller will allocate next, so that speakers can check that they are unused. `synced` is sent once, when all four
+ * watches have their initial list.
+ */
 export type WatchEvent =
   | { readonly type: "virtual-ip"; readonly name: string; readonly vip: VirtualIP | undefined }
   | { readonly type: "node"; readonly name: string; readonly node: NodeObjectInfo | undefined }
@@ -101,6 +105,10 @@ export function createWatches(options: WatchOptions): Watches {
   };
 }
 
+/**
+ * Watches the speakers' Leases and the controller's. The controller's Lease is cached as a string: its annotation that
+ * lists the addresses to be allocated next.
+ */
 function createLeaseInformer(options: WatchOptions, onSynced: () => void): Informer<SpeakerLease | string> {
   /** The node of each Lease, needed once the object has been deleted. Bounded by the number of Leases. */
   const nodeByLease = new Map<string, string>();

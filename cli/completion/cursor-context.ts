@@ -16,13 +16,17 @@ export interface CursorContext {
   readonly placeholder: string;
   /** The part of the word typed so far, without any leading `--flag=`. */
   readonly prefix: string;
-  /** The flags earlier on the line, keyed by option attribute name. A flag without a value maps to "". */
+  /**
+   * The flags earlier on the line, keyed by Commander's camel-case name for the option, such as "allNamespaces". A flag
+   * without a value maps to "".
+   */
   readonly flags: Readonly<Record<string, string>>;
 }
 
 /** The parser's state after the words read so far. */
 interface ParsedLine {
   readonly command: Command;
+  /** The number of positional arguments given to `command` so far. */
   readonly operandCount: number;
   readonly flags: Readonly<Record<string, string>>;
   /** The option whose value is the next word. */

@@ -1,10 +1,13 @@
 /**
- * Shell completion scripts for `kubectl-berth`. Each script gets its completions from the hidden `__complete` command.
+ * Shell completion scripts for `kubectl-berth`. Each script gets its completions from the hidden `__complete` command,
+ * which prints one completion per line (with any description after a tab), then ":0" if the shell should also offer
+ * file names or ":4" if not.
  * `kubectl berth` is completed by kubectl instead, which runs a program named `kubectl_complete-berth`.
  */
 
 /**
- * Bash also splits words at `:` and `=`, so for an IPv6 address it expects only the part after the last separator.
+ * Bash also splits words at `:` and `=`. For an IPv6 address it therefore replaces only the part after the last
+ * separator (passed as $2), so the script removes the earlier part from each completion.
  * `read` is used without -r so that backslashes are handled as the shell handles them.
  */
 const bash = `# bash completion for kubectl-berth

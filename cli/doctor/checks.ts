@@ -1,6 +1,7 @@
 /**
  * The checks of `kubectl berth doctor`: what would stop Berth from working in this cluster and, once it is installed,
- * the problems that its speakers report.
+ * the problems that its speakers report. A speaker is the Berth pod on each node that replies to ARP and NDP for
+ * Service addresses.
  */
 
 import { runs } from "../../controller/pools/interval-set.ts";
@@ -14,6 +15,7 @@ import { PROXY_NOT_READY } from "../explain/holder.ts";
 import { isStatusOverwritten, type Snapshot, speakerViewOfNodes } from "../snapshot.ts";
 
 export interface Finding {
+  /** False for a problem. True for a check that passed or was skipped, and for plain information. */
   readonly isGood: boolean;
   readonly message: string;
 }
@@ -34,6 +36,7 @@ export interface ClusterEnvironment {
   readonly proxy: { readonly mode: string; readonly strictARP: boolean } | undefined;
   /** Undefined if the account may not list DaemonSets. */
   readonly daemonSets: readonly DaemonSet[] | undefined;
+  /** Whether Berth is installed, judged by the presence of the IPPool CRD. */
   readonly isInstalled: boolean;
 }
 
@@ -70,8 +73,9 @@ const OTHER_LOAD_BALANCERS: readonly { readonly pattern: RegExp; readonly proble
 ];
 
 /**
- * These data planes replace kube-proxy on selected interfaces only, and an address on any other interface gets no
- * traffic. Berth does not read which interfaces are selected.
+ * These network plugins can replace kube-proxy, but then handle Service traffic only on the interfaces that their
+ * configuration selects. An address announced on any other interface gets no traffic. Berth does not read that
+ * configuration, so it can only name the setting to check.
  */
 const DATA_PLANES: readonly { readonly pattern: RegExp; readonly setting: string }[] = [
   {
@@ -187,9 +191,12 @@ function checkPools(snapshot: Snapshot): readonly Finding[] {
 /** Reports the node problems that each speaker publishes in its Lease. */
 function checkSpeakers(snapshot: Snapshot): readonly Finding[] {
   return snapshot.speakers.map(({ node, nodeInfo }) => {
+    // `hearing` maps each interface to whether other hosts on its network still reply to the speaker.
     const isolatedInterfaces = Object.entries(nodeInfo.hearing).flatMap(([name, hasConnectivity]) =>
       hasConnectivity ? [] : [name],
     );
+    // `uplinkLost` lists interfaces whose gateway has stopped replying. `kernelAnswers` lists Service addresses for
+    // which the node's kernel replies by itself, even when another node announces them.
     const problems = [
       ...(nodeInfo.proxyReady ? [] : [PROXY_NOT_READY]),
       ...(isolatedInterfaces.length === 0

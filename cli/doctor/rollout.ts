@@ -41,7 +41,10 @@ function isUpdating(workload: Json): boolean {
   );
 }
 
-/** A Deployment reports a refused pod in a condition. A DaemonSet only emits an event, which outlives the fault. */
+/**
+ * Returns why the API server refused to create a pod, if it did. A Deployment reports this in a condition. A DaemonSet
+ * only emits an event, which remains after the fault is fixed, so the event counts only while pods are missing.
+ */
 function creationFailure(workload: Json, warnings: readonly Json[]): string | undefined {
   const { updatedNumberScheduled, desiredNumberScheduled } = statusOf(workload);
   const lacksPods = (asInteger(updatedNumberScheduled) ?? 0) < (asInteger(desiredNumberScheduled) ?? 0);
@@ -67,7 +70,10 @@ function containerFailure(pod: Json): string | undefined {
   return `its container exited with code ${exitCode} (${reason})${output}`;
 }
 
-/** The termination message is the end of the log. Routine lines and stack frames would crowd out the error. */
+/**
+ * Condenses a container's termination message, which holds the end of its log. Drops debug and info lines and stack
+ * frames, which would crowd out the error.
+ */
 function lastOutput(log: Json): string {
   const lines = (asText(log) ?? "").split("\n").filter((line) => !/^\s+at |^\{"level":"(debug|info)"/.test(line));
   return oneLine(lines.join(" ")).slice(-MAX_OUTPUT_CHARACTERS);

@@ -1,4 +1,8 @@
-/** `kubectl berth explain ADDRESS`: which Services use an address, and which node announces it. */
+/**
+ * `kubectl berth explain ADDRESS`: which Services use an address, and which node (its holder) announces it. The result
+ * is a chain of checks. Each check is a link with a label (`what`), a state ("open" means a warning or information) and
+ * possibly a remedy (`wayOut`). A `vip` is the VirtualIP object that records an assigned address.
+ */
 
 import { type Owner, ownerOf } from "../../controller/allocation/allocations.ts";
 import { poolOf } from "../../controller/allocation/allocator.ts";
@@ -49,11 +53,14 @@ function usageLink(owner: Owner): Link {
   switch (owner.type) {
     case "nobody":
       return { what, state: "open", lines: ["<none>"] };
+    // Assigned to a Service whose VirtualIP is still being created.
     case "creating":
       return { what, state: "open", lines: [owner.key] };
+    // There is no VirtualIP, but a Service's status lists the address.
     case "claim":
       return { what, state: "open", lines: [`${owner.claim.key} (only in the Service status)`] };
     case "vip": {
+      // A quarantined address is withheld from Services for a time, because a host outside the cluster uses it.
       const { quarantine, services } = owner.vip;
       if (quarantine === undefined) return { what, state: "ok", lines: services.map(serviceKey) };
       const remedy = `The host with MAC ${quarantine.mac} uses this address, so it is quarantined until ${quarantine.until}. Change that host's address`;

@@ -3,17 +3,21 @@
  * such check. The field names and states are part of the `-o json` output.
  */
 export interface Link {
+  /** The label of the check, such as "Pool" or "Endpoints". */
   readonly what: string;
+  /** "ok" means that the check passed, "open" is a warning or information, and "broken" means that it failed. */
   readonly state: "ok" | "open" | "broken";
+  /** What the check found, as lines of output. */
   readonly lines: readonly string[];
   /**
-   * The remedy. If it is absent, a "broken" link gives the remedy in its first line, and an "open" link (a warning or
-   * information) needs no action.
+   * The remedy. If it is absent, a "broken" link gives the remedy in its first line, and an "open" link needs no
+   * action.
    */
   readonly wayOut?: string;
 }
 
 export interface Chain {
+  /** What is being explained, such as "Service shop/web" or "Address 192.0.2.10". */
   readonly subject: string;
   readonly links: readonly Link[];
   /** One sentence that says what to do next. */

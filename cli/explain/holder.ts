@@ -1,6 +1,7 @@
 /**
- * Explains which node announces an address (its holder), which nodes are on standby, and why the others are not
- * eligible.
+ * Explains which node announces an address (its holder), which other nodes could take over (the standby nodes), and why
+ * the rest are not eligible. The speaker is the Berth pod that does the announcing on each node. A drained node is one
+ * marked by `kubectl berth drain`, and is used only as a last resort.
  */
 
 import { parseIp } from "../../lib/address/ip.ts";
@@ -29,17 +30,22 @@ const REMEDIES: Partial<Record<ExclusionReason, string>> = {
   "speaker-lease-expired": CHECK_SPEAKERS,
 };
 
+/**
+ * Returns one check (a link) of the `explain` output. `what` is its label and `wayOut` its remedy. The state "open"
+ * means a warning.
+ */
 export function holderLink(snapshot: Snapshot, vip: VirtualIP): Link {
   const what = vip.address;
   const problems = vip.conditions.filter(isProblemCondition).map((condition) => condition.message);
   const { ordered, excluded } = rankNodes(snapshot, vip);
   const { holder } = vip;
+  // An empty node name means that no node holds the address.
   const currentHolder = holder === undefined || holder.node === "" ? undefined : holder;
   const drained = new Set(snapshot.nodes.filter(isDrained).map(({ meta }) => meta.name));
   const labelNode = (node: string): string => (drained.has(node) ? `${node} (drained)` : node);
   const standby = ordered.map((candidate) => candidate.node).filter((node) => node !== currentHolder?.node);
   const excludedByReason = Map.groupBy(excluded, (exclusion) => exclusion.reason);
-  // The holder record may still name a node that has stopped announcing.
+  // The VirtualIP's `status.holder` may still name a node that has stopped announcing.
   const isWithdrawn = vip.conditions.some(({ type, status }) => type === "Announced" && status === "False");
   const lines = [
     currentHolder === undefined || isWithdrawn
@@ -75,7 +81,10 @@ export function holderLink(snapshot: Snapshot, vip: VirtualIP): Link {
   return { what, state: "ok", lines };
 }
 
-/** Whether a drained holder has a node to hand over to, that is, the first candidate is not drained. */
+/**
+ * Whether a drained holder can pass the address to another node. It can if the most preferred eligible node is not
+ * drained.
+ */
 export function hasHandOverTarget(snapshot: Snapshot, vip: VirtualIP): boolean {
   const [first] = rankNodes(snapshot, vip).ordered;
   return snapshot.nodes.some((node) => node.meta.name === first?.node && !isDrained(node));
@@ -102,6 +111,9 @@ export function unknownNodeMessage({ nodes }: Pick<Snapshot, "nodes">, node: str
     : `node "${node}" not found. Available: ${joinWithLimit(names, MAX_NODES_PER_LINE) || "<none>"}`;
 }
 
+/**
+ * Returns the eligible nodes, most preferred first (`ordered`), and the other nodes with a reason each (`excluded`).
+ */
 function rankNodes(snapshot: Snapshot, vip: VirtualIP): ReturnType<typeof rankCandidates> {
   const ip = parseIp(vip.address);
   if (!ip.ok) return { ordered: [], excluded: [] };

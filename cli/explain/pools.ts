@@ -24,11 +24,13 @@ function describeAvailability(
   name: string,
   requestedPools: readonly string[],
 ): string {
+  // `poolSpace` holds the pool's settings and its free addresses.
   const space = findPoolSpace(world.allocations.allocator, name);
   if (space === undefined) return "cannot be used";
   if (requestedPools.length > 0 && !requestedPools.includes(name))
     return `the Service requests ${requestedPools.join(" or ")}`;
   if (requestedPools.length === 0 && !space.pool.autoAssign) return "must be requested by name (autoAssign: false)";
+  // Set if the pool is being deleted, or does not allow the Service's namespace or labels.
   const rule = ruleProblem(world, service, space.pool);
   if (rule !== undefined) return rule.message;
   const perFamily = familiesOf(service).map((family: Family) => {

@@ -1,5 +1,9 @@
 /**
  * `kubectl berth explain svc/NAME`: why a Service has or lacks an address, and why that address may not be announced.
+ *
+ * The result is a chain of checks. Each check is a link with a label (`what`), a state ("open" means a warning or
+ * information) and possibly a remedy (`wayOut`). A `vip` is the VirtualIP object that records an assigned address, and
+ * its holder is the node that announces it.
  */
 
 import { vipsOfService } from "../../controller/allocation/allocations.ts";
@@ -86,6 +90,7 @@ export function controllerLink(snapshot: Snapshot): Link {
 
 function addressLink({ context }: Snapshot, service: Service): Link {
   const what = "Address";
+  // The controller may append the Service's earlier addresses to the message, as "(before: …)". That note is left out.
   const assigned = findCondition(withoutPriorNote(service.conditions), ASSIGNED_CONDITION);
   const pools = describePools(context, service);
   if (assigned === undefined) {
@@ -115,6 +120,10 @@ export function warningLink({ context }: Snapshot, vip: VirtualIP): Link | undef
   return { what: "Pool", state: stillWorks ? "open" : "broken", lines: [warning.message], wayOut: warning.message };
 }
 
+/**
+ * Warns if Services with the same berth.dev/sharing-key annotation, which should share one address, have different
+ * ones.
+ */
 function sharingLinks({ context }: Snapshot, vips: readonly VirtualIP[]): readonly Link[] {
   const splits = findSplitKeys(context);
   const messages = vips.flatMap(({ meta }) => splits.get(meta.name)?.message ?? []);

@@ -67,7 +67,8 @@ export function patchCommand({ metadata, spec }: ServicePatch): string {
 }
 
 /**
- * Escapes non-ASCII characters. Some YAML parsers treat certain of them as line breaks, which would end the comment.
+ * Returns JSON with non-ASCII characters escaped. The JSON is printed inside a YAML comment, and some YAML parsers
+ * treat characters such as U+2028 as line breaks, which would end that comment.
  */
 function asciiJson(body: object): string {
   return JSON.stringify(body).replace(

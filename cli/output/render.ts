@@ -7,12 +7,17 @@ import { escapeControlCharacters, formatTable, formatUsageBar } from "./text.ts"
 /** Colours the text, or returns it unchanged if the output is not a terminal. */
 export type Colourise = (colour: "green" | "yellow" | "red" | "bold", text: string) => string;
 
+/** The colour and symbol for each outcome of a check. "open" means a warning or information. */
 const STATE_SYMBOLS = {
   ok: ["green", "✓"],
   open: ["yellow", "•"],
   broken: ["red", "✗"],
 } as const;
 
+/**
+ * Renders the result of `explain`: a chain of checks (links), each with its label (`what`) and findings, then a
+ * conclusion.
+ */
 export function renderChain({ subject, links, conclusion }: Chain, colourise: Colourise): string {
   const width = Math.max(...links.map((link) => link.what.length));
   const renderLink = ({ what, state, lines }: Link): string => {

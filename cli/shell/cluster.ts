@@ -1,4 +1,8 @@
-/** Reads the cluster's objects, and rebuilds the allocation state from them with the controller's own code. */
+/**
+ * Reads the cluster's objects, and uses the controller's own code to work out from them which addresses are assigned
+ * and which are free (the plan context). `vips` are the VirtualIP objects, one for each assigned address. `speakers`
+ * are the Leases of Berth's per-node pods.
+ */
 
 import { LEADER_LEASE, parseLeaderLease } from "../../controller/leader/leader-loop.ts";
 import { buildPlanContext } from "../../controller/shell/cluster-state.ts";
@@ -22,10 +26,10 @@ import { type SliceSummary, summariseSlice } from "../../speaker/eligibility/end
 import type { Snapshot } from "../snapshot.ts";
 import { withProgress } from "./progress.ts";
 
-/** A single response can contain thousands of objects. */
+/** The timeout is long because a single response can contain thousands of objects. */
 const LIST_TIMEOUT_MS = 30_000;
 
-/** Throws "not-found" if Berth is not installed. With `isOptional`, returns a snapshot without pools instead. */
+/** Throws "not-found" if Berth is not installed. With `allowNotInstalled`, returns a snapshot without pools instead. */
 export async function readCluster(api: KubeApi, isOptional = false): Promise<Snapshot> {
   const list = (apiVersion: string, resource: string) =>
     listResource(api, apiVersion, resource).catch((thrown: unknown) => {
@@ -73,6 +77,7 @@ export async function readCluster(api: KubeApi, isOptional = false): Promise<Sna
     ...parsed,
     nodes: nodes.flatMap((raw) => parseNode(raw) ?? []),
     speakers: leases.flatMap((raw) => parseSpeakerLease(raw) ?? []),
+    /** EndpointSlices are read separately by `readSlices`, and only for the Services that a command needs. */
     slices: [],
     controller: leases.filter((raw) => parseMeta(raw)?.name === LEADER_LEASE).map(parseLeaderLease)[0],
     context: world,
@@ -118,8 +123,8 @@ async function listServiceCidrs(api: KubeApi): Promise<readonly ServiceCidr[]> {
 }
 
 /**
- * Lists Berth's Leases in all namespaces. An account that may not do so, such as the controller's, falls back to the
- * pod's namespace or berth-system.
+ * Lists Berth's Leases in all namespaces. If the account may not do so, as when the command runs in the controller's
+ * pod, lists only those in the pod's namespace or berth-system.
  */
 async function listLeases(api: KubeApi): Promise<readonly Json[]> {
   const read = (scope: { readonly namespace?: string }) =>

@@ -5,7 +5,9 @@ import { type Service, serviceKey } from "../../lib/model/service.ts";
 import type { Finding } from "../doctor/checks.ts";
 
 const TIMEOUT_MS = 2_000;
-/** A small sample is enough, because one Service reveals nearly as much as all of them. */
+/**
+ * A small sample is enough, because a network fault that blocks one Service's address usually blocks the others too.
+ */
 const MAX_SERVICES_TESTED = 5;
 
 /** Connects to the first TCP port of the first few Services that have an address from Berth. */
@@ -23,6 +25,7 @@ async function checkTarget(
   { name, ip, port }: { name: string; ip: string; port: number },
   remedy: string,
 ): Promise<Finding> {
+  // An empty string means that the connection succeeded.
   const error = await new Promise<string>((resolve) => {
     const socket = connect({ host: ip, port, timeout: TIMEOUT_MS });
     const end = (text: string): void => {

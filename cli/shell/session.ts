@@ -32,8 +32,8 @@ export function connect({ kubeconfig, context, namespace }: ConnectionOptions): 
 }
 
 /**
- * Reads the cluster, including the endpoints of the Service or address that `text` names. Throws "not-found" if it
- * names neither.
+ * Reads the cluster, including the endpoints of the Service or address that `text` names (the subject of the command).
+ * Throws "not-found" if `text` is neither an existing Service nor a valid address.
  */
 export async function resolveSubject(
   { api, namespace }: Session,

@@ -1,4 +1,8 @@
-/** Requests moves and drains by setting annotations that the speakers act on, and waits for the result. */
+/**
+ * Requests moves and drains by setting annotations, and waits for the result. The speakers (Berth's per-node pods) act
+ * on the annotations. The node that announces an address is said to hold it, and is called its holder. A move passes
+ * one address to a chosen node, and a drain passes all of a node's addresses to other nodes.
+ */
 
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath, pointerSegment } from "../../lib/kube/path.ts";
@@ -10,7 +14,7 @@ import { BerthError } from "../../lib/runtime/errors.ts";
 import { withProgress } from "./progress.ts";
 import type { Session } from "./session.ts";
 
-/** A hand-over takes less than a second. */
+/** A generous limit, since passing an address to another node normally takes less than a second. */
 const WAIT_TIMEOUT_MS = 10_000;
 const POLL_INTERVAL_MS = 250;
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
@@ -22,6 +26,8 @@ export async function moveTo(
   node: string,
 ): Promise<void> {
   const path = apiPath(API_VERSION, "virtualips", { name: meta.name });
+  // The epoch is a counter that rises with each change of holder. Including it makes the request apply only to the
+  // current holder, so it is carried out at most once.
   const request = `${node}/${holder?.epoch}`;
   const hasMoved = async () => parseVirtualIP(await api.get(path))?.holder?.node === node;
   let isInterrupted = false;
@@ -48,7 +54,10 @@ export async function moveTo(
   }
 }
 
-/** Removes the request, which the holder would otherwise carry out at any later time. Another user's request stays. */
+/**
+ * Removes the move annotation, which the holder could otherwise act on at any later time. Leaves it in place if another
+ * user has since changed its value.
+ */
 async function cancelMove(api: KubeApi, name: string, request: string): Promise<void> {
   const path = apiPath(API_VERSION, "virtualips", { name });
   const pointer = `/metadata/annotations/${pointerSegment(MOVE_TO_ANNOTATION)}`;

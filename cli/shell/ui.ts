@@ -23,7 +23,8 @@ export async function serveUi(session: Session, port: number, printLine: (line: 
   let lastError = "";
   let isReachable = false;
   const server = createServer((socket) => {
-    // The browser retries by itself, and a controller is selected again for the new connection.
+    // A failed connection is simply closed. The browser reconnects by itself, and the new connection selects a
+    // controller pod afresh.
     socket.on("error", () => socket.destroy());
     forwardToController(session, socket).catch((thrown: unknown) => {
       const { message } = BerthError.from(thrown);

@@ -1,4 +1,12 @@
-/** The commands that change the cluster: move, drain, undrain, pin and renumber. Each prints its outcome. */
+/**
+ * The commands that change the cluster. Each prints its outcome.
+ * - move: makes a chosen node the holder of an address, that is, the node that announces it.
+ * - drain, undrain: move all addresses off a node, and allow the node to hold addresses again.
+ * - pin: makes Services request their current addresses explicitly.
+ * - renumber: gives new addresses to Services whose address is no longer in its pool.
+ *
+ * A `vip` is the VirtualIP object that records an assigned address.
+ */
 import { vipsOfPool, vipsOfService } from "../../controller/allocation/allocations.ts";
 import { ASSIGNED_CONDITION } from "../../controller/allocation/published.ts";
 import { familyOfVipName } from "../../controller/allocation/vip-names.ts";
@@ -175,6 +183,10 @@ function familiesOutsidePool({ context }: Snapshot, pool: string, { meta }: Serv
   return [...new Set(lost.map((vip) => familyOfVipName(vip.meta.name)))];
 }
 
+/**
+ * Returns a value for the renumber annotation. Each new value requests another address, so a timestamp is used. A
+ * prefix limits the request to one IP family of a dual-stack Service.
+ */
 function renumberValue({ ipFamilies }: Service, families: readonly Family[]): string {
   const [family] = families;
   return family !== undefined && families.length < ipFamilies.length

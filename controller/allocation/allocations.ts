@@ -1,6 +1,11 @@
 /**
- * The allocation state: which addresses are in use, and by whom. An address is in use if it has a VirtualIP, if a
- * Service's status lists it (a "claim"), or if its VirtualIP is being created.
+ * The allocation state: which addresses are in use, and by which Services. An address is in use if it has a VirtualIP
+ * (the custom resource for one allocated address, named after that address), if a Service's status lists it (a
+ * "claim"), or if its VirtualIP is being created.
+ *
+ * A "sharing key" is an annotation value that lets Services use the same address. An address is "quarantined" when it
+ * is withheld for a while because a foreign host (one outside the cluster) uses it. `key` is a Service's
+ * `namespace/name`.
  *
  * The state covers the whole cluster, so it is mutated in place. It uses no clock: the same updates give the same
  * state.
@@ -20,14 +25,15 @@ import { familyOfVipName, ipOfVipName } from "./vip-names.ts";
 
 export interface Allocations {
   allocator: Allocator;
-  /** Like `allocator`, but addresses that a Service requests by name count as used. */
+  /** Like `allocator`, but an address also counts as used if a Service requests that specific address. */
   unrequested: Allocator;
-  /** The addresses that each Service requests by name, by `namespace/name`. Bounded by the number of Services. */
+  /** The specific addresses that each Service requests, by `namespace/name`. Bounded by the number of Services. */
   readonly requests: Map<string, readonly Ip[]>;
   /** The Services that request an address, by VirtualIP name. */
   readonly requesters: NameIndex;
   /**
-   * VirtualIPs by name, including those being deleted. This map and the next ones are bounded by the cluster's objects.
+   * VirtualIPs by name, including those being deleted. This map and the three below are bounded by the number of
+   * VirtualIPs and Services.
    */
   readonly vips: Map<string, VirtualIP>;
   /** Names of the VirtualIPs that list a Service, by its `namespace/name`. */
@@ -36,17 +42,23 @@ export interface Allocations {
   readonly claims: Map<string, Map<string, StatusClaim>>;
   /** VirtualIP names that a Service's status lists, by `namespace/name`. */
   readonly claimsByService: Map<string, readonly string[]>;
-  /** Addresses whose VirtualIP is being created, and for which Service. Bounded by the number of workers. */
+  /**
+   * Addresses whose VirtualIP is being created, and for which Service. Bounded by the number of concurrent reconciles.
+   */
   readonly creating: Map<string, PendingCreation>;
   /**
-   * VirtualIP writes in flight, by `namespace/name` of the Service being reconciled. Bounded by the number of workers.
+   * VirtualIP writes in flight, by `namespace/name` of the Service being reconciled. Bounded by the number of
+   * concurrent reconciles.
    */
   readonly pendingWrites: Map<string, readonly PendingVip[]>;
   /** VirtualIP names by sharing key. */
   readonly vipsBySharingKey: NameIndex;
   /** VirtualIP names by the MAC of the foreign host that was found using the address. */
   readonly vipsByForeignMac: NameIndex;
-  /** The `poolFamilyKey`s in which a speaker's probe of a free address went unanswered. */
+  /**
+   * The pools and families (as `pool/IPv4` or `pool/IPv6`) in which a speaker, Berth's agent on each node, probed a
+   * free address and got no reply. This rules out proxy ARP there, since a proxy would reply for every address.
+   */
   poolsWithUnansweredProbe: ReadonlySet<string>;
   /**
    * How often each address has been quarantined, by VirtualIP name. Recorded when a quarantine ends. Bounded by
@@ -62,7 +74,7 @@ export interface Allocations {
   readonly sharers: Map<string, SharingInfo>;
   /** Usage of each pool that a VirtualIP refers to, whether or not the pool exists. */
   readonly poolUsage: Map<string, PoolUsage>;
-  /** The autoAssign pools that each namespace may use. Cleared when a rule changes. */
+  /** The autoAssign pools that each namespace may use. Cleared when the pools or the namespace's labels change. */
   readonly poolOrderCache: Map<string, PoolOrder>;
 }
 
@@ -194,7 +206,7 @@ export function setService(allocations: Allocations, key: string, service: Servi
   return [...new Set([...before, ...names])].map((name) => syncAllocators(allocations, name)).includes(true);
 }
 
-/** Records the addresses that the Service requests by name, so that other Services get them last. */
+/** Records the specific addresses that the Service requests, so that other Services get them only as a last resort. */
 export function setRequests(allocations: Allocations, key: string, ips: readonly Ip[]): void {
   const before = (allocations.requests.get(key) ?? []).map(virtualIpName);
   const after = ips.map(virtualIpName);
@@ -305,6 +317,7 @@ function compareClaims(left: StatusClaim, right: StatusClaim): number {
   return left.key < right.key ? -1 : left.key > right.key ? 1 : 0;
 }
 
+/** Marks the address of this VirtualIP name as used or free in both allocators. Returns true if it is not in use. */
 function syncAllocators(allocations: Allocations, name: string): boolean {
   const ip = ipOfVipName(name);
   if (ip === undefined) return false;

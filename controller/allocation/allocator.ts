@@ -15,7 +15,10 @@ export interface PoolSpace {
 }
 
 export interface Allocator {
-  /** In allocation order. No address is in two pools. Bounded by the number of IPPools. */
+  /**
+   * In allocation order: the order in which the pools are tried by default. No address is in two pools. Bounded by the
+   * number of IPPools.
+   */
   readonly pools: readonly ActivePool[];
   /** The free addresses of each pool, by its index in `pools`. */
   readonly free: Readonly<Record<Family, PersistentList<IntervalSet>>>;
@@ -31,9 +34,9 @@ export interface Allocator {
 export interface PoolOrder {
   /** The pools in the order in which the user listed them. */
   readonly indexes: readonly number[];
-  /** Used instead of `indexes` when the default allocation order applies. */
+  /** The pools to try in the order of `Allocator.pools`. If set, it is used instead of `indexes`. */
   readonly indexSet: BitSet | undefined;
-  /** The user listed the pools, so the order applies to each family separately. */
+  /** The Service lists the pools itself, so each family uses the first of them that has a free address. */
   readonly isUserOrder: boolean;
   /** Caches the subsets of this order that Services with particular labels may use. */
   readonly byLabels?: LabelCache;
@@ -128,10 +131,12 @@ export function isFree(allocator: Allocator, ip: Ip): boolean {
 
 /**
  * Chooses a free address for each family that has one, trying the pools in the given order. `remainingQuota` returns
- * how many addresses may be allocated from a pool if the Service's addresses of the given families are replaced.
+ * how many more addresses the Service may get from a pool, not counting its current addresses of the given families,
+ * which it is about to give up.
  *
- * One pool that covers all families is preferred to a separate pool for each, so that both addresses belong to the same
- * network plan. If the user listed the pools, each family simply uses the first pool that has a free address.
+ * One pool that covers all families is preferred to a separate pool for each, because the IPv4 and IPv6 ranges of one
+ * pool are meant to be used together. If the user listed the pools, each family simply uses the first pool that has a
+ * free address.
  */
 export function chooseAddresses(
   allocator: Allocator,

@@ -8,6 +8,7 @@ export interface Versioned {
   readonly meta: { readonly resourceVersion: string };
 }
 
+/** The state of an object according to this process's own write or read, which the watch has not delivered yet. */
 interface Assumption<T> {
   /** undefined: the object is gone. */
   readonly object: T | undefined;
@@ -20,15 +21,16 @@ interface Assumption<T> {
 }
 
 /**
- * An object that was created and deleted while no watch was running never appears in the cache, so assumptions expire.
+ * An assumption normally ends when the cached object changes. An object that was created and deleted while the watch
+ * was disconnected never appears in the cache, so assumptions also expire after this time.
  */
 export const ASSUMPTION_TTL_MS = 30_000;
 
 export interface AssumeCache<T extends Versioned> {
   get(key: string): T | undefined;
   /**
-   * Whether the cache now holds exactly the assumed version, so that there is no need to reconcile again. Without this
-   * check, two of the three reconciles of a new Service would be wasted.
+   * Whether the cache now holds exactly the assumed version. The watch event then only echoes our own write and needs
+   * no reconcile. Without this check, a new Service would be reconciled three times instead of once.
    */
   isConfirmed(key: string): boolean;
   /** Assumes that the result of our own write or read is the current state. */

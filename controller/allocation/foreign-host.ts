@@ -1,17 +1,26 @@
-/** Reads from a VirtualIP which foreign host (a host outside the cluster) uses its address. */
+/**
+ * Finds out which foreign host (a host outside the cluster) uses the address of a VirtualIP, the custom resource for
+ * one allocated address. The speakers, Berth's agents on the nodes, detect such hosts and report them in its
+ * conditions.
+ */
 import { findCondition } from "../../lib/model/conditions.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 
-/** The MAC of the foreign host that the speakers currently report in the Conflict condition. */
+/**
+ * The MAC of the foreign host that the Conflict condition currently reports, or "unknown" if the message has no MAC.
+ */
 export function reportedForeignMac(vip: VirtualIP): string | undefined {
   const condition = findCondition(vip.conditions, "Conflict");
-  // Another node of the cluster can be in conflict too (AnsweredByKernel).
+  // A conflict with one of the cluster's own nodes has a different reason (AnsweredByKernel) and does not count here.
   if (condition?.status !== "True" || condition.reason !== "ForeignHost") return undefined;
   // The speakers' messages begin with the MAC.
   return /^[0-9a-f]{2}(:[0-9a-f]{2}){5}/.exec(condition.message)?.[0] ?? "unknown";
 }
 
-/** The MAC of the foreign host, from the quarantine entry or else the speakers' report. "" if there is none. */
+/**
+ * The MAC of the foreign host, or "" if there is none. If the address is quarantined (withheld from Services because of
+ * that host), the MAC comes from the quarantine entry, and otherwise from the Conflict condition.
+ */
 export function knownForeignMac(vip: VirtualIP | undefined): string {
   if (vip === undefined) return "";
   return vip.quarantine?.mac ?? reportedForeignMac(vip) ?? "";

@@ -1,6 +1,7 @@
 /**
- * Lists the addresses that will be allocated next, so that the speakers can probe them for foreign hosts in advance.
- * The list is published in an annotation of the controller's Lease.
+ * Lists the addresses that will be allocated next, so that the speakers (Berth's agents on the nodes) can check in
+ * advance, by ARP or NDP, whether a foreign host (one outside the cluster) uses them. The list is published in an
+ * annotation of the controller's Lease.
  */
 import type { Family } from "../../lib/address/ip.ts";
 import { type NextAddresses, serializeNextAddresses } from "../../lib/model/next-addresses.ts";
@@ -9,19 +10,23 @@ import type { Allocations } from "./allocations.ts";
 import { findPoolSpace } from "./allocator.ts";
 import { ipOfVipName } from "./vip-names.ts";
 
-/** Per pool and family. Enough for a burst of new Services. */
+/** Per pool and family. Enough even if many Services are created at once. */
 const MAX_ADDRESSES = 1_024;
-/** In a fragmented pool every free address is a range of its own. Later ranges are published as these are allocated. */
+/**
+ * Per pool and family. In a fragmented pool, every free address can be a range of its own. Higher ranges enter the list
+ * as the lower ones are allocated.
+ */
 const MAX_RANGES = 64;
 /**
- * Every speaker receives the Lease on each renewal: about 2 MB/s for 300 speakers at this size. It takes hundreds of
- * pools to reach it.
+ * Every speaker receives the whole Lease on each renewal, every 2 s. With an annotation of this size and 300 speakers,
+ * that is about 2 MB/s in total. It takes hundreds of pools to reach this size.
  */
 const MAX_ANNOTATION_BYTES = 16_384;
 
 /**
- * Lists the free addresses and those that are withheld because a foreign host replied for them, quarantined or not. The
- * latter are probed too, so that we know whether the host is still there before a quarantine ends.
+ * Lists the free addresses, and also those that are withheld because a foreign host uses them. Some of the latter are
+ * quarantined, which means withheld until a set time. Probing them shows whether the host is still there before they
+ * become free again.
  */
 export function formatNextAddresses({ allocator, poolUsage }: Pick<Allocations, "allocator" | "poolUsage">): string {
   const all = allocator.pools.flatMap((pool): readonly NextAddresses[] => {

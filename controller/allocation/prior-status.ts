@@ -1,9 +1,11 @@
 /**
- * Tracks the "prior" entries of a Service's status: addresses that another load balancer assigned before Berth managed
- * the Service. They are kept, and adopted as soon as a pool contains them.
+ * Tracks the "prior" entries of a Service's `status.loadBalancer.ingress`: addresses that another load balancer
+ * assigned before Berth managed the Service. They stay in the status, and Berth takes such an address over as soon as
+ * one of its pools contains it.
  *
- * While a Service is pending, Berth lists these entries in a note at the end of its condition message. Anything added
- * to the status later is removed, because adopting it would bypass the pool's rules and quota.
+ * While Berth has no address for the Service, it lists the prior entries in a note at the end of its AddressAssigned
+ * condition's message, such as " (before: 10.0.0.5)". Entries that are not in the note were added later. They are
+ * removed, because taking them over would let a status edit bypass the pool's access rules and quota.
  */
 import type { Ip } from "../../lib/address/ip.ts";
 import { type DesiredCondition, findCondition } from "../../lib/model/conditions.ts";
@@ -13,8 +15,9 @@ import { byteLength, MESSAGE_MAX_BYTES } from "../../lib/model/text.ts";
 import { ASSIGNED_CONDITION, listedIps, publishedIps, withPublished } from "./published.ts";
 
 /**
- * k3s lists an address of every node in the status. If the list is longer than this, the note says "many" and no entry
- * is removed, because prior entries can no longer be distinguished from later ones.
+ * The list can be long, since the load balancer of k3s writes an address of every node to the status. If the note would
+ * exceed this size, it says "many" instead. No entry is removed then, because prior entries can no longer be
+ * distinguished from later ones.
  */
 const MAX_NOTE_BYTES = 2_048;
 /** The space for the rest of the message, so that a long message never truncates the note. */
@@ -27,7 +30,8 @@ const NOTE_PATTERN = / \(before: ([^()]+)\)$/;
 export function priorEntries(service: Service): readonly Ingress[] {
   const condition = findCondition(service.conditions, ASSIGNED_CONDITION);
   if (condition === undefined) return service.ingress;
-  // Published addresses replace all prior entries. If the message has been edited and cannot be parsed, ignore it.
+  // True means that Berth has written its own addresses, which replaced all prior entries. If the message names no
+  // address, it has been edited, so proceed as if there were no condition.
   if (condition.status === "True") return publishedIps(service).length === 0 ? service.ingress : [];
   const noted = NOTE_PATTERN.exec(condition.message)?.[1];
   if (noted === undefined) return [];
@@ -42,7 +46,7 @@ export function priorIps(service: Service): readonly Ip[] {
 }
 
 /**
- * The addresses that Berth published or that predate Berth. Excludes anything that others have added to the status
+ * The addresses that Berth wrote to the status, and the prior ones. Excludes anything that other programs have added
  * since.
  */
 export function publishedAndPriorIps(service: Service): readonly Ip[] {

@@ -1,7 +1,7 @@
 /**
- * Writes and parses the addresses that Berth has published for a Service, which are recorded in the message of its
- * AddressAssigned condition. The condition takes precedence over the ingress list: another controller may overwrite the
- * list but does not know the condition, and Berth writes both in one patch.
+ * Writes and parses the addresses that Berth has "published" for a Service, that is, written to its status. Berth
+ * records them both in the ingress list and in the message of the AddressAssigned condition, in one patch. The
+ * condition takes precedence, because another load balancer may overwrite the list but leaves Berth's condition alone.
  *
  * The start of the message is therefore a stored format that every later version must be able to read.
  */
@@ -20,14 +20,15 @@ export interface PublishedAddress {
   readonly ip: Ip;
   readonly pool: string;
   /**
-   * The `berth.dev/renumber` value that this address fulfils. "" if none, or if an older version of Berth wrote the
-   * message.
+   * A user requests a different address by setting the annotation `berth.dev/renumber` to a new value. This is the
+   * value that this address fulfils: "" if none, or if an older version of Berth wrote the message.
    */
   readonly renumber: string;
   /**
-   * The address is shared by Services that have since become incompatible. If the VirtualIP is lost, they all still get
-   * the address back. Ordinary sharing is not recorded, because the first Service would need another write when the
-   * second joins.
+   * The address is shared by Services that have since become incompatible, for example by using the same port. If the
+   * address's VirtualIP object is deleted, this flag lets all of them keep the address when it is recreated. The
+   * message shows it as "(shared)". Compatible sharing is not recorded, because that would cost another status write
+   * for the first Service when the second joins.
    */
   readonly hasSharingConflict: boolean;
 }
@@ -47,8 +48,9 @@ function formatPublishedAddress({ ip, pool, renumber, hasSharingConflict }: Publ
 }
 
 /**
- * Explains why a `berth.dev/renumber` request is not fulfilled yet. The text follows the addresses and is parsed again,
- * so that the Service alone shows that the request is pending, whatever is written into the VirtualIP.
+ * Explains why a `berth.dev/renumber` request is not fulfilled yet. The text follows the addresses in the message,
+ * where `isRenumberPending` looks for it. The request thus stays pending even if the VirtualIP is edited to say
+ * otherwise.
  */
 export function formatRenumberPending(renumber: string, cause: string): string {
   return `berth.dev/renumber ${encodeNote(renumber)} waits: ${cause}`;

@@ -1,4 +1,7 @@
-/** Runs the leader election: sends the state machine's API requests and reports leadership changes to the program. */
+/**
+ * Runs the controllers' leader election. It feeds the state machine in leader.ts, sends the API requests that the state
+ * machine returns, and passes its other outputs to the program as events.
+ */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { isNoResponse, KubeError } from "../../lib/kube/errors.ts";
 import { apiPath } from "../../lib/kube/path.ts";
@@ -36,8 +39,8 @@ const callsCounter = counter("berth_leader_calls_total", "API requests for the l
 const leaderGauge = gauge("berth_leader", "1 if this controller is the leader, 0 otherwise.");
 
 /**
- * The events that the program receives. On `pulse-lost` (no response from the API server) the connections are already
- * closed.
+ * The events that the program receives. `pulse-lost` means that a Lease request got no response. All connections to the
+ * API server have been closed by the time it is delivered.
  */
 export type LeaderEvent = Exclude<LeaderEffect, { type: "request" }>;
 
@@ -46,7 +49,7 @@ export interface LeaderOptions {
   readonly namespace: string;
   /** Name of the Lease, `berth-controller` for the controllers. */
   readonly name: string;
-  /** `<podUid>/<random>` (instanceId in lib/model/speaker-lease.ts). */
+  /** Identifies this process in the Lease: `<podUid>/<random>`. */
   readonly identity: string;
   readonly onEvent: (event: LeaderEvent) => void;
   /** Called for each renewal. Returns all annotations of the Lease, or undefined to leave them unchanged. */
@@ -190,8 +193,8 @@ export function buildLeaseWrite(
     case "take":
       return [
         { op: "test", path: "/metadata/resourceVersion", value: call.from.resourceVersion },
-        // After etcd is restored from a backup, the same resourceVersion can be issued again, this time to a live
-        // leader.
+        // The resourceVersion test is not enough. After etcd is restored from a backup, a live leader's renewal can get
+        // the same resourceVersion as the Lease that we read, so test the renewal time too.
         ...(call.from.renewTime === "" ? [] : [{ op: "test", path: "/spec/renewTime", value: call.from.renewTime }]),
         { op: "add", path: "/spec/holderIdentity", value: identity },
         { op: "add", path: "/spec/acquireTime", value: time },

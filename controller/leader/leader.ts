@@ -1,12 +1,14 @@
 /**
- * Leader election on a coordination.k8s.io Lease, as a pure state machine. leader-loop.ts executes its effects.
+ * Leader election on a coordination.k8s.io Lease, as a pure state machine. Each step returns "effects" (API requests to
+ * send and events to report), which leader-loop.ts executes.
  *
  * Timestamps are never compared across machines. A replica takes the Lease once its resourceVersion has been unchanged
  * for `durationMs` on that replica's own monotonic clock. The leader stops acting `deadlineMs` after it sent its last
  * successful renewal, which is before any other replica can have waited `durationMs`.
  *
- * This is not fencing: a request that is in flight at the deadline still arrives. Addresses stay unique because a
- * VirtualIP is named after its address and the API server refuses duplicate names.
+ * A write that the old leader has already sent can still arrive after its deadline. Even so, no address is allocated
+ * twice: each allocation creates a VirtualIP object named after the address, and the API server refuses duplicate
+ * names.
  */
 import { higherResourceVersion, indicatesEtcdRestore } from "../../lib/kube/resource-version.ts";
 import { isSamePod } from "../../lib/model/speaker-lease.ts";
@@ -19,16 +21,21 @@ export interface LeaderTiming {
   /** How often the leader renews the Lease and the other replicas read it. */
   readonly renewMs: number;
   /**
-   * The leader stops after this long without a renewal. Must be below `durationMs` by more than a timer can be late.
+   * The leader stops after this long without a renewal. The gap to `durationMs` must be larger than any delay of a
+   * timer.
    */
   readonly deadlineMs: number;
 }
 
-/** A dead leader is replaced within 8 s + 2 s. One lost renewal (2 s) and its retry fit within the deadline. */
+/**
+ * A dead leader is replaced within 10 s: up to 2 s until a standby reads its last renewal, then 8 s of waiting. If a
+ * renewal times out (2 s), its retry still fits within the deadline.
+ */
 export const DEFAULT_TIMING: LeaderTiming = { durationMs: 8_000, renewMs: 2_000, deadlineMs: 5_000 };
 
 /** Short enough for a retry before the deadline. */
 const REQUEST_TIMEOUT_MS = 2_000;
+/** A request that has reported no outcome after this long, not even its timeout, counts as failed. */
 const REQUEST_LOST_MS = 3_000;
 const RETRY_MS = 300;
 const JITTER = 0.2;
@@ -55,31 +62,42 @@ export type LeaderCall =
 export interface LeaderState {
   readonly identity: string;
   readonly timing: LeaderTiming;
+  /** Whether the `start` input has arrived. */
   readonly started: boolean;
+  /** Whether the API server has returned the Lease, or reported it missing, at least once. */
   readonly hasObserved: boolean;
   readonly lease: LeaderLease | undefined;
   /** When this process last saw the resourceVersion change. */
   readonly changedMs: number;
+  /** The highest resourceVersion seen, or "" before the first. A lower one reveals that etcd was restored. */
   readonly highestVersion: string;
   /**
-   * etcd was restored from a backup. Even if the Lease names this process or is released, another replica may still be
-   * leading on a write that was lost.
+   * Set when etcd was restored from a backup, until this process next writes the Lease. The restore may have undone
+   * another replica's takeover, and that replica may still be acting as leader. The Lease is therefore not taken at
+   * once, even if it names this process or is released.
    */
   readonly isLeaseSuspect: boolean;
   /** The end of this process's leadership, or undefined if it is not the leader. */
   readonly leadsUntilMs: number | undefined;
+  /** The last request was refused, so the Lease must be read before the next write. */
   readonly mustRead: boolean;
+  /** The sequence number of the last request, used to match responses to requests. */
   readonly request: number;
   readonly inFlight: { readonly request: number; readonly call: LeaderCall; readonly sentMs: number } | undefined;
+  /** When to send the next request. */
   readonly dueMs: number;
   readonly stopping: "no" | "requested" | "ended";
+  /** The state of the pseudo-random generator that is used for jitter. */
   readonly random: number;
 }
 
 export type LeaderInput =
   | { readonly type: "start" }
+  /** The request succeeded. `lease` is undefined if the Lease does not exist. */
   | { readonly type: "answered"; readonly request: number; readonly lease: LeaderLease | undefined }
+  /** The API server returned an error. */
   | { readonly type: "refused"; readonly request: number; readonly retryAfterMs: number | undefined }
+  /** The API server did not respond. */
   | { readonly type: "failed"; readonly request: number }
   /**
    * Clean shutdown, sent after the program has stopped acting. Releases the Lease so that another replica takes over at
@@ -104,6 +122,7 @@ export type LeaderEffect =
   | { readonly type: "pulse-lost" }
   /** etcd was restored from a backup: relist everything. */
   | { readonly type: "rollback" }
+  /** The shutdown is complete, and no more requests will be sent. */
   | { readonly type: "ended" };
 
 export interface LeaderStep {
@@ -133,8 +152,8 @@ export function initialLeaderState(identity: string, seed: number, timing: Leade
 }
 
 /**
- * Whether this process may act now. Check it before every write: a process that was frozen has not yet seen the loss
- * event.
+ * Whether this process may act now. Check it before every write: a process that was paused past its deadline has not
+ * yet received the `not-leading` event.
  */
 export function isLeading(state: LeaderState, now: number): boolean {
   return state.leadsUntilMs !== undefined && now < state.leadsUntilMs;
@@ -272,8 +291,8 @@ function canTakeImmediately(state: LeaderState, lease: LeaderLease): boolean {
 }
 
 /**
- * A Lease that never existed is created at once. If it was deleted, the leader may not have noticed yet, so a standby
- * that has seen it waits the full duration. The leader itself recreates it at once.
+ * If this process has never seen the Lease, it creates it at once. If the Lease was deleted, the leader may not have
+ * noticed yet, so a standby that has seen it before waits `durationMs`. The leader itself recreates it at once.
  */
 function canCreate(state: LeaderState, now: number): boolean {
   return (

@@ -1,4 +1,7 @@
-/** Warnings about an address that stays assigned. Events, `explain` and `doctor` use the same texts. */
+/**
+ * Warnings about an address that stays assigned to its Service despite a problem. Events and the CLI commands `kubectl
+ * berth explain` and `doctor` use the same texts. To "renumber" is to give a Service a different address.
+ */
 import { isProblemCondition } from "../../lib/model/conditions.ts";
 import type { Condition } from "../../lib/model/meta.ts";
 import { serviceKey } from "../../lib/model/service.ts";
@@ -23,7 +26,7 @@ export function outsidePoolWarning(vip: VirtualIP, context: PlanContext): Notice
   };
 }
 
-/** The address left its pool, or the cluster itself uses it. */
+/** Warns if the address is no longer in its pool, or if the cluster itself uses it, for example as a ClusterIP. */
 export function addressWarning(vip: VirtualIP, context: PlanContext): Notice | undefined {
   const use = clusterUseOf(context.allocations.allocator, ipOfVipName(vip.meta.name));
   if (use === undefined) return outsidePoolWarning(vip, context);
@@ -32,8 +35,9 @@ export function addressWarning(vip: VirtualIP, context: PlanContext): Notice | u
 }
 
 /**
- * The problems that speakers report. Omits the advice to set `l2.interfaces`, which is wrong for an address that left
- * its pool.
+ * The problem conditions that the speakers (Berth's agents on the nodes) have set on the VirtualIP. Omits NoInterface
+ * for an address that is no longer in its pool: that condition advises setting the pool's `l2.interfaces`, which would
+ * not help.
  */
 export function speakerProblems(vip: VirtualIP, context: PlanContext): readonly Condition[] {
   const isMisleading = ({ reason }: Condition) =>

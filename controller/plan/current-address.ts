@@ -1,20 +1,24 @@
 /**
- * Finds the address that a Service currently has. Three sources record it, and other programs can write to each of
- * them. They are checked in this order, and the first that has an address of the family wins:
+ * Finds the address that a Service currently has, and what must happen to its VirtualIP: the custom resource for one
+ * allocated address, which lists the Services that use it. Three sources can record the address, and other programs can
+ * write to each. The first that has an address of the IP family wins:
  *
- * 1. The addresses that Berth published in the Service's condition. Clients use them, so they must not change, whatever
- * happened to the VirtualIP:
+ * 1. The addresses that Berth "published", that is, recorded in the Service's AddressAssigned condition. Clients use
+ * them, so they must not change, whatever happened to the VirtualIP:
  *    - `keep`: the VirtualIP lists the Service.
- *    - `await`: the VirtualIP is being deleted by hand. It is recreated once the object is gone.
+ *    - `await`: a user is deleting the VirtualIP. It is recreated once the object is gone.
  *    - `join`: the Service was removed from the VirtualIP.
  *    - `create`: the VirtualIP was deleted, or is missing from a restored backup.
- * 2. A VirtualIP that lists the Service (`keep`), left by a reconcile that was interrupted before it published. An
- * address that was in the status before Berth comes first, since it is in use.
- * 3. An address that another load balancer wrote to the status before Berth, if a pool contains it (`join` or
- * `create`).
+ * 2. A VirtualIP that lists the Service (`keep`), left by a reconcile that was interrupted before it wrote the status.
+ * If there are several, one whose address is also in source 3 comes first, since clients already use it.
+ * 3. An address that another load balancer wrote to the status before Berth managed the Service, if a pool contains it
+ * (`join` or `create`).
  *
- * An address that now belongs to another Service is skipped (`reclaim`, `belongsToOtherService`). An address that
- * satisfies the Service's request is preferred to one that does not (`findCurrentAddress`).
+ * An address that now belongs to another Service is skipped. An address that satisfies the Service's request is
+ * preferred to one that does not.
+ *
+ * A Service "claims" an address if its status lists it. Services can share an address if they have the same "sharing
+ * key" annotation. A user requests a different address by setting the annotation `berth.dev/renumber` to a new value.
  */
 import { type Family, formatIp, type Ip, parseIp, sameIp } from "../../lib/address/ip.ts";
 import type { L2Rules } from "../../lib/model/selector.ts";
@@ -61,7 +65,8 @@ export type FamilyDecision = {
 } & (CurrentAddress | { readonly type: "none" });
 
 /**
- * Used when the pool is gone and its L2 rules with it. The address is then announced wherever its subnet is connected.
+ * The L2 rules say on which nodes and interfaces an address is announced. These defaults apply when the pool is gone:
+ * the address is then announced on any interface that is connected to its subnet.
  */
 const DEFAULT_L2_RULES: L2Rules = { interfaces: [], nodeSelector: undefined, preferred: [] };
 
@@ -82,12 +87,13 @@ export function isDeleting(object: { readonly meta: { readonly deletionTimestamp
 }
 
 /**
- * The Service's address in this family: the first candidate in the order above, unless only a later one satisfies the
- * request, which happens when a change was interrupted halfway.
+ * The Service's address in this family: the first candidate that satisfies the request, or else simply the first. There
+ * can be several candidates if a change of address was interrupted halfway.
  *
- * An address that is recorded as fulfilling `berth.dev/renumber` is preferred to one without such a record. If etcd is
- * restored in the middle of a change, the Service can be missing from its old VirtualIP while its status still lists
- * that address.
+ * Among those that satisfy the request, one that is explicitly recorded as fulfilling the `berth.dev/renumber` value
+ * wins. This matters if etcd is restored in the middle of a change: the status can still list the old address while its
+ * VirtualIP no longer lists the Service, and without any record that old address would count as fulfilling the value
+ * too.
  */
 export function findCurrentAddress(
   context: PlanContext,
@@ -150,8 +156,8 @@ function listCandidates(
 }
 
 /**
- * Another Service claims the address and this one cannot share it, so it was not Berth that added this one to the
- * VirtualIP.
+ * Whether another Service claims the address and this Service cannot share it. Berth would not have added this Service
+ * to the VirtualIP in that case, so the entry is not trusted.
  */
 function belongsToOtherService(
   context: PlanContext,
@@ -171,7 +177,8 @@ function isShareable(context: PlanContext, service: Service, vip: VirtualIP, sha
 
 /**
  * Recovers an address that is in the Service's status but in none of its VirtualIPs. Either the VirtualIP was lost, the
- * Service was removed from it, or the address predates Berth. In the last case `record` is undefined.
+ * Service was removed from it, or another load balancer assigned the address. `record` is the address's entry in
+ * Berth's condition, so it is undefined in the last case. Returns undefined if the Service cannot have the address.
  */
 function reclaim(
   context: PlanContext,
@@ -215,8 +222,9 @@ function reclaim(
 /**
  * Whether the Service may not rejoin an existing VirtualIP. It may rejoin if:
  * - Berth published the address for it, and no Service in the VirtualIP claims the address too;
- * - the Services shared the address before they became incompatible, as their conditions record; or
- * - it can share the address now. This also covers addresses that were shared before Berth.
+ * - the Services shared the address and then became incompatible, which their conditions record as
+ *   `hasSharingConflict`; or
+ * - it can share the address now. This also covers addresses that were shared under another load balancer.
  */
 function isRejoinRefused(
   context: PlanContext,
@@ -231,7 +239,7 @@ function isRejoinRefused(
     ({ uid }) => uid !== service.meta.uid && others.has(uid),
   );
   if (record !== undefined && otherClaims.length === 0) return false;
-  // If two of three Services conflict, the third has no such record, because it is compatible with both.
+  // If two of three Services conflict, the third lacks `hasSharingConflict`, because it is compatible with both.
   const isCompatible = (claim: StatusClaim) =>
     canShareWith(context, service, sharingKey ?? vip.sharingKey ?? "", claim.key, ip);
   if (
@@ -243,9 +251,9 @@ function isRejoinRefused(
 }
 
 /**
- * The L2 rules for an address that is in this pool or in none. If the pool is invalid and this process has seen no
- * valid spec, only its ranges are at fault. Its L2 rules still apply, so that the address is not announced where it
- * must not be.
+ * The L2 rules of the named pool. A pool with an invalid spec is missing from the allocator, unless an earlier valid
+ * spec is known. Only address ranges can make a spec invalid, so its L2 rules are still used. Falling back to the
+ * defaults could announce the address on nodes or interfaces that the user excluded.
  */
 function l2RulesOf(context: PlanContext, pool: string): L2Rules {
   return (
@@ -291,14 +299,18 @@ export function isVipBeingCreatedByOther(context: PlanContext, service: Service)
 }
 
 /**
- * The `berth.dev/renumber` value that this address fulfils. `request` is undefined if the Service's request is invalid.
+ * The `berth.dev/renumber` value that this address fulfils. If it differs from the requested value, the Service is due
+ * for a new address. `entry` is the Service's entry in the VirtualIP. `request` is undefined if the Service's request
+ * is invalid.
  *
- * Both the Service's condition and the VirtualIP record the value. A request is open only if neither has it, so that
- * editing one of them does not change the address, or if the condition reports it as pending. Otherwise the condition
- * takes precedence. A condition without a value may come from an older Berth that recorded it only in the VirtualIP.
+ * The fulfilled value is stored twice, in the Service's condition and in `entry`:
+ * - The requested value counts as fulfilled if either place has it, so that editing one of them cannot change the
+ *   address.
+ * - The exception is a request that the condition reports as pending. It stays open whatever `entry` says.
+ * - If neither place has the requested value, the condition's value is returned. The condition may have none because an
+ *   older Berth stored the value only in the VirtualIP. If `entry` is missing too, the request counts as fulfilled.
  *
- * Renumbering does not apply to an address that is requested by name. A value that is written into the VirtualIP by
- * hand before the request is reported as pending counts as fulfilled.
+ * An address that the Service requests explicitly is never renumbered, so it fulfils every value.
  */
 export function fulfilledRenumber(
   service: Service,
@@ -307,7 +319,8 @@ export function fulfilledRenumber(
   request: AddressRequest | undefined,
 ): string {
   const renumber = request?.renumber ?? "";
-  // The other family records the value too, so a controller that ignores the prefix changes nothing after a rollback.
+  // A value prefixed with the other family (such as "only-IPv6:") counts as fulfilled for this address. It is stored
+  // too, so that after a downgrade a controller that does not know the prefix leaves this address alone.
   if (renumber.startsWith(renumberPrefix(ip.family === 4 ? 6 : 4))) return renumber;
   const requested = request?.ips.get(ip.family);
   if (renumber !== "" && requested !== undefined && sameIp(requested, ip)) return renumber;
@@ -323,7 +336,8 @@ export function fulfilledRenumber(
 
 /**
  * Whether the Service can stay on this address. Editing a pool never forces a change. Only an explicit request for
- * another address or pool does, or a foreign host that gets the address quarantined.
+ * another address or pool does, or a host outside the cluster that is found using the address before it was ever
+ * announced. In that case the address is quarantined: withheld from all Services for a while.
  */
 export function satisfiesRequest(
   context: PlanContext,

@@ -1,4 +1,8 @@
-/** The plan for one Service and its effects: the API calls and events that the shell executes in order. */
+/**
+ * The result of planning one Service: a list of "effects", the API calls and events that shell/executor.ts performs in
+ * order. A VirtualIP ("vip") is the custom resource for one allocated address. The "snapshot" is the cached state that
+ * the plan was made from.
+ */
 import { parseIp } from "../../lib/address/ip.ts";
 import type { DesiredCondition } from "../../lib/model/conditions.ts";
 import type { Ingress } from "../../lib/model/service.ts";
@@ -12,7 +16,7 @@ export interface ObjectVersion {
 }
 
 export type Effect =
-  /** If the name already exists, the API server refuses. The shell then reads that object and plans again. */
+  /** If the name already exists, the API server refuses. The controller then reads that object and plans again. */
   | { readonly type: "create-vip"; readonly name: string; readonly spec: VirtualIPSpec }
   /**
    * Refused if the object has changed since the plan was made, because two Services may write to it at once. An update
@@ -21,7 +25,7 @@ export type Effect =
    */
   | (ObjectVersion & { readonly type: "update-vip"; readonly spec: VirtualIPSpec })
   /**
-   * Also refused if the object has changed, for example because a speaker has become its holder. Follows a
+   * Also refused if the object has changed, for example because a node has started to announce the address. Follows a
    * `confirm-service`.
    */
   | (ObjectVersion & { readonly type: "delete-vip"; readonly address: string })
@@ -44,6 +48,7 @@ export interface Notice {
 
 export interface ServiceWrite {
   readonly type: "write-service";
+  /** The ingress list to write, or undefined to leave it unchanged. */
   readonly ingress: readonly Ingress[] | undefined;
   /** Removes the finalizer that an earlier version of Berth added. */
   readonly removeFinalizer: boolean;
@@ -61,9 +66,14 @@ export interface Plan {
    * pool changes.
    */
   readonly isPending: boolean;
-  /** Set for a pending Service: summarises its request, so that the pending queue can group identical ones. */
+  /**
+   * Set for a pending Service: summarises its request, so that Services with identical requests can be retried as a
+   * group.
+   */
   readonly requestFingerprint?: string;
-  /** Things that work as designed but that the user may not expect. */
+  /**
+   * Warnings about behaviour that is intended but may surprise the user, such as an address that could not be shared.
+   */
   readonly notices?: readonly Notice[];
   /** Set for a pending Service: the VirtualIP names of the addresses that it requests. */
   readonly requestedVips?: readonly string[];

@@ -20,7 +20,10 @@ export interface EventLimiter {
   /** When each warning was last sent, by object and text. Bounded by MAX_REMEMBERED_EVENTS. */
   readonly sent: ReadonlyMap<string, number>;
   readonly globalBucket: TokenBucket;
-  /** Full buckets are omitted. Bounded by the number of events that the global bucket admits during one refill. */
+  /**
+   * A full bucket is not stored, since it equals a new one. Bounded by the number of events that the global bucket
+   * admits within REFILL_SECONDS.
+   */
   readonly namespaceBuckets: ReadonlyMap<string, TokenBucket>;
 }
 
@@ -33,8 +36,8 @@ interface TokenBucket {
 const MIN_REPEAT_INTERVAL_MS = 600_000;
 const MAX_REMEMBERED_EVENTS = 1_000;
 /**
- * An empty bucket refills in REFILL_SECONDS. A namespace with thousands of warnings can use only half of the global
- * rate.
+ * The bucket sizes. An empty bucket refills in REFILL_SECONDS, so one namespace, even with thousands of warnings, can
+ * use only half of the global rate.
  */
 const NAMESPACE_BURST = 50;
 const GLOBAL_BURST = 100;

@@ -1,4 +1,10 @@
-/** Decides which address a Service keeps or gets in each of its IP families. It only reads the allocation state. */
+/**
+ * Decides which address a Service keeps or gets in each of its IP families. It only reads the allocation state.
+ *
+ * Each allocated address has a VirtualIP object that lists its Services. A decision is to `keep` that object, `create`
+ * it, `join` it (add this Service to it), `await` the end of its deletion, or `none` if there is no address. Services
+ * with the same "sharing key" annotation can use one address. A "renumber" request asks for a different address.
+ */
 import { type Family, formatIp, type Ip } from "../../lib/address/ip.ts";
 import type { Service } from "../../lib/model/service.ts";
 import { ownerOf } from "../allocation/allocations.ts";
@@ -138,8 +144,8 @@ function allocateRequested(context: PlanContext, service: Service, ip: Ip, reque
 }
 
 /**
- * If an address stays despite a renumber request, reports that request as pending. Does not apply to a Service that
- * requests a specific address, whose problem is about that address.
+ * If the Service keeps its address despite a renumber request, rewords the problem to say that this request is pending.
+ * Skipped if the Service requests a specific address, since renumbering does not apply then.
  */
 function withRenumberPending(service: Service, decision: FamilyDecision, request: AddressRequest): FamilyDecision {
   const { problem, family } = decision;
@@ -151,8 +157,8 @@ function withRenumberPending(service: Service, decision: FamilyDecision, request
 }
 
 /**
- * Reports that a foreign host uses an address that the Service keeps, or that the Services sharing it have become
- * incompatible. The address stays assigned in both cases.
+ * Reports that a host outside the cluster uses an address that the Service keeps, or that the Services sharing it have
+ * become incompatible. The address stays assigned in both cases.
  */
 function withConflictProblem(
   context: PlanContext,
@@ -184,9 +190,10 @@ function toDecision(
 }
 
 /**
- * RequireDualStack assigns both families or neither, as in MetalLB. A Service that is changed to this policy loses its
- * address if the other family has none, and another Service may get that address before the policy is changed back.
- * PreferDualStack avoids this risk. A Service that already had both addresses is exempt.
+ * Whether the Service must get no address at all: RequireDualStack assigns both families or neither, as in MetalLB. A
+ * single-stack Service that is changed to this policy therefore loses its address if none is available in the other
+ * family, and another Service may get that address before the user changes the policy back. PreferDualStack avoids this
+ * risk. A Service that already had both addresses is exempt.
  */
 function mustWithholdAll(service: Service, decisions: readonly FamilyDecision[]): boolean {
   if (service.ipFamilyPolicy !== "RequireDualStack" || !decisions.some((decision) => decision.type === "none"))

@@ -10,9 +10,10 @@ import { type FamilyDecision, findCurrentAddress } from "./current-address.ts";
 import type { PlanContext } from "./problems.ts";
 
 /**
- * If a requested address is unavailable, the Service keeps its current address in the other family too. Applying half
- * of the request would cost an address that the user did not mean to give up on its own. An address that must be
- * quarantined because a foreign host uses it is still replaced.
+ * If a requested address is unavailable, the Service keeps its current address in the other family too. Otherwise only
+ * half of the request would be applied, and the Service would give up one address without getting the pair that the
+ * user asked for. The exception is an address that must be quarantined (withdrawn because a host outside the cluster
+ * uses it), which is still replaced.
  */
 export function keepFamiliesTogether(
   context: PlanContext,
@@ -26,8 +27,8 @@ export function keepFamiliesTogether(
   const { reason } = unmet.problem;
   return decisions.map((decision): FamilyDecision => {
     if (decision.family === unmet.family || decision.type === "none") return decision;
-    // Look up the address that clients use. The one that satisfies the request may be new, from an interrupted
-    // reconcile.
+    // Pass no request, to get the address that clients use now. With the request, the lookup could return a new address
+    // that an interrupted reconcile allocated but never wrote to the status.
     const current = findCurrentAddress(context, service, decision.family, undefined);
     if (current === undefined || sameIp(current.ip, decision.ip)) return decision;
     if (current.type === "keep" && evaluateConflict(context.allocations, current.vip) === "quarantine") return decision;

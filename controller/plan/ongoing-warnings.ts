@@ -1,6 +1,9 @@
 /**
  * Collects the warnings that `kubectl describe svc` should show for as long as they apply, which can be longer than the
- * one-hour lifetime of an event. Each becomes a reminder with the time at which its event is due.
+ * one-hour lifetime of an event. Each becomes a "reminder": a warning with the time at which its event is next due.
+ *
+ * A speaker is Berth's agent on each node. It announces addresses and reports problems in the conditions of each
+ * address's VirtualIP object.
  */
 import { findCondition, isProblemCondition } from "../../lib/model/conditions.ts";
 import type { Service } from "../../lib/model/service.ts";
@@ -16,12 +19,13 @@ import type { PlanContext } from "./problems.ts";
 import { findSplitKeys } from "./split-keys.ts";
 
 /**
- * The speaker emits an event when an address stops being announced. Repeat it shortly before it expires after an hour.
+ * The speaker emits an event when an address stops being announced. The controller repeats that event after 58 minutes,
+ * shortly before it expires.
  */
 const SPEAKER_EVENT_REPEAT_MS = 3_480_000;
 /**
- * Every new Service briefly has these reasons, so speakers emit no event for them. Report them only if they last this
- * long.
+ * Every new Service briefly has one of the TRANSIENT_REASONS, so speakers emit no event for them. The controller
+ * reports them only if they last this long.
  */
 const TRANSIENT_GRACE_MS = 300_000;
 const TRANSIENT_REASONS: ReadonlySet<string> = new Set(["NoService", "NoEndpoint"]);
@@ -29,7 +33,8 @@ const TRANSIENT_REASONS: ReadonlySet<string> = new Set(["NoService", "NoEndpoint
 /** The reminders for a Service that Berth manages, given the plan that was just made for it. */
 export function serviceReminders(service: Service, plan: Plan, nowMs: number): readonly Reminder[] {
   const unread = describeUnknownAnnotations(service);
-  // NotShared was already reported when the address was assigned.
+  // NotShared (the Service asked to share an address but got its own) was already emitted when the address was
+  // assigned.
   const notices = (plan.notices ?? []).map((notice) => ({
     ...notice,
     dueMs: notice.reason === "NotShared" ? nowMs + REMINDER_INTERVAL_MS : nowMs,
@@ -60,7 +65,10 @@ export function vipReminders(vip: Pick<VirtualIP, "conditions">, nowMs: number, 
   });
 }
 
-/** The warnings about assigned addresses, by VirtualIP name. Many objects affect them, so the sweep recomputes them. */
+/**
+ * The reminders about assigned addresses, by VirtualIP name. They depend on many objects, so the controller recomputes
+ * them periodically instead of on each change.
+ */
 export function addressReminders(context: PlanContext, nowMs: number): ReadonlyMap<string, readonly Reminder[]> {
   const splits = findSplitKeys(context);
   const reminders = new Map<string, readonly Reminder[]>();

@@ -1,7 +1,12 @@
 /**
- * Plans the writes for one Service from a snapshot. Assigning writes the VirtualIP before the Service's status, and
- * releasing writes them in the opposite order, so the status never shows an address that the Service does not own. A
- * reconcile can be interrupted after any effect: the next one, in this process or another, reaches the same state.
+ * Plans the writes ("effects") for one Service from a snapshot of the cluster. Each allocated address has a VirtualIP
+ * object that lists its Services. Assigning writes the VirtualIP before the Service's status, and releasing writes them
+ * in the opposite order, so the status never shows an address that the Service does not own. A reconcile can be
+ * interrupted after any effect: the next one, in this process or another, reaches the same state.
+ *
+ * To "publish" an address is to write it to the Service's status, where it also counts as that Service's "claim".
+ * Services with the same "sharing key" annotation can use one address. A Service is "pending" while its request is not
+ * fully met.
  */
 import { formatIp, parseIp, virtualIpName } from "../../lib/address/ip.ts";
 import { type DesiredCondition, findCondition, isConditionUpToDate } from "../../lib/model/conditions.ts";
@@ -41,12 +46,16 @@ import {
 } from "./vip-effects.ts";
 
 export interface PlanInput {
+  /** The Service's `namespace/name`. */
   readonly key: string;
   readonly service: Service | undefined;
   readonly context: PlanContext;
   /** Whether Berth manages Services that have no loadBalancerClass. */
   readonly classLess: boolean;
-  /** Unix time in milliseconds, used to compute the end of a quarantine. */
+  /**
+   * Unix time in milliseconds. Used to compute the end of a quarantine, during which an address is withheld because a
+   * host outside the cluster uses it.
+   */
   readonly wallMs: number;
 }
 
@@ -82,7 +91,7 @@ export function isManagedByBerth(service: Service, classLess: boolean): boolean 
   return service.loadBalancerClass === undefined ? classLess : service.loadBalancerClass === LB_CLASS;
 }
 
-/** VirtualIPs that list this Service's name with a different uid. */
+/** VirtualIPs that still list a deleted Service of this name, recognised by its uid. */
 function staleVips({ key, service, context }: PlanInput): readonly VirtualIP[] {
   const uid = service?.meta.uid;
   return vipsOfService(context.allocations, key).filter(
@@ -149,8 +158,8 @@ function planAssignment(service: Service, stale: readonly VirtualIP[], { context
 }
 
 /**
- * Serialises everything that decides whether the Service can get an address. Returns "" if it cannot be grouped with
- * others.
+ * Serialises everything that decides whether the Service can get an address, so that pending Services with identical
+ * requests can be retried as a group. Returns "" if the outcome is specific to this Service.
  */
 function fingerprintRequest(
   service: Service,
@@ -189,9 +198,9 @@ function planStatusWrite(
 
 /**
  * The ingress entries to keep for a Service that Berth has no address for. Entries that Berth published, or that
- * appeared while the Service was pending, are removed. Entries that another controller wrote before Berth managed the
- * Service stay, unless the address has another owner. If there is no IPPool at all, the other load balancer is still in
- * charge, so its later entries stay too.
+ * appeared while the Service was pending, are removed. Entries that another load balancer wrote before Berth managed
+ * the Service stay, unless the address has another owner. If there is no IPPool at all, that load balancer is
+ * presumably still in charge, so the entries that it added later stay too.
  */
 function ingressWithoutAddress(service: Service, context: PlanContext): readonly Ingress[] {
   if (isPublished(service)) return [];
@@ -207,8 +216,8 @@ function ingressWithoutAddress(service: Service, context: PlanContext): readonly
 }
 
 /**
- * The entries that are in neither Berth's condition nor a VirtualIP. The controller of the Service's new class may
- * already have written its own.
+ * The ingress entries that are in neither Berth's condition nor a VirtualIP. If the Service has moved to another load
+ * balancer, that one may already have written its own entries.
  */
 function ingressOfOthers(service: Service, context: PlanContext): readonly Ingress[] {
   const own = new Set([...publishedIps(service).map(formatIp), ...ownVips(context, service).map((vip) => vip.address)]);
@@ -252,7 +261,10 @@ function hasBerthCondition(service: Service): boolean {
   return findCondition(service.conditions, ASSIGNED_CONDITION) !== undefined;
 }
 
-/** Other load balancers use the same finalizer, so it is Berth's only if the Service has Berth's condition. */
+/**
+ * Whether the Service has the finalizer that an earlier version of Berth added. Other load balancers use the same
+ * finalizer, so it is Berth's only if the Service has Berth's condition.
+ */
 function hasOldFinalizer(service: Service): boolean {
   return hasBerthCondition(service) && service.meta.finalizers.includes(SERVICE_FINALIZER);
 }
@@ -289,6 +301,7 @@ function conditionOf(
   return { type, status: "True", reason: informational?.reason ?? "RequestNotMet", message };
 }
 
+/** Prepends a fresh read of the Service, so that a stale cache cannot cause an address to be released. */
 function withConfirmation(effects: readonly Effect[]): readonly Effect[] {
   return effects.length === 0 ? [] : [{ type: "confirm-service" }, ...effects];
 }

@@ -1,4 +1,7 @@
-/** Plans the status of an IPPool: its address counts and the conditions Ready, Retained and Quarantined. */
+/**
+ * Plans the status of an IPPool: its address counts and the conditions Ready, Retained and Quarantined. An address is
+ * quarantined when it is withheld from Services for a while because a foreign host (one outside the cluster) uses it.
+ */
 
 import { type Family, formatIp, virtualIpName } from "../../lib/address/ip.ts";
 import {
@@ -72,7 +75,8 @@ export function planPoolStatus(entry: PoolEntry, allocations: Allocations, nowTe
   const claims = [ready, ...extra];
   const conditions = claims.map((claim) => conditionJson(stampCondition(pool.conditions, claim, stamp)));
   const { name, uid, resourceVersion } = pool.meta;
-  // If this process knows no valid spec, it must not erase one that another process has stored in the meantime.
+  // If the spec is invalid and this process knows no earlier valid one, the apply would erase `status.lastValidSpec`.
+  // Another process may have stored one in the meantime, so require an unchanged resourceVersion.
   const precondition = isInvalid(entry) && lastValidSpec === undefined ? { resourceVersion } : {};
   const apply = {
     apiVersion: API_VERSION,
@@ -84,7 +88,9 @@ export function planPoolStatus(entry: PoolEntry, allocations: Allocations, nowTe
   return { status, apply, warning: isReadyCurrent ? undefined : warningOf(ready, entry, allocations) };
 }
 
-/** An overlap with pod CIDRs leaves the pool Ready, and is still worth an event. */
+/**
+ * The condition to emit as a warning event, if any. An overlap with pod CIDRs gets one although the pool stays Ready.
+ */
 function warningOf(
   ready: DesiredCondition,
   { pool }: PoolEntry,
@@ -97,9 +103,9 @@ function warningOf(
 }
 
 /**
- * The last valid spec, stored for the next controller process while the current spec is invalid. A valid pool needs no
- * copy. A spec that was valid for less than MIN_STATUS_INTERVAL_MS may never be stored, in which case the one before it
- * stays.
+ * While the current spec is invalid, the last valid one is stored in the status, so that the next controller process
+ * can keep using it. A valid pool needs no copy. Status writes are rate-limited, so a spec that was valid for less than
+ * MIN_STATUS_INTERVAL_MS may never be stored, and the status then keeps an older valid spec.
  */
 function lastValidSpecToStore({ fallbackSpec }: PoolEntry): JsonObject | undefined {
   return fallbackSpec === undefined || byteLength(JSON.stringify(fallbackSpec.raw)) > MAX_LAST_VALID_SPEC_BYTES
@@ -135,7 +141,8 @@ function clusterProblems(active: ActivePool | undefined, allocations: Allocation
   const clashes = [...active.reserved, ...usedInServiceCidrs(active, allocations)].flatMap(
     ({ ip, description, isGuess, mac }) => {
       const vip = allocations.vips.get(virtualIpName(ip));
-      // A foreign host on a Service's address is reported in the condition of that address instead.
+      // Skip addresses that are reserved only as a precaution (`isGuess`). Also skip those of foreign hosts (`mac`),
+      // which are reported in the conditions of the address's VirtualIP.
       return vip === undefined || vip.services.length === 0 || isGuess === true || mac !== undefined
         ? []
         : [`${formatIp(ip)} (assigned to ${formatServices(vip)}) is ${description}`];

@@ -1,7 +1,7 @@
 /**
  * A Service that is recreated under the same name, or changed back to type LoadBalancer, gets its previous address if
- * that is still available. This keeps DNS records and firewall rules valid. If the VirtualIP still exists, its holder
- * keeps announcing the address.
+ * that is still available. This keeps DNS records and firewall rules valid. If the address's VirtualIP object still
+ * exists, the Service is added to it again (`join`), and the node that announces the address simply continues.
  */
 import { type Family, sameIp } from "../../lib/address/ip.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
@@ -51,8 +51,8 @@ export function findPreviousAddress(
 }
 
 /**
- * Whether the VirtualIP lists only Services of this name, or none. False if it is being deleted or a foreign host uses
- * it.
+ * Whether the VirtualIP lists only Services of this name, or none. False if it is being deleted or a host outside the
+ * cluster uses the address.
  */
 function hasNoOtherUser(vip: VirtualIP, key: string): boolean {
   if (isDeleting(vip) || knownForeignMac(vip) !== "") return false;

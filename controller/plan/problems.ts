@@ -1,4 +1,9 @@
-/** Explains why a Service has no address, in messages that the user can act on. */
+/**
+ * Explains why a Service has no address, in messages that the user can act on.
+ *
+ * A VirtualIP is the custom resource for one allocated address. A "claim" is an address that a Service's status lists.
+ * An address is "quarantined" when it is withheld for a while because a host outside the cluster uses it.
+ */
 
 import { type Family, formatIp, type Ip } from "../../lib/address/ip.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
@@ -38,7 +43,7 @@ export interface Problem {
   readonly message: string;
 }
 
-/** What can remove every address of a family from a pool whose spec lists some. */
+/** For messages: the reasons why a pool can allocate no address of a family although its spec lists some. */
 const EXCLUSION_CAUSES: Readonly<Record<Family, string>> = {
   4: "spec.excluded or spec.avoidBuggyIPs excludes them all",
   6: "each is in spec.excluded or is the first address of its /64",
@@ -125,8 +130,8 @@ function explainOwner(context: PlanContext, service: Service, ip: Ip, sharingKey
 }
 
 /**
- * The remedy for two Services that request each other's address. Neither moves first, since it would give up its
- * address before it has the new one.
+ * The remedy for two Services that request each other's address, or "" if that is not the case. They would wait for
+ * ever, because a Service gives up its address only once it has the new one.
  */
 function swapDeadlockHint({ allocations, serviceOf }: PlanContext, service: Service, vip: VirtualIP): string {
   const own = vipsOfService(allocations, serviceKey(service.meta)).map(({ address }) => address);

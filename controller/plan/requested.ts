@@ -1,6 +1,7 @@
 /**
- * An address that a pending Service requests by name is assigned to other Services only as a last resort, unless they
- * can share it.
+ * If a Service is still waiting for a specific address that it requested, other Services get that address only as a
+ * last resort. The exception is a Service that can share it with the requester, which needs the same "sharing key"
+ * annotation.
  */
 import type { Family } from "../../lib/address/ip.ts";
 import type { Service } from "../../lib/model/service.ts";
@@ -11,7 +12,9 @@ import { canShareWith } from "../rules/sharing.ts";
 import type { CurrentAddress } from "./current-address.ts";
 import { explainRequestedIp, type PlanContext } from "./problems.ts";
 
-/** Chooses a free address for each family. Only a family with no other free address gets a requested one. */
+/**
+ * Chooses a free address for each family, avoiding those that other Services request unless the family has no other.
+ */
 export function chooseRequestedLast(
   context: PlanContext,
   service: Service,
@@ -34,7 +37,10 @@ export function chooseRequestedLast(
   return chooseAddresses(mixed, order, families, quotaIn);
 }
 
-/** A free address that a compatible Service with the same sharing key requests. Avoiding it would split the key. */
+/**
+ * Finds a free address that a compatible Service with the same sharing key requests. This Service should take it, since
+ * otherwise the two would end up on different addresses.
+ */
 export function findRequestedBySharer(
   context: PlanContext,
   service: Service,

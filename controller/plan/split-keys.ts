@@ -1,4 +1,7 @@
-/** Finds sharing keys that ended up on several addresses. Services keep their addresses, so this is only reported. */
+/**
+ * Services with the same "sharing key" annotation are meant to use one address. This file finds "split" keys, whose
+ * Services ended up on several addresses. Berth only reports this and does not move them.
+ */
 import { serviceKey } from "../../lib/model/service.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import type { Allocations } from "../allocation/allocations.ts";
@@ -11,17 +14,23 @@ import type { PlanContext } from "./problems.ts";
 
 export interface SplitKey {
   readonly message: string;
-  /** One address has a single Service that cannot join the other. That Service already gets a NotShared event. */
+  /**
+   * True if one of the two addresses has a single Service that cannot move to the other. That Service's own reconcile
+   * already emits a NotShared event, so no further warning is needed.
+   */
   readonly isReported: boolean;
 }
 
-/** By VirtualIP name. O(n log n) in the VirtualIPs that have a sharing key. */
+/**
+ * The splits, by the name of each VirtualIP (allocated address) involved. O(n log n) in the VirtualIPs that have a
+ * sharing key.
+ */
 export function findSplitKeys(context: PlanContext): ReadonlyMap<string, SplitKey> {
   const { allocations } = context;
   const found = new Map<string, SplitKey>();
   for (const [key, names] of allocations.vipsBySharingKey) {
     const vips = [...names].sort().flatMap((name) => allocations.vips.get(name) ?? []);
-    // A key that has filled one address is meant to continue on the next.
+    // Ignore full addresses: once an address has the maximum number of Services, further ones are meant to get another.
     const entries = vips
       .filter(({ services }) => services.length < MAX_SERVICES_PER_ADDRESS)
       .flatMap((vip) => scopesOf(vip, allocations).map((scope) => ({ scope, vip })));

@@ -1,5 +1,6 @@
 /**
- * The InPool condition of a VirtualIP. The controller writes it only if the address is, or once was, outside its pool.
+ * The InPool condition of a VirtualIP (the custom resource for one allocated address). The controller writes it only if
+ * the address is, or once was, outside its pool.
  */
 import { type DesiredCondition, findCondition, isConditionUpToDate } from "../../lib/model/conditions.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";

@@ -1,4 +1,7 @@
-/** Turns the decisions about one Service into VirtualIP writes and warnings. */
+/**
+ * Turns the decisions about one Service into "effects": warnings, and writes to VirtualIPs (the custom resource for one
+ * allocated address, which lists its Services). Services with the same "sharing key" annotation can use one address.
+ */
 import { formatIp, parseIp, sameIp, virtualIpName } from "../../lib/address/ip.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
 import { usedByText, type VirtualIP, type VirtualIPSpec, virtualIPSpecJson } from "../../lib/model/virtual-ip.ts";
@@ -60,7 +63,10 @@ export function notSharedWarnings(
   return explainNotShared(newAddresses, service, request, context).map((notice) => ({ type: "warn", ...notice }));
 }
 
-/** Repeats that warning for as long as the Service cannot share. */
+/**
+ * The same NotShared warning for an address that the Service already has. It is repeated for as long as the Service
+ * cannot share.
+ */
 export function notSharedNotices(
   decisions: readonly FamilyDecision[],
   service: Service,
@@ -72,8 +78,8 @@ export function notSharedNotices(
 }
 
 /**
- * `spec.externalIPs` is easily mistaken for the field behind the EXTERNAL-IP column. A user who lists a pool address
- * there probably meant to request it.
+ * Warns about pool addresses in `spec.externalIPs`. That field is easily mistaken for the source of kubectl's
+ * EXTERNAL-IP column, so the user probably meant to request the address from Berth.
  */
 export function externalIpNotices(
   service: Service,
@@ -105,9 +111,9 @@ function explainNotShared(
 }
 
 /**
- * Warns about published addresses that the Service loses because they have another owner, for example after a backup
- * was restored or a status was copied. An address in use changes without a request only in this case, so it must be
- * reported.
+ * Warns if the Service loses an address that Berth wrote to its status, because the address now has another owner. This
+ * can happen after a backup was restored or a status was copied. It is the only case in which an address in use changes
+ * without the user asking, so it must be reported.
  */
 export function lostAddressWarnings(
   decisions: readonly FamilyDecision[],
@@ -133,7 +139,10 @@ function describeOwner(owner: Owner): string {
   return "no Service";
 }
 
-/** Removes the Service from an address that a foreign host uses. The last Service to leave quarantines the address. */
+/**
+ * Removes the Service from an address that a host outside the cluster uses. If it is the last Service, the address is
+ * quarantined: its VirtualIP stays, without Services, so that the address is not allocated again for a while.
+ */
 export function planQuarantine(vip: VirtualIP, key: string, context: PlanContext, wallMs: number): readonly Effect[] {
   if (withoutService(vip, key).services.length > 0) return removeServiceFromVips([vip], key);
   const { name, uid, resourceVersion } = vip.meta;
@@ -154,8 +163,9 @@ export function removeServiceFromVips(vips: readonly VirtualIP[], key: string): 
 }
 
 /**
- * For a deleted Service. Normally the VirtualIP is emptied first and deleted once its holder has withdrawn. If there is
- * nothing to wait for, it is deleted directly, which saves a write.
+ * For a deleted Service. Normally the Service is only removed from the VirtualIP, which is deleted later, once its
+ * holder (the node that announces the address) has stopped. If there is nothing to wait for, the VirtualIP is deleted
+ * directly, which saves a write.
  */
 export function removeServiceOrDeleteVip(vip: VirtualIP, key: string, { allocations }: PlanContext): readonly Effect[] {
   const { name, uid, resourceVersion, finalizers } = vip.meta;
@@ -165,8 +175,8 @@ export function removeServiceOrDeleteVip(vip: VirtualIP, key: string, { allocati
 }
 
 /**
- * The same code serialises both sides, so their keys are in the same order. It also recomputes `usedBy`, so the stored
- * value is compared separately.
+ * Compares the JSON text, which is safe because the same function serialises both specs, with the same key order. That
+ * function recomputes `usedBy` (the list of Services as display text), so the stored `usedBy` is compared separately.
  */
 function isSpecUpToDate(vip: VirtualIP, spec: VirtualIPSpec): boolean {
   const isSame = JSON.stringify(virtualIPSpecJson(spec)) === JSON.stringify(virtualIPSpecJson(vip));

@@ -1,10 +1,12 @@
 /**
- * Decides when a VirtualIP without Services may be deleted: once its holder (the node that announces it) has recorded
- * its withdrawal, the holder's Lease has expired, or the Node is gone. Until then the object stays, and no other
- * Service gets the address.
+ * Decides when a VirtualIP (the custom resource for one allocated address) without Services may be deleted. Its holder,
+ * the node that announces the address, must have stopped: either `status.holder` says so, the Lease of that node's
+ * speaker (Berth's agent) has expired, or the Node is gone. Until then the object stays, and no other Service gets the
+ * address.
  *
- * Deleting a VirtualIP by hand skips this wait. Its Service keeps the address. If the Service is deleted at the same
- * time, another one may get the address while a speaker that is cut off from the API server still announces it.
+ * A user who deletes a VirtualIP directly skips this wait. That is normally harmless, since its Service keeps the
+ * address. But if the Service is deleted at the same time, another Service may get the address while a speaker that is
+ * cut off from the API server still announces it.
  */
 import { HELD_FINALIZER } from "../../lib/model/meta.ts";
 import { LEASE_EXPIRY_MS } from "../../lib/model/speaker-lease.ts";
@@ -12,14 +14,17 @@ import type { Quarantine, VirtualIP } from "../../lib/model/virtual-ip.ts";
 
 /** How often to check a holder that blocks a deletion. */
 export const HOLDER_CHECK_MS = 2_000;
-/** Reads that are further apart prove nothing, because no Lease can be renewed during an API server outage. */
+/**
+ * If two reads of a Lease are further apart than this, an unchanged Lease does not show that the speaker is dead. The
+ * API server may have been down in between, and no Lease can be renewed then.
+ */
 const MAX_READ_GAP_MS = 5_000;
 
 /** Summarises successive reads of one speaker's Lease. */
 export interface LeaseReads {
   /** resourceVersion, or "" while there is no Lease. */
   readonly version: string;
-  /** The first of the uninterrupted reads that showed this version. Both times are monotonic milliseconds. */
+  /** When this version was first read, with no long gap between reads since. Both times are monotonic milliseconds. */
   readonly sinceMs: number;
   readonly lastMs: number;
 }
@@ -38,7 +43,7 @@ export type ReleaseDecision =
   | { readonly type: "stays" }
   /** It has a finalizer from an earlier version of Berth, which would block uninstalling Berth. */
   | { readonly type: "remove-finalizer" }
-  /** Released when the quarantine ends. */
+  /** The address is withheld because a host outside the cluster uses it. It is released when the quarantine ends. */
   | { readonly type: "quarantined"; readonly quarantine: Quarantine }
   | { readonly type: "released" };
 
@@ -56,7 +61,7 @@ export function isReleased({ meta, services, quarantine }: VirtualIP): boolean {
   return meta.deletionTimestamp !== undefined || (services.length === 0 && quarantine === undefined);
 }
 
-/** The node that may still announce the address according to the holder record, if any. */
+/** The node that may still announce the address according to `status.holder`, if any. */
 export function holderOf({ holder }: VirtualIP): string | undefined {
   return holder === undefined || holder.node === "" ? undefined : holder.node;
 }

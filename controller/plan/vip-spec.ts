@@ -1,10 +1,17 @@
-/** Builds the spec of a VirtualIP: its pool settings and its list of Services. */
+/**
+ * Builds the spec of a VirtualIP (the custom resource for one allocated address): its pool settings and its list of
+ * Services.
+ */
 import { type Service, serviceKey } from "../../lib/model/service.ts";
 import type { VirtualIP, VirtualIPService, VirtualIPSpec } from "../../lib/model/virtual-ip.ts";
 import { resolvePool } from "../rules/pool-source.ts";
 import { effectiveSharingKey } from "../rules/sharing.ts";
 import type { PlanContext } from "./problems.ts";
 
+/**
+ * `renumber` is the value of the `berth.dev/renumber` annotation (a request for a new address) that is fulfilled, or
+ * "".
+ */
 export function buildServiceEntry(service: Service, renumber: string): VirtualIPService {
   const { namespace, name, uid } = service.meta;
   const { externalTrafficPolicy, ports } = service;
@@ -13,9 +20,9 @@ export function buildServiceEntry(service: Service, renumber: string): VirtualIP
 }
 
 /**
- * The desired spec, with this Service's entry replaced or appended. A Service that is alone on its address sets the
- * sharing key (undefined leaves it unchanged). Services that share an address keep its key until all of them have
- * changed to the same new one.
+ * The desired spec, with this Service's entry replaced or appended. The sharing key is the annotation value that other
+ * Services need in order to use the same address. A Service that is alone on its address sets it (undefined leaves it
+ * unchanged). With several Services, the stored key stays until all of them have changed to the same new one.
  */
 export function buildVipSpec(
   vip: VirtualIP,
@@ -33,8 +40,8 @@ export function buildVipSpec(
 }
 
 /**
- * The spec with one Service removed. Removing the last one releases the address: its holder withdraws, and the object
- * is then deleted.
+ * The spec with one Service removed. Removing the last one releases the address: its node stops announcing it, and the
+ * object is then deleted.
  */
 export function withoutService(vip: VirtualIP, key: string): VirtualIPSpec {
   const services = vip.services.filter((other) => serviceKey(other) !== key);

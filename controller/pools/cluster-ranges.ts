@@ -14,9 +14,12 @@ export interface ClusterRange extends IpRange {
 }
 
 export interface ClusterRanges {
-  /** Never allocated. */
+  /** The Service CIDRs. Their addresses are never allocated. */
   readonly services: readonly ClusterRange[];
-  /** Only reported: some CNIs ignore `spec.podCIDRs`, and the common 192.168.0.0/16 covers home networks. */
+  /**
+   * The pod CIDRs. An overlap with them only causes a warning, because it may be harmless: some CNIs ignore
+   * `spec.podCIDRs`, and the common pod range 192.168.0.0/16 contains most home networks.
+   */
   readonly pods: readonly ClusterRange[];
 }
 
@@ -29,7 +32,10 @@ export function clusterRanges(serviceCidrs: readonly ServiceCidr[], nodes: reado
   };
 }
 
-/** The ClusterIPs outside the known Service CIDRs: all of them where the ServiceCIDR API is unavailable. */
+/**
+ * The ClusterIPs that must be reserved one by one because no known Service CIDR covers them. On a cluster without the
+ * ServiceCIDR API, that is all of them.
+ */
 export function reservedClusterIps(
   byService: ReadonlyMap<string, readonly string[]>,
   { services }: ClusterRanges,

@@ -17,10 +17,13 @@ export interface PoolConfig {
   readonly autoAssign: boolean;
   /** Lower values come first, and undefined comes last. */
   readonly priority: number | undefined;
+  /** Which namespaces and Services may use the pool. */
   readonly access: PoolAccess;
   /** The most addresses that one namespace may have. Undefined means no limit. */
   readonly quota: number | undefined;
+  /** Whether Services in different namespaces may share an address. */
   readonly sharing: Sharing;
+  /** On which nodes and interfaces the addresses are announced. */
   readonly l2: L2Rules;
   /** `spec.addresses` without the addresses that are never allocated. */
   readonly allocatable: AddressSets;
@@ -42,7 +45,7 @@ export type PoolProblemReason =
   | "Overlap"
   /** An overlap, as reported by the pool that takes precedence and allocates the addresses. */
   | "OverlapWon"
-  /** Reserved addresses, such as those of Nodes and the ends of subnets. */
+  /** The pool contains addresses that are never allocated, such as node addresses or a subnet's broadcast address. */
   | "Skipped"
   | "ServiceCIDROverlap"
   | "PodCIDROverlap"
@@ -65,7 +68,10 @@ export interface CompiledPool {
 
 /** Above this number, the message gives only a count. */
 const MAX_ANYCAST_PER_MESSAGE = 3n;
-/** Larger IPv4 pools with avoidBuggyIPs would be cut into more than 65,536 pieces. */
+/**
+ * `spec.avoidBuggyIPs` omits addresses that end in .0 or .255, which cuts a pool into one range per /24. This limit, a
+ * /8, keeps that to 65,536 ranges.
+ */
 const MAX_AVOID_BUGGY_SIZE = 1n << 24n;
 
 /** Whether the problem makes the whole spec invalid. With any other problem, the rest of the pool still works. */
@@ -154,7 +160,10 @@ function subtractRanges(ranges: readonly Run[], excluded: readonly Run[]): Inter
   return removeAll(addAll(undefined, ranges), excluded);
 }
 
-/** Every pair x.255, (x+1).0 that touches the ranges. Bounded by MAX_AVOID_BUGGY_SIZE / 256 per range. */
+/**
+ * The addresses that avoidBuggyIPs omits from these ranges, as pairs of a .255 and the following .0. Bounded by
+ * MAX_AVOID_BUGGY_SIZE / 256 per range.
+ */
 function buggyRuns(ranges: readonly Run[]): readonly Run[] {
   return ranges.flatMap(({ first, last }) => {
     const found: Run[] = [];
@@ -218,8 +227,8 @@ function describeAnycastAddresses(set: IntervalSet): readonly string[] {
 }
 
 /**
- * Removing the first one of each range is enough: the next is 2^64 addresses away, and a request for it by name is
- * refused.
+ * Removes the lowest subnet-router anycast address of each range. Later ones can stay: addresses are allocated from the
+ * bottom up and the next is 2^64 addresses higher, and an explicit request for one is refused.
  */
 export function withoutAnycastAddresses(set: IntervalSet): IntervalSet {
   const found = runs(set).map(({ first }) => {

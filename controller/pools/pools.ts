@@ -1,5 +1,6 @@
 /**
- * Combines all IPPools: their allocation order, which pool wins an overlap, and each pool's last valid configuration.
+ * Combines all IPPools. It decides the order in which they are tried for a new address, which pool owns addresses that
+ * are in several, and which earlier configuration to use for a pool whose spec has become invalid.
  */
 import { type Family, formatIp, type Ip, sameIp } from "../../lib/address/ip.ts";
 import { formatRange, rangeContains } from "../../lib/address/range.ts";
@@ -82,12 +83,12 @@ export function setPool(pools: Pools, name: string, pool: IPPool | undefined): P
 }
 
 /**
- * Returns every pool that has an effective configuration, in allocation order:
+ * Returns every pool that has an effective configuration, in the order in which they are tried. The sort criteria are:
  * - pools that are being deleted come last;
- * - then by priority;
- * - then pools without autoAssign that lie inside another pool;
- * - then restricted pools before unrestricted ones, so that a namespace uses its own pool without needing a priority,
- *   as MetalLB users expect;
+ * - then lower priority values first;
+ * - then pools without autoAssign that lie inside an autoAssign pool first, so that they keep their addresses;
+ * - then pools that are limited to certain namespaces or Services first, so that a namespace uses its own pool without
+ *   needing a priority, as MetalLB users expect;
  * - then by name.
  *
  * Where two pools overlap, the earlier one owns the addresses, so a priority also decides overlaps.
@@ -159,8 +160,8 @@ interface RankedPool {
   readonly config: PoolConfig;
   readonly deleting: boolean;
   /**
-   * The pool has no autoAssign and lies inside an autoAssign pool, so the user has set these addresses aside for a
-   * purpose.
+   * The pool has no autoAssign and lies inside an autoAssign pool. The user has evidently set these addresses aside for
+   * Services that request them.
    */
   readonly isCarveOut: boolean;
 }
@@ -184,7 +185,7 @@ function rankPools(pools: Pools): readonly RankedPool[] {
       : undefined;
   const autoAssignSets: AddressSets = { 4: autoAssignAddresses(4), 6: autoAssignAddresses(6) };
   const ordered = all.map((entry) => {
-    // Most pools overlap no other pool, and a single lookup shows that.
+    // A cheap check first: most pools overlap no other pool, and looking up their lowest address rules them out.
     const mayBeInside =
       !entry.config.autoAssign &&
       ([4, 6] as const).some((family) => startsInside(autoAssignSets, entry.config, family));
@@ -255,8 +256,8 @@ function reservedAddressProblems({
   omittedDescriptions,
   reserved,
 }: Pick<ActivePool, "omittedDescriptions" | "reserved">): readonly PoolProblem[] {
-  // Subnet-router anycast addresses are already in `omittedDescriptions`, whether or not a speaker has reported their
-  // subnet.
+  // Leave out subnet-router anycast addresses, since `omittedDescriptions` always has them. They are also in `reserved`
+  // if a node is connected to their subnet, and would then be listed twice.
   const others = reserved.filter(({ ip }) => !isSubnetRouterAnycast(ip));
   if (omittedDescriptions.length + others.length === 0) return [];
   const named = others

@@ -1,7 +1,11 @@
 /**
- * Collects the reserved addresses, which are not allocated even if a pool contains them: node addresses, gateways,
- * addresses for which a foreign host (one outside the cluster) has replied, and the ends of every subnet that a speaker
- * is connected to, which routers and hosts treat as network, broadcast or anycast addresses.
+ * Collects the reserved addresses, which are not allocated even if a pool contains them:
+ * - node addresses and gateways;
+ * - addresses for which a foreign host (one outside the cluster) has replied to an ARP or NDP probe;
+ * - the "ends" of every subnet that a node is connected to: its network and broadcast address, or its IPv6
+ *   subnet-router anycast address.
+ *
+ * Most of this data comes from the speakers, Berth's agents on the nodes, which publish it in their Leases.
  */
 import { compareIps, type Family, formatIp, type Ip, parseIp, virtualIpName } from "../../lib/address/ip.ts";
 import { cidrRange, type IpRange, parseCidr, rangeContains } from "../../lib/address/range.ts";
@@ -13,15 +17,19 @@ export interface ReservedAddress {
   /** Completes the sentence "ADDRESS is …". */
   readonly description: string;
   /**
-   * Reserved only as a precaution. A Service that requests the address by name gets it, and using it is not an error.
+   * Reserved only as a precaution. A Service that explicitly requests the address gets it, and using it is not an
+   * error.
    */
   readonly isGuess?: boolean;
   /**
-   * The address is listed in a Node object. One that is only on an interface may be there for a Service: kube-vip adds
-   * such addresses and leaves them until it is uninstalled.
+   * The address is listed in a Node object. Not set for an address that was only seen on a node's interface, because
+   * that may be a Service's address: kube-vip adds those to interfaces and leaves them until it is uninstalled.
    */
   readonly isNodeAddress?: true;
-  /** A ClusterIP, an address in a Service CIDR, or a gateway: a Service on it takes traffic that the cluster needs. */
+  /**
+   * A ClusterIP, an address in a Service CIDR, or a gateway. Assigning it to a Service would divert traffic that the
+   * cluster needs.
+   */
   readonly isUsedByCluster?: true;
   /** The Node that has the address, or whose speaker reported it. Undefined for addresses that belong to a subnet. */
   readonly node?: string;
@@ -30,8 +38,9 @@ export interface ReservedAddress {
 }
 
 /**
- * The addresses in `spec.externalIPs`. If another Service got one, every node would send its traffic to the Service
- * that lists it. A Service that requests one by name still gets it.
+ * The addresses in the Services' `spec.externalIPs`. If Berth assigned one to a different Service, every node would
+ * still send its traffic to the Service that lists it. A Service that explicitly requests such an address still gets
+ * it.
  */
 export function reservedExternalIps(byService: ReadonlyMap<string, readonly string[]>): readonly ReservedAddress[] {
   return [...byService].flatMap(([key, texts]) =>
@@ -49,7 +58,8 @@ export interface ReservedHistory {
 }
 
 /**
- * keepalived takes a second or two to move an address to another node, and the speaker needs a few more to report it.
+ * How long an address stays reserved after it disappears from a node. It may be a floating address: keepalived takes a
+ * second or two to move one to another node, and that node's speaker needs a few more to report it.
  */
 const REMOVED_HOLD_MS = 10_000;
 
@@ -133,7 +143,8 @@ export function allReservedAddresses({ reserved, recentlyRemoved }: ReservedHist
 }
 
 /**
- * A host that replies for this many addresses is assumed to do proxy ARP, unless other probes in the pool get no reply.
+ * A host that replies for at least this many addresses is assumed to do proxy ARP. That is ruled out if probes for
+ * other addresses in the pool get no reply, since a proxy would reply to them all.
  */
 export const PROXY_ARP_THRESHOLD = 3;
 
@@ -166,7 +177,11 @@ function reservedNodeAddresses(nodes: readonly NodeAddresses[]): readonly Reserv
   );
 }
 
-/** On a fresh install the controller may allocate before any speaker runs: hold back .1 and .254 beside each Node. */
+/**
+ * Guesses the gateways while no speaker has reported its network yet, as happens just after installation. The
+ * controller may already be allocating then, and must not assign a router's address. Routers commonly use .1 or .254,
+ * so this reserves both in the /24 of each Node's IPv4 address: for 10.0.5.17, that is 10.0.5.1 and 10.0.5.254.
+ */
 export function likelyGateways(
   nodes: readonly NodeAddresses[],
   networks: readonly NodeNetworks[],
@@ -210,16 +225,17 @@ export function findUnknownSubnets(
 }
 
 /**
- * Used while some speakers have not reported their subnets. Reserves the first and last address of each IPv4 range if
- * it could be a network or broadcast address and is in no known subnet. Clients cannot reach such an address and a
- * Service would keep it, whereas waiting another minute costs nothing.
+ * Guesses network and broadcast addresses while some speakers have not reported their subnets. `runs` are a pool's IPv4
+ * ranges. The first and last address of each are reserved if they are aligned like a network or broadcast address and
+ * are in no known subnet. A Service that got a real network or broadcast address would be unreachable and would keep
+ * that address, whereas withholding it until the speakers report costs nothing.
  *
- * Once every speaker has reported, a range outside all known subnets is either routed or announced on a network where
- * the nodes have no address. Only the user knows whether its ends are usable, so they are allocated rather than
- * withheld for ever, and `spec.excluded` can remove them.
+ * Guessing stops once every speaker has reported. A range that is still outside all known subnets is then either routed
+ * or on a network where the nodes have no address. Only the user knows whether its first and last address are usable,
+ * so Berth allocates them, and the user can list them in `spec.excluded`.
  *
- * A Node that never runs a speaker (one with another operating system, for example) does keep them reserved. The pool's
- * status names that Node, and a Service can still request the addresses by name.
+ * If a Node never runs a speaker (one with another operating system, for example), the guessed addresses stay reserved.
+ * The pool's status names that Node, and a Service can still request them explicitly.
  */
 export function guessSubnetEnds(
   runs: readonly { readonly first: bigint; readonly last: bigint }[],
@@ -247,7 +263,10 @@ function describeUnreportedNodes(unreportedNodes: readonly string[]): string {
   return `the speakers on ${unreportedNodes.length} nodes, including ${first}, have not reported their subnets yet`;
 }
 
-/** Two-address links (RFC 3021, RFC 6164) and single addresses have no reserved ends. IPv6 has no broadcast address. */
+/**
+ * The network and broadcast address of an IPv4 subnet, or the subnet-router anycast address of an IPv6 one. Two-address
+ * links (RFC 3021, RFC 6164) and single addresses have none of these.
+ */
 function reservedSubnetEnds(subnet: string): readonly ReservedAddress[] {
   const cidr = parseCidr(subnet);
   if (!cidr.ok) return [];

@@ -1,9 +1,11 @@
 /**
- * The Services that lack an address or part of their request. When an address becomes free, they are woken oldest first
- * and round-robin across namespaces, so that thousands of pending Services in one namespace cannot starve the others.
+ * The "pending" Services: those that lack an address or part of their request. When an address becomes free, they are
+ * woken (handed back for another reconcile) oldest first and round-robin across namespaces, so that thousands of
+ * pending Services in one namespace cannot starve the others.
  *
  * Waking all of them would cost thousands of reconciles per address. Once one Service makes no progress, those with an
- * identical request are skipped, so their messages may be out of date until the rules change.
+ * identical request are therefore skipped. Their condition messages may then be out of date until a change to a pool or
+ * a namespace's labels reconciles them all.
  *
  * The queue can be large, so it is mutated in place. It uses no clock: the same calls give the same results.
  */
@@ -18,7 +20,7 @@ export interface PendingService {
    * Services with the same fingerprint get an address, or fail to, for the same reasons. "" matches no other Service.
    */
   readonly requestFingerprint: string;
-  /** The VirtualIP names of the addresses that the Service requests. */
+  /** The specific addresses that the Service requests, as names of VirtualIPs (objects named after their address). */
   readonly requestedVips: readonly string[];
 }
 
@@ -96,13 +98,15 @@ export class PendingQueue {
     if (queue.length === 0) this.#byNamespace.delete(namespaceOf(before));
   }
 
-  /** All pending Services, oldest first. Used when the rules change, since every message may change with them. */
+  /**
+   * All pending Services, oldest first. Used when pools or namespace labels change, which can affect every one of them.
+   */
   all(): readonly string[] {
     const all = [...this.#byNamespace.values()].flat();
     return all.sort(byAge).map(({ key }) => key);
   }
 
-  /** The Services that request this VirtualIP's address. Their messages depend on who has it. */
+  /** The Services that request this VirtualIP's address. Their condition messages name the Service that has it. */
   requestersOf(name: string): readonly string[] {
     return [...(this.#requesters.get(name) ?? [])];
   }

@@ -12,7 +12,9 @@ export interface Reminder {
 
 /** Half the lifetime of an event. */
 export const REMINDER_INTERVAL_MS = 1_800_000;
-/** Keeps the sweeps below the event rate limit. */
+/**
+ * Roughly the most reminders that one periodic call of `takeDue` returns, so that they stay below the event rate limit.
+ */
 const MAX_REMINDERS_PER_SWEEP = 40;
 
 export class Reminders {

@@ -1,19 +1,20 @@
 /**
- * Serialises the reconciles that write to the same VirtualIP. The API server accepts only one of several writes based
- * on the same version, so with hundreds of Services on one address most writes would otherwise be wasted. Mutated in
- * place and uses no clock.
+ * Serialises the Service reconciles that write to the same VirtualIP (the custom resource for one allocated address).
+ * The API server accepts only one of several writes based on the same version, so with hundreds of Services on one
+ * address most writes would otherwise be wasted. Mutated in place and uses no clock.
  */
 export class VipLocks {
   /**
    * The Service (`namespace/name`) that is writing to each VirtualIP, by VirtualIP name. Bounded by the number of
-   * workers.
+   * concurrent reconciles.
    */
   readonly #lockOwners = new Map<string, string>();
-  /**
-   * The Services that wait for each VirtualIP. `#woken` has, by Service, the VirtualIPs that it was woken for. Both are
-   * bounded by the number of Services.
-   */
+  /** The Services that wait for each VirtualIP, by VirtualIP name. Bounded by the number of Services. */
   readonly #waiting = new Map<string, Set<string>>();
+  /**
+   * For each Service that `release` has returned, the VirtualIPs for which it is next in turn. If its reconcile does
+   * not lock them after all, the turn still passes to the next waiting Service. Bounded by the number of Services.
+   */
   readonly #woken = new Map<string, Set<string>>();
 
   clear(): void {

@@ -1,13 +1,20 @@
-/** Decides which other objects must be reconciled when a VirtualIP or a pool changes. */
+/**
+ * Decides which other objects must be reconciled when a pool or a VirtualIP (the custom resource for one allocated
+ * address) changes.
+ */
 import { serviceKey } from "../../lib/model/service.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import type { Allocations } from "../allocation/allocations.ts";
 import { findPoolSpace } from "../allocation/allocator.ts";
 import { reportedForeignMac } from "../allocation/foreign-host.ts";
 
-/** Whether the change may help a pending Service, by freeing quota or making a shared address joinable. */
+/**
+ * Whether the change may help a Service that is waiting for an address, by freeing quota or by changing which Services
+ * can share this address.
+ */
 export function mayUnblockPending(before: VirtualIP | undefined, after: VirtualIP | undefined): boolean {
-  // A released address is about to become free. A Service woken now would fail and lose its turn to others.
+  // The VirtualIP has no Services left, so it will soon be deleted, and that triggers the retries. A Service retried
+  // now would still find the address taken, and a Service behind it in the queue could then get it first.
   if (after?.services.length === 0 && after.quarantine === undefined) return false;
   const remainingQuotas = new Set(quotaKeysOf(after));
   return (
@@ -48,7 +55,10 @@ function quotaKeysOf(vip: VirtualIP | undefined): readonly string[] {
   return (vip?.services ?? []).map(({ namespace }) => `${vip?.pool} ${namespace}`);
 }
 
-/** Serialises what decides which Services can join the VirtualIP. "" if it has no sharing key. */
+/**
+ * Serialises what decides which Services can share the address. "" if it has no sharing key, the annotation value that
+ * Services must have in common to share it.
+ */
 function sharingFingerprint(vip: VirtualIP | undefined): string {
   if (vip === undefined || (vip.sharingKey ?? "") === "") return "";
   return JSON.stringify([vip.sharingKey, vip.services, reportedForeignMac(vip)]);

@@ -1,7 +1,7 @@
 /**
  * Parses a Service, keeping only the annotations that Berth reads and a few that may have been meant for it. Each of
- * thousands of Services can carry 256 KiB of annotations, and kubectl stores a copy of the whole object in one. That
- * must cost neither memory nor time on every reconcile.
+ * thousands of Services can carry 256 KiB of annotations, and `kubectl apply` stores a copy of the whole object in one
+ * of them. Dropping the rest here saves cache memory, and time on every reconcile.
  */
 import { asText, fields, type Json, type JsonObject } from "../../lib/model/decode.ts";
 import { parseService, type Service } from "../../lib/model/service.ts";
@@ -10,9 +10,12 @@ import { IPS_ANNOTATIONS, POOL_ANNOTATIONS, RENUMBER_ANNOTATION, SHARING_ANNOTAT
 import { mayBeMeantForBerth } from "./unknown-annotations.ts";
 
 const SUPPORTED_ANNOTATIONS = [...POOL_ANNOTATIONS, ...IPS_ANNOTATIONS, RENUMBER_ANNOTATION, ...SHARING_ANNOTATIONS];
-/** As many as one message lists. */
+/** The warning about unknown annotations lists at most this many, so more need not be kept. */
 const MAX_UNSUPPORTED_ANNOTATIONS = 4;
-/** Shared by all values, in the order above. Enough for about thirty pool names and the addresses. */
+/**
+ * The limit for all values together. They use it up in the order of SUPPORTED_ANNOTATIONS, and the rest is truncated.
+ * Enough for about thirty pool names and the addresses.
+ */
 const MAX_TOTAL_VALUE_BYTES = 4_096;
 
 export function parseNarrowService(raw: Json): Service | undefined {

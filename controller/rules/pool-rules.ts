@@ -28,7 +28,10 @@ export interface RuleContext {
 
 export interface DecidedAllocation {
   readonly family: Family;
-  /** The pool whose quota the address counts towards. Undefined if the namespace already has the address. */
+  /**
+   * The pool whose quota the address counts towards. Undefined if it uses no quota, because another Service in the
+   * namespace already has the address.
+   */
   readonly pool: string | undefined;
 }
 
@@ -131,8 +134,8 @@ function labelNames(selector: LabelSelector | undefined): readonly string[] {
 }
 
 /**
- * How many more addresses the Service may get from the pool. Addresses that it would give up in these families do not
- * count.
+ * How many more addresses the Service may get from the pool. Its current addresses in `families` are about to be
+ * replaced, so they do not count as used. Returns 0 if the pool's selector rejects the Service.
  */
 export function remainingQuota(
   context: RuleContext,
@@ -156,8 +159,8 @@ export function remainingQuota(
 }
 
 /**
- * Whether this Service or one of `others` (`namespace/name`) requests the pool. An invalid pool annotation counts as a
- * possible request.
+ * Whether this Service or one of `others` (`namespace/name`) requests the pool. A Service whose pool annotation is
+ * invalid counts as requesting it, since its intention is unknown.
  */
 export function isPoolRequestedByAny(
   allocations: Allocations,

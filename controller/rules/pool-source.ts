@@ -1,4 +1,7 @@
-/** Decides which pool an existing VirtualIP belongs to, and so which L2 rules it gets. */
+/**
+ * Decides which pool an existing VirtualIP (the custom resource for one allocated address) belongs to, and so which L2
+ * rules it gets: on which nodes and interfaces the address is announced.
+ */
 import type { L2Rules } from "../../lib/model/selector.ts";
 import type { Service } from "../../lib/model/service.ts";
 import { serviceKey } from "../../lib/model/service.ts";
@@ -17,13 +20,14 @@ export interface PoolSource {
 
 /**
  * The pool that the VirtualIP belongs to:
- * - its current pool, if that contains the address or one of its Services requests that pool. In another pool the
- *   address would no longer satisfy the request, and the Service would lose it through an edit to a pool;
+ * - its current pool, if that contains the address and is not being deleted;
+ * - also its current pool if one of its Services requests that pool. Moving the VirtualIP would violate that request,
+ *   so a mere edit of the pools would force the Service onto a new address;
  * - otherwise the pool that now contains the address, after a range was moved or a pool was renamed;
  * - otherwise still its current pool, with the last known rules.
  *
- * `service` has the address or is about to join it. The write for that Service names the returned pool, so that pool's
- * rules apply to it.
+ * `service` has the address or is about to share it. Reconciling it writes the returned pool into the VirtualIP, so
+ * that is also the pool whose access rules and quota the Service must meet.
  */
 export function resolvePool(vip: VirtualIP, service: Service, allocations: Allocations): PoolSource {
   const { allocator } = allocations;

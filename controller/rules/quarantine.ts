@@ -1,7 +1,8 @@
 /**
- * Handles assigned addresses that a foreign host (one outside the cluster) turns out to use. If the address was never
- * announced, no client can depend on it, so the Service gets another one and this one is quarantined: its VirtualIP
- * stays, without Services and with an end time. Once an address has been announced, Berth only reports the conflict.
+ * Handles assigned addresses that a foreign host (one outside the cluster) turns out to use. If no node has announced
+ * the address by ARP or NDP yet, no client can depend on it. The Service then gets another address, and this one is
+ * quarantined: its VirtualIP (the custom resource for an allocated address) stays until a set time, without Services,
+ * so that it is not allocated again. Once an address has been announced, Berth only reports the conflict.
  */
 import type { Family, Ip } from "../../lib/address/ip.ts";
 import type { Quarantine, VirtualIP } from "../../lib/model/virtual-ip.ts";
@@ -23,8 +24,8 @@ const MIN_QUARANTINE_LIMIT = 4;
 const POOL_SIZE_DIVISOR = 20n;
 
 /**
- * Whether the VirtualIP's pool is active but neither it nor any other pool contains the address, so that no quarantine
- * is needed.
+ * Whether the address has been removed from its pool and is in no other. It cannot be allocated then, so it needs no
+ * quarantine. False if the pool itself is missing or invalid.
  */
 export function isInNoPool({ allocator }: Allocations, vip: VirtualIP): boolean {
   const ip = ipOfVipName(vip.meta.name);
@@ -32,10 +33,12 @@ export function isInNoPool({ allocator }: Allocations, vip: VirtualIP): boolean 
 }
 
 /**
- * The VirtualIPs to evaluate again because this change makes their foreign host count as proxy ARP.
+ * If this change brings the number of addresses that one foreign host uses up to PROXY_ARP_THRESHOLD, the host is now
+ * suspected of proxy ARP. Returns the VirtualIPs of those addresses, whose conflicts must be evaluated again.
  *
- * The reverse change triggers nothing. A host that stops replying for one address will soon stop for the others, which
- * would be quarantined in the meantime. They stay reported as proxy ARP until they change themselves.
+ * Falling below the threshold returns nothing. A proxy that stops replying for one address will soon stop for the
+ * others, and evaluating them in between would quarantine them needlessly. Each stays reported as proxy ARP until its
+ * own VirtualIP changes.
  */
 export function vipsToReevaluate(
   allocations: Allocations,
@@ -46,7 +49,10 @@ export function vipsToReevaluate(
   return names?.size === PROXY_ARP_THRESHOLD && knownForeignMac(before) !== knownForeignMac(after) ? names : [];
 }
 
-/** Whether the address is in a pool in which other probes got no reply. Called to build the allocator. */
+/**
+ * Whether proxy ARP is ruled out for this address: ARP or NDP probes for other addresses in its pool got no reply,
+ * whereas a proxy would reply to them all.
+ */
 export function isProxyRuledOut(allocations: Allocations, pools: Pools, { family, value }: Ip): boolean {
   return pools
     .entries()
@@ -65,7 +71,9 @@ export type ConflictDecision =
    * already had it.
    */
   | "in-use"
+  /** Keep it, because the pool has reached its limit of quarantined addresses. */
   | "too-many"
+  /** Keep it, because the host seems to do proxy ARP and would reply for any other address too. */
   | "proxy-arp";
 
 export function evaluateConflict(allocations: Allocations, vip: VirtualIP): ConflictDecision | undefined {
@@ -76,7 +84,9 @@ export function evaluateConflict(allocations: Allocations, vip: VirtualIP): Conf
   const hasSeveral = mac !== "unknown" && (allocations.vipsByForeignMac.get(mac)?.size ?? 0) >= PROXY_ARP_THRESHOLD;
   if (hasSeveral && !hasUnansweredProbe(allocations, vip.pool, family)) return "proxy-arp";
   const quarantinedCount = countQuarantined(allocations, vip.pool, family);
-  // A second cluster may own the address of every Service in a burst: allow one more move for each new address.
+  // One host with many addresses and no proxy ARP may be a node of another cluster that uses the same range. If many
+  // Services are created at once, all of them could get addresses of that cluster. Raise the limit by one for each
+  // assigned address that has never been announced, so that each of these Services can move.
   const extra = hasSeveral ? countNeverAnnounced(allocations, vip.pool, family) : 0;
   return quarantinedCount < quarantineLimit(allocations, vip.pool, family) + extra ? "quarantine" : "too-many";
 }
@@ -106,8 +116,8 @@ export function createQuarantine(allocations: Allocations, vip: VirtualIP, wallM
 }
 
 /**
- * The time left, or 0 if the quarantine is over. An end beyond the longest possible quarantine comes from a wrong clock
- * and counts as over.
+ * The time left, or 0 if the quarantine is over. An end time that is further away than the longest possible quarantine
+ * must come from a wrong clock, so it counts as over.
  */
 export function remainingQuarantineMs({ until }: Quarantine, wallMs: number): number {
   const remaining = Date.parse(until) - wallMs;

@@ -13,7 +13,7 @@ import { fail, ok, type Result } from "../../lib/runtime/result.ts";
 export const POOL_ANNOTATION = "berth.dev/pool";
 /** Addresses, at most one per family. */
 export const IPS_ANNOTATION = "berth.dev/ips";
-/** Any text. Each new value requests another address. */
+/** Setting this to any new text requests a different address for the Service, once. */
 export const RENUMBER_ANNOTATION = "berth.dev/renumber";
 
 /** Services with the same value may share an address. */
@@ -34,9 +34,9 @@ export interface AddressRequest {
   /** In order of preference. Undefined means any autoAssign pool. */
   readonly pools: readonly string[] | undefined;
   readonly ips: ReadonlyMap<Family, Ip>;
-  /** "" for none. */
+  /** The value of RENUMBER_ANNOTATION, or "" for none. */
   readonly renumber: string;
-  /** "" for none. */
+  /** The value of one of the SHARING_ANNOTATIONS, or "" for none. */
   readonly sharingKey: string;
 }
 

@@ -1,7 +1,10 @@
 /**
- * The rules for sharing an address. The Services must have the same sharing key and externalTrafficPolicy, and no port
- * and protocol in common. With the Local policy they also need the same selector, since only a node with a pod of every
- * Service could announce the address. Sharing across namespaces must be allowed by the pool.
+ * The rules for sharing an address. The Services must have the same sharing key (the value of the berth.dev/sharing-key
+ * annotation) and externalTrafficPolicy, and no port and protocol in common. With the Local policy they also need the
+ * same selector, since only a node with a pod of every Service could announce the address. Sharing across namespaces
+ * must be allowed by the pool.
+ *
+ * Each allocated address has a VirtualIP object. A Service "joins" the address by being added to that object's list.
  */
 import { compareIps, type Family, type Ip } from "../../lib/address/ip.ts";
 import { sortedJson } from "../../lib/model/decode.ts";
@@ -17,8 +20,8 @@ import { resolvePool } from "./pool-source.ts";
 import { requestedPoolsOf } from "./requests.ts";
 
 /**
- * The limit in the VirtualIP schema. Services join one at a time, so this many at once cost 256 VirtualIP writes and
- * about 1,600 reconciles.
+ * The limit in the VirtualIP schema. Services join one at a time, and each join triggers reconciles of other Services
+ * on the address. Creating this many at once costs 256 VirtualIP writes and about 1,600 reconciles.
  */
 export const MAX_SERVICES_PER_ADDRESS = 256;
 
@@ -66,8 +69,8 @@ export function shareRefusal(context: RuleContext, service: Service, key: string
 }
 
 /**
- * The VirtualIP's sharing key: the new key if all its Services have changed to it, or else the one stored in the
- * VirtualIP.
+ * The sharing key that applies to the VirtualIP: `sharingKey`, that of the Service `uid`, if all other Services on the
+ * address have it too, or else the key stored in the VirtualIP.
  */
 export function effectiveSharingKey(allocations: Allocations, uid: string, key: string, vip: VirtualIP): string {
   const others = vip.services
@@ -120,7 +123,10 @@ export function findJoinable(
   return { vip: undefined, refusal: sameNamespaceRefusal ?? otherNamespaceRefusal };
 }
 
-/** Why the Service cannot join this VirtualIP without requesting its address; undefined if it can. */
+/**
+ * Why the Service cannot join this VirtualIP through its sharing key alone, without requesting that specific address.
+ * Undefined if it can.
+ */
 export function joinRefusal(
   context: RuleContext,
   service: Service,
@@ -128,7 +134,7 @@ export function joinRefusal(
   vip: VirtualIP,
   pools: readonly string[] | undefined,
 ): string | undefined {
-  // Never add a Service to an address that a foreign host uses.
+  // Never add a Service to an address that a host outside the cluster uses.
   const mac = reportedForeignMac(vip);
   if (mac !== undefined) return `it is in use by a host with MAC ${mac}`;
   const refusedByPool = poolRefusal(context, service, vip, pools, false);
@@ -157,8 +163,8 @@ export function poolRefusal(
   }
   const rule = ruleProblem(context, service, space.pool);
   if (rule !== undefined) return rule.message;
-  // Services keep an address that was removed from the pool, but no others join it implicitly, or it would never become
-  // free.
+  // Services keep an address that was removed from the pool. Others may join it only by requesting that address, since
+  // otherwise it might never become free.
   const ip = ipOfVipName(vip.meta.name);
   if (!isRequestedByIp && (ip === undefined || !hasAddress(space.pool, ip))) {
     return `it is no longer in IPPool "${name}", so only Services that request it explicitly (berth.dev/ips) can share it`;

@@ -95,7 +95,8 @@ function describeIfUnknown(service: Service, name: string): string | undefined {
 }
 
 /**
- * kube-vip's cloud provider records the assigned address in this annotation on every Service. It is then not a request.
+ * Whether the Service already has the addresses in this annotation value. kube-vip's cloud provider writes the assigned
+ * address into `kube-vip.io/loadbalancerIPs` on every Service, so a matching value is no request and needs no warning.
  */
 function statusHasAddresses({ ingress }: Service, text: string): boolean {
   const ips = parseAddresses(text);

@@ -23,8 +23,11 @@ export interface AppOptions {
   readonly namespace: string;
   /** `<podUid>/<random>`: identifies this process in the leader's Lease. */
   readonly identity: string;
+  /** The name of this pod, or "" if unknown. */
   readonly podName: string;
+  /** Whether Berth manages Services that have no loadBalancerClass. */
   readonly classLess: boolean;
+  /** Whether Berth's node agents probe free pool addresses to find other hosts that use them. */
   readonly probeFreeAddresses: boolean;
   readonly concurrency: number;
   /** Called on every Node change with its berth.dev/log-level annotation, or undefined if it has none. */
@@ -34,6 +37,7 @@ export interface AppOptions {
   readonly startPage?: ((source: PageSource) => Page) | undefined;
 }
 
+/** How often the controller's periodic housekeeping runs. */
 const SWEEP_INTERVAL_MS = 10_000;
 
 export class App {
@@ -142,15 +146,18 @@ export class App {
         this.#elected = false;
         this.#stopWorking();
         return;
+      // etcd was restored from a backup, so the caches may hold objects that no longer exist.
       case "rollback":
         this.#controller.onEtcdRestored();
         this.#watches.relist();
         return;
       case "api-responded":
-        // The API server responded (this happens every 2 s), so failed lists need not wait out their back-off. Do this
-        // every time, because the first retries after an API server restart fail as well.
+        // The API server responded to a Lease request, which happens every 2 s, so informers whose list failed need not
+        // wait out their back-off. Do this on every response rather than once, because the first lists after an API
+        // server restart can fail too.
         this.#watches.retryNow();
         return;
+      // A Lease request got no response. The leader election has already closed the connections and will retry.
       case "pulse-lost":
       case "ended":
         return;

@@ -1,6 +1,8 @@
 /**
  * Keeps the allocation state and the pools up to date from the caches and the controller's own writes, and enqueues the
- * objects that each change affects.
+ * objects that each change affects. A VirtualIP is the custom resource for one allocated address. A "claim" is an
+ * address in a Service's status, and a "sharer" is a Service that may share its address. The Leases are those of
+ * Berth's node agents, which publish their node's subnets and the foreign (non-cluster) hosts that they found.
  */
 
 import { type Ip, parseIp } from "../../lib/address/ip.ts";
@@ -49,8 +51,8 @@ export interface Caches extends ReservedAddressCaches {
 
 export interface ClusterStateDeps extends Caches {
   /**
-   * Keys are `service:namespace/name`, `vip:name`, `pool:name`, `waiting` (the rules changed, so retry all pending
-   * Services) and `freed` (an address may have become available).
+   * Keys are `service:namespace/name`, `vip:name`, `pool:name`, `waiting` (pools or namespace labels changed, so retry
+   * all Services that wait for an address) and `freed` (an address may have become available).
    */
   enqueue(key: string): void;
 }
@@ -65,10 +67,7 @@ export class ClusterState {
   readonly #requestersOf: (name: string) => readonly string[];
   /** The pools or the reserved addresses have changed, so the allocator is rebuilt before its next use. */
   #isAllocatorStale = false;
-  /**
-   * The relevant fields of each object as last seen, by `node/…`, `lease/…` and `namespace/…`. Bounded by these
-   * objects.
-   */
+  /** The relevant fields of each Node, Lease and Namespace as last seen, by `kind/name`. Bounded by their number. */
   readonly #fingerprints = new Map<string, string>();
 
   /** The externalIPs of the Services that have any, by `namespace/name`. Bounded by the number of Services. */
@@ -147,8 +146,8 @@ export class ClusterState {
     const inVip = [...(before?.services ?? []), ...(this.allocations.vips.get(name)?.services ?? [])].map(serviceKey);
     const claimed = this.allocations.claims.get(name)?.keys() ?? [];
     const affected = new Set([...inVip, ...claimed]);
-    // If the address has a single Service, the reconcile that wrote the VirtualIP needs no repeat, unless there is a
-    // conflict.
+    // Skip the Service if it is alone on the address and this event only reflects its own reconcile's write, unless a
+    // foreign host uses the address.
     const creator = this.allocations.creating.get(name)?.key;
     const hasNoConflict = knownForeignMac(this.allocations.vips.get(name)) === "";
     if (hasNoConflict && affected.size === 1 && (isEcho || (creator !== undefined && affected.has(creator)))) return;
@@ -166,13 +165,13 @@ export class ClusterState {
     const after = this.pools.get(name);
     // The controller's own status writes also arrive as changes. They affect nothing here.
     const isSame = before?.compiled === after?.compiled && isPoolDeleting(before) === isPoolDeleting(after);
-    // An idle worker reconciles a key inside `enqueue`, so the allocator must be marked stale first.
+    // `enqueue` can start the reconcile synchronously, so the allocator must be marked stale first.
     if (!isSame) this.#invalidateAllocator();
     this.#deps.enqueue(`pool:${name}`);
     if (isSame) return;
     for (const [pool, usage] of this.allocations.poolUsage) {
-      // This pool's VirtualIPs carry a copy of its rules. VirtualIPs that are outside their own pool may now move to
-      // this one.
+      // This pool's VirtualIPs carry a copy of its settings. VirtualIPs whose own pool no longer covers their address
+      // may now move to this one.
       const own = this.pools.get(pool);
       const affected = pool === name || own === undefined || isPoolDeleting(own) ? usage.names : usage.outsidePool;
       for (const vip of affected) this.#enqueueServicesOf(vip);
@@ -224,7 +223,7 @@ export class ClusterState {
     if (pool !== undefined) this.#deps.enqueue(`pool:${pool.name}`);
   }
 
-  /** Expires assumptions that the watch never confirmed, and addresses that were only reserved temporarily. */
+  /** Periodic: expires own writes that the watch never confirmed, and addresses that were reserved temporarily. */
   sweep(now: number): void {
     if (this.#reservedSource.needsRefresh()) this.#invalidateAllocator();
     for (const key of this.services.expire(now)) this.onService(key);
@@ -253,8 +252,8 @@ export class ClusterState {
     setPools(this.allocations, activePools(this.pools, all, unknownSubnets, ranges));
     const after = vipsWithoutPool(this.allocations);
     for (const name of after.keys()) if (!before.has(name)) this.#enqueueServicesOf(name);
-    // Update the InPool condition, unless another pool adopts the address first. Its reason also changes when the pool
-    // is deleted.
+    // Enqueue the VirtualIPs whose InPool condition may change: they left or re-entered their pool, or the cause
+    // changed, for example because the pool is now deleted.
     for (const name of new Set([...before.keys(), ...after.keys()])) {
       if (before.get(name) !== after.get(name)) this.#deps.enqueue(`vip:${name}`);
     }
@@ -283,7 +282,7 @@ export class ClusterState {
   #recordSpecAddresses(key: string, service: Service | undefined): boolean {
     const external = replaceAddresses(this.#externalIps, key, service?.externalIPs ?? []);
     const clusterIps = replaceAddresses(this.#clusterIps, key, service?.clusterIPs ?? []).map((text) => parseIp(text));
-    // Nearly every Service has a ClusterIP, so only one inside a pool may cost a rebuild.
+    // Nearly every Service has a ClusterIP, so a changed one triggers a rebuild only if it lies inside a pool.
     return (
       external.length > 0 ||
       clusterIps.some((ip) => ip.ok && poolOf(this.allocations.allocator, ip.value) !== undefined)
@@ -310,8 +309,8 @@ export class ClusterState {
   }
 
   /**
-   * Updates what the other Services on the same address need to know. The VirtualIP carries the ports but not the
-   * selector.
+   * Records the Service's sharing properties and enqueues the Services on its addresses if they changed. Watching the
+   * VirtualIP is not enough for that, since it has each Service's ports but not its selector.
    */
   #refreshSharer(key: string): void {
     const service = this.services.get(key);
@@ -336,7 +335,7 @@ export class ClusterState {
     const vip = this.vips.get(name);
     const freed = setVip(this.allocations, name, vip);
     if (freed || mayUnblockPending(before, vip)) this.#deps.enqueue("freed");
-    // The departing Service's reconcile made this write, so its echo from the watch wakes no other Service.
+    // Enqueue the remaining Services here, since `onVip` may skip the watch event as an echo of our own write.
     if (hasServiceLeft(before, vip)) this.#enqueueServicesOf(name);
     for (const other of vipsToReevaluate(this.allocations, before, vip)) this.#enqueueServicesOf(other);
     if (freed || before === undefined) this.enqueuePoolOf(name);

@@ -1,4 +1,9 @@
-/** The reconciler: takes one key at a time from the work queue, plans from the current state and executes the plan. */
+/**
+ * The reconciler: takes one key at a time from the work queue, plans from the current state and executes the plan.
+ *
+ * A VirtualIP is the custom resource for one allocated address. A speaker is Berth's agent on each node. A Service is
+ * "pending" while its request is not fully met. A "reminder" is a warning event that is repeated while its cause lasts.
+ */
 
 import { virtualIpName } from "../../lib/address/ip.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
@@ -45,9 +50,12 @@ export interface ControllerDeps extends ClusterStateDeps {
 const DONE: Outcome = { type: "done" };
 /** If another controller keeps overwriting a status, repair it at most this often to avoid a write storm. */
 const MIN_REPAIR_INTERVAL_MS = 1_000;
-/** How long a repair is remembered. A second overwrite in this time is unlikely to be a manual mistake. */
+/** How long a repair is remembered. A second overwrite within this time suggests another program, not a manual edit. */
 const REPAIR_MEMORY_MS = 600_000;
-/** Covers several Lease renewals, and is longer than a cluster's only speaker takes to restart. */
+/**
+ * If no speaker's Lease changes for this long, none is assumed to be running. It spans several renewals, and is longer
+ * than a speaker takes to restart, in case the cluster has only one.
+ */
 const NO_SPEAKER_MS = 30_000;
 
 export class Controller {
@@ -154,7 +162,8 @@ export class Controller {
    */
   leaseAnnotations(probeFreeAddresses = true): Readonly<Record<string, string>> | undefined {
     if (!this.#active) return undefined;
-    // An empty list replaces the one that an earlier leader published, and stops speakers of every version.
+    // The annotation lists the free addresses that the speakers should probe for other hosts. To disable probing,
+    // publish an empty list: it replaces an earlier leader's list, and speakers of every version understand it.
     return {
       [NEXT_ADDRESSES_ANNOTATION]: probeFreeAddresses
         ? formatNextAddresses(this.#cluster.planContext().allocations)
@@ -252,8 +261,8 @@ export class Controller {
       ? { key, createdAt: service?.meta.creationTimestamp ?? "", requestFingerprint, requestedVips }
       : undefined;
     for (const name of this.#pending.update(key, pending)) {
-      // If a Service on that address is itself waiting for one, the two may be deadlocked, and its message should give
-      // the remedy.
+      // A Service that has this address may itself be waiting for a specific address. If the two want each other's,
+      // they are deadlocked, so reconcile that Service to put the remedy into its condition message.
       const users = (allocations.vips.get(name)?.services ?? []).map(serviceKey);
       this.#enqueueServices(users.filter((sharerKey) => sharerKey !== key && this.#pending.requestsAddress(sharerKey)));
     }
@@ -269,8 +278,8 @@ export class Controller {
       this.#warnAboutOtherWriter(service, this.#lastRepairMs.has(key));
       this.#lastRepairMs.set(key, started);
     }
-    // Nothing else runs between planning and the first API call, so no other reconcile can take the same address or the
-    // last of a quota.
+    // There is no `await` between planning and these reservations, so no other reconcile can take the same address or
+    // use up the quota in between.
     const creations = plannedCreations(plan.effects);
     for (const { ip, sharingKey } of creations) beginCreation(allocations, ip, key, sharingKey);
     beginPendingWrites(allocations, key, written);
@@ -288,7 +297,9 @@ export class Controller {
     }
   }
 
-  /** Logs assignments and releases. Any other status is a warning and is logged as one elsewhere. */
+  /**
+   * Logs assignments and releases. Any other status write reports a problem, which is logged when its warning is sent.
+   */
   #logStatusWrite({ meta, ingress, conditions }: Service): void {
     const condition = findCondition(conditions, ASSIGNED_CONDITION);
     if (condition !== undefined && condition.reason !== "Assigned") return;

@@ -1,4 +1,8 @@
-/** Executes the effects of one plan in order and reports the resulting objects, from which the next plan starts. */
+/**
+ * Executes the "effects" of one Service's plan (its API calls and warnings) in order, and reports the resulting
+ * objects, from which the next plan starts. A VirtualIP is the custom resource for one allocated address and is named
+ * after it.
+ */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import type { Service } from "../../lib/model/service.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
@@ -14,8 +18,8 @@ export interface ExecutorDeps {
   /** Checked before every write. A process that is no longer the leader stops writing. */
   isLeader(): boolean;
   /**
-   * Whether etcd was restored since the plan was made. An address that its first writes assigned may have another owner
-   * by now.
+   * Whether etcd was restored from a backup since the plan was made. The restore may have undone the plan's earlier
+   * writes, so an address that they assigned may have another owner by now.
    */
   isOutdated(): boolean;
   /** Reports the result of a write or read, so that it applies before the watch delivers it. */

@@ -1,6 +1,7 @@
 /**
- * Checks whether a holder (the node that announces an address) that blocks the deletion of a VirtualIP is still alive,
- * by reading its Node and its speaker's Lease. Each node is checked at most once every two seconds.
+ * The VirtualIP object of a released address is deleted only once its holder, the node that announces the address, has
+ * stopped. This file checks whether such a holder is still alive, by reading its Node and the Lease of its speaker
+ * (Berth's agent on that node). Each node is checked at most once every two seconds.
  */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";

@@ -54,7 +54,10 @@ const ALLOWED_HOST = /^(localhost|[\d.]+|\[[\da-f:.]+\])(:\d+)?$/i;
 export function startPage(source: PageSource): Page {
   const { watches, clock, log, port = PAGE_PORT } = source;
   const finder = new MoveFinder();
-  /** Bounded by MAX_MOVES. */
+  /**
+   * Recent "moves", newest first: an address was allocated, released or taken over by another node. Bounded by
+   * MAX_MOVES.
+   */
   let moves: readonly TimedMove[] = [];
   const server = createServer((request, response) => {
     try {

@@ -26,7 +26,7 @@ export class PoolWriter {
   readonly #deps: PoolWriterDeps;
   /** When each pool's status was last written. This and the sets below are bounded by the number of pools. */
   readonly #lastWriteMs = new Map<string, number>();
-  /** Queue keys of the pools that are requeued for the time when they may be written again. */
+  /** The work queue keys of pools whose reconcile is postponed until their status may be written again. */
   readonly #queued = new Set<string>();
   readonly #poolsWithMetrics = new Set<string>();
 
@@ -35,8 +35,8 @@ export class PoolWriter {
   }
 
   /**
-   * Whether the pool is already requeued. In a burst every address changes its counts, and one reconcile at the end is
-   * enough.
+   * Whether a postponed reconcile of the pool is already scheduled. When many Services are created at once, each
+   * changes the pool's counts, and that one reconcile covers them all.
    */
   isQueued(key: string): boolean {
     return this.#queued.has(key);
@@ -71,7 +71,8 @@ export class PoolWriter {
     if (!hasOldFinalizer && apply === undefined) return DONE;
     this.#lastWriteMs.set(name, now);
     if (hasOldFinalizer) await removePoolFinalizer(this.#deps.api, entry.pool);
-    // After the finalizer is removed, wait for the watch: a pool that was being deleted may be gone.
+    // Removing the finalizer (added by an earlier version of Berth) may have completed the pool's deletion. Leave the
+    // status to the reconcile that the resulting watch event triggers.
     if (apply === undefined || hasOldFinalizer) return DONE;
     const path = apiPath(API_VERSION, "ippools", { name, subresource: "status" });
     await this.#deps.api.patch(path, "apply", apply, { query: { fieldManager: FIELD_MANAGER, force: "true" } });

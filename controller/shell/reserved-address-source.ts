@@ -1,6 +1,7 @@
 /**
  * Derives the reserved addresses, which no Service is assigned, from the current and recent state of the Nodes and the
- * speakers' Leases.
+ * speakers' Leases. A speaker is Berth's agent on each node. Its Lease lists the node's addresses and subnets, and the
+ * foreign hosts (hosts outside the cluster) that replied when it probed free pool addresses by ARP or NDP.
  */
 
 import type { Ip } from "../../lib/address/ip.ts";
@@ -30,8 +31,8 @@ export interface ReservedAddressCaches {
 
 const EMPTY_HISTORY: ReservedHistory = { reserved: [], recentlyRemoved: [] };
 /**
- * A speaker renews its Lease every few seconds. If it stops, it no longer probes the foreign hosts that it reported, so
- * they expire.
+ * How long a speaker's foreign hosts count after its last Lease renewal. A speaker renews every few seconds. One that
+ * has stopped is no longer probing those hosts, so its report goes stale.
  */
 const FOREIGN_HOSTS_TTL_MS = 60_000;
 
@@ -68,14 +69,16 @@ export class ReservedAddressSource {
     return { reserved: allReservedAddresses(this.#history), unknownSubnets: findUnknownSubnets(allNodes, networks) };
   }
 
-  /** The pools and families in which a probe went unanswered, by `poolFamilyKey`. */
+  /**
+   * The pools and families (as `pool/IPv4` or `pool/IPv6`) in which a probe got no reply, which rules out proxy ARP.
+   */
   poolsWithUnansweredProbe(): ReadonlySet<string> {
     return new Set(this.#probeReports().flatMap(({ foreignHostsJson }) => parseUnanswered(foreignHostsJson)));
   }
 
   /**
-   * Call it on every Lease change, including renewals. Returns true if its foreign hosts had expired and now count
-   * again, so that `read` is due.
+   * Call it on every Lease change, including renewals. Returns true if the Lease's foreign hosts had expired and now
+   * count again, in which case `read` must be called again.
    */
   recordRenewal({ node, foreignHostsJson }: RawNodeNetworks): boolean {
     const wasExpired = this.#renewedMs.has(node) && !this.#isRecentlyRenewed(node);
@@ -85,8 +88,8 @@ export class ReservedAddressSource {
   }
 
   /**
-   * Whether `read` is due, because the hold on a removed address has ended or a speaker that reported foreign hosts has
-   * stopped renewing.
+   * Whether `read` must be called again: the temporary reservation of an address that was removed from a node has
+   * ended, or a speaker that reported foreign hosts has stopped renewing its Lease.
    */
   needsRefresh(): boolean {
     const now = this.#caches.clock.monotonicMs();
@@ -112,7 +115,7 @@ export class ReservedAddressSource {
       );
   }
 
-  /** A new leader has seen no renewal yet, so it counts from the first call. */
+  /** A controller that has just become leader has seen no renewal yet, so the first call for a node counts as one. */
   #isRecentlyRenewed(node: string): boolean {
     const now = this.#caches.clock.monotonicMs();
     const renewedMs = this.#renewedMs.get(node);

@@ -1,3 +1,9 @@
+/**
+ * Reconciles VirtualIPs, the custom resources for allocated addresses. It maintains their InPool condition, and deletes
+ * one without Services once its holder (the node whose speaker, Berth's agent, announces the address) has stopped. A
+ * quarantined VirtualIP withholds an address that a host outside the cluster uses, and is deleted when that period
+ * ends.
+ */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import type { Outcome } from "../../lib/kube/reconcile-loop.ts";
 import { serviceKey } from "../../lib/model/service.ts";
@@ -19,7 +25,7 @@ import { deleteVip, removeVipFinalizer, writeVipCondition } from "./writes.ts";
 
 /** The wall clock may be adjusted, so a long quarantine is checked at this interval. */
 const QUARANTINE_RECHECK_MS = 600_000;
-/** How often to check a VirtualIP that was emptied by hand and that its Service has not rejoined yet. */
+/** How often to check a VirtualIP from which a user removed all Services, while one of them still has the address. */
 const CLAIMED_RECHECK_MS = 60_000;
 const DONE: Outcome = { type: "done" };
 
@@ -64,7 +70,8 @@ export class VipReconciler {
         const { allocations, pools } = this.#cluster.planContext();
         const remainingMs = remainingQuarantineMs(decision.quarantine, this.#deps.clock.wallMs());
         const pool = pools.get(vip.pool)?.pool;
-        // The address was excluded in the meantime, as the pool's condition advises, so no Service can get it anyway.
+        // The user has removed the address from the pool, for example with `spec.excluded`, so no Service can get it
+        // anyway.
         const isExcluded = isInNoPool(allocations, vip);
         if (remainingMs === 0 || isExcluded || pool === undefined || pool.meta.deletionTimestamp !== undefined) {
           return this.#release(vip);
@@ -82,7 +89,8 @@ export class VipReconciler {
     const { allocations } = this.#cluster.planContext();
     const claim = planVipCondition(vip, allocations);
     if (claim === undefined) return DONE;
-    // The condition would be out of date in a moment. If the move does not happen, the next reconcile writes it.
+    // A Service's reconcile is about to move the VirtualIP to another pool, which would make the condition out of date.
+    // If that does not happen, a later reconcile writes the condition.
     const isAboutToMove = isMovingToOtherPool(vip, (key) => this.#cluster.services.get(key), allocations);
     if (isAboutToMove) return { type: "requeue", afterMs: HOLDER_CHECK_MS };
     await this.#requeueOnConflict(writeVipCondition(this.#deps.api, vip, claim, this.#deps.nowText()));
@@ -90,8 +98,8 @@ export class VipReconciler {
   }
 
   /**
-   * Whether a Service still claims a VirtualIP that was emptied by hand. Such Services are enqueued so that they rejoin
-   * it.
+   * Whether a Service's status still lists ("claims") the address, although a user removed all Services from the
+   * VirtualIP. Such Services are enqueued so that they are added to it again.
    */
   #isStillClaimed({ meta }: VirtualIP): boolean {
     const { allocations, services } = this.#cluster;
@@ -130,6 +138,9 @@ export class VipReconciler {
     return outcome;
   }
 
+  /**
+   * `because` is the metric label for how the holder is known to have stopped: released, node-gone or lease-expired.
+   */
   reportRelease(address: string, because: string, holder = ""): void {
     metrics.addressesReleased.inc({ because });
     this.#deps.log.info({ address, reason: because, holder }, "Released address");

@@ -1,6 +1,6 @@
 /**
- * Logs warnings and sends them as events, subject to the rate limit. An event that cannot be written is logged and
- * dropped, since the condition has the same information.
+ * Logs warnings and sends them as Kubernetes events, subject to a rate limit. An event that cannot be written is logged
+ * and dropped, since the status conditions carry the same information.
  */
 import { createHash } from "node:crypto";
 import type { KubeApi } from "../../lib/kube/api.ts";

@@ -58,7 +58,10 @@ export interface Watches {
   retryNow(): void;
 }
 
-/** `namespace` is Berth's own, which holds the speakers' Leases. The web UI needs `keepFullObjects`. */
+/**
+ * `namespace` is Berth's own, which holds the Leases of the speakers (Berth's agents on the nodes). The web UI needs
+ * `keepFullObjects`.
+ */
 export function createWatches(
   api: KubeApi,
   namespace: string,
@@ -66,6 +69,7 @@ export function createWatches(
   deps: InformerDeps,
   keepFullObjects = false,
 ): Watches {
+  // Starts at the number of informers created below.
   let unsyncedCount = 7;
   const onSynced = (): void => {
     unsyncedCount -= 1;

@@ -1,4 +1,7 @@
-/** The controller's API calls. Each is one request with its preconditions, and none makes a decision. */
+/**
+ * The controller's API calls. Each is one request with its preconditions, and none makes a decision. A VirtualIP is the
+ * custom resource for one allocated address and is named after it.
+ */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
 import { conditionJson, type DesiredCondition, stampCondition, withCondition } from "../../lib/model/conditions.ts";
@@ -54,7 +57,9 @@ export async function createVip(api: KubeApi, name: string, spec: VirtualIPSpec)
   return parseOrThrow(await api.create(vipPath(), virtualIPJson(name, spec), WRITE_OPTIONS), parseVirtualIP);
 }
 
-/** Replaces the spec only if the version is unchanged, since another worker or controller may be adding a Service. */
+/**
+ * Replaces the spec only if the version is unchanged, since another reconcile or controller may be adding a Service.
+ */
 export async function updateVip(api: KubeApi, version: ObjectVersion, spec: VirtualIPSpec): Promise<VirtualIP> {
   const patch = [
     { op: "test", path: "/metadata/uid", value: version.uid },
@@ -65,8 +70,8 @@ export async function updateVip(api: KubeApi, version: ObjectVersion, spec: Virt
 }
 
 /**
- * Deletes only this version. Rejects with "conflict" if the object has changed, for example if it has a holder or
- * Services again.
+ * Deletes only this version. Rejects with "conflict" if the object has changed, for example because a node has started
+ * to announce the address or a Service was added.
  */
 export async function deleteVip(api: KubeApi, { name, uid, resourceVersion }: ObjectVersion): Promise<void> {
   const preconditions = { uid, resourceVersion };
@@ -98,8 +103,8 @@ function finalizerRemovalPatch({ uid, resourceVersion, finalizers }: ObjectMeta,
 }
 
 /**
- * Uses server-side apply with a separate field manager for this condition, so that the speakers' conditions are
- * untouched.
+ * Uses server-side apply with a separate field manager for this condition, so that the conditions that Berth's node
+ * agents write are untouched.
  */
 export async function writeVipCondition(
   api: KubeApi,

@@ -27,8 +27,8 @@ declare const document: {
 
 export class Browser {
   /**
-   * What each list shows. A list is rendered again only when it changes, which avoids flicker and keeps the text
-   * selection.
+   * The JSON of the items that each list currently shows, by element id. A list is rendered again only when it changes,
+   * which avoids flicker and keeps the text selection.
    */
   readonly #renderedJson: Record<string, string> = {};
   /** A single failure is normal while another controller takes over. */
@@ -44,8 +44,8 @@ export class Browser {
       const startMs = Date.now();
       // Do not poll while the tab is in the background.
       if (!document.hidden) await this.#refresh();
-      // Poll every second, or less often if thousands of addresses make the response slow: use at most a tenth of the
-      // controller's time.
+      // Poll every second. If thousands of addresses make the response slow, pause for nine times as long as the
+      // refresh took, so that the page uses at most a tenth of the controller's time.
       const pauseMs = this.#consecutiveFailures > 0 ? 1_000 : Math.max(1_000, 9 * (Date.now() - startMs));
       await new Promise((resolve) => setTimeout(resolve, pauseMs));
     }
@@ -71,7 +71,7 @@ export class Browser {
     const count = problems.length;
     const summary = document.getElementById("verdict");
     const text = count === 0 ? "No problems" : count === 1 ? "1 problem" : `${count} problems`;
-    // Screen readers read it out on every change.
+    // Screen readers read this element aloud whenever it is written, so write it only if the text differs.
     if (summary.textContent !== text) summary.textContent = text;
     summary.className = count === 0 ? "good" : "bad";
     document.title = count === 0 ? "Berth" : `(${count}) Berth`;
@@ -92,6 +92,7 @@ export class Browser {
     if (id === "addresses") this.#applyFilter();
   }
 
+  /** `use` has one entry per IP family, in which `share` is the fraction of addresses in use. */
   #renderPool({ name, addresses, use }: PagePool): DomElement {
     const bars = use.map(({ text, share }) => {
       const fill = this.#element("i", share === 1 ? "full" : "");
@@ -110,6 +111,10 @@ export class Browser {
     );
   }
 
+  /**
+   * `speaker` is the state of Berth's agent on the node, and `holds` is the number of addresses that the node
+   * announces.
+   */
   #renderNode({ name, speaker, holds, notes }: NodeRow): DomElement {
     const held = holds === 1 ? "1 address" : `${holds} addresses`;
     const parts = [this.#element("b", "", name), this.#element("span", "", held)];
@@ -118,6 +123,7 @@ export class Browser {
     return this.#element("li", "", ...parts, ...notes.map((note) => this.#element("small", "", note)));
   }
 
+  /** A move is an address being allocated, released or taken over by another node. `what` describes it. */
   #renderMove({ atMs, address, services, what }: TimedMove): DomElement {
     const head = [this.#element("b", "", address), this.#element("time", "", this.#formatTime(atMs))];
     return this.#element("li", "", ...head, this.#element("div", "", what), this.#element("small", "", services));

@@ -1,9 +1,13 @@
-/** Detects "moves": an address was allocated, was released, or changed its holder (the node that announces it). */
+/**
+ * Detects "moves": an address was allocated, was released, or changed its holder (the node that announces it). They are
+ * read from the address's VirtualIP object, whose `holder.epoch` is a counter that rises with each change of holder.
+ */
 import { usedByText, type VirtualIP } from "../../lib/model/virtual-ip.ts";
 
 export interface Move {
   readonly address: string;
   readonly services: string;
+  /** The change in words, such as "was released" or "node-a → node-b (reason)". */
   readonly what: string;
 }
 
@@ -33,10 +37,13 @@ export function formatMove({ address, services, what }: Move): string {
 
 /** Detects moves in the watch events of VirtualIPs. */
 export class MoveFinder {
-  /** Undefined until the first list, whose items do not count as moves. Bounded by the number of VirtualIPs. */
+  /**
+   * The last seen state of each VirtualIP. Undefined until the informer's initial list, whose items do not count as
+   * moves. Bounded by the number of VirtualIPs.
+   */
   #lastSeen: Map<string, VirtualIP> | undefined;
 
-  /** Call it with the first list. */
+  /** Call it with the informer's initial list. */
   begin(vips: readonly VirtualIP[]): void {
     this.#lastSeen = new Map(vips.map((vip) => [vip.meta.name, vip]));
   }

@@ -1,4 +1,7 @@
-/** The data that the web UI shows: the output of `kubectl berth status` and the most recent moves. */
+/**
+ * The data that the web UI shows: the output of `kubectl berth status` and the most recent "moves", in which an address
+ * was allocated, released or taken over by another node.
+ */
 import type { Move } from "./moves.ts";
 import { type AddressRow, buildStatus, formatUsage, type NodeRow } from "./status.ts";
 import type { ClusterView } from "./view.ts";
@@ -7,7 +10,10 @@ import type { ClusterView } from "./view.ts";
 export const MAX_MOVES = 20;
 /** How long an address is highlighted after a move. */
 const MOVE_HIGHLIGHT_MS = 60_000;
-/** The controller's Lease changes every 2 s, and within 10 s after a leader dies. */
+/**
+ * The controller's Lease changes every 2 s, and within 10 s after a leader dies. If no change is seen for longer than
+ * this, the API server must be unreachable.
+ */
 const API_UNRESPONSIVE_MS = 12_000;
 
 export interface PageState {
@@ -22,6 +28,7 @@ export interface PageState {
 export interface PagePool {
   readonly name: string;
   readonly addresses: string;
+  /** One entry per IP family: its usage as text, and as a fraction from 0 to 1. */
   readonly use: readonly { readonly text: string; readonly share: number }[];
 }
 
@@ -37,8 +44,8 @@ export interface TimedMove extends Move {
 /** `leaseUnchangedMs` is the time since the controller's Lease was last seen to change. */
 export function buildPageState(view: ClusterView, moves: readonly TimedMove[], leaseUnchangedMs: number): PageState {
   const isApiUnresponsive = leaseUnchangedMs > API_UNRESPONSIVE_MS;
-  // Evaluate the Leases as of that last change: during an API server outage, their age says nothing about which nodes
-  // are alive.
+  // Judge the age of the nodes' Leases as of the last change of the controller's Lease. No Lease is renewed during an
+  // API server outage, so by the current time every node would look dead.
   const status = buildStatus({ ...view, wallMs: view.wallMs - leaseUnchangedMs });
   const moved = new Set(
     moves.flatMap(({ address, atMs }) => (view.wallMs - atMs < MOVE_HIGHLIGHT_MS ? [address] : [])),
@@ -69,5 +76,5 @@ function fullness({ use }: PagePool): number {
   return Math.max(0, ...use.map(({ share }) => share));
 }
 
-/** n10 comes after n9. */
+/** Compares digits as numbers, so that "node10" sorts after "node9". */
 const { compare: compareNatural } = new Intl.Collator("en", { numeric: true });

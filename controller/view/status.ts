@@ -32,7 +32,7 @@ export interface FamilyUsage {
   readonly family: Family;
   readonly used: string;
   readonly total: string;
-  /** 0 to 1. */
+  /** The fraction of the addresses that is in use, from 0 to 1. */
   readonly share: number;
 }
 
@@ -44,13 +44,19 @@ export interface AddressRow {
   readonly node: string;
   readonly interface: string;
   readonly mac: string;
+  /** When the announcing node last changed, or "" if there has never been one. */
   readonly since: string;
+  /** Why the announcing node last changed. */
   readonly reason: string;
 }
 
 export interface NodeRow {
   readonly name: string;
+  /**
+   * The state of the speaker, Berth's agent on the node: "silent" if its Lease has expired, "missing" if it has none.
+   */
   readonly speaker: "runs" | "silent" | "missing";
+  /** The number of addresses that the node announces. */
   readonly holds: number;
   readonly notes: readonly string[];
 }
@@ -128,7 +134,7 @@ function poolRow({ meta, addresses }: IPPool, space: PoolSpace | undefined): Poo
 
 function nodeRows(view: ClusterView): readonly NodeRow[] {
   const isExpired = createLeaseExpiryCheck(view);
-  // A speaker that has released its Lease is gone.
+  // A speaker that shuts down clears its identity (`instance`) in its Lease, and then counts as missing.
   const speakers = new Map(view.speakers.filter((lease) => lease.instance !== "").map((lease) => [lease.node, lease]));
   const vipsByHolder = Map.groupBy(view.vips, ({ holder }) => holder?.node);
   return view.nodes.map((node) => {

@@ -18,6 +18,7 @@ export interface ClusterView {
   readonly vips: readonly VirtualIP[];
   readonly pools: readonly IPPool[];
   readonly nodes: readonly Node[];
+  /** The Leases of the speakers, Berth's agents on the nodes. */
   readonly speakers: readonly SpeakerLease[];
   /** The controllers' leader election Lease. */
   readonly controller: LeaderLease | undefined;
@@ -27,7 +28,7 @@ export interface ClusterView {
   readonly wallMs: number;
 }
 
-/** Speakers renew their Lease every 3 s. */
+/** How far a live Lease may lag behind the newest one. Speakers renew theirs every 3 s. */
 const MAX_LEASE_LAG_MS = 15_000;
 /** How far this machine's clock may be off. */
 const MAX_CLOCK_SKEW_MS = 60_000;

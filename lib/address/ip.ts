@@ -41,8 +41,8 @@ export function formatIp(ip: Ip): string {
 }
 
 /**
- * A fast path for IPv4. The allocator handles tens of thousands of addresses, and this takes a tenth of the time that
- * the package needs.
+ * A fast path for IPv4. The controller parses tens of thousands of addresses, and this takes a tenth of the time that
+ * the ip-address package needs.
  */
 function parseDottedQuad(text: string): bigint | undefined {
   const quad = /^(0|[1-9]\d{0,2})\.(0|[1-9]\d{0,2})\.(0|[1-9]\d{0,2})\.(0|[1-9]\d{0,2})$/.exec(text);
@@ -77,8 +77,8 @@ export function ipFromBytes(bytes: Uint8Array): Ip {
 }
 
 /**
- * Returns the name of the VirtualIP object for this address: the dotted quad, or for IPv6 all 32 digits in eight groups
- * joined by "-".
+ * Returns the name of the VirtualIP (Berth's custom resource for one allocated address): the dotted quad, or for IPv6
+ * all 32 digits in eight groups joined by "-".
  */
 export function virtualIpName(ip: Ip): string {
   if (ip.family === 4) return formatIp(ip);
@@ -125,7 +125,8 @@ function addressBlock(name: string, family: Family, first: bigint, hostBits: num
 }
 
 /**
- * Whether a Service can have this address: not unspecified, loopback, link-local, multicast, broadcast or v4-mapped.
+ * Returns the address if a Service can have it. Fails with the reason if it is unspecified, loopback, link-local,
+ * multicast, broadcast or v4-mapped.
  */
 export function isUsable(ip: Ip): Result<Ip> {
   const found = UNUSABLE_BLOCKS.find(

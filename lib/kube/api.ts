@@ -28,8 +28,8 @@ export interface KubeApi {
   /** Opens a watch. `onEnd` is called exactly once, and no event follows it. */
   watch(path: string, query: Readonly<Record<string, string>>, handlers: WatchHandlers): WatchHandle;
   /**
-   * Closes every connection, including watches. Used after a Lease renewal fails, because the other connections may be
-   * dead too.
+   * Closes every connection, including watches. Called when the program fails to renew its Lease: the connection that
+   * the renewal used may have died silently, and so may all the others.
    */
   closeConnections(): void;
 }
@@ -56,7 +56,8 @@ export interface Informer<T> {
   /** All objects, sorted by key. */
   list(): readonly T[];
   /**
-   * Lists again without a resourceVersion, for example because etcd was restored from a backup or a connection died.
+   * Discards any list or watch in progress and lists the current state again (without a resourceVersion), for example
+   * because etcd was restored from a backup or a connection died.
    */
   relist(): void;
   /**
@@ -65,8 +66,8 @@ export interface Informer<T> {
    */
   relistIfStale(): void;
   /**
-   * Ends the current back-off because another request has reached the API server. Does nothing while a list or watch is
-   * in progress.
+   * Call this when some other request has succeeded, which shows that the API server is reachable. If the informer is
+   * waiting to retry after a failure, it retries at once, unless the server asked for the delay.
    */
   retryNow(): void;
 }

@@ -2,8 +2,9 @@
  * Implements KubeApi. Credentials come from the KubeConfig of @kubernetes/client-node, and requests and watches are
  * plain JSON over lib/kube/transport.ts.
  *
- * All connections belong to one transport, so that they can all be closed when a Lease renewal fails. A connection
- * whose remote end has died silently would otherwise stay open for minutes.
+ * All connections belong to one transport, so that they can be closed together. The program does so when it fails to
+ * renew its Lease, which suggests that the API server has become unreachable. A connection whose remote end has died
+ * silently would otherwise stay open for minutes.
  */
 import type { RequestOptions as HttpsOptions } from "node:https";
 import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
@@ -17,8 +18,9 @@ import { type HttpResponse, type TlsMaterial, Transport } from "./transport.ts";
 /** The default timeout for a request. */
 const REQUEST_TIMEOUT_MS = 10_000;
 /**
- * A backstop for the reflector, which treats a watch as dead after 90 s without an event. This timeout also covers a
- * connection that never receives a response.
+ * A watch ends after this long without data. This is only a backstop: the informers' list-and-watch logic
+ * (reflector.ts) closes a watch after 90 s without an event. This timeout also covers a connection that never receives
+ * a response.
  */
 const WATCH_IDLE_MS = 100_000;
 /** Credentials and certificates are reloaded after this time, because bound service account tokens and CAs rotate. */

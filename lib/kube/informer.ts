@@ -1,6 +1,7 @@
 /**
- * Implements Informer. It runs the reflector (the list-and-watch state machine), executes its effects, and caches the
- * parsed objects.
+ * Implements Informer. It feeds inputs to the reflector (a pure list-and-watch state machine), executes the actions
+ * that the reflector returns (its "effects"), and caches the parsed objects. A "delivery" is a list page or a watch
+ * event that the reflector passes on to the cache.
  */
 import { asText, fields, items, type Json } from "../model/decode.ts";
 import type { Clock } from "../runtime/clock.ts";
@@ -56,8 +57,12 @@ class ReflectorInformer<T> implements Informer<T> {
   #synced = false;
   /** The resource is optional, and its last list was refused as missing or forbidden. */
   #unavailable = false;
-  /** The last value written to the gauge. Most deliveries modify an object and leave the count unchanged. */
+  /**
+   * The last value written to the gauge, or -1 before the first. Most watch events only modify an object, so the gauge
+   * rarely needs an update.
+   */
   #reportedSize = -1;
+  /** The most recently opened watch, with the sequence number by which the reflector refers to it. */
   #watch: { readonly number: number; readonly handle: WatchHandle } | undefined;
 
   constructor(api: KubeApi, options: InformerOptions<T>, deps: InformerDeps) {
@@ -189,7 +194,8 @@ class ReflectorInformer<T> implements Informer<T> {
     eventCounter.inc({ resource: this.#resource, type: isKnown || type === "ERROR" ? type : "other" });
     const resourceVersion = asText(fields(fields(object)["metadata"])["resourceVersion"]);
     if (isKnown && resourceVersion !== undefined) return { type: "event", watch, event: type, object, resourceVersion };
-    // An ERROR event carries a Status. Any other unreadable event is equally a reason to distrust this watch.
+    // An ERROR event carries a Status object. An event of an unknown type or without a resourceVersion is treated as an
+    // error too, so that the watch is restarted.
     const error = errorFromStatus(500, type === "ERROR" ? object : undefined);
     this.#log.warn({ type, error }, "Watch returned an error");
     return { type: "event-error", watch, failure: classifyFailure(error) };

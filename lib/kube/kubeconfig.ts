@@ -1,6 +1,7 @@
 /**
- * Finds the API server and the credentials for it with client-node's KubeConfig, and rejects login methods that the
- * image cannot support. The import is a deep one, because the package's index loads every Kubernetes API model.
+ * Finds the API server and its credentials with the KubeConfig class of @kubernetes/client-node, and rejects login
+ * methods that Berth's container image cannot support. The class is imported from its own file, because the package's
+ * index loads every Kubernetes API model.
  */
 import { accessSync, constants, existsSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";

@@ -1,4 +1,7 @@
-/** Changes the log level at run time. An annotation on the program's Node overrides the level set by the flag. */
+/**
+ * Changes the log level at run time. An annotation on the Node that the program runs on overrides the --log-level flag.
+ * Changing the flag would need a restart, which loses the state being investigated.
+ */
 import { LOG_LEVEL_ANNOTATION } from "../model/node.ts";
 import { LOG_LEVELS, type ProgramLogger } from "../runtime/log.ts";
 
@@ -6,8 +9,9 @@ import { LOG_LEVELS, type ProgramLogger } from "../runtime/log.ts";
 const MAX_LOGGED_VALUE_LENGTH = 40;
 
 /**
- * Returns a handler to call with the name and annotation value of each Node that is added, changed or deleted. Only
- * `node` is acted on. Changing the flag instead would need a restart, which loses the state being investigated.
+ * Returns a handler to call with the name and the log level annotation of each Node that is added, changed or deleted.
+ * It ignores all Nodes except `node`. If the annotation is removed (`value` is undefined), the flag's level applies
+ * again.
  */
 export function createLogLevelHandler(
   log: ProgramLogger,

@@ -1,6 +1,6 @@
 /**
- * Caches the parsed objects of one collection, and applies the list pages and watch events (deliveries) from the
- * reflector.
+ * Caches the parsed objects of one API collection. The cache is updated by deliveries: the list pages and watch events
+ * that the list-and-watch state machine (reflector.ts) passes on.
  */
 import { asText, fields, type Json } from "../model/decode.ts";
 import { assertNever } from "../runtime/errors.ts";
@@ -68,9 +68,13 @@ export class ObjectCache<T> {
   }
 
   /**
-   * Objects missing from a complete list were deleted while no watch was open. After an etcd restore, a known
-   * resourceVersion can be reused for different content, so everything is parsed again. If the restore is not detected
-   * (the list's own version is not lower), such an object stays stale until it next changes.
+   * Collects one page of a list. The last page replaces the cache, which drops the objects that were deleted while no
+   * watch was open.
+   *
+   * An object whose uid and resourceVersion are unchanged is normally not parsed again. But after etcd is restored from
+   * a backup, a resourceVersion can be reused for different content, so every object is parsed when `rolledBack` is
+   * set. A restore goes undetected if the list's resourceVersion is no lower than the last one seen. An object with a
+   * reused version then stays stale until it next changes.
    */
   #applyPage({ items, first, last, rolledBack }: Extract<Delivery, { type: "page" }>): CacheChange {
     if (first) this.#listed = new Map();

@@ -1,6 +1,6 @@
 /**
- * One open watch on the API server. Turns lines into events, and upholds the contract of WatchHandlers whatever happens
- * to the connection.
+ * One open watch on the API server. Splits the response stream into lines, parses each line as an event, and passes it
+ * to the handlers.
  */
 import { asText, fields, type Json } from "../model/decode.ts";
 import { BerthError } from "../runtime/errors.ts";
@@ -8,7 +8,7 @@ import type { WatchHandle, WatchHandlers } from "./api.ts";
 import { errorFromThrown, KubeError } from "./errors.ts";
 import { LineSplitter, MAX_LINE_BYTES } from "./line-splitter.ts";
 
-/** Calls `onEnd` exactly once, and delivers no events after that. */
+/** Whatever happens to the connection, calls `onEnd` exactly once and delivers no events after that. */
 export class OpenWatch implements WatchHandle {
   readonly #handlers: WatchHandlers;
   readonly #onClosed: () => void;

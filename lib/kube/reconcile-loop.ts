@@ -62,8 +62,8 @@ class ReconcileLoop implements Loop {
   #state: "new" | "running" | "stopped" = "new";
   #active = 0;
   /**
-   * The last value written to the gauge. The gauge is only set on a change, because it is checked several times per
-   * key.
+   * The last value written to the gauge, or -1 before the first. `#dispatch` runs several times per key, so it writes
+   * the gauge only when the depth has changed.
    */
   #reportedDepth = -1;
   #onDrained: (() => void) | undefined;
@@ -112,7 +112,7 @@ class ReconcileLoop implements Loop {
     return this.#options.clock.monotonicMs();
   }
 
-  /** Hands keys to free workers, and sets the alarm for the next delayed key. */
+  /** Starts waiting keys up to the concurrency limit, and sets the timer for the next delayed key. */
   #dispatch(): void {
     if (this.#state !== "running") return;
     while (this.#active < this.#options.concurrency) {

@@ -1,4 +1,7 @@
-/** The state, inputs and effects of the reflector, the list-and-watch state machine in lib/kube/reflector.ts. */
+/**
+ * The types of the reflector, the pure list-and-watch state machine in lib/kube/reflector.ts. Each step takes the state
+ * and one input, and returns the new state and the effects: actions that the caller must execute.
+ */
 import type { Json } from "../model/decode.ts";
 import type { BerthError } from "../runtime/errors.ts";
 import { isNoResponse, KubeError } from "./errors.ts";
@@ -7,11 +10,16 @@ export type ReflectorPhase =
   | { readonly type: "stopped" }
   | {
       readonly type: "listing";
+      /** The sequence number of the list request in progress. */
       readonly request: number;
       /** False after a continue token expired between two pages. Everything is then requested in one response. */
       readonly paged: boolean;
-      /** Set after an idle watch. Only the current resourceVersion is wanted, and any returned object is ignored. */
+      /**
+       * True for the one-item list that follows an idle watch. It only fetches the server's current resourceVersion, to
+       * detect that etcd was restored from a backup. The returned object is ignored.
+       */
       readonly versionOnly: boolean;
+      /** The token with which the current page was requested; "" for the first page. */
       readonly continueToken: string;
       /** When the first page was requested, and the timeout for each page. */
       readonly startedMs: number;
@@ -19,6 +27,7 @@ export type ReflectorPhase =
     }
   | {
       readonly type: "watching";
+      /** The sequence number of the open watch. */
       readonly watch: number;
       readonly openedMs: number;
       /** When the last event arrived, including bookmarks. */
@@ -36,7 +45,10 @@ export type ReflectorPhase =
 
 export interface ReflectorState {
   readonly phase: ReflectorPhase;
-  /** The number of the latest list request or watch. Inputs for earlier ones are ignored. */
+  /**
+   * Each list request and each watch gets the next sequence number, which its inputs and effects carry as `request` or
+   * `watch`. This is the latest number. Inputs with an earlier one are ignored.
+   */
   readonly sequence: number;
   /** The version from which the next watch starts. Empty before the first list. */
   readonly resourceVersion: string;
@@ -44,9 +56,9 @@ export interface ReflectorState {
   readonly failures: number;
   /** The number of objects requested per page. */
   readonly pageSize: number;
-  /** The last list succeeded quickly. */
+  /** The last list succeeded within FAST_LIST_MS. A list caused by "relist-if-stale" then gets a shorter timeout. */
   readonly lastListWasFast: boolean;
-  /** A 410 has triggered a list, and no event has arrived since. */
+  /** A watch failed with 410 Gone and caused a new list, and no event has arrived since. */
   readonly expired: boolean;
   /** The state of the random generator used for jitter (lib/runtime/random.ts). */
   readonly random: number;
@@ -96,9 +108,17 @@ export type ReflectorInput =
   | { readonly type: "relist-if-stale" }
   /** Another request has reached the API server, so end the back-off early. */
   | { readonly type: "retry-now" }
+  /** The time in `ReflectorStep.wakeAt` may have been reached. */
   | { readonly type: "tick" };
 
-/** Why a list or watch was restarted. Used as a metric label and in logs. */
+/**
+ * Why a list or watch was restarted. Used as a metric label and in logs. Besides the kinds of ReflectorFailure:
+ * - "closed": the server ended the watch normally.
+ * - "short-watch": the server ended the watch within a second, without any event.
+ * - "idle": the watch received nothing for 90 s.
+ * - "rolled-back": the resourceVersion went down, so etcd was restored from a backup.
+ * - "commanded": the caller sent "relist" or "relist-if-stale".
+ */
 export type ReflectorReason =
   | "expired"
   | "closed"
@@ -111,10 +131,11 @@ export type ReflectorReason =
   | "rolled-back"
   | "commanded";
 
+/** An update for the object cache. */
 export type Delivery =
   /**
-   * One page of a list. The pages from `first` to `last` make up the whole collection. `rolledBack` means that the list
-   * is older than what was delivered before.
+   * One page of a list. `first` and `last` mark the first and last page of the collection. `rolledBack` means that the
+   * list has a lower resourceVersion than was seen before, so etcd was restored from a backup.
    */
   | {
       readonly type: "page";

@@ -1,14 +1,15 @@
 /**
  * Keeps a copy of one API collection up to date by listing it and then watching from that version (Kubernetes API
- * concepts, "Efficient detection of changes"). This is a pure state machine, and lib/kube/informer.ts executes its
- * effects.
+ * concepts, "Efficient detection of changes"). This is a pure state machine: each step returns the actions to take
+ * ("effects"), and lib/kube/informer.ts executes them.
  *
  *     stopped ──start──▶ listing ──last page──▶ watching ──end, error, idle──▶ waiting ──▶ watching or listing
  *
- * Lists specify no resourceVersion, which makes them consistent reads. "0" could be served from the cache of an API
- * server that lags arbitrarily far behind, and an outdated holder record would make a node stop announcing an address
- * for no reason. Since Kubernetes 1.31 the first page of a consistent list comes from the watch cache, and since 1.34
- * the other pages do too. Before that, each speaker that starts costs etcd a read.
+ * Lists specify no resourceVersion, which makes them consistent reads. With resourceVersion "0", an API server could
+ * reply from a cache that lags arbitrarily far behind. A speaker (Berth's agent on each node) could then read that
+ * another node owns its address, and stop announcing it for no reason. Consistent lists are cheap on recent clusters:
+ * the API server's watch cache serves the first page since Kubernetes 1.31, and the other pages since 1.34. On older
+ * clusters, the lists of every starting speaker are read from etcd.
  *
  * The informer of @kubernetes/client-node would be less code to maintain. But it stops when a connection is reset,
  * skips events that it cannot parse, and does not detect that etcd was restored from a backup. Each of these would
@@ -30,31 +31,35 @@ import { indicatesEtcdRestore } from "./resource-version.ts";
 
 export const DEFAULT_PAGE_SIZE = 500;
 /**
- * The page size is divided by this when a response is too large (see transport.ts). No single object is large enough to
- * exceed the limit.
+ * When a response exceeds the transport's size limit, the page size is divided by this and the list restarts. That
+ * eventually succeeds, because no single object is large enough to exceed the limit.
  */
 const PAGE_SIZE_DIVISOR = 8;
-/** Long enough for one page from a busy server. A dead server is detected much sooner, by a failed Lease renewal. */
+/**
+ * Long enough for one page from a busy server. A dead server does not take this long to detect: the program's next
+ * Lease renewal fails, and it then closes all its connections.
+ */
 export const LIST_TIMEOUT_MS = 30_000;
 /**
- * A shorter timeout for the list that follows a stale watch. Whatever stalled the watch may also affect the connection
- * that this list uses, and the retry will use a different one. It applies only if the last list was fast (see
- * FAST_LIST_MS), so that a slow server is not asked for every list twice.
+ * A shorter timeout for the list that the input "relist-if-stale" starts. Whatever stalled the watch may also stall the
+ * connection that this list uses. A timeout closes that connection, so the retry gets a different one. It applies only
+ * if the last list took less than FAST_LIST_MS. Otherwise a merely slow server would hit the timeout and have to serve
+ * each list twice.
  */
 export const STALE_RELIST_TIMEOUT_MS = 10_000;
 export const FAST_LIST_MS = 5_000;
 export const BACKOFF_MIN_MS = 100;
 export const BACKOFF_MAX_MS = 30_000;
 /**
- * A watch that receives nothing for this long may be half-open. Bookmarks arrive about once a minute, so this is one
- * and a half intervals. The resource may also just be quiet: a bookmark then arrives only when etcd reports its
- * progress to the API server, by default every ten minutes (kubeadm: 5 s). An idle watch therefore triggers only a
- * version check and a new watch, not a full list.
+ * A watch that receives nothing for this long may be on a half-open connection. Bookmarks normally arrive about once a
+ * minute, so this is one and a half intervals. But the watch may also be healthy: for a resource that does not change,
+ * a bookmark arrives only when etcd reports its progress to the API server, by default every ten minutes (kubeadm: 5
+ * s). An idle watch therefore causes only `startVersionCheck` and a new watch, not a full list.
  */
 export const WATCH_IDLE_MS = 90_000;
 /**
- * The server ends each watch after a random time in this range, so that a cluster's watches do not all end together.
- * The next watch usually reuses the freed connection, and so reaches the same API server.
+ * The server is asked to end each watch after a random time in this range, so that a cluster's watches do not all end
+ * together. This does not spread them over API servers: the next watch usually reuses the same connection.
  */
 const WATCH_SECONDS_MIN = 240;
 const WATCH_SECONDS_MAX = 480;
@@ -64,8 +69,8 @@ const WATCH_SECONDS_MAX = 480;
  */
 const SHORT_WATCH_MS = 1_000;
 /**
- * After this many consecutive rejections of a watch, list again. Its resourceVersion may be the cause, whatever the
- * server reports.
+ * After this many consecutive failures, a rejected watch is followed by a list instead of another watch. The server may
+ * be rejecting the watch's resourceVersion even if its error does not say so, and a list gets a new one.
  */
 const REJECTIONS_BEFORE_RELIST = 3;
 
@@ -264,8 +269,9 @@ function startList(state: ReflectorState, paged: boolean, now: number, timeoutMs
 }
 
 /**
- * After an etcd restore, a watch from a version above the server's never receives anything. Resuming the watch would
- * not reveal this, so check the server's current version.
+ * Fetches the server's current resourceVersion with a one-item list. After etcd is restored from a backup, that version
+ * can be lower than ours, and a watch from our version silently receives nothing. Opening another watch would not
+ * reveal this, but comparing the versions does.
  */
 function startVersionCheck(state: ReflectorState, now: number): ReflectorStep {
   return requestList(state, { paged: true, versionOnly: true, timeoutMs: LIST_TIMEOUT_MS }, { limit: "1" }, now);

@@ -27,7 +27,9 @@ export function indicatesEtcdRestore(version: string, seen: string, hasDifferent
   return order === "lower" || (order === "equal" && hasDifferentContent);
 }
 
-/** Returns the higher version, or `left` if they cannot be compared. */
+/**
+ * Returns the higher version, or `left` if they cannot be compared. If `left` is "" (none seen yet), returns `right`.
+ */
 export function higherResourceVersion(left: string, right: string): string {
   if (left === "") return right;
   return compareResourceVersions(left, right) === "lower" ? right : left;

@@ -1,7 +1,8 @@
 /**
- * HTTP/1.1 transport to the API server, using Node's built-in client. A second client (undici) costs 17 MiB of resident
- * memory, 8 MiB of it anonymous, and 20% more controller CPU time with 3,000 Services. HTTP/2 is avoided because on a
- * single multiplexed connection a stalled watch would also block Lease renewals, and both would fail together.
+ * HTTP/1.1 transport to the API server, using Node's built-in client. Using the undici package instead was measured to
+ * add 17 MiB of resident memory (8 MiB of it anonymous), and 20% to the controller's CPU time with 3,000 Services.
+ * HTTP/2 is avoided because all requests would share one connection: if it stalled, the watches and the renewals of the
+ * program's Lease would fail together.
  */
 import {
   type Agent,
@@ -29,8 +30,9 @@ const KEEPALIVE_IDLE_MS = 15_000;
 const MAX_CONNECTIONS = 272;
 
 /**
- * A user who can write Services can make each one as large as the API server allows, and a page contains hundreds.
- * Parsing such a page would run the process out of memory, and again after each restart.
+ * Larger responses are rejected. A user who can write Services can make each one as large as the API server allows, and
+ * one page of a list contains hundreds. Parsing such a page would run the process out of memory, and it would crash on
+ * the same page after each restart.
  */
 export const MAX_RESPONSE_BYTES = 16 * 1024 * 1024;
 
@@ -62,6 +64,7 @@ export interface StreamHandlers {
 export class Transport {
   readonly #secure: boolean;
   readonly #server: { readonly host: string; readonly port: string; readonly prefix: string };
+  /** The current connection pool. `material` is the TLS settings it was created with, joined to detect a change. */
   #agent: { readonly agent: Agent; readonly material: string } | undefined;
   /** Bounded by the callers: the work queue's concurrency, one watch per informer, and the Lease requests. */
   readonly #inFlight = new Set<PendingRequest>();

@@ -2,7 +2,7 @@
  * A controller work queue with the semantics of client-go's util/workqueue. A key is waiting (dirty), being processed,
  * or neither. A key that is added while it is being processed is processed again afterwards, so no key runs twice at
  * once and no update is lost. The queue also supports delayed adds and per-key back-off. Namespaces are served
- * round-robin, so one that constantly changes thousands of objects delays mostly itself.
+ * round-robin, so a namespace with thousands of constantly changing objects barely delays the others.
  *
  * The queue is deterministic, because time and randomness are parameters. It is mutable, so that a burst of thousands
  * of keys does not copy them all on every step.
@@ -34,11 +34,17 @@ export interface QueueSnapshot {
 interface NamespaceQueue {
   /** In order of arrival. */
   readonly keys: Set<string>;
-  /** A live iterator that also yields keys added later. A new iterator would have to skip over all deleted entries. */
+  /**
+   * An iterator over `keys` that is kept between dequeues, and also yields keys added later. Creating one for each
+   * dequeue would be slow, because it would have to skip the slots of all the keys deleted so far.
+   */
   readonly iterator: Iterator<string>;
 }
 
-/** Returns the `service:namespace` part of `service:namespace/name`. All keys without a namespace share one queue. */
+/**
+ * Keys have the form `kind:namespace/name`. Returns `kind:namespace`, or "" for a key without a namespace, so all those
+ * keys share one queue.
+ */
 function namespacePrefix(key: string): string {
   return key.slice(0, Math.max(0, key.lastIndexOf("/")));
 }
@@ -55,6 +61,7 @@ export class WorkQueue {
   readonly #namespaceQueues = new Map<string, NamespaceQueue>();
   readonly #processing = new Set<string>();
   readonly #delayed = new Map<string, number>();
+  /** When the earliest delayed key is due; Infinity if no key is delayed. */
   #nextDelayedMs = Number.POSITIVE_INFINITY;
   readonly #failures = new Map<string, number>();
 

@@ -41,9 +41,10 @@ export function findCondition(conditions: readonly Condition[], type: string): C
 }
 
 /**
- * Whether a VirtualIP condition reports a problem that keeps clients from the address, and so also deserves an event.
- * When a foreign host (one outside the cluster) prevents announcing, two conditions report it. Only `Conflict` counts,
- * so that there is one event.
+ * Whether a condition of a VirtualIP (the resource for one allocated address) reports a problem that keeps clients from
+ * the address, and so also deserves a Kubernetes Event. If a host outside the cluster uses the address, both
+ * `Conflict=True` and `Announced=False` with reason AddressInUse are set. Only `Conflict` counts, so that there is one
+ * Event.
  */
 export function isProblemCondition({ type, status, reason }: Pick<Condition, "type" | "status" | "reason">): boolean {
   if (type === "Announced") return status === "False" && reason !== "AddressInUse";

@@ -90,7 +90,10 @@ function isList(raw: Json | undefined): raw is readonly Json[] {
   return Array.isArray(raw);
 }
 
-/** Parses an annotation. Invalid JSON is treated as an empty list. */
+/**
+ * Parses JSON text, such as an annotation's value. Invalid JSON gives `[]`, which both `items` and `fields` read as
+ * empty.
+ */
 export function parseJson(text: string): Json {
   try {
     return JSON.parse(text) as Json;

@@ -20,7 +20,9 @@ import { type L2Rules, type LabelSelector, parseL2Rules, parseLabelSelector } fr
 export interface IPPoolSpec {
   readonly addresses: readonly string[];
   readonly excluded: readonly string[];
+  /** If false, only Services that request this pool or one of its addresses get an address from it. */
   readonly autoAssign: boolean;
+  /** Skips IPv4 addresses that end in .0 or .255, which some old equipment rejects. */
   readonly avoidBuggyIPs: boolean;
   /** 1 or more. Pools with lower values are tried first, and pools without a priority last. */
   readonly priority: number | undefined;
@@ -28,6 +30,7 @@ export interface IPPoolSpec {
   /** The maximum number of addresses per namespace; undefined for no limit. */
   readonly quota: number | undefined;
   readonly sharing: Sharing;
+  /** The nodes and interfaces on which the pool's addresses may be announced. */
   readonly l2: L2Rules;
   /** The unparsed spec, as it was applied. */
   readonly raw: JsonObject;
@@ -37,7 +40,10 @@ export interface IPPoolSpec {
 export interface IPPool extends IPPoolSpec {
   readonly meta: ObjectMeta;
   readonly status: IPPoolStatus;
-  /** The parsed status.lastValidSpec; undefined if it is absent or invalid. */
+  /**
+   * The parsed status.lastValidSpec: the last valid spec, which the controller saves and keeps using while the current
+   * spec is invalid. Undefined if the field is absent or cannot be parsed.
+   */
   readonly lastValid: IPPoolSpec | undefined;
   readonly conditions: readonly Condition[];
 }
@@ -73,8 +79,8 @@ export interface IPPoolStatus {
 }
 
 /**
- * Parses an IPPool. Returns undefined only if it has no name or an invalid selector. Guessing at a selector could open
- * the pool to any Service, so such a pool is treated as deleted. The current schema rejects such specs.
+ * Parses an IPPool. Returns undefined only if it has no name or an invalid selector. Ignoring an invalid selector could
+ * open the pool to any Service, so the whole pool is rejected. The current CRD schema does not admit invalid selectors.
  */
 export function parseIPPool(raw: Json): IPPool | undefined {
   const meta = parseMeta(raw);
@@ -109,9 +115,9 @@ function parseSpec(spec: JsonObject): IPPoolSpec | undefined {
 }
 
 /**
- * The schema does not validate status.lastValidSpec, so it may contain anything. A value without addresses is treated
- * as absent. Copying the spec's schema there would double the cost of its validation rules, and the copy could not
- * follow when those rules become stricter.
+ * The CRD does not validate status.lastValidSpec, so it may contain anything. A value without addresses is treated as
+ * absent. The field does not reuse the schema of `spec` for two reasons: that would double the cost of the CRD's
+ * validation rules, and a spec saved earlier could become invalid when a new version tightens those rules.
  */
 function parseLastValid(raw: Json | undefined): IPPoolSpec | undefined {
   const spec = asObject(raw);

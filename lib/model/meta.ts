@@ -27,12 +27,16 @@ export interface Condition {
 
 export const GROUP = "berth.dev";
 export const API_VERSION = "berth.dev/v1alpha1";
+/** The `spec.loadBalancerClass` that selects Berth. */
 export const LB_CLASS = "berth.dev/l2";
 /**
- * Finalizers that earlier versions of Berth put on Services, VirtualIPs and IPPools. They are removed wherever they are
- * found and never added. Only a running controller can remove a finalizer, and `kubectl delete -f` on the manifest
- * deletes the controller first. That would block deletion of the CRDs, and of any namespace with a Service that had an
- * address. The controller now gets the same safety from the order of its writes when it releases an address.
+ * The finalizers that earlier versions of Berth put on Services, VirtualIPs and IPPools, in that order. They are now
+ * only removed, never added. Removing one needs a running controller, but `kubectl delete -f` on the manifest deletes
+ * the controller first. The leftover finalizers would then block deletion of the CRDs, and of any namespace with a
+ * Service that had an address.
+ *
+ * The controller needs no finalizer to release an address safely. It clears the Service's status, waits until the node
+ * has stopped announcing the address, and only then deletes the VirtualIP that reserves it.
  */
 export const SERVICE_FINALIZER = "service.kubernetes.io/load-balancer-cleanup";
 export const HELD_FINALIZER = "berth.dev/held";

@@ -1,7 +1,7 @@
 /**
- * The annotation on the controller's Lease that lists the addresses it will allocate next. Speakers probe these
- * addresses to find hosts that already use them before a Service gets one. The list is written with the regular Lease
- * renewal, so it costs no extra requests.
+ * The annotation on the controller's Lease that lists the addresses it will allocate next. Speakers (Berth's agents on
+ * the nodes) probe these addresses with ARP or NDP, so that an address that another host already uses is found before a
+ * Service gets it. The list is written with the regular Lease renewal, so it costs no extra requests.
  */
 import { formatRange, type IpRange, parseRange } from "../address/range.ts";
 import { asText, fields, items, type Json, parseJson, parseMeta, texts } from "./decode.ts";
@@ -10,9 +10,12 @@ import { COMPONENT_LABEL, CONTROLLER_COMPONENT } from "./speaker-lease.ts";
 
 export const NEXT_ADDRESSES_ANNOTATION = "berth.dev/next-addresses";
 
-/** With more pools than this, only the first in allocation order are listed. */
+/** At most this many pools are listed: those that the controller tries first when it allocates. */
 const POOLS_MAX = 256;
-/** Per pool, for both IP families together. A fragmented pool could otherwise have one range per free address. */
+/**
+ * The most ranges listed per pool, for both IP families together. A fragmented pool could otherwise have one range per
+ * free address.
+ */
 const RANGES_MAX = 128;
 
 /** The next addresses of one pool. */

@@ -8,7 +8,8 @@ export const EXCLUDE_LABEL = "node.kubernetes.io/exclude-from-external-load-bala
 export const OUT_OF_SERVICE_TAINT = "node.kubernetes.io/out-of-service";
 
 /**
- * Drains the node of addresses, whatever the value: the node ranks last as a candidate until the annotation is removed.
+ * Moves load balancer addresses off the node. While the annotation is present, with any value, the node is the last
+ * choice for announcing an address.
  */
 export const DRAINED_ANNOTATION = "berth.dev/drained";
 
@@ -51,8 +52,8 @@ export function parseNode(raw: Json): Node | undefined {
 }
 
 /**
- * The label counts by its presence (KEP-1143), except that the value "false" disables it, as it does for cloud
- * providers.
+ * Whether the node has EXCLUDE_LABEL. Any value excludes the node (KEP-1143) except "false", which cloud providers also
+ * treat as not excluded.
  */
 export function isExcluded(node: Node): boolean {
   return Object.hasOwn(node.meta.labels, EXCLUDE_LABEL) && node.meta.labels[EXCLUDE_LABEL] !== "false";

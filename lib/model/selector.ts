@@ -2,8 +2,8 @@ import { asInteger, asText, fields, type Json, parseAll, textMap, texts } from "
 import type { Labels } from "./meta.ts";
 
 /**
- * The nodes and interfaces on which an address may be announced. This is the pool's `l2` block, which is copied into
- * each VirtualIP so that a speaker needs only that one object.
+ * The nodes and interfaces on which an address may be announced. This is the IPPool's `l2` block. It is copied into
+ * each VirtualIP (the resource for one allocated address), so that the nodes need not read IPPools.
  */
 export interface L2Rules {
   /** Names or globs (`eth*`). If empty, the interface whose connected subnet contains the address is used. */

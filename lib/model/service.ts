@@ -80,7 +80,8 @@ export function parseService(raw: Json): Service | undefined {
 }
 
 /**
- * Reads `metadata.managedFields`. The ingress list is atomic, so the manager that changed it last is its only owner.
+ * Finds the field manager of status.loadBalancer.ingress in `metadata.managedFields`. The list is atomic, so the
+ * manager that changed it last is its only owner.
  */
 function findIngressWriter(raw: Json): string | undefined {
   const owner = items(fields(fields(raw)["metadata"])["managedFields"]).find((entry) => {

@@ -1,4 +1,8 @@
-/** The format of `berth.dev/interfaces`, the Lease annotation in which a speaker publishes its node's interfaces. */
+/**
+ * The format of the annotation `berth.dev/interfaces`. Each speaker (Berth's agent on a node, which announces Service
+ * addresses by ARP and NDP) sets it on its own Lease, to describe its node's interfaces to the other nodes and the
+ * controller. An "older speaker" is one that runs an earlier version of Berth.
+ */
 import { formatIp, type Ip, parseIp } from "../address/ip.ts";
 import { formatMac, parseMac } from "../address/mac.ts";
 import { parseCidr } from "../address/range.ts";
@@ -6,7 +10,10 @@ import { asObject, asText, items, type Json, parseJson, texts } from "./decode.t
 
 /** At most this many interfaces per Lease are written or read. A node announces on only a few. */
 export const INTERFACES_MAX = 64;
-/** Limits an interface to 3 KB of annotations. If it has more addresses, the first in string order are published. */
+/**
+ * The most addresses published per interface, which limits them to about 3 KB of the annotation. If there are more, the
+ * first in string order are published.
+ */
 export const OWN_ADDRESSES_MAX = 64;
 /** An interface usually has one default gateway per IP family. */
 export const GATEWAYS_MAX = 16;
@@ -19,7 +26,10 @@ export const LINK_NAME = /^[^\s/:]{1,15}$/;
 /** The length is limited by the kernel's ALTIFNAMSIZ. */
 const ALT_NAME = /^[^\s/:]{1,127}$/;
 
-/** The addresses that proxy ARP can cover on an interface: those in its own subnets, and all others. */
+/**
+ * The destinations for which the kernel may reply by proxy ARP on an interface: "subnets" is the addresses in the
+ * interface's connected subnets, and "others" is all addresses outside them.
+ */
 const PROXY_ARP_SCOPES = ["subnets", "others"] as const;
 
 export type ProxyArpScope = (typeof PROXY_ARP_SCOPES)[number];
@@ -45,14 +55,17 @@ export interface SpeakerInterface {
    */
   readonly proxyArp?: readonly ProxyArpScope[] | undefined;
   /**
-   * The interface's default gateways, which the controller never allocates. Absent if there are none, or if an older
-   * speaker wrote the Lease.
+   * The addresses of the interface's default gateways. The controller never allocates them to a Service. Absent if
+   * there are none, or if an older speaker wrote the Lease.
    */
   readonly gateways?: readonly string[] | undefined;
   /** Connected subnets in CIDR form, both families. */
   readonly subnets: readonly string[];
   readonly carrier: boolean;
-  /** Canonical link-local IPv6 address, the target of probes by neighbour solicitation; "" if there is none. */
+  /**
+   * The link-local IPv6 address in canonical form; "" if there is none. Other nodes send neighbour solicitations to it
+   * to check that this node is alive.
+   */
   readonly linkLocal: string;
   /**
    * The node's own IPv4 address on the interface, for which the kernel replies even if the speaker is down; "" if there
@@ -72,8 +85,9 @@ export function interfaceMacs({ mac, bondMacs = [] }: Pick<SpeakerInterface, "ma
 }
 
 /**
- * Serialises the annotation `berth.dev/interfaces`. Equal input gives equal text. The interfaces keep the node's own
- * order, best first, because a node that hands an address over must name the interface that this node would choose.
+ * Serialises the annotation `berth.dev/interfaces`. Equal input gives equal text. The interfaces are not sorted but
+ * stay in this node's order of preference. When another node hands a Service address over to this one, it records which
+ * interface will announce the address, and it needs that order to make the same choice as this node.
  */
 export function serializeInterfaces(nodeInfo: { readonly interfaces: readonly SpeakerInterface[] }): string {
   return JSON.stringify(
@@ -102,8 +116,8 @@ export function parseInterfaces(text: string): readonly SpeakerInterface[] {
 
 /**
  * Parses one published interface. Unknown fields from newer versions are ignored, and an interface without a valid name
- * or MAC is dropped. Every node sends probes to these addresses, so invalid ones must be filtered out here, whatever
- * wrote them.
+ * or MAC is dropped. Other nodes build liveness probes from the published MAC and IP addresses, so these are validated
+ * here instead of trusting the writer of the Lease.
  */
 function parseInterface(raw: Json): SpeakerInterface | undefined {
   const entry = asObject(raw);

@@ -1,10 +1,11 @@
 /**
- * The format of a speaker's heartbeat Lease (coordination.k8s.io/v1). Each node has one, named `berth-speaker-<node>`.
- * It names the speaker process (the "instance") that is active on the node, and its annotations publish the node info
- * that other nodes need.
+ * The format of a speaker's heartbeat Lease (coordination.k8s.io/v1). A speaker is Berth's agent on a node, which
+ * announces Service addresses (virtual IPs) by ARP and NDP. Each node has one Lease, named `berth-speaker-<node>`. It
+ * names the speaker process (the "instance") that is active on the node, and its annotations publish the node info that
+ * other nodes need. An "older speaker" is one that runs an earlier version of Berth.
  *
- * Its timestamps are not used to decide expiry. Each observer measures the age of a Lease on its own clock, from the
- * moment it saw the last renewal.
+ * The Lease's timestamps are not used to decide expiry. Each observer measures the age of a Lease on its own clock,
+ * from the moment it saw the last renewal.
  */
 
 import { type Family, type Ip, parseIp } from "../address/ip.ts";
@@ -34,7 +35,7 @@ export const LEASE_SELECTOR = `${COMPONENT_LABEL} in (${SPEAKER_COMPONENT},${CON
 export const LEASE_EXPIRY_MS = 10_000;
 
 export const INTERFACES_ANNOTATION = "berth.dev/interfaces";
-/** "true" or "false". Older speakers omit it, which means true. */
+/** Whether kube-proxy is ready on the node: "true" or "false". Older speakers omit it, which means true. */
 export const PROXY_READY_ANNOTATION = "berth.dev/proxy-ready";
 /** A JSON list of the virtual IPs for which the node's kernel replies by itself. Absent means none. */
 export const KERNEL_ANSWERS_ANNOTATION = "berth.dev/kernel-answers";
@@ -46,39 +47,52 @@ export const UPLINK_LOST_ANNOTATION = "berth.dev/uplink-lost";
  */
 export const SEGMENTS_ANNOTATION = "berth.dev/segments";
 /**
- * A JSON object that says for each interface whether other hosts reply on it. Nothing is known about an unlisted
- * interface. Older speakers do not write the annotation, and after a downgrade they leave it unchanged. Each change
- * makes every node recompute all placements, which takes 80 ms for 500 addresses and 300 nodes.
+ * A JSON object that says for each interface whether other hosts reply to the speaker's probes on it. Nothing is known
+ * about an unlisted interface. Older speakers neither write nor remove the annotation, so it goes stale after a
+ * downgrade. A change is costly: every node recomputes which nodes should announce each address, which takes 80 ms for
+ * 500 addresses and 300 nodes.
  */
 export const HEARING_ANNOTATION = "berth.dev/hearing";
 /** A JSON object; see ForeignHosts. Older speakers omit it, which means that no foreign host was found. */
 export const FOREIGN_HOSTS_ANNOTATION = "berth.dev/foreign-hosts";
-/** "true" or "false". Older speakers omit it, which means false. */
+/** `SpeakerNodeInfo.answersExcluded` as "true" or "false". Older speakers omit it, which means false. */
 export const ANSWERS_EXCLUDED_ANNOTATION = "berth.dev/answers-excluded";
+/** This and the next two annotations store the SpeakerLease fields `leaving`, `nextInstance` and `previousInstance`. */
 export const LEAVING_ANNOTATION = "berth.dev/leaving";
 export const NEXT_INSTANCE_ANNOTATION = "berth.dev/next-instance";
 export const PREVIOUS_INSTANCE_ANNOTATION = "berth.dev/previous-instance";
-/** Older speakers write this on the Lease of a node that they take over from. It is ignored and removed. */
+/**
+ * Obsolete. Older speakers write this on the Lease of a node whose addresses they take over. Current speakers ignore
+ * and remove it.
+ */
 export const FENCED_BY_ANNOTATION = "berth.dev/fenced-by";
 
 const NAME_PREFIX = "berth-speaker-";
 /**
- * Uses 16 KB of an object's 256 KB of annotations. The node still refuses to hold addresses beyond this limit; other
- * nodes only find out later.
+ * The most addresses listed in KERNEL_ANSWERS_ANNOTATION, which then uses 16 KB of an object's 256 KB of annotations. A
+ * node never announces an address for which its own kernel replies. That also holds for addresses left off the list,
+ * but the other nodes cannot then know it in advance.
  */
 const KERNEL_ANSWERS_MAX = 1_000;
-/** Uses 16 KB of annotations, and is enough for all the hosts of a /24. */
+/**
+ * The most addresses listed in FOREIGN_HOSTS_ANNOTATION. They take 16 KB, and are enough for all the hosts of a /24.
+ */
 export const FOREIGN_HOSTS_MAX = 256;
 
 /** Unallocated addresses that are in use by foreign hosts (hosts outside the cluster), with the MACs of those hosts. */
 export interface ForeignHosts {
   /**
-   * The speaker process that found them. Findings left by an earlier process are stale, because they are no longer
-   * probed.
+   * The instance ID of the speaker process that found them. If the Lease now names another process, the entries are
+   * stale, because nothing probes them any more.
    */
   readonly instance: string;
+  /** Maps each address to the MAC of the host that uses it. */
   readonly macs: Readonly<Record<string, string>>;
-  /** The `poolFamilyKey`s in which a probe went unanswered, so no host does proxy ARP. Absent from an older speaker. */
+  /**
+   * The pools and IP families (as `poolFamilyKey`s) in which the probe of at least one free address got no reply. This
+   * shows that no host replies for the whole pool by proxy ARP, so the replies in `macs` come from hosts that really
+   * use the addresses. Absent if an older speaker wrote the Lease.
+   */
   readonly unanswered?: readonly string[];
 }
 
@@ -88,31 +102,34 @@ export function poolFamilyKey(pool: string, family: Family): string {
 
 /** What a speaker publishes about its node in the annotations of its Lease. Written only when it changes. */
 export interface SpeakerNodeInfo {
-  /** Best first: lowest route metric, then lowest index. */
+  /** In order of preference: lowest route metric, then lowest interface index. */
   readonly interfaces: readonly SpeakerInterface[];
   /**
    * Whether kube-proxy on the node is healthy (HTTP 200) or not installed, so that traffic for an address would be
    * forwarded.
    */
   readonly proxyReady: boolean;
-  /** Virtual IPs for which the node's own kernel replies, whichever node holds them. Sorted. */
+  /**
+   * Virtual IPs for which the node's kernel replies by itself, even when another node is elected to announce them.
+   * Sorted.
+   */
   readonly kernelAnswers: readonly string[];
-  /** Interfaces whose gateway has stopped replying, sorted. Always empty unless the uplink check is enabled. */
+  /** Interfaces whose default gateway has stopped replying to pings, sorted. Always empty without --uplink-check. */
   readonly uplinkLost: readonly string[];
   /**
    * The L2 segment of each interface. A segment is named after the alphabetically first node that this process has seen
-   * on it, itself included, so nodes that can reach each other agree on the name. Nodes on different segments must not
-   * take each other's lack of replies for a failure.
+   * on it, its own node included, so nodes that can reach each other agree on the name. Probes do not cross segments,
+   * so a node on another segment must not be considered failed because it does not reply.
    */
   readonly segments: Readonly<Record<string, string>>;
   /**
-   * Connectivity by interface: true if another host replies to this process, false if all the hosts that used to reply
-   * have stopped. An interface on which no host has ever replied is not listed.
+   * Connectivity by interface: true if another host replies to this process's probes, false if all the hosts that used
+   * to reply have stopped. An interface on which no host has ever replied is not listed.
    */
   readonly hearing: Readonly<Record<string, boolean>>;
   /**
-   * Whether the node may announce as a last resort while its Node has the exclude label. If false, it never announces
-   * while it has the label.
+   * Whether the node may still announce addresses, as a last resort, while its Node has the label
+   * node.kubernetes.io/exclude-from-external-load-balancers. If false, it never announces while it has the label.
    */
   readonly answersExcluded: boolean;
   /** Read only by the controller, through `parseRawNodeNetworks`, and never by speakers. Absent if there are none. */
@@ -129,13 +146,15 @@ export interface SpeakerLease {
   /** In RFC 3339 format. The value is informational: only a change counts as a sign of life (see isRenewed). */
   readonly renewTime: string;
   readonly nodeInfo: SpeakerNodeInfo;
-  /** The node is shutting down and gives up all its addresses. Their next candidates take over at once. */
+  /**
+   * The speaker is shutting down and gives up all its addresses. For each, the next eligible node takes over at once.
+   */
   readonly leaving: boolean;
   /** The process on the same node that is waiting to take over during a rolling update; "" if there is none. */
   readonly nextInstance: string;
   /**
-   * The process that handed the Lease over to `instance`, which may therefore adopt its holder records without a move;
-   * "" if there was no hand-over.
+   * The process that handed the Lease over to `instance` in a rolling update; "" if there was none. `instance` may keep
+   * announcing the addresses that are recorded as that process's, so they need not move to another node.
    */
   readonly previousInstance: string;
 }
@@ -159,8 +178,8 @@ export function isSamePod(left: string, right: string): boolean {
 
 /**
  * Whether the node's active process has renewed the Lease between the two versions. Other writes are no sign of life: a
- * waiting process adds its own ID, and older speakers annotate the Leases of other nodes. Any different renewTime
- * counts, even an earlier one, because clocks get adjusted and etcd can be restored from a backup.
+ * process that waits to take over sets `nextInstance`, and older speakers annotate the Leases of other nodes. Any
+ * different renewTime counts, even an earlier one, because clocks get adjusted and etcd can be restored from a backup.
  */
 export function isRenewed(before: SpeakerLease, after: SpeakerLease): boolean {
   return before.instance !== after.instance || before.renewTime !== after.renewTime;
@@ -276,6 +295,7 @@ export function parseForeignHosts(text: string): readonly { readonly ip: Ip; rea
   });
 }
 
+/** Reads `ForeignHosts.unanswered` from the foreign hosts annotation. */
 export function parseUnanswered(text: string): readonly string[] {
   return texts(fields(parseJson(text))["unanswered"]);
 }

@@ -6,12 +6,16 @@ import { type L2Rules, l2RulesJson, parseL2Rules } from "./selector.ts";
 
 export type ExternalTrafficPolicy = "Cluster" | "Local";
 
-/** The longest `berth.dev/renumber` value that the schema allows. */
+/**
+ * The maximum length of the Service annotation `berth.dev/renumber`, as limited by the VirtualIP schema. Each new value
+ * of that annotation requests a different address for the Service, once.
+ */
 export const RENUMBER_MAX_LENGTH = 63;
 
 /**
- * Requests a move to another node. The value is `NODE/EPOCH`, where EPOCH is the holder's epoch as the user saw it. The
- * move raises the epoch, so the request is carried out once and has no effect on later holders.
+ * Requests that another node announce the address. The value is `NODE/EPOCH`: the target node, and the `Holder.epoch`
+ * that the user saw when making the request. A request applies only while that epoch is current. The move raises the
+ * epoch, so the request is carried out once.
  */
 export const MOVE_TO_ANNOTATION = "berth.dev/move-to";
 
@@ -22,7 +26,8 @@ export interface VirtualIPService {
   readonly externalTrafficPolicy: ExternalTrafficPolicy;
   readonly ports: readonly { readonly name: string; readonly protocol: PortProtocol; readonly port: number }[];
   /**
-   * The value of the Service's `berth.dev/renumber` annotation when it got this address; absent or "" if it had none.
+   * The value of the Service's `berth.dev/renumber` annotation when it got this address; absent or "" if it had none. A
+   * new value on the Service requests a different address.
    */
   readonly renumber?: string | undefined;
 }
@@ -38,32 +43,37 @@ export interface Quarantine {
 }
 
 /**
- * The holder record (`status.holder`), which names the node elected to announce the address. It is changed only by
- * compare-and-set, and each change raises `epoch`.
+ * The holder record (`status.holder`). The holder is the node elected to announce the address by ARP or NDP. The record
+ * is changed only by compare-and-set.
  */
 export interface Holder {
   /** Node name; "" when the address was released. */
   readonly node: string;
   /**
-   * Instance ID of the speaker process that won the election. After a rolling update another process on that node
-   * announces the address; the node's Lease says which.
+   * The ID of the speaker process (Berth's agent on the node) that won the election. After a rolling update another
+   * process on that node announces the address; the node's Lease says which.
    */
   readonly instance: string;
+  /** A counter that rises with each change of the record. */
   readonly epoch: number;
-  /** In RFC 3339 format. Informational only. */
+  /** When the node became the holder, in RFC 3339 format. Informational only. */
   readonly since: string;
   readonly interface: string;
-  /** Six lower-case hex pairs; "" if the record has an invalid MAC, so that no probe is sent to it. */
+  /**
+   * The MAC of `interface`, as six lower-case hex pairs. An invalid MAC is parsed as "", so that other nodes send no
+   * liveness probes to it.
+   */
   readonly mac: string;
   /**
-   * The node that is handing the address over; "" outside a hand-over. It keeps announcing until it sees the
-   * successor's announcement, for at most one second.
+   * During a hand-over (a planned move), the previous holder; otherwise "". That node keeps announcing until it sees
+   * the new holder's announcement, for at most one second.
    */
   readonly from: string;
-  /** Why the holder last changed: one of the defined move reasons. */
+  /** Why the holder last changed, such as "first-holder" or "holder-unreachable". */
   readonly reason: string;
 }
 
+/** The custom resource for one allocated address. The controller writes its spec, and the nodes elect its holder. */
 export interface VirtualIP {
   readonly meta: ObjectMeta;
   /** In canonical form. The object's name is derived from it. */
@@ -72,7 +82,8 @@ export interface VirtualIP {
   readonly services: readonly VirtualIPService[];
   readonly l2: L2Rules;
   /**
-   * The sharing key of the Services that share the address. Absent or "" if the address is exclusive to one Service.
+   * The value of the `berth.dev/sharing-key` annotation, which Services must have in common to share an address. Absent
+   * or "" if the address is exclusive to one Service.
    */
   readonly sharingKey?: string | undefined;
   /**
@@ -80,11 +91,11 @@ export interface VirtualIP {
    */
   readonly quarantine?: Quarantine | undefined;
   /**
-   * A Service already had this address, from a VirtualIP that was deleted or from another load balancer. Clients use it
-   * although this VirtualIP has no holder yet.
+   * True if a Service had the address before this object was created, from a deleted VirtualIP or from another load
+   * balancer. Clients may then be using the address even before this VirtualIP has a holder.
    */
   readonly inUseBefore?: boolean | undefined;
-  /** Berth writes `usedByText(services)` here. Absent if a user removed it. */
+  /** The Services as one string for a kubectl column (see `usedByText`). Absent if a user removed the field. */
   readonly usedBy?: string | undefined;
   readonly holder: Holder | undefined;
   readonly conditions: readonly Condition[];
@@ -192,8 +203,8 @@ export function virtualIPJson(name: string, spec: VirtualIPSpec): Json {
 }
 
 /**
- * Serialises `spec`, for creation or for a JSON patch that replaces it whole. A merge patch would keep old selector
- * keys.
+ * Serialises `spec`, for creation or for a JSON patch that replaces it whole. A merge patch is unsuitable, because it
+ * would keep labels that were removed from `l2.nodeSelector`.
  */
 export function virtualIPSpecJson(spec: VirtualIPSpec): Json {
   return {

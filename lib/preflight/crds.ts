@@ -74,7 +74,10 @@ async function readServedResources(api: KubeApi): Promise<readonly (Json | undef
   }
 }
 
-/** An API server that has just started may not publish OpenAPI yet. That must not delay a cluster's recovery. */
+/**
+ * Returns undefined if the API server responds with an error, and the check of the fields is then skipped. A server
+ * that has just started may not publish OpenAPI yet, and waiting for it would delay Berth's start after an outage.
+ */
 async function readSchemas(api: KubeApi): Promise<Json | undefined> {
   try {
     return fields(fields(await api.get(`/openapi/v3/apis/${API_VERSION}`))["components"])["schemas"];

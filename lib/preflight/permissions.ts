@@ -28,7 +28,7 @@ async function describeMissing(api: KubeApi, permission: Permission): Promise<re
   const { group, verbs, namespace = "" } = permission;
   const [resource = "", subresource = ""] = permission.resource.split("/");
   const denied: string[] = [];
-  // One verb at a time, since each concurrent request costs a TLS connection.
+  // Check one verb at a time, because each concurrent request would open its own TLS connection.
   for (const verb of verbs) {
     const review = await api.create(apiPath(API_VERSION, "selfsubjectaccessreviews"), {
       apiVersion: API_VERSION,

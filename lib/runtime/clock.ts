@@ -3,7 +3,8 @@ export interface Clock {
   /** Monotonic milliseconds from an arbitrary start. Use this for all deadlines and ages. */
   monotonicMs(): number;
   /**
-   * Milliseconds since 1970. Use this for timestamps that people read (`since`, condition times), never for decisions.
+   * Milliseconds since 1970. Use this for timestamps in API objects, such as condition times. It can jump, so do not
+   * use it to measure durations.
    */
   wallMs(): number;
 }

@@ -1,5 +1,11 @@
 /**
  * All the reasons for which a Berth program can fail. Logs and metrics carry the code, while the message is for people.
+ * The less obvious codes:
+ * - "bad-object": an object from the API server cannot be parsed or lacks a required field.
+ * - "conflict", "not-found", "gone": the API server returned HTTP 409, 404 or 410.
+ * - "api-refused": it returned any other error status.
+ * - "api-too-long": its response exceeded the size limit.
+ * - "os": a system call failed, or the platform is unsupported.
  */
 export type ErrorCode =
   | "bad-flag"

@@ -18,7 +18,10 @@ export interface CommonFlags {
   readonly startupSocket: string;
 }
 
-/** Adds the common flags. `podUid` is help text that says what the program uses the pod's uid for. */
+/**
+ * Adds the common flags. `podUidHelp` is help text that says what the program uses the pod's UID for, and `healthPort`
+ * is the default for --health-port.
+ */
 export function addCommonFlags(
   command: Command,
   program: { readonly podUid: string; readonly healthPort: number },

@@ -96,7 +96,8 @@ function sendProbeResult(response: ServerResponse, problem: string | undefined):
 }
 
 function send(response: ServerResponse, status: number, body: string, type = "text/plain; charset=utf-8"): void {
-  // Close the connection after each response. Keep-alive would tie a probe to a process that is about to exit.
+  // Close the connection after each response. With keep-alive, a client could stay connected to the old pod's process
+  // during a rolling update, although that process is about to exit.
   response.writeHead(status, { "content-type": type, connection: "close" }).end(body);
 }
 

@@ -12,8 +12,8 @@ export interface Scheduler {
 const MAX_DELAY_MS = 2 ** 31 - 1;
 
 /**
- * Measured with the timers that run anyway, such as those for Lease renewal, because a dedicated timer would keep an
- * idle process awake. A stall between two timers is not detected.
+ * How late timers fire. This is measured on the timers that the program sets anyway, such as those for Lease renewal,
+ * because a dedicated timer would keep waking an idle process. A stall during which no timer is due is not detected.
  */
 const eventLoopLag = histogram("berth_process_event_loop_lag_seconds", "Delay of timers on the main thread.");
 
@@ -30,7 +30,10 @@ export const systemScheduler: Scheduler = {
   },
 };
 
-/** A single timer for a state machine. The code that runs the machine sets it to the `wakeAt` of each step. */
+/**
+ * The single timer of a state machine. After each input, a machine returns `wakeAt`, the monotonic time at which it
+ * next needs to run (undefined for never), and its caller passes that to `set`.
+ */
 export class Alarm {
   readonly #scheduler: Scheduler;
   readonly #run: () => void;

@@ -1,10 +1,11 @@
 /**
- * Handles the inputs of a state machine strictly one after another. An input that arrives from a callback while another
- * input's effects are running is queued, so that no step starts from a state that a running step is about to replace.
+ * Handles the inputs of a state machine strictly one after another. Handling an input can trigger a callback that
+ * submits another input. That input is queued until the first is finished, so the handler is never re-entered while it
+ * is updating the state.
  */
 export class SerialQueue<Input> {
   readonly #handle: (input: Input) => void;
-  /** Bounded by the number of callbacks that the current input's effects trigger. */
+  /** Bounded by the number of callbacks that handling the current input triggers. */
   readonly #waiting: Input[] = [];
   #running = false;
 

@@ -1,6 +1,7 @@
 /**
- * The exec startup probe of both pods. It waits for the result instead of failing at once, so a normal start costs a
- * single Node process. The kubelet copies its output into an event, where `kubectl berth doctor` finds it.
+ * The exec startup probe of the controller and speaker pods. It waits for the program to start instead of failing at
+ * once, so the kubelet normally has to launch this Node.js process only once. If the probe fails, the kubelet copies
+ * its output into an event, where `kubectl berth doctor` finds it.
  */
 import { STARTUP_SOCKET_VARIABLE, waitForStartup } from "./startup-socket.ts";
 

@@ -1,4 +1,7 @@
-/** The startup sequence of a program, ordered so that a pod that cannot work never replaces one that does. */
+/**
+ * The startup sequence of the controller and the speaker. The startup probe passes only after the last step, so in a
+ * rolling update a pod that cannot work never replaces one that does.
+ */
 import { BerthError } from "./errors.ts";
 import type { Logger } from "./log.ts";
 import { type Scheduler, systemScheduler } from "./scheduler.ts";
@@ -9,24 +12,32 @@ export interface StartupSteps {
    * Returns the problems that would stop the program from working, without side effects. Repeated until there are none.
    */
   preflight(): Promise<readonly string[]>;
-  /** Joins the election. From here on, the old pod may hand its work over to this process. */
+  /**
+   * Starts the program's real work: its watches, and competing for its Lease. From here on, the old pod may hand its
+   * work over to this process.
+   */
   join(): void;
-  /** Returns why the program could not take over now, or undefined if it could. */
+  /** Returns why the program could not take over the old pod's work now, or undefined if it could. */
   notReady(): string | undefined;
-  /** Opens the TCP ports. This comes last: on a shared port, a broken pod would fail the healthy pod's probes. */
+  /**
+   * Opens the TCP ports. This comes last because the old and the new pod can share a port (SO_REUSEPORT). A broken new
+   * pod would receive some of the probes meant for the healthy old pod, and fail them.
+   */
   listen(): Promise<void>;
 }
 
 const PREFLIGHT_RETRY_MS = 2_000;
 const POLL_MS = 250;
 /**
- * A program must stay ready this long, which catches a crash soon after the start. minReadySeconds would do the same,
- * but Kubernetes loses track of it when a second update follows within seconds, and then leaves the old pod running.
+ * The program must stay ready this long before the startup probe passes, which catches a crash soon after the start.
+ * minReadySeconds would do the same, but if a second update follows within seconds, Kubernetes loses track of that
+ * waiting period and leaves the old pod running.
  */
 const STABLE_MS = 5_000;
 
 /**
- * @param socketName Empty if the manifest has no startup probe. The checks are then skipped and the ports open first.
+ * Runs the steps, and reports their progress to the startup probe on the socket `socketName`. That name is "" if the
+ * manifest has no startup probe. The checks are then skipped, and the ports are opened before `join`.
  */
 export async function startProgram(socketName: string, steps: StartupSteps, log: Logger): Promise<void> {
   if (socketName === "") {

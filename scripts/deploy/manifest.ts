@@ -6,8 +6,8 @@ import { imageName } from "../image/names.ts";
 const root = join(import.meta.dirname, "../..");
 export const manifestPath = join(root, "deploy/berth.yaml");
 /**
- * The chart applies its values on top of this copy. It is not a symlink, because Flux drops symlinks when it fetches a
- * repository.
+ * The Helm chart's copy of the manifest, which its templates modify according to the chart values. It is not a symlink,
+ * because Flux drops symlinks when it fetches a repository.
  */
 export const chartManifestPath = join(root, "charts/berth/files/berth.yaml");
 

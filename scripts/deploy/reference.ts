@@ -109,8 +109,8 @@ function splitCommonRows(left: readonly Row[], right: readonly Row[]) {
 }
 
 /**
- * Scans the source text. Importing the modules would not work, because all programs in a test run share one metrics
- * registry.
+ * Finds the metrics by scanning the source text. Importing the modules and listing the registered metrics would not
+ * work: in a test run all programs share one registry, so it would not show which program has which metric.
  */
 function metricRows(directory: string): readonly Row[] {
   const paths = globSync(`${directory}/**/*.ts`, { cwd: root }).sort();

@@ -9,8 +9,9 @@ import type { Platform } from "./platform.ts";
 import { emulatorPrefix, run } from "./tools.ts";
 
 /**
- * Maps each bundle name to its entry point. The worker is a separate bundle because a thread has its own module graph.
- * The speaker looks for it under this name in its own directory.
+ * Maps each bundle name to its entry point. The speaker is Berth's per-node program, and the frame worker is its thread
+ * that replies to ARP and NDP. The worker needs a separate bundle because a thread loads its own modules. The speaker
+ * looks for that bundle by the name "frame-worker" in its own directory.
  */
 const programs: Readonly<Record<string, string>> = {
   controller: "controller/main.ts",
@@ -19,7 +20,10 @@ const programs: Readonly<Record<string, string>> = {
   "startup-probe": "lib/runtime/startup-probe.ts",
 };
 
-/** Files of the packages that are not bundled, since they load native code by its path. */
+/**
+ * The files to copy from each package with native code. These packages cannot be bundled, because they load their addon
+ * by file path.
+ */
 const nativePackages = ({ nodeArch }: Platform): Readonly<Record<string, readonly string[]>> => ({
   koffi: ["package.json", "index.js", "index.cjs", "src/koffi/**/*.{js,cjs}", "LICENSE.txt"],
   [`@koromix/koffi-linux-${nodeArch}`]: ["package.json", "index.js", `linux_${nodeArch}/koffi.node`],

@@ -1,7 +1,7 @@
 /**
  * The esbuild configuration for the programs. Everything in a bundle stays in each process's memory, both the source
- * text and whatever it creates on load, so unreachable modules are replaced with stubs. This cut the text from 2.5 MB
- * to 0.5 MB, and the controller's own memory from 27 MiB to 17 MiB.
+ * text and whatever it creates on load, so modules that are imported but never used are replaced with stubs. This cut
+ * the source text from 2.5 MB to 0.5 MB, and the controller's own memory from 27 MiB to 17 MiB.
  */
 import { relative } from "node:path";
 import type { BuildOptions, Plugin } from "esbuild";
@@ -121,8 +121,9 @@ export function bundleOptions(
     entryPoints: { ...entryPoints },
     outdir: relative(root, directory),
     bundle: true,
-    // CommonJS, because an ES module that imports node:http reads all its properties, and three of them load a
-    // WebSocket implementation with its own HTTP client. That costs 15 MB of resident memory, 6 MB of it anonymous.
+    // CommonJS, because importing node:http from an ES module evaluates all its exports. Three of those are lazy
+    // getters that load a WebSocket implementation with its own HTTP client. That costs 15 MB of resident memory, 6 MB
+    // of it anonymous (not backed by a file).
     format: "cjs",
     define: { "import.meta.url": "bundleUrl", BERTH_VERSION: JSON.stringify(version) },
     banner: { js: '"use strict"; const bundleUrl = require("node:url").pathToFileURL(__filename).href;' },
@@ -161,8 +162,8 @@ export function cliOptions(path: string, version?: string, interpreter = "/usr/b
 }
 
 /**
- * Polyfills Error.isError for Node 22, and gives a clear error on older versions, which would fail with a confusing
- * one.
+ * Code that runs before the CLI bundle. It exits with a clear error on Node older than 22, where the bundle would fail
+ * with a confusing error, and polyfills Error.isError, which Node 22 lacks.
  */
 const nodeVersionCheck = `if (Number.parseInt(process.versions.node) < 22) {
   console.error("error: kubectl berth requires Node 22 or newer, but " + process.execPath + " is " + process.versions.node);

@@ -12,8 +12,8 @@ export async function buildCli(path: string, version?: string, interpreter?: str
 
 /**
  * Installs the CLI into the image's PATH, for users who do not have Node. The image has no env(1), so the shebang uses
- * an absolute path. The CLI shares the controller pod's memory, so it runs with --optimize-for-size, which needs 122
- * MiB for 5,000 Services instead of 182 MiB.
+ * an absolute path. When run in the controller's pod, the CLI counts towards that pod's memory limit. It therefore uses
+ * --optimize-for-size, which cuts its memory for 5,000 Services from 182 MiB to 122 MiB.
  */
 export function installCliInImage(tree: string, version?: string): Promise<void> {
   return buildCli(join(tree, "usr/local/bin/kubectl-berth"), version, "/usr/local/bin/node --optimize-for-size");

@@ -1,8 +1,8 @@
 /**
- * Prepares what a cross-architecture image needs, in build/image/ARCHITECTURE: Node and koffi's addon from npm, a
- * cross-compiled raw-socket, and shared libraries from Debian packages. These are fetched once per version of
- * package-lock.json. The libraries that come with the cross compiler would be simpler to use, but get no security
- * updates.
+ * Prepares what a cross-architecture image needs, in build/image/ARCHITECTURE: Node and the addon of koffi (a foreign
+ * function library) from npm, a cross-compiled raw-socket addon, and shared libraries from Debian packages. These are
+ * fetched once per version of package-lock.json. The libraries that come with the cross compiler would be simpler to
+ * use, but get no security updates.
  */
 import { createHash } from "node:crypto";
 import { cpSync, existsSync, globSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";

@@ -26,9 +26,10 @@ export const archivePath = join(imageDirectory, "berth.tar");
 export const appDirectory = "app";
 
 /**
- * The environment of every process in the image. glibc keeps freed memory for each thread, and keeps more after large
- * allocations. The two MALLOC settings make it return the memory used by a burst or a large list, which saves 4 MiB in
- * a speaker and 3 to 8 MiB in a controller.
+ * The environment of every process in the image. By default glibc keeps freed memory in a separate arena for each
+ * thread, and raises its mmap threshold after large allocations, so that it keeps even more. The two MALLOC settings
+ * allow one arena and fix the threshold, so memory is returned after a spike in activity or a large API list response.
+ * That saves 4 MiB in a speaker (Berth's per-node program) and 3 to 8 MiB in a controller.
  */
 export const imageEnvironment: Readonly<Record<string, string>> = {
   PATH: "/usr/local/bin",

@@ -7,10 +7,11 @@ interface Processor {
   readonly architecture: string;
   /** The name in Node's process.arch. */
   readonly nodeArch: string;
+  /** The GNU target triplet, which prefixes the names of the cross compiler's tools. */
   readonly triplet: string;
   /** The path of the dynamic loader in this architecture's ABI. */
   readonly loader: string;
-  /** QEMU's name for the oldest CPU model found in clusters. Cross-built images are smoke-tested on it. */
+  /** QEMU's name for the oldest CPU model that Berth expects to run on. Cross-built images are smoke-tested on it. */
   readonly oldestCpu: string;
 }
 
@@ -27,9 +28,10 @@ const processors: readonly Processor[] = [
     nodeArch: "arm64",
     triplet: "aarch64-linux-gnu",
     loader: "/lib/ld-linux-aarch64.so.1",
-    // Raspberry Pi 3: ARMv8.0, without the atomic instructions of 8.1. QEMU's model has AES and SHA instructions that
-    // the board lacks, so their absence is not tested. Node uses them only in its cryptographic libraries, which first
-    // ask the kernel whether they are available.
+    // The CPU of the Raspberry Pi 3: ARMv8.0, without the atomic instructions of 8.1. QEMU's model has AES and SHA
+    // instructions that the real board lacks, so the smoke test cannot show that Node runs without them. That is safe,
+    // because Node uses them only in its cryptographic libraries, which first ask the kernel whether they are
+    // available.
     oldestCpu: "cortex-a53",
   },
 ];

@@ -10,7 +10,8 @@ import { type Platform, parsePlatforms, platformNames } from "./platform.ts";
  */
 export function run(command: readonly string[], options: { cwd?: string; env?: NodeJS.ProcessEnv } = {}): string {
   const [program = "", ...args] = command;
-  // Under Jest, the default environment would lack the variables that a test has set.
+  // Pass the environment explicitly. Jest gives tests a copy of process.env, so variables that a test sets would
+  // otherwise not reach the child process.
   const { env } = process;
   return execFileSync(program, args, { env, encoding: "utf8", stdio: "pipe", maxBuffer: 64 * 1024 ** 2, ...options });
 }
@@ -28,8 +29,9 @@ const findQemu = ({ triplet }: Platform): string | undefined => {
 };
 
 /**
- * What stands before a program of a platform to start it on this machine: nothing, or QEMU.
- * @param sysroot where the program finds its loader and libraries, if it is not for this machine's processor
+ * Returns the words to put before a command so that the platform's program runs on this machine: none for the native
+ * platform, otherwise a QEMU command line.
+ * @param sysroot The directory in which QEMU looks for the program's loader and libraries.
  */
 export function emulatorPrefix(platform: Platform, sysroot: string): readonly string[] {
   return platform.native ? [] : [findQemu(platform) ?? "qemu", "-cpu", platform.oldestCpu, "-L", sysroot];

@@ -19,9 +19,10 @@ function replaceInFile(path: string, changes: readonly (readonly [RegExp, string
 }
 
 /**
- * @param source the chart's folder
- * @param workDirectory a scratch folder, which is recreated
- * @param path where to write the archive
+ * Writes the chart archive from a modified copy of the chart.
+ * @param chartDirectory The chart's source directory.
+ * @param workDirectory A scratch directory. Any existing contents are removed.
+ * @param archivePath The file to write.
  */
 export function packChart(
   source: string,

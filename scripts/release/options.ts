@@ -14,8 +14,9 @@ export interface ReleaseOptions {
 const versionPattern =
   /^(0|[1-9]\d*)(\.(0|[1-9]\d*)){2}(-(0|[1-9]\d*|\d*[a-z-][\da-z-]*)(\.(0|[1-9]\d*|\d*[a-z-][\da-z-]*))*)?$/i;
 /**
- * A container runtime treats a first segment without a dot or port as a path on a public registry, so the manifest
- * would refer to a third party's image.
+ * The first segment of the image name must be a registry host. A container runtime treats a first segment without a dot
+ * or port (other than "localhost") as a path on a public registry, so the manifest would refer to a third party's
+ * image.
  */
 const hostPattern = /^(localhost|[a-z\d-]+(\.[a-z\d-]+)+|[a-z\d.-]+:\d{1,5})$/;
 /** Repository names as defined by the OCI distribution specification. */

@@ -1,11 +1,15 @@
 /**
- * Combines the unit tests into a few files. Jest sets up and reloads the program for every test file, which took longer
- * than most tests, so a full run imports them into a few group files. A single test file is still run directly.
+ * Combines the unit tests into a few files. Jest sets up an environment and reloads Berth's modules for every test
+ * file, which took longer than most tests, so a full run uses a few generated group files that import the test files. A
+ * single test file is still run directly.
  */
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 
-/** Distributes the files round-robin, which separates adjacent files because they often take a similar time. */
+/**
+ * Distributes the files round-robin. Files that are adjacent in the list often take a similar time, so this spreads the
+ * slow ones over the groups.
+ */
 export function distributeRoundRobin(files: readonly string[], groupCount: number): readonly (readonly string[])[] {
   const groups = Array.from({ length: groupCount }, (_, group) =>
     files.filter((_file, index) => index % groupCount === group),

@@ -1,15 +1,21 @@
-/** Records the parts of the machine that a cluster could change, so that a test run can prove that it changed none. */
+/**
+ * Records the parts of the machine that a test cluster could change, so that a test run can prove that it changed none.
+ */
 import { globSync, lstatSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
 export interface HostState {
   /**
-   * Values by path. Only paths present in both snapshots are compared, because loading a kernel module adds new ones.
+   * Kernel settings by path. Only paths present both before and after the run are compared, because loading a kernel
+   * module adds new ones.
    */
   readonly settings: ReadonlyMap<string, string>;
   /** Packages, modules and files that must neither appear nor disappear. */
   readonly inventory: ReadonlySet<string>;
-  /** What tests create for themselves. It may disappear, because a run cleans up after an interrupted one. */
+  /**
+   * The directories, network namespaces, interfaces and cgroups that tests create, all named berth*. New ones must not
+   * be left behind. Old ones may disappear, because a run removes what an interrupted earlier run left.
+   */
   readonly temporary: ReadonlySet<string>;
 }
 
@@ -18,7 +24,7 @@ const SETTINGS = [
   "proc/sys/net/{bridge,core,ipv4,netfilter}/*",
   "proc/sys/net/ipv{4,6}/conf/{all,default}/*",
   "sys/module/{nf_*,ip_vs*,overlay}/parameters/*",
-  // The lab enables controllers here on cgroup v2, and must disable them again.
+  // On cgroup v2, the test cluster enables cgroup controllers in this file, and must disable them when it stops.
   "sys/fs/cgroup/cgroup.subtree_control",
 ];
 
@@ -60,7 +66,8 @@ export function readHostState(root = "/"): HostState {
       .map((path) => `/${path}`)
       .sort();
   const stat = (path: string) => lstatSync(join(root, path), { throwIfNoEntry: false });
-  // Files with other modes are counters, triggers or secrets.
+  // Settings are regular files with mode 0644. Files with other modes are read-only counters, write-only triggers or
+  // secrets.
   const settings = find(SETTINGS).filter((path) => stat(path)?.mode === 0o100644 && !VOLATILE.test(path));
   // A socket that was deleted and created again has lost its listener, although its path is the same.
   const identity = (path: string): string =>
@@ -70,7 +77,8 @@ export function readHostState(root = "/"): HostState {
     inventory: new Set([
       ...installedPackages(read(join(root, "var/lib/dpkg/status"))),
       ...find(NODE_FILES).map(identity),
-      // Unlike the drivers that the kernel loads on demand, this one changes how the machine's own bridges behave.
+      // br_netfilter is the only kernel module tracked. Unlike the drivers that the kernel loads on demand, it changes
+      // how the machine's own bridges behave.
       ...find(["sys/module/br_netfilter"]),
     ]),
     temporary: new Set(find(TEMPORARY)),

@@ -1,13 +1,18 @@
 /**
  * Lists which end-to-end tests run when, with each one's approximate duration in seconds on two slow, busy cores. They
- * run in the lab, the test cluster in test/lab. A name is a file in test/e2e, or `matrix/ROW` for a row of the fault
- * matrix (test/e2e/matrix.e2e.ts). Other prefixes run the test in a separate lab: `iptables/` with kube-proxy in that
- * mode, `flannel/` with that pod network, and `1.31/` with that Kubernetes version. Every new test must be added here.
- *
- * `tests/FOLDER` is not a lab test, but a folder of tests that are similarly slow. `make test` leaves those out too.
+ * run in the lab, the test cluster in test/lab. Every new test must be added here. The names have these forms:
+ * - `NAME`: the file test/e2e/NAME.e2e.ts.
+ * - `matrix/ROW`: one row of the fault matrix (test/e2e/matrix.e2e.ts), a table of faults to inject into the cluster.
+ * - `iptables/…`, `flannel/…`, `1.31/…`: a test that runs in a separate lab with that kube-proxy mode, pod network or
+ *   Kubernetes version.
+ * - `tests/FOLDER`: the tests in test/FOLDER. They do not use the lab, but are listed because they are too slow for
+ *   every `make test`.
  */
 
-/** Run by every `make test`, in seven minutes altogether. To add a test here, move another one out. */
+/**
+ * Run by every `make test`, in seven minutes altogether. To keep to that time, move a test to EXTENDED_TESTS whenever
+ * you add one here.
+ */
 export const DEFAULT_TESTS: Readonly<Record<string, number>> = {
   smoke: 90,
   crds: 30,
@@ -19,8 +24,8 @@ export const DEFAULT_TESTS: Readonly<Record<string, number>> = {
 };
 
 /**
- * Run by `make test-all`, and in CI one slice at a time (slices.ts). The durations of failover, no-disruption, pools
- * and uplink were measured. The others are estimated from how long the tests wait.
+ * Run by `make test-all`. Each CI run includes only one slice (a subset) of them, chosen by slices.ts. The durations of
+ * failover, no-disruption, pools and uplink were measured. The others are estimated from how long the tests wait.
  */
 export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   admission: 60,
@@ -29,7 +34,10 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   cli: 90,
   examples: 75,
   failover: 125,
-  /** Excludes the minutes needed to build Helm and the released image, if this machine has not built them yet. */
+  /**
+   * Excludes the minutes needed to build Helm and the image of an earlier Berth release, if this machine has not built
+   * them yet.
+   */
   helm: 330,
   interfaces: 60,
   lab: 90,
@@ -43,12 +51,12 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "safe-pools": 90,
   ui: 90,
   uninstall: 130,
-  /** Includes a minute to build both released images. */
+  /** Includes a minute to build the images of the two earlier Berth releases that the test updates from. */
   update: 570,
   uplink: 120,
   /**
-   * Mutation tests, which break a rule on purpose and expect a test to notice, and controllers that crash at every
-   * write.
+   * The next four folders test the controller with a crash at every write and with random scenarios, and run the
+   * mutation tests, which put a deliberate bug into the code and expect a test to notice.
    */
   "tests/controller/crash": 80,
   "tests/controller/mutation": 65,
@@ -83,9 +91,9 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
 };
 
 /**
- * Run only by `make test-all`. 500 addresses are too many for two slow cores, and the other tests first have to compile
- * something. On two cores that takes ten minutes for each of the oldest and newest supported Kubernetes versions, seven
- * for Traefik (ingress), three for MetalLB (migration) and two for flannel.
+ * Run only by `make test-all`. mass-500 uses 500 addresses, which are too many for two slow cores. The other tests
+ * first have to compile third-party software. On two cores that takes ten minutes for each of the oldest and newest
+ * supported Kubernetes versions, seven for Traefik (ingress), three for MetalLB (migration) and two for flannel.
  */
 export const RELEASE_TESTS = [
   "matrix/mass-500",

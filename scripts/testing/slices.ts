@@ -9,7 +9,7 @@ export const MAX_SLICE_SECONDS = 600;
 /**
  * Returns the fewest slices of about equal length that each fit in `maxSeconds`. Tests are added longest first, each to
  * the slice that is shortest so far.
- * @param durations usual seconds by name
+ * @param durations The usual duration of each test in seconds, by test name.
  */
 export function splitIntoSlices(
   durations: Readonly<Record<string, number>>,

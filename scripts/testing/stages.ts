@@ -1,4 +1,7 @@
-/** Defines the stages of a test run, cheapest first. Each stage is a separate command. */
+/**
+ * Defines the stages of a test run, cheapest first. Each stage is a separate command. The last stages run in a lab, a
+ * Kubernetes test cluster on this machine.
+ */
 import { globSync } from "node:fs";
 import { join, relative } from "node:path";
 import { writeGroups } from "./groups.ts";
@@ -21,8 +24,8 @@ export interface Stage {
 }
 
 /**
- * Simulations that `make test` runs but `make check` does not. They try faults exhaustively, take longer than all other
- * tests together, and rarely find anything that the scenario tests miss.
+ * Simulation tests that `make check` leaves out. They try faults exhaustively, take longer than all other tests
+ * together, and rarely find anything that the hand-written scenario tests miss.
  */
 const SLOW_SIMULATIONS = [
   "test/sim/{detector,mutation,paths,random,voluntary-moves}/**",
@@ -31,14 +34,14 @@ const SLOW_SIMULATIONS = [
 
 /**
  * Returns the stages of `make check`, which need no root. By default they run only part of the simulation tests.
- * @param excludedFolders folders below test/ to leave out when running all simulation tests
+ * @param excludedFolders Folders under test/ to leave out. Used only if `simulation` is "full".
  */
 export function checkStages(
   simulation: "part" | "full" = "part",
   excludedFolders: readonly string[] = [],
 ): readonly Stage[] {
-  // Use enough groups for two workers to finish at about the same time, but not more, because each takes seconds to
-  // load the program.
+  // The test files are combined into groups that Jest runs as one file each. Use enough groups for two workers to
+  // finish at about the same time, but not more, because each group takes seconds to load Berth's modules.
   const { exclude, groups } =
     simulation === "full"
       ? { exclude: folderGlobs(excludedFolders), groups: 8 }
@@ -64,8 +67,8 @@ const isMostlyIdle = (file: string): boolean =>
 const folderGlobs = (folders: readonly string[]): string[] => folders.map((folder) => `test/${folder}/**`);
 
 /**
- * Returns the stages that `make test` runs before the lab: all simulations, and every `*.e2e.ts` that creates its own
- * network namespaces.
+ * Returns the stages that `make test` runs before the lab: the checks with the full simulations, every `*.e2e.ts` that
+ * creates its own network namespaces, the image build, and the guest tests, which run on a User Mode Linux kernel.
  */
 function localStages(excludedFolders: readonly string[]): readonly Stage[] {
   const files = globSync("test/!(e2e|guest)/**/*.e2e.ts", { cwd: root, exclude: folderGlobs(excludedFolders) }).sort();
@@ -90,7 +93,9 @@ const LAB_VARIANTS: Readonly<Record<string, string>> = {
   "1.31": "BERTH_LAB_KUBERNETES=1.31",
   "1.37": "BERTH_LAB_KUBERNETES=1.37",
 };
+/** `matrix/ROW` names one row (one injected fault) of test/e2e/matrix.e2e.ts. */
 const MATRIX_ROW_PREFIX = "matrix/";
+/** `tests/FOLDER` names the slow tests in test/FOLDER, which do not use a lab. */
 const FOLDER_PREFIX = "tests/";
 const TIMEOUT_OPTION = "--testTimeout=120000";
 const serialOptions = ["--runInBand", TIMEOUT_OPTION];

@@ -1,3 +1,7 @@
+/**
+ * Works out from EndpointSlices which nodes have endpoints for the Services of a virtual IP. This limits which nodes
+ * may announce the address (reply to ARP and NDP for it).
+ */
 import type { Family } from "../../lib/address/ip.ts";
 import type { EndpointSlice } from "../../lib/model/endpoint-slice.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
@@ -18,11 +22,11 @@ export interface FamilyEndpoints {
 export type ServiceEndpoints = Readonly<Record<Family, FamilyEndpoints>>;
 
 /**
- * The little that is cached per EndpointSlice. A cluster has thousands, and few of them belong to a Service with a
- * virtual IP.
+ * The few fields that are cached per EndpointSlice, to save memory. A cluster has thousands of slices, and few of them
+ * belong to a Service with a virtual IP. `hasAny`, `ready` and `serving` have the same meaning as in FamilyEndpoints.
  */
 export interface SliceSummary {
-  /** `namespace/name`. */
+  /** The slice's Service, as `namespace/name`. */
   readonly service: string;
   readonly addressType: EndpointSlice["addressType"];
   readonly hasAny: boolean;
@@ -44,7 +48,10 @@ export function summariseSlice(slice: EndpointSlice): SliceSummary {
   };
 }
 
-/** Shared to save memory: an empty set takes 200 bytes, and nearly every Service would need two. */
+/**
+ * Shared to save memory: an empty set takes 200 bytes, and nearly every Service has no endpoints in one of the two
+ * families.
+ */
 const NO_ENDPOINTS: FamilyEndpoints = { hasAny: false, ready: new Set(), serving: new Set() };
 
 /** Merges the slices of one Service. */
@@ -62,8 +69,8 @@ export function mergeServiceSlices(slices: readonly SliceSummary[]): ServiceEndp
 }
 
 /**
- * Where the endpoints of an address's Services are. To hold a shared address, a node needs an endpoint of each of its
- * Services with externalTrafficPolicy Local.
+ * The combined endpoints of all Services that share an address. To announce the address, a node needs an endpoint of
+ * each of those Services that has externalTrafficPolicy Local.
  */
 export interface AddressEndpoints {
   readonly hasServices: boolean;
@@ -103,6 +110,7 @@ export function addressEndpoints(
   };
 }
 
+/** Returns undefined for an empty list. An undefined element counts as an empty set. */
 function intersection(sets: readonly (ReadonlySet<string> | undefined)[]): ReadonlySet<string> | undefined {
   const [first, ...rest] = sets.map((set) => set ?? new Set<string>());
   return first === undefined ? undefined : rest.reduce((left, right) => left.intersection(right), first);

@@ -1,4 +1,7 @@
-/** Decides from a Node object whether the node may announce an address, whatever the protocol. */
+/**
+ * Decides from a Node object whether the node may announce a virtual IP (attract its traffic). These rules do not
+ * depend on the protocol used to announce it.
+ */
 import type { Labels } from "../../lib/model/meta.ts";
 import { isDrained, isExcluded, isOutOfService, type Node } from "../../lib/model/node.ts";
 import { type LabelSelector, matchesSelector } from "../../lib/model/selector.ts";
@@ -10,8 +13,9 @@ export interface NodeObjectInfo {
   readonly networkUnavailable: boolean;
   /** The node has the label node.kubernetes.io/exclude-from-external-load-balancers. */
   readonly excluded: boolean;
-  /** The node has the annotation berth.dev/drained. */
+  /** The node has the annotation berth.dev/drained, by which a user moves addresses off it. */
   readonly drained: boolean;
+  /** The node has the taint node.kubernetes.io/out-of-service. */
   readonly outOfService: boolean;
 }
 
@@ -29,9 +33,12 @@ export function toNodeObjectInfo(node: Node): NodeObjectInfo {
 export type NodeExclusion = "node-unknown" | "out-of-service" | "exclude-label" | "node-selector";
 
 export interface NodeRules {
-  /** The pool's node selector; undefined selects every node. */
+  /** The node selector of the address's IPPool; undefined selects every node. */
   readonly nodeSelector: LabelSelector | undefined;
-  /** The exclude label rules the node out. Otherwise the label only makes it a last resort. */
+  /**
+   * If true, a node with the exclude-from-external-load-balancers label never announces. If false, it announces only
+   * when no unlabelled node can.
+   */
   readonly strictExcludeLabel: boolean;
 }
 
@@ -45,8 +52,9 @@ export function nodeExclusion(node: NodeObjectInfo | undefined, rules: NodeRules
 }
 
 /**
- * 0 for a normal node, 1 if it has the exclude label, 2 if it is drained. The last two differ because every node has
- * the label in a cluster that consists only of control plane nodes.
+ * Nodes with a higher value are used only if no node with a lower value can announce the address: 0 for a normal node,
+ * 1 if it has the exclude label, 2 if it is drained. Drained nodes need a value of their own: in a cluster of only
+ * control plane nodes every node has the label, and draining one must still move its addresses to the others.
  */
 export type LastResortRank = 0 | 1 | 2;
 

@@ -1,7 +1,8 @@
 /**
- * Decides from health checks whether this node's kube-proxy is ready. A node that announces an address before
- * kube-proxy runs sends its traffic back out to the network. The functions are pure; the proxy monitor makes the
- * requests.
+ * Decides from health checks whether this node's kube-proxy is ready. Until kube-proxy runs, a node has no forwarding
+ * rules for a Service address, and would route packets for it back out to the network. A node without a ready
+ * kube-proxy is therefore demoted: other nodes are preferred for announcing addresses. The functions are pure;
+ * host/proxy-monitor.ts makes the requests.
  *
  * A healthy kube-proxy may not have rules for a new address yet. The sync time in its metrics (127.0.0.1:10249) would
  * show that, but we do not read it.
@@ -14,13 +15,14 @@ export const PROXY_TIMEOUT_MS = 1_000;
 export const PROXY_PORT = 10_256;
 /**
  * If connections are refused for this long after the speaker starts, assume that the node has no kube-proxy (Cilium and
- * others replace it). On a new node the speaker's image may arrive long before kube-proxy's. In a cluster without
- * kube-proxy all nodes are demoted alike in the meantime, which does no harm.
+ * others replace it) and count it as ready. The wait is long because a new node may pull the speaker's image well
+ * before kube-proxy's. It does no harm in a cluster without kube-proxy, where all nodes are demoted alike in the
+ * meantime.
  */
 const ABSENT_AFTER_MS = 60_000;
 /**
- * If connections are refused for this long after kube-proxy was seen, assume that it was uninstalled. One that is
- * crash-looping is restarted at least every five minutes.
+ * If connections are refused for this long after kube-proxy was last seen, assume that it was uninstalled. A
+ * crash-looping kube-proxy is not mistaken for that, because the kubelet restarts it at least every five minutes.
  */
 const REMOVED_AFTER_MS = 600_000;
 
@@ -34,6 +36,7 @@ export interface ProxyHealth {
   readonly sinceMs: number;
   /** If connections are refused for this long after `sinceMs`, kube-proxy counts as not installed. */
   readonly absentAfterMs: number;
+  /** kube-proxy is healthy, or counts as not installed. */
   readonly ready: boolean;
 }
 
@@ -43,8 +46,9 @@ export function initialProxyHealth(now: number): ProxyHealth {
 }
 
 /**
- * Applies when the previous speaker reported kube-proxy as ready a moment ago. If the port refuses connections now,
- * kube-proxy is either not installed or restarting, so there is no need to wait.
+ * Skips the start-up wait. Used when the previous speaker process on this node reported kube-proxy as ready a moment
+ * ago. If the port refuses connections now, kube-proxy is either not installed or only restarting, so the node counts
+ * as ready.
  */
 export function assumeProxyReady(state: ProxyHealth): ProxyHealth {
   return state.present ? state : { ...state, absentAfterMs: 0, ready: true };

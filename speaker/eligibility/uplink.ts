@@ -1,25 +1,27 @@
 /**
- * Decides whether a node's uplink (its path beyond the local segment) works. No other node can see that, so each node
- * pings its own default gateways.
+ * Decides whether a node's uplink (its connection beyond the local L2 segment) works. No other node can see that, so
+ * each node pings its own default gateways.
  *
- * It uses ICMP echo and not ARP: a switch or a second router may reply to ARP from a table, and a hung router often
- * still replies to ARP while it forwards nothing. The ping is bound to the interface, so that another route cannot hide
- * a broken one. The gateway comes from the node's routes. A configurable target would test more, but would need a
- * field, a default and per-node rules.
+ * The check uses ICMP echo and not ARP: a switch or a second router may reply to ARP from a table, and a hung router
+ * often still replies to ARP while it forwards nothing. The ping is bound to the interface, so that a working route
+ * through another interface cannot hide a broken one. The gateway comes from the node's routes. A configurable ping
+ * target would test more, but would need an API field, a default and per-node rules.
  *
- * A lost uplink demotes the node but never stops it from announcing. So a holder that reaches the API server only
- * through that gateway, and cannot hand over, carries on until its Node is NotReady, about 45 s later. The fault may
- * affect every node, and then clients on the segment would lose the address for nothing.
+ * A node that has lost its uplink passes its addresses to a healthy node if it can, but never just stops announcing
+ * them. The fault may affect every node, and then clients on the local segment would lose the addresses for nothing.
+ * Passing an address on takes an API write. So a node that reaches the API server only through the failed gateway keeps
+ * its addresses until Kubernetes marks it NotReady, about 45 s later, and other nodes take them over.
  */
 
 /** One ping per second, with a shorter timeout. */
 export const UPLINK_PERIOD_MS = 1_000;
 export const UPLINK_TIMEOUT_MS = 900;
 /**
- * This many consecutive results change the state, in either direction. A router may reply to pings slowly or drop some.
+ * An uplink is declared lost after this many unanswered pings in a row, and working again after this many replies in a
+ * row. One result is not enough, because a router may reply to pings slowly or drop some.
  */
 const STATE_CHANGE_THRESHOLD = 4;
-/** A node announces on only a few interfaces. */
+/** The most gateways that are pinged. A node announces on only a few interfaces. */
 const TARGETS_MAX = 16;
 
 export interface UplinkTarget {
@@ -29,7 +31,10 @@ export interface UplinkTarget {
 }
 
 export interface Uplink {
-  /** "" if the lost state was inherited from the previous process and no gateway has been pinged yet. */
+  /**
+   * The gateway's address; "" if the lost state was inherited from the previous speaker process and no gateway has been
+   * pinged yet.
+   */
   readonly gateway: string;
   /**
    * The gateway has replied at least once. Many routers never reply to pings, and such an uplink is never declared
@@ -59,16 +64,16 @@ export function initialUplink(gateway: string): Uplink {
 }
 
 /**
- * Uplinks that this node's Lease lists as lost stay lost until the gateway replies. Restarting the speaker does not
- * repair them.
+ * The initial state for the uplinks that the previous speaker process published as lost in this node's Lease. They stay
+ * lost until the gateway replies, because restarting the speaker does not repair them.
  */
 export function inheritedLostUplinks(lost: readonly string[]): ReadonlyMap<string, Uplink> {
   return new Map(lost.map((name) => [name, { gateway: "", hasReplied: true, isLost: true, contraryResults: 0 }]));
 }
 
 /**
- * A lost uplink that cannot be pinged, because its gateway has left the routing table, stays lost for as long as the
- * interface exists.
+ * Returns the lost uplinks that cannot be pinged, because their gateway has left the routing table. They stay lost for
+ * as long as the interface exists.
  */
 export function lostWithoutTarget(
   before: ReadonlyMap<string, Uplink>,
@@ -92,7 +97,7 @@ export function stepUplink(before: Uplink | undefined, gateway: string, gotReply
     : { gateway, hasReplied, isLost: !state.isLost, contraryResults: 0 };
 }
 
-/** A router on the segment. An address that it does not have is "". */
+/** The addresses of an interface's default gateway: IPv4 and IPv6 link-local. Either is "" if there is none. */
 export interface Gateway {
   readonly address4: string;
   readonly linkLocal: string;

@@ -1,6 +1,7 @@
 /**
- * Reads this node's routes and default gateways. A gateway is one more host whose replies prove that the node has
- * connectivity. The data comes from /proc/net, which has no change notifications.
+ * Reads this node's routes and default gateways. The speaker probes a gateway in addition to the other nodes, because
+ * any reply proves that its own network link works. The data comes from /proc/net, which has no change notifications,
+ * so the caller polls it.
  */
 import { readFileSync } from "node:fs";
 import { formatIp, type Ip, ipFromBytes, isUsable } from "../../lib/address/ip.ts";
@@ -13,7 +14,7 @@ const UP_AND_GATEWAY = 0x3;
 
 /**
  * The default gateway of each interface, in both IP families. If there are several, the first that the kernel lists is
- * used.
+ * used. `routes4` and `routes6` are the contents of /proc/net/route and /proc/net/ipv6_route.
  */
 export function parseGateways(routes4: string, routes6: string): ReadonlyMap<string, Gateway> {
   const gateways = new Map<string, Gateway>();
@@ -23,7 +24,7 @@ export function parseGateways(routes4: string, routes6: string): ReadonlyMap<str
   for (const { name, gateway } of defaultRoutes6(routes6)) {
     const before = gateways.get(name);
     const linkLocal = formatIp(gateway);
-    // Probes are sent from a link-local address, so the gateway's address must be link-local too.
+    // The speaker sends its NDP probes from a link-local address, so the gateway's address must be link-local too.
     if (!/^fe[89ab][0-9a-f]:/.test(linkLocal) || (before?.linkLocal ?? "") !== "") continue;
     gateways.set(name, { address4: before?.address4 ?? "", linkLocal });
   }
@@ -58,7 +59,10 @@ function usesGateway(flags: string): boolean {
   return (Number.parseInt(flags, 16) & UP_AND_GATEWAY) === UP_AND_GATEWAY;
 }
 
-/** Adds to each link the default gateways that a pool could contain, backup routes included. */
+/**
+ * Adds to each link the addresses of its default gateways, including those of backup routes with a higher metric.
+ * Addresses that no IPPool could contain, such as link-local ones, are left out.
+ */
 export function withGateways(links: readonly Link[], routes4: string, routes6: string): readonly Link[] {
   const routes = [...defaultRoutes4(routes4), ...defaultRoutes6(routes6)].filter(({ gateway }) => isUsable(gateway).ok);
   return links.map((link) => {
@@ -67,11 +71,15 @@ export function withGateways(links: readonly Link[], routes4: string, routes6: s
   });
 }
 
-/** Reads the routes of this process's network namespace. The file is missing if the kernel lacks that IP family. */
+/**
+ * Reads the IPv4 routes of this process's network namespace. Returns "" if the file is missing, as it is when the
+ * kernel lacks the IP family.
+ */
 export function readRoutes4(): string {
   return readFileOrEmpty("/proc/net/route");
 }
 
+/** Reads the dump of all IPv4 routing tables. Unlike /proc/net/route, it includes local routes. */
 export function readFibTrie(): string {
   return readFileOrEmpty("/proc/net/fib_trie");
 }

@@ -1,4 +1,7 @@
-/** The metrics of the uplink check. */
+/**
+ * The metrics of the uplink check, which pings the default gateway of each interface to find out whether the node can
+ * reach other networks.
+ */
 import { gauge } from "../../lib/runtime/metrics.ts";
 
 export const uplinkLostInterfaces = gauge(

@@ -29,11 +29,14 @@ export interface ProxyMonitorOptions {
 }
 
 const LOOPBACKS: readonly string[] = ["127.0.0.1", "::1"];
-/** A node has only a few addresses that kube-proxy could be bound to. */
+/** The most node addresses that are tried. A node has only a few that kube-proxy could be bound to. */
 const ADDRESSES_MAX = 8;
 
 export interface ProxyMonitor {
-  /** Call this if the previous speaker reported kube-proxy as ready a moment ago. */
+  /**
+   * Skips the start-up wait, during which a closed health port counts as not ready. Call this if the previous speaker
+   * process on this node reported kube-proxy as ready a moment ago.
+   */
   assumeReady(): void;
   stop(): void;
 }

@@ -1,5 +1,6 @@
 /**
- * Pings the default gateways and reports which interfaces have lost their uplink. `stepUplink` interprets the results.
+ * Pings the default gateways and reports which interfaces have lost their uplink, meaning that the gateway used to
+ * reply and has stopped. `stepUplink` interprets the results.
  */
 import { type Ip, parseIp } from "../../lib/address/ip.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
@@ -24,7 +25,7 @@ export interface UplinkMonitorOptions {
   readonly targets: () => readonly UplinkTarget[];
   /** All of the node's interfaces, whether or not their gateway is pinged. */
   readonly interfaces: () => readonly string[];
-  /** The interfaces that this node's Lease listed as lost when the process started. */
+  /** The interfaces that the previous speaker process had published as lost in this node's Lease. */
   readonly initiallyLost: readonly string[];
   /**
    * Called with the sorted names of the lost interfaces on each change, and at the start if `initiallyLost` is not

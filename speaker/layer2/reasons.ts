@@ -1,7 +1,14 @@
-/** Faults of a node that is still announcing. The holder hands over to a healthy node, if there is one. */
+/**
+ * The reasons why an address moves, why a node stops announcing it, and why a node may not announce it.
+ *
+ * The holder is the node that announces an address, and the holder record (`VirtualIP.status.holder`) names it. A
+ * candidate is a node that may become the holder, and a peer is any other node. A hand-over is a planned move by a
+ * running holder. The failure detector probes the other nodes by ARP and NDP.
+ */
 import type { EndpointExclusion } from "../eligibility/endpoints.ts";
 import type { NodeExclusion } from "../eligibility/node.ts";
 
+/** Faults of a node that is still announcing. The holder hands over to a healthy node, if there is one. */
 const FAULT_REASONS = [
   "hand-over-network-unavailable",
   /** The optional uplink check found that the gateway has stopped replying. */
@@ -24,10 +31,11 @@ export const MOVE_REASONS = [
   /** Failure detector: the holder replies for its other addresses, but not for this one. */
   "holder-address-silent",
   "holder-lease-expired",
+  /** The holder's Node object or Lease no longer exists. */
   "holder-node-gone",
   "holder-released",
   "holder-not-candidate",
-  /** Released, because a foreign host took the address while no node could announce it. */
+  /** Released, because a host outside the cluster took the address while no node could announce it. */
   "address-in-use",
   "hand-over-shutdown",
   "hand-over-not-candidate",
@@ -37,20 +45,27 @@ export const MOVE_REASONS = [
    * endpoints.
    */
   "hand-over-node-not-ready",
-  /** Voluntary: a node that the pool prefers, or one without the exclude label, has been eligible for long enough. */
+  /**
+   * A node that the pool prefers, or one without the exclude-from-external-load-balancers label, has been a candidate
+   * for long enough.
+   */
   "hand-over-preferred",
   /** The user is draining addresses from the node. */
   "hand-over-drained",
   /** The user requested the move to this node. */
   "hand-over-asked",
   ...FAULT_REASONS,
+  /** A node reasserted an address that it held, for example after a failed hand-over or after etcd was restored. */
   "taken-back",
   "interface-changed",
   "same-node-restart",
 ] as const;
 export type MoveReason = (typeof MOVE_REASONS)[number];
 
-/** Voluntary moves are delayed, for longer each time. They never delay the take-over of an unannounced address. */
+/**
+ * Whether the holder could have kept the address. Such moves are delayed, for longer each time. The take-over of an
+ * unannounced address is never delayed in this way.
+ */
 export function isVoluntary(reason: string): boolean {
   return VOLUNTARY_REASONS.has(reason);
 }
@@ -59,6 +74,7 @@ const VOLUNTARY_REASONS: ReadonlySet<string> = new Set<MoveReason>(["hand-over-p
 
 /** Why a node stopped announcing an address. Appears in the metric and the log. */
 export type WithdrawalReason =
+  /** The successor in a hand-over was seen announcing. */
   | "successor-heard"
   | "hand-over-timeout"
   | "record-names-other"
@@ -70,8 +86,11 @@ export type WithdrawalReason =
   | "not-candidate"
   /** Two nodes took over from a failed holder, and the other one ranks higher. */
   | "first-in-line-heard"
+  /** A peer announced the address, and the API server did not confirm this node as the holder in time. */
   | "peer-heard-without-api"
+  /** A peer announced the address while this process was stalled. */
   | "peer-announced-in-gap"
+  /** This process stalled, and must read the record again before it resumes. */
   | "fenced"
   | "lease-lost";
 
@@ -153,8 +172,8 @@ const FAILURE_BY_EXCLUSION: Readonly<Record<ExclusionReason, AnnounceFailure>> =
 const DELIBERATE_EXCLUSIONS: ReadonlySet<AnnounceFailure> = new Set(["NoNodeSelected", "NodesExcluded"]);
 
 /**
- * The single reason why no node can hold the address. Deliberately excluded nodes are ignored unless there are no
- * others.
+ * The single reason why no node can hold the address. Nodes that the operator excluded on purpose are ignored, unless
+ * all nodes are excluded in that way.
  */
 export function summariseExclusions(excluded: readonly { readonly reason: ExclusionReason }[]): AnnounceFailure {
   const reasons = new Set(excluded.map((exclusion) => FAILURE_BY_EXCLUSION[exclusion.reason]));

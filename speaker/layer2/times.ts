@@ -1,6 +1,12 @@
 /**
- * The election's timeouts and delays, in milliseconds. The holder is the node that announces an address, and a node's
- * rank is its position in the candidate order.
+ * The timeouts and delays, in milliseconds, of the election that chooses which node announces an address.
+ *
+ * - Holder: the node that announces the address. "The record" is `VirtualIP.status.holder`, which names it.
+ * - Candidates: the nodes that may become the holder, best first. A node's rank is its position among them.
+ * - Hand-over: a planned move from the holder to a successor. To withdraw is to stop announcing.
+ * - Leaving: a node that is shutting down, and has marked its Lease to say so.
+ * - Failure detector: probes the peers (other nodes) by ARP and NDP, and declares failed those that do not reply.
+ * - Foreign host: a host outside the cluster.
  */
 export const TIMES = {
   /**
@@ -18,14 +24,15 @@ export const TIMES = {
    */
   leavingGraceMs: 1_000,
   /**
-   * How long a leaving node's announcements may still arrive after a successor has started. The last address of a batch
-   * is announced only at the end of `announceBudgetMs`. With a shorter time, both nodes would withdraw. It also applies
-   * when two nodes take over from the same failed holder, in addition to the time that their announcements take.
+   * How long a leaving node's announcements are ignored after a successor has started. The successor may send its
+   * announcement up to `announceBudgetMs` later, and the leaving node continues until it sees it. With a shorter time,
+   * each would withdraw for the other. When two nodes take over from the same failed holder, the higher-ranked one
+   * ignores the other for this long, plus the time needed to send its own announcements.
    */
   inFlightGraceMs: 400,
   /** How long a successor that failed to announce is skipped. */
   skipNodeMs: 30_000,
-  /** The delay per rank before claiming an address without a failure detector verdict. */
+  /** The delay per rank before taking an address that has no holder, or whose holder's Lease shows a failure. */
   leaseRankDelayMs: 1_000,
   /** The delay per rank after the failure detector has declared the holder failed. */
   detectorRankDelayMs: 100,
@@ -34,19 +41,23 @@ export const TIMES = {
   /** The failure detector ignores a new record for this long, unless its holder has been seen announcing. */
   newRecordGraceMs: 1_000,
   /**
-   * How long another node's announcement is trusted before probing, in case that node has failed too. Its five rounds
-   * of announcements are over by then.
+   * How long a node that announced the address is assumed to hold it, although the record does not name it. After that
+   * the address is probed, in case that node has failed too. An announcement is repeated for 4.4 s, so it is over by
+   * then.
    */
   trustAnnouncementMs: 5_000,
   /**
-   * When two nodes declare each other gone and no third can take over, how long to wait before taking over. Doubles up
-   * to the maximum.
+   * When two running nodes cannot reach each other (a broken path) and no third can take over, how long one waits
+   * before taking addresses from the other. Doubles up to the maximum.
    */
   brokenPathBackoffMs: 30_000,
   brokenPathBackoffMaxMs: 3_600_000,
   /** A broken path is reported once the peer has not replied for this long while still renewing its Lease. */
   brokenPathReportMs: 5_000,
-  /** The delay before a new speaker's first claims, so that speakers that start together share the addresses. */
+  /**
+   * How long a new speaker waits before taking addresses that have no holder, so that speakers that start together
+   * share them.
+   */
   startupSettleMs: 2_000,
   /** The timeout of the GET that confirms a holder after a peer announced its address. */
   confirmReadMs: 200,
@@ -63,17 +74,22 @@ export const TIMES = {
   apiRetryMs: 500,
   apiRetryMaxMs: 5_000,
   /**
-   * Only guards against a lost result: the worker reports on every probe, but rate-limits them, so 1,000 addresses take
-   * 6 s. With a short timeout, a probe would expire before its turn and rejoin the back of the queue forever.
+   * Only guards against a lost result. The thread that sends probes reports on every one, but rate-limits them, so
+   * 1,000 addresses take 6 s. With a short timeout, a probe would expire before its turn and rejoin the back of the
+   * queue forever.
    */
   probeTimeoutMs: 60_000,
   /** Probes from peers make the holder read its record at most once in this interval. */
   peerProbeReadIntervalMs: 5_000,
-  /** RFC 5227 section 2.4 (c), DEFEND_INTERVAL. */
+  /**
+   * The minimum time between announcements that defend an address against a foreign host: RFC 5227 section 2.4 (c),
+   * DEFEND_INTERVAL.
+   */
   defendIntervalMs: 10_000,
   /**
-   * A starting host announces itself two or three times over two seconds: RFC 5227 section 2.3 (ANNOUNCE_NUM,
-   * ANNOUNCE_INTERVAL), RFC 4861 section 7.2.6.
+   * The delay before that defence, so that it comes after the foreign host's last announcement. A starting host
+   * announces itself two or three times over two seconds: RFC 5227 section 2.3 (ANNOUNCE_NUM, ANNOUNCE_INTERVAL), RFC
+   * 4861 section 7.2.6.
    */
   defendDelayMs: 2_500,
   /** A conflict ends when the foreign host has not been seen for this long. */
@@ -90,17 +106,21 @@ export const TIMES = {
   unheldProbeIntervalMs: 600_000,
   /** A condition that did not appear on the object, or was overwritten, is written again after this time. */
   conditionRewriteMs: 30_000,
-  /** For this long after a stall, watch events are treated as possibly out of date. */
+  /** For this long after this process has stalled, watch events are treated as possibly out of date. */
   stallBacklogMs: 1_000,
   /**
-   * The delay before a voluntary move. It doubles with each recent move up to the maximum, and resets after a period
-   * without one. That period exceeds the maximum, or a node that fails once an hour would move its addresses twice an
-   * hour forever.
+   * The delay before a voluntary move: a hand-over to a preferred node, or away from a node with a fault. It doubles
+   * with each recent move up to the maximum, and resets after a period without one. That period exceeds the maximum.
+   * Otherwise the delay would keep resetting for a preferred node that fails once an hour, and its addresses would move
+   * away and back every hour forever.
    */
   voluntaryBackoffMs: 30_000,
   voluntaryBackoffMaxMs: 3_600_000,
   voluntaryBackoffResetMs: 7_200_000,
-  /** The delay before acting on a fault. A lost uplink may affect all nodes, which their Leases show a moment later. */
+  /**
+   * The delay before a holder hands over because of a fault. A lost uplink may affect all nodes, which their Leases
+   * show a moment later, and a move would then be pointless.
+   */
   faultSettleMs: 3_000,
   /** A successor that cannot hold the address waits this long, so that the previous holder can take it back. */
   declineDelayMs: 1_500,

@@ -1,6 +1,6 @@
 /**
- * Runs the heartbeat state machine: sends its requests for this node's Lease to the API server and reports the
- * resulting events to the speaker.
+ * Runs the heartbeat, the state machine that acquires and renews this node's Lease: sends its requests to the API
+ * server and reports the resulting events to the speaker.
  */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { isNoResponse, KubeError } from "../../lib/kube/errors.ts";
@@ -24,8 +24,9 @@ const leaseCalls = counter("berth_lease_calls_total", "API requests for this nod
 const renewSeconds = histogram("berth_lease_renew_seconds", "Duration of this node's Lease renewals.");
 
 /**
- * The effects that are passed on to the speaker. Requests are sent here. By the time `pulse-lost` is reported, the API
- * connections are already closed.
+ * The state machine's outputs that are passed on to the speaker: all except API requests, which this file sends itself.
+ * `pulse-lost` means that the API server did not respond. By the time it is reported, the API connections are already
+ * closed.
  */
 export type HeartbeatEvent = Exclude<HeartbeatEffect, { type: "request" }>;
 
@@ -33,6 +34,7 @@ export interface HeartbeatOptions {
   readonly api: KubeApi;
   readonly namespace: string;
   readonly node: string;
+  /** The ID of this speaker process, which is written as the Lease's holderIdentity. */
   readonly instance: string;
   readonly onEvent: (event: HeartbeatEvent) => void;
   readonly clock: Clock;
@@ -45,8 +47,11 @@ export interface Heartbeat {
   start(): void;
   /** Passes on this node's Lease from the informer; undefined if it was deleted. */
   observeLease(lease: SpeakerLease | undefined): void;
+  /** Sets the node's interfaces and health, to be published in the Lease's annotations. */
   setNodeInfo(nodeInfo: SpeakerNodeInfo): void;
+  /** Begins shutdown: passes the Lease to a waiting process on this node, or else marks it as leaving. */
   shutdown(): void;
+  /** Ends shutdown by clearing the Lease's holderIdentity, once the node's addresses have moved to other nodes. */
   release(): void;
   readonly role: HeartbeatRole["type"];
   /** Whether the API server responded to the last request. */

@@ -1,4 +1,11 @@
-/** Chooses the heartbeat's next API call for this node's Lease, from the state alone. */
+/**
+ * Chooses the next API call of the heartbeat (the state machine that acquires and renews this node's Lease), from the
+ * state alone.
+ *
+ * An "instance" is one speaker process, and the one that the Lease names is "acting". During a rolling update the new
+ * process "queues" by writing its ID to the Lease's `next-instance` annotation, and the old one hands the Lease over to
+ * it on shutdown. The "node info" is the node's interfaces and health, published in other annotations.
+ */
 import {
   isSamePod,
   nodeInfoAnnotations,
@@ -11,8 +18,9 @@ import type { HeartbeatState, LeaseCall } from "./heartbeat-types.ts";
 /** A waiting process takes over a Lease once it has seen no renewal for this long. */
 export const TAKE_OVER_MS = 10_000;
 /**
- * `next-instance` is removed after this time, or the Lease could be handed to a process that crashed while it waited.
- * A process that still waits queues again at once. A rolling update normally needs the annotation for a few seconds.
+ * The acting process removes `next-instance` after this time, or it could later hand the Lease to a process that
+ * crashed while it waited. A process that is still waiting queues again at once. A rolling update normally needs the
+ * annotation for only a few seconds.
  */
 const NEXT_EXPIRY_MS = 30_000;
 
@@ -44,9 +52,10 @@ export function nodeInfoToWrite(state: HeartbeatState): SpeakerNodeInfo | undefi
 }
 
 /**
- * Whether changed node info must be published before the next regular renewal. Losing or regaining connectivity can
- * wait: the node acts on that by itself in the meantime, and a flapping port must not cause extra writes. The first
- * report of connectivity on an interface is urgent, because other nodes wait for it.
+ * Whether changed node info must be published before the next regular renewal. Every change is urgent except losing or
+ * regaining connectivity (`hearing`: by interface, whether other hosts reply). The node acts on that by itself in the
+ * meantime, and a flapping port must not cause extra writes. The first report of connectivity on an interface is still
+ * urgent, because other nodes wait for it.
  */
 export function hasUrgentNodeInfo(state: HeartbeatState): boolean {
   const { nodeInfo, lease } = state;
@@ -96,7 +105,7 @@ function nextCallWhileActing(state: HeartbeatState, now: number): LeaseCall | "e
     answersExcluded: false,
   };
   if (state.mustRead) return { type: "read" };
-  // The release took effect but its response was lost. Taking the Lease again would undo it.
+  // We released the Lease, but the response was lost. Taking the Lease again would undo the release.
   if (state.shutdown === "release" && lease?.instance !== state.instance) return "end";
   if (lease === undefined) return { type: "create", nodeInfo };
   if (lease.instance !== state.instance) return { type: "take", from: lease, nodeInfo };

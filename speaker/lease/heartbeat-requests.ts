@@ -1,7 +1,11 @@
 /**
- * Turns the heartbeat's calls into API requests. Writes are JSON patches (RFC 6902) that test the fields they rely on
- * and touch nothing else, so an annotation written by another process survives every renewal. The API server returns
- * 422 if a test fails.
+ * Builds the API requests with which a speaker acquires, renews and gives up its node's Lease. Writes are JSON patches
+ * (RFC 6902) that test the fields they rely on and touch nothing else, so an annotation written by another process
+ * survives every renewal. The API server returns 422 if a test fails.
+ *
+ * An "instance" is the ID of one speaker process. Besides the node's interfaces and health ("node info"), the
+ * annotations hold `next-instance` (a process queued to get the Lease in a rolling update), `previous-instance` (the
+ * process that handed it over) and `leaving` (the speaker is shutting down and giving up its addresses).
  */
 import { apiPath, pointerSegment } from "../../lib/kube/path.ts";
 import type { Json } from "../../lib/model/decode.ts";
@@ -103,8 +107,9 @@ function newLease(nodeInfo: SpeakerLease["nodeInfo"], context: LeaseContext): Js
 }
 
 /**
- * Takes the Lease for a new instance that adopts no holder records. All lifecycle annotations of the old instance are
- * removed, including `fenced-by`, since the new one holds nothing anyway.
+ * Takes the Lease without a hand-over, so the new process inherits no addresses. All lifecycle annotations of the old
+ * process are removed. That includes `fenced-by`, which older Berth versions write on the Lease of a node whose
+ * addresses they took over.
  */
 function takeOverPatch(call: Extract<LeaseCall, { type: "take" }>, context: LeaseContext): readonly PatchOperation[] {
   const { meta, transitions } = call.from;
@@ -157,8 +162,8 @@ function renewalPatch(call: Extract<LeaseCall, { type: "renew" }>, context: Leas
 }
 
 /**
- * `previous-instance` lets the next process adopt this one's holder records. The node and MAC stay the same, so no
- * address moves.
+ * Passes the Lease to the queued process. `previous-instance` lets it carry on announcing this process's addresses as
+ * they are. The node and MAC stay the same, so no address moves.
  */
 function handOverPatch(
   call: Extract<LeaseCall, { type: "hand-over" }>,

@@ -1,6 +1,9 @@
 /**
- * The heartbeat's role transitions: how a process reacts to a new version of its node's Lease. Pure, like the rest of
- * the heartbeat state machine.
+ * How a speaker process (an "instance") changes its role when it sees a new version of its node's Lease. Part of the
+ * heartbeat, the pure state machine that acquires and renews that Lease.
+ *
+ * The roles are "waiting" (for the Lease), "acting" (the Lease names this process), "handed" (it passed the Lease to
+ * the next process on this node), "lost" (another process took it) and "ended".
  */
 import { compareResourceVersions, higherResourceVersion } from "../../lib/kube/resource-version.ts";
 import { isRenewed, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
@@ -12,7 +15,11 @@ export interface Transition {
   readonly effects: readonly HeartbeatEffect[];
 }
 
-/** Applies what a successful call implies, apart from the Lease that it returned. */
+/**
+ * Updates the state after a successful API call, according to the type of call. `applyLease` handles the returned
+ * Lease. "queue" and "unqueue" add and remove this process as the one waiting for the Lease; "leaving" marks a speaker
+ * that is shutting down.
+ */
 export function applyCallSuccess(state: HeartbeatState, call: string | undefined, lease: SpeakerLease): Transition {
   if (call === "release" || call === "unqueue")
     return { state: { ...state, role: { type: "ended" } }, effects: [{ type: "ended" }] };
@@ -25,8 +32,8 @@ export function applyCallSuccess(state: HeartbeatState, call: string | undefined
 }
 
 /**
- * Stores a Lease that is newer than the known one, or that was read after etcd was restored from a backup, and updates
- * the role.
+ * Stores a Lease and updates the role. A Lease older than the known one is ignored, unless `rolledBack` says that etcd
+ * was restored from a backup.
  */
 export function applyLease(state: HeartbeatState, lease: SpeakerLease, rolledBack: boolean, now: number): Transition {
   const version = lease.meta.resourceVersion;
@@ -51,14 +58,15 @@ function updateRole(state: HeartbeatState, lease: SpeakerLease, rolledBack: bool
   switch (state.role.type) {
     case "waiting":
       if (!isOwn) return { state, effects: [] };
-      // Renew at once: the previous process is waiting to see a renewal, and the node info may differ.
+      // Renew at once: the previous process waits to see a renewal before it exits, and the node details in the Lease's
+      // annotations may be out of date.
       return {
         state: { ...state, role: { type: "acting" }, dueMs: now },
         effects: [{ type: "acting", adopt: lease.previousInstance }],
       };
     case "acting":
-      // After an etcd restore the Lease names an earlier process of this node. That process is dead and has not taken
-      // over.
+      // After an etcd restore the Lease may name an earlier process of this node. That process is dead, so this one
+      // keeps acting.
       if (isOwn || lease.instance === "" || rolledBack) return { state, effects: [] };
       // Detect the hand-over from the Lease itself. The watch may deliver it before the response arrives, and the
       // response may be lost.

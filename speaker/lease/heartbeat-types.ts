@@ -1,7 +1,8 @@
 /**
- * The state, inputs and effects of the heartbeat state machine, which acquires and renews this node's Lease. An
- * "instance" is one speaker process. The one named in the Lease "acts" for the node, which means that it may announce
- * addresses.
+ * The state, inputs and effects (outputs) of the heartbeat state machine, which acquires and renews this node's Lease.
+ * An "instance" is one speaker process. The one named in the Lease "acts" for the node, which means that it may
+ * announce addresses. The "next instance" is a newer process that waits for the Lease during a rolling update. The
+ * "node info" is the node's interfaces and health, published in the Lease's annotations.
  */
 import type { SpeakerLease, SpeakerNodeInfo } from "../../lib/model/speaker-lease.ts";
 
@@ -10,13 +11,19 @@ export type HeartbeatRole =
   | { readonly type: "waiting" }
   /** The Lease names this process, so it acts for the node. */
   | { readonly type: "acting" }
-  /** The Lease was handed over to the next instance. The role ends when that instance is seen to renew it. */
+  /**
+   * The Lease was handed over to instance `to`. The role ends when the Lease's renewTime differs from `atRenewTime`,
+   * which shows that the new instance is renewing it.
+   */
   | { readonly type: "handed"; readonly to: string; readonly atRenewTime: string }
   /** Another instance has taken the Lease. This process must stop announcing and exit, and never acts again. */
   | { readonly type: "lost"; readonly by: string }
   | { readonly type: "ended" };
 
-/** An operation on the Lease. `buildLeaseRequest` turns it into an API request. */
+/**
+ * An operation on the Lease. `from` is the version of the Lease that it is based on. `buildLeaseRequest` turns it into
+ * an API request.
+ */
 export type LeaseCall =
   | { readonly type: "read" }
   | { readonly type: "create"; readonly nodeInfo: SpeakerNodeInfo }
@@ -31,11 +38,12 @@ export type LeaseCall =
       readonly from: SpeakerLease;
       /** undefined if the Lease already has the current node info. */
       readonly nodeInfo: SpeakerNodeInfo | undefined;
+      /** Sets the `leaving` annotation, which tells other nodes that this speaker is shutting down. */
       readonly leaving: boolean;
       /** Removes `next-instance`, if it is still the one in `from`. */
       readonly removesNextInstance: boolean;
     }
-  /** Registers this process as waiting to take over. */
+  /** Registers this process as the next instance. "unqueue" withdraws the registration. */
   | { readonly type: "queue"; readonly from: SpeakerLease }
   | { readonly type: "unqueue"; readonly from: SpeakerLease }
   | { readonly type: "hand-over"; readonly from: SpeakerLease; readonly to: string }
@@ -50,16 +58,21 @@ export interface HeartbeatState {
   readonly lease: SpeakerLease | undefined;
   /** A read or a write has shown whether the Lease exists and what it contains. */
   readonly isLeaseKnown: boolean;
-  /** When this process last saw the Lease's holder renew it. Also reset when a call fails. */
+  /**
+   * When this process last saw the Lease's holder renew it. Also reset when a call fails, because renewals may have
+   * gone unseen.
+   */
   readonly lastRenewalSeenMs: number;
   /** The highest resourceVersion seen. A response with a lower one means that etcd was restored from a backup. */
   readonly highestVersion: string;
   readonly nodeInfo: SpeakerNodeInfo | undefined;
+  /** The ID of the last request sent. */
   readonly request: number;
   /** Only one request is in flight at a time. */
   readonly inFlight:
     | { readonly request: number; readonly call: LeaseCall; readonly sentMs: number; readonly highestVersion: string }
     | undefined;
+  /** When the next call is due, in monotonic milliseconds. */
   readonly dueMs: number;
   /** When the last write was sent. Used to rate-limit writes of changed node info. */
   readonly lastWriteMs: number;
@@ -68,6 +81,7 @@ export interface HeartbeatState {
   /** The number of rejected calls since the last successful write. */
   readonly refusals: number;
   readonly apiStatus: "unknown" | "reachable" | "lost";
+  /** "requested" after the `shutdown` input, and "release" after the `release` input. */
   readonly shutdown: "no" | "requested" | "release";
   /** The `leaving` effect has been emitted. */
   readonly leavingEmitted: boolean;
@@ -75,6 +89,7 @@ export interface HeartbeatState {
   readonly queuedOnce: boolean;
   /** When the Lease's current next instance was first seen. */
   readonly nextInstanceSinceMs: number;
+  /** The state of the pseudo-random generator used for jitter. */
   readonly random: number;
 }
 
@@ -88,6 +103,7 @@ export type HeartbeatInput =
   | { readonly type: "refused"; readonly request: number; readonly retryAfterMs: number | undefined }
   /** There was no response, so it is not known whether the call took effect. */
   | { readonly type: "failed"; readonly request: number }
+  /** The node info has changed. */
   | { readonly type: "facts"; readonly nodeInfo: SpeakerNodeInfo }
   /** SIGTERM: hand the Lease to the next instance, or mark the node as leaving. */
   | { readonly type: "shutdown" }
@@ -98,8 +114,8 @@ export type HeartbeatInput =
 export type HeartbeatEffect =
   | { readonly type: "request"; readonly request: number; readonly call: LeaseCall; readonly timeoutMs: number }
   /**
-   * This process acts for the node from now on. `adopt` is the instance whose holder records it may adopt, or "" if
-   * there is none.
+   * This process acts for the node from now on. `adopt` is the previous instance if that handed the Lease over, in
+   * which case this one inherits its addresses. Otherwise it is "".
    */
   | { readonly type: "acting"; readonly adopt: string }
   /** Instance `by` now acts for the node: stop announcing everything and exit. */
@@ -113,14 +129,15 @@ export type HeartbeatEffect =
   | { readonly type: "api-responded"; readonly restored: boolean }
   /** The API server did not respond: close every connection and restart the watches. */
   | { readonly type: "pulse-lost" }
-  /** This node's Lease was renewed. The tracker of peer Leases expects to see this version in the watch. */
+  /** This node's Lease was renewed. If this version does not then arrive through the Lease watch, the watch is dead. */
   | { readonly type: "renewed"; readonly resourceVersion: string }
   /** etcd was restored from a backup: relist everything without a resourceVersion. */
   | { readonly type: "rollback" }
-  /** The Lease now has the `leaving` annotation: hand over every address, then send the `release` input. */
+  /** The Lease now has the `leaving` annotation: move every address to another node, then send the `release` input. */
   | { readonly type: "leaving" }
   /** The Lease now names the next instance. Keep announcing until one second after `successor-acting`. */
   | { readonly type: "handed-over"; readonly to: string }
+  /** The next instance has renewed the Lease, which shows that it is running. */
   | { readonly type: "successor-acting" }
   /** Nothing more to do for the Lease; the process may exit. */
   | { readonly type: "ended" };

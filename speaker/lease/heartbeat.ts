@@ -1,7 +1,10 @@
 /**
- * The speaker's heartbeat: a pure state machine that acquires and renews this node's Lease. It decides which speaker
- * process acts for the node (may announce addresses), and detects whether the API server is reachable.
- * heartbeat-loop.ts executes its effects.
+ * The speaker's heartbeat: a pure state machine that acquires and renews this node's Lease, and publishes the node's
+ * interfaces and health ("node info") in it. It decides which speaker process ("instance") acts for the node, that is,
+ * may announce addresses, and detects whether the API server is reachable. heartbeat-loop.ts executes its effects. In a
+ * rolling update, the new process registers in the Lease as the "next instance", and the old one hands the Lease over
+ * to it. Without a next instance, a process that shuts down marks the Lease as "leaving" and releases it once its
+ * addresses have moved. The roles of a process, with the causes of each change:
  *
  *     waiting ──absent, released, not renewed for 10 s, own pod's dead process, or handed over──▶ acting
  *     acting ──another instance in the Lease──▶ lost        acting ──SIGTERM and a next instance──▶ handed ──▶ ended
@@ -27,12 +30,13 @@ const REQUEST_LOST_MS = 3_000;
  * The retry delay after a failure. It is short because recovery cannot begin until the API server has responded once.
  */
 const RETRY_MS = 1_000;
+/** The first retry delay after the API server rejects a call. It doubles with each rejection, up to RENEW_MS. */
 const REFUSED_MIN_MS = 100;
 /** Changes to the node info, such as a flapping link, cause at most one write per interval. */
 const MIN_WRITE_INTERVAL_MS = 200;
 /**
- * How often a waiting process reads the Lease, in case the watch misses the hand-over. This only lasts for a rolling
- * update.
+ * How often a waiting process reads the Lease, in case the watch misses the hand-over. The extra load is brief, because
+ * a process waits only during a rolling update.
  */
 const WAIT_POLL_MS = 1_000;
 /** How often a process that has handed over checks whether its successor renews the Lease. */
@@ -141,8 +145,9 @@ function onAnswered(state: HeartbeatState, input: AnsweredInput, now: number): H
 }
 
 /**
- * The Lease differs from the cached one, or the call is not allowed. Read the Lease again, with exponential back-off,
- * because a rejection that does not depend on the Lease (RBAC, admission) will recur.
+ * The API server rejected the call, because the Lease differs from the cached one or the call is not allowed. Read the
+ * Lease again, with exponential back-off, because a rejection that does not depend on the Lease (RBAC, admission) will
+ * recur.
  */
 function onRefused(state: HeartbeatState, retryAfterMs: number | undefined, now: number): HeartbeatStep {
   const effects: HeartbeatEffect[] = [{ type: "api-responded", restored: state.apiStatus === "lost" }];
@@ -154,8 +159,8 @@ function onRefused(state: HeartbeatState, retryAfterMs: number | undefined, now:
     inFlight: undefined,
     apiStatus: "reachable",
     mustRead: true,
-    // The Lease's state is unknown, so restart its age. Otherwise a live process could lose the Lease after an API
-    // outage.
+    // We may have missed renewals, so count the Lease's age from now. Otherwise a waiting process could take the Lease
+    // from a live one after an API outage.
     lastRenewalSeenMs: now,
     refusals: state.refusals + 1,
     dueMs: now + Math.max(backoff, retryAfterMs ?? 0),
@@ -163,6 +168,7 @@ function onRefused(state: HeartbeatState, retryAfterMs: number | undefined, now:
   return sendDueCall(next, effects, now);
 }
 
+/** The API server did not respond. Reports that as "pulse-lost", and retries. */
 function onFailed(state: HeartbeatState, now: number): HeartbeatStep {
   const call = state.inFlight?.call.type;
   const effects: HeartbeatEffect[] = [{ type: "pulse-lost" }];
@@ -192,6 +198,7 @@ function callIntervalMs(state: HeartbeatState): number {
   return state.role.type === "waiting" ? WAIT_POLL_MS : RENEW_MS;
 }
 
+/** Moves the next call to an earlier time if there is something to write. */
 function advanceIfWorkPending(state: HeartbeatState, now: number): HeartbeatState {
   const { lease } = state;
   if (lease === undefined || !state.started) return state;

@@ -1,8 +1,8 @@
 /**
  * Sets an ownerReference from this node's Lease to its Node, as the kubelet does on its own Leases, so that the garbage
- * collector deletes the Lease with the Node. This is a separate write from the heartbeat, so renewals continue if it is
- * rejected (some clusters require delete permission to set an owner). `blockOwnerDeletion` is not set, because it would
- * need a further permission on Nodes.
+ * collector deletes the Lease with the Node. This write is separate from the Lease's renewals, so they continue if it
+ * is rejected (some clusters require delete permission to set an owner). `blockOwnerDeletion` is not set, because it
+ * would need a further permission on Nodes.
  */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
@@ -19,6 +19,7 @@ export interface LeaseOwnerOptions {
   readonly api: KubeApi;
   readonly namespace: string;
   readonly node: string;
+  /** The ID of this speaker process. The owner is set only while the Lease names it. */
   readonly instance: string;
   readonly clock: Pick<Clock, "monotonicMs">;
   readonly log: Logger;

@@ -1,11 +1,13 @@
 /**
- * Tracks the Leases of all speakers, to decide which are alive and which node each MAC belongs to.
+ * Tracks the Leases of all speakers ("peers"), to decide which are alive and which node each MAC belongs to.
  *
- * A Lease has expired when the process that it names has not renewed it for 10 s on this observer's monotonic clock.
- * Writes by other processes are no sign of life. That age is meaningful only while the watch delivers events. This
- * node's own Lease is the proof, since it comes through the same watch and is renewed every 3 s. While our own renewals
- * are not seen, no Lease is declared expired. After an API outage, a freeze or a dead watch, the age of every Lease
- * restarts when our next renewal is seen. Otherwise all nodes would look dead.
+ * A Lease has expired when the process that it names has not renewed it for 10 s on this node's monotonic clock. Writes
+ * by other processes are no sign of life.
+ *
+ * A missing renewal means something only while the API watch delivers events. This node's own Lease shows whether it
+ * does, since it comes through the same watch and is renewed every 3 s. While our own renewals are not seen, no Lease
+ * is declared expired. After an API outage, a pause of this process or a dead watch, the age of every Lease restarts
+ * when our next renewal is seen. Otherwise all nodes would look dead.
  */
 
 import { interfaceMacs } from "../../lib/model/speaker-interface.ts";
@@ -29,6 +31,7 @@ export interface PeerLease {
   readonly lease: SpeakerLease;
   /** When the Lease was last seen to be renewed, created or deleted, in monotonic milliseconds. */
   readonly changedMs: number;
+  /** False once the Lease has been deleted. */
   readonly present: boolean;
 }
 
@@ -47,7 +50,10 @@ export interface PeersState {
   readonly macs: ReadonlyMap<string, KnownMac>;
   /** When a new version of this node's Lease last came through the watch. */
   readonly selfSeenMs: number | undefined;
-  /** Lease ages are counted from this time at the earliest. */
+  /**
+   * When the watch last began to work. The age of a Lease is counted from this time or its last renewal, whichever is
+   * later.
+   */
   readonly countFromMs: number;
   /** The oldest of our own renewals that the watch has not delivered yet. */
   readonly pendingRenewal: { readonly resourceVersion: string; readonly sinceMs: number } | undefined;
@@ -56,6 +62,7 @@ export interface PeersState {
 export type PeersInput =
   /** A Lease from the informer's watch or list, including this node's own. */
   | { readonly type: "lease"; readonly lease: SpeakerLease }
+  /** The node's Lease was deleted. */
   | { readonly type: "gone"; readonly node: string }
   /** The API server confirmed our own renewal. */
   | { readonly type: "renewed"; readonly resourceVersion: string }
@@ -65,10 +72,10 @@ export type PeersInput =
 
 export type PeersEffect =
   /**
-   * Renewals succeed but do not come through the watch. The connection may be half-open, the watch may be ahead of the
-   * server's revision, or the server may be lagging. Relist the Leases, and occasionally the other resources, whose
-   * watches have no such check and may have the same problem. Note that a lagging server makes every node relist within
-   * one renewal period.
+   * Our renewals succeed but do not come through the watch. The connection may be half-open, the watch may be waiting
+   * for a resourceVersion that the server has not reached, or the server may be lagging. The caller should relist the
+   * Leases, and occasionally the other resources, whose watches may have the same problem but cannot be checked.
+   * Relisting has a cost: if the server is lagging, every node does it within one renewal period.
    */
   { readonly type: "watch-dead" };
 
@@ -81,7 +88,7 @@ export interface PeersStep {
 export type LeaseStatus =
   /** Renewed within the last 10 s. */
   | "fresh"
-  /** Not renewed, or deleted, for 10 s during which the watch was working. */
+  /** The Lease has gone unrenewed, or has been missing, for 10 s during which the watch was working. */
   | "expired"
   /** The node's last process released it on shutdown (holderIdentity is empty). */
   | "released"
@@ -180,7 +187,8 @@ function onLease(state: PeersState, lease: SpeakerLease, now: number): PeersStat
  */
 function onOwnLeaseSeen(state: PeersState, now: number): PeersState {
   const countFromMs = isWatchOutage(state, now) ? now : state.countFromMs;
-  // Prune here as well. While all nodes renew on time there are no ticks, so removed nodes would be kept for ever.
+  // Forget old MACs and deleted Leases here as well as in onTick. While all nodes renew on time there are no ticks, so
+  // removed nodes would be kept for ever.
   return { ...pruneStale(state, now), selfSeenMs: now, countFromMs, pendingRenewal: undefined };
 }
 

@@ -1,7 +1,7 @@
 /**
- * Serves /metrics on a host port that another program may already use, as MetalLB's speaker does with FRR. Announcing
- * does not depend on the port. So if it is taken, the speaker carries on, reports the problem in its log and in an
- * event on its pod, and retries.
+ * Serves /metrics on a host port that another program may already use (for example MetalLB's speaker in FRR mode).
+ * Announcing addresses does not depend on the port. So if it is taken, the speaker carries on, reports the problem in
+ * its log and in an event on its pod, and retries.
  */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
@@ -12,7 +12,7 @@ import { type Scheduler, systemScheduler } from "../../lib/runtime/scheduler.ts"
 import { buildEvent } from "../event.ts";
 
 const RETRY_MS = 60_000;
-/** Events expire after an hour. */
+/** Kubernetes deletes events after an hour, so the warning is repeated a little sooner. */
 const WARN_INTERVAL_MS = 50 * 60_000;
 
 export interface MetricsServerOptions extends HealthOptions {

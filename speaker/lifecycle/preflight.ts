@@ -1,4 +1,7 @@
-/** Start-up checks that show whether a new speaker could take over from the one that is running on its node. */
+/**
+ * Start-up checks that show whether a new speaker process could take over from the one that is running on its node, as
+ * it must in a rolling update.
+ */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { isForbidden } from "../../lib/kube/errors.ts";
 import { apiPath } from "../../lib/kube/path.ts";
@@ -15,7 +18,7 @@ export interface PreflightOptions {
   readonly tryPacketSocket: () => void;
 }
 
-/** Only what announcing depends on. A speaker that cannot emit events, for example, still starts. */
+/** Only the permissions needed to announce addresses. A speaker that cannot emit events, for example, still starts. */
 function requiredPermissions(namespace: string): readonly Permission[] {
   return [
     { group: "berth.dev", resource: "virtualips", verbs: ["get", "list", "watch"] },
@@ -42,9 +45,15 @@ export async function speakerPreflight(options: PreflightOptions): Promise<reado
 }
 
 /**
- * Why this process could not take over now. Its name in the node's Lease proves that its writes pass admission, and
- * that the old speaker will hand over to it. A process that already holds the Lease replaces no working speaker, so a
- * fault such as one failed interface is left to the readiness probe, which does not restart the container.
+ * Why this process could not take over now; undefined if it could. It must be ready, and registered in the node's Lease
+ * as `nextInstance`. The registration proves that its writes pass admission control, and that the old speaker will pass
+ * the Lease to it.
+ *
+ * A process that already holds the Lease always passes, since there is no working speaker to protect. A fault such as
+ * one failed interface is then left to the readiness probe, which unlike a failed start-up does not restart the
+ * container.
+ * @param instance the ID of this speaker process
+ * @param notReady why the speaker is not ready; undefined if it is
  */
 export function takeOverProblem(
   instance: string,
@@ -61,7 +70,7 @@ async function checkNode({ api, node }: PreflightOptions): Promise<readonly stri
     await api.get(apiPath("v1", "nodes", { name: node }));
     return [];
   } catch (thrown) {
-    // The permission check reports this one.
+    // checkPermissions already reports the missing permission.
     if (isForbidden(thrown)) return [];
     if (BerthError.from(thrown).code !== "not-found") throw thrown;
     return [`Node "${node}" not found: set NODE_NAME (--node-name) from the pod's spec.nodeName`];

@@ -1,17 +1,23 @@
 /**
- * The shutdown sequence. If a new speaker process is waiting on this node, it gets the Lease and no address moves.
- * Otherwise every address is handed over to another node.
+ * The speaker's shutdown sequence. Each node has a Lease, which names the speaker process that is "acting" (may
+ * announce addresses) and is maintained by a state machine called the heartbeat. If a new speaker process is waiting on
+ * this node, it gets the Lease and no address moves. Otherwise the Lease is marked as "leaving", and every address is
+ * handed over to another node.
  *
- * If the new process starts waiting within about 100 ms of the Lease being marked as leaving, another node may just
- * have started announcing an address. Only this process saw that, so the new one takes the address back a second later.
+ * One race is known. A new process may start waiting within about 100 ms of the Lease being marked as leaving, when
+ * another node has just started announcing an address. The new process did not see that announcement, so it takes the
+ * address back a second later.
  */
 import { assertNever } from "../../lib/runtime/errors.ts";
 
 /**
- * If the Lease heartbeat has not reported how to shut down by then, addresses are handed over without the leaving mark.
+ * How long to wait for the heartbeat to report that it has passed the Lease on or marked it as leaving. After that,
+ * addresses are handed over without the mark.
  */
 export const SHUTDOWN_MODE_TIMEOUT_MS = 1_500;
-/** Once the next process is acting, both reply (with the same MAC) for this long before this one exits. */
+/**
+ * Once the next process is acting, both reply to ARP and NDP (with the same MAC) for this long before this one exits.
+ */
 export const LEASE_TRANSFER_OVERLAP_MS = 1_000;
 /** If the Lease is not released within this time, it is left to expire. */
 export const LEASE_RELEASE_TIMEOUT_MS = 2_000;
@@ -23,8 +29,7 @@ export type OwnLease =
   /** The previous process still holds the Lease (rolling update), or the first renewal is in flight. */
   | { readonly phase: "waiting" }
   /**
-   * `adopted`: the previous process handed over the Lease while running, so this one inherits its holder records
-   * unchanged.
+   * `adopted`: the previous process passed the Lease on while running, so this one inherits its addresses as they are.
    */
   | { readonly phase: "acting"; readonly sinceMs: number; readonly adopted: boolean }
   | { readonly phase: "lost" };
@@ -32,7 +37,10 @@ export type OwnLease =
 export type ShutdownState =
   /** Waiting for the Lease heartbeat to report whether a new process on this node takes over. */
   | { readonly kind: "requested"; readonly sinceMs: number }
-  /** The Lease names the next process on this node. No address moves, and this process writes nothing more. */
+  /**
+   * The Lease names the next process on this node. No address moves, and this process writes nothing more.
+   * `successorActingMs` is when that process was first seen to renew the Lease; Infinity until then.
+   */
   | { readonly kind: "transferring-lease"; readonly sinceMs: number; readonly successorActingMs: number }
   /**
    * Handing all addresses to other nodes. `leavingPublishedMs` is when the Lease was marked as leaving; -Infinity until
@@ -43,9 +51,18 @@ export type ShutdownState =
   | { readonly kind: "releasing"; readonly sinceMs: number }
   | { readonly kind: "done" };
 
-/** Shutdown progress reported by the Lease heartbeat. */
+/**
+ * Shutdown progress reported by the heartbeat: the Lease was marked as leaving, it was passed to the next process on
+ * this node ("handed-over"), that process has renewed it, or the heartbeat has nothing left to do.
+ */
 export type LeaseEvent = "leaving" | "handed-over" | "successor-acting" | "ended";
 
+/**
+ * - "lease-given": the next process on this node has taken over.
+ * - "lease-lost": another process took the Lease without being given it.
+ * - "handed-over": the addresses went to other nodes, or there were none.
+ * - "deadline": a timeout ended the shutdown.
+ */
 export type ExitReason = "lease-given" | "lease-lost" | "handed-over" | "deadline";
 
 export type ShutdownEffect =
@@ -64,7 +81,7 @@ interface Lifecycle {
 export interface ShutdownInputs {
   readonly shutdownRequested: boolean;
   readonly events: readonly LeaseEvent[];
-  /** Whether every address that another node can announce has been handed over or withdrawn. */
+  /** Whether every address that another node can announce has been handed over, or is no longer announced here. */
   readonly allHandedOver: () => boolean;
 }
 
@@ -99,8 +116,8 @@ export function advanceShutdown<State extends Lifecycle>(
       return exitIfOverdue({ ...state, shutdown: { ...shutdown, successorActingMs } }, shutdown.sinceMs, now, effects);
     }
     case "handing-over":
-      // A new process started waiting after the Lease was marked. Peers that see this take nothing over, so stop
-      // handing over too.
+      // A new process started waiting after the Lease was marked as leaving, and now has the Lease. Other nodes that
+      // see this take no addresses over, so stop handing over too.
       if (inputs.events.includes("handed-over")) return startLeaseTransfer(state, shutdown.sinceMs, inputs, now);
       if (inputs.events.includes("leaving")) return { ...state, shutdown: { ...shutdown, leavingPublishedMs: now } };
       if (!inputs.allHandedOver()) return exitIfOverdue(state, shutdown.sinceMs, now, effects);

@@ -1,7 +1,8 @@
 /**
- * The frame worker's system calls, made through the koffi FFI (the host's libc, on 64-bit little-endian Linux). Node.js
- * has no AF_PACKET sockets, and neither has the raw-socket package. That package also hides the hop limit, which RFC
- * 4861 requires us to check, so it is used only for ICMP echo (ping.ts).
+ * System calls for the frame worker, the thread that owns the packet sockets and replies to ARP and NDP. They are made
+ * through the koffi FFI (the host's libc, on 64-bit little-endian Linux), because neither Node.js nor the raw-socket
+ * package has AF_PACKET sockets. That package also hides the IPv6 hop limit, which RFC 4861 requires us to check, so it
+ * is used only for ICMP echo (ping.ts).
  *
  * Koffi passes a Uint8Array as the address of its memory and keeps it alive during the call. An address stored inside
  * another structure (iovec, msghdr, sock_fprog) keeps nothing alive. Code that builds such a structure must hold
@@ -122,9 +123,9 @@ export function bootMs(): number {
 }
 
 /**
- * Exits at once with _exit(2), without running handlers or waiting for threads. `process.exit` waits for the worker,
- * for ever if it is stuck in a system call, and PID 1 of a container cannot kill itself with a signal
- * (pid_namespaces(7)).
+ * Exits at once with _exit(2), without running handlers or waiting for threads. The alternatives do not work:
+ * `process.exit` waits for the worker thread, for ever if that is stuck in a system call, and PID 1 of a container
+ * cannot kill itself with a signal (pid_namespaces(7)).
  */
 export function exitImmediately(code: number): void {
   libc._exit(code);

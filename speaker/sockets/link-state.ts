@@ -1,4 +1,7 @@
-/** A pure state machine that tracks this node's links and addresses from rtnetlink dumps and events. */
+/**
+ * A pure state machine that tracks this node's links and addresses from rtnetlink dumps and events. Each step takes one
+ * input and returns the new state and its "effects": the dump requests that the caller must send.
+ */
 import { assertNever } from "../../lib/runtime/errors.ts";
 import type { Link, LinkAddress } from "./link.ts";
 import type { LinkMessage, NetlinkMessage } from "./netlink.ts";
@@ -18,15 +21,19 @@ interface Entry<T> {
 }
 
 export interface LinksState {
-  /** The number of the dump that is in progress or finished last. */
+  /** The number of the dump that is in progress or finished last; 0 before the first. */
   readonly dump: number;
+  /** Which half of the dump is being read; "settled" if no dump is in progress. */
   readonly phase: "links" | "addresses" | "settled";
   /**
-   * The sequence number of the last interrupted dump. It is still read to its end, because the kernel refuses a second
-   * dump in parallel.
+   * The sequence number of the last dump request that the kernel flagged as inconsistent (NLM_F_DUMP_INTR). Its
+   * response is read to the end before the dump is repeated, because the kernel refuses a second dump in parallel.
    */
   readonly interrupted?: number;
-  /** How many links have been removed. A recreated link can be identical to the old one, even in its index. */
+  /**
+   * How many links have been removed. Callers need this to notice that a link was recreated, because the new link can
+   * be identical to the old one, even in its index.
+   */
   readonly removals: number;
   /**
    * By link index, how often the link regained carrier or moved to another switch port. Each time, multicast group
@@ -34,8 +41,9 @@ export interface LinksState {
    */
   readonly rejoins: ReadonlyMap<number, number>;
   /**
-   * By link index, how often the path to the link changed while it had carrier, as in a bond failover. Other hosts may
-   * then have a stale MAC or switch port for its addresses. Bounded by the number of links.
+   * By link index, how often the link switched to another port or bond member while keeping carrier, as in a bond
+   * failover. Other hosts may then have a stale MAC or switch port for the addresses announced on it. Bounded by the
+   * number of links.
    */
   readonly failovers: ReadonlyMap<number, number>;
   /** Links by index, and addresses by index and address. Bounded by what the kernel has. */
@@ -101,7 +109,10 @@ export function stepLinks(state: LinksState, input: LinksInput): LinksStep {
   }
 }
 
-/** Counts rejoins, so that a flap is noticed even if it is over before the state is next read. */
+/**
+ * Returns `rejoins` updated for this link message. It is a count and not a flag, so that a carrier flap is noticed even
+ * if it is over before the state is next read.
+ */
 function rejoinsAfter(state: LinksState, { index, flags, hasPathChanged }: LinkMessage): ReadonlyMap<number, number> {
   const before = state.links.get(index)?.value.flags;
   const regainedCarrier = before !== undefined && !hasCarrier(before) && hasCarrier(flags);
@@ -109,13 +120,14 @@ function rejoinsAfter(state: LinksState, { index, flags, hasPathChanged }: LinkM
   return new Map(state.rejoins).set(index, (state.rejoins.get(index) ?? 0) + 1);
 }
 
-/** @param after the new state of the link with this index; undefined if it was removed */
+/** Returns `failovers` updated for a change to one link. `after` is its new state, or undefined if it was removed. */
 function failoversAfter(state: LinksState, index: number, after?: LinkMessage): ReadonlyMap<number, number> {
   const affected = [...(after?.hasPathChanged === true ? [index] : []), ...linksAffectedByMember(state, index, after)];
   if (affected.length === 0) return state.failovers;
   const failovers = new Map(state.failovers);
   for (const linkIndex of affected) {
-    // After a loss of carrier another node may hold the addresses, so the election decides what to announce.
+    // A failover makes this node announce its addresses again, so count it only if the link had carrier. Without
+    // carrier, another node may have taken the addresses over in the meantime.
     if (hasCarrier(state.links.get(linkIndex)?.value.flags ?? 0))
       failovers.set(linkIndex, (failovers.get(linkIndex) ?? 0) + 1);
   }
@@ -123,9 +135,10 @@ function failoversAfter(state: LinksState, index: number, after?: LinkMessage): 
 }
 
 /**
- * A balance-alb bond gives some clients the MAC of a member instead of its own. That MAC stops working when the member
- * fails, leaves or takes over the bond's MAC, and the kernel may raise no event on the bond. Returns the indexes of the
- * bond and of the VLANs and bridges that share its MAC, if this is such a change.
+ * If the changed link is a bond member whose own MAC has stopped working, returns the indexes of the bond and of the
+ * VLANs and bridges that share the bond's MAC. A balance-alb bond gives some clients the MAC of a member instead of its
+ * own. That MAC stops working when the member fails, leaves the bond or takes over the bond's MAC, and the kernel may
+ * raise no event on the bond itself.
  */
 function linksAffectedByMember({ links }: LinksState, index: number, after?: LinkMessage): readonly number[] {
   const before = links.get(index)?.value;
@@ -255,8 +268,9 @@ function toLink(
 }
 
 /**
- * A master in another namespace has no name here, but still owns the link. A VRF does not count as a master: it is only
- * a routing table, and its members carry their own traffic.
+ * Returns the name of the master device with this index, or "" for none. A master that is unknown here, as in another
+ * network namespace, still owns the link and is returned as `#index`. A VRF does not count as a master: it is only a
+ * routing table, and its members carry their own traffic.
  */
 function masterName({ links }: LinksState, index: number): string {
   const master = links.get(index)?.value;

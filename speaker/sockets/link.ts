@@ -4,20 +4,23 @@ import type { ProxyArpScope } from "../../lib/model/speaker-interface.ts";
 export interface Link {
   readonly index: number;
   readonly name: string;
-  /** See SpeakerInterface. */
+  /** Alternative names (`altname` in `ip link`). */
   readonly altNames?: readonly string[] | undefined;
   readonly mac: string;
-  /** See SpeakerInterface. */
+  /** If the link is a bond or shares a bond's MAC, the MACs of the bond's members other than `mac`. */
   readonly bondMacs?: readonly string[] | undefined;
-  /** See SpeakerInterface. Derived from sysctls and routes, not from rtnetlink. */
+  /**
+   * The destinations for which the kernel replies by proxy ARP on this link. Derived from sysctls and routes, not from
+   * rtnetlink.
+   */
   readonly proxyArp?: readonly ProxyArpScope[] | undefined;
-  /** See SpeakerInterface; read from the routing table. */
+  /** The link's default gateways, read from the routing table. */
   readonly gateways?: readonly string[] | undefined;
   /** Both IFF_UP and IFF_LOWER_UP are set. */
   readonly carrier: boolean;
   /**
-   * The bridge or bond that this link is a port of; "" if there is none. A VRF does not count. A link with a master is
-   * never used directly.
+   * The bridge or bond that this link is a port of; "" if there is none. A VRF does not count. Berth never announces
+   * addresses on a link that has a master.
    */
   readonly master: string;
   /** IFLA_INFO_KIND: "veth", "netkit", "bridge", "macvlan", "" for a physical device. */

@@ -50,8 +50,8 @@ const IFA_F_TEMPORARY = 0x01;
 const IFA_F_TENTATIVE = 0x40;
 const IFA_F_DADFAILED = 0x08;
 /**
- * IFLA_EVENT_BONDING_FAILOVER, IFLA_EVENT_NOTIFY_PEERS and IFLA_EVENT_IGMP_RESEND. The link now leads to another switch
- * port, so the switch must relearn our addresses and multicast groups.
+ * The IFLA_EVENT values IFLA_EVENT_BONDING_FAILOVER, IFLA_EVENT_NOTIFY_PEERS and IFLA_EVENT_IGMP_RESEND. They mean that
+ * the link now leads to another switch port, so the switch must relearn our addresses and multicast groups.
  */
 const REJOIN_EVENTS = [3, 4, 5];
 const NLA_TYPE_MASK = 0x3fff;
@@ -60,7 +60,7 @@ export interface LinkMessage {
   readonly type: "link";
   readonly index: number;
   readonly name: string;
-  /** See SpeakerInterface. */
+  /** Alternative names (`altname` in `ip link`). */
   readonly altNames: readonly string[];
   /** "" when the device has no Ethernet address. */
   readonly mac: string;
@@ -73,7 +73,7 @@ export interface LinkMessage {
   readonly deviceType: number;
   /** IFF_*. */
   readonly flags: number;
-  /** The kernel signals (IFLA_EVENT) that switches must be notified again, as after a bond failover. */
+  /** The link may now lead to another switch port, as after a bond failover (see SWITCH_PORT_CHANGE_EVENTS). */
   readonly hasPathChanged: boolean;
 }
 
@@ -94,7 +94,8 @@ export type NetlinkMessage =
   /** The end of a dump. `interrupted` means that something changed during the dump, so it must be requested again. */
   | { readonly type: "done"; readonly sequence: number; readonly interrupted: boolean }
   /**
-   * The dump was interrupted part-way. The kernel flags only the first message after the change
+   * Links or addresses changed during the dump, so it may be inconsistent (NLM_F_DUMP_INTR). This is reported
+   * separately from "done", because the kernel flags only the first message after the change
    * (nl_dump_check_consistent).
    */
   | { readonly type: "interrupted"; readonly sequence: number }

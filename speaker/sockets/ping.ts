@@ -1,4 +1,7 @@
-/** Sends one ICMP or ICMPv6 echo request through raw-socket, for the uplink check. Needs NET_RAW. */
+/**
+ * Sends one ICMP or ICMPv6 echo request through the raw-socket package. Used to check that an interface's default
+ * gateway is reachable. Needs NET_RAW.
+ */
 import { AddressFamily, createSocket, Protocol, type RawSocket, SocketLevel, SocketOption } from "raw-socket";
 import { formatIp, type Ip } from "../../lib/address/ip.ts";
 import { fail, ok, type Result } from "../../lib/runtime/result.ts";

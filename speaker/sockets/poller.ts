@@ -1,10 +1,14 @@
 /**
- * Wraps poll(2) over the frame worker's sockets, plus an eventfd with which the main thread can wake the worker early.
+ * Wraps poll(2) for the frame worker, the thread that owns the packet sockets and replies to ARP and NDP. It also polls
+ * an eventfd, which the main thread writes to wake the worker after posting a message to it.
  */
 import { checkSyscall, EINTR, errno, libc, POLLERR, POLLIN, SOCK_CLOEXEC, SOCK_NONBLOCK } from "./libc.ts";
 
 const POLLFD_BYTES = 8;
-/** Check for messages at least this often. Until the main thread knows the eventfd, it has no way to signal them. */
+/**
+ * Check for messages from the main thread at least once in this many polls, even without a wake-up. At startup, the
+ * main thread can post messages before it has been sent the eventfd's descriptor.
+ */
 const MESSAGE_CHECK_EVERY_TURNS = 16;
 
 export class Poller {

@@ -24,9 +24,10 @@ const GROUPS = 0x1 | 0x10 | 0x100;
 /** The kernel fills at most 32 KiB per datagram of a dump. */
 const BUFFER_BYTES = 65_536;
 const RECEIVE_BUFFER_BYTES = 1 << 20;
-/** The most datagrams read in one turn. The rest wait for the next turn. */
+/** The most datagrams that one call of `drain` reads. The rest wait for the next call. */
 const DATAGRAMS_MAX = 256;
 
+/** A non-blocking rtnetlink socket that tracks this node's links and addresses. Call `drain` when `fd` is readable. */
 export class Rtnetlink {
   readonly fd: number;
   readonly #buffer = new Uint8Array(new ArrayBuffer(BUFFER_BYTES));
@@ -67,8 +68,9 @@ export class Rtnetlink {
     }
     const links = listLinks(this.#state);
     if (links === undefined) return undefined;
-    // After a removal or lost events, links that look the same may have been recreated. Report them, so that the caller
-    // checks its sockets.
+    // A link can be deleted and recreated with identical properties, which breaks the sockets bound to it. So the
+    // fingerprint includes the numbers of removals and of dumps (a dump follows lost events), and a change in either
+    // makes the caller check its sockets.
     const { dump, removals, rejoins, failovers } = this.#state;
     const fingerprint = JSON.stringify([dump, removals, [...rejoins], [...failovers], links]);
     if (fingerprint === this.#lastReported) return undefined;
@@ -81,7 +83,9 @@ export class Rtnetlink {
     return this.#state.rejoins;
   }
 
-  /** The indexes of the links that had a failover since the last call. */
+  /**
+   * The indexes of the links that switched to another port or bond member since the last call, while keeping carrier.
+   */
   takeFailovers(): readonly number[] {
     const before = this.#takenFailovers;
     this.#takenFailovers = this.#state.failovers;

@@ -11,7 +11,7 @@ const SECRET_PATTERN = /passw|secret|token|key/i;
 
 export interface Documents {
   readonly values: readonly Json[];
-  /** The text was not valid YAML, but could be repaired in exactly one way. */
+  /** True if the text was not valid YAML, but every repair that parsed gave the same documents. */
   readonly isRepaired: boolean;
 }
 

@@ -1,7 +1,7 @@
 /**
  * Searches the input for a load balancer's configuration: in standalone objects, in lists, in Helm values, and in YAML
- * embedded in YAML. Values that a tool fills in or changes later cannot be read from a file, so they are reported as
- * problems.
+ * embedded in a string field. Helm parameters, SOPS-encrypted values and Kustomize patches take effect only when their
+ * tool runs, so the final configuration cannot be read from the file. They are reported as problems.
  */
 import { asObject, asText, fields, items, type Json, type JsonObject } from "../../../lib/model/decode.ts";
 import { parseDocuments } from "./documents.ts";
@@ -20,7 +20,7 @@ export interface FoundObject {
   readonly at: InputLocation;
 }
 
-/** How to recognise the objects and settings of one product. */
+/** How to recognise the objects and settings of one product, that is, one load balancer such as MetalLB. */
 export interface ProductMatchers {
   /** Whether an object with this apiVersion and kind belongs to the product. */
   readonly isProductObject: (apiVersion: string, kind: string) => boolean;

@@ -37,7 +37,7 @@ export interface Report {
 
 const MAX_VALUE_LENGTH = 60;
 
-/** `text` is printed after `about`, its subject. If `about` is empty, `text` must be a complete sentence. */
+/** `text` is printed after `subject`. If `subject` is empty, `text` must be a complete sentence. */
 export function addNote(report: Report, about: string, text: string): void {
   report.notes.push({ about, text });
 }

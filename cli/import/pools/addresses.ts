@@ -8,8 +8,8 @@ import { addNote, addProblem, childLocation, type InputLocation, type Report } f
 import { formatHostCidr } from "./pools.ts";
 
 /**
- * How a CIDR with host bits, such as `10.0.0.200/24`, is interpreted: as all of 10.0.0.0/24, or as 10.0.0.200 to the
- * end of that network.
+ * How a CIDR with host bits, such as `10.0.0.200/24`, is interpreted: as all of 10.0.0.0/24 ("whole-network"), or as
+ * 10.0.0.200 to the end of that network ("from-here").
  */
 export type HostBits = "whole-network" | "from-here";
 
@@ -30,8 +30,8 @@ const PLACEHOLDERS: readonly { readonly pattern: RegExp; readonly reason: string
 ];
 
 /**
- * Reads the ranges of one pool, and reports each invalid range as a problem. The pool must then not be written, because
- * Services with an address in that range would lose it.
+ * Reads the ranges of one pool, and reports each invalid range as a problem. The caller must leave out a pool with such
+ * a problem, because importing it without that range would take the range's addresses away from their Services.
  */
 export function readRanges(
   report: Report,
@@ -85,7 +85,10 @@ function readRange(
   return parsed.value;
 }
 
-/** An IPPool rejects a CIDR with host bits set, because products interpret it differently. */
+/**
+ * Rewrites a CIDR that has host bits set. An IPPool rejects such a CIDR, because load balancers disagree on what it
+ * means.
+ */
 function withoutHostBits(report: Report, about: string, text: string, hostBits: HostBits): string {
   const cidr = parseCidr(text);
   if (!cidr.ok) return text;

@@ -15,6 +15,7 @@ export interface PoolDraft {
   /** Addresses within the ranges that are permanently used by something else. */
   readonly excluded?: readonly Ip[] | undefined;
   readonly autoAssign: boolean;
+  /** Skips IPv4 addresses that end in .0 or .255. */
   readonly avoidBuggyIPs?: boolean | undefined;
   /** Lower values come first, and undefined comes last. The values may start at any number. */
   readonly priority?: number | undefined;
@@ -70,8 +71,8 @@ export function readValidItems<T, U>(
 }
 
 /**
- * Keeps valid names, and replaces invalid ones with an unused valid name. A pool that appears in two files is kept
- * once.
+ * Keeps valid names, and replaces invalid ones with an unused valid name. If a pool appears in two files, only its
+ * first copy is kept.
  */
 export function namePools(report: Report, drafts: readonly PoolDraft[]): readonly NamedPool[] {
   const pools = drafts.filter((draft) => isWithinSchema(report, draft) && !isDuplicate(report, draft, drafts));

@@ -1,6 +1,6 @@
 /**
- * Reads label selectors and merges alternatives. Other products accept a list of selectors of which any one may match,
- * but an IPPool has a single selector for each purpose.
+ * Reads label selectors and merges alternatives. Other load balancers accept a list of selectors of which any one may
+ * match, but an IPPool has only one selector each for namespaces, Services and nodes.
  */
 import type { Json } from "../../../lib/model/decode.ts";
 import { fields } from "../../../lib/model/decode.ts";

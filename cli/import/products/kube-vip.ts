@@ -42,8 +42,9 @@ export const kubeVipServiceRules: ServiceRules = {
 };
 
 /**
- * The cloud provider writes the allocated address to both the annotation and spec.loadBalancerIP. A user who requests
- * an address sets only one of them.
+ * Returns the addresses to request through Berth's annotation. There are none if spec.loadBalancerIP holds a real
+ * address, because Berth reads that field itself. If kube-vip's annotation is set as well, it is not a user's request:
+ * the cloud provider writes the allocated address to both, whereas a user sets only one of them.
  */
 function readRequests({ meta, loadBalancerIP }: Service): ServiceRequests {
   const ips = meta.annotations["kube-vip.io/loadbalancerIPs"];
@@ -152,6 +153,7 @@ function withoutFirstAndLast(typed: ParsedRange): ParsedRange {
   return { range: inner, text: formatRange(inner) };
 }
 
+/** Whether the range contains an IPv4 address that ends in .0 or .255, which some devices mishandle. */
 function containsBuggyIp({ range }: ParsedRange): boolean {
   if (range.family === 6) return false;
   const ends = [range.first, range.last].map((value) => formatIp({ family: 4, value }));

@@ -17,10 +17,12 @@ export const metallbServiceRules: ServiceRules = {
   product: "MetalLB",
   isManaged: ({ meta }) =>
     Object.keys(meta.annotations).some((name) => name.startsWith(CURRENT_PREFIX) || name.startsWith(LEGACY_PREFIX)),
+  /** Nothing needs converting, because Berth reads MetalLB's annotations directly. */
   readRequests: () => ({}),
   hasCompatibleAnnotations: true,
   fixAnnotations,
-  // Berth's controller reports misspelt MetalLB annotations itself.
+  // These patterns match no annotation, so the import adds no notes about unsupported ones. Berth's controller reports
+  // misspelt MetalLB annotations itself.
   annotations: { all: /^$/, known: /^$/ },
 };
 
@@ -60,8 +62,8 @@ function updatePoolName(
 }
 
 /**
- * Removes the addresses that the Service cannot keep from its request. If it requested an address that Berth never
- * allocates, it would get no address at all.
+ * Removes the addresses that the Service cannot keep under Berth (`lostAddresses`) from the annotation that requests
+ * them. If it requested an address that Berth never allocates, it would get no address at all.
  */
 function removeLostAddresses({ service, lostAddresses }: ServiceMigration, annotation: string): AnnotationPatch {
   const parsed = parseAddresses(service.meta.annotations[annotation] ?? "");

@@ -83,8 +83,8 @@ export function readMetallbPools(report: Report, found: FoundConfig): readonly P
 }
 
 /**
- * The input does not include the nodes' subnets, so this note is added whenever a pool names no interface. Returns the
- * pools unchanged.
+ * Adds a note that a pool outside the nodes' subnets must name an interface. The input does not include those subnets,
+ * so the note is added whenever a pool names no interface. Returns the pools unchanged.
  */
 function noteSubnetRequirement(report: Report, pools: readonly PoolDraft[]): readonly PoolDraft[] {
   const text =
@@ -94,8 +94,9 @@ function noteSubnetRequirement(report: Report, pools: readonly PoolDraft[]): rea
 }
 
 /**
- * MetalLB reads only its own namespace, which is assumed to be the one that contains the pools. If several do, it is
- * the one with advertisements, or else metallb-system.
+ * Drops the objects outside MetalLB's own namespace, because MetalLB ignores them. That namespace is assumed to be the
+ * one that contains the pools. If several contain pools, it is the one that also has other MetalLB objects, such as
+ * advertisements, or else metallb-system.
  */
 function keepMetallbNamespace(report: Report, objects: readonly FoundObject[]): readonly FoundObject[] {
   const namespaceOf = ({ raw }: FoundObject): string => readString(fields(raw["metadata"])["namespace"]) ?? "";

@@ -70,7 +70,7 @@ export function readOpenelbPools(report: Report, { objects }: FoundConfig): read
   }
   const drafts = readValidItems(report, eips, (object) => readEip(report, object));
   const ranked = drafts.filter(({ priority }) => priority !== undefined);
-  // If all pools have the same priority, it has no effect.
+  // Priorities that are all equal have no effect, so they are dropped.
   const isOrdered = new Set(ranked.map(({ priority }) => priority)).size > 1;
   return isOrdered ? normalisePriorities(drafts) : drafts.map((draft) => ({ ...draft, priority: undefined }));
 }

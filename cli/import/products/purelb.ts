@@ -82,7 +82,8 @@ function readGroupFromHelmValues(report: Report, { raw, at }: FoundObject): read
 }
 
 /**
- * Services without an annotation get their address from the group `default`, or from their namespace's default group.
+ * Converts a ServiceGroup to a pool. In PureLB, a Service that does not name a group gets its address from the group
+ * `default`, or from its namespace's default group, so only those groups get `autoAssign`.
  */
 function readGroup(report: Report, { raw, at }: FoundObject, l2: L2Rules | undefined): PoolDraft | undefined {
   const spec = fields(raw["spec"]);

@@ -5,11 +5,12 @@ import { type Service, serviceKey } from "../../../lib/model/service.ts";
 import { addNote, type Report } from "../input/report.ts";
 import type { NamedPool } from "../pools/pools.ts";
 
-/** What a Service requests through annotations that Berth does not read. */
+/** What a Service requests through the other load balancer's annotations, which Berth does not read. */
 export interface ServiceRequests {
   /** The requested addresses. 0.0.0.0 stands for the Service's current addresses. */
   readonly ips?: string | undefined;
   readonly pool?: string | undefined;
+  /** Services with the same key may share an address. */
   readonly sharingKey?: string | undefined;
 }
 
@@ -29,23 +30,32 @@ export interface ServiceRules {
     migration: ServiceMigration,
     pools: readonly NamedPool[],
   ) => AnnotationPatch;
-  /** `all` matches the product's annotations. `known` matches those among them that need no note. */
+  /**
+   * `all` matches the product's annotations. `known` matches those that the import converts or can safely ignore. The
+   * rest are reported to the user as unsupported.
+   */
   readonly annotations: { readonly all: RegExp; readonly known: RegExp };
 }
 
+/** New annotation values by name. Null removes the annotation. */
 export type AnnotationPatch = Readonly<Record<string, string | null>>;
 
 export interface ServiceMigration {
   readonly service: Service;
+  /** How the import's notes to the user refer to the Service, such as "Service shop/web". */
   readonly about: string;
   /** The addresses that the Service can keep, at most one per IP family. */
   keptAddresses: readonly Ip[];
   /** The addresses that it cannot keep. */
   readonly lostAddresses: Ip[];
+  /** The value for the berth.dev/sharing-key annotation. Services with the same key may share an address. */
   sharingKey: string | undefined;
 }
 
-/** Returns the subject for notes about the Service. A manifest may omit the namespace. */
+/**
+ * Returns how notes refer to the Service, such as "Service shop/web". Leaves out the namespace if the manifest has
+ * none.
+ */
 export function describeService({ meta }: Service): string {
   return `Service ${meta.namespace === "" ? meta.name : serviceKey(meta)}`;
 }

@@ -1,4 +1,7 @@
-/** Converts the address and pool requests in another load balancer's annotations into Berth's annotations. */
+/**
+ * Converts the address and pool requests in another load balancer's annotations into Berth's annotations. A request
+ * that cannot be converted gets a note for the user, headed by `noteSubject`, such as "Service shop/web".
+ */
 import { IPS_ANNOTATION, isUnspecified, POOL_ANNOTATION } from "../../../controller/rules/requests.ts";
 import { formatIp, sameIp } from "../../../lib/address/ip.ts";
 import { parseAddresses, splitList } from "../../../lib/address/user-input.ts";
@@ -7,8 +10,9 @@ import { findPoolContaining, type NamedPool, type PoolDraft } from "../pools/poo
 import type { AnnotationPatch, ServiceMigration, ServiceRules } from "./migration.ts";
 
 /**
- * Carries over a requested address only if the Service can keep it or has no address yet. Requesting any other address
- * would renumber the Service.
+ * Carries over a requested address only if the Service already uses it and can keep it, or has no address yet.
+ * Requesting any other address would make Berth change the Service's address. `keptAddresses` and `lostAddresses` are
+ * the current addresses that the Service can and cannot keep under Berth.
  */
 export function convertAddressRequest(
   report: Report,
@@ -24,6 +28,7 @@ export function convertAddressRequest(
   }
   const requested = parsed.value.filter((ip) => !isUnspecified(ip));
   const hasNoAddress = keptAddresses.length + lostAddresses.length === 0;
+  // A request for 0.0.0.0 or :: stands for the Service's current addresses.
   const hasWildcard = requested.length < parsed.value.length;
   const wanted = hasNoAddress
     ? requested

@@ -1,5 +1,6 @@
 /**
- * Computes the patches that Services need before Berth's controller starts, so that each keeps its current addresses.
+ * Computes the patches that Services need before Berth's controller starts, so that each keeps the addresses that the
+ * previous load balancer (the product) gave it.
  */
 import { isUnspecified, SHARING_ANNOTATION } from "../../../controller/rules/requests.ts";
 import { formatIp, type Ip, parseIp, sameIp } from "../../../lib/address/ip.ts";
@@ -115,6 +116,7 @@ function parseUniqueServices(report: Report, found: readonly FoundObject[]): rea
     const key = serviceKey(service.meta);
     if ((services.get(key)?.ingress.length ?? 0) === 0) services.set(key, service);
   }
+  // "~" sorts after every timestamp, so Services without one come last.
   const sortKey = ({ meta }: Service): string => `${meta.creationTimestamp || "~"} ${serviceKey(meta)}`;
   return [...services.values()].sort((left, right) => (sortKey(left) < sortKey(right) ? -1 : 1));
 }

@@ -1,11 +1,15 @@
-/** Works out which of the Services that currently share an address can continue to share it. */
+/**
+ * Works out which of the Services that currently share an address can continue to share it. Berth lets Services share
+ * an address only if they have the same sharing key, the value of their berth.dev/sharing-key annotation.
+ */
 import { commonPort, describeIncompatibility } from "../../../controller/rules/sharing.ts";
 import { formatIp, type Ip } from "../../../lib/address/ip.ts";
 import { addNote, type Report } from "../input/report.ts";
 import { markAddressLost, type ServiceMigration, type ServiceRules } from "./migration.ts";
 
 /**
- * Assigns a sharing key to Services that share an address without one. Returns the addresses shared across namespaces.
+ * Gives a sharing key to Services that share an address but have no key yet. Returns the addresses shared across
+ * namespaces.
  */
 export function resolveSharing(
   report: Report,
@@ -34,8 +38,8 @@ function groupBySharedAddress(
 }
 
 /**
- * The oldest Service keeps the address. Each later one keeps it too if it is compatible with all those accepted before
- * it.
+ * Returns the Services that keep the address. `users` is ordered oldest first, and the oldest always keeps it. Each
+ * later Service keeps it too if it is compatible with all those accepted so far.
  */
 function selectSharers(report: Report, ip: Ip, users: readonly ServiceMigration[]): readonly ServiceMigration[] {
   const key = users.find(({ sharingKey }) => sharingKey !== undefined)?.sharingKey ?? formatIp(ip);

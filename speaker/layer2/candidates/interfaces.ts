@@ -1,7 +1,7 @@
 /**
- * Decides which interfaces of a node can announce addresses, and which of them suit a given address. The same interface
- * info is published in the speaker's Lease, so that other nodes know on which interface and with which MAC this node
- * would announce.
+ * Decides which interfaces of a node can announce addresses (reply to ARP and NDP for them), and which of them suit a
+ * given address. The same interface info is published in the speaker's Lease, so that other nodes know on which
+ * interface and with which MAC this node would announce.
  */
 import { formatIp, type Ip, parseIp } from "../../../lib/address/ip.ts";
 import { cidrRange, type IpRange, parseCidr, rangeContains } from "../../../lib/address/range.ts";
@@ -16,14 +16,16 @@ import type { Link, LinkAddress } from "../../sockets/link.ts";
 /** One usable interface. Lists of these are ordered best first: by lowest route metric, then by lowest index. */
 export interface InterfaceInfo {
   readonly name: string;
-  /** See SpeakerInterface. */
+  /** The kernel's alternative names for the interface (altname in `ip link`). */
   readonly altNames?: readonly string[] | undefined;
   readonly mac: string;
-  /** See SpeakerInterface. */
+  /** For a bond, the MACs of its ports, from which its frames may also come. */
   readonly bondMacs?: readonly string[] | undefined;
-  /** See SpeakerInterface. */
+  /**
+   * The addresses for which the kernel does proxy ARP here: those in the interface's subnets, those outside, or both.
+   */
   readonly proxyArp?: readonly ProxyArpScope[] | undefined;
-  /** See SpeakerInterface. */
+  /** The addresses of the interface's default gateways. */
   readonly gateways?: readonly string[] | undefined;
   /** Connected networks, `network/length`, without link-local ones; sorted. */
   readonly subnets: readonly string[];
@@ -37,8 +39,8 @@ export interface InterfaceInfo {
 }
 
 /**
- * An interface with its subnets already parsed. With 1,000 addresses and 100 nodes, parsing them on every change would
- * be too slow.
+ * An interface with its `subnets` already parsed into `networks`. With 1,000 addresses and 100 nodes, parsing them on
+ * every change would be too slow.
  */
 export interface NodeInterface extends InterfaceInfo {
   readonly networks: readonly IpRange[];
@@ -89,10 +91,10 @@ function definesSubnet({ address, prefixLength }: LinkAddress): boolean {
 }
 
 /**
- * Includes every configured address, whether or not the kernel is using it at the moment. Duplicate address detection
- * reruns whenever carrier returns, and the kernel replies for a deprecated address like any other (keepalived adds its
- * IPv6 addresses as deprecated). Only temporary addresses are left out: they rotate by themselves, and each change
- * would cost a Lease write and an update on every node.
+ * Includes every configured address, even a tentative or deprecated one. Addresses become tentative whenever carrier
+ * returns, because duplicate address detection reruns, and the kernel replies for a deprecated address like any other
+ * (keepalived adds its IPv6 addresses as deprecated). Only temporary (IPv6 privacy) addresses are left out: they rotate
+ * by themselves, and each change would cost a Lease write and an update on every node.
  */
 function toInterfaceInfo(link: Link): InterfaceInfo {
   const subnets = new Set<string>();
@@ -128,7 +130,11 @@ function toInterfaceInfo(link: Link): InterfaceInfo {
   };
 }
 
-/** The interfaces on which the address may be announced, best first, with or without carrier. */
+/**
+ * The interfaces on which the address may be announced, best first, with or without carrier. `globs` are the interface
+ * name patterns of the address's IPPool. If there are none, the interfaces with a subnet that contains the address are
+ * used.
+ */
 export function interfacesForAddress(
   interfaces: readonly NodeInterface[],
   globs: readonly string[],
@@ -153,7 +159,10 @@ export function isInConnectedSubnet(iface: NodeInterface, address: Ip): boolean 
   return iface.networks.some((network) => rangeContains(network, address));
 }
 
-/** Parses the subnets of each interface. Invalid ones, which could come from another version's Lease, are skipped. */
+/**
+ * Parses the subnets of each interface. Invalid ones, which could come from the Lease of a speaker of another version,
+ * are skipped.
+ */
 export function withParsedSubnets(interfaces: readonly InterfaceInfo[]): readonly NodeInterface[] {
   return interfaces.map((iface) => ({
     ...iface,
@@ -192,10 +201,13 @@ export function hasCarrier(interfaces: readonly InterfaceInfo[], name: string): 
 }
 
 /**
- * Whether an interface of this node and an interface of a peer are on the same L2 segment, going by their subnets. If
- * neither has a subnet, the pool must list interfaces by name, so we assume that the nodes are cabled alike and compare
- * names. If such nodes name their interfaces differently, only the holders are known on that segment, and every node
- * probes each of them instead of sharing the work.
+ * Whether an interface of this node and an interface of a peer (another node) are on the same L2 segment, going by
+ * their subnets. If neither has a subnet, the pool must list interfaces by name, so we assume that the nodes are cabled
+ * alike and compare names.
+ *
+ * If nodes without subnets name their interfaces differently, they do not match. The speaker then knows only of the
+ * peers that announce an address on that segment, and every node probes all of those for failure instead of sharing the
+ * work.
  */
 export function sharesSegment(own: NodeInterface, peer: NodeInterface): boolean {
   if (own.subnets.some((subnet) => peer.subnets.includes(subnet))) return true;

@@ -1,6 +1,7 @@
 /**
  * Finds the virtual IPs for which this node's kernel replies to ARP or NDP by itself, because it has them as local
- * addresses. Every node that has such an address replies, so the election cannot control where its traffic goes.
+ * addresses. Normally the speakers elect one node to reply for an address. A kernel replies whichever node was elected,
+ * so the speakers cannot control where the traffic for these addresses goes.
  */
 import { parseIp } from "../../../lib/address/ip.ts";
 import { type IpRange, parseRange, rangeContains } from "../../../lib/address/range.ts";
@@ -8,7 +9,7 @@ import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { Link } from "../../sockets/link.ts";
 import { interfacesForAddress, type NodeInterface } from "./interfaces.ts";
 
-/** Every node has this local route, and no pool contains it. */
+/** Every node has this local route, and no address pool overlaps it, so it is ignored. */
 const LOOPBACK = "127.0.0.0/8";
 
 export interface KernelNetworkState {

@@ -1,15 +1,15 @@
 /**
- * Decides which nodes may hold (announce) an address, and ranks these candidates. The functions are pure, so the same
- * input gives the same order on every node.
+ * Decides which nodes are candidates to be the holder of an address (the one node that announces it by ARP or NDP), and
+ * ranks them. The functions are pure, so the same input gives the same order on every node.
  *
- * The order ignores load, and addresses are never rebalanced. Load depends on all the other holder records, some of
- * which are being written, so each node would see a different load. A fast failover needs all nodes to agree on the
- * order without communicating. A node that comes back therefore holds few addresses until others fail. That only costs
- * bandwidth, whereas a move breaks every open connection. Users who want a particular node to be used can set
- * `l2.preferred`.
+ * The order ignores how many addresses a node already holds, and addresses are never rebalanced. A fast failover needs
+ * all nodes to agree on the order without communicating. They would not agree on the load, because it is counted from
+ * the status of all VirtualIPs, which changes during a failover and reaches each node at a different time. A node that
+ * comes back therefore holds few addresses until others fail. That only costs bandwidth, whereas a move breaks every
+ * open connection. Users who want a particular node to be used can set the IPPool's `l2.preferred`.
  *
- * Load is ignored even for an address's first holder: the second candidate acts one second later, and would have to
- * know why the first did not.
+ * Load is ignored even for a new address. Candidates try to take it in turn, one second apart, so here too they must
+ * agree on whose turn it is.
  */
 
 import type { Ip } from "../../../lib/address/ip.ts";
@@ -30,9 +30,11 @@ export interface ClusterNode {
 }
 
 export interface SpeakerStatus {
+  /** The ID of the speaker process that the Lease names. */
   readonly instance: string;
   /** The Lease has not been renewed in time, by the observer's own clock. */
   readonly expired: boolean;
+  /** The speaker is shutting down and giving up its addresses. */
   readonly leaving: boolean;
   readonly interfaces: readonly NodeInterface[];
   /** kube-proxy on the node is healthy, or is not installed. */
@@ -44,7 +46,8 @@ export interface SpeakerStatus {
   /** By interface, whether any other host replies to the node there. */
   readonly connectivity: Readonly<Record<string, boolean>>;
   /**
-   * Whether the node may announce as a last resort while it has the exclude label. Each node publishes its own setting.
+   * Whether the node may announce as a last resort while it has the label
+   * node.kubernetes.io/exclude-from-external-load-balancers (the "exclude label"). Each node publishes its own setting.
    * Otherwise two nodes with different flags would compute different orders.
    */
   readonly answersExcluded: boolean;
@@ -56,21 +59,23 @@ export interface Candidate {
   readonly interface: string;
   readonly mac: string;
   /**
-   * Whether other hosts reply to the node on that interface. undefined if none has replied to its process yet, which is
-   * normal for a node that is alone on its segment.
+   * Whether other hosts reply to the node's probes on that interface. undefined if none has replied since its speaker
+   * started, which is normal for a node that is alone on its segment.
    */
   readonly hasConnectivity: boolean | undefined;
   /**
-   * The node has lost connectivity while another candidate still has it. It ranks last and takes nothing over, since
-   * all peers look dead from a dead port. If no candidate has connectivity, none counts as isolated. An isolated node
-   * stays a candidate: when the switch between the nodes is off they cannot reach each other, but clients may still
-   * reach one of them.
+   * The node has lost connectivity while another candidate still has it. It ranks last and takes no addresses over,
+   * because its own link may be dead, which makes all other nodes look dead to it. If no candidate has connectivity,
+   * none counts as isolated. An isolated node stays a candidate: when the switch between the nodes is off they cannot
+   * reach each other, but clients may still reach one of them.
    */
   readonly isolated: boolean;
   /**
-   * Non-zero if the Node has the exclude label or is drained. It then comes after all nodes with a lower value, even
-   * demoted ones, and announces only if none of them can. It is still listed as a candidate: a dead node remains one
-   * until its Lease expires, so a node that was added only then would take over ten seconds late.
+   * 1 if the Node has the exclude label, 2 if it has the annotation berth.dev/drained, otherwise 0. A node comes after
+   * all nodes with a lower value, even demoted ones, and announces only if none of them can.
+   *
+   * It is listed even while better candidates exist. A dead node stays on the list until its Lease expires, so a
+   * last-resort node that was added only to an empty list would take over ten seconds late.
    */
   readonly lastResort: LastResortRank;
   /**
@@ -82,8 +87,8 @@ export interface Candidate {
   /** The node's score from the pool's `l2.preferred`. Higher scores come first. */
   readonly preference: number;
   /**
-   * Why a holder on this node should hand over to a node without a fault. Covers only those causes of demotion that
-   * break traffic.
+   * If set, and this node is the holder, it should hand the address over (a planned move) to a node without a fault.
+   * Covers only those causes of demotion that break traffic.
    */
   readonly fault: FaultReason | undefined;
 }
@@ -169,7 +174,10 @@ function evaluateNode(address: AddressInfo, clusterNode: ClusterNode): Candidate
   };
 }
 
-/** Whether the node is drained while another candidate is not. A requested move does not override that. */
+/**
+ * Whether the node is drained while another candidate is not. Even a user's request (berth.dev/move-to) does not move
+ * an address to it then.
+ */
 export function mustStayDrained(candidate: Candidate, ordered: readonly Candidate[]): boolean {
   return candidate.lastResort === 2 && ordered.some((other) => other.lastResort < 2);
 }

@@ -26,7 +26,9 @@ import { groupBySegment, type SameSegmentPairs } from "./segments.ts";
 
 /** What this node knows about the cluster. Bounded by the number of API objects. */
 export interface ClusterSnapshot {
+  /** The name of this node. */
   readonly node: string;
+  /** The ID of this speaker process. */
   readonly instance: string;
   /** Node objects by name. */
   readonly nodes: ReadonlyMap<string, NodeObjectInfo>;
@@ -44,7 +46,10 @@ export interface ClusterSnapshot {
   readonly reversePathDrops: Readonly<Record<string, ReversePathDrop>>;
   /** By interface of this node, whether any other host replies there. */
   readonly connectivity: Readonly<Record<string, boolean>>;
-  /** Whether this node may announce as a last resort while it has the exclude label. */
+  /**
+   * Whether this node may announce as a last resort while it has the label
+   * node.kubernetes.io/exclude-from-external-load-balancers.
+   */
   readonly answersExcluded: boolean;
   /** Endpoints by `namespace/name` of the Service. */
   readonly endpoints: ReadonlyMap<string, ServiceEndpoints>;
@@ -66,7 +71,10 @@ export interface UsableInterface {
 
 /** Whether, and on which interfaces, this node may hold an address. */
 export interface Eligibility {
-  /** The node, endpoint or kernel rule that excludes this node, if any. */
+  /**
+   * Why this node may not hold the address, if its Node object, the endpoints or its kernel's own addresses rule it
+   * out.
+   */
   readonly exclusion: ExclusionReason | undefined;
   /** The interfaces that have carrier and may announce the address, best first. */
   readonly usable: readonly UsableInterface[];
@@ -79,17 +87,20 @@ export interface Eligibility {
   readonly isLocal: boolean;
   /** The Node is Ready. Also true if there is no Node object. */
   readonly isReady: boolean;
-  /** The Node has the drained annotation. */
+  /** The Node has the annotation berth.dev/drained, by which a user moves addresses off it. */
   readonly isDrained: boolean;
-  /** Why `usable` is empty. */
+  /** Why `usable` is empty; undefined if it is not. */
   readonly unusable: "no-interface" | "no-carrier" | undefined;
 }
 
 export interface Placement extends Candidates {
   readonly eligibility: Eligibility;
-  /** No node can hold the address, and this node is responsible for reporting that. */
+  /** No node can hold the address, and this node is the one that reports that in the VirtualIP's conditions. */
   readonly isReporter: boolean;
-  /** Nodes whose kernel has the address as its own, even if `excluded` lists another reason for them. */
+  /**
+   * Nodes whose kernel has the address as a local address and so replies for it. Includes nodes that `excluded` lists
+   * under another reason.
+   */
   readonly kernelAnsweringNodes?: readonly string[];
   /** Another node whose kernel replies for the address by proxy ARP. */
   readonly arpProxy?: ArpProxy | undefined;
@@ -142,10 +153,11 @@ export function computePlacement(
 }
 
 /**
- * When an address has no candidate, one speaker must report why, and probe whether a foreign host uses it. That is the
- * first live speaker in rendezvous order, chosen from the nodes that match the pool's selector and interfaces if there
- * are any, and otherwise from all nodes. Two speakers that disagree about which nodes are alive write the same message,
- * so the worst outcome is a redundant write.
+ * Whether `node` is responsible for an address that no node can hold. One speaker must report why, and probe whether a
+ * host outside the cluster uses the address. That is the first live speaker in the order given by rendezvous hashing,
+ * chosen from the nodes that match the pool's selector and interfaces if there are any, and otherwise from all nodes.
+ * If speakers disagree about which nodes are alive, two may both report. They write the same message, so the worst
+ * outcome is a redundant write.
  */
 function isReportingNode({ address, ip, l2 }: AddressInfo, node: string, nodes: readonly ClusterNode[]): boolean {
   const liveNodes = nodes.filter(({ speaker }) => speaker !== undefined && !speaker.expired && !speaker.leaving);

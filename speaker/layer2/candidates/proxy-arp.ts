@@ -1,10 +1,11 @@
 /**
- * Detects nodes that reply for a virtual IP by proxy ARP. With proxy_arp set, a forwarding kernel (which every node
- * has) replies on one interface for the addresses that it routes through another (Linux, arp_fwd_proxy). That draws
- * clients away from the holder, and with externalTrafficPolicy Local their traffic is dropped.
+ * Detects nodes that reply for a virtual IP by proxy ARP. With proxy_arp set, a kernel that has IP forwarding on (as
+ * every Kubernetes node does) replies on one interface for the addresses that it routes through another (Linux,
+ * arp_fwd_proxy). That draws clients away from the holder (the node elected to announce the address), and with
+ * externalTrafficPolicy Local their traffic is dropped.
  *
- * This is only reported and never excludes a node. We read only the main routing table, and a wrong guess must not stop
- * an address from being announced.
+ * Proxy ARP is only reported to the user, and never bars a node from announcing. The detection can be wrong, because we
+ * read only the main routing table, and a wrong guess must not stop an address from being announced.
  */
 import type { Ip } from "../../../lib/address/ip.ts";
 import type { ProxyArpScope } from "../../../lib/model/speaker-interface.ts";
@@ -20,8 +21,10 @@ export interface ArpProxy {
 }
 
 /**
- * Sets `proxyArp` on each link, going by the routes for the link's subnets and the default route. Other routes come and
- * go with pods, and each change would cost a Lease write.
+ * Sets `proxyArp` on each link to the addresses for which its kernel does proxy ARP: "subnets" (those in the link's own
+ * subnets) if those subnets are routed through another link, and "others" (all the rest) if the default route is. Only
+ * these routes are considered. Other routes come and go with pods, and each change would have to be published in this
+ * node's Lease.
  * @param routes4 the contents of /proc/net/route
  * @param settings the effective proxy_arp value by interface
  */
@@ -37,7 +40,7 @@ export function withProxyArp(
     if ((settings.get(link.name) ?? 0) === 0) return link;
     const isRoutedElsewhere = (network: string): boolean => (best.get(network)?.interface ?? link.name) !== link.name;
     const subnets = link.addresses.map(procRouteNetwork).filter((network) => best.has(network));
-    // Any other route through this link could be the route to the pool.
+    // Any other route through this link could cover the virtual IP, and then the kernel would not reply for it here.
     const hasNoOtherRoutes = routes.every(
       (route) => route.interface !== link.name || route.network === DEFAULT_NETWORK || subnets.includes(route.network),
     );
@@ -49,8 +52,9 @@ export function withProxyArp(
 }
 
 /**
- * Finds the first other node, candidate or not, that replies for the address by proxy ARP. This node is skipped: as the
- * holder, its own replies lead to the right node.
+ * Finds the first other node that replies for the address by proxy ARP, whether or not that node may announce it. This
+ * node is skipped, because the result is reported by the holder, and proxy replies from the holder lead to the right
+ * node anyway.
  */
 export function findArpProxy(
   ip: Ip,

@@ -1,7 +1,7 @@
 /**
- * Finds the clients whose packets this node's kernel drops on an interface, even though addresses are announced there.
- * With strict reverse path filtering (rp_filter 1, the default in the RHEL family; RFC 3704), a packet is dropped if
- * the route back to its sender uses another interface.
+ * Finds the clients whose packets this node's kernel drops on an interface, even though Service addresses are announced
+ * there by ARP. With strict reverse path filtering (rp_filter 1, the default in the RHEL family; RFC 3704), a packet is
+ * dropped if the route back to its sender uses another interface.
  *
  * On an unnumbered interface (one without any IPv4 address), loose mode (rp_filter 2) drops the same packets as strict
  * mode: see `no_addr` in Linux's __fib_validate_source.
@@ -9,11 +9,11 @@
 import type { Link } from "../../sockets/link.ts";
 
 /**
- * Which clients are affected: all of them, including those in the interface's own subnet, or only those behind a
- * router.
+ * Which clients are affected: "everybody" includes those in the interface's own subnet, and "routed" means only those
+ * behind a router.
  */
 type DroppedClients = "everybody" | "routed";
-/** An unnumbered interface needs a different remedy. */
+/** The suffix marks an unnumbered interface, for which the user is told a different remedy. */
 export type ReversePathDrop = DroppedClients | `${DroppedClients}-unnumbered`;
 
 interface Route {
@@ -25,6 +25,7 @@ interface Route {
 
 const RP_FILTER_OFF = 0;
 const RP_FILTER_STRICT = 1;
+/** The destination and mask of the default route (0.0.0.0/0), as /proc/net/route prints them. */
 export const DEFAULT_NETWORK = "00000000 00000000";
 
 /**
@@ -61,8 +62,8 @@ export function parseRoutes(routes4: string): readonly Route[] {
 }
 
 /**
- * The best route for each network: the one with the lowest metric, or on a tie the first that the kernel lists. With
- * some network plugins a node has a route for every other node.
+ * The best route for each network: the one with the lowest metric, or on a tie the first that the kernel lists. It is a
+ * map for fast lookup, because with some network plugins a node has a route for every other node.
  */
 export function bestRoutes(routes: readonly Route[]): ReadonlyMap<string, Route> {
   const byNetwork = new Map<string, Route>();

@@ -7,15 +7,15 @@ import { ipToBytes } from "../../../lib/address/ip.ts";
 import { cidrRange, parseCidr } from "../../../lib/address/range.ts";
 import type { Link, LinkAddress } from "../../sockets/link.ts";
 
-/** RTF_UP and RTF_GATEWAY (route(8)). A connected route has only the first. */
+/** Route flags (route(8)). A route to a directly connected subnet has RTF_UP but not RTF_GATEWAY. */
 const RTF_UP = 0x1;
 const RTF_GATEWAY = 0x2;
 const ALL_ONES_4 = 0xffff_ffffn;
 
 /**
- * Returns the links with the route metric filled in for each address that has none. An address without a route gets the
- * highest metric. Tools that add routes themselves do so after adding the address, and the interface must not rank
- * first during that moment.
+ * Returns the links with the route metric filled in for each address that has none. The speaker prefers to announce on
+ * the interface with the lowest metric. An address without a route gets the highest metric: tools that add routes
+ * themselves do so after adding the address, and the interface must not be preferred during that moment.
  * @param routes4 the contents of /proc/net/route
  * @param routes6 the contents of /proc/net/ipv6_route
  */
@@ -36,7 +36,8 @@ export function withRouteMetrics(links: readonly Link[], routes4: string, routes
   const metricOf = (name: string, linkAddress: LinkAddress): number =>
     linkAddress.metric || (metrics.get(`${name} ${procRouteNetwork(linkAddress)}`) ?? Number.MAX_SAFE_INTEGER);
   return links.map((link) => {
-    // Other links are never used, and kube-ipvs0 has thousands of addresses.
+    // Skip links without broadcast. Nothing is announced on them, and one of them (kube-ipvs0) has thousands of
+    // addresses.
     if (!link.broadcast) return link;
     return {
       ...link,

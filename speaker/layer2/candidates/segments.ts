@@ -1,12 +1,12 @@
 /**
- * Groups this node's interfaces by L2 segment. Only one interface per segment may announce an address, or clients would
- * learn two MACs for it.
+ * Groups this node's interfaces by L2 segment. Only one interface per segment may announce an address (reply to ARP and
+ * NDP for it), or clients would learn two MACs for it.
  */
 import type { Ip } from "../../../lib/address/ip.ts";
 import { type InterfaceInfo, isInConnectedSubnet, type NodeInterface } from "./interfaces.ts";
 /**
- * Pairs of interface names, as sorted `FIRST SECOND` strings, in which one interface has received a frame sent by the
- * other.
+ * Pairs of interfaces that are known to share a segment, because one has received a frame sent by the other. Each
+ * element is the two names in alphabetical order, joined by a space, as in "eth0 eth1".
  */
 export type SameSegmentPairs = ReadonlySet<string>;
 
@@ -61,7 +61,8 @@ export function groupBySegment(
 }
 
 /**
- * Interfaces are assumed to share a segment if they share a subnet, or if both have a subnet that contains the address.
+ * Interfaces are assumed to share a segment if both have a subnet that contains the address, if they share a subnet, or
+ * if they are listed in `pairs`.
  */
 function isSameSegment(left: NodeInterface, right: NodeInterface, address: Ip, pairs: SameSegmentPairs): boolean {
   if (isInConnectedSubnet(left, address) && isInConnectedSubnet(right, address)) return true;

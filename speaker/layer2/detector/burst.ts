@@ -1,7 +1,13 @@
 /**
- * Probe bursts. After a lost probe or a peer's alarm (a broadcast probe), the detector probes the target every 10 ms.
- * It also probes the target's node address and witnesses: other hosts whose replies show that this node is still
- * connected.
+ * Probe bursts of the failure detector, which checks with ARP and NDP that other nodes (targets) still reply for the
+ * Service addresses (VIPs) that they announce. A burst probes one target every 10 ms, until it replies or sixteen
+ * probes in a row are lost and it is declared failed.
+ *
+ * Each target is probed continuously by three nodes, its watchers. A watcher starts a burst when a probe is lost, and
+ * broadcasts the fifth probe. That broadcast is the alarm: it makes the nodes that receive it start a burst too.
+ *
+ * A burst also probes the target's own node address, and witnesses: other hosts whose replies show that this node is
+ * still connected.
  */
 import {
   ALARM_PROBE_NUMBER,
@@ -19,11 +25,13 @@ import {
 import type { DetectorEffect } from "./types.ts";
 import { selectWitnesses } from "./witnesses.ts";
 
+/** What is needed to update one target in one step (one call) of the detector's state machine. */
 export interface TargetContext {
   readonly target: MutableTarget;
   readonly now: number;
   /** This step ran later than scheduled, so replies may have waited in the receive queue. */
   readonly isLate: boolean;
+  /** The probes to send and the reports to make. The caller carries them out after the step. */
   readonly effects: DetectorEffect[];
   /** All targets, as they were before this step. */
   readonly targets: ReadonlyMap<string, Target>;
@@ -32,9 +40,9 @@ export interface TargetContext {
 }
 
 /**
- * The witnesses are split into this many groups. From the alarm on, one group is probed with each probe of the burst,
- * so each witness is probed up to three times. Most bursts end with a reply before the alarm, and so cause no witness
- * traffic.
+ * The witnesses are split into this many groups. Each of the last twelve probes of a burst is accompanied by probes to
+ * one group, so each witness is probed up to three times. Most bursts end with a reply within the first four probes,
+ * and so cause no witness traffic.
  */
 const WITNESS_GROUPS = 4;
 
@@ -90,16 +98,18 @@ export function advanceBurst(context: TargetContext, before: Burst): void {
 }
 
 /**
- * Only the target's three watchers may broadcast, because all other nodes may run a burst at the same time. If all of
- * them broadcast, one failure among 300 nodes would send each node 1,200 broadcasts in a second. A unicast burst is
- * just as reliable: a live target replies to the watchers, and every switch relearns its port from those replies.
+ * Only the target's three watchers may broadcast, because all other nodes may run a burst at the same time. Each would
+ * broadcast four probes, so one failure among 300 nodes would send every node 1,200 broadcasts in a second. Broadcasts
+ * are there to reach a target whose port a switch has wrong. The watchers' broadcasts are enough for that: a live
+ * target replies to them, and the switches relearn its port from those replies.
  */
 function mayBroadcast(target: Target): boolean {
   return target.plan.watched;
 }
 
 /**
- * Keeps the probe right after the first loss from using the same address. After that the rotation varies the address.
+ * Whether this is the second probe of the burst and would go to the VIP whose lost probe started it. Later probes need
+ * no such check, because they take the target's VIPs in turn.
  */
 function repeatsLostProbe(target: Target, address: string): boolean {
   return target.burst?.sent === 1 && address === target.burst.suspect;
@@ -141,7 +151,8 @@ export function applyReplyToBurst(target: MutableTarget, kind: "vip" | "node", a
   if (kind === "node") target.burst = { ...burst, nodeReplied: true };
   else if (address === burst.suspect) target.burst = undefined;
   else if (!burst.isSuspectOnly) {
-    // The speaker is alive. Track only the suspect address from now on, and do not count other addresses' losses.
+    // The target replied for another VIP, so its speaker (the process that announces VIPs) is alive. From now on probe
+    // only the VIP that started the burst, and do not count the other VIPs' losses.
     target.burst = { ...burst, isSuspectOnly: true, lost: 1, sent: Math.max(burst.sent, ALARM_PROBE_NUMBER) };
   }
 }

@@ -1,24 +1,29 @@
 /**
- * Tracks whether any host replies to this node on each interface. A node whose port is dead sees all others as dead,
- * and must not take over their addresses.
+ * Tracks whether any host replies to this node on each interface. An interface on which none does is "isolated". To a
+ * node whose switch port is dead all other nodes look dead, and it must not take over their addresses.
  *
- * The detector sends a unicast probe to every target (peer or gateway) every few seconds, so a reply proves that the
- * path works in both directions. This lets a node notice a dead port even if it holds no address and is not being
- * watched.
+ * The evidence comes from the failure detector, which sends a unicast ARP or NDP probe to every target (another node or
+ * the gateway) every few seconds. A reply proves that the link works in both directions. A node therefore notices a
+ * dead port even if it announces no address and no other node probes it.
  *
- * Dedicated probes to three hosts every two seconds would notice three seconds sooner, but would be more traffic to
- * limit. Probing only the gateway is not enough: many segments have none, and many gateways reply late. A port that was
- * dead before the first speaker process got any reply is not detected, because that looks like a healthy node alone on
- * its segment.
+ * Two alternatives were rejected. Extra probes to three hosts every two seconds would notice a dead port three seconds
+ * sooner, but would add traffic that needs its own rate limit. Probing only the gateway is not enough: many segments
+ * have none, and many gateways reply late.
+ *
+ * A port that has been dead since before this node got its first reply is not detected, because that looks like a
+ * healthy node alone on its segment.
  */
 import { canProbeKernel, type Target } from "./target.ts";
 import type { DetectorEffect } from "./types.ts";
 import { ASSUME_OFF_AFTER_MS } from "./witnesses.ts";
 
 /**
- * A node is isolated after this long without any reply, which gives a switch time to relearn its MAC table. A node that
- * watches no peer sends its probes in bunches, so it notices within 6.2 s with up to about 30 targets, within 17 s with
- * 100 and within 24 s with 300.
+ * An interface is isolated once probes have been lost for this long without any reply. The delay gives a switch time to
+ * relearn its MAC table.
+ *
+ * Detection takes longer on a node that probes no peer continuously. Its only probes are the periodic ones, which go to
+ * all targets in quick succession and then pause, for longer the more targets there are. It notices within 6.2 s with
+ * up to about 30 targets, within 17 s with 100 and within 24 s with 300.
  */
 export const ISOLATED_AFTER_MS = 3_000;
 /**
@@ -29,8 +34,8 @@ const MAX_LOSSES_PER_TARGET = 2;
 
 interface InterfaceConnectivity {
   /**
-   * Whether hosts reply, as last reported. Undefined until the first reply, since missing replies prove nothing before
-   * it.
+   * Whether any host replies on the interface; false means isolated. Undefined until the first reply, since missing
+   * replies prove nothing before it.
    */
   readonly hears: boolean | undefined;
   /** Probes lost since the last reply from any host, by target key. Bounded by the interface's targets. */
@@ -72,9 +77,12 @@ export function recordLosses(
 }
 
 /**
- * Whether enough probes were lost to targets that count for the quorum and were replying until recently. A target that
- * had been unresponsive for a minute at the time of the last reply from any host is assumed to be switched off.
- * Comparing with that time instead of the current time keeps this correct after this node was paused.
+ * Whether enough probes were lost to targets that ought to reply. These are gateways and nodes with a fresh Lease
+ * (`countsForQuorum`) whose own address can be probed.
+ *
+ * A target is left out as switched off if it stopped replying a minute or more before the interface's last reply from
+ * any host. Measuring from the current time instead would leave out every target after this node was paused for a
+ * minute.
  */
 function hasEnoughLosses(
   lost: ReadonlyMap<string, number>,
@@ -109,7 +117,7 @@ export function resetLosses(connectivity: ConnectivityMap): ConnectivityMap {
   return new Map([...connectivity].map(([interfaceName, entry]) => [interfaceName, { ...entry, lost: UNKNOWN.lost }]));
 }
 
-/** Keeps the duration of a local stall from counting towards isolation. */
+/** Keeps the time for which this process did not run (`stallMs`) from counting towards isolation. */
 export function discountStall(connectivity: ConnectivityMap, stallMs: number): ConnectivityMap {
   return new Map(
     [...connectivity].map(([interfaceName, entry]) => [interfaceName, { ...entry, sinceMs: entry.sinceMs + stallMs }]),
@@ -121,7 +129,10 @@ export function retainInterfaces(connectivity: ConnectivityMap, interfaces: read
   return new Map([...connectivity].filter(([interfaceName]) => interfaces.includes(interfaceName)));
 }
 
-/** The effect that reports a change in the interface's connectivity, if there was one. */
+/**
+ * The report for the main thread, if the interface's connectivity has changed. In this "hearing" report, `hears` is
+ * whether any host replies and `quietMs` is the time since the last reply.
+ */
 export function connectivityEffects(
   before: ConnectivityMap,
   after: ConnectivityMap,

@@ -1,10 +1,18 @@
 /**
- * The failure detector. It probes targets (peer nodes and the gateway) with ARP and NDP and reports a verdict on those
- * that are unresponsive. A VIP is a Service address that a target announces.
+ * The failure detector, a pure state machine that runs in a worker thread. Each step takes one input and returns
+ * effects: probes to send and reports for the main thread.
  *
- * The election on the main thread decides what to do about a verdict. A failover plan in the worker ("if X dies, take
- * these addresses") would save a millisecond, but would be a second election that could disagree with the first. The
- * cost is that a stalled main thread delays a takeover for as long as it stalls.
+ * - Targets are the peer nodes and the gateway, as listed in the watch plan. They are probed with ARP and NDP.
+ * - A VIP is a Service address. The target that announces it is its holder, whose speaker process replies for it.
+ * - Three nodes, a target's watchers, probe it continuously. A lost probe starts a burst of rapid probes. One of these
+ *   is broadcast as an alarm, which makes the other nodes run a burst too.
+ * - If the whole burst is lost, the detector reports a verdict: `gone` (nothing replies), `silent` (only the target's
+ *   kernel replies) or `addresses` (only some VIPs get no reply).
+ * - Witnesses are other hosts, probed during a burst to show that this node itself is still connected.
+ *
+ * The main thread decides which node takes the VIPs over. Deciding that in advance and acting on it in the worker would
+ * save a millisecond, but the two threads could then disagree. The cost is that a stalled main thread delays a takeover
+ * for as long as it stalls.
  */
 import { assertNever } from "../../../lib/runtime/errors.ts";
 import { rendezvousWeight } from "../candidates/rendezvous.ts";
@@ -47,7 +55,7 @@ import type {
 import { isProbedContinuously } from "./verdict.ts";
 
 export interface DetectorState {
-  /** Keyed by interface, node and MAC. Bounded by the plan. */
+  /** Keyed by interface, node and MAC. Bounded by the watch plan. */
   readonly targets: ReadonlyMap<string, Target>;
   readonly connectivity: ConnectivityMap;
   /** The wake-up time that the last step requested. */
@@ -65,7 +73,8 @@ export interface DetectorStep {
 /** The average spacing of the first probes to new targets, so that a start-up does not flood a large segment. */
 const FIRST_PROBE_SPACING_MS = 30;
 /**
- * A step that is this late was stalled. The delay does not count against pending probes, or load would move addresses.
+ * A step that runs more than this after its due time means that this process was stalled. The delay does not count
+ * against pending probes. Otherwise CPU load on this node would look like lost probes and cause a failover.
  */
 export const STALL_THRESHOLD_MS = 20;
 
@@ -87,7 +96,8 @@ export function createDetector(): DetectorState {
 }
 
 /**
- * `now` is in monotonic milliseconds. In each loop iteration, pass all received frames as `heard` before the `tick`.
+ * `now` is in monotonic milliseconds. In each iteration of the worker's loop, pass the received replies and alarms
+ * (input "heard") before the "tick". Input "gap" means that received frames may have been missed.
  */
 export function stepDetector(state: DetectorState, input: DetectorInput, now: number): DetectorStep {
   const effects: DetectorEffect[] = [];
@@ -139,7 +149,10 @@ function finishStep({ targets, connectivity, effects }: StepContext): DetectorSt
   };
 }
 
-/** Keeps what was learned about each target. A verdict on a target that no longer holds any VIP expires by itself. */
+/**
+ * Switches to a new watch plan and keeps what was learned about each target. A verdict on a target that no longer holds
+ * any VIP needs no handling here, because the target's next tick drops it.
+ */
 function applyPlan(state: DetectorState, plan: WatchPlan, now: number): ReadonlyMap<string, Target> {
   const targets = new Map<string, Target>();
   const targetCount = plan.segments.reduce((sum, segment) => sum + segment.targets.length, 0);
@@ -209,9 +222,10 @@ function updateTarget(before: Target, segment: SegmentPlan, plan: TargetPlan, no
 }
 
 /**
- * What remains of a verdict after the plan has changed.
- * - A VIP that the target no longer holds is dropped, and must fail again if it returns to the target. This includes a
- *   VIP that was just reassigned to the same target, since it is not in any plan until it is announced.
+ * What remains of a verdict after the watch plan has changed the target's VIPs.
+ * - A VIP that the target no longer holds is removed from the verdict. If it returns to the target, only a new burst
+ *   can declare it failed. The same happens when a VIP is reassigned to the same target, because it leaves the plan
+ *   until the target announces it.
  * - A `silent` verdict ends if the target holds new VIPs. Its speaker may have recovered unnoticed, and those VIPs have
  *   not been probed.
  */
@@ -222,10 +236,11 @@ function remainingVerdict(
 ): ActiveVerdict | undefined {
   if (verdict === undefined || verdict.kind === "gone") return verdict;
   if (verdict.kind === "silent") {
-    // It is not reported again and is dropped on the next tick. A reply that is in flight can still end it.
+    // With no VIPs left, the next tick drops the verdict without repeating it. It is kept until then, so that a reply
+    // that is in flight still leads to a report of recovery.
     if (vips.length === 0) return verdict;
-    // A node that is not a watcher would not detect the failure again, so it keeps the verdict and rechecks it before
-    // it expires.
+    // Only a watcher drops the verdict. Any other node does not probe continuously and would not detect the failure
+    // again, so it keeps the verdict and probes the target again before the verdict expires.
     if (watched && vips.some((address) => !verdict.addresses.includes(address))) return undefined;
   }
   const addresses = verdict.addresses.filter((address) => vips.includes(address));
@@ -281,13 +296,14 @@ function onLivenessReply(step: StepContext, reply: LivenessReply): void {
       onReply(context, reply.address);
     });
   }
-  // A different node replied to a broadcast probe, so it has taken the VIP over from the unresponsive target.
+  // A peer replied instead of the unresponsive target, to a probe that was broadcast. It has taken the VIP over.
   if (isFromPeer && isForSuspectTarget) step.effects.push({ type: "heard", how: "instead", ...reply });
 }
 
 /**
- * A peer's probes for this VIP are being lost, so every candidate runs a burst of its own, at most once a second. On a
- * segment of hundreds of nodes that loses a fifth of all frames, the number of alarms grows with the number of nodes.
+ * A peer's probes for this VIP are being lost, so this node checks the VIP's holder with a burst of its own, at most
+ * once a second per target. The limit matters on a segment of hundreds of nodes that loses a fifth of all frames: there
+ * false alarms are common, and their number grows with the number of nodes.
  */
 function onAlarm(step: StepContext, alarm: Alarm): void {
   const { targets, now } = step;
@@ -302,8 +318,9 @@ function onAlarm(step: StepContext, alarm: Alarm): void {
 }
 
 /**
- * The stall may have delayed the probed node too, so a burst's probes get that much longer. They are not discarded: a
- * busy node would never count enough losses. Outside a burst a loss only starts one, and needs no such care.
+ * Extends the timeouts of a burst's probes by the time for which this process was stalled, since the same cause may
+ * have delayed the probed node too. Discarding the probes instead would keep a busy node from ever counting enough
+ * losses for a verdict. Probes outside a burst are left alone, because losing one of them merely starts a burst.
  */
 function extendDeadlines(step: StepContext, stallMs: number): void {
   for (const target of step.targets.values()) {

@@ -1,7 +1,13 @@
 /**
- * Monitors one target (a probed peer or gateway). A healthy target is probed every 100 ms. A lost probe starts a burst
- * of rapid probes, and sixteen consecutive losses lead to a verdict, which is repeated while it lasts. The functions
- * modify a copy of the target and append effects to the context.
+ * The failure detector's monitoring of one target: a peer node or gateway that it probes with ARP or NDP. A "vip" probe
+ * is for a Service address (VIP), which the target's speaker process replies to. A "node" probe is for the target's own
+ * address, which its kernel replies to.
+ *
+ * A healthy target is probed every 100 ms. A lost probe starts a burst of rapid probes, and sixteen consecutive losses
+ * lead to a verdict, which is reported repeatedly while it lasts: `gone` (nothing replies), `silent` (only the kernel
+ * replies) or `addresses` (only some VIPs get no reply).
+ *
+ * The functions modify a copy of the target, and append effects (probes to send, reports to make) to the context.
  */
 import { advanceBurst, applyReplyToBurst, burstWakeAt, sendProbe, startBurst, type TargetContext } from "./burst.ts";
 import {
@@ -39,7 +45,7 @@ import {
 const GATEWAY_RECOVERY_INTERVAL_MS = 30_000;
 /** Limits keepalive probes to ten a second in total, however many targets there are. */
 const KEEPALIVE_SPACING_MS = 100;
-/** A node that has been gone for longer is assumed to be switched off. */
+/** A node that has been gone for longer than this is assumed to be switched off rather than paused. */
 const PAUSE_MAX_MS = 600_000;
 
 /** The time until a target's next keepalive probe, which is for its node address. */
@@ -61,8 +67,9 @@ export function tickTarget(context: TargetContext): void {
 }
 
 /**
- * A paused machine resumes announcing the addresses that it lost, so its return must be noticed within a second on a
- * segment of any size.
+ * Whether the target is gone but may only be paused, like a suspended VM. When it wakes it goes on replying for
+ * addresses that other nodes have since taken over. It is therefore probed more often, to notice its return within a
+ * second on a segment of any size.
  */
 function mayBePaused({ reported, lossStreak }: Target, now: number): boolean {
   return reported?.kind === "gone" && lossStreak.count > 0 && now < lossStreak.sinceMs + PAUSE_MAX_MS;
@@ -71,7 +78,8 @@ function mayBePaused({ reported, lossStreak }: Target, now: number): boolean {
 function tickSteady(context: TargetContext): void {
   const { target, now } = context;
   const address = nextVip(target, () => false);
-  // Keep the target's phase, unless this thread has fallen behind.
+  // Schedule from the previous due time, so that the nodes that probe this target stay staggered. If this thread has
+  // fallen behind, schedule from now.
   target.dueAt = target.dueAt + STEADY_INTERVAL_MS > now ? target.dueAt + STEADY_INTERVAL_MS : now + STEADY_INTERVAL_MS;
   if (address !== undefined) sendProbe(context, "vip", address, false);
 }
@@ -94,7 +102,8 @@ function onLoss(context: TargetContext, kind: "vip" | "node", address: string): 
     return;
   }
   if (!target.vips.includes(address) || !canBeDeclaredFailed(target)) return;
-  // If the speaker has never replied, the network may be filtering its replies, so its kernel must stop replying too.
+  // If the target has never replied for a VIP, the network may be filtering such replies, so this loss proves nothing.
+  // Probe its node address instead, and start a burst only once sixteen probes in a row, of either kind, are lost.
   if (target.hasSpeakerReplied || target.lossStreak.count >= LOSSES_FOR_VERDICT) startBurst(context, address, false);
   else context.nodesToProbe.push(target.key);
 }
@@ -114,7 +123,8 @@ function concludeBurst(context: TargetContext, burst: Burst): void {
     declareFailed(context, haveAllFailed ? "silent" : "addresses", [...failedVips].sort(), burst);
     return;
   }
-  // If its kernel cannot be probed, assume that the node is alive. That gives the verdict with the slower takeover.
+  // If its kernel cannot be probed, assume that the node is alive. The verdict is then `silent`, after which other
+  // nodes wait longer before taking over than after `gone`.
   const isGone = canProbeKernel(target) && !burst.nodeReplied;
   if (isGone || target.hasSpeakerReplied) declareFailed(context, isGone ? "gone" : "silent", target.vips, burst);
 }
@@ -155,6 +165,10 @@ export function onReply(context: TargetContext, address: string): void {
   if (probe === undefined) return;
   const { node, reportedUsGone } = target.plan;
   if ((isFirst && node !== "") || reportedUsGone)
+    /**
+     * "met" reports that this node and the peer reach each other. It is sent on the peer's first reply, and on a reply
+     * from a peer that has declared this node gone.
+     */
     context.effects.push({ type: "met", node, interface: target.segment.interface });
   if (address === nodeAddress(target)) noteKernelReply(target, now);
   else if (probe.kind === "vip") target.hasSpeakerReplied = true;
@@ -179,8 +193,9 @@ function noteKernelReply(target: MutableTarget, now: number): void {
 }
 
 /**
- * A gateway's recovery stands for all hosts on its side of a healed partition, which have missed the announcements
- * since the split. Reports are rate-limited so that a flapping gateway cannot make every holder announce endlessly.
+ * A gateway that replies again suggests that a network partition has healed. The hosts behind it have missed the
+ * gratuitous ARPs sent meanwhile, so a report makes this node announce its addresses again. Reports are rate-limited so
+ * that a flapping gateway cannot make the nodes announce endlessly.
  */
 function mayReportGatewayRecovery(target: Target, now: number): boolean {
   return now >= target.lastRecoveryMs + GATEWAY_RECOVERY_INTERVAL_MS;

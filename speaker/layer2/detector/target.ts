@@ -1,13 +1,22 @@
 /**
- * The failure detector's state for one target (a peer node or gateway that it probes), and basic operations on it. A
- * VIP is a Service address that the target announces. Times are monotonic milliseconds.
+ * The failure detector's state for one target (a peer node or gateway that it probes with ARP or NDP), and basic
+ * operations on it. Times are monotonic milliseconds.
+ *
+ * - A VIP is a Service address that the target announces. Its speaker process replies for VIPs, and its kernel for the
+ *   node's own address.
+ * - A target's watchers are the three nodes that probe it continuously.
+ * - A burst is a run of rapid probes that follows a lost probe. It also probes witnesses: other hosts whose replies
+ *   show that this node is still connected.
+ * - A verdict is the finding that the target is unresponsive: `gone` (nothing replies), `silent` (only its kernel
+ *   replies) or `addresses` (only some VIPs get no reply).
  */
 import type { LivenessProbe, ProbeKind, SegmentPlan, TargetPlan, VerdictKind } from "./types.ts";
 
 /**
  * The probe interval while the target is healthy. Probes rotate through its VIPs, so each VIP is probed once a minute
  * if there are 600, and every 200 s if there are 2,000. It can take that long to notice that a single VIP is
- * unresponsive. A higher rate would exceed the limit on the probes that each node receives.
+ * unresponsive. The rate does not grow with the number of VIPs, so that the probe traffic that a node receives stays
+ * bounded.
  */
 export const STEADY_INTERVAL_MS = 100;
 export const BURST_INTERVAL_MS = 10;
@@ -15,9 +24,9 @@ export const BURST_INTERVAL_MS = 10;
 export const REPLY_TIMEOUT_MIN_MS = 50;
 export const REPLY_TIMEOUT_MAX_MS = 1_000;
 /**
- * Consecutive lost probes that lead to a verdict. With 20 % loss in each direction, one watcher reaches a false verdict
- * on one target every 8 to 15 days (see the false-verdicts simulation). With the intervals above, a dead node is
- * detected after 240 to 340 ms (computed over 200 phases: p50 292 ms, p99 339 ms).
+ * Consecutive lost probes that lead to a verdict. In simulation, with 20 % loss in each direction, one watcher reaches
+ * a false verdict on one target every 8 to 15 days. With the intervals above, a dead node is detected after 240 to 340
+ * ms, depending on when between two probes it dies (over 200 such moments: p50 292 ms, p99 339 ms).
  */
 export const LOSSES_FOR_VERDICT = 16;
 /** The fifth probe of a burst is broadcast. This is the alarm, which makes the other nodes probe the target too. */
@@ -56,32 +65,42 @@ export interface Burst {
   /** The target replied for another VIP, so only the suspect address is probed from now on. */
   readonly isSuspectOnly: boolean;
   readonly startedByAlarm: boolean;
+  /** `lost` and `sent` count the burst's VIP probes. The three fields after them are about its node address probes. */
   readonly lost: number;
   readonly sent: number;
   readonly nodeSent: number;
   readonly nodeLost: number;
   readonly nodeReplied: boolean;
+  /** The target keys of the witnesses. Empty until they are first probed. */
   readonly witnesses: readonly string[];
+  /** When the burst's next probe is due. */
   readonly dueAt: number;
 }
 
 export interface ActiveVerdict {
   readonly kind: VerdictKind;
   readonly addresses: readonly string[];
+  /** The target keys of the witnesses. Only their replies since `witnessesProbedMs` count in the next report. */
   readonly witnesses: readonly string[];
   readonly witnessesProbedMs: number;
   /** When the verdict is next reported. Infinity if it is reported only once and expires at `untilMs`. */
   readonly reportAt: number;
+  /** When the verdict expires. Infinity on a watcher, which keeps it until the target replies. */
   readonly untilMs: number;
+  /** Consecutive lost probes for the node address. Enough of them turn `silent` into `gone`. */
   readonly nodeLost: number;
+  /** When a watcher next broadcasts a probe as an alarm. */
   readonly alarmAt: number;
-  /** This node has stalled since its last probe. The verdict is repeated only after one more probe is lost. */
+  /**
+   * This process has stalled since its last probe, so the target may have recovered unnoticed. The verdict is repeated
+   * only after one more probe is lost.
+   */
   readonly isStale: boolean;
 }
 
 /**
- * The last verdict reported to the main thread, which keeps acting on it even if the detector has since dropped it
- * without a reply.
+ * The last verdict reported to the main thread, which acts on it until `untilMs`. It is remembered separately because
+ * the detector may drop its own verdict earlier, and a reply from the target must still retract the reported one.
  */
 export interface ReportedVerdict {
   readonly kind: VerdictKind;
@@ -91,17 +110,18 @@ export interface ReportedVerdict {
 
 export interface Target {
   readonly key: string;
+  /** What the main thread knows about the target: its name, MAC and addresses. `plan.node` is "" for a gateway. */
   readonly plan: TargetPlan;
   readonly segment: Pick<SegmentPlan, "interface" | "address4" | "linkLocal">;
   /** Those of the target's VIPs that this node can probe. */
   readonly vips: readonly string[];
-  /** Taken from the plan or, for the gateway, learned from its reply. */
+  /** Taken from the plan or, for the gateway, learned from its reply. "" while unknown. */
   readonly mac: string;
   /** When the target last replied to a probe from this node. Undefined if it never has. */
   readonly lastReplyMs: number | undefined;
   /**
-   * The target has replied for a VIP at least once. Until then the network may be filtering such replies, and all nodes
-   * would take over from each other, so the only possible verdict is `gone`.
+   * The target has replied for a VIP at least once. Until then the only possible verdict is `gone`: if the network
+   * filters replies for VIPs, every node would otherwise find every other `silent` and take over its addresses.
    */
   readonly hasSpeakerReplied: boolean;
   /** Its kernel has replied for the current `nodeAddress`. */
@@ -110,11 +130,14 @@ export interface Target {
   readonly lossStreak: { readonly count: number; readonly sinceMs: number };
   /** The index in `vips` of the next address to probe. */
   readonly nextVipIndex: number;
+  /** When the next VIP probe outside a burst is due. Infinity if none is scheduled. */
   readonly dueAt: number;
+  /** When the next periodic probe of the node address is due. */
   readonly keepaliveAt: number;
   /** In the order of sending. Bounded by MAX_PENDING_PROBES. */
   readonly pending: readonly PendingProbe[];
   readonly burst: Burst | undefined;
+  /** When the last burst started. -Infinity if there has been none. */
   readonly lastBurstMs: number;
   /** When the target's recovery was last reported. */
   readonly lastRecoveryMs: number;
@@ -148,7 +171,10 @@ export function nodeAddress({ plan, segment }: Target): string {
   return plan.linkLocal !== "" && segment.linkLocal !== "" ? plan.linkLocal : "";
 }
 
-/** Whether a probe for `nodeAddress` must get a reply while the node is reachable. */
+/**
+ * Whether a probe for `nodeAddress` must get a reply while the node is reachable. An address that belongs to another of
+ * the target's interfaces (`isBorrowed`) is only relied on once it has been replied for.
+ */
 export function canProbeKernel(target: Target): boolean {
   return target.plan.isBorrowed === true ? target.hasKernelReplied : nodeAddress(target) !== "";
 }
@@ -160,7 +186,7 @@ export function canBeDeclaredFailed(target: Target): boolean {
 
 /**
  * The VIPs that this node can probe. IPv6 probes need link-local addresses on both sides. If that rules out all of the
- * target's VIPs, its node address is watched instead.
+ * target's VIPs, its node address is probed in their place.
  */
 export function probeableVips(target: Target): readonly string[] {
   const { plan, segment } = target;
@@ -237,7 +263,8 @@ export function matchReply(
   if (found === undefined) return undefined;
   const { burst } = target;
   const shouldKeep = (probe: PendingProbe): boolean => {
-    // A probe for an address that is tracked on its own is only resolved by a reply for that address.
+    // Keep the probes for a VIP that is under suspicion, or declared failed, on its own. A reply for another VIP says
+    // nothing about it.
     const isForSuspect = burst?.isSuspectOnly === true && probe.address === burst.suspect && address !== burst.suspect;
     const isForFailedVip =
       target.verdict?.kind === "addresses" &&

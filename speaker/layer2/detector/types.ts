@@ -2,13 +2,17 @@
  * Types of the failure detector: what it watches, the probes that it sends and the verdicts that it reaches.
  *
  * A target is a host that the detector probes: another node or the gateway. A VIP is a Service address that a target
- * announces. The detector is a pure state machine, `(state, input, now) → {state, effects, wakeAt}`. Times are
- * monotonic milliseconds.
+ * announces through its speaker, the Berth process on each node. A lost probe starts a burst: a run of rapid probes
+ * that ends with a reply or a verdict.
+ *
+ * The detector is a pure state machine, `(state, input, now) → {state, effects, wakeAt}`. Effects are the probes and
+ * reports that the caller must send. Times are monotonic milliseconds.
  */
 
 /**
- * What this node watches, derived from the holder records and Leases. A new plan replaces the old one, but what the
- * detector has learned about each target is kept.
+ * The hosts that this node probes, derived from the speakers' Leases and from the VirtualIP objects, which say which
+ * node announces each address. A new plan replaces the old one, but what the detector has learned about each target is
+ * kept.
  */
 export interface WatchPlan {
   /** One for each local interface that carries VIPs. Bounded by the node's interfaces. */
@@ -35,11 +39,14 @@ export interface TargetPlan {
   /** The addresses that the target's kernel replies for on this segment. "" if there is none. */
   readonly address4: string;
   readonly linkLocal: string;
-  /** `address4` is on another interface of the node, so its kernel may never reply for it here. */
+  /**
+   * The target has no usable address on this segment, so `address4` is taken from another of its interfaces. Its kernel
+   * may never reply for that address here.
+   */
   readonly isBorrowed?: boolean;
   /** The Service addresses that the target announces, sorted. */
   readonly vips: readonly string[];
-  /** This node is one of the three watchers that probe the target continuously. Other nodes wait for an alarm. */
+  /** This node is one of the three that probe the target's VIPs continuously. Other nodes wait for an `Alarm`. */
   readonly watched: boolean;
   /**
    * The target counts when deciding which side of a network partition is the majority. True for a gateway and for a
@@ -47,8 +54,8 @@ export interface TargetPlan {
    */
   readonly countsForQuorum: boolean;
   /**
-   * The target has declared this node gone. It is probed at once and its reply is reported, to find out whether the
-   * path between the two is broken in one direction.
+   * The target has found this node unresponsive (verdict `gone`). It is probed at once and its reply is reported, to
+   * find out whether frames between the two get through in only one direction.
    */
   readonly reportedUsGone: boolean;
 }
@@ -67,7 +74,7 @@ export interface LivenessProbe {
   /** The sender address: this node's IPv4 or link-local address. */
   readonly source: string;
   /**
-   * The destination MAC, or "" for broadcast (IPv4) or ff02::1 (IPv6). Broadcast is used for the alarm, for the last
+   * The destination MAC, or "" for broadcast (IPv4) or ff02::1 (IPv6). Broadcast is used for an `Alarm`, for the last
    * three probes of a burst and for a gateway whose MAC is not known yet.
    */
   readonly mac: string;
@@ -91,9 +98,12 @@ export interface Alarm {
 
 export type DetectorInput =
   | { readonly type: "plan"; readonly plan: WatchPlan }
-  /** Everything read from the sockets in one loop iteration. Comes before `tick`. */
+  /** The replies and alarms received in one iteration of the worker thread's loop. Comes before `tick`. */
   | { readonly type: "heard"; readonly replies: readonly LivenessReply[]; readonly alarms: readonly Alarm[] }
-  /** The worker was fenced or frames were dropped. Pending probes prove nothing and must not count as lost. */
+  /**
+   * Received frames may have been missed, because the worker thread suspended itself after a stall or a receive queue
+   * overflowed. Pending probes prove nothing and must not count as lost.
+   */
   | { readonly type: "gap" }
   /** A timer is due, and every frame that has arrived has been read. */
   | { readonly type: "tick" };
@@ -118,13 +128,18 @@ export interface Verdict {
   /** The addresses that got no reply. For `gone` and `silent` these are at least three, or all if there are fewer. */
   readonly addresses: readonly string[];
   /**
-   * `seen` of the `stations` hosts that count for the quorum replied in time. Both numbers include this node, and
-   * `stations` also includes the unresponsive target. They show whether this node is itself cut off or on the minority
-   * side of a partition.
+   * The number of hosts that count for the quorum and replied in time, including this node. Compared with `stations`,
+   * it shows whether this node is itself cut off or on the minority side of a partition.
    */
   readonly seen: number;
+  /**
+   * The total that `seen` is out of: the probed hosts that count for the quorum, this node and the unresponsive target.
+   */
   readonly stations: number;
-  /** Hosts that replied but do not count for the quorum. They only prove that this node has connectivity. */
+  /**
+   * The number of further hosts that replied but do not count for the quorum. They only prove that this node has
+   * connectivity.
+   */
   readonly beside: number;
   /** The time since the target's last reply. */
   readonly quietMs: number;
@@ -138,15 +153,15 @@ export type DetectorEffect =
    * gateway.
    */
   | { readonly type: "back"; readonly node: string; readonly interface: string }
-  /** A different node replied for a VIP of the unresponsive target, so it has already taken the VIP over. */
+  /** A different node replied for a VIP instead of the unresponsive target, so it has already taken the VIP over. */
   | ({ readonly type: "heard"; readonly how: "instead" } & LivenessReply)
   /**
-   * Whether any host replies on the interface. Reported on the first reply and on each change. `quietMs` is the time
-   * since the last reply.
+   * Reports the interface's connectivity: `hears` is whether any host replies on it, and `quietMs` is the time since
+   * the last reply. Reported on the first reply and on each change.
    */
   | { readonly type: "hearing"; readonly interface: string; readonly hears: boolean; readonly quietMs: number }
   /**
    * A peer replied for the first time, or replied after declaring this node gone. This proves that both are on the same
-   * segment and that the path works in both directions.
+   * segment and that frames get through in both directions.
    */
   | { readonly type: "met"; readonly node: string; readonly interface: string };

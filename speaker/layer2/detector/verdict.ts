@@ -1,7 +1,13 @@
 /**
- * Handles a target (a probed peer) that has been declared failed. The verdict is repeated while it lasts and ends with
- * the first reply. The target's three watchers keep probing it. Other nodes, which only probed it after an alarm,
- * report the verdict once.
+ * Handles a target (a peer node that the failure detector probes) after a burst of rapid probes to it was lost. The
+ * finding is called a verdict, and has one of three kinds:
+ * - `gone`: nothing replies.
+ * - `silent`: the node's kernel replies, but its speaker process does not reply for its Service addresses (VIPs).
+ * - `addresses`: only some of its VIPs get no reply.
+ *
+ * The three nodes that probe the target continuously (its watchers) repeat the verdict until the target replies. Other
+ * nodes only probed it after an alarm (a watcher's broadcast probe), and report the verdict once. Each report counts
+ * the replies of witnesses: other hosts that are probed to show that this node itself is still connected.
  */
 import { assertNever } from "../../../lib/runtime/errors.ts";
 import { applyReplyToBurst, sendProbe, type TargetContext } from "./burst.ts";
@@ -25,9 +31,10 @@ import { countWitnessReplies, selectWitnesses } from "./witnesses.ts";
  */
 const VERDICT_TTL_MS = 3_000;
 /**
- * An unresponsive speaker has two seconds to recover before its addresses are taken over. Its watchers probe it
- * throughout. Other nodes may number hundreds, so each sends only three probes, timed so that the last reply arrives
- * before it may take over. The target can then receive over 300 probes in a second, which its kernel can handle.
+ * When a node that is not a watcher rechecks a target whose kernel still replies. Such a target has two seconds to
+ * recover before its addresses are taken over. Its watchers probe it throughout. Other nodes may number hundreds, so
+ * each sends only three probes, 1.7 to 1.9 s after its verdict, which lets the last reply arrive within the two
+ * seconds. The target can then receive over 300 probes in a second, which its kernel can handle.
  */
 const RECHECK_DELAY_MS = 1_700;
 const RECHECK_DURATION_MS = 200;
@@ -88,8 +95,8 @@ export function reportVerdict(context: TargetContext, verdict: ActiveVerdict): v
 }
 
 /**
- * Probes the next VIP and, unless only some VIPs have failed, the node address. A watcher then also broadcasts one
- * probe a second as an alarm, so that later candidates notice the failure too.
+ * Probes the next VIP. If the verdict is `gone` or `silent`, also probes the node address, and a watcher broadcasts one
+ * probe a second as an alarm, so that nodes that missed the first alarm notice the failure too.
  */
 export function probeFailedTarget(context: TargetContext, verdict: ActiveVerdict): void {
   const { target, now } = context;
@@ -104,7 +111,7 @@ export function probeFailedTarget(context: TargetContext, verdict: ActiveVerdict
     target.verdict = { ...target.verdict, alarmAt: now + REPEAT_INTERVAL_MS };
   if (address !== undefined) sendProbe(context, "vip", address, isAlarm);
   if (verdict.kind === "addresses") {
-    // The rotation alone may not return to a failed VIP before it is taken over.
+    // Probe a failed VIP as well. Taking all VIPs in turn may not reach it again before it is taken over.
     const failedVip = verdict.addresses[Math.floor(now / STEADY_INTERVAL_MS) % verdict.addresses.length];
     if (failedVip !== undefined && failedVip !== address) sendProbe(context, "vip", failedVip, false);
   }
@@ -162,8 +169,9 @@ export function applyReplyToVerdict(
 }
 
 /**
- * Whether a reply ends the verdict that was last reported. A verdict that is dropped because of a new plan is not
- * retracted, since its addresses may still be unresponsive. A reply that would have ended it must still retract it.
+ * Whether a reply ends the verdict that was last reported to the main thread. When the target's list of VIPs changes,
+ * the detector may drop a verdict without telling the main thread, since those addresses may still be unresponsive. The
+ * main thread then still acts on it, and must be told if the target replies.
  */
 export function endsReportedVerdict(
   { reported }: Target,
@@ -176,6 +184,7 @@ export function endsReportedVerdict(
   return reported.kind === "gone" || probeKind === "vip";
 }
 
+/** Ends the verdict and tells the main thread that the target is "back", that is, replying again. */
 export function reportRecovery(context: TargetContext): void {
   const { target, now } = context;
   if (target.verdict !== undefined) clearVerdict(target, now);

@@ -1,35 +1,41 @@
 /**
- * Witnesses are other hosts on the segment that reply to this node while a suspect target does not. They prove that
- * this node's own port works, and show whether it is on the majority side of a network partition.
+ * Chooses and counts witnesses for the failure detector. When a probed host (a target) stops replying, it becomes the
+ * suspect, and other hosts on the segment are probed as witnesses. Their replies prove that this node's own port works,
+ * and show whether it is on the majority side of a network partition.
  *
- * A node counts for the quorum if its Lease is fresh, which both sides can see. If it counted by its replies, each side
- * would forget the other and be the majority of what is left.
+ * The majority is taken among the hosts that count for the quorum: gateways, and nodes with a fresh Lease. Both sides
+ * of a partition see the same Leases. If only hosts that reply were counted, each side would forget the other and find
+ * itself in the majority.
  *
- * Both sides can see a majority only if at least two hosts count for just one side and reply to it. Proof: let the
- * sides count the sets of hosts U₁ and U₂ and get replies from majorities S₁ and S₂, so that 2(|S₁| + |S₂|) ≥ |U₁| +
- * |U₂| + 2. A host that both sides count replies to at most one, so it adds no more to the left than to the right. A
- * host that only one side counts adds at most one more. It is therefore safe whether or not a gateway, which has no
- * Lease, counts. This does not cover gateways that differ between nodes, or two routers that reply for one address.
+ * A gateway has no Lease, so one side may count it while the other does not. That is safe, because both sides can see a
+ * majority only if they disagree about at least two hosts:
+ * - Give each side one point for every counted host that replies, and minus one for every counted host that does not. A
+ *   majority is a score of at least 1, so two majorities need a combined score of at least 2.
+ * - A host that both sides count replies to at most one of them, so it adds at most 0.
+ * - A host that only one side counts adds at most 1.
+ *
+ * This does not cover gateways that differ between nodes, or two routers that reply for one address.
  */
 import { rendezvousOrder, rendezvousWeight } from "../candidates/rendezvous.ts";
 import { canProbeKernel, type Target } from "./target.ts";
 import type { Verdict } from "./types.ts";
 
 /**
- * On a larger segment only a sample is probed, chosen by the suspect node. The minority side of a partition may then
- * mistake itself for the majority. With 300 nodes the computed chance is 0.4 % if it has 30 % of them, 25 % if it has
- * 40 % and 65 % if it has 45 %.
+ * On a larger segment only a sample of this size is probed, chosen by a hash of the suspect's key. The minority side of
+ * a partition may then mistake itself for the majority. With 300 nodes the computed chance is 0.4 % if that side has 30
+ * % of the nodes, 25 % if it has 40 % and 65 % if it has 45 %.
  */
 export const MAX_WITNESSES = 45;
 /**
- * Limits the load on a witness. A large segment is split into groups of at least this many nodes and fewer than twice
- * as many, each with its own witnesses. The nodes of a group agree on which side is the majority, so there are as few
- * groups as possible. With a separate sample per node, some node on the minority side would nearly always see a
- * majority.
+ * Limits how many nodes probe the same witness. The nodes of a large segment are split into groups of at least this
+ * many and fewer than twice as many, and each group uses its own sample of witnesses. Every additional sample is
+ * another chance that a node on the minority side sees a majority, so there are as few groups as possible. With a
+ * separate sample per node, that would nearly always happen.
  */
 const NODES_PER_GROUP = 60;
 /**
- * A gateway that had been unresponsive for this long at the suspect's last reply is switched off, not partitioned away.
+ * A gateway that stopped replying at least this long before the suspect did is assumed to be switched off, not cut off
+ * by the same partition, and is not counted.
  */
 export const ASSUME_OFF_AFTER_MS = 60_000;
 
@@ -61,21 +67,29 @@ export function selectWitnesses(targets: ReadonlyMap<string, Target>, suspect: T
   return all.slice(first, first + MAX_WITNESSES);
 }
 
-/** A holder that this node probes all the time is a witness even if its kernel cannot be probed. */
+/**
+ * A node whose own address cannot be probed still qualifies if this node continuously probes the Service addresses that
+ * it announces, and has had a reply.
+ */
 function isExpectedToReply(target: Target): boolean {
   return canProbeKernel(target) || (target.plan.watched && target.hasSpeakerReplied && target.vips.length > 0);
 }
 
 /**
- * The group that this node belongs to, by a hash of its address. There are few enough groups that every sample consists
- * of hosts that count for the quorum.
+ * The group that this node belongs to, by a hash of its address. A group has more nodes than a sample has witnesses, so
+ * with several groups there are enough hosts that count for the quorum to fill every sample.
  */
 function groupIndex({ key, segment }: Target, quorumNodeCount: number): number {
   const groupCount = Math.max(1, Math.floor(quorumNodeCount / NODES_PER_GROUP));
   return rendezvousWeight(key, `${segment.address4} ${segment.linkLocal}`) % groupCount;
 }
 
-/** Counts the witnesses that have replied since `sinceMs`. This node and the suspect always count towards the total. */
+/**
+ * Counts the witnesses that have replied since `sinceMs`.
+ * - `seen`: those that count for the quorum and replied, plus this node.
+ * - `stations`: all that count for the quorum, plus this node and the suspect.
+ * - `beside`: those that replied but do not count for the quorum.
+ */
 export function countWitnessReplies(
   targets: ReadonlyMap<string, Target>,
   suspect: Target,
@@ -92,8 +106,9 @@ export function countWitnessReplies(
 }
 
 /**
- * Compares with the suspect's last reply, not with the current time. A node that is partitioned from both loses them at
- * the same moment, and must not become the majority just by waiting.
+ * Whether the target is a gateway that was already switched off when the suspect stopped replying. Measuring from the
+ * current time would be wrong: a node that is partitioned from both loses them at the same moment, and after a minute
+ * it would stop counting the gateway and could become the majority just by waiting.
  */
 function wasGatewayOff(target: Target, suspect: Target): boolean {
   if (target.plan.node !== "" || target.lastReplyMs === undefined || suspect.lastReplyMs === undefined) return false;

@@ -1,6 +1,7 @@
 /**
- * The election's API calls for one address: reading the VirtualIP, and writing its holder record (`status.holder`) by
- * compare-and-set.
+ * The API calls of the election that chooses an address's holder (the node that announces it): reading the VirtualIP,
+ * and writing its holder record (`status.holder`) by compare-and-set. The record's epoch is a counter that rises with
+ * every write. Calls are emitted as effects, which the caller of the election carries out.
  */
 import type { Holder } from "../../../lib/model/virtual-ip.ts";
 import type { Candidate } from "../candidates/order.ts";
@@ -11,8 +12,9 @@ import { type ElectionContext, isDueElseWake, type LocalInterface, stopAnnouncin
 import type { ReadReason } from "./state.ts";
 
 /**
- * Schedules a GET. If one is pending, the stricter reason is kept: `after-withdrawal` outranks `peer-announced`, which
- * outranks the rest.
+ * Schedules a GET of the VirtualIP. If one is already pending, the reason with the greater consequences is kept:
+ * `after-withdrawal` (this node stopped announcing and waits for the response) outranks `peer-announced` (another node
+ * announced the address), which outranks the rest.
  */
 export function requestRead(context: ElectionContext, reason: ReadReason): void {
   const { state } = context;
@@ -34,7 +36,10 @@ export function backOffApiCalls(context: ElectionContext): void {
   state.retryAtMs = Math.max(state.retryAtMs, context.now + pauseMs);
 }
 
-/** The next epoch for this uid. It exceeds every epoch seen so far, in case etcd was restored from a backup. */
+/**
+ * The epoch for the next write. It exceeds every epoch seen for this VirtualIP, not only the current one, in case etcd
+ * was restored from a backup.
+ */
 export function nextEpoch(context: ElectionContext): number {
   return Math.max(context.state.record?.epoch ?? 0, context.state.highestEpoch) + 1;
 }
@@ -42,8 +47,8 @@ export function nextEpoch(context: ElectionContext): number {
 type HolderFields = Pick<Holder, "node" | "instance" | "interface" | "mac" | "from">;
 
 /**
- * Emits the compare-and-set. Returns false if the API server is unavailable, a write is in flight, or the backoff is
- * running.
+ * Emits a compare-and-set that replaces the holder record with `holder`. Returns false if the API server is
+ * unavailable, a write is in flight, or the retry delay has not passed.
  */
 export function writeRecord(
   context: ElectionContext,
@@ -75,8 +80,9 @@ export function claimAddress(context: ElectionContext, iface: LocalInterface, re
 }
 
 /**
- * Writes the successor into the record. If this node is still announcing, `from` says so: this is the only intended
- * overlap.
+ * Hands the address over (a planned move) by writing the successor into the record. If this node is still announcing,
+ * it puts its own name in the record's `from` field, which tells the successor that both will announce for a moment.
+ * Two nodes are not meant to announce together at any other time.
  */
 export function handOverTo(context: ElectionContext, to: Candidate, reason: MoveReason): boolean {
   const from = context.state.announcing === undefined ? "" : context.view.node;
@@ -89,6 +95,7 @@ export function handOverTo(context: ElectionContext, to: Candidate, reason: Move
   );
 }
 
+/** Writes a record that names no node. */
 export function releaseAddress(context: ElectionContext, reason: MoveReason): boolean {
   return writeRecord(
     context,
@@ -99,8 +106,8 @@ export function releaseAddress(context: ElectionContext, reason: MoveReason): bo
 }
 
 /**
- * Sends the pending read as soon as possible. If a peer is announcing the same address, limits how long this node keeps
- * announcing while it waits for the response.
+ * Sends the pending read as soon as possible. If a peer (another node) is announcing the same address, limits how long
+ * this node keeps announcing while it waits for the response.
  */
 export function advancePendingRead(context: ElectionContext): void {
   const { state } = context;
@@ -121,12 +128,13 @@ export function advancePendingRead(context: ElectionContext): void {
     context.effects.push({ type: "read", name: state.name, id: state.lastRequestId });
   }
   if (pendingRead.reason !== "peer-announced" || state.announcing === undefined) return;
-  // Without a timely confirmation, leave the address to the peer, whose announcement clients have seen.
+  // Unless the read confirms this node in time, leave the address to the peer, whose announcement clients have seen.
   if (context.view.hasApi && !pendingRead.failed && !isDueElseWake(context, pendingRead.sinceMs + TIMES.confirmReadMs))
     return;
   stopAnnouncing(context, "peer-heard-without-api");
-  // Treat such a slow API server as unavailable, so this node may resume before the response arrives. The exception is
-  // a process that stalled during the read: it may have lost the address in the meantime.
+  // Mark the overdue read as failed, so that this node may probe the address and resume before the response arrives. Do
+  // not if this process stalled during the read: the API server may not be slow at all, and another node may have taken
+  // the address in the meantime.
   const failed = pendingRead.failed || pendingRead.sinceMs > context.view.stalledMs;
   state.pendingRead = {
     ...(state.pendingRead ?? pendingRead),

@@ -1,4 +1,11 @@
-/** Queries on the current candidate order of an address: which node is next, and where this node ranks. */
+/**
+ * Queries on the candidates for an address: the nodes that may announce it, ordered best first. A node's rank is its
+ * position in that order, and the holder is the node that announces the address now.
+ *
+ * Two things take a candidate out of consideration. It is skipped for a while after a planned move (hand-over) to or
+ * from it went wrong. It is unresponsive if the failure detector, which probes the other nodes, has a verdict (a
+ * finding of failure) against it.
+ */
 import type { Candidate } from "../candidates/order.ts";
 import { FRAMES_PER_SECOND } from "../frames/announcer.ts";
 import { pathKey } from "../peers/path.ts";
@@ -22,8 +29,8 @@ export function availableSuccessors(context: ElectionContext): readonly Candidat
 /** The candidates other than `exceptNode` and those that the failure detector has declared failed. */
 export function responsiveCandidates(context: ElectionContext, exceptNode: string): readonly Candidate[] {
   const { ordered, eligibility } = context.placement;
-  // A node that must give up the address is no longer a candidate, but still has verdicts for the interface that it
-  // uses or would use.
+  // Verdicts are kept per local interface. If this node is no longer a candidate itself, take the interface on which it
+  // still announces the address, or else the one that it would use.
   const interfaceName =
     ownCandidate(context)?.interface ?? context.state.announcing?.interface ?? eligibility.usable[0]?.interface;
   if (context.view.verdicts.size === 0 || interfaceName === undefined)
@@ -40,9 +47,10 @@ export function ownCandidate(context: ElectionContext): Candidate | undefined {
 }
 
 /**
- * Whether this node gets no replies on its interface while another candidate does. It then leaves unheld addresses to
- * that candidate. This restores service within 10 s, whenever the port broke, on a segment of up to about thirty hosts
- * and provided that the API server is available.
+ * Whether no host replies to this node on its interface, while another candidate does get replies. An isolated node
+ * leaves addresses without a working holder to the other candidates. However long ago this node's port broke, such an
+ * address is then announced within 10 s, provided that the API server is available and the segment has at most about
+ * thirty hosts. On a larger segment it takes longer to notice the isolation.
  */
 export function isIsolated(context: ElectionContext): boolean {
   return ownCandidate(context)?.isolated === true;
@@ -56,11 +64,12 @@ export function ownRankWithout(context: ElectionContext, exceptNode: string): nu
 }
 
 /**
- * This node's rank for an address without a holder. If any candidate has connectivity, those without it are left out.
+ * This node's rank for an address without a holder. If any candidate has connectivity (other hosts reply to it), those
+ * without it are left out.
  *
- * Candidates whose connectivity is still unknown are included at first. All nodes start listening when the first
- * address is created, and the first to get a reply must not jump the order: the other Leases report connectivity a
- * moment later.
+ * For `TIMES.startupSettleMs` after this node began probing, candidates whose connectivity is unknown are still
+ * included. All nodes begin probing when the cluster's first address is created, and each learns its own result a
+ * moment before it sees the others' results in their Leases. It would otherwise rank itself first.
  */
 export function ownRankForUnheldAddress(context: ElectionContext): number {
   const all = responsiveCandidates(context, "");
@@ -73,7 +82,10 @@ export function ownRankForUnheldAddress(context: ElectionContext): number {
   return (connected.length > 0 ? connected : all).findIndex((candidate) => candidate.node === context.view.node);
 }
 
-/** Whether `node` can announce one more address in time. If not, schedules a retry. */
+/**
+ * Whether `node` can take one more address and still announce it within `TIMES.announceBudgetMs`, given the rate limit
+ * on announcements and the hand-overs to it that are in progress. If not, schedules a retry.
+ */
 export function hasAnnounceBudget(context: ElectionContext, node: string): boolean {
   if ((context.view.handOversInFlight.get(node) ?? 0) < (TIMES.announceBudgetMs * FRAMES_PER_SECOND) / 1_000)
     return true;
@@ -82,8 +94,9 @@ export function hasAnnounceBudget(context: ElectionContext, node: string): boole
 }
 
 /**
- * The node whose announce budget this address is using: the successor while this node is handing over, or `ownNode`
- * just after it received the address from another node. Undefined if no hand-over is in progress.
+ * The node that this address is moving to, for the count of hand-overs that hasAnnounceBudget checks: the successor
+ * while this node is handing over, or `ownNode` just after it received the address from another node. Undefined if no
+ * hand-over is in progress.
  */
 export function handOverTarget(
   { announcing, handOver, task, unrecorded, record }: AddressState,

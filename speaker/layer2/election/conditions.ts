@@ -1,5 +1,8 @@
 /**
  * Computes the VirtualIP conditions `Announced`, `Conflict` and `Unreachable`, and writes them only when they change.
+ *
+ * The holder is the node that announces the address, as named in the record (`status.holder`). Candidates are the nodes
+ * that may become the holder. A foreign host is a host outside the cluster.
  */
 import { type DesiredCondition, findCondition, isConditionUpToDate } from "../../../lib/model/conditions.ts";
 import { arpProxyMessage } from "../candidates/proxy-arp.ts";
@@ -9,10 +12,11 @@ import { TIMES } from "../times.ts";
 import { ownRankForUnheldAddress } from "./candidate-order.ts";
 import { type ElectionContext, isDueElseWake, isRecordedHolder } from "./context.ts";
 
-/** A cluster can have thousands of nodes. */
+/** Limits the node names in a message, because a cluster can have thousands of nodes. */
 const MAX_NODES_PER_MESSAGE = 8;
 
 export function updateConditions(context: ElectionContext): void {
+  // `acting` means that this process holds its node's Lease.
   if (!context.view.acting || !context.view.hasApi || context.state.deleting) return;
   const announcedClaim = announcedCondition(context);
   const claims = [
@@ -43,14 +47,17 @@ export function updateConditions(context: ElectionContext): void {
 function announcedCondition(context: ElectionContext): DesiredCondition | undefined {
   const { state, view, placement } = context;
   if (state.announcing !== undefined) {
+    // Report success only once the thread that replies to ARP and NDP has applied an address list with this address.
     if (!isRecordedHolder(context) || view.appliedGeneration < state.announcing.generation) return undefined;
     const message = `Node ${view.node} announces ${state.address} on ${state.announcing.interface} with MAC ${state.announcing.mac}`;
     return { type: "Announced", status: "True", reason: "Announced", message };
   }
-  // The VirtualIP is either about to be deleted, which a write would only delay, or quarantined and already says why.
+  // No Service uses the VirtualIP. It is either about to be deleted, which a write would only delay, or quarantined
+  // (kept out of use after a conflict), in which case its conditions already say so.
   if (placement.eligibility.exclusion === "no-service") return undefined;
   const noHolder = hasNoHolder(state);
-  // A holder without endpoints keeps its record, so it reports the condition itself.
+  // A holder whose Service has no endpoints stays in the record, so it reports the condition itself. Without a holder,
+  // one chosen node (`isReporter`) reports that there are no candidates.
   const idle =
     isRecordedHolder(context) && placement.ordered.length === 0 && placement.eligibility.exclusion !== undefined;
   if ((noHolder && placement.isReporter) || idle) {
@@ -89,8 +96,8 @@ function noCandidateMessage(context: ElectionContext): string {
 }
 
 /**
- * Reports other hosts that reply for the address. Only a node that announces it, is about to, or probes it because
- * there is no candidate can know about a foreign host.
+ * Reports other hosts that reply for the address. A node can know about a foreign host only if it announces the
+ * address, is the first candidate for an address without a holder, or probes an address that has no candidates.
  */
 function conflictCondition(context: ElectionContext): DesiredCondition | undefined {
   const { state } = context;
@@ -127,7 +134,8 @@ function unreachableCondition(context: ElectionContext): DesiredCondition | unde
     const message = `${address}: ${reversePathDropMessage(droppedSources, { node: context.view.node, interface: announcing.interface })}`;
     return { type, status: "True", reason: "ReversePathFilter", message };
   }
-  // Not reported as Conflict, because while Conflict is true only the first candidate may claim a released address.
+  // Not reported as Conflict, because while Conflict is true only the first candidate may take an address that has no
+  // holder.
   if (context.placement.arpProxy !== undefined)
     return {
       type,

@@ -1,6 +1,10 @@
 /**
  * The mutable working state of one address during one election step, and the helpers that start and stop announcing it.
- * The context never leaves the step, whose inputs and outputs are read-only values.
+ * The election is a state machine that chooses the holder (the node that announces the address), and a step is its
+ * handling of one input. The context never leaves the step, whose inputs and outputs are read-only values.
+ *
+ * "The record" is `VirtualIP.status.holder`. It names the holder, and its epoch is a counter that rises with every
+ * write.
  */
 import type { Holder } from "../../../lib/model/virtual-ip.ts";
 import type { Placement } from "../candidates/placement.ts";
@@ -12,10 +16,14 @@ type Writable<T> = { -readonly [K in keyof T]: T[K] };
 
 export interface ElectionContext {
   readonly state: Writable<AddressState>;
+  /** The state of this speaker that all addresses share. */
   readonly view: SpeakerView;
+  /** The nodes that may announce the address, best first, and whether this node may. */
   readonly placement: Placement;
   readonly now: number;
+  /** The actions that the caller must carry out after the step. */
   readonly effects: Effect[];
+  /** When the next step is due even without an input; Infinity if never. */
   wakeAt: number;
 }
 
@@ -29,7 +37,7 @@ export function scheduleWake(context: ElectionContext, atMs: number): void {
   if (atMs < context.wakeAt) context.wakeAt = atMs;
 }
 
-/** Returns whether `atMs` has been reached. If not, schedules a tick for that time. */
+/** Returns whether `atMs` has been reached. If not, schedules another step for that time. */
 export function isDueElseWake(context: ElectionContext, atMs: number): boolean {
   if (context.now >= atMs) return true;
   scheduleWake(context, atMs);
@@ -37,11 +45,11 @@ export function isDueElseWake(context: ElectionContext, atMs: number): boolean {
 }
 
 /**
- * Whether the holder record (`VirtualIP.status.holder`) makes this process the holder: it names this instance, or this
- * process inherited the node's Lease in a rolling update.
+ * Whether the record makes this process the holder. It must name this node, and either name this process (`instance`),
+ * or this process must have been handed the node's Lease in a rolling update (`adopted`).
  *
  * In the second case instance IDs are not compared. A rolling update does not rewrite records, so after several updates
- * a record can name an instance older than the direct predecessor.
+ * a record can name a process older than the direct predecessor.
  */
 export function isRecordedHolder(context: ElectionContext): boolean {
   const { record } = context.state;
@@ -57,7 +65,7 @@ export function announceAsHolder(context: ElectionContext, iface: LocalInterface
   startAnnouncing(context, iface, recordedMoveReason(context.state.record), context.state.record?.epoch ?? 0);
 }
 
-/** Whether this node took over ahead of the record, and the record has not changed since. */
+/** Whether this node began announcing before the record named it, and the record has not changed since. */
 export function isTakeOverUnrecorded(context: ElectionContext): boolean {
   return context.state.unrecorded !== undefined && context.state.unrecorded.epoch === context.state.record?.epoch;
 }
@@ -69,6 +77,7 @@ export function startAnnouncing(
   epoch: number,
 ): void {
   const { state } = context;
+  // Non-zero if this node is drained or has the exclude label. It is stored so that a later change can be noticed.
   const lastResort =
     context.placement.ordered.find((candidate) => candidate.node === context.view.node)?.lastResort ?? 0;
   state.announcing = {
@@ -96,7 +105,10 @@ export function stopAnnouncing(context: ElectionContext, reason: WithdrawalReaso
   context.effects.push({ type: "yielded", name: state.name, reason, epoch: state.record?.epoch ?? 0 });
 }
 
-/** Whether the frame worker has confirmed that it sends no more frames for the address. */
+/**
+ * Whether the frame worker (the thread that replies to ARP and NDP) has confirmed that it sends no more frames for the
+ * address. Each address list sent to it has a generation number, and it reports the last one that it applied.
+ */
 export function isWithdrawalConfirmed(context: ElectionContext): boolean {
   return context.state.announcing === undefined && context.view.appliedGeneration >= context.state.withdrawnGeneration;
 }

@@ -1,17 +1,23 @@
 /**
- * Decides what this node does about one address. The action depends on the node's role, which follows from the holder
- * record (`VirtualIP.status.holder`) and from whether the node is announcing the address:
+ * Decides what this node does about one address. The action depends on the node's role, which follows from whether it
+ * is announcing the address and from the holder record (`VirtualIP.status.holder`), which names the node that should
+ * be:
  *
- * - holder (roles/holder.ts): the record names this node and it is announcing. It continues, or hands over.
+ * - holder (roles/holder.ts): the record names this node and it is announcing. It continues, or hands the address over
+ *   to another node.
  * - named (roles/named.ts): the record names this node but it is not announcing. It starts, resumes or declines.
  * - handing-over (hand-over.ts): the record names a successor. This node keeps announcing until it sees the successor's
  *   announcement, for one second at most.
  * - unrecorded-holder (take-over.ts): this node is announcing, but the record still names a node that failed or is
  *   shutting down. It writes itself into the record.
- * - standby (roles/standby.ts): the record names another node or none. This node takes over in its turn if needed.
+ * - standby (roles/standby.ts): the record names another node or none. If the address needs a new holder, this node
+ *   takes over unless a better-ranked node does.
  *
- * Three cases take precedence: a process that does not hold its node's Lease announces nothing, no decision is made
- * while a write is in flight, and an address that is being deleted is released.
+ * Three more roles take precedence:
+ *
+ * - not-acting: this process does not hold its node's Lease, or is still starting. It announces nothing.
+ * - awaiting-write: a write of the record is in flight, and no decision is made until it ends.
+ * - deleting: the VirtualIP is being deleted. The holder stops announcing and clears its name from the record.
  */
 import { assertNever } from "../../../lib/runtime/errors.ts";
 import type { ExclusionReason, WithdrawalReason } from "../reasons.ts";
@@ -93,8 +99,7 @@ function currentRole(context: ElectionContext): Role {
 }
 
 /**
- * This process does not act for the node: another one does, or none yet. Stop announcing, and read the record before
- * resuming.
+ * Another speaker process acts for this node, or none does yet. Stop announcing, and read the record before resuming.
  */
 function deactivate(context: ElectionContext): void {
   const { state } = context;
@@ -106,11 +111,13 @@ function deactivate(context: ElectionContext): void {
 
 function processTimers(context: ElectionContext): void {
   const { state } = context;
-  // Wake up when a skipped node becomes available again, even if nothing else happens: it may be the preferred node.
+  // A node is skipped for a while after a move to or from it went wrong. Run again when that ends, even if nothing else
+  // happens, because the pool may prefer that node.
   if (state.skippedNodes.length > 0)
     state.skippedNodes = state.skippedNodes.filter((skipped) => !isDueElseWake(context, skipped.untilMs));
   if (state.task.kind === "probe" && isDueElseWake(context, state.task.sinceMs + TIMES.probeTimeoutMs))
     state.task = { kind: "none" };
+  // Forget a conflict with a foreign host (one outside the cluster) that has not been seen for a while.
   if (
     state.foreignHost !== undefined &&
     state.announcing !== undefined &&
@@ -136,13 +143,14 @@ function withdrawIfRequired(context: ElectionContext): void {
     stopAnnouncing(context, withdrawalReasonFor(placement.eligibility.exclusion));
 }
 
+/** `exclusion` is the reason why this node may not announce the address. */
 function withdrawalReasonFor(exclusion: ExclusionReason | undefined): WithdrawalReason {
   return exclusion === "no-service" ? "not-candidate" : "no-endpoint";
 }
 
 /**
- * The VirtualIP is being deleted. Release the record only after the withdrawal is confirmed, because the controller may
- * then assign the address to another Service.
+ * The VirtualIP is being deleted. Clear this node from the record only after the thread that replies to ARP and NDP has
+ * confirmed that it stopped, because the controller may then assign the address to another Service.
  */
 function releaseDeletedAddress(context: ElectionContext): void {
   const { state } = context;

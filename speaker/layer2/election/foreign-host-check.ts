@@ -1,7 +1,10 @@
 /**
- * An address without candidates, such as that of a Service without endpoints, has no holder to notice a foreign host
- * using it. The speaker that reports the missing candidates probes it instead: at first, periodically, and whenever a
- * foreign host announces it.
+ * Checks whether a foreign host (one outside the cluster) uses an address that no node announces.
+ *
+ * The node that announces an address (its holder) normally notices this. But an address may have no candidates (nodes
+ * that may announce it), for example because its Service has no endpoints. One speaker (`isReporter`) is chosen to
+ * report that in a condition, and it also probes the address: soon after its creation, then periodically, and whenever
+ * a foreign host announces it.
  */
 import { lacksEndpoint } from "../reasons.ts";
 import { TIMES } from "../times.ts";
@@ -9,9 +12,12 @@ import { type ElectionContext, isDueElseWake } from "./context.ts";
 import type { Input } from "./types.ts";
 
 /**
- * Tracks how long the address had no endpoints. After a long gap the holder probes before it announces again; a quick
- * pod restart needs no probe. The probe takes about 300 ms, or up to a second per 160 addresses when there are
- * hundreds. Peers declare the holder failed after 4 s at the earliest.
+ * Tracks how long the address had no endpoints. After a long gap the holder probes for a foreign host before it
+ * announces again; a quick pod restart needs no probe.
+ *
+ * The probe delays the announcement by about 300 ms. Probes are rate-limited, so with hundreds of addresses at once the
+ * delay is up to a second per 160 addresses. The other nodes tolerate it for at least 4 s before they treat the holder
+ * as failed.
  */
 export function trackIdleTime({ state, placement, now }: ElectionContext): void {
   if (placement.ordered.length === 0 && lacksEndpoint(placement.eligibility.exclusion)) {
@@ -36,7 +42,8 @@ export function probeForForeignHost(context: ElectionContext): void {
     state.foreignHostCheck = undefined;
     return;
   }
-  // Endpoints often appear just after a new address. An address that was announced until now cannot have been taken
+  // Delay the first probe. A new address (one without a holder record) waits briefly, because endpoints often appear
+  // just after it. Any other waits longer: it was announced until now, so a foreign host is unlikely to have taken it
   // yet.
   const afterMs = state.record === undefined ? TIMES.leaseRankDelayMs : TIMES.conflictRetryMaxMs;
   state.foreignHostCheck ??= { id: 0, lastProbedMs: undefined, dueMs: context.now + afterMs };
@@ -50,7 +57,7 @@ export function probeForForeignHost(context: ElectionContext): void {
   context.effects.push({ type: "probe", id: state.lastRequestId, address: state.address, interface: iface.interface });
 }
 
-/** Returns false if the result belongs to a different probe. */
+/** Stores the result and schedules the next probe. Returns false if the result belongs to a different probe. */
 export function handleForeignHostProbeResult(
   context: ElectionContext,
   { id, sent, replies }: Extract<Input, { type: "probed" }>,
@@ -72,7 +79,10 @@ export function handleForeignHostProbeResult(
   return true;
 }
 
-/** An announcement may be a mistake or forged, so it only brings the next probe forward. */
+/**
+ * A foreign host announced the address. That may be a mistake or forged, so it only brings the next probe forward. Does
+ * nothing while a probe is in flight (`id` is not 0) or a foreign host is already known.
+ */
 export function onForeignHostSeen(context: ElectionContext): void {
   const { state } = context;
   if (state.foreignHostCheck === undefined || state.foreignHostCheck.id !== 0 || state.foreignHost !== undefined)

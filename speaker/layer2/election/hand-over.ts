@@ -1,10 +1,12 @@
 /**
- * Planned moves (hand-overs). The holder record names the successor, and the previous holder keeps announcing until it
- * sees the successor's announcement.
+ * Planned moves (hand-overs) of an address from its holder, the node that announces it, to a successor. The holder
+ * writes the successor into the record (`VirtualIP.status.holder`), and keeps announcing until it sees the successor's
+ * announcement. Successors come from the candidates: the nodes that may announce the address, best first.
  *
  * A node that is shutting down instead marks its Lease as leaving, which is one write for all its addresses. The first
- * candidate for each address announces it at once, the leaving node withdraws when it sees that, and the records are
- * written afterwards. With a slow API server, writing each record first would be too late for most addresses.
+ * candidate for each address announces it at once, the leaving node withdraws (stops announcing) when it sees that, and
+ * the records are written afterwards. With a slow API server, writing each record first would be too late for most
+ * addresses.
  */
 import type { Placement } from "../candidates/placement.ts";
 import { type ExclusionReason, lacksEndpoint, type MoveReason } from "../reasons.ts";
@@ -23,10 +25,11 @@ import { announceBeforeRecord, recordTakeOver } from "./take-over.ts";
 import type { SpeakerView } from "./types.ts";
 
 /**
- * Starts announcing an address whose holder is shutting down. Returns false if this node is not the one to do so.
+ * Starts announcing an address whose holder is shutting down. Returns false if this node is not the one to do so, and
+ * true if it is, even if it has to wait.
  *
- * If the first candidate has a fresh Lease but no running process, the address is unannounced for 30 to 60 ms, until
- * the next record is written.
+ * The first candidate's speaker may have died while its Lease is still fresh. The address then moves on to the next
+ * candidate, and is unannounced for 30 to 60 ms, until the record names that node.
  */
 export function takeOverFromLeavingNode(context: ElectionContext, iface: LocalInterface): boolean {
   const { state, view } = context;
@@ -43,12 +46,12 @@ export function takeOverFromLeavingNode(context: ElectionContext, iface: LocalIn
     ownRankWithout(context, record.node) !== 0
   )
     return false;
-  // Another node has already taken over and should appear in the record soon. If it does not, it has given up or
-  // failed.
+  // If another node has already taken over, it should appear in the record soon. If it does not, it has given up or
+  // failed, and this node takes over.
   const isTaken =
     lastAnnouncer !== undefined && lastAnnouncer.node !== record.node && lastAnnouncer.atMs >= state.recordSeenMs;
   if (isTaken && !isDueElseWake(context, lastAnnouncer.atMs + TIMES.trustAnnouncementMs)) return false;
-  // After a stall the watch delivers old events: the holder may have left and returned long ago.
+  // After this process has stalled, the watch delivers old events: the holder may have left and returned long ago.
   if (
     !isDueElseWake(context, view.stalledMs + TIMES.stallBacklogMs) ||
     state.task.kind === "write" ||
@@ -61,11 +64,11 @@ export function takeOverFromLeavingNode(context: ElectionContext, iface: LocalIn
 }
 
 /**
- * Handles an announcement or probe reply from the leaving node that this node took over from. At first such frames may
- * still have been in flight, and are ignored. A later announcement means that the node is staying and its Lease is out
- * of date, for example after etcd was restored, so this node withdraws.
+ * Handles an announcement or a probe reply ("answer") from the leaving node that this node took over from. Just after
+ * the take-over, such frames may have been in flight, and are ignored. A later announcement means that the node is
+ * staying and its Lease is out of date, for example after etcd was restored, so this node withdraws.
  *
- * Returns false if the frame was not handled: it came from another node, or is a late reply.
+ * Returns false if the frame was not handled: it came from another node, or is a probe reply after the grace period.
  */
 export function handleFrameFromLeavingNode(
   context: ElectionContext,
@@ -82,8 +85,8 @@ export function handleFrameFromLeavingNode(
 }
 
 /**
- * Whether this process is shutting down and `owner`, which announced the address, is a candidate. If so, `owner` has
- * the address even if the record does not say so yet.
+ * Whether this process is shutting down and `senderNode`, which announced the address, is a candidate. If so, that node
+ * has the address even if the record does not say so yet.
  */
 export function isTakenOverDuringShutdown(context: ElectionContext, owner: string): boolean {
   const { view, placement, state } = context;
@@ -98,7 +101,8 @@ export function isTakenOverDuringShutdown(context: ElectionContext, owner: strin
 }
 
 /**
- * The node that took over during this shutdown writes the record. A write from this node would only conflict with it.
+ * Whether this process is shutting down and another node has recently taken over the address. That node will write the
+ * record, and a write from this node would only conflict with it.
  */
 export function shouldLetNewHolderWrite(context: ElectionContext): boolean {
   const { lastAnnouncer, recordSeenMs, announcing } = context.state;
@@ -113,8 +117,8 @@ export function shouldLetNewHolderWrite(context: ElectionContext): boolean {
 }
 
 /**
- * The record names the successor and this node is still announcing. Handles the timeout if the successor is not seen in
- * time.
+ * The record names the successor and this node is still announcing. If the successor's announcement is not seen in
+ * time, this node withdraws, skips that successor for a while, and either tries the next one or takes the address back.
  */
 export function continueHandOver(context: ElectionContext): void {
   const { state } = context;
@@ -123,20 +127,22 @@ export function continueHandOver(context: ElectionContext): void {
   stopAnnouncing(context, "hand-over-timeout");
   state.skippedNodes = [...state.skippedNodes, { node: handOver.to, untilMs: context.now + TIMES.skipNodeMs }];
   const iface = ownCandidate(context);
-  // An isolated node cannot see its successor announce, so the timeout says nothing about the successor.
+  // An isolated node (no host replies to it) cannot see its successor announce, so the timeout says nothing about the
+  // successor.
   if (iface?.isolated === true) return;
   const next = bestSuccessor(context);
   if (next !== undefined && (iface === undefined || context.view.handingOverAll))
     handOverTo(context, next, context.view.handingOverAll ? "hand-over-shutdown" : "hand-over-not-candidate");
-  // Take the address back; a leaving node with no other successor keeps it until it exits. It does not take it back
-  // from a successor that claimed it by itself, which would claim it again, with both announcing each time.
+  // Take the address back; a leaving node with no other successor keeps it until it exits. The exception is a successor
+  // that saw the leaving mark and wrote the record itself. It would take the address again each time this node took it
+  // back, and both would announce it each time.
   else if (iface !== undefined && (handOver.writtenByThisNode || !context.view.handingOverAll))
     claimAddress(context, iface, "taken-back");
 }
 
 /**
- * The record names this node but it cannot hold the address: hand over, or release the record. A previous holder that
- * is still announcing is first given time to take the address back.
+ * The record names this node but it cannot hold the address: hand over, or release the record so that it names no node.
+ * A previous holder that is still announcing (the record's `from`) is first given time to take the address back.
  */
 export function declineAddress(context: ElectionContext): void {
   const { state } = context;
@@ -155,6 +161,7 @@ export function declineAddress(context: ElectionContext): void {
   else if (context.view.handingOverAll || !lacksEndpoint(exclusion)) releaseAddress(context, "holder-not-candidate");
 }
 
+/** `exclusion` is the reason why this node is no longer a candidate. */
 export function handOverReason(exclusion: ExclusionReason | undefined): MoveReason {
   return exclusion === "local-endpoint-terminating" || requiresImmediateWithdrawal(exclusion)
     ? "hand-over-no-endpoint"
@@ -164,10 +171,10 @@ export function handOverReason(exclusion: ExclusionReason | undefined): MoveReas
 /**
  * Whether the node could not deliver any traffic, so that announcing would only attract packets to drop.
  *
- * The successor waits until the record names it. If the first candidate claimed the address as soon as it saw the
- * endpoint go, the median gap would be 30 ms instead of 51 ms and the longest no shorter (20 simulated runs). Also,
- * records and endpoints arrive through different watches, so a node with outdated endpoints would claim an address that
- * has just moved.
+ * The address is then unannounced until the record names a successor. The first candidate could instead take it as soon
+ * as it sees the holder's endpoint disappear, but that gains little: in 20 simulated runs the median outage fell from
+ * 51 ms to 30 ms, and the longest was no shorter. It is also unsafe. Records and endpoints arrive through different
+ * watches, so a node with outdated endpoints would take an address that has just moved.
  */
 export function requiresImmediateWithdrawal(exclusion: ExclusionReason | undefined): boolean {
   return exclusion === "no-service" || lacksEndpoint(exclusion);
@@ -175,7 +182,8 @@ export function requiresImmediateWithdrawal(exclusion: ExclusionReason | undefin
 
 /**
  * Whether a node that is shutting down has finished with the address: no write or hand-over is in progress, and either
- * the worker has confirmed the withdrawal or there is no other candidate.
+ * there is no other candidate or the withdrawal is confirmed. It is confirmed once the thread that replies to ARP and
+ * NDP has applied a version (generation) of its address list without the address.
  */
 export function isReadyForShutdown(state: AddressState, placement: Placement, view: SpeakerView): boolean {
   if (state.task.kind === "write" || state.handOver !== undefined) return false;

@@ -1,6 +1,11 @@
 /**
- * Decides whether the holder of an address has failed: by the failure detector's verdict or, where probing cannot tell,
- * by the holder's Lease.
+ * Decides whether the holder of an address has failed. The holder is the node that announces the address, as named in
+ * the record (`VirtualIP.status.holder`). Candidates are the nodes that may replace it, and they take turns by rank
+ * (position in an order that all nodes compute).
+ *
+ * The failure detector probes the holder and reports a verdict: `gone` (nothing on the node replies), `silent` (its
+ * kernel replies but its speaker does not) or `addresses` (only certain addresses get no reply). Where probing cannot
+ * tell, the holder's Lease decides.
  */
 import type { Holder } from "../../../lib/model/virtual-ip.ts";
 import { assertNever } from "../../../lib/runtime/errors.ts";
@@ -41,8 +46,9 @@ export function detectedHolderFailure(context: ElectionContext, iface: LocalInte
   if (shouldDeferOnBrokenPath(context, iface, record.node, verdict)) return undefined;
   // If the node is alive, the verdict covers only the addresses that were probed. It may have acquired others since.
   if (!isUnreachable(verdict) && !verdict.addresses.has(state.address)) return undefined;
-  // Ignore a verdict that predates the record or the holder's last announcement: its speaker may have restarted. A
-  // verdict reported just before the new watch plan reaches the worker can still count for up to a second.
+  // Ignore a verdict that predates the record or the holder's last announcement: its speaker may have restarted. This
+  // check has a gap. The detector runs in another thread and learns of a new record a moment later, so a verdict that
+  // it reports in between passes the check, and can count for up to a second.
   const holderAnnouncedMs = lastAnnouncer?.node === record.node ? lastAnnouncer.atMs : Number.NEGATIVE_INFINITY;
   if (verdict.reportedMs <= Math.max(state.recordSeenMs, holderAnnouncedMs)) return undefined;
   const failedAtMs = verdict.sinceMs + (verdict.kind === "gone" ? 0 : TIMES.speakerRestartGraceMs);
@@ -58,7 +64,8 @@ export function detectedHolderFailure(context: ElectionContext, iface: LocalInte
     };
   }
   if (pendingRead !== undefined) {
-    // If the API server is available, the record decides. Otherwise resume after a delay by rank, and probe first.
+    // This node is waiting to read the record, typically after it withdrew. If the API server is available, let that
+    // read decide. Otherwise resume after a delay by rank, and probe first.
     if (view.hasApi && !pendingRead.failed) return undefined;
     const resumeMs =
       pendingRead.sinceMs + (ownRankWithout(context, record.node) + 1) * TIMES.resumeRankDelayMs + jitterMs(context);
@@ -69,12 +76,13 @@ export function detectedHolderFailure(context: ElectionContext, iface: LocalInte
 }
 
 /**
- * Two nodes with a broken path between them each declare the other gone, and would take over from each other forever.
- * So a node that was declared gone leaves that peer to the other candidates, which can reach it. If there are none, it
- * waits for a while, as long as the peer renews its Lease.
+ * If the network path between two nodes is broken, each declares the other gone, and they would take addresses from
+ * each other forever. So once a peer has wrongly declared this node gone (`brokenPath`), this node leaves a take-over
+ * from that peer to the other candidates, which can tell whether it is really dead. If there are none, this node waits
+ * until `brokenPath.untilMs`, as long as the peer renews its Lease.
  *
- * If the only other candidate is isolated and does not know it, no node takes over from that peer. That takes three
- * simultaneous faults.
+ * If the peer then dies, and the only other candidate has lost its network without noticing, no node takes over. That
+ * requires three faults at once.
  */
 function shouldDeferOnBrokenPath(
   context: ElectionContext,
@@ -89,7 +97,9 @@ function shouldDeferOnBrokenPath(
   );
 }
 
-/** Whether this segment has another candidate that is responsive and not isolated. */
+/**
+ * Whether this L2 segment has another candidate that is responsive and not isolated (other hosts still reply to it).
+ */
 function hasOtherCandidateOnSegment(context: ElectionContext, iface: LocalInterface, node: string): boolean {
   const ownSegment = context.view.segments[iface.interface];
   return responsiveCandidates(context, node).some((candidate) => {
@@ -116,16 +126,17 @@ function moveReasonForVerdict({ kind }: EvaluatedVerdict): MoveReason {
 }
 
 /**
- * Keeps two nodes that withdrew for each other from resuming together. While a read is pending, this matters far more
- * than the delay by rank.
+ * A pseudo-random delay of under 50 ms, which keeps two nodes that withdrew for each other from resuming together. The
+ * delay by rank is not enough for that, because each node counts it from the start of its own pending read.
  */
 function jitterMs(context: ElectionContext): number {
   return (context.state.lastRequestId * 37) % 50;
 }
 
 /**
- * Why the holder counts as failed according to its Lease and Node, if it does. It does not matter which process renews
- * the Lease: only the node itself decides which of its processes owns its records.
+ * Why the holder counts as failed according to its Lease and Node, if it does. The Lease may be renewed by another
+ * speaker process than the one in the record. That is no failure, because a node's processes settle among themselves
+ * which of them announces its addresses.
  */
 export function holderFailureByLease(context: ElectionContext, node: string): MoveReason | undefined {
   const peer = context.view.peers.get(node);
@@ -135,9 +146,12 @@ export function holderFailureByLease(context: ElectionContext, node: string): Mo
 }
 
 /**
- * A candidate on a different segment from the holder cannot tell whether the holder is still announcing, and probing
- * its own segment proves nothing. It waits until the Leases of all non-isolated candidates on the holder's segment have
- * expired too. If segment names are missing, as with older speakers, all nodes are assumed to share a segment.
+ * Whether to leave the take-over to the candidates on the holder's L2 segment. A node on another segment cannot probe
+ * whether the holder is still announcing. It therefore waits while the holder's segment has a candidate that is not
+ * isolated, which means until their Leases have expired too.
+ *
+ * Each node publishes names for its segments in its Lease. If they are missing, as with older speakers, all nodes are
+ * assumed to share a segment.
  */
 export function shouldDeferToHolderSegment(context: ElectionContext, record: Holder): boolean {
   const { peers, segments } = context.view;

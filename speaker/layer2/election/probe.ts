@@ -1,4 +1,11 @@
-/** Probes an address before taking it over, in case another host still announces it, and acts on the replies. */
+/**
+ * Probes an address (by ARP or NDP) before taking it over, in case another host still announces it, and acts on the
+ * replies.
+ *
+ * A reply can come from the holder (the node named in the record, `VirtualIP.status.holder`), from another peer (any
+ * other node), or from a foreign host (one outside the cluster). To claim an address is to write this node into the
+ * record.
+ */
 import type { MoveReason } from "../reasons.ts";
 import { TIMES } from "../times.ts";
 import { claimAddress, releaseAddress, requestRead } from "./api-calls.ts";
@@ -47,6 +54,7 @@ export function onProbeResult(context: ElectionContext, result: ProbeResult): vo
       return;
     }
   } else if (peerMacs.some((mac) => couldBeHolder(context, mac))) {
+    /** Another peer announces the address, so this node's copy of the record may be out of date. Read it again. */
     requestRead(context, "write-outcome");
     retryAfter(context, TIMES.peerRetryMs);
     return;
@@ -69,8 +77,9 @@ function findHolderReply(context: ElectionContext, replies: readonly string[]): 
 }
 
 /**
- * A peer with an expired Lease on a Node that is not Ready does not count. It cannot read the record and withdraws only
- * when it sees an announcement, so waiting for it to stop would never end.
+ * Whether the peer with this MAC may rightly be announcing the address. One with an expired Lease on a Node that is not
+ * Ready does not count. It cannot read the record and stops only when it sees another node announce, so waiting for it
+ * to stop would never end.
  */
 function couldBeHolder(context: ElectionContext, mac: string): boolean {
   const peer = context.view.peers.get(context.view.macOwners.get(mac) ?? "");
@@ -78,8 +87,8 @@ function couldBeHolder(context: ElectionContext, mac: string): boolean {
 }
 
 /**
- * The API server is unavailable. If no peer replied, the recorded holder resumes announcing and reads the record as
- * soon as it can.
+ * This node is the recorded holder, had stopped announcing, and cannot reach the API server. If no peer replied, it
+ * resumes announcing and reads the record as soon as it can.
  */
 function onResumeProbeResult(context: ElectionContext, peerMacs: readonly string[]): void {
   const iface = ownCandidate(context);
@@ -94,7 +103,7 @@ function onResumeProbeResult(context: ElectionContext, peerMacs: readonly string
 
 /**
  * The address was unannounced for a while for lack of endpoints. A foreign host that took it in the meantime keeps it.
- * The record is then released, so that peers do not mistake the missing replies for a failed holder.
+ * This node then clears its name from the record, so that peers do not mistake its missing replies for a failure.
  */
 function onIdleProbeResult(context: ElectionContext, peerMacs: readonly string[], mac: string | undefined): void {
   const { state } = context;
@@ -109,8 +118,9 @@ function onIdleProbeResult(context: ElectionContext, peerMacs: readonly string[]
 }
 
 /**
- * An isolated node must not claim an address for these reasons. The others rest on a detector verdict or on the node's
- * own earlier record.
+ * An isolated node (one to which no host replies) must not claim an address for these reasons. The remaining reasons do
+ * not depend on the probe alone: the failure detector has found the holder unresponsive, or the record shows that the
+ * address was released or belongs to this node.
  */
 const REASONS_NEEDING_CONNECTIVITY: ReadonlySet<ProbeReason> = new Set([
   "first-holder",
@@ -132,8 +142,8 @@ function retryAfter(context: ElectionContext, delayMs: number): void {
 }
 
 /**
- * Probes the address on the interface where this node would announce it, once any retry delay has passed. With `to`,
- * the probe is sent to that MAC only.
+ * Probes the address on the interface where this node would announce it, once any retry delay has passed. With
+ * `unicastMac`, the probe is sent to that MAC only.
  */
 export function startProbe(context: ElectionContext, reason: ProbeReason, to?: string): void {
   const { state } = context;

@@ -1,7 +1,11 @@
 /**
- * Handles ARP and NDP frames that other hosts send about an address: peers (other nodes) and foreign hosts (RFC 5227).
- * A node sees announcements, probes, and replies to its own probes. A switch does not forward it the replies between
- * other hosts.
+ * Handles the ARP and NDP frames about an address that come from peers (other nodes) and from foreign hosts (hosts
+ * outside the cluster; RFC 5227). A node sees announcements, probes, and replies to its own probes. A switch does not
+ * forward it the replies between other hosts.
+ *
+ * The holder is the node that announces the address, and the record (`VirtualIP.status.holder`) names it. Candidates
+ * are the nodes that may become the holder, ranked best first. A hand-over is a planned move to a successor. To
+ * withdraw is to stop announcing. Each announcement is sent in five rounds, 1.1 s apart.
  */
 import { FRAMES_PER_SECOND } from "../frames/announcer.ts";
 import type { MoveReason } from "../reasons.ts";
@@ -15,7 +19,11 @@ import type { Input } from "./types.ts";
 
 type FrameInput = Extract<Input, { type: "heard" }>;
 
-/** A probe from another host is not a conflict, and says nothing about who announces the address. */
+/**
+ * `frameKind` is "announcement", "probe", "answer" (a reply to this node's probe) or "instead" (a reply to a probe that
+ * was meant for the holder, from a different node). A probe is not a conflict, and says nothing about who announces the
+ * address.
+ */
 export function onFrameReceived(context: ElectionContext, mac: string, how: FrameInput["how"]): void {
   const { state, view } = context;
   const owner = view.macOwners.get(mac);
@@ -25,10 +33,12 @@ export function onFrameReceived(context: ElectionContext, mac: string, how: Fram
     return;
   }
   if (how === "instead") {
-    // Another node replied to a probe for the unresponsive holder. That is a take-over only if it is a candidate;
-    // otherwise its kernel may be replying by itself. A burst broadcasts probes for at most four addresses. If the
-    // other node took more, a node resuming from a pause takes over the rest, and withdraws at the next round of
-    // announcements, 1.1 s later.
+    // Another node replied to a probe for the unresponsive holder. That shows a take-over only if the node is a
+    // candidate; otherwise its kernel may be replying by itself.
+    //
+    // Only broadcast probes reach that node, and the check of a suspect holder broadcasts for at most four addresses.
+    // If this node was paused and missed a larger take-over, it therefore takes the remaining addresses too. It
+    // withdraws from them at the other node's next round of announcements, 1.1 s later.
     const hasTakenOver =
       state.announcing === undefined && context.placement.ordered.some((candidate) => candidate.node === owner);
     if (hasTakenOver && owner !== undefined) noteReplyFromNewHolder(context, owner);
@@ -64,8 +74,9 @@ export function onFrameReceived(context: ElectionContext, mac: string, how: Fram
 }
 
 /**
- * Replies extend the trust in a new holder only if it was also seen announcing. Otherwise it is probed when the trust
- * expires, which makes it announce (see onPeerProbe).
+ * Standby nodes leave a new holder alone for `TIMES.trustAnnouncementMs` after `lastAnnouncer.atMs`. Further replies
+ * restart that time only if the node was also seen announcing. Otherwise the time runs out and this node probes it,
+ * which makes it announce (see onPeerProbe).
  */
 function noteReplyFromNewHolder({ state, now }: ElectionContext, node: string): void {
   const known = state.lastAnnouncer;
@@ -76,18 +87,19 @@ function noteReplyFromNewHolder({ state, now }: ElectionContext, node: string): 
 
 /**
  * Just after a hand-over, the previous holder's announcements may still be in flight and are ignored. This needs a time
- * limit because the record keeps `from` indefinitely: a node that resumes under an old record must treat that peer like
- * any other, or both would keep announcing.
+ * limit, because the record names the previous holder (in `from`) until it is next written. If that node announces much
+ * later, it must be treated like any other peer, or both would keep announcing.
  */
 function isJustAfterHandOver(context: ElectionContext, { sinceMs }: Announcing): boolean {
   return context.now < Math.min(context.state.recordSeenMs, sinceMs) + TIMES.declineDelayMs;
 }
 
 /**
- * Two nodes took over from the same failed holder, because the second candidate started before it saw the first. No
- * record can decide yet. The lower-ranked node withdraws at once, and the higher-ranked one ignores its announcement
- * for a grace period. If both waited for a slow API server, both would withdraw. If they disagree on the order, they
- * see each other again in the next round. Returns whether the announcement was handled.
+ * Two nodes took over from the same failed holder, because the second candidate started before it saw the first. The
+ * record names neither yet. The lower-ranked node withdraws at once, and the higher-ranked one ignores the other's
+ * announcement for a grace period. If both read the record instead, a slow API server would make both time out and
+ * withdraw. If they disagree on their ranks and both continue, they see each other again in the next round of
+ * announcements. Returns whether the announcement was handled.
  */
 function resolveTakeOverRace(context: ElectionContext, owner: string): boolean {
   const { state, placement, view } = context;
@@ -106,17 +118,18 @@ function resolveTakeOverRace(context: ElectionContext, owner: string): boolean {
 }
 
 /**
- * How long a competing node may not yet have seen this node's announcement. Announcements are rate-limited, and each
- * address that was taken over needs two frames.
+ * For how long after a take-over a competing node may not yet have seen this node's announcement. Announcements are
+ * rate-limited, and each address that was taken over needs two frames (hence 2 × 1,000 ms).
  */
 function takeOverGraceMs({ view }: ElectionContext): number {
   return Math.min(TIMES.handOverTimeoutMs, TIMES.inFlightGraceMs + (view.unrecordedCount * 2_000) / FRAMES_PER_SECOND);
 }
 
 /**
- * We ignored a lower-ranked node's announcement. It may own a record that we could not read, and both nodes may have
- * sent all their announcements within the grace period. So announce again afterwards. If that node owns the record, it
- * announces in response and is no longer ignored. If it only missed our announcement, it withdraws.
+ * Announces again after the grace period in which this node ignored a lower-ranked node's announcement. Both nodes may
+ * have sent all their rounds within that period, and would otherwise never notice each other again. If the record names
+ * the other node (this node may be unable to read it), that node announces in response and is no longer ignored. If it
+ * had only missed this node's announcement, it withdraws.
  */
 export function reannounceAfterTakeOverRace(context: ElectionContext): void {
   const { state } = context;
@@ -137,9 +150,10 @@ export function reannounceAfterTakeOverRace(context: ElectionContext): void {
 }
 
 /**
- * A peer is probing before a take-over, so it sees no valid record for this node. Usually this node has lost its API
- * connection. But if etcd was restored to a state less than one Lease renewal old, no resourceVersion reveals that, and
- * only a read does.
+ * A peer probes an address before taking it over, so it no longer regards this node as a working holder. Usually this
+ * node has lost its API connection. But etcd may also have been restored from a backup with a different record. If the
+ * backup was less than one Lease renewal old, this node sees no resourceVersion decrease, and only reading the record
+ * reveals the restore.
  */
 function onPeerProbe(context: ElectionContext): void {
   const { state, now } = context;
@@ -153,7 +167,8 @@ function onPeerProbe(context: ElectionContext): void {
   if (now < state.lastPeerProbeMs + TIMES.peerProbeReadIntervalMs) return;
   state.lastPeerProbeMs = now;
   requestRead(context, "peer-probed");
-  // The peer will leave the address to this node. Clients may still use a holder that this node never learned of.
+  // The peer will get a reply and leave the address to this node. Without the API server, this node cannot know whether
+  // another node held the address meanwhile and clients still use that node's MAC, so it announces again.
   if (context.view.hasApi) return;
   context.effects.push({
     type: "announce",
@@ -178,7 +193,10 @@ export function onPeerReturned(context: ElectionContext): void {
   });
 }
 
-/** The worker withdrew the address by itself. A read decides whether this node still holds it. */
+/**
+ * The frame worker (the thread that replies to ARP and NDP) withdrew the address by itself, because a peer announced it
+ * while this process was stalled. Reading the record decides whether this node still holds it.
+ */
 export function onDroppedByWorker(context: ElectionContext): void {
   if (context.state.announcing === undefined) return;
   stopAnnouncing(context, "peer-announced-in-gap");
@@ -201,12 +219,12 @@ function defendAddress(context: ElectionContext, mac: string): void {
 }
 
 /**
- * Sends the pending defence once ten seconds have passed since the last one, and the foreign host has had time to
- * finish its start-up announcements.
+ * Sends the pending defence (one announcement) once ten seconds have passed since the last one, and the foreign host
+ * has had time to finish its start-up announcements.
  *
- * Only one defence is allowed, and the last announcement stays in neighbour caches until the entry expires, which takes
- * a minute. If it were sent at once, the host's next announcement would override it and clients would be cut off for 8
- * to 10 s. A second defence would violate the RFC.
+ * Clients keep the MAC from the last announcement that they saw until their neighbour cache entry expires, which takes
+ * a minute. A defence sent at once would be overridden by the host's next announcement. The RFC forbids a second
+ * defence within ten seconds, so clients would be cut off for 8 to 10 s.
  */
 export function sendDefenceIfDue(context: ElectionContext): void {
   const { state } = context;

@@ -1,6 +1,7 @@
 /**
- * Keeps this node's copy of the holder record (`VirtualIP.status.holder`) up to date from watch events, reads and the
- * results of its own writes.
+ * Keeps this node's copy of the holder record up to date from watch events, reads and the results of its own writes.
+ * The record (`VirtualIP.status.holder`) names the holder: the node that announces the address. Its epoch is a counter
+ * that rises with every write. A peer is any other node.
  */
 import { requestedMoveTarget, type VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { assertNever } from "../../../lib/runtime/errors.ts";
@@ -13,8 +14,8 @@ import type { ReadResult, WriteResult } from "./types.ts";
 import { countVoluntaryMove } from "./voluntary-moves.ts";
 
 /**
- * Handles a watch event or write response. A lower epoch may come from a lagging server or a restored etcd, so it only
- * triggers a read.
+ * Handles a watch event or the response to a write (source "answer"). An epoch lower than the known one may come from a
+ * lagging server or a restored etcd, so it only triggers a read.
  */
 export function onVirtualIPObserved(
   context: ElectionContext,
@@ -40,7 +41,8 @@ export function onReadResult(context: ElectionContext, id: number, result: ReadR
     case "failed":
       backOffApiCalls(context);
       state.pendingRead = { ...pendingRead, id: 0, failed: true };
-      // The API server was already unreachable when the peer probed, but this node did not know yet.
+      // A peer probed the address, and the read that should confirm this node as the holder has failed. Announce again,
+      // as this node would have done at once had it known that the API server was unreachable.
       if (pendingRead.reason === "peer-probed" && !pendingRead.failed) announceAgain(context);
       return;
     case "gone":
@@ -106,7 +108,8 @@ function applyVirtualIP(context: ElectionContext, vip: VirtualIP, source: Addres
   // Earlier failures concerned the old record, and must not delay the take-over of an unannounced address.
   state.failures = 0;
   state.handOver = undefined;
-  // The record arrived after this node's announcements ended. Another node may have attracted clients since, unnoticed.
+  // This node took over before the record named it, and its repeated announcements have ended since. Another node may
+  // have attracted clients in the meantime without this node noticing.
   if (state.unrecorded !== undefined && context.now >= state.unrecorded.sinceMs + TIMES.trustAnnouncementMs)
     announceAgain(context);
   state.unrecorded = undefined;
@@ -116,6 +119,8 @@ function applyVirtualIP(context: ElectionContext, vip: VirtualIP, source: Addres
   reportIfDeclaredUnreachable(context, previous);
   // The record has reached the epoch of the pending write, whichever node wrote it, so the response no longer matters.
   if (state.task.kind === "write" && epochOf(vip) >= state.task.epoch) state.task = { kind: "none" };
+  // If the new record names a successor, and this node as the previous holder (`from`), a hand-over begins: this node
+  // keeps announcing until it sees the successor announce.
   if (
     state.announcing === undefined ||
     isRecordedHolder(context) ||
@@ -133,8 +138,8 @@ function applyVirtualIP(context: ElectionContext, vip: VirtualIP, source: Addres
 }
 
 /**
- * Reports that a peer declared this node unreachable although it was running. After a stall the peer was right, so
- * nothing is reported.
+ * Reports that a peer took the address because it found this node unreachable, although this node was running. If this
+ * process has just stalled, the peer was right, so nothing is reported.
  */
 function reportIfDeclaredUnreachable(context: ElectionContext, previous: AddressState["record"]): void {
   const { record } = context.state;

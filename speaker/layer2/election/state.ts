@@ -1,6 +1,13 @@
 /**
- * The election state of one address, as one immutable value. "The record" is the holder record,
- * `VirtualIP.status.holder`.
+ * The state of the election for one address, as one immutable value. Times are monotonic milliseconds.
+ *
+ * - Holder: the node that announces the address. "The record" is `VirtualIP.status.holder`, which names it.
+ * - Epoch: a counter in the record that rises with every write.
+ * - Candidates: the nodes that may become the holder, ranked best first. A peer is any other node.
+ * - Hand-over: a planned move from the holder to a successor.
+ * - Leaving: a node that is shutting down, and has marked its Lease to say so.
+ * - Frame worker: the thread that replies to ARP and NDP. It is sent tables of addresses, numbered by generation.
+ * - Foreign host: a host outside the cluster.
  */
 import type { DesiredCondition } from "../../../lib/model/conditions.ts";
 import type { Condition } from "../../../lib/model/meta.ts";
@@ -16,8 +23,8 @@ export interface Announcing {
   /** The generation of the first worker table that contains the address. */
   readonly generation: number;
   /**
-   * Above 0 if the Node has the exclude label or is drained, and there was no better candidate when announcing began or
-   * the mark was set.
+   * 1 if the Node has the exclude-from-external-load-balancers label, 2 if it is drained, otherwise 0. A change is
+   * copied here only if it caused no hand-over, so that it is acted on once.
    */
   readonly lastResort: LastResortRank;
 }
@@ -37,10 +44,11 @@ interface UnrecordedTakeOver {
 interface HandOver {
   readonly to: string;
   readonly epoch: number;
+  /** When this node stops announcing even if it has not seen the successor announce. */
   readonly untilMs: number;
   /**
-   * The API server confirmed this node's write. Otherwise the successor may have claimed the address after seeing the
-   * leaving mark, which proves that it is running even if its announcement is not seen here.
+   * The API server confirmed this node's write. Otherwise the successor may have written the record itself after seeing
+   * that this node is leaving, which proves that it is running even if its announcement is not seen here.
    */
   readonly writtenByThisNode: boolean;
 }
@@ -48,6 +56,7 @@ interface HandOver {
 /** A speaker that is preferred over the current holder. */
 export interface PreferredCandidate {
   readonly node: string;
+  /** The ID of the speaker process. */
   readonly instance: string;
   readonly sinceMs: number;
 }
@@ -58,8 +67,8 @@ export type Task =
   /** Waiting for higher-ranked candidates, one second per rank. */
   | { readonly kind: "wait"; readonly reason: ProbeReason; readonly sinceMs: number }
   /**
-   * With `to`, the probe is unicast, to check that a reply to a broadcast came from that MAC and not from a switch on
-   * its behalf.
+   * Waiting for replies to a probe of the address. With `to`, the probe is unicast to that MAC, to check that a reply
+   * to a broadcast came from the host itself and not from a switch on its behalf.
    */
   | {
       readonly kind: "probe";
@@ -71,6 +80,7 @@ export type Task =
   /** A compare-and-set is in flight. */
   | {
       readonly kind: "write";
+      /** "claim" names this node in the record, "hand-over" names a successor, and "release" names no node. */
       readonly action: "claim" | "hand-over" | "release";
       /** The node being written into the record; "" for a release. */
       readonly to: string;
@@ -78,6 +88,9 @@ export type Task =
       readonly reason: MoveReason;
     };
 
+/**
+ * Why the address is probed: before a move, before resuming without the API server, or after a time without endpoints.
+ */
 export type ProbeReason = MoveReason | "resume-without-api" | "after-idle";
 
 export type ReadReason =
@@ -89,7 +102,7 @@ export type ReadReason =
   | "peer-announced"
   /** A peer probed an address that this node is announcing, so it may have read a different record. */
   | "peer-probed"
-  /** This node stopped announcing and may have missed a change, for example after carrier loss, fencing or a stall. */
+  /** This node stopped announcing and may have missed a change, for example after carrier loss or a stall. */
   | "after-withdrawal";
 
 /** A consistent GET (without resourceVersion) that must complete before further decisions. */
@@ -112,8 +125,8 @@ interface ObservedVirtualIP {
   readonly conditions: readonly Condition[];
   readonly record: Holder | undefined;
   /**
-   * Where the record came from: the initial state, the watch (which may lag), or the response to a request of this
-   * process.
+   * Where the record came from: the initial state, the watch (which may lag), or the response to a read or write by
+   * this process ("answer").
    */
   readonly recordSource: "start" | "watch" | "answer";
   /** When this process first saw the record's epoch. */
@@ -136,8 +149,8 @@ interface AnnounceState {
   readonly unrecorded: UnrecordedTakeOver | undefined;
   readonly handOver: HandOver | undefined;
   /**
-   * Nodes to ignore for a while: successors that never announced, and holders that stayed although marked as leaving.
-   * Bounded, because entries expire and at most one is added per second.
+   * Nodes to ignore for a while: successors that never announced, and holders that kept announcing although marked as
+   * leaving. The list stays short, because entries expire and at most one is added per second.
    */
   readonly skippedNodes: readonly { readonly node: string; readonly untilMs: number }[];
 }
@@ -146,7 +159,9 @@ interface AnnounceState {
 interface PendingOperations {
   readonly task: Task;
   readonly pendingRead: PendingRead | undefined;
+  /** No write, read or probe task starts before this time. */
   readonly retryAtMs: number;
+  /** Recent failed API calls, and probes that found a foreign host. Each one lengthens the retry delay. */
   readonly failures: number;
   /** Numbers probes and reads, so that a late result is not mistaken for a current one. */
   readonly lastRequestId: number;
@@ -159,22 +174,25 @@ interface PeerObservations {
     | {
         readonly node: string;
         readonly atMs: number;
+        /** The peer was only seen replying to a probe, never announcing. */
         readonly onlyReplied?: boolean;
+        /** This node has since probed the address once, to make the recorded holder announce again. */
         readonly holderPrompted?: boolean;
       }
     | undefined;
   /**
-   * The peer seen announcing during this node's hand-over write. The successor may see the record before the write
-   * returns.
+   * The peer seen announcing during this node's hand-over write; "" if none. The successor may see the record before
+   * the write returns.
    */
   readonly seenDuringWrite: string;
-  /** When a peer's probe last triggered a read. */
+  /** When a peer's probe last triggered a read; -Infinity if never. */
   readonly lastPeerProbeMs: number;
 }
 
 /** Conflicts with hosts outside the cluster. */
 interface ForeignHostState {
   readonly foreignHost: { readonly mac: string; readonly sinceMs: number } | undefined;
+  /** When this node last defended the address by announcing it against a foreign host; -Infinity if never. */
   readonly defendedMs: number;
   /** Since when no node could hold the address for lack of endpoints. */
   readonly idleSinceMs: number | undefined;
@@ -184,8 +202,8 @@ interface ForeignHostState {
    */
   readonly idleEndedMs: number | undefined;
   /**
-   * Set while this node probes for foreign hosts because the address has no candidate: the probe in flight (0 if none),
-   * the time of the last result, and when to probe next.
+   * Set while this node probes for foreign hosts because the address has no candidate: the ID of the probe in flight (0
+   * if none), the time of the last result, and when to probe next.
    */
   readonly foreignHostCheck:
     | { readonly id: number; readonly lastProbedMs: number | undefined; readonly dueMs: number }
@@ -196,7 +214,10 @@ interface ForeignHostState {
 
 /** Reasons for the holder to hand over although it could stay. Maintained by voluntary-moves.ts. */
 interface VoluntaryMoveState {
-  /** Candidates preferred over this holder, and since when without a gap. At most the first three. */
+  /**
+   * The best three candidates that are preferred over this holder, each with the time since which it has been so
+   * without interruption.
+   */
   readonly preferredCandidates: readonly PreferredCandidate[];
   /** The fault of the holder's node, and since when it has lasted while a healthy candidate was available. */
   readonly fault: { readonly reason: FaultReason; readonly sinceMs: number } | undefined;
@@ -212,8 +233,8 @@ export interface AddressState
     ForeignHostState,
     VoluntaryMoveState {
   /**
-   * The conditions last written, so that none is rewritten too soon, whether or not it shows on the object. At most
-   * three.
+   * The conditions that this node last wrote, at most one of each of the three types. None is rewritten too soon,
+   * whether or not it shows on the object.
    */
   readonly postedConditions: readonly { readonly claim: DesiredCondition; readonly atMs: number }[];
 }

@@ -1,6 +1,9 @@
 /**
- * The election for one address, as a pure state machine. Each step applies the input to the state and then decides from
- * the whole state, whatever the input was. So a lost or repeated input can delay a decision but not change it.
+ * The election that chooses which node announces one address (its holder), as a pure state machine. The result is
+ * stored in the record, `VirtualIP.status.holder`.
+ *
+ * Each step applies one input to the state and then decides from the whole state, whatever the input was. So a lost or
+ * repeated input can delay a decision but not change it.
  */
 import { assertNever } from "../../../lib/runtime/errors.ts";
 import type { Placement } from "../candidates/placement.ts";
@@ -17,12 +20,16 @@ import type { Effect, Input, SpeakerView } from "./types.ts";
 
 export interface ElectionStep {
   readonly state: AddressState;
+  /** The actions that the caller must carry out, such as API calls and announcements. */
   readonly effects: readonly Effect[];
-  /** Monotonic milliseconds at which a tick is wanted; Infinity when nothing is due. */
+  /** When to run the next step with a "tick" input, in monotonic milliseconds; Infinity when nothing is due. */
   readonly wakeAt: number;
 }
 
-/** `placement` holds the current candidates for the address. `now` is in monotonic milliseconds. */
+/**
+ * `view` is the speaker's state that all addresses share, and `placement` lists the nodes that may announce this
+ * address. `now` is in monotonic milliseconds.
+ */
 export function stepElection(
   state: AddressState,
   input: Input,
@@ -45,9 +52,12 @@ export function stepElection(
 }
 
 /**
- * Applies the frames in a batch before any decision is made. After a stall the batch is a backlog, in which the verdict
- * on a holder comes before the announcement of the node that has since taken over. Addresses that this node announces
- * are left alone, because for them a frame is an event to act on.
+ * Applies the received ARP and NDP frames ("heard") among `inputs` before any decision is made. After this process has
+ * stalled, the inputs are a backlog: the report that the holder failed comes before the announcement of the node that
+ * has since taken over. Deciding on the report alone would take the address from that node.
+ *
+ * Does nothing for an address that this node announces, because a frame then needs a response, which only a full step
+ * can emit.
  */
 export function applyFramesFirst(
   state: AddressState,
@@ -103,11 +113,13 @@ function applyInput(context: ElectionContext, input: Input): void {
 }
 
 /**
- * After a stall this node may have lost the address, so it stops announcing until it has read the record again.
+ * The thread that replies to ARP and NDP has stopped replying (fenced itself) because this process stalled. Another
+ * node may have taken the address meanwhile, so this node stops announcing until it has read the record again.
  *
- * The read is enough. Probing as well, and resuming only under a new epoch, would add 300 ms to every harmless stall (3
- * s with 500 addresses) and a write per address. In the simulation, one of 2,700 addresses that other nodes had taken
- * over moved back, for 2.2 s, before its new holder had written the record.
+ * The read is enough. Also probing the address and rewriting the record before resuming would add 300 ms to every
+ * harmless stall (3 s with 500 addresses), and a write per address. The risk is that a new holder has not written the
+ * record yet, so that this node resumes wrongly. In the simulation that happened to one of 2,700 addresses that were
+ * taken over, and lasted 2.2 s.
  */
 function onFenced(context: ElectionContext): void {
   if (context.state.announcing !== undefined || context.state.pendingRead !== undefined)

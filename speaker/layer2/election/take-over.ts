@@ -1,6 +1,7 @@
 /**
- * Takes over an address from a node that failed or is shutting down by announcing first and writing the holder record
- * afterwards. The node that the record finally names keeps the address.
+ * Takes over an address from its holder (the node that announces it) when that node has failed or is shutting down.
+ * This node announces first, and writes itself into the record (`VirtualIP.status.holder`) afterwards. If several nodes
+ * do so, the one that the record finally names keeps the address.
  */
 import type { MoveReason } from "../reasons.ts";
 import { TIMES } from "../times.ts";
@@ -10,7 +11,7 @@ import { startAnnouncing, stopAnnouncing } from "./context.ts";
 
 /**
  * Starts announcing before the record names this node. `from` names a holder that is shutting down and announces until
- * it sees this node.
+ * it sees this node announce; it is "" if the holder failed.
  */
 export function announceBeforeRecord(
   context: ElectionContext,
@@ -25,15 +26,16 @@ export function announceBeforeRecord(
 }
 
 /**
- * A failed node's addresses are announced first and recorded afterwards. For a single unresponsive address there is
- * time to write the record first.
+ * A failed node's addresses are announced first and recorded afterwards. If the holder is running and only this address
+ * gets no reply ("holder-address-silent"), there is time to write the record first.
  */
 export function takeOverNow(context: ElectionContext, iface: LocalInterface, reason: MoveReason): void {
   if (reason === "holder-address-silent" && context.view.hasApi) {
     claimAddress(context, iface, reason);
     return;
   }
-  // The pending read concerned a withdrawal that ends now. Still read the record once the API server responds.
+  // The pending read was to decide whether this node may announce again, which it now does anyway. Replace it with one
+  // that only refreshes the record once the API server responds.
   if (context.state.pendingRead !== undefined) {
     context.state.pendingRead = undefined;
     requestRead(context, "write-outcome");
@@ -43,8 +45,8 @@ export function takeOverNow(context: ElectionContext, iface: LocalInterface, rea
 }
 
 /**
- * Writes the record for an address that this node already announces, with the usual compare-and-set, as soon as the API
- * server allows.
+ * Writes the record for an address that this node already announces, by compare-and-set, as soon as the API server
+ * allows.
  */
 export function recordTakeOver(context: ElectionContext): void {
   const { state } = context;
@@ -56,7 +58,7 @@ export function recordTakeOver(context: ElectionContext): void {
     state.task.kind === "write"
   )
     return;
-  // The recorded holder is alive after all, and it wins against a holder without a record.
+  // If the recorded holder has announced since the take-over, it is alive after all, and keeps the address.
   const holderAliveAfterMs = unrecorded.from === "" ? unrecorded.sinceMs : unrecorded.sinceMs + TIMES.inFlightGraceMs;
   if (lastAnnouncer !== undefined && lastAnnouncer.node === record?.node && lastAnnouncer.atMs >= holderAliveAfterMs) {
     stopAnnouncing(context, "record-names-other");

@@ -1,4 +1,11 @@
-/** The inputs and effects of the election for one address, and its view of the speaker that it runs in. */
+/**
+ * The types of the election for one address, a state machine that chooses the holder (the node that announces the
+ * address): its inputs, its effects (actions for the caller to carry out), and its view of the speaker that it runs in.
+ *
+ * "The record" is `VirtualIP.status.holder`, and its epoch is a counter that rises with every write. Candidates are the
+ * nodes that may become the holder, and a peer is any other node. "The worker" is the thread that replies to ARP and
+ * NDP. A foreign host is one outside the cluster.
+ */
 import type { DesiredCondition } from "../../../lib/model/conditions.ts";
 import type { Condition } from "../../../lib/model/meta.ts";
 import type { Holder, VirtualIP } from "../../../lib/model/virtual-ip.ts";
@@ -12,15 +19,22 @@ export type Input =
   | { readonly type: "watch-event"; readonly vip: VirtualIP }
   | { readonly type: "read"; readonly id: number; readonly result: ReadResult }
   | { readonly type: "written"; readonly epoch: number; readonly result: WriteResult }
+  /** The result of a probe of the address: the MACs that replied. `sent` is false if the probe could not be sent. */
   | { readonly type: "probed"; readonly id: number; readonly replies: readonly string[]; readonly sent: boolean }
+  /**
+   * An ARP or NDP frame about the address arrived from `mac`. `how` is the kind of frame: "answer" is a reply to this
+   * node's probe, and "instead" is a reply from a different node to a probe meant for the unresponsive holder.
+   */
   | { readonly type: "heard"; readonly mac: string; readonly how: "announcement" | "answer" | "probe" | "instead" }
-  /** After a stall the worker withdrew the address, because this MAC announced it in the meantime. */
+  /**
+   * The worker stopped announcing the address by itself, because this MAC announced it while this process was stalled.
+   */
   | { readonly type: "lost"; readonly mac: string }
   /** A node that was unresponsive for a while is replying again. */
   | { readonly type: "back" }
-  /** The worker fenced itself after a stall: it sends no replies until it is resumed. */
+  /** This process stalled, so the worker sends no replies until it is told to resume. */
   | { readonly type: "fenced" }
-  /** The view or the placement changed, or a timer is due. */
+  /** The view or the candidates changed, or a timer is due. */
   | { readonly type: "tick" };
 
 export type ReadResult =
@@ -35,7 +49,7 @@ export type WriteResult =
   /** No response, so the write may or may not have been applied. */
   | { readonly kind: "unknown" };
 
-/** The holder record to write. The shell adds `since`, which is informational. */
+/** The record to write. The code that makes the API call adds the timestamp `since`, which is informational. */
 export type HolderIntent = Omit<Holder, "since">;
 
 export type Effect =
@@ -58,14 +72,16 @@ export type Effect =
       readonly address: string;
       readonly interface: string;
       readonly reason: MoveReason;
-      /** Send a single round, as when defending the address against a foreign host. */
+      /** Announce once without the usual repeats, as when defending the address against a foreign host. */
       readonly once?: boolean;
     }
   | {
       readonly type: "condition";
       readonly name: string;
       readonly uid: string;
+      /** The condition to set. */
       readonly claim: DesiredCondition;
+      /** The object's current conditions. */
       readonly conditions: readonly Condition[];
     }
   /** The peer `by` declared this running node unreachable and took over an address that it held on `interface`. */
@@ -78,45 +94,52 @@ export type Effect =
       readonly epoch: number;
       readonly interface: string;
     }
+  /** This node stopped announcing the address. */
   | { readonly type: "yielded"; readonly name: string; readonly reason: WithdrawalReason; readonly epoch: number };
 
 export interface SpeakerView {
   readonly node: string;
+  /** The ID of this speaker process. */
   readonly instance: string;
   /** The node's Lease names this instance and the initial state has loaded. Only then may it act for the node. */
   readonly acting: boolean;
   readonly actingSinceMs: number;
   /** The previous speaker on this node handed over its Lease, so this process inherits its records unchanged. */
   readonly adopted: boolean;
-  /** The API server is reachable and this process may use it. False once the Lease names the next instance. */
+  /** The API server is reachable and this process may use it. False once it is passing the Lease to its replacement. */
   readonly hasApi: boolean;
   /**
-   * When this process last detected that it had stalled. Watch events that arrive just afterwards may be out of date.
+   * When this process last detected that it had stalled; -Infinity if never. Watch events that arrive just afterwards
+   * may be out of date.
    */
   readonly stalledMs: number;
   /**
-   * Shutdown has begun, by either route. This process stops taking over, and withdraws when a candidate announces one
-   * of its addresses.
+   * Shutdown has begun, with or without a replacement process on this node. This process stops taking over, and stops
+   * announcing an address when a candidate announces it.
    */
   readonly shutdownRequested: boolean;
   /** Shutting down with no replacement process on this node, so all addresses are handed over to other nodes. */
   readonly handingOverAll: boolean;
-  /** When the node's Lease was marked as leaving; -Infinity if it has not been. */
+  /** When the node's Lease was marked to tell peers that it is shutting down; -Infinity if it has not been. */
   readonly leavingPublishedMs: number;
   readonly peers: Peers;
   /** The L2 segment name of each interface of this node, as published in its Lease. */
   readonly segments: Readonly<Record<string, string>>;
+  /** By local interface, whether any other host replies there. */
   readonly connectivity: Connectivity;
   /** The node that owns each MAC, from all Leases of the last hour. Any other MAC belongs to a foreign host. */
   readonly macOwners: ReadonlyMap<string, string>;
+  /** The peers that the failure detector's probes have found unresponsive. */
   readonly verdicts: Verdicts;
   /**
    * The number of addresses being handed to each successor, updated after each address. Bounded by the number of nodes.
    */
   readonly handOversInFlight: ReadonlyMap<string, number>;
-  /** The number of addresses that this node announces ahead of their records. */
+  /** The number of addresses that this node has taken over and announces, although their records do not name it yet. */
   readonly unrecordedCount: number;
-  /** The generation of the next address table sent to the worker, and the last generation that the worker confirmed. */
+  /**
+   * The version number of the next list of addresses sent to the worker, and the last one that the worker confirmed.
+   */
   readonly nextGeneration: number;
   readonly appliedGeneration: number;
 }

@@ -1,6 +1,7 @@
 /**
  * Voluntary moves: the holder (the node that announces an address) hands the address over although it could keep it,
- * because the pool prefers another node or the holder's node has a fault.
+ * because the pool prefers another node or the holder's node has a fault. It does so by writing a candidate (a node
+ * that may announce the address) into the record, `VirtualIP.status.holder`.
  *
  * Every move breaks open connections, so the delay before a voluntary move doubles each time. This backoff never delays
  * the take-over of an address that is not being announced.
@@ -25,17 +26,18 @@ export function considerVoluntaryMove(context: ElectionContext): void {
     handOverTo(context, healthy[0], "hand-over-node-not-ready");
     return;
   }
-  // Do not move to a node that ranks lower because of the exclude label or a drain, unless this node is isolated.
+  // `lastResort` is higher for a node that is drained or has the exclude-from-external-load-balancers label. Do not
+  // move to a node with a higher value, unless this node is isolated (no host replies to it).
   const eligible = own.isolated ? healthy : healthy.filter((candidate) => candidate.lastResort <= own.lastResort);
   handOverIfFaultPersists(context, announcingInterfaceFault(context) ?? isolationFault(context, own), eligible[0]);
   if (context.state.task.kind === "none") handOverIfOtherPreferred(context, own, eligible);
 }
 
 /**
- * The node controller marks the Node as not Ready first, and its pods next. Their endpoints are then removed and the
- * node drops their traffic. So an address with externalTrafficPolicy Local can either move now without a gap, or a
- * moment later with one. An API server outage also causes this move: afterwards all Nodes are NotReady, some for longer
- * than others.
+ * Kubernetes' node controller marks the Node as not Ready first, and its pods next. Their endpoints are then removed
+ * and the node drops their traffic. So an address with externalTrafficPolicy Local can either move now without an
+ * outage, or a moment later with one. The end of an API server outage can also cause this move: all Nodes are then
+ * NotReady, and another may become Ready before the holder's does.
  */
 function isAboutToLoseEndpoints(context: ElectionContext): boolean {
   return context.placement.eligibility.isLocal && !context.placement.eligibility.isReady;
@@ -43,8 +45,8 @@ function isAboutToLoseEndpoints(context: ElectionContext): boolean {
 
 /**
  * Handles faults that break traffic but leave the node eligible. If no other node is healthy, the holder stays, because
- * the router may be what failed. The timer does not run in that case either: when the router recovers, one node notices
- * a moment before the others.
+ * the router may be what failed. That time does not count towards the fault's delay. When the router recovers, another
+ * node may notice a moment before the holder, which must not cause a move.
  */
 function handOverIfFaultPersists(
   context: ElectionContext,
@@ -57,26 +59,31 @@ function handOverIfFaultPersists(
     return;
   }
   if (state.fault?.reason !== fault) state.fault = { reason: fault, sinceMs: context.now };
-  // The first move waits only for the fault to clear or to show on other nodes too. Later moves also use the backoff.
+  // Every move waits a short time, in case the fault clears or appears on other nodes too. After a recent voluntary
+  // move, the backoff applies as well.
   const { count, atMs } = recentVoluntaryMoves(context);
   const notBeforeMs = count === 0 ? 0 : atMs + voluntaryBackoffMs(count - 1);
   if (isDueElseWake(context, Math.max(state.fault.sinceMs + faultDelayMs(fault), notBeforeMs)))
     handOverTo(context, next, fault);
 }
 
-/** The address may be announced on an interface other than the best one, which is the one that peers evaluate. */
+/**
+ * The fault of the interface that announces the address. That may not be this node's best interface, which is the one
+ * that its entry among the candidates describes.
+ */
 function announcingInterfaceFault(context: ElectionContext): FaultReason | undefined {
   return context.placement.eligibility.usable.find((usable) => usable.interface === context.state.announcing?.interface)
     ?.fault;
 }
 
 /**
- * Reports a fault if no host has replied to this node since it began announcing the address. No peer can have seen it
- * announce, and the failure detector never declares a node failed that it has not seen.
+ * Reports a fault if no host has replied to this node since it began announcing the address. No other node can have
+ * seen it announce, and nodes never declare a holder failed that has not replied to them before. So this node must hand
+ * over by itself.
  *
- * If peers have seen it announce, the decision is theirs: they detect the failure in a third of a second and apply the
- * majority rule for partitions. A record written by the isolated node would move addresses even when no side has a
- * majority.
+ * If other nodes have seen it announce, the decision is theirs. They detect the failure in a third of a second, and in
+ * a network partition they take over only on the side with a majority of the hosts. A hand-over by the isolated node
+ * would move addresses even when no side has a majority.
  */
 function isolationFault(context: ElectionContext, own: Candidate): FaultReason | undefined {
   const { announcing } = context.state;
@@ -87,19 +94,19 @@ function isolationFault(context: ElectionContext, own: Candidate): FaultReason |
 
 /**
  * Network plugins set NetworkUnavailable whenever their agent starts, although traffic flows. That must not cause a
- * move.
+ * move, so this fault has to last longer than the others.
  */
 function faultDelayMs(fault: FaultReason): number {
   return fault === "hand-over-network-unavailable" ? TIMES.voluntaryBackoffMs : TIMES.faultSettleMs;
 }
 
 /**
- * Hands over to a preferred node once it has been a candidate for the whole backoff, without a gap or a speaker
+ * Hands over to a preferred node once it has been a candidate for the whole backoff, without interruption or a speaker
  * restart.
  *
- * A holder that the user chose counts as preferred until the record changes or the node is drained. Relying on the
- * move-to annotation instead would survive a crash, but could not distinguish it from a return to that node months
- * later.
+ * A holder that the user chose with the move-to annotation stays until the record changes or the node is drained. The
+ * user's choice is recognised by the record's reason, so it is forgotten if a crash rewrites the record. The annotation
+ * would outlast a crash, but it would also pin an address that happens to return to that node months later.
  */
 function handOverIfOtherPreferred(context: ElectionContext, own: Candidate, candidates: readonly Candidate[]): void {
   const { state } = context;

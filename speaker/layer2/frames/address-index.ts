@@ -1,6 +1,6 @@
 /**
- * The index in which the addresses of received frames are looked up. It holds the addresses that this node announces
- * and those that it only listens for.
+ * The index in which the IP addresses of received ARP and NDP frames are looked up. It holds the addresses that this
+ * node announces, and those for which it only wants to notice other hosts' frames.
  */
 import { ipToBytes, parseIp } from "../../../lib/address/ip.ts";
 import { read32, sameBytes } from "../../sockets/bytes.ts";
@@ -27,17 +27,23 @@ export interface AddressIndex {
   /** The parsed bytes of each address string, so that the next index does not have to parse it again. */
   readonly bytes: ReadonlyMap<string, Uint8Array>;
   /**
-   * The MACs of the other nodes. Their kernels must not learn who holds an IPv6 address, or they would redirect clients
-   * to that node after the address has moved.
+   * The MACs of the other nodes. Their kernels must not learn which MAC an IPv6 Service address is at. They would cache
+   * it, and put the outdated MAC in ICMPv6 redirects to clients after the address has moved.
    */
   readonly peers: MacSet;
 }
 
 export interface IndexInput {
+  /** The addresses that this node announces, each with its interface. */
   readonly entries: readonly TableEntry[];
+  /** Addresses for which other hosts' announcements are to be reported. */
   readonly listened: readonly string[];
+  /** Addresses that this node is probing, whose replies must be recognised. */
   readonly probed: readonly string[];
-  /** Addresses in the table that are suspended because a peer announced them during a stall. */
+  /**
+   * Addresses in `entries` that get no replies for now, because another node announced them while this process was
+   * stalled.
+   */
   readonly lost: ReadonlySet<string>;
   readonly peers?: MacSet;
 }

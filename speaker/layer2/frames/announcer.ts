@@ -1,8 +1,8 @@
 /**
  * Schedules announcements (gratuitous ARP and unsolicited NA): five rounds per address, 1.1 s apart, rate-limited per
- * interface. An IPv4 round is an ARP request followed by an ARP reply, and an IPv6 round is one advertisement. When
- * there is a backlog, earlier rounds and the request form go first, so that after a takeover every address is announced
- * once before any is announced twice.
+ * interface. An IPv4 round is a gratuitous ARP in request form followed by one in reply form, and an IPv6 round is one
+ * advertisement. When there is a backlog, earlier rounds and the request form go first, so that when this node takes
+ * over many addresses, every one is announced once before any is announced twice.
  */
 import { assertNever } from "../../../lib/runtime/errors.ts";
 import type { AnnouncementForm } from "./outgoing-frames.ts";
@@ -25,7 +25,10 @@ export interface AnnounceRequest {
   readonly once?: boolean;
 }
 
-/** Frames of the same round and form that are waiting to be sent. Their follow-ups are scheduled as they are sent. */
+/**
+ * A batch of addresses that are waiting to be announced in the same round and form. Sending an address schedules its
+ * follow-ups: its ARP reply form and its next round.
+ */
 interface PlannedRound {
   readonly dueAt: number;
   readonly round: number;
@@ -48,9 +51,13 @@ export interface AnnouncerState {
 export type AnnouncerInput =
   /** Schedules the rounds. Addresses whose rounds are in progress start again from the first. */
   | { readonly type: "plan"; readonly entries: readonly AnnounceRequest[] }
-  /** The table of held addresses changed. Cancels the rounds of those that are no longer held. */
+  /**
+   * The set of addresses that this node announces has changed. Cancels the rounds of those for which `held` is false.
+   */
   | { readonly type: "keep"; readonly held: (entry: AnnounceRequest) => boolean }
-  /** The worker was fenced. Nothing scheduled before that may be sent. */
+  /**
+   * Cancels everything. Used when replies are suspended after a stall, since the addresses may have moved meanwhile.
+   */
   | { readonly type: "clear" }
   | { readonly type: "tick" };
 

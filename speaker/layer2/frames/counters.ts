@@ -1,37 +1,57 @@
-/** Counts frames by outcome. The names are metric label values, so they form a fixed list. */
+/**
+ * The counters of the frame worker, the thread that sends and receives ARP and NDP frames. The names are metric label
+ * values, so they form a fixed list.
+ */
 import type { MldDrop } from "../packet/mld.ts";
 import type { FrameOutcome } from "./responder.ts";
 
 export type CounterName =
   | FrameOutcome
   | "announcements-sent"
-  /** Advertisements sent to clients after a kernel redirect, and interfaces whose redirects could not be captured. */
+  /**
+   * Neighbour advertisements sent to a client to correct the outdated MAC in an ICMPv6 redirect from this node's
+   * kernel.
+   */
   | "corrections-sent"
+  /** Failures to open the socket that captures those redirects. */
   | "redirects-unseen"
+  /** Probes that check whether an address is in use. */
   | "probes-sent"
   | "replies-sent"
-  /** The failure detector's probes, the replies and alarms that it received, and its conclusions. */
+  /** Probes sent by the failure detector, which checks that the other nodes still reply, and the replies to them. */
   | "liveness-sent"
   | "liveness-answered"
+  /** Broadcast requests for another node's address. Peers send these when that node has stopped replying. */
   | "alarms-heard"
+  /** Reports of the failure detector that a node is unresponsive. */
   | "verdicts"
+  /** Reports of the failure detector that a node or gateway replies again. */
   | "back"
   /** The kernel rejected a frame because the interface is down or its queue is full. */
   | "send-failed"
   /** Replies that were discarded because the process stalled before it could send them. */
   | "late"
+  /** Frames that got no reply because the worker had suspended replies (fenced itself) after a stall. */
   | "fenced"
+  /** Frames that did not fit in a receive buffer slot. */
   | "too-long"
+  /** Frames that came from one of this node's own MACs. */
   | "own-frame"
+  /** Frames in which another host announced, replied for or probed an address that this node announces. */
   | "heard"
+  /** Other hosts' frames that were not reported to the main thread because of a rate limit. */
   | "heard-not-told"
   /** Frames dropped because the receive queue was full (PACKET_STATISTICS). */
   | "receive-dropped"
-  /** Loop stalls of more than 150 ms, and the frames that queued up during them. */
+  /** Stalls of the worker's loop of more than 150 ms. */
   | "gaps"
+  /** Frames that queued up during those stalls. They are read only to learn whether an address was taken over. */
   | "evidence"
+  /** Requests to send a gratuitous ARP or NA that were refused because this node does not reply for the address. */
   | "announce-not-held"
+  /** Such requests that were refused because the worker had suspended replies. */
   | "announce-fenced"
+  /** Multicast group joins that the kernel rejected. */
   | "group-join-refused"
   /** Multicast listener discovery: queries from routers and switches by outcome, and the reports sent to them. */
   | "mld-query"

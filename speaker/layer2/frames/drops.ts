@@ -1,4 +1,7 @@
-/** Decides which drop reasons point to a broken or hostile host on the segment, and when to log them. */
+/**
+ * Every received ARP, NDP or MLD frame that is dropped is counted under a reason. This file decides which reasons point
+ * to a broken or hostile host on the segment, and when to log them.
+ */
 import type { MldDrop } from "../packet/mld.ts";
 import type { ResponderDrop } from "./responder.ts";
 
@@ -49,7 +52,10 @@ export function isMalformed(outcome: string): boolean {
   return MALFORMED.has(outcome);
 }
 
-/** Also logged, though the frames are not malformed: more arrived than could be read, which should never happen. */
+/**
+ * Frames that the kernel dropped because a receive queue was full. They are not malformed, but are logged too, since
+ * this should never happen.
+ */
 const OVERFLOW = "receive-dropped";
 
 /** At most one line is logged in this interval, however many frames are dropped. */

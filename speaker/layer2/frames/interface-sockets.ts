@@ -1,6 +1,7 @@
 /**
- * Manages the packet sockets of all interfaces. It opens and closes them as links change, reads and replies in batches,
- * and sends frames for the state machines. The responder decides what to reply, and this file does the I/O.
+ * Manages the ARP and NDP packet sockets of all interfaces. It opens and closes them as links change, reads and replies
+ * in batches, and sends the probes and announcements that other modules build. `respond` decides what to reply, and
+ * this file does the I/O.
  */
 import { parseMac } from "../../../lib/address/mac.ts";
 import { interfaceMacs } from "../../../lib/model/speaker-interface.ts";
@@ -36,7 +37,7 @@ const SEND_SLOT_BYTES = 128;
  * timers.
  */
 const BATCHES_PER_ITERATION = 8;
-/** Batches read from one socket after a stall. The default receive buffer holds four. */
+/** The most batches read from one socket after a stall. This is far more than a full receive buffer holds. */
 const MAX_BACKLOG_BATCHES = 256;
 
 export interface OpenInterface extends ReceivingInterface {
@@ -44,17 +45,26 @@ export interface OpenInterface extends ReceivingInterface {
   readonly macText: string;
   readonly arp: PacketSocket;
   readonly nd: PacketSocket;
+  /** The other interfaces of this node that are in use and whose frames can be recognised by their MAC. */
   readonly siblings: readonly Sibling[];
 }
 
-/** The state and callbacks that the frame loop provides while frames are read. */
+/**
+ * The state and callbacks that the worker thread's loop provides while frames are read. A claim is a frame in which
+ * another host announces, replies for or probes an address in the index.
+ */
 export interface FrameHandler {
-  /** Called once per batch, so that all replies in a batch use the same index. */
+  /** The addresses to look frames up in. Called once per batch, so that all replies in a batch use the same index. */
   index(): AddressIndex;
+  /** False while the worker is fenced: it has suspended replies after a stall, since its addresses may have moved. */
   mayReply(): boolean;
-  /** Whether replies to a batch read in this loop iteration may still be sent. */
+  /** False if the process has stalled since this loop iteration began. Replies already built are then discarded. */
   isInTime(): boolean;
   onClaim(iface: OpenInterface, heard: AddressClaim): void;
+  /**
+   * Called for a broadcast request for an indexed address that this node does not announce here. From another node,
+   * this is an alarm: a signal that the address has stopped getting replies.
+   */
   onAlarm(iface: OpenInterface, request: BroadcastRequest): void;
   /** Called for a frame that the BPF filter passed as an MLD query. */
   onMldQuery(iface: OpenInterface, bytes: Uint8Array, offset: number, end: number): void;
@@ -230,6 +240,7 @@ export class InterfaceSockets {
 
   /**
    * Reads everything that queued up during a stall. Claims and MLD queries are processed, but no request gets a reply.
+   * The frames are counted as "evidence", since they show whether another node took an address over meanwhile.
    */
   readBacklog(handler: FrameHandler): void {
     const { frames, slotBytes } = this.#received;

@@ -1,7 +1,11 @@
 /**
- * The messages between the main thread and the frame worker. The main thread makes decisions from the holder records in
- * the API server. The worker owns all sockets: it replies, announces, probes and listens. It also fences itself (stops
- * replying) after a stall. The "table" is the set of addresses that this node announces.
+ * The messages between the main thread and the frame worker thread. The main thread decides which addresses this node
+ * announces, from the holder records: the field of each VirtualIP object that names the announcing node. The worker
+ * owns all sockets. It replies to ARP and NDP, sends announcements and probes, and runs the failure detector, which
+ * probes the other nodes (peers). It also fences itself (stops replying) after a stall.
+ *
+ * The "table" is the set of addresses that this node announces, and its "generation" is its version number. FramePort
+ * is the main thread's end of the message channel.
  */
 import type { Link } from "../../sockets/link.ts";
 import type { Verdict, WatchPlan } from "../detector/types.ts";
@@ -21,19 +25,23 @@ export type ToWorker =
       readonly generation: number;
       readonly entries: readonly TableEntry[];
       /**
-       * The number of the last `lost` message that the main thread had read when it built this table. Set by FramePort.
+       * The `loss` number of the last `lost` message that the main thread had read when it built this table. Set by
+       * FramePort.
        */
       readonly lossSeen?: number;
     }
-  /** Starts announcing an address in the table: five rounds, the first at once and then every 1.1 s. */
+  /**
+   * Sends gratuitous ARP or unsolicited NA for an address in the table: five rounds, the first at once and then every
+   * 1.1 s.
+   */
   | {
       readonly type: "announce";
       readonly address: string;
       readonly interface: string;
       readonly reason: MoveReason;
       /**
-       * Send a single round, and none if rounds are in progress. Used to defend against a foreign host, and to refresh
-       * equipment that forgets its entries.
+       * Send a single round, and none if rounds are in progress. Used to defend the address against a host outside the
+       * cluster, and to refresh switches and routers whose ARP or MAC entries expire.
        */
       readonly once?: boolean;
     }
@@ -44,13 +52,16 @@ export type ToWorker =
   | ({ readonly type: "probe" } & ProbeRequest)
   /** The interfaces to keep sockets on, and the addresses for which other hosts' announcements are to be reported. */
   | { readonly type: "listen"; readonly interfaces: readonly string[]; readonly addresses: readonly string[] }
-  /** Replaces the plan of what the failure detector watches. */
+  /** Replaces the list of hosts that the failure detector probes. */
   | { readonly type: "watch"; readonly plan: WatchPlan }
-  /** The main thread is alive. The worker stops replying after 3 s without one. Also acknowledges `heard`. */
+  /**
+   * The main thread is alive. The worker stops replying after 3 s without one. Also sent at once in response to a
+   * `heard` announcement, to show that the main thread is dealing with it.
+   */
   | { readonly type: "main-alive" }
   /**
-   * Follows `fenced`: the main thread has reread the holder records, so the worker may reply for the current table
-   * again.
+   * Follows `fenced`, whose `fence` number it repeats: the main thread has reread the holder records, so the worker may
+   * reply for the current table again.
    */
   | { readonly type: "resume"; readonly fence: number }
   | { readonly type: "stop" };
@@ -66,6 +77,7 @@ export type FromWorker =
   | { readonly type: "applied"; readonly generation: number }
   /**
    * The result of a probe. `answers` lists the MACs that replied, in order and without duplicates or this node's own.
+   * `sent` is false if the probe could not be carried out, in which case an empty list proves nothing.
    */
   | {
       readonly type: "probed";
@@ -75,8 +87,8 @@ export type FromWorker =
       readonly sent: boolean;
     }
   /**
-   * Another host announced, replied for or probed an address in the table or the listen set. At most 10 a second per
-   * address.
+   * Another host announced, replied for or probed an address in the table or in the last `listen` message. `how` says
+   * which of these it did. At most 10 a second per address.
    */
   | {
       readonly type: "heard";
@@ -89,13 +101,13 @@ export type FromWorker =
    * Other hosts announced addresses that this node does not hold. Repeats from the same MAC are reported once a second.
    */
   | { readonly type: "announced"; readonly entries: readonly Announcement[] }
-  /** A verdict of the failure detector, repeated every second while it lasts. */
+  /** The failure detector has found a peer unresponsive. Repeated every second while that lasts. */
   | ({ readonly type: "verdict" } & Verdict)
-  /** A peer or gateway replies again after a verdict or a long absence. */
+  /** A peer or gateway replies again after a `verdict` or a long absence. `node` is "" for a gateway. */
   | { readonly type: "back"; readonly node: string; readonly interface: string }
   /**
-   * Whether any host replies on the interface. Sent on the first reply and on each change. `quietMs` is the time since
-   * the last reply.
+   * The interface's connectivity: `hears` is whether any host replies on it, and `quietMs` is the time since the last
+   * reply. Sent on the first reply and on each change.
    */
   | { readonly type: "hearing"; readonly interface: string; readonly hears: boolean; readonly quietMs: number }
   /** A peer has replied to a probe on this interface for the first time. */
@@ -105,7 +117,11 @@ export type FromWorker =
    * sorted. Sent again after the links change.
    */
   | { readonly type: "one-segment"; readonly interfaces: readonly [string, string] }
-  /** The loop stalled for too long or the main thread was unresponsive. The worker sends no replies until `resume`. */
+  /**
+   * The worker sends no replies until `resume`. Its loop stalled for too long ("loop-gap"), frames were dropped during
+   * a shorter stall ("drops"), or the main thread was unresponsive ("main-silent"). `gapMs` is how long that lasted,
+   * and `fence` is a sequence number.
+   */
   | {
       readonly type: "fenced";
       readonly fence: number;
@@ -113,8 +129,9 @@ export type FromWorker =
       readonly gapMs: number;
     }
   /**
-   * Peers announced these addresses, either during a short stall after which the worker resumed by itself, or while the
-   * main thread was unresponsive. They are suspended until a table arrives that was built after this message was read.
+   * Peers announced these addresses from the table, either during a short stall after which the worker resumed by
+   * itself, or while the main thread was unresponsive. The worker does not reply for them until a table arrives that
+   * was built after this message was read. `loss` is this message's sequence number.
    */
   | {
       readonly type: "lost";
@@ -143,5 +160,8 @@ export interface Announcement {
   readonly mac: string;
 }
 
-/** How another host claimed an address. "instead" means that it replied to a probe meant for an unresponsive node. */
+/**
+ * The kind of frame in which another host used an address: a gratuitous ARP or unsolicited NA, a reply ("answer"), or a
+ * duplicate address probe. "instead" means that it replied to a probe meant for an unresponsive node.
+ */
 export type ClaimKind = "announcement" | "answer" | "probe" | "instead";

@@ -16,8 +16,9 @@ export type AnnouncementForm = "request" | "reply" | "advertisement";
 
 /**
  * Writes an announcement and returns its end offset. ARP has the request form of RFC 5227 section 2.3 (target MAC zero)
- * and a reply form. The reply's target MAC equals its sender MAC, or Linux would ignore it during its lock time of 1 s.
- * NDP follows RFC 4861 section 7.2.6, with the solicited flag clear and the override flag set.
+ * and a reply form. The reply's target MAC equals its sender MAC, or Linux would ignore it for a neighbour entry that
+ * was updated within the last second (the `locktime` sysctl). NDP follows RFC 4861 section 7.2.6, with the solicited
+ * flag clear and the override flag set.
  */
 export function writeAnnouncement(
   form: AnnouncementForm,
@@ -55,9 +56,10 @@ export function writeAdvertisementTo(
  * Writes a probe that checks whether an address is in use, and returns its end offset. It is an ARP probe (RFC 5227
  * section 2.1.1) or a solicitation for duplicate address detection (RFC 4862 section 5.4.2).
  *
- * With `to`, the frame is sent only to that MAC. The IPv6 destination remains the multicast group, because the holder's
- * kernel would forward a packet sent to the address itself. With `from`, a local address, the frame is an ordinary
- * request (RFC 826, RFC 4861 section 7.2.2) that does not claim the address.
+ * With `to`, the frame is sent only to that MAC. The IPv6 destination remains the multicast group: a Service address is
+ * not configured on the node that announces it, so that node's kernel would forward a packet sent to the address
+ * itself. With `from`, a local address, the frame is an ordinary request (RFC 826, RFC 4861 section 7.2.2), which does
+ * not suggest that this node wants the address.
  */
 export function writeProbe(
   address: string,
@@ -96,10 +98,10 @@ export function writeProbe(
 }
 
 /**
- * Writes a probe of the failure detector and returns its end offset. For IPv4 it is a unicast or broadcast ARP request
- * from this node's address (RFC 826). For IPv6 it is a solicitation with a source link-layer option (RFC 4861 section
- * 4.3), sent to the target's link-local address or to all nodes. It is never sent to the probed address, because the
- * holder's kernel would forward it.
+ * Writes a probe that checks whether another node (the target) still replies, and returns its end offset. For IPv4 it
+ * is a unicast or broadcast ARP request from this node's address (RFC 826). For IPv6 it is a solicitation with a source
+ * link-layer option (RFC 4861 section 4.3), sent to the target's link-local address or to all nodes. It is never sent
+ * to the probed Service address, because the target's kernel would forward it.
  */
 export function writeLivenessProbe(probe: LivenessProbe, mac: string, out: Uint8Array, offset: number): number {
   const { address, source } = probe;

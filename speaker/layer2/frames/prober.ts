@@ -1,15 +1,19 @@
 /**
- * Checks whether any host, or one particular host, replies for an address. It sends three probes 100 ms apart, or six
- * to a particular host. It reports the MACs that replied as soon as there is a reply, or 100 ms after the last probe.
- * This is a documented departure from the timers of RFC 5227 section 1.1, which would take 4 to 7 s.
+ * Checks with ARP or NDP whether any host, or one particular host, replies for an address. It sends three probes 100 ms
+ * apart, or six to a particular host. It reports the MACs that replied as soon as there is a reply, or 100 ms after the
+ * last probe. This deliberately departs from the timers of RFC 5227 section 1.1, which would take 4 to 7 s.
  *
- * Another host's probe does not count as a reply, because all candidates probe during an election.
+ * Another host's probe for the same address does not count as a reply, because several nodes may probe an address at
+ * once while they decide which of them will announce it.
  */
 import { assertNever } from "../../../lib/runtime/errors.ts";
 import { createTokenBucket, refill, spendTokens, type TokenBucket, tokensAvailableAt } from "./token-bucket.ts";
 
 export const BROADCAST_PROBES = 3;
-/** A particular host gets more probes. It replied a moment ago, and a few lost frames must not make it look dead. */
+/**
+ * A unicast probe checks that the node that has been announcing an address is still there. It gets more frames, so that
+ * a few lost ones do not make that node look dead.
+ */
 export const UNICAST_PROBES = 6;
 export const PROBE_INTERVAL_MS = 100;
 export const PROBE_FRAMES_PER_SECOND = 500;
@@ -28,6 +32,7 @@ interface Probe {
   readonly sentCount: number;
   /** When the next frame is due or, after the last one, when the probe ends. */
   readonly dueAt: number;
+  /** The MACs that have replied. */
   readonly answers: readonly string[];
 }
 
@@ -52,12 +57,15 @@ export interface ProbeRequest {
   readonly from?: string | undefined;
 }
 
-/** Another host, with this MAC, claimed the address on this interface. */
+/** Another host, with this MAC, replied for or announced the address on this interface. */
 export interface ProbeReply {
   readonly address: string;
   readonly interface: string;
   readonly mac: string;
-  /** The frame replies to the failure detector, which sometimes broadcasts. It does not count for a unicast probe. */
+  /**
+   * The frame replies to one of the liveness probes that this node sends separately to other nodes. Those are sometimes
+   * broadcast, so any host may have replied, and the frame does not count for a unicast probe.
+   */
   readonly isLivenessReply: boolean;
 }
 
@@ -66,8 +74,8 @@ export type ProberInput =
   | { readonly type: "probe"; readonly requests: readonly ProbeRequest[] }
   | { readonly type: "answers"; readonly answers: readonly ProbeReply[] }
   /**
-   * Sending failed on this interface or, if it is undefined, frames were lost on all. The affected probes end as not
-   * sent.
+   * Sending failed on this interface or, if `interface` is undefined, received frames were lost on all interfaces. The
+   * affected probes end with `sent: false`, meaning that the lack of a reply proves nothing.
    */
   | { readonly type: "failed"; readonly interface: string | undefined }
   | { readonly type: "tick" };

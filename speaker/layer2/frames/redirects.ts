@@ -1,11 +1,13 @@
 /**
- * Corrects the ICMPv6 redirects that this node's kernel sends for addresses that the node holds.
+ * Corrects the ICMPv6 redirects that this node's kernel sends for Service addresses that this node announces.
  *
- * When the kernel forwards a packet that belongs to no known connection, it sends the client a redirect saying that the
- * address is on-link (RFC 4861 section 8.2). The redirect carries the MAC from the kernel's neighbour cache, which is
- * the previous holder's, and the client uses it until the next announcement. When a holder's cable was pulled, this
- * extended the outage from a third of a second to a second in 7 of 155 runs. So outgoing redirects are captured for a
- * while after an announcement, and the client is sent a new advertisement.
+ * After an address has moved here, clients still send packets of connections that they had with the previous node. The
+ * kernel does not know those connections, and the address is not configured on any interface, so it forwards the
+ * packets and sends the client a redirect saying that the address is on-link (RFC 4861 section 8.2). The redirect
+ * carries the MAC from the kernel's neighbour cache, which is still the previous node's. The client uses that MAC until
+ * this node's next unsolicited advertisement. In tests that pulled a node's cable, this extended the outage from a
+ * third of a second to a second in 7 of 155 runs. So outgoing redirects are captured for a while after an address is
+ * announced, and the client is sent an advertisement with the right MAC.
  *
  * Capturing is limited in time because only an ETH_P_ALL socket sees outgoing frames, and the kernel must copy each
  * frame's header for it. Linux has no setting to disable IPv6 redirects, and a netfilter rule or deleting the neighbour
@@ -24,8 +26,8 @@ import type { TableEntry } from "./messages.ts";
 import { writeAdvertisementTo } from "./outgoing-frames.ts";
 
 /**
- * A client retransmits for about this long after losing its connection. By then the kernel's own solicitations have
- * failed, so it has no MAC to put in a redirect.
+ * A client retransmits for about this long after losing its connection. By then the kernel has failed to confirm its
+ * outdated neighbour entry and dropped it, so it has no MAC to put in a redirect.
  */
 const CAPTURE_MS = 120_000;
 const SLOT_BYTES = 256;
@@ -88,8 +90,9 @@ export class RedirectCorrector {
   }
 
   /**
-   * Sends an advertisement to every client that the kernel has redirected. `index` is undefined while the worker must
-   * not send. The sockets are drained even then, or every poll would return at once and the loop would spin.
+   * Sends an advertisement to every client that the kernel has redirected. `index` holds the addresses that this node
+   * announces, and is undefined while sending is suspended after a stall. The sockets are drained even then, or every
+   * poll would return at once and the caller's loop would spin.
    */
   correctRedirects(index: AddressIndex | undefined, poller: Poller): void {
     if (this.#captures.size === 0) return;

@@ -1,6 +1,9 @@
 /**
- * Decides how to respond to a received frame, and returns the kind of reply or a drop reason. It runs for every frame,
- * so it writes the reply into the caller's buffer and does not allocate.
+ * Decides how to respond to a received ARP or NDP frame, and returns the kind of reply or a drop reason. It runs for
+ * every frame, so it writes the reply into the caller's buffer and does not allocate.
+ *
+ * The index lists the addresses that this node holds (announces) and those that it only observes. The holder of an
+ * address is the node that announces it. A speaker is the Berth process on each node, and a peer is another node.
  *
  *     request for a held address, on its interface  → reply
  *     anything else                                 → drop, with a reason
@@ -61,19 +64,20 @@ export type ResponderDrop =
   | "announcement"
   | "unknown-address"
   /**
-   * The address is indexed but not announced here: it is only listened for, suspended, or held on another interface.
+   * The address is in the index but not announced here: it is only observed, is held on another interface, or is
+   * suspended because a peer announced it.
    */
   | "not-held-here"
   /**
-   * Another node's kernel is resolving the IPv6 address. It gets no reply, or it could later redirect clients to a
-   * previous holder. Processes on that node still reach the address through kube-proxy or its replacement, but `ndisc6`
-   * gets no reply there.
+   * Another node's kernel is resolving the IPv6 address. It gets no reply, for the reason given at
+   * `isKernelSolicitation`. Processes on that node still reach the address through kube-proxy or its replacement, but
+   * `ndisc6` gets no reply there.
    */
   | "peer-kernel";
 
 /**
- * "na-reply-bare" is an advertisement without the link-layer address (RFC 4861 section 4.4 allows that). It is sent to
- * another node's speaker, because that node's kernel receives it too.
+ * "na-reply-bare" is an advertisement without the link-layer address (RFC 4861 section 4.4 allows that). It is the
+ * reply to another node's speaker, because that node's kernel receives it too and must not learn the MAC.
  */
 export type FrameOutcome = "arp-reply" | "na-reply" | "na-reply-bare" | ResponderDrop;
 
@@ -169,13 +173,15 @@ function isKernelSolicitation(bytes: Uint8Array, offset: number): boolean {
   return sameBytes(bytes, destinationOffset, bytes, offset + IPV6_HEADER_BYTES + ND_TARGET_OFFSET, 16);
 }
 
+/** A frame in which another host announces, replies for or probes an address in the index. */
 export interface AddressClaim {
   readonly indexed: IndexedAddress;
   readonly mac: string;
+  /** The kind of frame: an announcement, a reply ("answer") or a duplicate address probe. */
   readonly how: ClaimKind;
   /**
-   * The frame replies to a request with a sender address, such as the failure detector's. Duplicate address probes have
-   * none (RFC 5227 section 2.1.1, RFC 4862 section 5.4.2).
+   * The frame replies to a request with a sender address, such as the probes with which this node checks that its peers
+   * are alive. Duplicate address probes have none (RFC 5227 section 2.1.1, RFC 4862 section 5.4.2).
    */
   readonly isLivenessReply: boolean;
 }

@@ -6,7 +6,7 @@ import { writeProbe } from "./outgoing-frames.ts";
  * Detects pairs of local interfaces that are on the same L2 segment. Each pair is reported once, and again after the
  * links change, since they may then be on different segments.
  *
- * A single frame with the other interface's MAC could be forged, and a reported pair stays joined. So the receiving
+ * A single frame with the other interface's MAC could be forged, and a report is never retracted. So the receiving
  * interface sends a frame of its own, and the pair is reported only if the other interface receives that. An attacker
  * would have to be on both segments.
  */

@@ -1,4 +1,7 @@
-/** Runs the announcer and the prober, and sends their frames. */
+/**
+ * Runs two state machines and sends their frames: the announcer, which schedules gratuitous ARP and unsolicited NA, and
+ * the prober, which checks whether any host replies for an address.
+ */
 import { type AnnounceRequest, createAnnouncer, stepAnnouncer } from "./announcer.ts";
 import type { InterfaceSockets, OutgoingFrame } from "./interface-sockets.ts";
 import { writeAnnouncement, writeProbe } from "./outgoing-frames.ts";
@@ -30,7 +33,7 @@ export class FrameSender {
     this.#updateAnnouncer({ type: "plan", entries }, now);
   }
 
-  /** Cancels the announcements of addresses that are no longer held. */
+  /** Cancels the scheduled announcements of addresses that this node no longer replies for. */
   cancelUnheldAnnouncements(held: (entry: AnnounceRequest) => boolean, now: number): void {
     this.#updateAnnouncer({ type: "keep", held }, now);
   }

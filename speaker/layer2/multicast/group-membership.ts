@@ -1,11 +1,11 @@
 /**
- * Joins the solicited-node multicast groups of the IPv6 addresses that this node holds. This file programs the device's
- * multicast filter, and the MLD listeners inform the switches. The memberships belong to packet sockets that receive
- * nothing, so NET_RAW is enough. A recreated device loses its memberships.
+ * Joins the solicited-node multicast groups of the IPv6 addresses that this node announces. Joining has two parts: this
+ * file programs the device's multicast filter, and `MldListeners` informs the switches. The memberships belong to
+ * packet sockets that receive nothing, so NET_RAW is enough. A recreated device loses its memberships.
  *
- * IPV6_JOIN_GROUP would do both without a custom MLD listener, but the kernel would then scan the group list for every
- * multicast frame that the node receives. That took more than half of the reply time with 1,000 addresses, and 95 %
- * with 10,000. As a result, the groups appear in `ip maddr` as link-layer addresses (33:33:ff:…) but not in
+ * IPV6_JOIN_GROUP would do both parts, but the kernel would then scan the group list for every multicast frame that the
+ * node receives. That took more than half of the time to reply to a solicitation with 1,000 addresses, and 95 % with
+ * 10,000. Because it is not used, the groups appear in `ip maddr` as link-layer addresses (33:33:ff:…) but not in
  * /proc/net/igmp6.
  */
 
@@ -34,11 +34,14 @@ export class GroupMembership {
   readonly #counters: Counters;
   readonly #listeners: MldListeners;
   /**
-   * File descriptors by socket number, opened on demand. Bounded by the held addresses divided by GROUPS_PER_SOCKET.
+   * File descriptors by socket number (0, 1, 2 and so on), opened on demand. Bounded by the announced addresses divided
+   * by GROUPS_PER_SOCKET.
    */
   readonly #sockets = new Map<number, number>();
+  /** The socket number of each joined group, by group key (an interface index and a group, encoded as one number). */
   readonly #joined = new Map<number, number>();
   #wanted: ReadonlySet<number> = new Set();
+  /** When groups next have to be joined or left. Infinity if none do. */
   #changeAt = Number.POSITIVE_INFINITY;
   /** The earlier of `#changeAt` and the listeners' due time. Cached because it is read in every loop iteration. */
   #dueAt = Number.POSITIVE_INFINITY;
@@ -55,7 +58,10 @@ export class GroupMembership {
     this.#updateDueAt();
   }
 
-  /** Called when the links or the open interfaces have changed. */
+  /**
+   * Called when the links or the open interfaces have changed. `rejoins` counts, by interface index, how often the link
+   * regained carrier or moved to another switch port.
+   */
   updateLinks(links: readonly Link[], rejoins: ReadonlyMap<number, number>, now: number): void {
     const joined = [...this.#joined.keys()];
     for (const index of this.#listeners.updateLinks(links, rejoins, now)) {
@@ -100,7 +106,10 @@ export class GroupMembership {
     this.#dueAt = Math.min(this.#changeAt, this.#listeners.dueAt);
   }
 
-  /** Joins and leaves a limited number of groups, and sends the reports that are due. `minChanges` raises the limit. */
+  /**
+   * Joins and leaves groups, and sends the MLD reports that are due. Makes at most CHANGES_PER_ITERATION changes, or
+   * `minChanges` if that is more.
+   */
   step(now: number, minChanges = 0): void {
     if (now >= this.#changeAt) this.#reconcile(now, Math.max(minChanges, CHANGES_PER_ITERATION));
     this.#listeners.tick(now);

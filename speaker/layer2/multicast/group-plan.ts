@@ -7,7 +7,9 @@ export const MEMBERSHIP_BYTES = 16;
 const PACKET_MR_MULTICAST = 0;
 
 export interface GroupChange {
+  /** The interface and group, as encoded by `groupKey`. */
   readonly key: number;
+  /** Which of the caller's sockets has the membership, numbered from 0. Not a file descriptor. */
   readonly socket: number;
 }
 
@@ -51,8 +53,8 @@ export function writeMembership(key: number, out: Uint8Array): void {
 }
 
 /**
- * Plans at most `limit` changes. Joins come first, since a probe may be waiting for one. Each join uses the first
- * socket with room.
+ * Plans at most `limit` changes. `joined` maps group keys to socket numbers. Joins come first, since duplicate address
+ * detection needs the address's group to be joined. Each join uses the first socket with room.
  */
 export function planGroups(joined: ReadonlyMap<number, number>, wanted: ReadonlySet<number>, limit: number): GroupPlan {
   const memberCounts: number[] = [];

@@ -21,8 +21,8 @@ const QUERY_INTERVAL_MS = 125_000;
 const QUERY_RESPONSE_MS = 10_000;
 const UNSOLICITED_REPORT_INTERVAL_MS = 1000;
 /**
- * Below the lowest configurable storm control threshold, as for announcements. A report holds up to RECORDS_PER_REPORT
- * groups, or one in MLDv1.
+ * Below the lowest storm control threshold that switches can be configured with. A report holds up to
+ * RECORDS_PER_REPORT groups, or one in MLDv1.
  */
 export const FRAMES_PER_SECOND = 1000;
 /** The most frames sent in one step. With a backlog, a step runs every 20 ms. */
@@ -36,14 +36,18 @@ export interface ListenerLink {
   readonly up: boolean;
   /** The interface's link-local address, or "::" while it has none. */
   readonly source: string;
-  /** Increases when the groups must be reported again although nothing else has changed. */
+  /**
+   * How often the link has regained carrier or moved to another switch port. Each increase means that the groups must
+   * be reported again.
+   */
   readonly rejoins: number;
 }
 
 export interface ListenerState {
+  /** The state of the pseudo-random number generator. */
   readonly random: number;
   readonly link: ListenerLink;
-  /** Bounded by the held addresses, as are the collections below unless stated otherwise. */
+  /** Bounded by the addresses that this node announces, as are the collections below unless stated otherwise. */
   readonly joined: ReadonlySet<GroupBits>;
   readonly robustness: number;
   readonly queryIntervalMs: number;

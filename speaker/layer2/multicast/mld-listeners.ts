@@ -1,12 +1,14 @@
 /**
  * Runs the MLD listeners of all interfaces: passes them queries and group changes, and sends their reports.
  *
- * No leave is reported for a group that the device still accepts. Either the kernel is a member for one of its own
- * addresses, or the speaker process that replaces this one has joined it. A switch with fast leave would cut them off.
+ * No leave is reported for a group that the device still accepts, because something else on this node needs it: either
+ * the kernel, for one of its own addresses, or the new Berth process that replaces this one during an update. A switch
+ * with fast leave would stop forwarding the group to them at once.
  *
- * The kernel does not know about Berth's groups. If it leaves one of them for an address of its own with the same last
- * 24 bits, the switch queries for remaining members and gets a response from here. A switch with fast leave does not
- * query, so it blocks the group until the next general query, for at most 125 s.
+ * The reverse case cannot be prevented, because the kernel does not know about Berth's groups. An address of the
+ * kernel's with the same last 24 bits shares a group with one of Berth's, and the kernel reports a leave when that
+ * address is removed. The switch then queries for remaining members and gets a response from here. A switch with fast
+ * leave does not query, so it blocks the group until the next general query, for at most 125 s.
  */
 import { readFileSync } from "node:fs";
 import { randomSeed, systemRandom } from "../../../lib/runtime/random.ts";
@@ -57,8 +59,9 @@ export class MldListeners {
   }
 
   /**
-   * Keeps one listener per open interface and updates its link state. `rejoins` has rtnetlink's rejoin count for each
-   * link. Returns the interface indexes of new listeners, which have no groups yet.
+   * Keeps one listener per open interface and updates its link state. `rejoins` counts, by interface index, how often
+   * the link regained carrier or moved to another switch port. Returns the interface indexes of new listeners, which
+   * have no groups yet.
    */
   updateLinks(links: readonly Link[], rejoins: ReadonlyMap<number, number>, now: number): readonly number[] {
     const added: number[] = [];
@@ -130,7 +133,7 @@ export class MldListeners {
     for (const { wakeAt } of this.#listeners.values()) if (wakeAt < this.#dueAt) this.#dueAt = wakeAt;
   }
 
-  /** A single batch is enough, since a step emits fewer frames than a batch holds. */
+  /** A single batch is enough, since one call of `stepListener` emits fewer frames than a batch holds. */
   #send(iface: OpenInterface, effects: readonly ListenerEffect[]): void {
     const reportableLeaves = findReportableLeaves(iface.index, effects);
     const { frames, slotBytes } = this.#frames;
@@ -151,7 +154,9 @@ export class MldListeners {
     if (sent < count) this.#counters.add("send-failed", count - sent);
   }
 
-  /** Reports leaving all groups, as far as one burst allows. */
+  /**
+   * Reports leaving the groups, in as many frames as the rate limit allows at once. The rest time out at the switches.
+   */
   close(now: number): void {
     for (const iface of this.#sockets.interfaces()) this.#step(iface, { type: "end" }, now);
     this.#listeners.clear();

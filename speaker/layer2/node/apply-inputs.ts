@@ -1,4 +1,10 @@
-/** Applies inputs to the speaker's state and notes which addresses are affected. No decisions are made here. */
+/**
+ * Applies a batch of inputs to the speaker's state and notes which addresses are affected. No decisions are made here:
+ * inputs for one address are queued for its election, the state machine that decides whether this node announces it.
+ *
+ * The "worker" is the thread that replies to ARP and NDP and probes peers (other nodes). A "verdict" is its finding
+ * that a peer is unresponsive. A "path" is one peer as reached through one local interface.
+ */
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { assertNever } from "../../../lib/runtime/errors.ts";
 import { type PeersInput, stepPeers } from "../../lease/peer-leases.ts";
@@ -39,7 +45,8 @@ export function applyInputs(before: SpeakerState, inputs: readonly SpeakerInput[
     for (const vip of batch.state.vips.values())
       if (usesAnyService(vip, services)) batch.stalePlacements.add(vip.meta.name);
   }
-  // Check the earlier wake time too: a Lease in this batch may have moved it, but a timer that was due must still fire.
+  // Run the timer that checks peers' Leases if it was due before or after this batch. A Lease update in the batch may
+  // have postponed it, but a timer that was already due must still fire.
   if (now >= Math.min(before.peerLeasesWakeAt, batch.state.peerLeasesWakeAt)) onLease(batch, { type: "tick" }, now);
   return batch;
 }
@@ -131,7 +138,7 @@ function onVirtualIP(
   if (vip !== undefined) queueInput(batch, name, { type: "watch-event", vip });
 }
 
-/** The set of addresses to listen for has changed. */
+/** Notes that the worker needs a new list of the addresses for which it listens to ARP and NDP traffic. */
 function markListenSetStale(batch: Batch): void {
   const { listening } = batch.state;
   if (!listening.isStale) batch.state = { ...batch.state, listening: { ...listening, isStale: true } };
@@ -144,8 +151,8 @@ function onLease(batch: Batch, input: PeersInput, now: number): void {
 }
 
 /**
- * The Lease watch is stale. The other watches have no such check and may be stale too, so they are occasionally
- * relisted as well.
+ * Requests a relist because the Lease watch has stopped delivering events. Only that watch can be checked (this node's
+ * own renewals must appear in it). The others may be stale too, so they are occasionally relisted as well.
  */
 function requestRelist(batch: Batch, now: number): void {
   const all = now - batch.state.lastFullRelistMs >= FULL_RELIST_INTERVAL_MS;
@@ -153,11 +160,13 @@ function requestRelist(batch: Batch, now: number): void {
   batch.effects.push({ type: "relist", all });
 }
 
+/** Tracks whether this process is "acting": named in its node's Lease, and so allowed to announce addresses. */
 function onOwnLease(batch: Batch, input: Extract<SpeakerInput, { type: "own-lease" }>, now: number): void {
   const { phase, adopted } = input;
   const before = batch.state.ownLease;
   if (phase === "acting") {
-    // `adopted` is taken only from the first event. After that, this process holds its addresses in its own right.
+    // `adopted` means that this process inherited the addresses of the previous one on this node. It describes how the
+    // process began to act, so a repeated "acting" event changes neither it nor `sinceMs`.
     const sinceMs = before.phase === "acting" ? before.sinceMs : now;
     batch.state = {
       ...batch.state,
@@ -200,7 +209,8 @@ function onWorkerMessage(batch: Batch, message: FromWorker, now: number): void {
     case "fenced":
       batch.fence = message.fence;
       for (const name of state.addresses.keys()) queueInput(batch, name, { type: "fenced" });
-      // Renewals that were missed during a long stall must not count against peers.
+      // The worker stopped replying ("fenced" itself) after a stall. After a long one we may have missed peers' Lease
+      // renewals, so restart the age of their Leases.
       if (message.gapMs > 1_000) onLease(batch, { type: "pulse-lost" }, now);
       return;
     case "announced":
@@ -267,8 +277,8 @@ function onPeerReached(batch: Batch, key: string): void {
 }
 
 /**
- * An unresponsive peer is replying again. Clear its verdict, and announce this node's addresses so that it learns of
- * them.
+ * An unresponsive peer is replying again. Clear its verdict, and repeat the announcements of this node's addresses on
+ * that interface. The peer may only have been paused, and not know that its addresses were taken over.
  */
 function onPeerReturned(batch: Batch, node: string, ownInterface: string): void {
   const { state } = batch;
@@ -293,7 +303,10 @@ function updateKernelAddresses(batch: Batch, before: SpeakerState): void {
   batch.state = { ...state, kernelAnswers: new Set(addresses) };
 }
 
-/** Wakes the elections that wait for this table generation to report an announcement or record a withdrawal. */
+/**
+ * The worker has confirmed that it uses this generation (version) of the table of addresses to announce. Wakes the
+ * elections that were waiting for that before reporting that this node started or stopped announcing.
+ */
 function onTableApplied(batch: Batch, generation: number): void {
   const before = batch.state.appliedGeneration;
   if (generation <= before) return;

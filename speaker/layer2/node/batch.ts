@@ -3,20 +3,25 @@ import type { Input } from "../election/types.ts";
 import type { SpeakerEffect, SpeakerState } from "./state.ts";
 
 /**
- * The result of applying one batch of inputs. Node-wide changes are found later by comparing states, so only changes to
- * individual addresses are tracked here.
+ * The result of applying one batch of inputs to the speaker's state. Node-wide changes are found later by comparing the
+ * old and new states, so only changes to individual addresses are tracked here. VirtualIPs are identified by name.
  */
 export interface Batch {
   state: SpeakerState;
   readonly effects: SpeakerEffect[];
   /** The inputs for each VirtualIP, in arrival order. Bounded by the size of the batch. */
   readonly inputs: Map<string, Input[]>;
-  /** VirtualIPs whose placement must be recomputed. */
+  /** VirtualIPs whose placement (the nodes and interfaces that may announce the address) must be recomputed. */
   readonly stalePlacements: Set<string>;
-  /** VirtualIPs whose election must run. */
+  /** VirtualIPs whose election (the decision whether this node announces the address) must run. */
   readonly due: Set<string>;
   shutdownRequested: boolean;
+  /** Shutdown progress reported by the code that renews this node's Lease. */
   readonly events: LeaseEvent[];
+  /**
+   * Set if the thread that replies to ARP and NDP has fenced itself (stopped replying after a stall). The number
+   * identifies that stop, and is sent back in the `resume` message.
+   */
   fence: number | undefined;
 }
 

@@ -1,6 +1,7 @@
 /**
- * Converts the effects of individual elections into effects of the speaker: picks the interfaces to announce on and
- * assigns probe IDs.
+ * Each address has its own election, a state machine that decides whether this node announces it and returns effects
+ * (actions to perform). This file converts those into effects of the whole speaker: it picks the interfaces to announce
+ * on, and assigns IDs to ARP and NDP probes. Both go to the worker, the thread that sends the frames.
  */
 import type { Placement } from "../candidates/placement.ts";
 import type { AddressState } from "../election/state.ts";
@@ -9,15 +10,15 @@ import { pathKey } from "../peers/path.ts";
 import { MAX_PENDING_PROBES, type SpeakerEffect } from "./state.ts";
 import { announcingInterfaces } from "./table.ts";
 
-/** Collects the effects of all addresses in one step. */
+/** Collects the effects of all addresses while one batch of inputs is processed. */
 export interface EffectSink {
   readonly effects: SpeakerEffect[];
   readonly probeRegistry: ProbeRegistry;
-  /** The paths (by pathKey) to peers that declared this node unreachable. */
+  /** The peers that declared this node unreachable, each with the local interface concerned, encoded by `pathKey`. */
   readonly declaredUnreachableBy: Set<string>;
 }
 
-/** Converts one election effect into effects for the shell. */
+/** Converts one election effect into speaker effects, and adds them to `sink`. */
 export function routeEffect(effect: Effect, current: AddressState, placement: Placement, sink: EffectSink): void {
   const { effects, probeRegistry } = sink;
   switch (effect.type) {
@@ -46,10 +47,11 @@ export function routeEffect(effect: Effect, current: AddressState, placement: Pl
 
 export interface ProbeRegistry {
   lastId: number;
+  /** The pending probes by node-wide ID, each with the name of its VirtualIP and the ID that the election gave it. */
   readonly probes: Map<number, { readonly name: string; readonly id: number }>;
 }
 
-/** All addresses share the worker, so each probe gets a node-wide ID. */
+/** Returns a node-wide ID for the probe. Each election numbers its own probes, but they all share the worker. */
 function registerProbe(id: number, name: string, probeRegistry: ProbeRegistry): number {
   probeRegistry.lastId += 1;
   probeRegistry.probes.set(probeRegistry.lastId, { name, id });

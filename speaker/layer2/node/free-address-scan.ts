@@ -1,3 +1,7 @@
+/**
+ * Schedules the scan of free addresses. The controller publishes the addresses that it will allocate next, and the
+ * speakers probe them by ARP or NDP, so that it can skip those used by foreign hosts (hosts outside the cluster).
+ */
 import { listClusterNodes } from "../candidates/placement.ts";
 import { connectivityForElection } from "../peers/connectivity.ts";
 import { setScanTargets, startScanBatch } from "../scan/scan.ts";
@@ -5,15 +9,12 @@ import { selectScanTargets } from "../scan/targets.ts";
 import type { SpeakerEffect, SpeakerState } from "./state.ts";
 
 /**
- * All probes share one rate limit, and those for addresses about to be announced go first. The scan retries after this
- * delay.
+ * The scan is postponed by this long while other probes are pending. All probes share one rate limit, and those for
+ * addresses about to be announced are more urgent.
  */
 const BUSY_RETRY_MS = 1_000;
 
-/**
- * Probes the free addresses that will be allocated next, to find foreign hosts on them. Runs only while this process
- * acts for the node.
- */
+/** Asks the worker thread to send the scan's next probes, if they are due. */
 export function probeFreeAddresses(state: SpeakerState, now: number, effects: SpeakerEffect[]): SpeakerState {
   if (now < nextScanAt(state)) return state;
   if (state.probes.size > 0 || !state.scan.areTargetsCurrent)
@@ -30,8 +31,8 @@ export function probeFreeAddresses(state: SpeakerState, now: number, effects: Sp
 }
 
 /**
- * Recomputes which addresses this node scans, when due. Must run before the step publishes the Lease, so that hosts
- * which another speaker now scans are no longer listed.
+ * Recomputes which addresses this node scans, when due. Must run before this node's findings are published in its
+ * Lease, so that they no longer include addresses that another speaker now scans.
  */
 export function updateScanTargets(state: SpeakerState, now: number): SpeakerState {
   const { node, interfaces, segments, peers, scan } = state;
@@ -42,6 +43,9 @@ export function updateScanTargets(state: SpeakerState, now: number): SpeakerStat
   return { ...state, scan: setScanTargets(scan, selectScanTargets(scan.next, { node, interfaces, segmentOf }, nodes)) };
 }
 
+/**
+ * When the scan is next due. Infinity unless this is the active speaker process of its node and is not shutting down.
+ */
 export function nextScanAt({ view, scan }: SpeakerState): number {
   return view.acting && !view.shutdownRequested ? scan.wakeAt : Number.POSITIVE_INFINITY;
 }

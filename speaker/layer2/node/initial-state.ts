@@ -1,4 +1,7 @@
-/** The state of a speaker before its first input. */
+/**
+ * The state of a speaker before its first input. The fields are documented in state.ts. For times, -Infinity means that
+ * the event has never happened, and Infinity that nothing is scheduled.
+ */
 
 import { initialPeers } from "../../lease/peer-leases.ts";
 import { NO_SAME_SEGMENT_PAIRS } from "../candidates/segments.ts";
@@ -6,6 +9,11 @@ import { INITIAL_SCAN } from "../scan/scan.ts";
 import type { SpeakerState } from "./state.ts";
 import { initialView } from "./view.ts";
 
+/**
+ * @param instance the ID of this speaker process
+ * @param answersExcluded whether this node may announce addresses as a last resort while it has the
+ * exclude-from-external-load-balancers label
+ */
 export function initialSpeakerState(node: string, instance: string, now: number, answersExcluded = true): SpeakerState {
   return {
     node,
@@ -22,7 +30,7 @@ export function initialSpeakerState(node: string, instance: string, now: number,
     interfaces: [],
     sameSegmentPairs: NO_SAME_SEGMENT_PAIRS,
     reachedPaths: new Set(),
-    // Assume that kube-proxy is healthy until the shell has checked.
+    // Assume that kube-proxy is healthy until the health monitor reports.
     proxyReady: true,
     local: new Map(),
     localRoutes: [],

@@ -1,4 +1,8 @@
-/** Builds the node info that this speaker publishes in its Lease for its peers. */
+/**
+ * Builds the node info that this speaker publishes in its Lease: its interfaces and health, for the other speakers (its
+ * peers), and the results of its scan, for the controller. The scan probes unallocated addresses to find foreign hosts
+ * (hosts outside the cluster) that use them.
+ */
 
 import { findCondition } from "../../../lib/model/conditions.ts";
 import type { SpeakerNodeInfo } from "../../../lib/model/speaker-lease.ts";
@@ -7,7 +11,10 @@ import { connectivityToPublish, sameConnectivity } from "../peers/connectivity.t
 import { reachedPathsWithSpeaker, segmentNames } from "../peers/segment-names.ts";
 import type { SpeakerState } from "./state.ts";
 
-/** Returns undefined if nothing changed in this step, or the interfaces are not known yet. */
+/**
+ * The node info to publish. Returns undefined if it has not changed since `before`, or the interfaces are not known
+ * yet.
+ */
 export function changedNodeInfo(before: SpeakerState, state: SpeakerState): SpeakerNodeInfo | undefined {
   const connectivity = connectivityToPublish(state);
   const isSame =
@@ -34,7 +41,11 @@ export function changedNodeInfo(before: SpeakerState, state: SpeakerState): Spea
   };
 }
 
-/** Unanswered probes are worth a write only while some address, free or assigned, is in conflict. */
+/**
+ * Whether the scan's results are worth a Lease write. Foreign hosts always are. `scan.unanswered` lists the pools in
+ * which a probe got no reply, which proves that no host replies for the whole pool by proxy ARP. That matters only
+ * while some address, free or assigned, is in conflict with a foreign host.
+ */
 function hasScanFindings({ scan, vips }: SpeakerState): boolean {
   if (Object.keys(scan.hosts).length > 0) return true;
   return (
@@ -48,8 +59,9 @@ export function publishedInterfaces(state: SpeakerState): readonly InterfaceInfo
 }
 
 /**
- * Names the segments after the peers reached on them, and forgets peers that are gone. `segments` keeps its identity if
- * it is unchanged.
+ * Names the L2 segment of each interface after the alphabetically first node known on it, so that nodes which reach
+ * each other publish the same name. Also forgets peers that no longer have a Lease. If the names are unchanged,
+ * `segments` stays the same object, because callers detect changes by reference.
  */
 export function updateSegmentNames(before: SpeakerState, state: SpeakerState): SpeakerState {
   const { node, interfaces, peerLeases } = state;

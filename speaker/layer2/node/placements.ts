@@ -1,6 +1,10 @@
 /**
- * Recomputes the placement (candidates and usable interfaces) of addresses: all of them when anything about a node
- * changed, otherwise only those affected by the batch.
+ * Recomputes the placement of addresses: which nodes may announce each one, in which order, and on which interfaces
+ * this node could. All placements are recomputed when anything about a node changed, otherwise only those affected by
+ * the latest inputs.
+ *
+ * The same changes affect the scan, which probes the addresses that the controller will allocate next (`scan.next`) to
+ * find hosts that already use them.
  */
 import { computePlacement, listClusterNodes, type Placement } from "../candidates/placement.ts";
 import { connectivityForElection, sameConnectivity, trackInterfaces } from "../peers/connectivity.ts";
@@ -12,11 +16,11 @@ export interface PlacementUpdate {
   readonly state: SpeakerState;
   /** The VirtualIPs whose placement was recomputed. */
   readonly names: readonly string[];
-  /** An address that this node holds must now be announced on different interfaces. */
+  /** An address that this node announces must now be announced on different interfaces. */
   readonly interfacesChanged: boolean;
 }
 
-/** @param stalePlacements addresses whose own object or endpoints changed */
+/** @param stalePlacements the names of the VirtualIPs whose own object or endpoints changed */
 export function refreshPlacements(
   before: SpeakerState,
   state: SpeakerState,
@@ -49,7 +53,7 @@ function retargetScan({ scan, interfaces }: SpeakerState, nextAddressesChanged: 
   return invalidateScanTargets(scan, findPoolInterfaces(scan.next, interfaces), nextAddressesChanged, now);
 }
 
-/** Whether any input of the candidate order or of this node's eligibility changed. */
+/** Whether anything changed that affects which nodes may announce an address, or their order. */
 function clusterChanged(before: SpeakerState, state: SpeakerState): boolean {
   return (
     state.synced !== before.synced ||
@@ -73,8 +77,9 @@ function hasSameInterfaces(before: Placement | undefined, after: Placement | und
 }
 
 /**
- * The worker listens on every interface where an address may be announced or scanned. A change is sent at once, before
- * any announcement there.
+ * The worker (the thread that owns the packet sockets) listens on every interface where an address may be announced or
+ * scanned. If this function changes that list, the caller sends it to the worker at once, before any announcement on a
+ * new interface.
  */
 function updateListenInterfaces(state: SpeakerState, now: number): SpeakerState {
   const used = [...state.placements.values()].flatMap((placement) =>

@@ -1,6 +1,8 @@
 /**
- * Runs the election for each address that has new inputs or a due timer, and rebuilds the worker's address table if
- * needed.
+ * Runs the election for each address that has new inputs or a due timer. An election is a state machine that decides
+ * whether this node announces the address, and keeps the holder record (`VirtualIP.status.holder`, which names the
+ * announcing node) up to date. If needed, this file then rebuilds the table of addresses that the worker thread replies
+ * for.
  */
 import type { Placement } from "../candidates/placement.ts";
 import type { AddressState } from "../election/state.ts";
@@ -16,7 +18,7 @@ import { hasHolderAnnounced } from "./watch-plan.ts";
 interface ElectionsResult {
   readonly state: SpeakerState;
   readonly effects: readonly SpeakerEffect[];
-  /** The failure detector's watch plan may have changed. */
+  /** The watch plan (the hosts that this node probes to detect failures) may have changed. */
   readonly watchPlanStale: boolean;
 }
 
@@ -30,9 +32,10 @@ interface AddressResult {
 
 /**
  * Runs the elections in name order, so that equal inputs give equal effects. The worker's address table gets a new
- * generation whenever an address starts or stops being announced, even if it does both in one step, because an election
- * may be waiting for the worker to confirm that generation.
- * @param due the addresses whose elections must run
+ * generation (version number) whenever an address starts or stops being announced. That holds even if it does both in
+ * one call and the table ends up the same, because an election may be waiting for the worker to confirm that
+ * generation.
+ * @param due the names of the VirtualIPs whose elections must run
  * @param interfacesChanged the table must be rebuilt even if no election changes anything
  */
 export function runElections(
@@ -43,7 +46,7 @@ export function runElections(
   interfacesChanged: boolean,
   now: number,
 ): ElectionsResult {
-  // Avoid copying the maps: on a node with thousands of addresses, most steps concern none of them.
+  // Avoid copying the maps: they can hold thousands of addresses, and most calls have nothing to do.
   if (due.length === 0 && !interfacesChanged) return { state, effects: [], watchPlanStale: false };
   const addresses = new Map(state.addresses);
   const wakeTimes = new Map(state.wakeTimes);
@@ -131,20 +134,26 @@ function rebuildTable(state: SpeakerState, effects: SpeakerEffect[]): SpeakerSta
   return { ...state, table, generation: state.generation + 1 };
 }
 
-/** Counts the addresses that are announced ahead of their records. */
+/**
+ * Counts the addresses that this node has taken over and already announces, but whose holder records it has yet to
+ * write.
+ */
 function countUnrecorded(addresses: Iterable<AddressState>): number {
   let count = 0;
   for (const address of addresses) if (address.unrecorded !== undefined) count += 1;
   return count;
 }
 
-/** Counts the addresses being handed to each successor. */
+/**
+ * Counts, by receiving node, the addresses that this node is handing over (moving to another node in a planned way).
+ */
 function countHandOversInFlight(addresses: Iterable<AddressState>, node: string, now: number): Map<string, number> {
   const count = new Map<string, number>();
   for (const address of addresses) moveCount(count, undefined, handOverTarget(address, node, now));
   return count;
 }
 
+/** Subtracts one from the count of `from` and adds one to that of `to`. An undefined key is skipped. */
 function moveCount(count: Map<string, number>, from: string | undefined, to: string | undefined): void {
   if (from === to) return;
   if (from !== undefined) count.set(from, (count.get(from) ?? 1) - 1);

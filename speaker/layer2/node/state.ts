@@ -1,6 +1,10 @@
 /**
- * The complete state of one node's speaker as an immutable value, with its inputs and effects. step.ts has the
- * transition function.
+ * The complete state of one node's speaker as an immutable value, with its inputs and effects (actions to perform).
+ * step.ts has the transition function. Times are in monotonic milliseconds.
+ *
+ * Each address has an election, a state machine that decides whether this node announces it. The "worker" is the thread
+ * that replies to ARP and NDP. It also runs the failure detector, which probes peers (other nodes). A "path" is one
+ * peer as reached through one local interface.
  */
 
 import type { IpRange } from "../../../lib/address/range.ts";
@@ -27,8 +31,9 @@ import type { ScanState } from "../scan/scan.ts";
 
 export interface SpeakerState {
   readonly node: string;
+  /** The ID of this speaker process. */
   readonly instance: string;
-  /** Even with the exclude label, this node announces addresses that have no other candidate. */
+  /** Even with the label exclude-from-external-load-balancers, this node announces addresses that no other node can. */
   readonly answersExcluded: boolean;
   readonly ownLease: OwnLease;
   readonly apiUp: boolean;
@@ -37,7 +42,7 @@ export interface SpeakerState {
   /** The first list of links has arrived from rtnetlink. */
   readonly linksLoaded: boolean;
   readonly shutdown: ShutdownState | undefined;
-  /** Bounded, like all maps here, by the number of API objects. */
+  /** The VirtualIPs by name. Bounded, like all maps here, by the number of API objects. */
   readonly vips: ReadonlyMap<string, VirtualIP>;
   readonly nodes: ReadonlyMap<string, NodeObjectInfo>;
   readonly endpoints: ReadonlyMap<string, ServiceEndpoints>;
@@ -45,7 +50,7 @@ export interface SpeakerState {
   /** Which interfaces the worker found to share an L2 segment. Bounded by the number of interface pairs. */
   readonly sameSegmentPairs: SameSegmentPairs;
   /**
-   * The paths (by pathKey) on which a peer has ever replied. After each step, bounded by the known speakers times the
+   * The paths (by pathKey) on which a peer has replied at least once. Bounded by the known speakers times the
    * interfaces.
    */
   readonly reachedPaths: ReadonlySet<string>;
@@ -61,57 +66,77 @@ export interface SpeakerState {
   readonly reversePathDrops: Readonly<Record<string, ReversePathDrop>>;
   /** VirtualIP addresses for which the kernel replies by itself. */
   readonly kernelAnswers: ReadonlySet<string>;
-  /** Interfaces whose gateway has stopped replying. Empty if the uplink check is off. */
+  /** Interfaces whose gateway has stopped replying to pings. Empty unless --uplink-check is set. */
   readonly uplinkLost: ReadonlySet<string>;
   readonly peerLeases: PeersState;
   readonly peerLeasesWakeAt: number;
   /** When a stale Lease watch last caused all other resources to be relisted too. */
   readonly lastFullRelistMs: number;
-  /** This node's own renewals are arriving through the watch, so the age of other Leases is meaningful. */
+  /**
+   * The watch is delivering this node's own Lease renewals. That proves that it works, so another Lease that looks old
+   * really has not been renewed.
+   */
   readonly canEvaluateLeases: boolean;
   readonly peers: Peers;
-  /** The node that owns each MAC, from all Leases of the last hour. Any other MAC belongs to a foreign host. */
+  /**
+   * The node that owns each MAC, from all Leases of the last hour. Any other MAC belongs to a host outside the cluster.
+   */
   readonly macOwners: ReadonlyMap<string, string>;
   /** By interface, whether any host replies to this node. */
   readonly connectivity: Connectivity;
   /** The L2 segment name of each interface of this node, as published in its Lease. */
   readonly segments: Readonly<Record<string, string>>;
-  /** The failure detector's current verdicts. */
+  /** The failure detector's current findings that a peer is unresponsive, by path. */
   readonly verdicts: Verdicts;
-  /** Paths to peers that took over from this running node and have not replied since. */
+  /**
+   * Paths that may work in one direction only: the peer declared this node dead and took its addresses, and has not
+   * replied since.
+   */
   readonly brokenPaths: BrokenPaths;
-  /** The scan for foreign hosts on the addresses that will be allocated next. */
+  /** The probing of the addresses that will be allocated next, to find hosts that already use them. */
   readonly scan: ScanState;
-  /** The default gateway of each interface, as an extra witness of this node's connectivity. */
+  /** The default gateway of each interface. It is probed too, because its reply proves that this node's link works. */
   readonly gateways: ReadonlyMap<string, Gateway>;
-  /** The watch plan last sent to the failure detector, as JSON, and when it must be recomputed at the latest. */
+  /**
+   * The list of hosts to probe that was last sent to the failure detector, as JSON, and when it must be recomputed at
+   * the latest.
+   */
   readonly sentWatchPlan: { readonly text: string; readonly wakeAt: number };
-  /** The view used for the last elections. When it changes, all elections run again. */
+  /** The node-wide state that the elections last saw. When it changes, all elections run again. */
   readonly view: SpeakerView;
+  /** The election state of each VirtualIP, by name. */
   readonly addresses: ReadonlyMap<string, AddressState>;
+  /** By VirtualIP name, which nodes and local interfaces may announce the address. */
   readonly placements: ReadonlyMap<string, Placement>;
+  /** By VirtualIP name, when its election must next run. */
   readonly wakeTimes: ReadonlyMap<string, number>;
   /** Maps an address to the name of its VirtualIP, for routing worker messages. */
   readonly vipNames: ReadonlyMap<string, string>;
-  /** When the next step is due at the latest. A much later step reveals a stall. */
+  /** When the transition function is next due to run. If it runs much later, the process has stalled. */
   readonly nextStepMs: number;
   /**
    * When this process last detected that it had stalled. Watch events that arrive just afterwards may be out of date.
    */
   readonly stalledMs: number;
+  /** The version number of `table`. It rises with each table sent to the worker. */
   readonly generation: number;
+  /** The latest generation that the worker has confirmed. */
   readonly appliedGeneration: number;
+  /** The addresses that the worker replies for, each with its interface. */
   readonly table: readonly TableEntry[];
   readonly listening: ListenSet;
   readonly lastProbeId: number;
-  /** Probes in flight at the worker, by node-wide ID. Bounded by one per address and by MAX_PENDING_PROBES. */
+  /**
+   * Probes in flight at the worker, by node-wide ID, each with its VirtualIP's name and the election's own ID for it.
+   * Bounded by one per address and by MAX_PENDING_PROBES.
+   */
   readonly probes: ReadonlyMap<number, { readonly name: string; readonly id: number }>;
 }
 
 /** The interfaces that the worker was last asked to listen on. */
 interface ListenSet {
   readonly interfaces: readonly string[];
-  /** The set of VirtualIPs has changed since then. */
+  /** The set of VirtualIPs has changed since `sentMs`, so the worker needs a new list of addresses to listen for. */
   readonly isStale: boolean;
   readonly sentMs: number;
 }
@@ -119,17 +144,23 @@ interface ListenSet {
 export type SpeakerInput =
   | WatchEvent
   | { readonly type: "lease"; readonly input: PeersInput }
+  /** This process's relation to its node's Lease. `adopted`: it inherited the addresses of the previous process. */
   | { readonly type: "own-lease"; readonly phase: OwnLease["phase"]; readonly adopted: boolean }
   | { readonly type: "api"; readonly up: boolean }
   | { readonly type: "worker"; readonly message: FromWorker }
   | { readonly type: "arp-ignore"; readonly byInterface: ReadonlyMap<string, number> }
   | { readonly type: "local-routes"; readonly networks: readonly string[] }
+  /** The clients whose packets the kernel's reverse path filter drops. */
   | { readonly type: "unheard"; readonly byInterface: Readonly<Record<string, ReversePathDrop>> }
   | { readonly type: "proxy"; readonly ready: boolean }
   /** The interfaces whose gateway has stopped replying, sorted. */
   | { readonly type: "uplink"; readonly lost: readonly string[] }
   | { readonly type: "gateways"; readonly byInterface: ReadonlyMap<string, Gateway> }
+  /** The result of reading a VirtualIP from the API server. */
   | { readonly type: "read"; readonly name: string; readonly id: number; readonly result: ReadResult }
+  /**
+   * The result of writing `status.holder`. `epoch` is the counter in that write; it rises with each change of holder.
+   */
   | { readonly type: "written"; readonly name: string; readonly epoch: number; readonly result: WriteResult }
   | { readonly type: "lease-event"; readonly event: LeaseEvent }
   | { readonly type: "shutdown" }
@@ -157,7 +188,8 @@ export interface SpeakerStep {
 export const MAX_PENDING_PROBES = 10_000;
 /**
  * The minimum interval between full relists caused by a stale Lease watch. The cause may be a slow API server, which
- * every node sees at once and which full lists would slow further. A watch that stays idle times out by itself.
+ * every node sees at once and which full lists would slow further. Waiting is safe, because a watch that delivers
+ * nothing eventually times out and restarts anyway.
  */
 export const FULL_RELIST_INTERVAL_MS = 60_000;
 

@@ -1,6 +1,9 @@
 /**
- * One step of the layer 2 speaker: applies a batch of inputs, runs the elections of the affected addresses and updates
- * the frame worker, the thread that replies to ARP and NDP. The step is pure, and returns its actions as effects.
+ * One step of the layer 2 speaker: applies a batch of inputs, runs the election of each affected address (which decides
+ * whether this node announces it) and updates the frame worker. The step is pure, and returns its actions as effects.
+ *
+ * The frame worker is the thread that replies to ARP and NDP. It also runs the failure detector, which probes the hosts
+ * listed in the "watch plan" and gives a "verdict" when a peer (another node) is unresponsive.
  */
 
 import { isWatchOutage } from "../../lease/peer-leases.ts";
@@ -32,7 +35,7 @@ export function stepSpeaker(before: SpeakerState, inputs: readonly SpeakerInput[
   const elected = electHolders(step, state, placed);
   state = syncWorker(step, elected.state, placed.watchPlanStale || elected.watchPlanStale);
   resumeAfterFence(step);
-  // The elections may have completed the last hand-over.
+  // During shutdown, the elections may just have handed the last address over to another node.
   state = continueShutdown(step, state, { shutdownRequested: false, events: [] });
   state = probeFreeAddresses(state, now, step.effects);
   const wakeAt = nextWakeAt(state, now);
@@ -61,7 +64,10 @@ function continueShutdown(
   return advanceShutdown(state, { shutdownRequested, events, allHandedOver: () => allHandedOver(state) }, now, effects);
 }
 
-/** An address without a successor does not block the exit, and is announced until then. */
+/**
+ * Whether shutdown may proceed. An address that no other node can take does not delay it, and is announced until the
+ * process exits.
+ */
 function allHandedOver(state: SpeakerState): boolean {
   return [...state.addresses.values()].every((address) => {
     const placement = state.placements.get(address.name);
@@ -105,8 +111,8 @@ function electHolders(
 const STALL_THRESHOLD_MS = 500;
 
 /**
- * Verdicts are evaluated against the previous peer state. A Lease that arrives in the same batch counts from the next
- * step on.
+ * Updates what is known about the peers from their Leases, and detects a stall of this process. Verdicts are evaluated
+ * first, against the old `peers`, so a Lease that arrives in the same batch affects them only in the next step.
  */
 function evaluatePeerState(before: SpeakerState, state: SpeakerState, now: number): SpeakerState {
   const brokenPaths = refreshBrokenPaths(state, now);
@@ -139,24 +145,30 @@ function dueVipNames(
 }
 
 /**
- * Resumes the worker after it fenced itself. The new table holds only re-confirmed addresses; the rest are added as
- * their records are read.
+ * Resumes the worker after it fenced itself (stopped replying after a stall, since other nodes may have taken over
+ * meanwhile). The new table holds only the addresses confirmed to be still ours. The rest are added as their VirtualIPs
+ * are read again from the API server.
  */
 function resumeAfterFence({ batch: { fence }, effects }: Step): void {
   if (fence === undefined) return;
   const tableIndex = effects.findIndex((effect) => effect.type === "worker" && effect.message.type === "table");
-  // After the table, and before the announcements that depend on it.
+  // Resume after the worker has the new table, and before the announcements, which it cannot send while fenced.
   const insertAt = tableIndex < 0 ? effects.length : tableIndex + 1;
   effects.splice(insertAt, 0, { type: "worker", message: { type: "resume", fence } });
 }
 
-/** The worker listens for every address, because a standby must know if another node has already announced it. */
+/**
+ * The worker listens for all addresses, not only this node's. Before taking an address over, this node must know
+ * whether another has already announced it.
+ */
 function listenEffect({ vips, listening }: SpeakerState): SpeakerEffect {
   const addresses = [...vips.values()].map((vip) => vip.address).sort();
   return { type: "worker", message: { type: "listen", interfaces: listening.interfaces, addresses } };
 }
 
-/** Whether an input of the watch plan changed, other than placements and address states. */
+/**
+ * Whether node-wide state that the watch plan depends on changed. Per-address changes are reported in `watchPlanStale`.
+ */
 function watchInputsChanged(before: SpeakerState, state: SpeakerState): boolean {
   return (
     state.peers !== before.peers ||
@@ -167,7 +179,7 @@ function watchInputsChanged(before: SpeakerState, state: SpeakerState): boolean 
   );
 }
 
-/** Sends the worker its listen set and the failure detector's watch plan, if they changed. */
+/** Sends the worker the addresses to listen for and the watch plan, if they changed. */
 function syncWorker({ before, now, effects }: Step, current: SpeakerState, watchPlanStale: boolean): SpeakerState {
   let state = current;
   const { listening, sentWatchPlan } = state;
@@ -183,12 +195,13 @@ function syncWorker({ before, now, effects }: Step, current: SpeakerState, watch
 }
 
 /**
- * Rate-limits updates, so that creating thousands of addresses does not make the worker rebuild its index for each one.
+ * The minimum interval between lists of addresses to listen for, so that creating thousands of addresses does not make
+ * the worker rebuild its index for each one.
  */
 const LISTEN_UPDATE_INTERVAL_MS = 200;
 /** How often a process that is shutting down checks whether it may exit. */
 const SHUTDOWN_TICK_MS = 250;
-/** An acting process steps at least this often, so that it can detect stalls. */
+/** The process that holds its node's Lease ("acting") steps at least this often, so that it can detect stalls. */
 const TICK_MS = 1_000;
 
 function nextWakeAt(state: SpeakerState, now: number): number {

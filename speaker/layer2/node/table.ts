@@ -1,6 +1,10 @@
 /**
- * Builds the frame worker's table of which addresses to announce on which interfaces, and the announcements needed when
- * those interfaces change.
+ * Builds the table of which addresses this node announces on which interfaces, for the frame worker (the thread that
+ * replies to ARP and NDP). Also builds the gratuitous ARPs and unsolicited NAs ("announcements") needed when those
+ * interfaces change.
+ *
+ * The holder record (`VirtualIP.status.holder`) names the announcing node and one interface, called the "recorded"
+ * interface here.
  */
 import type { Placement } from "../candidates/placement.ts";
 import type { AddressState } from "../election/state.ts";
@@ -10,11 +14,12 @@ import type { MoveReason } from "../reasons.ts";
 type Announce = Extract<ToWorker, { type: "announce" }>;
 
 /**
- * The interfaces on which a held address is announced: the recorded one, plus one on each other eligible segment. Two
- * on one segment would give clients two MACs.
+ * The interfaces on which this node announces an address: the recorded one, plus one on each other eligible L2 segment.
+ * Two on one segment would give clients two MACs.
  *
- * The extra interfaces are derived at each step and need no record. They are neither probed before first use nor
- * monitored, so a foreign host there is found only when it announces the address, and an outage there only by clients.
+ * The extra interfaces are computed from the current state and stored nowhere. The address is neither probed on them
+ * before first use nor monitored there by other nodes. So a conflicting host on those segments is found only when it
+ * announces the address, and an outage there is noticed only by clients.
  */
 export function announcingInterfaces(state: AddressState, placement: Placement | undefined): readonly string[] {
   const { announcing } = state;
@@ -40,9 +45,9 @@ export function buildTable(
 }
 
 /**
- * Announcements for addresses that stay on this node. An added interface announces so that its segment learns the
- * address. The recorded interface announces if another one turned out to share its segment, because clients may have
- * that one's MAC.
+ * Announcements for addresses that stay on this node but change interfaces. An added interface announces so that its
+ * segment learns the address. If an extra interface was dropped because it turned out to share a segment with another,
+ * the recorded interface announces, because clients may have cached the dropped interface's MAC.
  */
 export function reannouncements(
   before: readonly TableEntry[],
@@ -66,8 +71,8 @@ export function reannouncements(
 }
 
 /**
- * One more round of announcements for each address whose record names this node. Addresses in a hand-over or take-over
- * are skipped, so as not to compete with the other node.
+ * One more round of announcements for each address whose record names this node. Addresses that are moving to or from
+ * another node are skipped, so as not to compete with that node.
  */
 export function announceHeldAddressesOnce(
   { node, table }: { readonly node: string; readonly table: readonly TableEntry[] },

@@ -1,3 +1,8 @@
+/**
+ * Builds the SpeakerView: the node-wide state that is passed to the election of each address (the state machine that
+ * decides whether this node announces it). The fields are documented on that type. A process is "acting" while its
+ * node's Lease names it, and only then may it announce addresses.
+ */
 import type { SpeakerView } from "../election/types.ts";
 import type { SpeakerState } from "./state.ts";
 
@@ -38,7 +43,8 @@ export function buildView(state: SpeakerState): SpeakerView {
     acting: isActing && state.synced && state.linksLoaded,
     actingSinceMs: isActing ? ownLease.sinceMs : 0,
     adopted: isActing && ownLease.adopted,
-    // Once the Lease names the next process, this one keeps announcing but writes nothing.
+    // Once the Lease has been passed to the next speaker process on this node, this one keeps announcing but must write
+    // nothing, so the elections are told that the API server is unavailable.
     hasApi: state.apiUp && shutdown?.kind !== "transferring-lease" && shutdown?.kind !== "done",
     stalledMs: state.stalledMs,
     shutdownRequested: shutdown !== undefined,
@@ -56,7 +62,10 @@ export function buildView(state: SpeakerState): SpeakerView {
   };
 }
 
-/** Whether every election must run again. Changes to a single address reach it as an input or a timer. */
+/**
+ * Whether the view changed so that every election must run again. A change that concerns a single address needs no
+ * check here, because that address gets its own input or timer.
+ */
 export function viewChanged(view: SpeakerView, before: SpeakerView): boolean {
   return (
     view.acting !== before.acting ||

@@ -1,11 +1,14 @@
 /**
- * Builds the watch plan: which peers this node's failure detector probes. The speakers on a segment form a ring,
- * ordered by a hash of their names, and each is watched by the three that follow it. So every node watches three and is
- * watched by three, however many nodes and addresses there are. Nodes without a fresh Lease (non-voters) may be off, so
- * they are not used as watchers.
+ * Builds the watch plan: which peers (other nodes) this node probes by ARP and NDP to detect their failure. A "holder"
+ * is the node that announces an address, as named in its "record" (`VirtualIP.status.holder`).
  *
- * Choosing three watchers per holder by hashing both names would limit the probes that a holder receives, but not those
- * that a node sends: one node could end up watching many.
+ * The speakers on an L2 segment form a ring, ordered by a hash of their names, and each is watched (probed
+ * continuously) by the three that follow it. So every node watches three and is watched by three, however many nodes
+ * and addresses there are. Only "voters" serve as watchers: nodes with carrier and a recently renewed Lease, which
+ * count towards the majority needed to declare a node dead. The others (non-voters) may be switched off.
+ *
+ * Choosing each holder's three watchers by a hash of the holder's and the watcher's names would limit the probes that a
+ * holder receives, but not those that a node sends: one node could end up watching many.
  */
 import type { NodeInterface } from "../candidates/interfaces.ts";
 import { sharesSegment } from "../candidates/interfaces.ts";
@@ -18,18 +21,24 @@ import { TIMES } from "../times.ts";
 import type { SpeakerState } from "./state.ts";
 
 export const WATCHERS_PER_NODE = 3;
-/** Limits the watched nodes without a fresh Lease, in case all other nodes lose the API server. */
+/**
+ * The most non-voters that one node watches. Without a limit it would watch every holder if all other nodes lost the
+ * API server and stopped renewing their Leases.
+ */
 export const MAX_WATCHED_NON_VOTERS = 3;
 
 interface TimedPlan {
   readonly plan: WatchPlan;
-  /** When the plan must be recomputed because a new record's grace period ends; Infinity if never. */
+  /**
+   * When the plan must be recomputed; Infinity if never. A new holder is not probed during a grace period, which gives
+   * it time to start replying, and this is when the next such period ends.
+   */
   readonly wakeAt: number;
 }
 
 /**
- * The addresses that a peer announces with one MAC. Both IP families are probed in turn, so a failure of one gives a
- * verdict on its addresses.
+ * The addresses that a peer announces with one MAC, in both IP families. The families are probed in turn, so that a
+ * failure of only one is detected too.
  */
 interface HolderAddresses {
   readonly node: string;
@@ -61,7 +70,10 @@ export function buildWatchPlan(state: SpeakerState, now: number): TimedPlan {
   return { plan: { segments: planSegments(state, [...held.values()]) }, wakeAt };
 }
 
-/** A new holder may be probed once it has announced. That can be before this node's watch shows the record. */
+/**
+ * Whether the recorded holder was seen announcing the address, which ends its grace period early. The announcement can
+ * arrive before the API watch delivers the record, so one from shortly before also counts.
+ */
 export function hasHolderAnnounced({ lastAnnouncer, record, recordSeenMs }: AddressState): boolean {
   return (
     lastAnnouncer !== undefined &&
@@ -83,7 +95,10 @@ function expectedHolder(
     : { node: record.node, mac: record.mac };
 }
 
-/** A holder without endpoints withdraws on purpose, and probes prove nothing if its kernel replies by itself. */
+/**
+ * Whether probing the holder for this address would mislead. A holder without a Service or endpoints stops replying on
+ * purpose. If its kernel has the address as its own, it replies even when the speaker is dead.
+ */
 function isExemptFromProbing(state: SpeakerState, address: AddressState, node: string): boolean {
   const reason = state.placements.get(address.name)?.excluded.find((excluded) => excluded.node === node)?.reason;
   return (
@@ -113,7 +128,8 @@ function planSegment(state: SpeakerState, own: NodeInterface, held: readonly Hol
       const { mac, bondMacs, address4, linkLocal } = peerInterface;
       const kernel = kernelAddresses(own, peerInterface, interfaces, state.arpIgnore) ?? { address4, linkLocal };
       const targets = holderEntry?.addresses ?? [];
-      // A peer without carrier on this segment is no witness here, even if it renews its Lease over another network.
+      // A peer without carrier on this segment cannot reply here, so it is no voter, even if it renews its Lease over
+      // another network.
       const countsForQuorum = peer.countsForQuorum && peerInterface.carrier;
       const reportedUsGone = state.brokenPaths.has(pathKey(node, own.name));
       hosts.set(`${node} ${mac}`, { node, mac, bondMacs, ...kernel, vips: targets, countsForQuorum, reportedUsGone });
@@ -144,13 +160,14 @@ function hasHostForNode(hosts: ReadonlyMap<string, { readonly node: string }>, n
   return [...hosts.values()].some((host) => host.node === node);
 }
 
+/** A gateway is not a node, so its name is "". Its replies prove that this node's own link works. */
 function gatewayPlan(gateway: { readonly address4: string; readonly linkLocal: string }): TargetPlan {
   return { node: "", mac: "", ...gateway, vips: [], watched: false, countsForQuorum: true, reportedUsGone: false };
 }
 
 /**
- * The nodes that `node` watches: those up to three steps before it in the ring. `voters` are the other watchers.
- * `nonVoters` do not watch and do not count as a step; each is watched by the three voters that follow it.
+ * The nodes that `node` watches: the three voters before it in the ring, and the non-voters that lie between. Each
+ * non-voter is thus watched by the three voters that follow it. `voters` does not include `node` itself.
  */
 export function nodesWatchedBy(
   node: string,

@@ -160,6 +160,7 @@ export function redirectFilter(interfaceIndex: number): Uint8Array<ArrayBuffer> 
   ]);
 }
 
+/** Drops the frame unless it arrived on this interface and is addressed to this host, broadcast or multicast. */
 function requireForThisHost(interfaceIndex: number): BpfLine[] {
   return [
     ...requireField(INTERFACE_INDEX_OFFSET, 4, [interfaceIndex], "interface"),
@@ -170,7 +171,7 @@ function requireForThisHost(interfaceIndex: number): BpfLine[] {
   ];
 }
 
-/** Drops the frame unless the field has one of the values. */
+/** Drops the frame unless the field has one of the values. `name` only serves to make the jump label unique. */
 function requireField(offset: number, bytes: 1 | 2 | 4, values: readonly number[], name: string): BpfLine[] {
   return [
     { op: "load", bytes, offset },

@@ -27,7 +27,7 @@ const REDIRECT_BYTES = 40;
 export interface Redirect {
   /** The offset of the address that the redirect declares to be on-link, meaning that it is its own next hop. */
   readonly targetOffset: number;
-  /** The client that the redirect was sent to. */
+  /** The MAC and IPv6 address of the client that the redirect was sent to. */
   readonly mac: string;
   readonly address: string;
 }

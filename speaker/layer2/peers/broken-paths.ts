@@ -1,19 +1,33 @@
 /**
- * Tracks broken paths between this node and a peer, caused for example by a bad member of a link aggregation. Each of
- * the two declares the other gone, while all other nodes reach both. The sign that distinguishes this from a dead peer
- * is that the peer took over addresses from this running node and has not replied since. Without this rule, three
- * addresses on three nodes moved about 50 times in 30 s.
+ * Remembers the peers (other nodes) to which this node's network path seems broken, so that the two do not keep taking
+ * addresses from each other.
+ *
+ * Nodes probe each other, and a node that gets no reply from a peer declares it gone and takes over its addresses. A
+ * fault such as a bad member of a link aggregation can cut the path between just two nodes, while all others reach
+ * both. Each of the two then declares the other gone and takes the addresses back, over and over. Before broken paths
+ * were tracked, three addresses on three nodes moved about 50 times in 30 s.
+ *
+ * The remedy has three parts:
+ * - When a peer declares this node gone although it is running, this node stores an entry for the path to that peer.
+ * - This node probes the peer at once. Any reply shows that the path works, and removes the entry.
+ * - While the entry exists, this node leaves any take-over from that peer to the other nodes, which can tell whether it
+ *   is really dead. If there are none, it waits for a delay that doubles each time (election/holder-failure.ts).
+ *
+ * The cost is a slower failover if the peer really dies while the entry exists. Nodes take over in a fixed order, 100
+ * ms apart, so it is 100 ms slower if this node was first in that order. With only two nodes and a gateway it takes up
+ * to 7 s, because this node waits for the peer to miss a Lease renewal.
+ *
+ * A path that is broken for only one IP family is not covered, and still moves addresses back and forth. The peer then
+ * gets replies over the other family, so it takes single addresses without declaring this node gone.
  *
  * Rejected alternatives:
- * - A veto by nodes that can reach the holder. It needs an extra frame, and every failover would wait for it. Seeing
- *   the holder's probes is no substitute, because a node that receives nothing still sends them.
- * - A delay alone. It either slows the failover when the peer dies, or the address moves again when it ends.
- * - Waiting for the detector instead of probing the peer at once. For ten minutes after a cable was unplugged, every
- *   failure would be detected 100 ms later.
- *
- * The cost: if the peer dies while the path is broken, failover takes 100 ms longer where this node would have been
- * first, and up to 7 s with two nodes and a gateway. A path that is broken for only one IP family still moves addresses
- * back and forth, because that verdict is about addresses and not the node.
+ * - Letting nodes that still reach a peer veto a take-over from it. That needs a new kind of frame, and every failover
+ *   would have to wait for a possible veto. Nor can a node's own probes serve as proof that it works, because a node
+ *   that receives nothing still sends them.
+ * - Only delaying the take-over. That slows the failover if the peer dies, and if it does not, the address moves again
+ *   when the delay ends.
+ * - Leaving out the immediate probe. Briefly unplugging this node's cable also creates an entry. It could then outlast
+ *   the fault by ten minutes, during which a failover from that peer would be 100 ms slower.
  */
 
 import { hasMissedRenewal, type PeersState } from "../../lease/peer-leases.ts";
@@ -25,13 +39,13 @@ import { type Peers, peerInstance } from "./peers.ts";
 
 /** A peer declared this node gone and has not replied to a probe since. */
 export interface BrokenPath {
-  /** The peer's speaker process. The entry does not apply to a later process. */
+  /** The ID of the peer's speaker process. The entry does not apply to a later process. */
   readonly instance: string;
   /** When the path was first suspected. */
   readonly sinceMs: number;
   /** If no other node could take over from the peer, this node does not do so before this time. */
   readonly untilMs: number;
-  /** How many times the peer declared this node gone again after that delay. */
+  /** How many times the peer declared this node gone again after `untilMs` had passed. Each time doubles the delay. */
   readonly count: number;
   /** The path has been broken for long enough to report it to the operator. */
   readonly isReported: boolean;
@@ -44,13 +58,15 @@ interface PathState {
   readonly brokenPaths: BrokenPaths;
   readonly peers: Peers;
   readonly interfaces: readonly NodeInterface[];
+  /** The arp_ignore sysctl of each local interface. */
   readonly arpIgnore: ReadonlyMap<string, number>;
+  /** The local interfaces on which the speaker receives ARP and NDP. */
   readonly listening: { readonly interfaces: readonly string[] };
 }
 
 /**
- * Records that peers took over addresses from this node. Many addresses at once count as one event. The watch plan then
- * has each of these peers probed at once.
+ * Adds or extends the entries for the peers that declared this node gone and took over its addresses. Losing many
+ * addresses at once counts as one event. The failure detector probes the peer as soon as it learns of a new entry.
  */
 export function onDeclaredUnreachable(state: PathState, keys: ReadonlySet<string>, now: number): BrokenPaths {
   const probeable = [...keys].filter((key) => canProbePath(state, key));
@@ -117,7 +133,10 @@ function peerInstanceOnPath({ peers }: Pick<PathState, "peers">, key: string): s
   return peerInstance(peers, parsePathKey(key).node);
 }
 
-/** The keys of the broken paths to report, except on interfaces where this node is isolated. */
+/**
+ * The keys of the broken paths to report to the operator. Leaves out the local interfaces on which no host replies at
+ * all, since the fault there is not specific to one peer.
+ */
 export function reportedBrokenPaths(brokenPaths: BrokenPaths, isolatedNames: readonly string[]): readonly string[] {
   const reported = [...brokenPaths].filter(([, path]) => path.isReported).map(([key]) => key);
   return reported.filter((key) => !isolatedNames.includes(parsePathKey(key).ownInterface)).sort();

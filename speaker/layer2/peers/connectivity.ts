@@ -1,7 +1,8 @@
 /**
- * Tracks on which interfaces this node gets replies from other hosts, as reported by the frame worker. The result is
- * published in the node's Lease and affects the candidate order: a node with a dead port is isolated and must not take
- * over addresses.
+ * Tracks on which interfaces this node gets replies from other hosts, as reported by the frame worker (the thread that
+ * sends and receives ARP and NDP). The node is isolated on an interface where no host replies, for example because its
+ * switch port is dead. This is published in the node's Lease, so that all nodes rank it last when they choose the node
+ * that announces an address.
  */
 import type { PeersState } from "../../lease/peer-leases.ts";
 
@@ -56,8 +57,9 @@ export function connectivityToPublish(state: ConnectivityState): ConnectivityFla
 }
 
 /**
- * The flags for the candidate order. This node counts as isolated as soon as it knows, and until its Lease says
- * otherwise. If not, it could rank itself first while its peers rank it last.
+ * The flags by which this node ranks itself in the election. It counts as isolated as soon as it detects that, and for
+ * as long as its Lease still says so. Otherwise it could rank itself first while the other nodes, which see only the
+ * Lease, rank it last.
  */
 export function connectivityForElection(state: ConnectivityState): ConnectivityFlags {
   const published = publishedConnectivity(state.peerLeases);
@@ -80,7 +82,7 @@ function falseIfPublishedIsolated(published: ConnectivityFlags, name: string): f
   return published[name] === false ? false : undefined;
 }
 
-/** The flags in this node's Lease, as its peers see them. */
+/** The flags in this node's Lease (the field `hearing`), as the other nodes see them. */
 function publishedConnectivity(peerLeases: PeersState): ConnectivityFlags {
   return peerLeases.peers.get(peerLeases.self)?.lease.nodeInfo.hearing ?? {};
 }

@@ -4,11 +4,13 @@ import type { TargetPlan } from "../detector/types.ts";
 type Addresses = Pick<NodeInterface, "address4" | "linkLocal">;
 
 /**
- * The addresses by which this node probes a peer's kernel on one segment; undefined if there are none.
+ * The addresses for which a peer's (another node's) kernel replies by itself on the L2 segment of the local interface
+ * `own`; undefined if there are none. Probing them shows whether the node is up even if its speaker is not. The second
+ * argument is the peer's interface on that segment, with "" for an address that it lacks.
  *
- * If the peer's interface has no usable address, an IPv4 address of another of its interfaces is borrowed: with
- * arp_ignore=0 Linux replies for those on every interface. Nodes are assumed to share that setting, and the detector
- * trusts a borrowed address only after a reply.
+ * If that interface has no usable address, an IPv4 address of another of the peer's interfaces is used (`isBorrowed`):
+ * with arp_ignore=0 Linux replies for those on every interface. The peer is assumed to have the same arp_ignore as this
+ * node. Since that may be wrong, a missing reply for a borrowed address counts only if there has been a reply before.
  */
 export function kernelAddresses(
   own: NodeInterface,

@@ -12,9 +12,9 @@ export interface Peer extends ClusterNode {
   /** The state of the peer's Lease, with its age measured on this node's clock. */
   readonly lease: "fresh" | "expired" | "released" | "none";
   /**
-   * The Lease is fresh, so the peer counts towards the majority in a partition and monitors other nodes. A Lease that
-   * expired before this node lost the API server is treated as fresh during the outage, but does not count until it is
-   * renewed.
+   * The Lease is fresh, so the peer counts when deciding which side of a network partition is the majority, and is
+   * relied on to probe other nodes. One exception: while this node cannot reach the API server, `lease` is "fresh" even
+   * for a Lease that had already expired. That peer does not count until it renews its Lease.
    */
   readonly countsForQuorum: boolean;
   /** The L2 segment name of each of its interfaces, where known. */
@@ -54,8 +54,8 @@ export function evaluatePeers(sources: Omit<PeerSources, "peers">, before: PeerS
 }
 
 /**
- * While this node's own renewals are not arriving through the watch, a missing Lease may simply not have been
- * delivered.
+ * The state of a peer that has no Lease. Unless `canEvaluateLeases`, the watch may simply not have delivered the Lease,
+ * so it is assumed to be fresh.
  */
 function withoutLease(canEvaluateLeases: boolean): Omit<Peer, keyof ClusterNode> {
   return { lease: canEvaluateLeases ? "none" : "fresh", countsForQuorum: false, segments: {}, leaseFingerprint: "" };
@@ -132,14 +132,14 @@ export function speakerFromLease(lease: SpeakerLease, expired: boolean, known?: 
 }
 
 /**
- * If a new process is waiting on the node, the old one gives it the Lease even if it had already marked it as leaving.
- * No address moves.
+ * Whether the node's addresses must move because its speaker is shutting down. They need not if a new speaker process
+ * (`nextInstance`) is waiting on the node: the old one passes the Lease to it, even after setting `leaving`.
  */
 function isLeaving(lease: SpeakerLease): boolean {
   return lease.leaving && lease.nextInstance === "";
 }
 
-/** The instance ID of the node's speaker; "" if there is none. */
+/** The ID of the node's speaker process; "" if there is none. */
 export function peerInstance(peers: Peers, node: string): string {
   return peers.get(node)?.speaker?.instance ?? "";
 }

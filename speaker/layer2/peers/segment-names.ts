@@ -1,17 +1,23 @@
 /**
- * Names L2 segments after the peers that have replied on each interface. `reachedPaths` holds the pathKey of each such
- * peer and interface.
+ * Gives each L2 segment a name that all nodes on it agree on, so that a node can tell from another's Lease whether they
+ * share a segment. When the Lease of a node that announces an address expires, nodes on other segments leave the
+ * take-over to those on its segment, which can probe it.
+ *
+ * `reachedPaths` holds a key (see pathKey) for each peer (other node) and local interface on which that peer has
+ * replied to a probe.
  */
 import { hasCarrier, type InterfaceInfo } from "../candidates/interfaces.ts";
 import { parsePathKey } from "./path.ts";
 
 /**
  * The segment name of each interface, for the Lease: the alphabetically first of this node and the peers that replied
- * there and still have a Lease. Nodes that all reach each other get the same name, and an isolated node gets its own.
+ * there and still have a Lease. Nodes that all reach each other get the same name, and a node that reaches no peer uses
+ * its own name.
  *
- * Subnets cannot be used instead: two sites may share one, and nodes in a private VLAN would wait for each other. A
- * full list of which node reaches which would grow quadratically. If frames are lost at start-up, one segment may get
- * two names, and its nodes then wait for each other's Leases.
+ * The subnet cannot serve as the name, because nodes in one subnet may be unable to reach each other, as at two sites
+ * or in a private VLAN. A full list of which node reaches which would grow quadratically. If frames are lost at
+ * start-up, one segment may get two names. A take-over by a node with one name then waits for the Leases of the nodes
+ * with the other to expire.
  */
 export function segmentNames(
   node: string,

@@ -1,6 +1,15 @@
 /**
- * Stores the failure detector's verdicts on peers until they expire, and decides which ones this node may act on. A
- * node with a dead port sees every peer as gone, and must not take over their addresses.
+ * Stores the failure detector's verdicts until they expire, and decides which ones this node may act on.
+ *
+ * The detector probes peers (other nodes), and a verdict is its finding that one is unresponsive: `gone` (nothing on
+ * the node replies), `silent` (its kernel replies but its speaker does not) or `addresses` (only certain addresses get
+ * no reply). A node with a dead port sees every peer as gone, and must not take over their addresses. So the detector
+ * also probes witnesses: other hosts whose replies show that this node is still connected.
+ *
+ * Voting hosts are the gateway and the nodes with a fresh Lease. A verdict carries three counts:
+ * - `stations`: the voting hosts that were probed, plus this node and the unresponsive peer.
+ * - `seen`: those of them that replied, plus this node.
+ * - `beside`: the non-voting hosts that replied.
  */
 
 import { hasMissedRenewal, type PeersState } from "../../lease/peer-leases.ts";
@@ -11,33 +20,39 @@ import { type ConnectivityState, connectivityToPublish } from "./connectivity.ts
 import { parsePathKey, pathKey } from "./path.ts";
 import { type Peers, peerInstance } from "./peers.ts";
 
-/** The worker repeats a verdict every second. One that is not repeated belonged to an earlier watch plan. */
+/** The detector repeats a verdict every second while it keeps probing the peer. One that is not repeated expires. */
 export const VERDICT_TTL_MS = 3_000;
 
 /** A verdict on one peer as seen through one interface, and whether this node may act on it. */
 export interface EvaluatedVerdict extends Omit<Verdict, "addresses" | "quietMs"> {
   /** The unresponsive addresses. If the node is gone, all its addresses are affected regardless of this set. */
   readonly addresses: ReadonlySet<string>;
-  /** The speaker process that the verdict is about. */
+  /** The ID of the peer's speaker process that the verdict is about. */
   readonly instance: string;
   /** When this kind of verdict was first reported for this process. */
   readonly sinceMs: number;
   /** When the peer last replied, on this node's clock. */
   readonly lastReplyMs: number;
-  /** When the detector last reported the verdict. It may not reflect later records or announcements. */
+  /**
+   * When the detector last reported the verdict. It may be outdated if an address has moved or been announced since.
+   */
   readonly reportedMs: number;
   /** Enough other hosts reply to this node to rule out a local fault. Only then does the verdict count. */
   readonly actionable: boolean;
-  /** Set if the path to the peer is known to be broken, so that missing replies mean little. */
+  /**
+   * Set if the peer wrongly declared this node gone and has not replied since. The network path between the two is then
+   * probably broken, so missing replies do not show that the peer is dead.
+   */
   readonly brokenPath: { readonly untilMs: number; readonly isRenewingLease: boolean } | undefined;
 }
 
-/** Keyed by pathKey. Bounded by the targets in the watch plan. */
+/** Keyed by peer and local interface (see pathKey). Bounded by the hosts that the detector probes. */
 export type Verdicts = ReadonlyMap<string, EvaluatedVerdict>;
 
 interface VerdictState {
   readonly verdicts: Verdicts;
   readonly peers: Peers;
+  /** `interfaces` has been read from the kernel at least once. */
   readonly linksLoaded: boolean;
   readonly interfaces: readonly InterfaceInfo[];
 }
@@ -66,7 +81,7 @@ export function onVerdict(
   });
 }
 
-/** Drops the entries, keyed by pathKey, of interfaces without carrier. The detector forgets its targets there too. */
+/** Drops the entries, keyed by pathKey, of interfaces without carrier. The detector forgets the peers there too. */
 export function keepPathsWithCarrier<T>(
   byPath: ReadonlyMap<string, T>,
   interfaces: readonly InterfaceInfo[],
@@ -80,6 +95,7 @@ interface EvaluationState {
   readonly brokenPaths: BrokenPaths;
   readonly peers: Peers;
   readonly peerLeases: PeersState;
+  /** This node sees its own Lease renewals in its watch, so the age of other Leases is meaningful. */
   readonly canEvaluateLeases: boolean;
   readonly apiUp: boolean;
 }
@@ -110,8 +126,8 @@ export function evaluateVerdicts(state: EvaluationState, now: number): Verdicts 
 }
 
 /**
- * If no other node could take over from the peer, this node waits until `untilMs`, provided that the peer keeps
- * renewing its Lease.
+ * For a broken path to the peer: if no other node could take over from the peer, this node waits until `untilMs`,
+ * provided that the peer keeps renewing its Lease.
  */
 function brokenPathDelay(
   state: EvaluationState,
@@ -132,13 +148,15 @@ function hasFreshLease({ canEvaluateLeases, apiUp, peers }: EvaluationState, nod
 }
 
 /**
- * If the peer itself still replies to something, this node's connectivity is proven. Otherwise another host must have
- * replied. While the peer's Lease is fresh, both sides of a partition may reach the API server, so only the side that
- * sees more than half of the voting hosts may take over.
+ * Whether this node may act on the verdict. If the peer's kernel or speaker still replies at all, this node is
+ * evidently connected. Otherwise a witness must have replied. While the peer's Lease is fresh, both sides of a
+ * partition may reach the API server, so only the side that sees more than half of the voting hosts may take over.
  *
- * Without a third voting host, the Lease must miss a renewal, which takes up to 7 s. Acting sooner would move addresses
- * whenever the API server is briefly slow, and more frequent renewals would add API load. If two nodes die within 10 s
- * and leave no majority, the second failure is acted on when the first Lease expires.
+ * Without a third voting host, the peer must miss a Lease renewal instead, which takes up to 7 s. Acting sooner would
+ * move addresses whenever the API server is briefly slow, and more frequent renewals would add API load.
+ *
+ * A dead node stays a voting host for the 10 s until its Lease expires. If a second node dies in that time and the rest
+ * are no majority, they act on the second failure only when the first Lease expires.
  */
 function isActionable(state: EvaluationState, verdict: EvaluatedVerdict, now: number): boolean {
   const { node, seen, stations } = verdict;
@@ -150,7 +168,10 @@ function isActionable(state: EvaluationState, verdict: EvaluatedVerdict, now: nu
   return stations <= 2 && hasMissedRenewal(state.peerLeases, node, now);
 }
 
-/** Whether nothing at all is received from the node. The verdict then needs witnesses, and covers all its addresses. */
+/**
+ * Whether nothing at all is received from the node. That includes `silent` if its kernel cannot be probed. The verdict
+ * then needs witnesses, and covers all the node's addresses.
+ */
 export function isUnreachable({ kind, isKernelUnknown }: EvaluatedVerdict): boolean {
   return kind === "gone" || (kind === "silent" && isKernelUnknown === true);
 }
@@ -160,7 +181,7 @@ function hasNoWitness({ seen, beside }: EvaluatedVerdict): boolean {
   return seen + beside <= 1;
 }
 
-/** No host replies, although there is one besides the failed peer that should. */
+/** No host replies, although a voting host other than the failed peer was probed. */
 function isLocallyIsolated(verdict: EvaluatedVerdict): boolean {
   return hasNoWitness(verdict) && verdict.stations > 2;
 }

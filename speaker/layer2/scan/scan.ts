@@ -1,10 +1,12 @@
 /**
- * Scans the free addresses that the controller will allocate next, to find those used by foreign hosts (hosts outside
- * the cluster). The results are published in this node's Lease, where the controller reads them. Probing only when a
- * Service arrives would delay each Service by 300 ms, or indefinitely if no speaker can probe.
+ * Probes the free pool addresses that the controller will allocate next, to find those used by foreign hosts (hosts
+ * outside the cluster). The scan runs in the speakers, the Berth processes on the nodes. Each publishes its results in
+ * its Lease, where the controller reads them. Probing only when a Service arrives would delay each Service by 300 ms,
+ * or indefinitely if no speaker can probe.
  *
  * The controller lists the next addresses in its own Lease. If speakers read the IPPools instead, they would need
- * another permission and a copy of the allocator's rules, and would receive every change to a pool's counts.
+ * another RBAC permission and a copy of the allocator's rules, and would receive every change to the usage counts in a
+ * pool's status.
  */
 import type { NextAddresses } from "../../../lib/model/next-addresses.ts";
 import { FOREIGN_HOSTS_MAX } from "../../../lib/model/speaker-lease.ts";
@@ -17,18 +19,25 @@ import type { ScanTarget } from "./targets.ts";
 const FIRST_SCAN_BATCH_SIZE = 50;
 const RESCAN_BATCH_SIZE = 10;
 const BATCH_INTERVAL_MS = 1_000;
-/** Including the time that a full scan takes, a result is at most ten minutes old. */
+/**
+ * Free addresses are rescanned after eight minutes. With the time that a full scan takes, a result is at most ten
+ * minutes old.
+ */
 const RESCAN_FREE_MS = 480_000;
 /** Addresses in use are rescanned sooner, so that a pending Service gets an address soon after the user frees it. */
 const RESCAN_USED_MS = 60_000;
 /** The delay after a probe could not be sent. */
 const RETRY_MS = 10_000;
-/** The worker reports a result for every probe. This timeout only covers a result that was lost. */
+/** The thread that sends the probes reports a result for every one. This timeout only covers a result that was lost. */
 const BATCH_TIMEOUT_MS = 60_000;
-/** If every probe gets a reply, three addresses from one host are enough for the controller to assume proxy ARP. */
+/**
+ * If every probe in a pool gets a reply, a host is probably replying for all addresses (proxy ARP). Only this many
+ * addresses are then published per MAC, which is enough for the controller to assume proxy ARP.
+ */
 const MAX_ADDRESSES_PER_HOST = 3;
 
 interface ScanResult {
+  /** When the address is to be probed again. */
   readonly dueMs: number;
   /**
    * The MAC of the foreign host that replied, or "" if none did. Undefined until a probe has been sent successfully.
@@ -52,9 +61,15 @@ export interface ScanState {
   readonly results: ReadonlyMap<string, ScanResult>;
   /** The current batch of probes, keyed by probe id. `result` is undefined until the probe has finished. */
   readonly inFlight: ReadonlyMap<number, { readonly address: string; readonly result: ScanResult | undefined }>;
-  /** The addresses that foreign hosts reply for, with their MACs. Keeps its identity while its content is unchanged. */
+  /**
+   * The addresses that foreign hosts reply for, with their MACs. The same object is reused while its content is
+   * unchanged.
+   */
   readonly hosts: Readonly<Record<string, string>>;
-  /** The pools and families in which a probe got no reply. Keeps its identity while its content is unchanged. */
+  /**
+   * The pools, as "POOL/IPv4" or "POOL/IPv6", in which a probe got no reply. That rules out proxy ARP there. The same
+   * array is reused while neither it nor `hosts` changes.
+   */
   readonly unanswered: readonly string[];
   readonly wakeAt: number;
 }
@@ -72,8 +87,8 @@ export const INITIAL_SCAN: ScanState = {
 };
 
 /**
- * Marks the targets as out of date. A new pool is scanned at once. After a cluster change the scan waits a second, so
- * that failover finishes first. A batch in flight is always completed first.
+ * Marks the targets as out of date. A new pool is scanned at once. After a change to the cluster's nodes the scan waits
+ * a second, so as not to compete with a failover. A batch in flight is always completed before the next starts.
  */
 export function invalidateScanTargets(
   scan: ScanState,
@@ -168,8 +183,11 @@ function updateForeignHosts(scan: ScanState): ScanState {
 }
 
 /**
- * A pool stays listed when Services take its last unanswered address, or the hosts' addresses would be allocated next.
- * It is dropped when a host starts to answer for that address instead, as after proxy ARP was turned on.
+ * The pools in which a probe got no reply.
+ *
+ * A pool stays listed after Services have taken all of its addresses that got no reply. Otherwise the foreign hosts on
+ * its remaining addresses would be mistaken for proxy ARP, and their addresses would be allocated next. It is dropped
+ * if instead a host starts to reply for those addresses, as happens when proxy ARP is turned on.
  */
 function unansweredPools({ targets, results, hosts, unanswered }: ScanState): readonly string[] {
   return [...Map.groupBy(targets, ({ poolFamily }) => poolFamily)].flatMap(([key, group]) => {

@@ -1,6 +1,7 @@
 /**
- * Chooses which of the free addresses that will be allocated next this node probes for foreign hosts. On each segment,
- * only the first candidate for a pool probes its addresses.
+ * Chooses which free pool addresses this node probes, to find those in use by hosts outside the cluster before the
+ * controller allocates them. All nodes rank the candidates (the nodes that could announce a pool's addresses) in the
+ * same way, and on each L2 segment only the first candidate probes.
  */
 import { type Family, formatIp, type Ip, parseIp, virtualIpName } from "../../../lib/address/ip.ts";
 import { type IpRange, rangeContains } from "../../../lib/address/range.ts";
@@ -12,9 +13,9 @@ import { type Candidate, type ClusterNode, rankCandidates } from "../candidates/
 
 export interface ScanTarget {
   readonly address: string;
-  /** The name that its VirtualIP would have. */
+  /** The name that the address's VirtualIP object would have. */
   readonly name: string;
-  /** Its `poolFamilyKey`. */
+  /** The address's pool and IP family, as "POOL/IPv4" or "POOL/IPv6". */
   readonly poolFamily: string;
   readonly interface: string;
   /** The local address to send the probe from. Undefined if this node has none in the same network. */
@@ -38,8 +39,9 @@ const MAX_RANGE_LENGTH = 1_024n;
 
 /**
  * The interfaces on which this node could announce the pools' addresses, whether or not it is the node that scans them.
- * All nodes start listening there before the first address is allocated. Otherwise the first node to confirm its
- * connectivity would take all addresses of the first Services.
+ * Every node opens its sockets there before the first address is allocated, so that it can confirm early that other
+ * hosts reply on them. Otherwise the first node to confirm that would be preferred for all addresses of the first
+ * Services.
  */
 export function findPoolInterfaces(
   next: readonly NextAddresses[],
@@ -70,14 +72,14 @@ export function selectScanTargets(
 ): readonly ScanTarget[] {
   const targets: ScanTarget[] = [];
   for (const { pool, l2, ranges } of next) {
-    /** Keyed by interface name. */
+    /** Whether this node is the one that probes the pool's addresses, by interface name. */
     const isScanner = new Map<string, boolean>();
     for (const range of ranges) {
       const ip = { family: range.family, value: range.first };
       const own = interfacesForAddress(topology.interfaces, l2.interfaces, ip).find((iface) => iface.carrier);
       if (own === undefined) continue;
-      // Hash the pool's name instead of an address. The first free address changes with every allocation, which would
-      // keep moving the scan to another speaker.
+      // Candidates are ranked by a hash of `address`. Pass the pool's name there: the first free address changes with
+      // every allocation, which would keep moving the scan to another node.
       const facts = { address: pool, ip, l2, endpoints: ANY_ENDPOINT };
       if (!isScanner.has(own.name))
         isScanner.set(own.name, isFirstOnSegment(rankCandidates(facts, nodes).ordered, topology));
@@ -90,7 +92,10 @@ export function selectScanTargets(
   return targets;
 }
 
-/** Two nodes that do not know yet that they share a segment both scan, which is harmless. */
+/**
+ * Whether this node is the first of the ranked candidates on its segment. Two nodes that wrongly assume that they are
+ * on different segments both scan, which is harmless.
+ */
 function isFirstOnSegment(ordered: readonly Candidate[], { node, segmentOf }: ScanTopology): boolean {
   const own = ordered.find((candidate) => candidate.node === node);
   if (own === undefined) return false;

@@ -1,14 +1,18 @@
-/** Logs at debug level the candidate nodes of each address, in order, and why the other nodes are excluded. */
+/**
+ * Logs at debug level the candidates of each address (the nodes that may announce it), best first, and why the other
+ * nodes are excluded.
+ */
 import { joinWithLimit } from "../../../lib/model/text.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import type { Placement } from "../candidates/placement.ts";
 import type { SpeakerState } from "../node/state.ts";
 
-/** A cluster can have thousands of nodes. */
+/** The most nodes listed in one log field. A cluster can have thousands. */
 const LOGGED_NODES_MAX = 16;
 
 export class CandidateLog {
   readonly #log: Logger;
+  /** The candidates and excluded nodes of each VirtualIP at the last update. */
   #placements: ReadonlyMap<string, Placement> = new Map();
   /** The last text logged for each address. Bounded by the number of VirtualIPs, and empty at other log levels. */
   readonly #lastLogged = new Map<string, string>();

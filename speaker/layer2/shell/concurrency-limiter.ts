@@ -1,6 +1,7 @@
 /**
- * How many holder records a speaker reads or writes at once. When a node dies, the calls for its hundreds of addresses
- * must not crowd out Lease renewals.
+ * How many API calls a speaker makes at once to read or write which node announces an address
+ * (`VirtualIP.status.holder`). When a node dies, the calls for its hundreds of addresses must not crowd out the
+ * renewals of this speaker's own Lease.
  */
 export const CONCURRENT_RECORD_CALLS_MAX = 32;
 
@@ -9,7 +10,8 @@ export class ConcurrencyLimiter {
   readonly #max: number;
   #running = 0;
   /**
-   * The queued calls, in arrival order. Bounded by the number of keys, each of which identifies the subject of a call.
+   * The queued calls by key, in arrival order. A key names an operation and its object, such as a read of one
+   * VirtualIP, so the queue holds at most one call for each.
    */
   readonly #waiting = new Map<string, () => Promise<void>>();
 

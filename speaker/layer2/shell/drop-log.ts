@@ -3,7 +3,8 @@ import { initialDropLog, stepDropLog } from "../frames/drops.ts";
 import type { FromWorker } from "../frames/messages.ts";
 
 /**
- * Logs dropped frames that no well-behaved host would send, at most once a minute, with the last sender of each kind.
+ * Logs invalid ARP and NDP frames that the speaker dropped, at most once a minute. The log line has the count and the
+ * last sender's MAC for each drop reason.
  */
 export class DropLog {
   readonly #log: Logger;

@@ -1,6 +1,6 @@
 /**
- * Writes Kubernetes events, with a rate limit. An event that cannot be written is dropped, since the condition and the
- * log carry the same information.
+ * Writes Kubernetes events about VirtualIPs, with a rate limit. An event that cannot be written is dropped, since the
+ * VirtualIP's status and the log carry the same information.
  */
 import type { KubeApi } from "../../../lib/kube/api.ts";
 import { apiPath } from "../../../lib/kube/path.ts";
@@ -32,6 +32,7 @@ export class EventWriter {
     this.#options = options;
   }
 
+  /** Reports that this node has started announcing an address. */
   emitMove(event: MoveEvent): void {
     this.#write("moved", event.vip.meta.name, (stamp) => buildMoveEvents(event, stamp));
   }

@@ -1,7 +1,7 @@
 /**
- * Builds the Kubernetes events (events.k8s.io/v1) that report a move of an address, or a problem that keeps it from
- * being announced. Warnings go on the VirtualIP and all its Services. A move goes on the VirtualIP and its first
- * Service only.
+ * Builds the Kubernetes events (events.k8s.io/v1) that report a move of an address to another node, or a problem that
+ * keeps it from being announced by ARP or NDP. Warnings go on the VirtualIP and all its Services. A move goes on the
+ * VirtualIP and its first Service only.
  */
 
 import { type DesiredCondition, isProblemCondition } from "../../../lib/model/conditions.ts";
@@ -15,14 +15,17 @@ export interface MoveEvent {
   readonly node: string;
   readonly interface: string;
   readonly reason: MoveReason;
+  /** The counter in `VirtualIP.status.holder`, which rises each time the announcing node changes. */
   readonly epoch: number;
 }
 
 /**
- * A token bucket for events. A node that takes over 500 addresses at once reports 50 of them, and only counts the rest.
+ * A token bucket for events. A node that takes over 500 addresses at once emits events for 50 of them, and only counts
+ * the rest in a metric.
  */
 export interface EventBudget {
   readonly tokens: number;
+  /** When `tokens` was last updated, in monotonic milliseconds. */
   readonly atMs: number;
 }
 
@@ -65,8 +68,8 @@ export function buildMoveEvents(event: MoveEvent, stamp: EventStamp): readonly E
 }
 
 /**
- * These occur briefly for every new Service, and when a workload is scaled to zero. They appear in the condition but
- * cause no event.
+ * These condition reasons occur briefly for every new Service, and when a workload is scaled to zero. They appear in
+ * the VirtualIP's condition but cause no event.
  */
 const ROUTINE_REASONS: ReadonlySet<string> = new Set<AnnounceFailure>(["NoService", "NoEndpoint"]);
 

@@ -3,8 +3,14 @@ import type { HeartbeatEffect } from "../../lease/heartbeat-types.ts";
 import type { SpeakerInput } from "../node/state.ts";
 
 /**
- * Translates a heartbeat event into inputs for the speaker's main loop. The caller handles any consequences for the
- * informers.
+ * Translates an event from the heartbeat (the state machine that acquires and renews this node's Lease) into inputs for
+ * the speaker's main loop. The events are documented on HeartbeatEffect. The main ones:
+ * - "acting": the Lease now names this process, so it may announce addresses. `adopt` is the ID of the previous process
+ *   if this one inherits its addresses, and otherwise "".
+ * - "lost": another process has taken the Lease.
+ * - "pulse-lost": a Lease request got no response from the API server.
+ *
+ * Some events also require the watches to be restarted, which is left to the caller.
  */
 export function heartbeatEventToInputs(event: Exclude<HeartbeatEffect, { type: "request" }>): readonly SpeakerInput[] {
   switch (event.type) {

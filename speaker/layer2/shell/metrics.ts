@@ -1,3 +1,9 @@
+/**
+ * The speaker's layer 2 metrics. A node "announces" an address by replying to ARP and NDP for it, which is done by a
+ * thread called the frame worker. The worker "fences" itself (stops replying) after a stall, since another node may
+ * have taken over. An address's "epoch" is a counter that rises each time its announcing node changes. A "peer" is
+ * another node.
+ */
 import { counter, gauge, histogram } from "../../../lib/runtime/metrics.ts";
 import { MOVE_REASONS } from "../reasons.ts";
 import { FENCE_REASONS } from "../worker/fence.ts";
@@ -54,7 +60,7 @@ export const unresponsivePeers = gauge(
   "Other nodes and gateways that have stopped replying to this node's ARP or NDP probes",
 );
 export const eventsDropped = counter("berth_speaker_events_dropped_total", "Events dropped by the rate limit");
-/** The frame worker's counts: frames by outcome, and drops by reason. */
+/** The label `what` is the name of one of the frame worker's counters: an outcome, or a reason for dropping a frame. */
 export const frames = counter(
   "berth_speaker_frames_total",
   "ARP, NDP and MLD frames handled by this speaker, by outcome",
@@ -69,7 +75,10 @@ for (const reason of MOVE_REASONS) moves.inc({ reason }, 0);
 for (const reason of FENCE_REASONS) fences.inc({ reason }, 0);
 frames.inc({ what: "receive-dropped" }, 0);
 
-/** Turns the frame worker's running totals into increments. Bounded by the worker's fixed set of counter names. */
+/**
+ * Turns the frame worker's running totals into increments of the `frames` metric. Its map is bounded by the worker's
+ * fixed set of counter names.
+ */
 export class FrameCounters {
   readonly #last = new Map<string, number>();
 

@@ -1,6 +1,7 @@
 /**
- * The speaker's API calls for VirtualIPs: reading one, writing its holder record (`status.holder`) by compare-and-set,
- * and writing its conditions. Each function makes one request and takes no decisions.
+ * The speaker's API calls for VirtualIPs: reading one, writing its holder record by compare-and-set, and writing its
+ * conditions. The holder record (`status.holder`) names the node that announces the address, and has an epoch, a
+ * counter that rises with each change of holder. Each function makes one request and takes no decisions.
  */
 import type { KubeApi } from "../../../lib/kube/api.ts";
 import { apiPath } from "../../../lib/kube/path.ts";
@@ -14,7 +15,10 @@ import type { Effect, ReadResult, WriteResult } from "../election/types.ts";
 type CompareAndSet = Extract<Effect, { type: "compare-and-set" }>;
 type ConditionEffect = Extract<Effect, { type: "condition" }>;
 
-/** A slower read is useless for confirming a holder, because the election has stopped waiting for it by then. */
+/**
+ * Reads confirm which node is the holder. A slower response is useless, because the speaker has stopped waiting for it
+ * by then.
+ */
 const READ_TIMEOUT_MS = 2_000;
 const WRITE_TIMEOUT_MS = 3_000;
 
@@ -59,6 +63,10 @@ export function compareAndSetPatch(effect: CompareAndSet, nowText: string): Json
   return [testUid, testVersion, add];
 }
 
+/**
+ * The result is "refused" if the write certainly did not happen, and "unknown" if it may have. `nowText` is the current
+ * time in RFC 3339 format.
+ */
 export async function writeRecord(
   api: KubeApi,
   effect: CompareAndSet,

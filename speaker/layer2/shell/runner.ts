@@ -1,6 +1,7 @@
 /**
- * Runs the speaker's main loop: collects inputs, calls the pure step function once per turn of the event loop, and
- * executes its effects in order. Inputs are only queued when they arrive, so a burst of them costs a single step.
+ * Runs the speaker's main loop: collects inputs, calls the pure function `stepSpeaker` once per turn of the event loop,
+ * and executes the effects (actions such as API calls) that it returns, in order. Inputs are only queued when they
+ * arrive, so many that arrive together cost a single step.
  */
 import type { Clock } from "../../../lib/runtime/clock.ts";
 import { assertNever } from "../../../lib/runtime/errors.ts";
@@ -16,7 +17,12 @@ export type Executors = {
 
 export interface RunnerOptions {
   readonly node: string;
+  /** The ID of this speaker process. */
   readonly instance: string;
+  /**
+   * Whether this node may announce addresses as a last resort while it has the exclude-from-external-load-balancers
+   * label.
+   */
   readonly answersExcluded: boolean;
   readonly clock: Clock;
   readonly executors: Executors;
@@ -27,6 +33,7 @@ export interface RunnerOptions {
 
 export class Runner {
   readonly #options: RunnerOptions;
+  /** A timer that triggers a step at the time that the last step asked for. */
   readonly #alarm: Alarm;
   /** Bounded by the inputs that arrive within one turn of the event loop. */
   #inbox: SpeakerInput[] = [];

@@ -1,6 +1,10 @@
 /**
- * Connects the speaker's main loop to the watches, the heartbeat and the frame worker (the thread that sends and
- * receives frames), and executes the loop's effects.
+ * The I/O layer ("shell") around the speaker's pure main loop. It connects the loop to the watches, the heartbeat
+ * (which renews this node's Lease) and the frame worker (the thread that sends and receives ARP and NDP frames), and
+ * executes the actions ("effects") that the loop returns.
+ *
+ * A "holder record" is `VirtualIP.status.holder`. It names the node that announces the address, and its "epoch" rises
+ * with each change of holder.
  */
 import type { KubeApi } from "../../../lib/kube/api.ts";
 import type { SpeakerNodeInfo } from "../../../lib/model/speaker-lease.ts";
@@ -37,8 +41,9 @@ export interface HeartbeatPort {
 
 export interface SpeakerShellOptions {
   readonly node: string;
+  /** The ID of this speaker process. */
   readonly instance: string;
-  /** Whether this node may announce as a last resort while it has the exclude label. */
+  /** Whether this node may announce as a last resort while it has the exclude-from-external-load-balancers label. */
   readonly answersExcluded: boolean;
   readonly podName: string;
   readonly api: KubeApi;
@@ -48,7 +53,10 @@ export interface SpeakerShellOptions {
   readonly log: Logger;
   readonly frames: FramePortLike;
   readonly heartbeat: HeartbeatPort;
-  /** Called when the Lease watch has stopped delivering. With `all`, the other watches are relisted as well. */
+  /**
+   * Relists the Leases, when their watch has stopped delivering. With `all`, the other watched resources are relisted
+   * as well.
+   */
   readonly relistIfStale: (all: boolean) => void;
   /** Called once the informers have synced and the interfaces are known. The heartbeat may then acquire the Lease. */
   readonly onReady: () => void;
@@ -124,8 +132,8 @@ export class SpeakerShell {
   }
 
   /**
-   * Sends one more gratuitous ARP or unsolicited NA for each held address, for equipment that forgets addresses that
-   * are in use.
+   * Sends one more gratuitous ARP or unsolicited NA for each address that this node announces, for switches and routers
+   * that forget addresses which are still in use.
    */
   announceAgain(): void {
     const { state } = this.#runner;
@@ -134,8 +142,8 @@ export class SpeakerShell {
   }
 
   /**
-   * Why the speaker is not ready; undefined if it is. A process that is waiting for its predecessor's Lease counts as
-   * ready.
+   * Why the speaker is not ready; undefined if it is. During a rolling update, a process that is still waiting for the
+   * previous one to pass it the node's Lease counts as ready.
    */
   notReady(): string | undefined {
     const { synced, linksLoaded } = this.#runner.state;
@@ -151,14 +159,17 @@ export class SpeakerShell {
   }
 
   /**
-   * Sets the handler for when the process must exit without a shutdown request: another process acts for this node, or
-   * the frame worker has failed.
+   * Sets the handler for when the process must exit without a shutdown request: another speaker process has taken this
+   * node's Lease, or the frame worker has failed.
    */
   onLost(handler: () => Promise<void>): void {
     this.#onLost = handler;
   }
 
-  /** Hands over all addresses. Resolves when the process may exit. */
+  /**
+   * Starts a graceful shutdown, which passes all addresses to other nodes or to the next process on this node. Resolves
+   * when the process may exit.
+   */
   leave(): Promise<void> {
     this.#leaving = true;
     this.post({ type: "shutdown" });
@@ -211,8 +222,8 @@ export class SpeakerShell {
   }
 
   /**
-   * The Lease would still be renewed although no replies are sent. The process must exit now, so that its replacement
-   * or another node takes over.
+   * Without the worker no ARP or NDP replies are sent, but the Lease would still be renewed and make the speaker look
+   * healthy. The process must exit now, so that its replacement or another node takes over.
    */
   #onWorkerFailure(message: string): void {
     this.#workerFailure = `the frame worker failed: ${message}`;

@@ -1,6 +1,8 @@
 /**
- * Exports the speaker's state as gauges, and logs the changes that need attention: failed peers, isolated interfaces
- * and broken paths.
+ * Exports the speaker's state as gauges, and logs the changes that need attention:
+ * - verdicts: findings that a peer (another node) or a gateway no longer replies to probes;
+ * - isolated interfaces, on which no other host replies;
+ * - broken paths: a peer considers this running node dead and does not reply to it.
  */
 import type { Logger } from "../../../lib/runtime/log.ts";
 import type { SpeakerState } from "../node/state.ts";
@@ -20,6 +22,7 @@ import {
 
 export class StateReporter {
   readonly #log: Logger;
+  /** The isolated interfaces at the last update, joined by commas; "" if there were none. */
   #isolatedOn = "";
   #brokenPaths: readonly string[] = [];
   #verdicts: Verdicts = new Map();
@@ -52,7 +55,7 @@ export class StateReporter {
     this.#isolatedOn = text;
   }
 
-  /** Logs the failure detector's new and cleared verdicts. A verdict about a gateway has an empty node name. */
+  /** Logs new and cleared verdicts. A verdict about a gateway has an empty node name. */
   #reportVerdicts(current: Verdicts): void {
     if (current === this.#verdicts) return;
     for (const [key, { node, interface: interfaceName, kind }] of current)
@@ -79,7 +82,8 @@ export class StateReporter {
 
 /**
  * For an address that was just taken over from a dead node, the time since that node last replied; undefined for other
- * moves. The holder record still names the dead node at this point.
+ * moves. The VirtualIP's `holder` still names the dead node at this point, because the new node announces first and
+ * updates the object afterwards.
  */
 export function failoverDurationMs(
   { vips, verdicts }: Pick<SpeakerState, "vips" | "verdicts">,

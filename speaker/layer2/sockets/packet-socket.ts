@@ -25,7 +25,8 @@ import { BATCH_FRAMES } from "./frame-batch.ts";
 const SOCKADDR_LL_BYTES = 20;
 /**
  * The kernel caps this at net.core.rmem_max and doubles it. With the default cap that holds about 550 frames, twice as
- * many as a socket's default buffer. A larger queue would hold more frames than the worker reads back after a stall.
+ * many as a socket's default buffer. It is kept small because the whole queue must be read after a stall of this
+ * process, and only a limited number of frames is read then.
  */
 const RECEIVE_BUFFER_BYTES = 256 * 1024;
 
@@ -67,8 +68,8 @@ export class PacketSocket {
   /**
    * Puts the interface in promiscuous mode (PACKET_MR_PROMISC) for as long as the socket is open. The filter drops
    * frames for other hosts. Wireless chips that handle ARP and NDP in firmware, such as the Raspberry Pi's, pass those
-   * frames to the kernel only in this mode (brcmfmac, _brcmf_set_multicast_list). Without it, an address would work
-   * only until clients forget its announcement.
+   * requests to the kernel only in this mode (brcmfmac, _brcmf_set_multicast_list). Without it no request would get a
+   * reply, and an address would work only until the entries that clients cached from its gratuitous ARP expire.
    */
   enablePromiscuous(interfaceIndex: number): void {
     // struct packet_mreq { int ifindex; u16 type; u16 alen; u8 address[8]; };

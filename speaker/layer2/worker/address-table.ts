@@ -1,5 +1,9 @@
 /**
- * The addresses that this node announces, listens for or probes, and the index in which received frames are looked up.
+ * The addresses that the worker thread, which handles ARP and NDP, knows about, and the index in which received frames
+ * are looked up:
+ * - held addresses, which this node announces. The main thread sends their complete list, called the table.
+ * - listened addresses, for which other hosts' announcements are reported.
+ * - probed addresses, whose replies must be recognised.
  */
 import { type AddressIndex, buildIndex, EMPTY_INDEX, parseAddressBytes } from "../frames/address-index.ts";
 import type { AnnounceRequest } from "../frames/announcer.ts";
@@ -10,8 +14,8 @@ import { groupKey } from "../multicast/group-plan.ts";
 import type { LostAddress } from "./fence.ts";
 
 /**
- * After a successful probe the address is usually added to the table. Its multicast group is kept for this long, to
- * avoid leaving and rejoining it.
+ * After duplicate address detection finds an address free, it is usually added to the table. Its multicast group is
+ * kept for this long, to avoid leaving and rejoining it.
  */
 const KEEP_PROBED_GROUP_MS = 3_000;
 
@@ -21,18 +25,19 @@ export class AddressTable {
   #listened: readonly string[] = [];
   #detectorAddresses: readonly string[] = [];
   #peers = EMPTY_INDEX.peers;
-  /** Addresses under duplicate address detection, by probe id. Bounded by the prober's limit. */
+  /** Addresses under duplicate address detection, by probe id. Bounded by the limit on concurrent probes. */
   readonly #dadProbes = new Map<number, TableEntry>();
   /**
-   * Addresses probed with an ordinary request. This node does not want them, so it need not join their groups. Bounded
-   * by the prober's limit.
+   * Addresses probed with an ordinary request, by probe id. This node is not about to announce them, so it need not
+   * join their multicast groups. Bounded by the limit on concurrent probes.
    */
   readonly #plainProbes = new Map<number, TableEntry>();
   /** Finished probes, and until when their groups are kept. Bounded by the probes made within KEEP_PROBED_GROUP_MS. */
   readonly #lingering = new Map<number, { readonly entry: TableEntry; readonly untilMs: number }>();
   /**
-   * Addresses suspended because a peer announced them, each with the number of its `lost` message. Bounded: an entry is
-   * removed by the first table built after that message was read.
+   * Held addresses that get no replies for now, because another node announced them. Each maps to the sequence number
+   * of the `lost` message that told the main thread. Bounded: an entry is removed by the first table that the main
+   * thread builds after reading that message.
    */
   readonly #lost = new Map<string, number>();
   #lossCount = 0;
@@ -48,6 +53,9 @@ export class AddressTable {
     return this.#index;
   }
 
+  /**
+   * Sets the table. `lossSeen` is the number of the last `lost` message that the main thread had read when it built it.
+   */
   replace(message: Extract<ToWorker, { type: "table" }>): void {
     this.#entries = message.entries;
     const seen = message.lossSeen ?? Number.POSITIVE_INFINITY;
@@ -71,8 +79,8 @@ export class AddressTable {
   }
 
   /**
-   * Sets the addresses that the failure detector probes, which only need to be recognised in replies, and the MACs of
-   * the other nodes.
+   * Sets the addresses that are probed to check that other nodes are alive, which only need to be recognised in
+   * replies, and the MACs of those nodes.
    */
   setDetectorAddresses(addresses: readonly string[], peers: Iterable<string>): void {
     this.#detectorAddresses = addresses;
@@ -112,7 +120,7 @@ export class AddressTable {
     return keys;
   }
 
-  /** Stops replying for these addresses and returns the number that identifies this loss. */
+  /** Stops replying for these addresses and returns the sequence number for the `lost` message that reports them. */
   markLost(addresses: readonly LostAddress[]): number {
     this.#lossCount++;
     for (const { address } of addresses) this.#lost.set(address, this.#lossCount);

@@ -1,10 +1,13 @@
 /**
- * Handles other hosts' claims on addresses that this node holds. They are reported to the main thread, which decides
- * from the holder record.
+ * Runs in the worker thread that handles ARP and NDP, and deals with claims: frames in which another host announces,
+ * replies for or probes an address in the table (the addresses that this node announces). Claims are reported to the
+ * main thread. It decides who keeps the address from the holder record, the field of the VirtualIP object that names
+ * the announcing node.
  *
- * If a known peer announces such an address and the main thread does not respond promptly, the worker withdraws the
- * address by itself. Clients have already received the peer's announcement, and with a stalled main thread both nodes
- * would otherwise reply until the worker fences itself 3 s later.
+ * If a peer (another node of the cluster) announces such an address and the main thread does not respond promptly, the
+ * worker withdraws the address (stops replying for it) by itself. Clients have already received the peer's
+ * announcement. With a stalled main thread, both nodes would otherwise reply for 3 s, until the worker stops all
+ * replies for lack of messages from the main thread.
  */
 import type { ClaimKind, FromWorker, TableEntry } from "../frames/messages.ts";
 import type { AddressTable } from "./address-table.ts";
@@ -12,11 +15,14 @@ import type { LostAddress } from "./fence.ts";
 import { HELD_LIMITS, ReportLimiter } from "./report-limiter.ts";
 
 /**
- * FramePort acknowledges at once, so this only has to allow for a busy main thread. If it takes longer, the address is
- * withdrawn for as long as it takes to read the holder record.
+ * The main thread acknowledges a reported announcement as soon as it reads it, so this only has to allow for that
+ * thread being busy. If it takes longer, the address is withdrawn until the main thread has read the holder record.
  */
 export const MAIN_ACK_TIMEOUT_MS = 50;
-/** For this long after a hand-over, the previous holder's remaining announcements may still arrive. */
+/**
+ * For this long after an address has moved here, the previous node's remaining announcements may still arrive. The main
+ * thread's acknowledgement of them is not timed.
+ */
 export const NEW_ADDRESS_GRACE_MS = 1_500;
 
 interface ObservedClaim {
@@ -65,15 +71,17 @@ export class ConflictMonitor {
   }
 
   /**
-   * Marks the end of the backlog and returns the addresses that peers took over during the stall. A foreign host's
-   * announcement is reported as usual but never causes a withdrawal, or forged frames could take an address down.
+   * Marks the end of the backlog and returns the addresses that peers took over during the stall. An announcement from
+   * a foreign host (one outside the cluster) is reported as usual but never causes a withdrawal, or forged frames could
+   * take an address down.
    *
-   * A node that joined too recently for its MAC to be in the watch plan counts as a foreign host, which is safe. To
-   * take over an address it must have read the holder records and written its Lease. If this node can reach the API
-   * server, the new record's higher epoch makes it withdraw. If not, it defends the address as it would against any
-   * foreign host. The new node knows this node's MAC from the Leases, so it reads the record and yields unless the
-   * record names it. In that case both reply until this node reaches the API server again, just as they would without a
-   * stall.
+   * A node that joined so recently that the worker does not know its MAC counts as a foreign host. If it took an
+   * address over, the conflict is still resolved:
+   * - If this node can reach the API server, it reads the newer holder record and withdraws.
+   * - If not, it defends the address by announcing it, as against any foreign host. The new node recognises this node's
+   *   MAC, since it must have read the Leases before taking over. It rereads the holder record and withdraws, unless
+   *   the record names the new node. In that case both reply until this node reaches the API server again, just as they
+   *   would without a stall.
    */
   endBacklog(): readonly LostAddress[] {
     const announced = [...(this.#lostDuringStall?.values() ?? [])];
@@ -81,7 +89,7 @@ export class ConflictMonitor {
     return announced;
   }
 
-  /** Reports a claim to the main thread. Returns false if the rate limit suppressed it. */
+  /** Reports a claim to the main thread, as a "heard" message. Returns false if the rate limit suppressed it. */
   onClaim(
     { address, interface: interfaceName, mac }: ObservedClaim,
     how: ClaimKind,

@@ -1,7 +1,7 @@
 /**
- * Runs the failure detector in the frame worker: feeds it replies and alarms, sends its probes and posts its findings
- * to the main thread. A target is a peer or gateway that it probes. An alarm is a peer's broadcast probe for an
- * unresponsive address.
+ * Runs the failure detector, which probes targets (the other nodes and the gateway) with ARP and NDP, in the worker
+ * thread that owns the packet sockets. Feeds it replies and alarms, sends its probes and posts its findings to the main
+ * thread. An alarm is a broadcast probe by which another node signals that an address has stopped getting replies.
  */
 import { interfaceMacs } from "../../../lib/model/speaker-interface.ts";
 import { createDetector, STALL_THRESHOLD_MS, stepDetector } from "../detector/detector.ts";
@@ -41,12 +41,15 @@ export class DetectorRunner {
     this.#post = post;
   }
 
-  /** The targets' node addresses and VIPs. They must be in the address index for replies to be recognised. */
+  /**
+   * The targets' node addresses and Service addresses. Received frames must be matched against them for replies to be
+   * recognised.
+   */
   get addresses(): readonly string[] {
     return this.#addresses;
   }
 
-  /** The MACs of the nodes in the plan, excluding gateways. */
+  /** The MACs of the targets, excluding gateways. */
   get peers(): Iterable<string> {
     return this.#peers;
   }
@@ -56,6 +59,7 @@ export class DetectorRunner {
     return this.#peers.has(mac);
   }
 
+  /** Sets the targets to probe. */
   setPlan(plan: WatchPlan, now: number): void {
     const targets = plan.segments.flatMap((segment) => segment.targets);
     const addresses = targets.flatMap((target) => [target.address4, target.linkLocal, ...target.vips]);
@@ -78,7 +82,10 @@ export class DetectorRunner {
     return now - this.#wakeAt > STALL_THRESHOLD_MS;
   }
 
-  /** Discards pending probes, which prove nothing after the worker was fenced or frames were dropped. */
+  /**
+   * Discards pending probes. Their replies may have been missed, because frames were dropped or the worker suspended
+   * itself after a stall.
+   */
   discardPending(now: number): void {
     this.#replies = [];
     this.#alarms = [];
@@ -114,9 +121,17 @@ export class DetectorRunner {
     if (probeFrames.length > 0) this.#sockets.send(probeFrames, "liveness-sent");
   }
 
+  /**
+   * Posts a finding to the main thread:
+   * - "verdict": a target is unresponsive.
+   * - "back": a target replies again.
+   * - "heard": another node replied for an address of an unresponsive target.
+   * - "met": a node is confirmed to be reachable on an interface.
+   * - "hearing": whether any host replies on an interface.
+   */
   #report(effect: DetectorEffect, now: number): void {
     if (effect.type === "send-probe") return;
-    // Replies can be forged at any rate, so these reports are rate-limited.
+    // Replies can be forged at any rate, so these reports are rate-limited. "heard-not-told" counts those suppressed.
     if (effect.type === "heard" && !this.#limiter.tryAcquire(effect.address, effect.how, true, now)) {
       this.#counters.add("heard-not-told");
       return;

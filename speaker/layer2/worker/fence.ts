@@ -1,6 +1,8 @@
 /**
- * Self-fencing: decides when the frame worker must stop replying. A process that was stalled cannot know whether
- * another node has taken over its addresses in the meantime. A "gap" is the time between two loop iterations.
+ * Self-fencing: decides when the frame worker, the thread that replies to ARP and NDP, must stop replying. A process
+ * that was stalled cannot know whether another node (a peer) has taken over its addresses in the meantime. A "gap" is
+ * the time between two iterations of the worker's loop. The main thread ends a fence with `resume`, once it has checked
+ * with the API server which addresses are still this node's.
  *
  *     running ──gap > 150 ms──▶ draining ──queue read──▶ running   (minus addresses that peers announced)
  *        │                         └── gap > 5 s, or frames were dropped ──▶ fenced
@@ -13,11 +15,13 @@ import { assertNever } from "../../../lib/runtime/errors.ts";
 /** The loop polls for at most 50 ms, so this is three missed iterations. */
 export const LOOP_GAP_MS = 150;
 /**
- * After a gap this long the receive queue is no longer reliable evidence, since a peer's announcements ended long ago.
+ * After a longer gap, finding no announcement in the receive queue is not enough to go on replying. A peer that takes
+ * an address over announces it for under five seconds, so if those frames were missed, no more will follow.
  */
 export const LONG_GAP_MS = 5000;
 export const MAIN_THREAD_TIMEOUT_MS = 3000;
 
+/** A gap longer than LONG_GAP_MS, an unresponsive main thread, or frames dropped during a shorter gap. */
 export const FENCE_REASONS = ["loop-gap", "main-silent", "drops"] as const;
 export type FenceReason = (typeof FENCE_REASONS)[number];
 
@@ -26,7 +30,7 @@ export interface FenceState {
   readonly loopAt: number;
   /** When the last message from the main thread arrived. */
   readonly mainAliveAt: number;
-  /** The number of the latest fence. `resume` must carry the same number. */
+  /** The sequence number of the latest fence, or 0 before the first. `resume` must carry the same number. */
   readonly fence: number;
   readonly fenced: boolean;
   /** The length of the gap whose queued frames are being read. Undefined when not draining. */
@@ -35,6 +39,7 @@ export interface FenceState {
   readonly isMainUnresponsive: boolean;
 }
 
+/** An address of this node that a peer has announced, and that peer's MAC. */
 export interface LostAddress {
   readonly address: string;
   readonly mac: string;
@@ -43,7 +48,9 @@ export interface LostAddress {
 export type FenceInput =
   /** A loop iteration begins. This must be its first input. */
   | { readonly type: "turn" }
-  /** All frames that queued up during the gap have been read. */
+  /**
+   * All frames that queued up during the gap have been read. `dropped` is the number that did not fit in the queues.
+   */
   | { readonly type: "drained"; readonly dropped: number; readonly announced: readonly LostAddress[] }
   /** Any message arrived from the main thread. */
   | { readonly type: "main-alive" }

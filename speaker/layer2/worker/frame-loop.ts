@@ -1,11 +1,12 @@
 /**
- * The frame worker's main loop. It owns the sockets and the state machines. Each iteration runs:
+ * The main loop of the frame worker, the thread that owns the packet sockets and replies to ARP and NDP. It replies for
+ * the "held" addresses in the table, a list that the main thread sends. Each iteration runs:
  *
  *     poll (at most 50 ms) → fence → links → messages → frames → timers → send
  *
- * The fence, which stops replies after a stall, is checked before anything that has queued up is processed. The failure
- * detector runs between frames and timers, because it must see every reply that has arrived before it counts a probe as
- * lost.
+ * The fence stops replies after a stall, since other nodes (peers) may have taken the addresses over meanwhile. It is
+ * checked before anything that has queued up is processed. The failure detector, which probes the peers, runs between
+ * frames and timers, because it must see every reply that has arrived before it counts a probe as lost.
  */
 import { type MessagePort, receiveMessageOnPort } from "node:worker_threads";
 import { assertNever } from "../../../lib/runtime/errors.ts";
@@ -60,7 +61,10 @@ export class FrameLoop {
   readonly #table = new AddressTable();
   #knownLinks: readonly Link[] = [];
   #fence = createFence(bootMs());
-  /** The fence's `loopAt`, kept here so that an uneventful iteration does not allocate a new fence state. */
+  /**
+   * When the current iteration began. This overrides the fence state's `loopAt`, so that an iteration without a stall
+   * does not have to allocate a new fence state.
+   */
   #iterationAt = this.#fence.loopAt;
   readonly #conflicts = new ConflictMonitor(this.#table, (message) => this.#post(message));
   /** Collected while frames are read and passed to the prober in one step. Bounded by the frames of one iteration. */
@@ -231,8 +235,8 @@ export class FrameLoop {
   }
 
   /**
-   * The interface was recreated too quickly for anything else to notice. Switches and clients may have dropped their
-   * entries.
+   * The interface was deleted and recreated so quickly that the main thread sees no change. Switches and clients may
+   * have dropped their entries for its addresses, so rejoin the multicast groups and announce the addresses again.
    */
   #onInterfaceRecreated({ name, index }: OpenInterface): void {
     this.#groups.rejoinGroups(index, this.#now);
@@ -258,6 +262,11 @@ export class FrameLoop {
     return hasMoreFrames;
   }
 
+  /**
+   * Handles a frame in which another host announces, replies for ("answer") or probes an address in the index. `how`
+   * says which. The counter "heard" counts such frames for held addresses, and "heard-not-told" those of them that a
+   * rate limit kept from the main thread.
+   */
   #onClaim(iface: OpenInterface, claim: AddressClaim): void {
     const { indexed, mac, how, isLivenessReply } = claim;
     if (this.#sockets.isOwnMac(mac)) {
@@ -277,7 +286,10 @@ export class FrameLoop {
     if (!this.#conflicts.onClaim(observed, how, isPeer, this.#now)) this.#counters.add("heard-not-told");
   }
 
-  /** Observed announcements are reported before the failure detector's verdicts. */
+  /**
+   * Other hosts' announcements are posted before the failure detector runs, so that the main thread learns that an
+   * address has already been taken over before it learns that the previous node failed.
+   */
   #runTimers(isDrained: boolean): void {
     const announced = this.#announcements.take();
     if (announced.length > 0) this.#post({ type: "announced", entries: announced });

@@ -1,6 +1,6 @@
 /**
- * The main thread's handle on the frame worker: starts and stops it, exchanges messages with it and checks that it is
- * alive.
+ * The main thread's handle on the frame worker, the thread that owns the packet sockets and replies to ARP and NDP.
+ * Starts and stops it, exchanges messages with it and checks that it is alive.
  */
 import { closeSync, writeSync } from "node:fs";
 import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
@@ -12,8 +12,8 @@ const ALIVE_INTERVAL_MS = 1000;
 const EVENTFD_INCREMENT = Uint8Array.from([1, 0, 0, 0, 0, 0, 0, 0]);
 
 /**
- * The worker's entry point is next to this file: TypeScript when running from source, otherwise the bundler's second
- * output.
+ * The worker's entry point is next to this file: the TypeScript source when running from source, otherwise a separate
+ * JavaScript bundle.
  */
 export function defaultWorkerUrl(): URL {
   return new URL(import.meta.url.endsWith(".ts") ? "./frame-worker.ts" : "./frame-worker.js", import.meta.url);
@@ -28,6 +28,11 @@ export class FramePort {
   #isHung = false;
   #callback: (message: FromWorker) => void = () => {};
   #wakeFd: number | undefined;
+  /**
+   * The sequence number of the last "lost" message, in which the worker lists addresses that it has stopped replying
+   * for because another node announced them. It is sent back with each "table" (the list of addresses to announce), so
+   * that the worker can tell whether the table takes that message into account.
+   */
   #lossSeen = 0;
   #closing = false;
 
@@ -92,7 +97,8 @@ export class FramePort {
     if (message.type === "worker-alive") return;
     if (message.type === "ready") this.#wakeFd = message.wakeFd;
     if (message.type === "lost") this.#lossSeen = message.loss;
-    // Acknowledge at once. If this thread seems stalled, the worker withdraws the address by itself.
+    // Another host announced an address. Acknowledge at once: if this thread seems stalled, the worker stops replying
+    // for the address by itself.
     if (message.type === "heard" && message.how === "announcement") this.send({ type: "main-alive" });
     this.#callback(message);
   }

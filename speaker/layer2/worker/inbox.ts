@@ -1,6 +1,7 @@
 /**
- * The main thread's messages for one loop iteration, grouped so that each kind is handled once. Only the last table,
- * listen set and watch plan count.
+ * The messages that the main thread has sent to the ARP and NDP worker thread, collected for one iteration of the
+ * worker's loop and grouped so that each kind is handled once. A `table`, `listen` or `watch` message replaces the
+ * previous one of its kind, so only the last is kept.
  */
 import { assertNever } from "../../../lib/runtime/errors.ts";
 import type { AnnounceRequest } from "../frames/announcer.ts";
@@ -10,13 +11,18 @@ import type { ProbeRequest } from "../frames/prober.ts";
 type Message<Type extends ToWorker["type"]> = Extract<ToWorker, { type: Type }>;
 
 export class Inbox {
+  /** The addresses to announce. */
   table: Message<"table"> | undefined;
+  /** The interfaces and addresses on which to observe other hosts' announcements. */
   listen: Message<"listen"> | undefined;
+  /** The hosts to probe for liveness. */
   watch: Message<"watch"> | undefined;
   stop = false;
+  /** The version numbers of all tables received. The worker confirms each, even if its table was replaced. */
   readonly generations: number[] = [];
   readonly announceRequests: AnnounceRequest[] = [];
   readonly probes: ProbeRequest[] = [];
+  /** After a stall the worker stops replying, which is called a fence. These are the numbers of the fences to lift. */
   readonly resumedFences: number[] = [];
 
   /** Collects up to `limit` queued messages. Returns undefined, without allocating, if there are none. */

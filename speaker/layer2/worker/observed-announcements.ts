@@ -1,6 +1,6 @@
 /**
- * Collects other hosts' announcements of addresses that this node does not hold. They show a standby node that another
- * node has already taken an address over.
+ * Collects other hosts' announcements (gratuitous ARP and unsolicited NA) of addresses that this node does not announce
+ * itself. They tell a node that is waiting to take an address over that another node has already done so.
  */
 import type { Counters } from "../frames/counters.ts";
 import type { Announcement } from "../frames/messages.ts";
@@ -9,8 +9,8 @@ import { ANNOUNCED_LIMITS, ReportLimiter } from "./report-limiter.ts";
 /** A repeated announcement from the same MAC within this time is not reported again. */
 const DEDUPLICATE_MS = 1_000;
 /**
- * A segment with more announced addresses than this in a second is under attack. Repeats are then reported, up to the
- * rate limit.
+ * A segment with more announced addresses than this in a second is under attack. The memory of earlier reports is then
+ * cleared, so repeats are reported too, up to the rate limit.
  */
 const MAX_REMEMBERED = 16_384;
 
@@ -28,10 +28,11 @@ export class ObservedAnnouncements {
   add(entry: Announcement, isPeer: boolean, now: number): void {
     const key = `${entry.interface} ${entry.address}`;
     const last = this.#lastReported.get(key);
-    // A repeat is reported if another MAC announced in between. The latest announcer is taken to be the holder, and if
-    // two nodes start at once only one continues.
+    // A repeat is reported if another MAC announced in between. When two nodes start announcing at once, one of them
+    // soon gives up, so the main thread must know which MAC announced last.
     if (last !== undefined && last.mac === entry.mac && now - last.atMs < DEDUPLICATE_MS) return;
     if (!this.#limiter.tryAcquire(entry.address, "announcement", isPeer, now)) {
+      /** This counter is for frames that a rate limit kept from being reported to the main thread. */
       this.#counters.add("heard-not-told");
       return;
     }

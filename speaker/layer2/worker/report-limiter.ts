@@ -1,8 +1,8 @@
 import type { ClaimKind } from "../frames/messages.ts";
 
 /**
- * How many observed frames are reported to the main thread per second, so that a flood of frames cannot become a flood
- * of messages.
+ * How many of other hosts' ARP and NDP frames the worker thread reports to the main thread per second, so that a flood
+ * of frames cannot become a flood of messages.
  */
 export interface ReportLimits {
   readonly perAddress: number;
@@ -10,19 +10,21 @@ export interface ReportLimits {
 }
 
 /**
- * For addresses that this node holds. If two nodes have taken the same address, the limit can suppress the reply that
- * confirms one of them.
+ * For frames about addresses that this node announces. The limit has a cost: if another node has taken the same
+ * address, the reply that would confirm which of the two has it may go unreported.
  */
 export const HELD_LIMITS: ReportLimits = { perAddress: 10, total: 1000 };
 /**
- * For other hosts' announcements. Allows for two speakers that take over from dead nodes and announce at the full rate.
+ * For announcements of addresses that this node does not announce. The total allows for two nodes that take over from
+ * dead nodes and each send their maximum of 1,000 announcements a second.
  */
 export const ANNOUNCED_LIMITS: ReportLimits = { perAddress: 10, total: 2000 };
 const WINDOW_MS = 1000;
 
 /**
- * Peers, foreign hosts and probes each have their own limit. A foreign host therefore cannot drown out a peer, and
- * several candidates probing at once cannot hide the new holder's announcement.
+ * Peers (other nodes of the cluster), foreign hosts (all other hosts) and duplicate address probes each have their own
+ * limit. A foreign host therefore cannot drown out a peer, and several nodes that probe an address at once cannot hide
+ * the announcement of the one that takes it.
  */
 export class ReportLimiter {
   readonly #peers: RateWindow;

@@ -1,23 +1,23 @@
 /**
- * The main thread's watchdog for the frame worker. A hung worker replies to nothing while the node's Lease is still
- * renewed, so addresses would be handed to this node again and again. The process must therefore exit, and the kubelet
- * restarts it.
+ * The main thread's watchdog for the frame worker, the thread that replies to ARP and NDP. A hung worker replies to
+ * nothing, but the main thread keeps renewing the node's Lease, so the node looks healthy and would be given addresses
+ * again and again. The process must therefore exit, and the kubelet restarts it.
  *
- * The watchdog counts ticks of the main thread's timer, not elapsed time. A process that was paused sees one tick
- * instead of a minute. On a loaded machine, where both threads wait for a CPU, the ticks are delayed as much as the
- * worker.
+ * The watchdog counts ticks of the main thread's timer, not elapsed time, so that it does not fire when both threads
+ * were delayed. A process that was paused for a minute sees a single tick. On a loaded machine, where both threads wait
+ * for a CPU, the ticks are delayed as much as the worker.
  */
 
 /**
- * A tick is one second, and the worker posts a message every second. The worker's fence handles shorter stalls by
- * itself.
+ * A tick is one second, and the worker posts a message every second. The worker recovers from shorter stalls without a
+ * restart.
  */
 export const MAX_MISSED_TICKS = 10;
 
 export class WorkerWatchdog {
   /**
-   * Ticks since the worker's last message. Undefined before its first message: until then the speaker is not ready and
-   * has not requested its Lease. A worker that hangs before that is not restarted.
+   * Ticks since the worker's last message. Undefined before its first message. A worker that hangs that early is not
+   * restarted, but the pod then never becomes ready or acquires its Lease, so it is given no addresses.
    */
   #missedTicks: number | undefined;
 

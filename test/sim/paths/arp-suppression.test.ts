@@ -35,7 +35,8 @@ describe("a switch replies on behalf of the holder", () => {
       const { cluster, holder } = settledCluster(seed);
       cluster.kill(holder);
       cluster.run(6_000);
-      // The Lease names another pod, which the new process cannot know to be dead, so it registers as the next instance.
+      // The Lease names another pod, which the new process cannot know to be dead, so it registers as the next
+      // instance.
       cluster.start(holder);
       cluster.run(14_000);
       expect(cluster.invariants.longestGapMs).toBeLessThan(13_000);

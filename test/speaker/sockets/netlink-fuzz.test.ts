@@ -1,5 +1,6 @@
 /**
- * Malformed rtnetlink messages must not crash the worker. They are generated from a seed (test/speaker/layer2/packet/fuzz.ts).
+ * Malformed rtnetlink messages must not crash the worker. They are generated from a seed
+ * (test/speaker/layer2/packet/fuzz.ts).
  */
 import { readdirSync } from "node:fs";
 import { expect, test } from "@jest/globals";

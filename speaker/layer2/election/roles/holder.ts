@@ -1,4 +1,8 @@
-/** The holder role: the holder record names this node and it is announcing the address. It continues, or hands over. */
+/**
+ * The holder role: the record (`VirtualIP.status.holder`) names this node and it is announcing the address. It
+ * continues, or hands the address over to a successor. Successors come from the candidates: the nodes that may announce
+ * the address, best first. An isolated candidate is one to which no host replies.
+ */
 import { mustStayDrained } from "../../candidates/order.ts";
 import type { ExclusionReason } from "../../reasons.ts";
 import { TIMES } from "../../times.ts";
@@ -11,17 +15,22 @@ import { considerVoluntaryMove } from "../voluntary-moves.ts";
 export function runHolderRole(context: ElectionContext): void {
   const { state, placement } = context;
   if (state.pendingRead !== undefined || state.record === undefined) return;
+  // `exclusion` is set if this node is no longer a candidate, and says why.
   const { exclusion } = placement.eligibility;
   const next = bestSuccessor(context);
   if (exclusion !== undefined) {
     if (next !== undefined) handOverTo(context, next, handOverReason(exclusion));
     else if (shouldWithdrawWithoutSuccessor(exclusion)) stopAnnouncing(context, "not-candidate");
   } else if (context.view.handingOverAll) {
-    // Peers that see the leaving mark in the Lease take over by themselves, so give them time first. Without a
-    // successor, keep announcing until the process exits.
+    // This node is shutting down and marks its Lease as leaving. Other nodes that see the mark take over by themselves,
+    // so give them time first. Without a successor, keep announcing until the process exits.
     if (next !== undefined && isDueElseWake(context, context.view.leavingPublishedMs + TIMES.leavingGraceMs))
       handOverTo(context, next, "hand-over-shutdown");
   } else if (state.highestEpoch > state.record.epoch && state.announcing !== undefined) {
+    /**
+     * The record's epoch (write counter) went backwards, so etcd was restored. Rewrite the record with a new highest
+     * epoch.
+     */
     claimAddress(context, state.announcing, "taken-back");
   } else if (!handOverIfExcludedOrDrained(context) && !handOverIfRequested(context)) considerVoluntaryMove(context);
 }
@@ -39,9 +48,10 @@ function handOverIfRequested(context: ElectionContext): boolean {
 }
 
 /**
- * If the node got the exclude label or was drained while announcing, often ahead of maintenance, hands over at once to
- * a candidate that ranks better in that respect. If there is none the address stays, and a candidate that appears later
- * gets it by a voluntary move.
+ * If the node got the exclude-from-external-load-balancers label or the drained annotation while announcing, often
+ * ahead of maintenance, hands over at once to a candidate with a lower `lastResort` (0 normal, 1 labelled, 2 drained).
+ * If there is none the address stays. A candidate that appears later gets it only after the usual delay for moves to a
+ * preferred node.
  */
 function handOverIfExcludedOrDrained(context: ElectionContext): boolean {
   const { announcing } = context.state;
@@ -61,9 +71,9 @@ function handOverIfExcludedOrDrained(context: ElectionContext): boolean {
 }
 
 /**
- * An operator's decision about the node is obeyed even without a successor. A mere fault does not stop announcements
- * while traffic may still flow. If the kernel replies for the address by itself, withdrawing costs nothing and lets the
- * record show that no speaker announces it.
+ * Whether to stop announcing although no other node can take over. An operator's decision about the node is always
+ * obeyed. A mere fault is no reason to stop while traffic may still flow. If the kernel replies for the address by
+ * itself, stopping costs nothing and lets the record show that no speaker announces it.
  */
 function shouldWithdrawWithoutSuccessor(exclusion: ExclusionReason): boolean {
   return (

@@ -1,6 +1,9 @@
 /**
- * The named role: the holder record names this node but it is not announcing, because it was only just named or
- * withdrew temporarily. It starts, resumes or declines.
+ * The named role: the record (`VirtualIP.status.holder`) names this node as the one to announce the address, but it is
+ * not announcing, because it was only just named or stopped temporarily. It starts, resumes, or declines by passing the
+ * address to another candidate (a node that may announce it).
+ *
+ * The record's epoch is a counter that rises with every write, and its `instance` identifies a speaker process.
  */
 import type { Holder } from "../../../../lib/model/virtual-ip.ts";
 import type { Candidate } from "../../candidates/order.ts";
@@ -28,6 +31,7 @@ export function runNamedRole(context: ElectionContext): void {
     if (state.pendingRead.reason === "after-withdrawal") resumeWithoutApi(context);
     return;
   }
+  // The epoch went backwards, so etcd was restored. Probe, and then rewrite the record with a new highest epoch.
   if (state.highestEpoch > record.epoch) {
     startProbe(context, "taken-back");
     return;
@@ -48,27 +52,32 @@ export function runNamedRole(context: ElectionContext): void {
     declineAddress(context);
     return;
   }
+  // The address was long unannounced for lack of endpoints, and no previous holder (`from`) is handing it over. Check
+  // that no other host has taken it.
   if (state.idleEndedMs !== undefined && record.from === "") {
     startProbe(context, "after-idle");
     return;
   }
-  // Inheriting the previous process's record is not reported as a move. The address is announced anyway, because that
-  // process may have withdrawn it.
+  // A record inherited from the previous speaker process on this node is not reported as a move. The address is
+  // announced anyway, because that process may have stopped announcing it.
   if (record.instance !== context.view.instance && state.recordSource === "start")
     state.reportedEpoch = Math.max(state.reportedEpoch, record.epoch);
   announceAsHolder(context, recordedInterface);
 }
 
 /**
- * The record's writer did not yet know that this node is isolated, and the next candidate is not. Addresses that this
- * node has already announced are kept.
+ * Whether this node was newly named although it is isolated (no host replies to it) and the next candidate is not. The
+ * node that wrote the record did not know that yet. Addresses that this node has already announced are kept.
  */
 function shouldDeclineAsIsolated(context: ElectionContext, iface: Candidate, record: Holder): boolean {
   const isNew = record.instance === context.view.instance && record.epoch > context.state.reportedEpoch;
   return isNew && iface.isolated && context.view.hasApi && bestSuccessor(context)?.isolated === false;
 }
 
-/** The record came from a watch event that was queued while this process was stalled, so it may be arbitrarily old. */
+/**
+ * Whether the record came from the watch just after this process stalled, and not from the response to a request
+ * ("answer"). The event may have been queued during the stall, so it may be arbitrarily old.
+ */
 function mayRecordBeStale(context: ElectionContext): boolean {
   const { recordSource, recordSeenMs } = context.state;
   const { stalledMs } = context.view;
@@ -76,8 +85,8 @@ function mayRecordBeStale(context: ElectionContext): boolean {
 }
 
 /**
- * This node withdrew, and the API server is unavailable or too slow. After a delay by rank it probes, and resumes if no
- * peer replies.
+ * This node stopped announcing, and the API server is too slow or unavailable to confirm the record. After a delay that
+ * grows with its rank (position among the candidates), it probes the address, and resumes if no other node replies.
  */
 function resumeWithoutApi(context: ElectionContext): void {
   const { state } = context;
@@ -85,6 +94,7 @@ function resumeWithoutApi(context: ElectionContext): void {
   if (pendingRead === undefined || state.task.kind === "probe") return;
   if (context.view.hasApi && !pendingRead.failed) return;
   const rank = context.placement.ordered.findIndex((candidate) => candidate.node === context.view.node);
+  // A pseudo-random delay of under 50 ms, so that two nodes do not resume together.
   const jitterMs = (state.lastRequestId * 37 + rank * 13) % 50;
   if (isDueElseWake(context, pendingRead.sinceMs + (rank + 1) * TIMES.resumeRankDelayMs + jitterMs))
     startProbe(context, "resume-without-api");

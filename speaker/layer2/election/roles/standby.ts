@@ -1,6 +1,8 @@
 /**
- * The standby role: the holder record names another speaker or none. This node claims the address when it has no
- * working holder and this node's turn has come.
+ * The standby role: the record (`VirtualIP.status.holder`) names another speaker as the holder that announces the
+ * address, or names none. If the address has no working holder, this node claims it by writing itself into the record.
+ * The candidates (nodes that may announce the address) take turns: each waits for a time that grows with its rank, its
+ * position in an order that all nodes compute.
  */
 import { findCondition } from "../../../../lib/model/conditions.ts";
 import type { MoveReason } from "../../reasons.ts";
@@ -61,9 +63,9 @@ export function runStandbyRole(context: ElectionContext): void {
 }
 
 /**
- * The recorded holder is alive, but another node announced the address last and has gone quiet. A holder that was
- * paused cannot learn that without the API server, and clients keep the other node's MAC. One probe makes it announce
- *.
+ * During an API outage, the recorded holder may have been paused while another node announced the address and then went
+ * quiet. The holder cannot learn of that when it resumes, and clients keep the other node's MAC. This sends one probe,
+ * which makes the holder announce again.
  */
 function promptResumedHolder(context: ElectionContext, iface: LocalInterface): void {
   const { state } = context;
@@ -87,8 +89,8 @@ function promptResumedHolder(context: ElectionContext, iface: LocalInterface): v
 function planClaim(context: ElectionContext, sinceMs: number): ClaimPlan | undefined {
   const { record } = context.state;
   if (!context.view.hasApi || context.view.handingOverAll) return undefined;
-  // No node announces a released address, because the withdrawal was confirmed first. A foreign host may, as before
-  // first use.
+  // No node announces an address whose record is missing or names no node (""), because a holder stops before it
+  // releases the record. A host outside the cluster may be using it, so it is still probed first.
   if (record === undefined) return planUnheldClaim(context, "first-holder", sinceMs);
   if (record.node === "") return planUnheldClaim(context, "holder-released", sinceMs);
   // The record names a previous speaker on this node. The kernel still forwards and connections are intact, so this
@@ -104,9 +106,10 @@ function planClaim(context: ElectionContext, sinceMs: number): ClaimPlan | undef
 function planUnheldClaim(context: ElectionContext, reason: MoveReason, sinceMs: number): ClaimPlan | undefined {
   const rank = ownRankForUnheldAddress(context);
   if (rank < 0) return undefined;
-  // During a conflict only the first candidate keeps probing the foreign host.
+  // While a host outside the cluster uses the address, only the first candidate keeps probing it.
   if (rank > 0 && findCondition(context.state.conditions, "Conflict")?.status === "True") return undefined;
-  // Turns start after the settling time. Otherwise the first speaker to start would beat the first candidate.
+  // Turns start only after speakers that start together have had time to appear. Otherwise the first speaker to start
+  // would get the address, not the first candidate.
   const notBeforeMs =
     Math.max(sinceMs, context.view.actingSinceMs + TIMES.startupSettleMs, connectivityKnownAtMs(context)) +
     rank * TIMES.leaseRankDelayMs;
@@ -114,8 +117,9 @@ function planUnheldClaim(context: ElectionContext, reason: MoveReason, sinceMs: 
 }
 
 /**
- * Nodes only start listening when the first address exists, so wait for this node's connectivity to be known. If no
- * node gets a reply by then, claims proceed as usual.
+ * Until when to wait for this node to learn whether other hosts reply to it; 0 if there is no need to wait. Nodes begin
+ * to probe each other only once an address exists, so this is unknown for the cluster's first address. If no reply has
+ * arrived by then, the claim proceeds anyway.
  */
 function connectivityKnownAtMs(context: ElectionContext): number {
   const own = ownCandidate(context);

@@ -1,6 +1,6 @@
 /**
  * Polls the kernel state that is read from files without change notifications: arp_ignore, proxy_arp, rp_filter and the
- * routes.
+ * routes. Changes are posted as inputs to the speaker's main loop.
  */
 
 import { parseGateways, readFibTrie, readRoutes4, readRoutes6, withGateways } from "../../../host/gateways.ts";
@@ -14,8 +14,8 @@ import type { SpeakerInput } from "../../node/state.ts";
 import { readKernelSetting } from "./kernel-settings.ts";
 
 /**
- * Local routes are read only on every twelfth poll. With kube-proxy in IPVS mode the table has every Service address of
- * the cluster, about 100 kB per 1,000.
+ * Local routes (/proc/net/fib_trie) are read only on every twelfth poll, because the file can be large. With kube-proxy
+ * in IPVS mode it lists every Service address of the cluster, about 100 kB per 1,000 addresses.
  */
 const READS_PER_FIB_TRIE_READ = 12;
 
@@ -30,7 +30,10 @@ export class KernelReader {
     this.#post = post;
   }
 
-  /** Takes new links from the frame worker, and posts them with their route metrics. */
+  /**
+   * Takes a new list of network links from the worker thread, which gets them from rtnetlink. Adds route metrics,
+   * gateways and proxy ARP settings, and posts the result as that thread's "links" message.
+   */
   setLinks(links: readonly Link[]): void {
     this.#links = links;
     this.#lastPosted.delete("worker");
@@ -58,6 +61,7 @@ export class KernelReader {
     this.#postIfChanged({ type: "worker", message: { type: "links", links } }, usable);
   }
 
+  /** Posts `input` unless `comparedValue` is the same as for the last input of its type. */
   #postIfChanged(input: SpeakerInput, value: unknown): void {
     const text = JSON.stringify(value);
     if (this.#lastPosted.get(input.type) === text) return;
