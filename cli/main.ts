@@ -75,10 +75,11 @@ program
   .argument("<svc/NAME or address>", "Service or IP address to diagnose")
   .description("Diagnose why a Service or address is unreachable, and suggest a fix")
   .addOption(new Option("-o, --output <format>", "Output format").choices(["json", "yaml"]))
-  .action(async (text: string, { output }: OutputOptions) => {
-    const { snapshot, subject } = await resolveSubject(openSession(), text);
-    const chain = "ip" in subject ? explainAddress(snapshot, subject.ip) : explainService(snapshot, subject.service);
-    printResult(output, chain, () => renderChain(chain, colourise));
+  .action(async (subjectText: string, { output }: OutputOptions) => {
+    const { snapshot, subject } = await resolveSubject(openSession(), subjectText);
+    const explanation =
+      "ip" in subject ? explainAddress(snapshot, subject.ip) : explainService(snapshot, subject.service);
+    printResult(output, explanation, () => renderChain(explanation, colourise));
   });
 
 program
@@ -106,7 +107,9 @@ program
   .argument("<svc/NAME or address>", "Service or IP address to move")
   .requiredOption("--to <node>", "Node that should announce the address")
   .description("Move an address to another node without losing new connections. It stays there until that node fails")
-  .action((text: string, { to }: { readonly to: string }) => moveAddresses(openSession(), text, to, printLine));
+  .action((subjectText: string, { to }: { readonly to: string }) =>
+    moveAddresses(openSession(), subjectText, to, printLine),
+  );
 
 program
   .command("drain")
@@ -183,10 +186,10 @@ function printLine(line: string): void {
   console.log(escapeControlCharacters(line));
 }
 
-function printResult(format: OutputOptions["output"], result: object, text: () => string): void {
+function printResult(format: OutputOptions["output"], result: object, renderText: () => string): void {
   if (format === "json") console.log(JSON.stringify(result, null, 2));
   else if (format === "yaml") console.log(dump(result, { lineWidth: -1 }).trimEnd());
-  else console.log(text());
+  else console.log(renderText());
 }
 
 /** Adds no colour if the output is not a terminal or NO_COLOR is set. */

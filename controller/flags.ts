@@ -55,7 +55,7 @@ export function controllerCommand(): Command {
         .default(false)
         .argParser(parseBoolean),
     );
-  return addCommonFlags(command, { podUid: "used in its leader election identity", healthPort: 7472 });
+  return addCommonFlags(command, { podUidHelp: "used in its leader election identity", healthPort: 7472 });
 }
 
 /** Parses the flags and the environment. For help and errors, Commander prints the text and exits the process. */

@@ -69,7 +69,7 @@ export function speakerCommand(): Command {
         .argParser(parseBoolean),
     );
   const podUid = "used by a restarted container to recognise its previous instance";
-  return addCommonFlags(command, { podUid, healthPort: 7473 });
+  return addCommonFlags(command, { podUidHelp: podUid, healthPort: 7473 });
 }
 
 /** Parses the flags and environment. For help or on an error, Commander prints the message and exits the process. */

@@ -167,7 +167,7 @@ function watchUplink(shell: SpeakerShell, log: Logger): void {
 /** The node's own addresses, without loopback and link-local ones. Read on every call, because they can change. */
 function ownAddresses(): readonly string[] {
   const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
-  return all.filter((info) => !info.internal && !info.address.startsWith("fe80:")).map((one) => one.address);
+  return all.filter((info) => !info.internal && !info.address.startsWith("fe80:")).map((info) => info.address);
 }
 
 function onHeartbeatEvent(event: HeartbeatEvent, shell: SpeakerShell, watches: Watches): void {

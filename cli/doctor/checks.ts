@@ -176,7 +176,7 @@ function checkStatusWriters(snapshot: Snapshot, { isInstalled }: ClusterEnvironm
 function checkPools(snapshot: Snapshot): readonly Finding[] {
   const nodeInterfaces = speakerViewOfNodes(snapshot).flatMap(({ speaker }) => speaker?.interfaces ?? []);
   return snapshot.context.allocations.allocator.pools.map(({ name, owned, l2, problems }) => {
-    const ranges = ([4, 6] as const).flatMap((family) => runs(owned[family]).map((run) => ({ family, ...run })));
+    const ranges = ([4, 6] as const).flatMap((family) => runs(owned[family]).map((range) => ({ family, ...range })));
     const withoutInterface = ranges.filter(
       ({ family, first }) => interfacesForAddress(nodeInterfaces, l2.interfaces, { family, value: first }).length === 0,
     );

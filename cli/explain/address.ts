@@ -36,35 +36,35 @@ export function explainAddress(snapshot: Snapshot, ip: Ip): Chain {
 }
 
 function poolLink({ context }: Snapshot, ip: Ip): Link {
-  const what = "Pool";
+  const label = "Pool";
   const pool = poolOf(context.allocations.allocator, ip);
   if (pool === undefined) {
     const remedy = `${formatIp(ip)} is not in any IPPool. Add it to one if it is unused on your network`;
-    return { what, state: "broken", lines: ["not in any IPPool"], wayOut: remedy };
+    return { what: label, state: "broken", lines: ["not in any IPPool"], wayOut: remedy };
   }
-  const skipped = findReservedAddress(pool, ip);
-  if (skipped === undefined) return { what, state: "ok", lines: [pool.name] };
-  const remedy = `${formatIp(ip)} is ${skipped.description}, so it cannot be assigned to a Service`;
-  return { what, state: "broken", lines: [`${pool.name} (reserved address)`], wayOut: remedy };
+  const reserved = findReservedAddress(pool, ip);
+  if (reserved === undefined) return { what: label, state: "ok", lines: [pool.name] };
+  const remedy = `${formatIp(ip)} is ${reserved.description}, so it cannot be assigned to a Service`;
+  return { what: label, state: "broken", lines: [`${pool.name} (reserved address)`], wayOut: remedy };
 }
 
 function usageLink(owner: Owner): Link {
-  const what = "Used by";
+  const label = "Used by";
   switch (owner.type) {
     case "nobody":
-      return { what, state: "open", lines: ["<none>"] };
+      return { what: label, state: "open", lines: ["<none>"] };
     // Assigned to a Service whose VirtualIP is still being created.
     case "creating":
-      return { what, state: "open", lines: [owner.key] };
+      return { what: label, state: "open", lines: [owner.key] };
     // There is no VirtualIP, but a Service's status lists the address.
     case "claim":
-      return { what, state: "open", lines: [`${owner.claim.key} (only in the Service status)`] };
+      return { what: label, state: "open", lines: [`${owner.claim.key} (only in the Service status)`] };
     case "vip": {
       // A quarantined address is withheld from Services for a time, because a host outside the cluster uses it.
       const { quarantine, services } = owner.vip;
-      if (quarantine === undefined) return { what, state: "ok", lines: services.map(serviceKey) };
+      if (quarantine === undefined) return { what: label, state: "ok", lines: services.map(serviceKey) };
       const remedy = `The host with MAC ${quarantine.mac} uses this address, so it is quarantined until ${quarantine.until}. Change that host's address`;
-      return { what, state: "broken", lines: ["a host outside the cluster"], wayOut: remedy };
+      return { what: label, state: "broken", lines: ["a host outside the cluster"], wayOut: remedy };
     }
     default:
       return assertNever(owner);

@@ -35,7 +35,7 @@ const REMEDIES: Partial<Record<ExclusionReason, string>> = {
  * means a warning.
  */
 export function holderLink(snapshot: Snapshot, vip: VirtualIP): Link {
-  const what = vip.address;
+  const address = vip.address;
   const problems = vip.conditions.filter(isProblemCondition).map((condition) => condition.message);
   const { ordered, excluded } = rankNodes(snapshot, vip);
   const { holder } = vip;
@@ -60,25 +60,30 @@ export function holderLink(snapshot: Snapshot, vip: VirtualIP): Link {
   const [firstProblem] = problems;
   if (firstProblem !== undefined) {
     const remedies = new Set(ordered.length > 0 ? [] : excluded.flatMap(({ reason }) => REMEDIES[reason] ?? []));
-    return { what, state: "broken", lines: [...problems, ...lines], wayOut: [firstProblem, ...remedies].join("; ") };
+    return {
+      what: address,
+      state: "broken",
+      lines: [...problems, ...lines],
+      wayOut: [firstProblem, ...remedies].join("; "),
+    };
   }
   if (currentHolder === undefined) {
-    if (standby.length === 0) return { what, state: "broken", lines };
-    const remedy = `${what} is not announced yet. If this persists, check the speaker logs on ${standby[0]}`;
-    return { what, state: "open", lines, wayOut: remedy };
+    if (standby.length === 0) return { what: address, state: "broken", lines };
+    const remedy = `${address} is not announced yet. If this persists, check the speaker logs on ${standby[0]}`;
+    return { what: address, state: "open", lines, wayOut: remedy };
   }
   if (
     excluded.some((exclusion) => exclusion.node === currentHolder.node && exclusion.reason === "speaker-lease-expired")
   ) {
     const remedy = `The speaker on ${currentHolder.node} is not renewing its Lease. Check its pod: kubectl -n berth-system get pods -o wide`;
-    return { what, state: "broken", lines: [remedy, ...lines] };
+    return { what: address, state: "broken", lines: [remedy, ...lines] };
   }
   if (snapshot.speakers.some(({ node, nodeInfo }) => node === currentHolder.node && !nodeInfo.proxyReady)) {
     // Only a warning: the rules that kube-proxy has already written may still carry the traffic.
     const remedy = `Node ${currentHolder.node}: ${PROXY_NOT_READY}`;
-    return { what, state: "open", lines: [remedy, ...lines], wayOut: remedy };
+    return { what: address, state: "open", lines: [remedy, ...lines], wayOut: remedy };
   }
-  return { what, state: "ok", lines };
+  return { what: address, state: "ok", lines };
 }
 
 /**

@@ -8,37 +8,37 @@ import type { Family } from "../../lib/address/ip.ts";
 import type { Service } from "../../lib/model/service.ts";
 
 /** Returns one line per pool, in allocation order. Unusable and missing pools come last. */
-export function describePools(world: PlanContext, service: Service): readonly string[] {
-  const { pools } = world.allocations.allocator;
+export function describePools(context: PlanContext, service: Service): readonly string[] {
+  const { pools } = context.allocations.allocator;
   const requestedPools = requestedPoolsOf(service) ?? [];
-  const active = pools.map(({ name }) => `${name}: ${describeAvailability(world, service, name, requestedPools)}`);
-  const inactive = [...world.pools].filter(([name]) => !pools.some((pool) => pool.name === name));
+  const active = pools.map(({ name }) => `${name}: ${describeAvailability(context, service, name, requestedPools)}`);
+  const inactive = [...context.pools].filter(([name]) => !pools.some((pool) => pool.name === name));
   const broken = inactive.map(([name, entry]) => `${name}: ${describeInvalidPool(entry)}`);
-  const missing = requestedPools.filter((name) => !world.pools.has(name)).map((name) => `${name}: IPPool not found`);
+  const missing = requestedPools.filter((name) => !context.pools.has(name)).map((name) => `${name}: IPPool not found`);
   return [...active, ...broken, ...missing];
 }
 
 function describeAvailability(
-  world: PlanContext,
+  context: PlanContext,
   service: Service,
   name: string,
   requestedPools: readonly string[],
 ): string {
   // `poolSpace` holds the pool's settings and its free addresses.
-  const space = findPoolSpace(world.allocations.allocator, name);
-  if (space === undefined) return "cannot be used";
+  const poolSpace = findPoolSpace(context.allocations.allocator, name);
+  if (poolSpace === undefined) return "cannot be used";
   if (requestedPools.length > 0 && !requestedPools.includes(name))
     return `the Service requests ${requestedPools.join(" or ")}`;
-  if (requestedPools.length === 0 && !space.pool.autoAssign) return "must be requested by name (autoAssign: false)";
+  if (requestedPools.length === 0 && !poolSpace.pool.autoAssign) return "must be requested by name (autoAssign: false)";
   // Set if the pool is being deleted, or does not allow the Service's namespace or labels.
-  const rule = ruleProblem(world, service, space.pool);
-  if (rule !== undefined) return rule.message;
+  const restriction = ruleProblem(context, service, poolSpace.pool);
+  if (restriction !== undefined) return restriction.message;
   const perFamily = familiesOf(service).map((family: Family) => {
-    if (space.pool.owned[family] === undefined) return `no IPv${family} addresses`;
-    const free = size(space.free[family]);
+    if (poolSpace.pool.owned[family] === undefined) return `no IPv${family} addresses`;
+    const free = size(poolSpace.free[family]);
     return free === 0n
       ? `no free IPv${family} addresses`
-      : (quotaProblem(world, service, family, space)?.message ?? `${free} IPv${family} free`);
+      : (quotaProblem(context, service, family, poolSpace)?.message ?? `${free} IPv${family} free`);
   });
   return perFamily.join(", ");
 }

@@ -56,11 +56,11 @@ function connectionHint({ ingress, ports }: Service): string {
 
 function serviceSpecLink(service: Service): Link {
   const { type, loadBalancerClass, ipFamilies, externalTrafficPolicy, meta } = service;
-  const what = "Service";
+  const label = "Service";
   if (type !== "LoadBalancer") {
     const patch = `kubectl -n ${meta.namespace} patch svc ${meta.name} -p '{"spec":{"type":"LoadBalancer"}}'`;
     return {
-      what,
+      what: label,
       state: "broken",
       lines: [`type is ${type}`],
       wayOut: `Only Services of type LoadBalancer get an address. To change the type, run: ${patch}`,
@@ -69,7 +69,7 @@ function serviceSpecLink(service: Service): Link {
   if (loadBalancerClass !== undefined && loadBalancerClass !== LB_CLASS) {
     const remedy = `spec.loadBalancerClass cannot be changed. Recreate the Service with class ${LB_CLASS} or without a class`;
     return {
-      what,
+      what: label,
       state: "broken",
       lines: [`spec.loadBalancerClass "${loadBalancerClass}" belongs to another load balancer`],
       wayOut: remedy,
@@ -77,35 +77,35 @@ function serviceSpecLink(service: Service): Link {
   }
   const annotationWarning = describeUnknownAnnotations(service);
   const lines = [`${ipFamilies.join(" and ")}, externalTrafficPolicy ${externalTrafficPolicy}`];
-  if (annotationWarning === undefined) return { what, state: "ok", lines };
-  return { what, state: "open", lines: [...lines, annotationWarning], wayOut: annotationWarning };
+  if (annotationWarning === undefined) return { what: label, state: "ok", lines };
+  return { what: label, state: "open", lines: [...lines, annotationWarning], wayOut: annotationWarning };
 }
 
 export function controllerLink(snapshot: Snapshot): Link {
-  const what = "Controller";
-  if (hasActiveController(snapshot)) return { what, state: "ok", lines: ["running"] };
+  const label = "Controller";
+  if (hasActiveController(snapshot)) return { what: label, state: "ok", lines: ["running"] };
   const lines = ["no active controller, so addresses are not being assigned"];
-  return { what, state: "broken", lines, wayOut: NO_CONTROLLER_MESSAGE };
+  return { what: label, state: "broken", lines, wayOut: NO_CONTROLLER_MESSAGE };
 }
 
 function addressLink({ context }: Snapshot, service: Service): Link {
-  const what = "Address";
+  const label = "Address";
   // The controller may append the Service's earlier addresses to the message, as "(before: …)". That note is left out.
   const assigned = findCondition(withoutPriorNote(service.conditions), ASSIGNED_CONDITION);
   const pools = describePools(context, service);
   if (assigned === undefined) {
     const lines = ["the controller has not reported a status for this Service yet", ...pools];
     return {
-      what,
+      what: label,
       state: "broken",
       lines,
       wayOut: "No address is assigned yet. If this persists, check the controller logs",
     };
   }
   if (assigned.status === "True" && assigned.reason === "Assigned")
-    return { what, state: "ok", lines: [assigned.message] };
+    return { what: label, state: "ok", lines: [assigned.message] };
   return {
-    what,
+    what: label,
     state: assigned.status === "True" ? "open" : "broken",
     lines: [assigned.message, ...pools],
     wayOut: assigned.message,
@@ -137,7 +137,7 @@ function statusLink({ ingress, ingressWriter }: Service): Link {
 }
 
 function endpointsLink({ slices }: Snapshot, service: Service): Link {
-  const what = "Endpoints";
+  const label = "Endpoints";
   const { namespace, name } = service.meta;
   const endpoints = mergeServiceSlices(slices.filter((slice) => slice.service === serviceKey(service.meta)));
   const families = familiesOf(service);
@@ -147,11 +147,11 @@ function endpointsLink({ slices }: Snapshot, service: Service): Link {
       ? `IPv${family}: ready on ${joinWithLimit(nodes, 8)}`
       : `IPv${family}: no pod is ready`;
   });
-  if (families.some((family) => endpoints[family].hasAny)) return { what, state: "ok", lines };
+  if (families.some((family) => endpoints[family].hasAny)) return { what: label, state: "ok", lines };
   const labels = Object.entries(service.selector).map(([key, value]) => `${key}=${value}`);
   const remedy =
     labels.length === 0
       ? `The Service has no selector and no endpoints. Create an EndpointSlice for ${name}`
       : `No pod is ready. Check the pods: kubectl -n ${namespace} get pods -l ${labels.join()}`;
-  return { what, state: "broken", lines, wayOut: remedy };
+  return { what: label, state: "broken", lines, wayOut: remedy };
 }

@@ -19,15 +19,15 @@ export function formatImportYaml(
   problems: readonly Problem[],
 ): string {
   const poolSubjects = new Set(pools.map((pool) => `IPPool ${pool.metadata.name}`));
-  const generalNotes = notes.filter(({ about }) => !poolSubjects.has(about));
+  const generalNotes = notes.filter(({ about: subject }) => !poolSubjects.has(subject));
   const header = [
     formatComment(`Berth IPPools imported from ${product}.`),
     ...(problems.length === 0 ? [] : [formatComment(INCOMPLETE_WARNING)]),
     ...problems.map(({ text }) => formatBullet(text)),
-    ...generalNotes.map(({ about, text }) => formatBullet(about === "" ? text : `${about}: ${text}`)),
+    ...generalNotes.map(({ about: subject, text }) => formatBullet(subject === "" ? text : `${subject}: ${text}`)),
   ];
   const documents = pools.map((pool) => {
-    const poolNotes = notes.filter(({ about }) => about === `IPPool ${pool.metadata.name}`);
+    const poolNotes = notes.filter(({ about: subject }) => subject === `IPPool ${pool.metadata.name}`);
     const text = dump(pool, { lineWidth: -1, noRefs: true });
     return [
       ...poolNotes.map((note) => formatBullet(note.text)),

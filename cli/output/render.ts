@@ -47,10 +47,10 @@ export function renderStatus(
   colourise: Colourise,
 ): string {
   const problemLines = problems.map((problem) => `${colourise("red", "✗")} ${escapeControlCharacters(problem)}`);
-  const poolRows = pools.flatMap(({ name, use, addresses: ranges }) =>
-    use.length === 0
+  const poolRows = pools.flatMap(({ name, use: usageByFamily, addresses: ranges }) =>
+    usageByFamily.length === 0
       ? [[name, "", "no usable addresses", ranges]]
-      : use.map((usage, index) => [
+      : usageByFamily.map((usage, index) => [
           index === 0 ? name : "",
           formatUsageBar(usage.share),
           formatUsage(usage),
@@ -65,7 +65,12 @@ export function renderStatus(
     row.since,
     ...(isWide ? [row.mac, row.pool, row.reason] : []),
   ]);
-  const nodeRows = nodes.map(({ name, speaker, holds, notes }) => [name, speaker, String(holds), notes.join(", ")]);
+  const nodeRows = nodes.map(({ name, speaker, holds: addressCount, notes }) => [
+    name,
+    speaker,
+    String(addressCount),
+    notes.join(", "),
+  ]);
   const wideHeaders = isWide ? ["MAC", "POOL", "REASON"] : [];
   const parts = [
     problemLines.length === 0 ? [`${colourise("green", "✓")} No problems found`] : problemLines,

@@ -22,7 +22,8 @@ export function formatTable(headers: readonly string[], rows: readonly (readonly
 }
 
 /** Draws a bar of ten blocks. Any usage fills at least one block, and only 100% fills all ten. */
-export function formatUsageBar(share: number): string {
-  const filled = share === 0 ? 0 : share === 1 ? 10 : Math.min(9, Math.max(1, Math.round(share * 10)));
+export function formatUsageBar(usedFraction: number): string {
+  const filled =
+    usedFraction === 0 ? 0 : usedFraction === 1 ? 10 : Math.min(9, Math.max(1, Math.round(usedFraction * 10)));
   return "█".repeat(filled) + "░".repeat(10 - filled);
 }

@@ -30,10 +30,10 @@ import { withProgress } from "./progress.ts";
 const LIST_TIMEOUT_MS = 30_000;
 
 /** Throws "not-found" if Berth is not installed. With `allowNotInstalled`, returns a snapshot without pools instead. */
-export async function readCluster(api: KubeApi, isOptional = false): Promise<Snapshot> {
+export async function readCluster(api: KubeApi, allowNotInstalled = false): Promise<Snapshot> {
   const list = (apiVersion: string, resource: string) =>
     listResource(api, apiVersion, resource).catch((thrown: unknown) => {
-      if (isOptional && thrown instanceof BerthError && thrown.code === "not-found") return [];
+      if (allowNotInstalled && thrown instanceof BerthError && thrown.code === "not-found") return [];
       throw thrown;
     });
   const lists = Promise.all([
@@ -57,7 +57,7 @@ export async function readCluster(api: KubeApi, isOptional = false): Promise<Sna
   const cacheByObjectKey = <T extends { readonly meta: ObjectMeta }>(objects: readonly T[]) =>
     createCache(objects, ({ meta }) => objectKey(meta.namespace, meta.name));
   const networks = leases.flatMap((raw) => parseRawNodeNetworks(raw) ?? []);
-  const world = buildPlanContext({
+  const planContext = buildPlanContext({
     services: cacheByObjectKey(parsed.services),
     vips: cacheByObjectKey(parsed.vips),
     pools: cacheByObjectKey(parsed.pools),
@@ -80,7 +80,7 @@ export async function readCluster(api: KubeApi, isOptional = false): Promise<Sna
     /** EndpointSlices are read separately by `readSlices`, and only for the Services that a command needs. */
     slices: [],
     controller: leases.filter((raw) => parseMeta(raw)?.name === LEADER_LEASE).map(parseLeaderLease)[0],
-    context: world,
+    context: planContext,
     wallMs: systemClock.wallMs(),
   };
 }

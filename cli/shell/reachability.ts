@@ -14,9 +14,9 @@ const MAX_SERVICES_TESTED = 5;
 export function checkReachability(services: readonly Service[], remedy: string): Promise<readonly Finding[]> {
   const targets = services.flatMap((service) => {
     const port = service.ports.find((servicePort) => servicePort.protocol === "TCP")?.port;
-    const isOurs = service.conditions.some(({ type }) => type === ASSIGNED_CONDITION);
+    const isManagedByBerth = service.conditions.some(({ type }) => type === ASSIGNED_CONDITION);
     const ip = service.ingress[0]?.ip ?? "";
-    return isOurs && ip !== "" && port !== undefined ? [{ name: serviceKey(service.meta), ip, port }] : [];
+    return isManagedByBerth && ip !== "" && port !== undefined ? [{ name: serviceKey(service.meta), ip, port }] : [];
   });
   return Promise.all(targets.slice(0, MAX_SERVICES_TESTED).map((target) => checkTarget(target, remedy)));
 }

@@ -43,8 +43,8 @@ export async function moveTo(
       async () => isInterrupted || (await hasMoved()),
     );
     if (await hasMoved()) return;
-    const when = isInterrupted ? "interrupted" : `timed out after ${WAIT_TIMEOUT_MS / 1_000} s`;
-    const message = `the move of ${address} to node "${node}" was cancelled: ${when}. To see which nodes are eligible, run: kubectl berth explain ${address}`;
+    const cause = isInterrupted ? "interrupted" : `timed out after ${WAIT_TIMEOUT_MS / 1_000} s`;
+    const message = `the move of ${address} to node "${node}" was cancelled: ${cause}. To see which nodes are eligible, run: kubectl berth explain ${address}`;
     throw new BerthError("api-timeout", message);
   } catch (thrown) {
     await cancelMove(api, meta.name, request);

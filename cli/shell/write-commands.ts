@@ -38,19 +38,26 @@ export type PrintLine = (line: string) => void;
 /** The timeout is long because Services are renumbered one at a time. */
 const RENUMBER_TIMEOUT_MS = 60_000;
 
-export async function moveAddresses(session: Session, text: string, to: string, printLine: PrintLine): Promise<void> {
-  const { snapshot, subject } = await resolveSubject(session, text);
+export async function moveAddresses(
+  session: Session,
+  subjectText: string,
+  targetNode: string,
+  printLine: PrintLine,
+): Promise<void> {
+  const { snapshot, subject } = await resolveSubject(session, subjectText);
   const vips = vipsOfSubject(snapshot, subject);
-  const problem = vips.map((vip) => ineligibilityMessage(snapshot, vip, to)).find((message) => message !== undefined);
+  const problem = vips
+    .map((vip) => ineligibilityMessage(snapshot, vip, targetNode))
+    .find((message) => message !== undefined);
   if (problem !== undefined) throw new BerthError("bad-flag", problem);
-  if (vips.length === 0) throw new BerthError("not-found", `${text} has no assigned address to move`);
+  if (vips.length === 0) throw new BerthError("not-found", `${subjectText} has no assigned address to move`);
   for (const vip of vips) {
-    if (vip.holder?.node === to) {
-      printLine(`${vip.address} is already announced by ${to}`);
+    if (vip.holder?.node === targetNode) {
+      printLine(`${vip.address} is already announced by ${targetNode}`);
       continue;
     }
-    await moveTo(session, vip, to);
-    printLine(`${vip.address}: ${vip.holder?.node || "<none>"} → ${to}`);
+    await moveTo(session, vip, targetNode);
+    printLine(`${vip.address}: ${vip.holder?.node || "<none>"} → ${targetNode}`);
   }
 }
 
@@ -109,10 +116,10 @@ export async function pinAddresses(
     printLine(`${key} pinned to ${addresses.join(" and ")}`);
   }
   if (pins.length > 0) return;
-  const where = allNamespaces
+  const scopeText = allNamespaces
     ? "any namespace"
     : `namespace "${namespace}". Use -n for another namespace, or -A for all`;
-  printLine(`No Services with an address found in ${where}`);
+  printLine(`No Services with an address found in ${scopeText}`);
 }
 
 /**
@@ -177,10 +184,10 @@ function servicesOutsidePool(snapshot: Snapshot, pool: string): readonly Service
 
 /** The families in which the Service has an address that is no longer in this pool. */
 function familiesOutsidePool({ context }: Snapshot, pool: string, { meta }: Service): readonly Family[] {
-  const lost = vipsOfService(context.allocations, serviceKey(meta)).filter(
+  const outsidePool = vipsOfService(context.allocations, serviceKey(meta)).filter(
     (vip) => vip.pool === pool && isOutsidePool(vip, context),
   );
-  return [...new Set(lost.map((vip) => familyOfVipName(vip.meta.name)))];
+  return [...new Set(outsidePool.map((vip) => familyOfVipName(vip.meta.name)))];
 }
 
 /**

@@ -57,10 +57,13 @@ export function publishedAndPriorIps(service: Service): readonly Ip[] {
  * Appends the note that lists the remaining status entries to the condition of a Service that has no address from
  * Berth.
  */
-export function withPriorNote(claim: DesiredCondition, remaining: readonly Ingress[]): DesiredCondition {
-  if (remaining.length === 0) return claim;
+export function withPriorNote(condition: DesiredCondition, remaining: readonly Ingress[]): DesiredCondition {
+  if (remaining.length === 0) return condition;
   const note = formatNote(remaining.map(ipOrHostname).join(", "));
-  return { ...claim, message: `${claim.message}${byteLength(note) > MAX_NOTE_BYTES ? formatNote(MANY) : note}` };
+  return {
+    ...condition,
+    message: `${condition.message}${byteLength(note) > MAX_NOTE_BYTES ? formatNote(MANY) : note}`,
+  };
 }
 
 /** The conditions with the note removed, for display and comparison. */

@@ -5,7 +5,7 @@
  *
  * The start of the message is therefore a stored format that every later version must be able to read.
  */
-import { formatIp, type Ip, isUsable, parseIp, sameIp } from "../../lib/address/ip.ts";
+import { checkUsable, formatIp, type Ip, parseIp, sameIp } from "../../lib/address/ip.ts";
 import { findCondition } from "../../lib/model/conditions.ts";
 import type { Ingress, Service } from "../../lib/model/service.ts";
 import { RENUMBER_MAX_LENGTH } from "../../lib/model/virtual-ip.ts";
@@ -133,6 +133,6 @@ export function withPublished(service: Service, others: readonly Ip[]): readonly
 function parseUsableIps(texts: readonly string[]): readonly Ip[] {
   return texts.flatMap((text) => {
     const ip = parseIp(text);
-    return ip.ok && isUsable(ip.value).ok ? [ip.value] : [];
+    return ip.ok && checkUsable(ip.value).ok ? [ip.value] : [];
   });
 }

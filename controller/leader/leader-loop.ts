@@ -13,7 +13,7 @@ import { assertNever, BerthError } from "../../lib/runtime/errors.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import { counter, gauge } from "../../lib/runtime/metrics.ts";
 import { type Random, randomSeed } from "../../lib/runtime/random.ts";
-import { Alarm, type Scheduler, systemScheduler } from "../../lib/runtime/scheduler.ts";
+import { type Scheduler, systemScheduler, WakeTimer } from "../../lib/runtime/scheduler.ts";
 import { SerialQueue } from "../../lib/runtime/serial-queue.ts";
 import {
   DEFAULT_TIMING,
@@ -85,7 +85,7 @@ export function createLeader(options: LeaderOptions): Leader {
 
 class LeaderLoop implements Leader {
   readonly #options: LeaderOptions;
-  readonly #alarm: Alarm;
+  readonly #timer: WakeTimer;
   readonly #inbox = new SerialQueue<LeaderInput>((input) => this.#handle(input));
   readonly #ended = Promise.withResolvers<void>();
   #state: LeaderState;
@@ -93,7 +93,7 @@ class LeaderLoop implements Leader {
   constructor(options: LeaderOptions) {
     this.#options = options;
     this.#state = initialLeaderState(options.identity, randomSeed(options.random), options.timing ?? DEFAULT_TIMING);
-    this.#alarm = new Alarm(options.scheduler ?? systemScheduler, () => this.#inbox.enqueue({ type: "tick" }));
+    this.#timer = new WakeTimer(options.scheduler ?? systemScheduler, () => this.#inbox.enqueue({ type: "tick" }));
     leaderGauge.set({}, 0);
   }
 
@@ -119,7 +119,7 @@ class LeaderLoop implements Leader {
     const now = this.#options.clock.monotonicMs();
     const step = stepLeader(this.#state, input, now);
     this.#state = step.state;
-    this.#alarm.set(step.wakeAt, now);
+    this.#timer.set(step.wakeAt, now);
     for (const effect of step.effects) {
       if (effect.type === "request") void this.#send(effect.request, effect.call, effect.timeoutMs);
       else this.#emit(effect);

@@ -130,10 +130,10 @@ function listCandidates(
   });
   const published = publishedAddresses(service).filter(({ ip }) => ip.family === family);
   const fromRecord = published.flatMap((record): readonly CurrentAddress[] => {
-    const mine = own.find(({ ip }) => sameIp(ip, record.ip));
-    if (mine !== undefined) return [{ type: isDeleting(mine.vip) ? "await" : "keep", ...mine }];
-    const lost = reclaim(context, service, record.ip, record, sharingKey);
-    return lost === undefined ? [] : [lost];
+    const ownVip = own.find(({ ip }) => sameIp(ip, record.ip));
+    if (ownVip !== undefined) return [{ type: isDeleting(ownVip.vip) ? "await" : "keep", ...ownVip }];
+    const recovered = reclaim(context, service, record.ip, record, sharingKey);
+    return recovered === undefined ? [] : [recovered];
   });
   const listed = priorIps(service).filter((ip) => ip.family === family);
   const isListed = (ip: Ip) => listed.some((listedIp) => sameIp(listedIp, ip));
@@ -171,8 +171,12 @@ function belongsToOtherService(
 }
 
 function isShareable(context: PlanContext, service: Service, vip: VirtualIP, sharingKey: string | undefined): boolean {
-  const key = sharingKey ?? vip.sharingKey ?? "";
-  return key !== "" && vip.sharingKey === key && shareRefusal(context, service, key, vip) === undefined;
+  const effectiveKey = sharingKey ?? vip.sharingKey ?? "";
+  return (
+    effectiveKey !== "" &&
+    vip.sharingKey === effectiveKey &&
+    shareRefusal(context, service, effectiveKey, vip) === undefined
+  );
 }
 
 /**
@@ -276,9 +280,9 @@ export function detectSharingConflict(
   service: Service,
   ip: Ip,
   vip: VirtualIP | undefined,
-  key: string,
+  sharingKey: string,
 ): boolean {
-  if (vip !== undefined && describeSharingConflict(context, service, key, vip) !== undefined) return true;
+  if (vip !== undefined && describeSharingConflict(context, service, sharingKey, vip) !== undefined) return true;
   const isMissing = ({ uid, hasSharingConflict }: StatusClaim) =>
     hasSharingConflict && uid !== service.meta.uid && vip?.services.some((entry) => entry.uid === uid) !== true;
   return (

@@ -164,17 +164,21 @@ function withConflictProblem(
   context: PlanContext,
   service: Service,
   decision: FamilyDecision,
-  key: string,
+  sharingKey: string,
 ): FamilyDecision {
   if (decision.type !== "keep" && decision.type !== "join") return decision;
-  const verdict = evaluateConflict(context.allocations, decision.vip);
-  const foreign = describeConflict(verdict, decision.vip);
-  if (foreign !== undefined) {
-    const message = decision.problem === undefined ? foreign : `${foreign}; ${decision.problem.message}`;
-    return { ...decision, problem: { reason: verdict === "proxy-arp" ? "ProxyARP" : "AddressConflict", message } };
+  const conflictDecision = evaluateConflict(context.allocations, decision.vip);
+  const foreignHostMessage = describeConflict(conflictDecision, decision.vip);
+  if (foreignHostMessage !== undefined) {
+    const message =
+      decision.problem === undefined ? foreignHostMessage : `${foreignHostMessage}; ${decision.problem.message}`;
+    return {
+      ...decision,
+      problem: { reason: conflictDecision === "proxy-arp" ? "ProxyARP" : "AddressConflict", message },
+    };
   }
   if (decision.problem !== undefined) return decision;
-  const message = describeSharingConflict(context, service, key, decision.vip);
+  const message = describeSharingConflict(context, service, sharingKey, decision.vip);
   return message === undefined ? decision : { ...decision, problem: { reason: "SharingConflict", message } };
 }
 

@@ -32,7 +32,7 @@ const TRANSIENT_REASONS: ReadonlySet<string> = new Set(["NoService", "NoEndpoint
 
 /** The reminders for a Service that Berth manages, given the plan that was just made for it. */
 export function serviceReminders(service: Service, plan: Plan, nowMs: number): readonly Reminder[] {
-  const unread = describeUnknownAnnotations(service);
+  const unknownAnnotations = describeUnknownAnnotations(service);
   // NotShared (the Service asked to share an address but got its own) was already emitted when the address was
   // assigned.
   const notices = (plan.notices ?? []).map((notice) => ({
@@ -40,7 +40,9 @@ export function serviceReminders(service: Service, plan: Plan, nowMs: number): r
     dueMs: notice.reason === "NotShared" ? nowMs + REMINDER_INTERVAL_MS : nowMs,
   }));
   const advice =
-    unread === undefined ? notices : [...notices, { reason: "UnknownAnnotation", message: unread, dueMs: nowMs }];
+    unknownAnnotations === undefined
+      ? notices
+      : [...notices, { reason: "UnknownAnnotation", message: unknownAnnotations, dueMs: nowMs }];
   if (!plan.isPending) return advice;
   const written = plan.effects.find((effect) => effect.type === "write-service")?.condition;
   const existing = findCondition(withoutPriorNote(service.conditions), ASSIGNED_CONDITION);

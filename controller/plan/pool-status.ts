@@ -63,17 +63,17 @@ export function planPoolStatus(entry: PoolEntry, allocations: Allocations, nowTe
     (condition) => condition !== undefined,
   );
   const areExtrasCurrent = [RETAINED_CONDITION, QUARANTINED_CONDITION].every((type) => {
-    const claim = extra.find((condition) => condition.type === type);
+    const desired = extra.find((condition) => condition.type === type);
     const found = findCondition(pool.conditions, type);
-    return claim === undefined ? found === undefined : isConditionUpToDate(pool.conditions, claim);
+    return desired === undefined ? found === undefined : isConditionUpToDate(pool.conditions, desired);
   });
   const lastValidSpec = lastValidSpecToStore(entry);
   const isLastValidSpecCurrent = sortedJson(lastValidSpec) === sortedJson(pool.lastValid?.raw);
   if (isReadyCurrent && areExtrasCurrent && isLastValidSpecCurrent && sameStatus(status, pool.status))
     return { status, apply: undefined, warning: undefined };
   const stamp = { nowText, observedGeneration: pool.meta.generation };
-  const claims = [ready, ...extra];
-  const conditions = claims.map((claim) => conditionJson(stampCondition(pool.conditions, claim, stamp)));
+  const desiredConditions = [ready, ...extra];
+  const conditions = desiredConditions.map((desired) => conditionJson(stampCondition(pool.conditions, desired, stamp)));
   const { name, uid, resourceVersion } = pool.meta;
   // If the spec is invalid and this process knows no earlier valid one, the apply would erase `status.lastValidSpec`.
   // Another process may have stored one in the meantime, so require an unchanged resourceVersion.
@@ -121,7 +121,9 @@ function readyCondition(entry: PoolEntry, allocations: Allocations): DesiredCond
   const type = READY_CONDITION;
   const serious = all.find((problem) => !isInformational(problem.reason));
   // List the problems that make the condition False before the informational ones.
-  const inOrder = [false, true].flatMap((note) => all.filter(({ reason }) => isInformational(reason) === note));
+  const inOrder = [false, true].flatMap((informational) =>
+    all.filter(({ reason }) => isInformational(reason) === informational),
+  );
   const messages = inOrder.map((problem) => problem.message);
   const text = joinWithLimit(messages, MAX_ITEMS_PER_MESSAGE, "; ");
   if (serious === undefined) {

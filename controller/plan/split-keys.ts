@@ -28,7 +28,7 @@ export interface SplitKey {
 export function findSplitKeys(context: PlanContext): ReadonlyMap<string, SplitKey> {
   const { allocations } = context;
   const found = new Map<string, SplitKey>();
-  for (const [key, names] of allocations.vipsBySharingKey) {
+  for (const [sharingKey, names] of allocations.vipsBySharingKey) {
     const vips = [...names].sort().flatMap((name) => allocations.vips.get(name) ?? []);
     // Ignore full addresses: once an address has the maximum number of Services, further ones are meant to get another.
     const entries = vips
@@ -37,7 +37,7 @@ export function findSplitKeys(context: PlanContext): ReadonlyMap<string, SplitKe
     for (const group of Map.groupBy(entries, ({ scope }) => scope).values()) {
       for (const { vip } of group) {
         const other = group.find((entry) => entry.vip !== vip)?.vip;
-        if (other !== undefined) found.set(vip.meta.name, describeSplit(context, key, vip, other));
+        if (other !== undefined) found.set(vip.meta.name, describeSplit(context, sharingKey, vip, other));
       }
     }
   }
@@ -51,21 +51,21 @@ function scopesOf({ meta, pool, services }: VirtualIP, { allocator }: Allocation
   return [...namespaces].map((namespace) => `${familyOfVipName(meta.name)} ${namespace}`);
 }
 
-function describeSplit(context: PlanContext, key: string, vip: VirtualIP, other: VirtualIP): SplitKey {
-  const obstacles = [findObstacle(context, key, vip, other), findObstacle(context, key, other, vip)];
+function describeSplit(context: PlanContext, sharingKey: string, vip: VirtualIP, other: VirtualIP): SplitKey {
+  const obstacles = [findObstacle(context, sharingKey, vip, other), findObstacle(context, sharingKey, other, vip)];
   const addresses = [vip, other].map((address) => `${address.address} (${formatServices(address)})`).join(" and ");
   const remedy = `request the same address in all of these Services with the ${IPS_ANNOTATION} annotation`;
   return {
-    message: `Sharing key "${key}" is split across ${addresses}: ${obstacles[0] ?? obstacles[1] ?? remedy}`,
+    message: `Sharing key "${sharingKey}" is split across ${addresses}: ${obstacles[0] ?? obstacles[1] ?? remedy}`,
     isReported: [vip, other].some(({ services }, index) => services.length === 1 && obstacles[index] !== undefined),
   };
 }
 
 /** Why the first Service of one VirtualIP cannot move to the other. */
-function findObstacle(context: PlanContext, key: string, from: VirtualIP, to: VirtualIP): string | undefined {
+function findObstacle(context: PlanContext, sharingKey: string, from: VirtualIP, to: VirtualIP): string | undefined {
   const service = from.services[0] && context.serviceOf?.(serviceKey(from.services[0]));
   if (service === undefined) return undefined;
   const pools = requestedPoolsOf(service);
-  const refusal = joinRefusal(context, service, key, to, pools?.length === 0 ? undefined : pools);
+  const refusal = joinRefusal(context, service, sharingKey, to, pools?.length === 0 ? undefined : pools);
   return refusal && `${serviceKey(service.meta)} cannot share ${to.address} because ${refusal}`;
 }

@@ -13,9 +13,9 @@ export const IN_POOL_CONDITION = "InPool";
 
 /** The condition to write. Undefined if it is up to date or there is nothing to report. */
 export function planVipCondition(vip: VirtualIP, allocations: Allocations): DesiredCondition | undefined {
-  const claim = inPoolCondition(vip, allocations);
-  const isUnneeded = claim.status === "True" && findCondition(vip.conditions, IN_POOL_CONDITION) === undefined;
-  return isUnneeded || isConditionUpToDate(vip.conditions, claim) ? undefined : claim;
+  const desired = inPoolCondition(vip, allocations);
+  const isUnneeded = desired.status === "True" && findCondition(vip.conditions, IN_POOL_CONDITION) === undefined;
+  return isUnneeded || isConditionUpToDate(vip.conditions, desired) ? undefined : desired;
 }
 
 function inPoolCondition(vip: VirtualIP, allocations: Allocations): DesiredCondition {

@@ -1,6 +1,6 @@
 /** Compiles the spec of an IPPool into the addresses that it can allocate, and lists every problem in the spec. */
 import { type Family, formatIp, type Ip } from "../../lib/address/ip.ts";
-import { formatRange, type IpRange, isUsableRange, rangesOverlap } from "../../lib/address/range.ts";
+import { checkUsableRange, formatRange, type IpRange, rangesOverlap } from "../../lib/address/range.ts";
 import { parseRanges } from "../../lib/address/user-input.ts";
 import type { IPPoolSpec, PoolAccess, Sharing } from "../../lib/model/ip-pool.ts";
 import type { L2Rules } from "../../lib/model/selector.ts";
@@ -136,7 +136,7 @@ function parseItem(field: string, text: string, mustBeUsable: boolean): ParsedIt
   const unparsed = { ranges: [], text: text.trim() };
   if (!parsed.ok) return { ...unparsed, problem: { reason: "InvalidRange", message: `${field}: ${parsed.reason}` } };
   const ranges = parsed.value.map(({ range }) => range);
-  const unusable = mustBeUsable ? ranges.map(isUsableRange).find((result) => !result.ok) : undefined;
+  const unusable = mustBeUsable ? ranges.map(checkUsableRange).find((result) => !result.ok) : undefined;
   if (unusable?.ok === false) {
     return { ...unparsed, problem: { reason: "UnusableAddresses", message: `${field}: ${unusable.reason}` } };
   }

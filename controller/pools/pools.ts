@@ -163,7 +163,7 @@ interface RankedPool {
    * The pool has no autoAssign and lies inside an autoAssign pool. The user has evidently set these addresses aside for
    * Services that request them.
    */
-  readonly isCarveOut: boolean;
+  readonly isSetAside: boolean;
 }
 
 function rankPools(pools: Pools): readonly RankedPool[] {
@@ -189,7 +189,7 @@ function rankPools(pools: Pools): readonly RankedPool[] {
     const mayBeInside =
       !entry.config.autoAssign &&
       ([4, 6] as const).some((family) => startsInside(autoAssignSets, entry.config, family));
-    return { ...entry, isCarveOut: mayBeInside && autoAssignPools.some((outer) => isInside(entry.config, outer)) };
+    return { ...entry, isSetAside: mayBeInside && autoAssignPools.some((outer) => isInside(entry.config, outer)) };
   });
   return ordered.sort(comparePools);
 }
@@ -212,10 +212,10 @@ function isInside({ allocatable }: PoolConfig, outer: PoolConfig): boolean {
 }
 
 function comparePools(left: RankedPool, right: RankedPool): number {
-  const keys = [left, right].map(({ config, deleting, isCarveOut }) => [
+  const keys = [left, right].map(({ config, deleting, isSetAside }) => [
     Number(deleting),
     config.priority ?? Number.POSITIVE_INFINITY,
-    Number(!isCarveOut),
+    Number(!isSetAside),
     Number(!isRestricted(config)),
   ]);
   const differing = [0, 1, 2, 3].find((index) => keys[0]?.[index] !== keys[1]?.[index]);

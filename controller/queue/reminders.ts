@@ -15,7 +15,7 @@ export const REMINDER_INTERVAL_MS = 1_800_000;
 /**
  * Roughly the most reminders that one periodic call of `takeDue` returns, so that they stay below the event rate limit.
  */
-const MAX_REMINDERS_PER_SWEEP = 40;
+const MAX_REMINDERS_PER_CALL = 40;
 
 export class Reminders {
   /** Bounded by the number of Services and VirtualIPs that have something to report. */
@@ -55,7 +55,7 @@ export class Reminders {
         overdue.includes(reminder) ? { ...reminder, dueMs: nowMs + REMINDER_INTERVAL_MS } : reminder,
       );
       this.#byKey.set(key, next);
-      if (found.length >= MAX_REMINDERS_PER_SWEEP) break;
+      if (found.length >= MAX_REMINDERS_PER_CALL) break;
     }
     return found;
   }

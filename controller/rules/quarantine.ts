@@ -81,13 +81,14 @@ export function evaluateConflict(allocations: Allocations, vip: VirtualIP): Conf
   if (mac === undefined) return undefined;
   if (vip.holder !== undefined || vip.inUseBefore === true) return "in-use";
   const family = familyOfVipName(vip.meta.name);
-  const hasSeveral = mac !== "unknown" && (allocations.vipsByForeignMac.get(mac)?.size ?? 0) >= PROXY_ARP_THRESHOLD;
-  if (hasSeveral && !hasUnansweredProbe(allocations, vip.pool, family)) return "proxy-arp";
+  const hostUsesManyAddresses =
+    mac !== "unknown" && (allocations.vipsByForeignMac.get(mac)?.size ?? 0) >= PROXY_ARP_THRESHOLD;
+  if (hostUsesManyAddresses && !hasUnansweredProbe(allocations, vip.pool, family)) return "proxy-arp";
   const quarantinedCount = countQuarantined(allocations, vip.pool, family);
   // One host with many addresses and no proxy ARP may be a node of another cluster that uses the same range. If many
   // Services are created at once, all of them could get addresses of that cluster. Raise the limit by one for each
   // assigned address that has never been announced, so that each of these Services can move.
-  const extra = hasSeveral ? countNeverAnnounced(allocations, vip.pool, family) : 0;
+  const extra = hostUsesManyAddresses ? countNeverAnnounced(allocations, vip.pool, family) : 0;
   return quarantinedCount < quarantineLimit(allocations, vip.pool, family) + extra ? "quarantine" : "too-many";
 }
 

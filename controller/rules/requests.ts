@@ -2,7 +2,7 @@
  * Parses what a Service requests through annotations and `spec.loadBalancerIP`. MetalLB's annotations keep their
  * meaning.
  */
-import { type Family, formatIp, type Ip, isUsable, sameIp } from "../../lib/address/ip.ts";
+import { checkUsable, type Family, formatIp, type Ip, sameIp } from "../../lib/address/ip.ts";
 import { parseAddresses, splitList } from "../../lib/address/user-input.ts";
 import type { Labels } from "../../lib/model/meta.ts";
 import type { Service } from "../../lib/model/service.ts";
@@ -172,7 +172,7 @@ function parseList(source: string, text: string): Result<readonly Ip[]> {
   const list = parseAddresses(text);
   if (!list.ok) return fail(`${label}: ${list.reason}`);
   const ips = list.value.filter((ip) => !isUnspecified(ip)).map(unmapIpv4);
-  const unusable = ips.map(isUsable).find((result) => !result.ok);
+  const unusable = ips.map(checkUsable).find((result) => !result.ok);
   return unusable?.ok === false ? fail(`${label}: ${unusable.reason} and cannot be assigned to a Service`) : ok(ips);
 }
 

@@ -41,16 +41,21 @@ export function sharingInfoOf(service: Service, key: string): SharingInfo {
  * Why this Service cannot share the address with the Services that have it, or undefined if it can. The text completes
  * the sentence "ADDRESS is in use by …".
  */
-export function shareRefusal(context: RuleContext, service: Service, key: string, vip: VirtualIP): string | undefined {
+export function shareRefusal(
+  context: RuleContext,
+  service: Service,
+  sharingKey: string,
+  vip: VirtualIP,
+): string | undefined {
   const others = vip.services.filter((entry) => entry.uid !== service.meta.uid);
   const [first] = others;
   if (first === undefined) return undefined;
   const users = others.map(serviceKey).join(", ");
-  const vipKey = effectiveSharingKey(context.allocations, service.meta.uid, key, vip);
-  if (vipKey === "" || key === "") {
+  const vipKey = effectiveSharingKey(context.allocations, service.meta.uid, sharingKey, vip);
+  if (vipKey === "" || sharingKey === "") {
     return `${users}; to share an address, all Services need the same berth.dev/sharing-key annotation`;
   }
-  if (vipKey !== key) return `${users} with sharing key "${vipKey}", not "${key}"`;
+  if (vipKey !== sharingKey) return `${users} with sharing key "${vipKey}", not "${sharingKey}"`;
   const pool = resolvePool(vip, service, context.allocations).name;
   const allowsOtherNamespaces = findPoolSpace(context.allocations.allocator, pool)?.pool.sharing === "AcrossNamespaces";
   const inOtherNamespace = others.find((entry) => entry.namespace !== service.meta.namespace);
@@ -60,7 +65,7 @@ export function shareRefusal(context: RuleContext, service: Service, key: string
   if (others.length >= MAX_SERVICES_PER_ADDRESS) return `${MAX_SERVICES_PER_ADDRESS} Services, which is the maximum`;
   for (const other of others) {
     const current = currentSharingInfo(other, context.allocations);
-    if (current !== undefined && current.sharingKey !== key)
+    if (current !== undefined && current.sharingKey !== sharingKey)
       return `${serviceKey(other)}, which has ${describeKey(current.sharingKey)}`;
     const text = describeIncompatibility(service, current ?? other);
     if (text !== undefined) return `${serviceKey(other)}, which ${text}`;
@@ -72,11 +77,13 @@ export function shareRefusal(context: RuleContext, service: Service, key: string
  * The sharing key that applies to the VirtualIP: `sharingKey`, that of the Service `uid`, if all other Services on the
  * address have it too, or else the key stored in the VirtualIP.
  */
-export function effectiveSharingKey(allocations: Allocations, uid: string, key: string, vip: VirtualIP): string {
+export function effectiveSharingKey(allocations: Allocations, uid: string, sharingKey: string, vip: VirtualIP): string {
   const others = vip.services
     .filter((entry) => entry.uid !== uid)
     .map((entry) => allocations.sharers.get(serviceKey(entry)));
-  return key !== "" && others.every((other) => other?.sharingKey === key) ? key : (vip.sharingKey ?? "");
+  return sharingKey !== "" && others.every((other) => other?.sharingKey === sharingKey)
+    ? sharingKey
+    : (vip.sharingKey ?? "");
 }
 
 /**
@@ -85,10 +92,10 @@ export function effectiveSharingKey(allocations: Allocations, uid: string, key: 
 export function describeSharingConflict(
   context: RuleContext,
   service: Service,
-  key: string,
+  sharingKey: string,
   vip: VirtualIP,
 ): string | undefined {
-  const text = shareRefusal(context, service, key, vip);
+  const text = shareRefusal(context, service, sharingKey, vip);
   return text === undefined
     ? undefined
     : `${vip.address} is shared with ${text}. Make the Services compatible, or move one to a different address`;
@@ -105,16 +112,16 @@ export function findJoinable(
   context: RuleContext,
   service: Service,
   family: Family,
-  key: string,
+  sharingKey: string,
   pools: readonly string[] | undefined,
 ): Joinable {
-  if (key === "") return { vip: undefined, refusal: undefined };
+  if (sharingKey === "") return { vip: undefined, refusal: undefined };
   let sameNamespaceRefusal: string | undefined;
   let otherNamespaceRefusal: string | undefined;
-  for (const { vip } of vipsWithKey(context.allocations, key, family)) {
+  for (const { vip } of vipsWithKey(context.allocations, sharingKey, family)) {
     if (vip.services.some((entry) => entry.uid === service.meta.uid) || vip.meta.deletionTimestamp !== undefined)
       continue;
-    const text = joinRefusal(context, service, key, vip, pools);
+    const text = joinRefusal(context, service, sharingKey, vip, pools);
     if (text === undefined) return { vip, refusal: undefined };
     const refusal = `${vip.address} is not shared: ${text}`;
     if (vip.services.some((entry) => entry.namespace === service.meta.namespace)) sameNamespaceRefusal ??= refusal;
@@ -130,7 +137,7 @@ export function findJoinable(
 export function joinRefusal(
   context: RuleContext,
   service: Service,
-  key: string,
+  sharingKey: string,
   vip: VirtualIP,
   pools: readonly string[] | undefined,
 ): string | undefined {
@@ -139,7 +146,7 @@ export function joinRefusal(
   if (mac !== undefined) return `it is in use by a host with MAC ${mac}`;
   const refusedByPool = poolRefusal(context, service, vip, pools, false);
   if (refusedByPool !== undefined) return refusedByPool;
-  const text = shareRefusal(context, service, key, vip);
+  const text = shareRefusal(context, service, sharingKey, vip);
   return text === undefined ? undefined : `it is in use by ${text}`;
 }
 
@@ -181,10 +188,10 @@ export function poolRefusal(
 
 function vipsWithKey(
   allocations: Allocations,
-  key: string,
+  sharingKey: string,
   family: Family,
 ): readonly { readonly vip: VirtualIP; readonly ip: Ip }[] {
-  const found = [...(allocations.vipsBySharingKey.get(key) ?? [])].flatMap((name) => {
+  const found = [...(allocations.vipsBySharingKey.get(sharingKey) ?? [])].flatMap((name) => {
     const [vip, ip] = [allocations.vips.get(name), ipOfVipName(name)];
     return vip === undefined || ip?.family !== family ? [] : [{ vip, ip }];
   });
@@ -192,9 +199,16 @@ function vipsWithKey(
 }
 
 /** Whether this Service could share the address with the Service `other`, regardless of existing VirtualIPs. */
-export function canShareWith(context: RuleContext, service: Service, key: string, other: string, ip: Ip): boolean {
+export function canShareWith(
+  context: RuleContext,
+  service: Service,
+  sharingKey: string,
+  other: string,
+  ip: Ip,
+): boolean {
   const sharer = context.allocations.sharers.get(other);
-  if (key === "" || sharer?.sharingKey !== key || describeIncompatibility(service, sharer) !== undefined) return false;
+  if (sharingKey === "" || sharer?.sharingKey !== sharingKey || describeIncompatibility(service, sharer) !== undefined)
+    return false;
   const isSameNamespace = other.startsWith(`${service.meta.namespace}/`);
   return (
     isSameNamespace || (poolOf(context.allocations.allocator, ip)?.sharing ?? "AcrossNamespaces") === "AcrossNamespaces"

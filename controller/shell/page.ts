@@ -53,7 +53,7 @@ const ALLOWED_HOST = /^(localhost|[\d.]+|\[[\da-f:.]+\])(:\d+)?$/i;
 /** If the port is unavailable, the error is only logged, so that the controller keeps working. */
 export function startPage(source: PageSource): Page {
   const { watches, clock, log, port = PAGE_PORT } = source;
-  const finder = new MoveFinder();
+  const moveFinder = new MoveFinder();
   /**
    * Recent "moves", newest first: an address was allocated, released or taken over by another node. Bounded by
    * MAX_MOVES.
@@ -74,10 +74,10 @@ export function startPage(source: PageSource): Page {
   server.listen(port, "127.0.0.1", () => log.info({ listens: server.address() }, "Serving status page"));
   return {
     onVip: (name) => {
-      const move = finder.next(name, watches.vips.get(name));
+      const move = moveFinder.next(name, watches.vips.get(name));
       if (move !== undefined) moves = [{ ...move, atMs: clock.wallMs() }, ...moves].slice(0, MAX_MOVES);
     },
-    onSynced: () => finder.begin(watches.vips.list()),
+    onSynced: () => moveFinder.begin(watches.vips.list()),
     close: () => {
       server.close();
       server.closeAllConnections();

@@ -6,7 +6,7 @@
 
 import type { Ip } from "../../lib/address/ip.ts";
 import type { NodeAddressList } from "../../lib/model/node.ts";
-import { parseUnanswered, type RawNodeNetworks } from "../../lib/model/speaker-lease.ts";
+import { parsePoolsWithUnansweredProbe, type RawNodeNetworks } from "../../lib/model/speaker-lease.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import {
   allReservedAddresses,
@@ -73,7 +73,9 @@ export class ReservedAddressSource {
    * The pools and families (as `pool/IPv4` or `pool/IPv6`) in which a probe got no reply, which rules out proxy ARP.
    */
   poolsWithUnansweredProbe(): ReadonlySet<string> {
-    return new Set(this.#probeReports().flatMap(({ foreignHostsJson }) => parseUnanswered(foreignHostsJson)));
+    return new Set(
+      this.#probeReports().flatMap(({ foreignHostsJson }) => parsePoolsWithUnansweredProbe(foreignHostsJson)),
+    );
   }
 
   /**

@@ -87,13 +87,13 @@ export class VipReconciler {
 
   async #updateInPoolCondition(vip: VirtualIP): Promise<Outcome> {
     const { allocations } = this.#cluster.planContext();
-    const claim = planVipCondition(vip, allocations);
-    if (claim === undefined) return DONE;
+    const condition = planVipCondition(vip, allocations);
+    if (condition === undefined) return DONE;
     // A Service's reconcile is about to move the VirtualIP to another pool, which would make the condition out of date.
     // If that does not happen, a later reconcile writes the condition.
     const isAboutToMove = isMovingToOtherPool(vip, (key) => this.#cluster.services.get(key), allocations);
     if (isAboutToMove) return { type: "requeue", afterMs: HOLDER_CHECK_MS };
-    await this.#requeueOnConflict(writeVipCondition(this.#deps.api, vip, claim, this.#deps.nowText()));
+    await this.#requeueOnConflict(writeVipCondition(this.#deps.api, vip, condition, this.#deps.nowText()));
     return DONE;
   }
 
@@ -129,12 +129,12 @@ export class VipReconciler {
   async #release(vip: VirtualIP): Promise<Outcome> {
     const { api, clock } = this.#deps;
     const node = holderOf(vip);
-    const because = node === undefined ? "released" : await this.#holderChecker.check(node, clock.monotonicMs());
-    if (because === "holding") return { type: "requeue", afterMs: HOLDER_CHECK_MS };
+    const releaseReason = node === undefined ? "released" : await this.#holderChecker.check(node, clock.monotonicMs());
+    if (releaseReason === "holding") return { type: "requeue", afterMs: HOLDER_CHECK_MS };
     if (!this.#deps.isLeader()) return DONE;
     const isDeleting = vip.meta.deletionTimestamp !== undefined;
     const outcome = await this.#requeueOnConflict(isDeleting ? removeVipFinalizer(api, vip) : deleteVip(api, vip.meta));
-    if (outcome.type === "done") this.reportRelease(vip.address, because, node);
+    if (outcome.type === "done") this.reportRelease(vip.address, releaseReason, node);
     return outcome;
   }
 

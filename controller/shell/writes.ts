@@ -109,16 +109,16 @@ function finalizerRemovalPatch({ uid, resourceVersion, finalizers }: ObjectMeta,
 export async function writeVipCondition(
   api: KubeApi,
   vip: VirtualIP,
-  claim: DesiredCondition,
+  desired: DesiredCondition,
   nowText: string,
 ): Promise<void> {
   const { name, uid } = vip.meta;
-  const condition = stampCondition(vip.conditions, claim, { nowText, observedGeneration: undefined });
+  const condition = stampCondition(vip.conditions, desired, { nowText, observedGeneration: undefined });
   // With the uid, a newer object of the same name refuses the write (422, since a uid is immutable), and a deleted one
   // is not recreated.
   const body = { apiVersion: API_VERSION, kind: "VirtualIP", metadata: { name, uid } };
   const status = { conditions: [conditionJson(condition)] };
-  const query = { fieldManager: `${FIELD_MANAGER}-${claim.type.toLowerCase()}`, force: "true" };
+  const query = { fieldManager: `${FIELD_MANAGER}-${desired.type.toLowerCase()}`, force: "true" };
   const path = apiPath(API_VERSION, "virtualips", { name, subresource: "status" });
   await ignoreNotFound(api.patch(path, "apply", { ...body, status }, { query }));
 }
@@ -151,13 +151,13 @@ function statusPatch(service: Service, write: ServiceWrite, nowText: string): Js
 
 function conditionsAfter(
   service: Service,
-  claim: NonNullable<ServiceWrite["condition"]> | null,
+  desired: NonNullable<ServiceWrite["condition"]> | null,
   nowText: string,
 ): Json {
-  if (claim === null)
+  if (desired === null)
     return service.conditions.filter((condition) => condition.type !== ASSIGNED_CONDITION).map(conditionJson);
   const stamp = { nowText, observedGeneration: undefined };
-  return withCondition(service.conditions, stampCondition(service.conditions, claim, stamp)).map(conditionJson);
+  return withCondition(service.conditions, stampCondition(service.conditions, desired, stamp)).map(conditionJson);
 }
 
 function ingressJson({ ports = [], ...texts }: Ingress): Json {

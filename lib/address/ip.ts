@@ -128,7 +128,7 @@ function addressBlock(name: string, family: Family, first: bigint, hostBits: num
  * Returns the address if a Service can have it. Fails with the reason if it is unspecified, loopback, link-local,
  * multicast, broadcast or v4-mapped.
  */
-export function isUsable(ip: Ip): Result<Ip> {
+export function checkUsable(ip: Ip): Result<Ip> {
   const found = UNUSABLE_BLOCKS.find(
     (block) => block.family === ip.family && block.first <= ip.value && ip.value <= block.last,
   );

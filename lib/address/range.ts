@@ -115,7 +115,7 @@ export function subnetContains(network: Ip, prefixLength: number, ip: Ip): boole
 }
 
 /** Rejects a range that overlaps a block that Services cannot use (loopback, link-local, multicast and so on). */
-export function isUsableRange(range: IpRange): Result<IpRange> {
+export function checkUsableRange(range: IpRange): Result<IpRange> {
   const found = UNUSABLE_BLOCKS.find((block) => rangesOverlap(range, block));
   if (found === undefined) return ok(range);
   return fail(`${formatRange(range)} contains ${found.name} addresses (${formatRange(found)})`);

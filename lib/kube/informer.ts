@@ -9,7 +9,7 @@ import { assertNever, BerthError } from "../runtime/errors.ts";
 import type { Logger } from "../runtime/log.ts";
 import { counter, gauge } from "../runtime/metrics.ts";
 import { type Random, randomSeed } from "../runtime/random.ts";
-import { Alarm, type Scheduler, systemScheduler } from "../runtime/scheduler.ts";
+import { type Scheduler, systemScheduler, WakeTimer } from "../runtime/scheduler.ts";
 import { SerialQueue } from "../runtime/serial-queue.ts";
 import type { Informer, InformerOptions, KubeApi, WatchHandle } from "./api.ts";
 import { errorFromStatus, isMissingOrForbidden } from "./errors.ts";
@@ -50,7 +50,7 @@ class ReflectorInformer<T> implements Informer<T> {
   readonly #log: Logger;
   /** The last segment of the path, such as "services", for metrics and logs. */
   readonly #resource: string;
-  readonly #alarm: Alarm;
+  readonly #wakeTimer: WakeTimer;
   readonly #cache: ObjectCache<T>;
   readonly #inbox = new SerialQueue<ReflectorInput>((input) => this.#handle(input));
   #state;
@@ -73,7 +73,7 @@ class ReflectorInformer<T> implements Informer<T> {
     this.#log = deps.log.child({ resource: this.#resource });
     this.#cache = new ObjectCache(options.parse);
     this.#state = initialReflector(randomSeed(deps.random));
-    this.#alarm = new Alarm(deps.scheduler ?? systemScheduler, () => this.#inbox.enqueue({ type: "tick" }));
+    this.#wakeTimer = new WakeTimer(deps.scheduler ?? systemScheduler, () => this.#inbox.enqueue({ type: "tick" }));
   }
 
   get synced(): boolean {
@@ -105,7 +105,7 @@ class ReflectorInformer<T> implements Informer<T> {
     const now = this.#deps.clock.monotonicMs();
     const result = stepReflector(this.#state, input, now);
     this.#state = result.state;
-    this.#alarm.set(result.wakeAt, now);
+    this.#wakeTimer.set(result.wakeAt, now);
     for (const effect of result.effects) this.#execute(effect);
   }
 

@@ -4,7 +4,7 @@ import { assertNever, BerthError } from "../runtime/errors.ts";
 import type { Logger } from "../runtime/log.ts";
 import { counter, gauge, histogram } from "../runtime/metrics.ts";
 import type { Random } from "../runtime/random.ts";
-import { Alarm, type Scheduler, systemScheduler } from "../runtime/scheduler.ts";
+import { type Scheduler, systemScheduler, WakeTimer } from "../runtime/scheduler.ts";
 import { KubeError } from "./errors.ts";
 import { type Backoff, WorkQueue } from "./workqueue.ts";
 
@@ -58,7 +58,7 @@ class ReconcileLoop implements Loop {
   readonly #options: LoopOptions;
   readonly #queue: WorkQueue;
   readonly #log: Logger;
-  readonly #alarm: Alarm;
+  readonly #wakeTimer: WakeTimer;
   #state: "new" | "running" | "stopped" = "new";
   #active = 0;
   /**
@@ -72,7 +72,7 @@ class ReconcileLoop implements Loop {
     this.#options = options;
     this.#queue = new WorkQueue(options.backoff);
     this.#log = options.log.child({ queue: options.name });
-    this.#alarm = new Alarm(options.scheduler ?? systemScheduler, () => this.#dispatch());
+    this.#wakeTimer = new WakeTimer(options.scheduler ?? systemScheduler, () => this.#dispatch());
   }
 
   get size(): number {
@@ -97,7 +97,7 @@ class ReconcileLoop implements Loop {
 
   stop(): Promise<void> {
     this.#state = "stopped";
-    this.#alarm.clear();
+    this.#wakeTimer.clear();
     if (this.#active === 0) return Promise.resolve();
     const { promise, resolve } = Promise.withResolvers<void>();
     const previous = this.#onDrained;
@@ -127,7 +127,7 @@ class ReconcileLoop implements Loop {
       depthGauge.set({ queue: this.#options.name }, this.#reportedDepth);
     }
     const isFull = this.#active >= this.#options.concurrency;
-    this.#alarm.set(isFull ? undefined : this.#queue.wakeAt(), this.#now());
+    this.#wakeTimer.set(isFull ? undefined : this.#queue.wakeAt(), this.#now());
   }
 
   async #run(key: string): Promise<void> {

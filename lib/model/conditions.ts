@@ -68,15 +68,15 @@ export function isConditionUpToDate(conditions: readonly Condition[], desired: D
 export function stampCondition(
   conditions: readonly Condition[],
   desired: DesiredCondition,
-  at: { readonly nowText: string; readonly observedGeneration: number | undefined },
+  stamp: { readonly nowText: string; readonly observedGeneration: number | undefined },
 ): Condition {
   const found = findCondition(conditions, desired.type);
   const keepsTransitionTime = found?.status === desired.status && found.lastTransitionTime !== "";
   return {
     ...desired,
     message: truncateToBytes(desired.message, MESSAGE_MAX_BYTES),
-    lastTransitionTime: keepsTransitionTime ? found.lastTransitionTime : at.nowText,
-    observedGeneration: at.observedGeneration,
+    lastTransitionTime: keepsTransitionTime ? found.lastTransitionTime : stamp.nowText,
+    observedGeneration: stamp.observedGeneration,
   };
 }
 

@@ -296,7 +296,7 @@ export function parseForeignHosts(text: string): readonly { readonly ip: Ip; rea
 }
 
 /** Reads `ForeignHosts.unanswered` from the foreign hosts annotation. */
-export function parseUnanswered(text: string): readonly string[] {
+export function parsePoolsWithUnansweredProbe(text: string): readonly string[] {
   return texts(fields(parseJson(text))["unanswered"]);
 }
 

@@ -24,7 +24,7 @@ export interface CommonFlags {
  */
 export function addCommonFlags(
   command: Command,
-  program: { readonly podUid: string; readonly healthPort: number },
+  program: { readonly podUidHelp: string; readonly healthPort: number },
 ): Command {
   return command
     .version(version, "--version", "Print the version and exit")
@@ -43,7 +43,7 @@ export function addCommonFlags(
         .default(""),
     )
     .addOption(
-      new Option("--pod-uid <uid>", `UID of this pod, ${program.podUid} (downward API: metadata.uid)`)
+      new Option("--pod-uid <uid>", `UID of this pod, ${program.podUidHelp} (downward API: metadata.uid)`)
         .env("POD_UID")
         .default(""),
     )

@@ -34,7 +34,7 @@ export const systemScheduler: Scheduler = {
  * The single timer of a state machine. After each input, a machine returns `wakeAt`, the monotonic time at which it
  * next needs to run (undefined for never), and its caller passes that to `set`.
  */
-export class Alarm {
+export class WakeTimer {
   readonly #scheduler: Scheduler;
   readonly #run: () => void;
   #dueMs: number | undefined;

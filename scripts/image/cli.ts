@@ -15,6 +15,6 @@ export async function buildCli(path: string, version?: string, interpreter?: str
  * an absolute path. When run in the controller's pod, the CLI counts towards that pod's memory limit. It therefore uses
  * --optimize-for-size, which cuts its memory for 5,000 Services from 182 MiB to 122 MiB.
  */
-export function installCliInImage(tree: string, version?: string): Promise<void> {
-  return buildCli(join(tree, "usr/local/bin/kubectl-berth"), version, "/usr/local/bin/node --optimize-for-size");
+export function installCliInImage(rootFs: string, version?: string): Promise<void> {
+  return buildCli(join(rootFs, "usr/local/bin/kubectl-berth"), version, "/usr/local/bin/node --optimize-for-size");
 }

@@ -119,9 +119,9 @@ function fetchLibraries({ architecture, directory, sysroot }: Platform): void {
 }
 
 /** Links /lib to /usr/lib as Debian has done since version 12, so that packages may use either path. */
-function createMergedUsr(system: string): void {
+function createMergedUsr(sysroot: string): void {
   for (const name of ["lib", "lib64"]) {
-    mkdirSync(join(system, "usr", name), { recursive: true });
-    symlinkSync(join("usr", name), join(system, name));
+    mkdirSync(join(sysroot, "usr", name), { recursive: true });
+    symlinkSync(join("usr", name), join(sysroot, name));
   }
 }

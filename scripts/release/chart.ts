@@ -25,20 +25,20 @@ function replaceInFile(path: string, changes: readonly (readonly [RegExp, string
  * @param archivePath The file to write.
  */
 export function packChart(
-  source: string,
+  chartDirectory: string,
   workDirectory: string,
-  path: string,
+  archivePath: string,
   { version, image }: ReleaseOptions,
 ): void {
   const chart = join(workDirectory, "berth");
   rmSync(workDirectory, { recursive: true, force: true });
   mkdirSync(dirname(chart), { recursive: true });
-  cpSync(source, chart, { recursive: true });
+  cpSync(chartDirectory, chart, { recursive: true });
   replaceInFile(join(chart, "Chart.yaml"), [
     [/^version: .*$/m, `version: ${version}`],
     [/^appVersion: .*$/m, `appVersion: "${version}"`],
   ]);
   const [repository = ""] = imageName.split(":");
   replaceInFile(join(chart, "values.yaml"), [[new RegExp(`(?<=^  repository: )${repository}$`, "m"), image]]);
-  writeFileSync(path, gzipSync(createTar(workDirectory, ["berth"]), { level: 9 }));
+  writeFileSync(archivePath, gzipSync(createTar(workDirectory, ["berth"]), { level: 9 }));
 }

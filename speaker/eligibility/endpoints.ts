@@ -101,7 +101,7 @@ export function addressEndpoints(
     local: service.externalTrafficPolicy === "Local",
     endpoints: byService.get(`${service.namespace}/${service.name}`)?.[family],
   }));
-  const local = found.filter((entry) => entry.local).map((one) => one.endpoints);
+  const local = found.filter((entry) => entry.local).map((entry) => entry.endpoints);
   return {
     hasServices: found.length > 0,
     hasAny: found.some((entry) => entry.endpoints?.hasAny === true),

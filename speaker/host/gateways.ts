@@ -4,7 +4,7 @@
  * so the caller polls it.
  */
 import { readFileSync } from "node:fs";
-import { formatIp, type Ip, ipFromBytes, isUsable } from "../../lib/address/ip.ts";
+import { checkUsable, formatIp, type Ip, ipFromBytes } from "../../lib/address/ip.ts";
 import { GATEWAYS_MAX } from "../../lib/model/speaker-interface.ts";
 import type { Gateway } from "../eligibility/uplink.ts";
 import type { Link } from "../sockets/link.ts";
@@ -64,7 +64,9 @@ function usesGateway(flags: string): boolean {
  * Addresses that no IPPool could contain, such as link-local ones, are left out.
  */
 export function withGateways(links: readonly Link[], routes4: string, routes6: string): readonly Link[] {
-  const routes = [...defaultRoutes4(routes4), ...defaultRoutes6(routes6)].filter(({ gateway }) => isUsable(gateway).ok);
+  const routes = [...defaultRoutes4(routes4), ...defaultRoutes6(routes6)].filter(
+    ({ gateway }) => checkUsable(gateway).ok,
+  );
   return links.map((link) => {
     const gateways = new Set(routes.filter(({ name }) => name === link.name).map(({ gateway }) => formatIp(gateway)));
     return gateways.size === 0 ? link : { ...link, gateways: [...gateways].sort().slice(0, GATEWAYS_MAX) };

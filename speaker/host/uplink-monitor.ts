@@ -33,7 +33,7 @@ export interface UplinkMonitorOptions {
    */
   readonly onLost: (interfaces: readonly string[]) => void;
   readonly scheduler?: Scheduler;
-  readonly sendPing?: (target: Ip, timeoutMs: number, name: string) => Promise<Result<Pong, PingFailure>>;
+  readonly sendPing?: (target: Ip, timeoutMs: number, interfaceName: string) => Promise<Result<Pong, PingFailure>>;
 }
 
 /** Pings at once, and again one second after each round ends. Returns a function that stops the monitor. */

@@ -11,7 +11,7 @@ import { BerthError } from "../../lib/runtime/errors.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import { counter, histogram } from "../../lib/runtime/metrics.ts";
 import { type Random, randomSeed } from "../../lib/runtime/random.ts";
-import { Alarm, type Scheduler, systemScheduler } from "../../lib/runtime/scheduler.ts";
+import { type Scheduler, systemScheduler, WakeTimer } from "../../lib/runtime/scheduler.ts";
 import { SerialQueue } from "../../lib/runtime/serial-queue.ts";
 import { initialHeartbeat, stepHeartbeat } from "./heartbeat.ts";
 import { buildLeaseRequest } from "./heartbeat-requests.ts";
@@ -66,14 +66,14 @@ export function createHeartbeat(options: HeartbeatOptions): Heartbeat {
 
 class HeartbeatLoop implements Heartbeat {
   readonly #options: HeartbeatOptions;
-  readonly #alarm: Alarm;
+  readonly #alarm: WakeTimer;
   readonly #inbox = new SerialQueue<HeartbeatInput>((input) => this.#handle(input));
   #state: HeartbeatState;
 
   constructor(options: HeartbeatOptions) {
     this.#options = options;
     this.#state = initialHeartbeat(options.node, options.instance, randomSeed(options.random));
-    this.#alarm = new Alarm(options.scheduler ?? systemScheduler, () => this.#inbox.enqueue({ type: "tick" }));
+    this.#alarm = new WakeTimer(options.scheduler ?? systemScheduler, () => this.#inbox.enqueue({ type: "tick" }));
   }
 
   get role(): HeartbeatRole["type"] {
@@ -119,9 +119,9 @@ class HeartbeatLoop implements Heartbeat {
     this.#options.onEvent(event);
   }
 
-  async #runCall(request: number, call: LeaseCall, timeoutMs: number): Promise<void> {
+  async #runCall(requestId: number, call: LeaseCall, timeoutMs: number): Promise<void> {
     const started = this.#options.clock.monotonicMs();
-    const outcome = await this.#callForOutcome(request, call, timeoutMs);
+    const outcome = await this.#callForOutcome(requestId, call, timeoutMs);
     leaseCalls.inc({ call: call.type, outcome: outcome.type });
     if (call.type === "renew") renewSeconds.observe({}, (this.#options.clock.monotonicMs() - started) / 1000);
     this.#inbox.enqueue(outcome);

@@ -20,12 +20,12 @@ export interface Transition {
  * Lease. "queue" and "unqueue" add and remove this process as the one waiting for the Lease; "leaving" marks a speaker
  * that is shutting down.
  */
-export function applyCallSuccess(state: HeartbeatState, call: string | undefined, lease: SpeakerLease): Transition {
-  if (call === "release" || call === "unqueue")
+export function applyCallSuccess(state: HeartbeatState, callType: string | undefined, lease: SpeakerLease): Transition {
+  if (callType === "release" || callType === "unqueue")
     return { state: { ...state, role: { type: "ended" } }, effects: [{ type: "ended" }] };
-  if (call === "queue")
+  if (callType === "queue")
     return { state: { ...state, queuedOnce: true }, effects: [{ type: "queued", behind: lease.instance }] };
-  if (call === "renew" && lease.leaving && !state.leavingEmitted && lease.nextInstance === "") {
+  if (callType === "renew" && lease.leaving && !state.leavingEmitted && lease.nextInstance === "") {
     return { state: { ...state, leavingEmitted: true }, effects: [{ type: "leaving" }] };
   }
   return { state, effects: [] };

@@ -53,7 +53,7 @@ const IFA_F_DADFAILED = 0x08;
  * The IFLA_EVENT values IFLA_EVENT_BONDING_FAILOVER, IFLA_EVENT_NOTIFY_PEERS and IFLA_EVENT_IGMP_RESEND. They mean that
  * the link now leads to another switch port, so the switch must relearn our addresses and multicast groups.
  */
-const REJOIN_EVENTS = [3, 4, 5];
+const SWITCH_PORT_CHANGE_EVENTS = [3, 4, 5];
 const NLA_TYPE_MASK = 0x3fff;
 
 export interface LinkMessage {
@@ -191,7 +191,7 @@ function parseLink(bytes: Uint8Array, view: DataView, gone: boolean): Result<Net
     kind: readString(inner?.value.get(IFLA_INFO_KIND)),
     deviceType: view.getUint16(18, true),
     flags: view.getUint32(24, true),
-    hasPathChanged: REJOIN_EVENTS.includes(readUint32(attributes.value.get(IFLA.EVENT))),
+    hasPathChanged: SWITCH_PORT_CHANGE_EVENTS.includes(readUint32(attributes.value.get(IFLA.EVENT))),
   });
 }
 

@@ -9,17 +9,17 @@ const POLLFD_BYTES = 8;
  * Check for messages from the main thread at least once in this many polls, even without a wake-up. At startup, the
  * main thread can post messages before it has been sent the eventfd's descriptor.
  */
-const MESSAGE_CHECK_EVERY_TURNS = 16;
+const MESSAGE_CHECK_EVERY_POLLS = 16;
 
 export class Poller {
   readonly wakeFd: number;
-  readonly #counter = new Uint8Array(new ArrayBuffer(8));
-  #memory = new Uint8Array(new ArrayBuffer(POLLFD_BYTES));
-  #view = new DataView(this.#memory.buffer);
+  readonly #eventfdReadBuffer = new Uint8Array(new ArrayBuffer(8));
+  #pollfds = new Uint8Array(new ArrayBuffer(POLLFD_BYTES));
+  #view = new DataView(this.#pollfds.buffer);
   /** The index of each file descriptor in the pollfd array. */
   #slots: ReadonlyMap<number, number> = new Map();
   #readyCount = 0;
-  #turns = 0;
+  #pollCount = 0;
 
   constructor() {
     this.wakeFd = checkSyscall("eventfd", libc.eventfd(0, SOCK_NONBLOCK | SOCK_CLOEXEC));
@@ -28,8 +28,8 @@ export class Poller {
   /** Sets the descriptors to poll, in addition to the eventfd. None of them counts as ready until the next `wait`. */
   watch(fds: readonly number[]): void {
     const all = [this.wakeFd, ...fds];
-    this.#memory = new Uint8Array(new ArrayBuffer(POLLFD_BYTES * all.length));
-    this.#view = new DataView(this.#memory.buffer);
+    this.#pollfds = new Uint8Array(new ArrayBuffer(POLLFD_BYTES * all.length));
+    this.#view = new DataView(this.#pollfds.buffer);
     all.forEach((fd, slot) => {
       this.#view.setInt32(slot * POLLFD_BYTES, fd, true);
       this.#view.setInt16(slot * POLLFD_BYTES + 4, POLLIN, true);
@@ -39,8 +39,8 @@ export class Poller {
 
   /** Waits until a descriptor is ready or the timeout expires. Throws BerthError `os`. */
   wait(timeoutMs: number): void {
-    this.#readyCount = libc.poll(this.#memory, this.#slots.size, timeoutMs);
-    this.#turns++;
+    this.#readyCount = libc.poll(this.#pollfds, this.#slots.size, timeoutMs);
+    this.#pollCount++;
     if (this.#readyCount < 0) {
       if (errno() !== EINTR) checkSyscall("poll", this.#readyCount);
       for (const slot of this.#slots.values()) this.#view.setInt16(slot * POLLFD_BYTES + 6, 0, true);
@@ -64,9 +64,9 @@ export class Poller {
    */
   shouldCheckMessages(): boolean {
     if (this.isReady(this.wakeFd)) {
-      libc.read(this.wakeFd, this.#counter, this.#counter.length);
+      libc.read(this.wakeFd, this.#eventfdReadBuffer, this.#eventfdReadBuffer.length);
       return true;
     }
-    return this.#readyCount === 0 || this.#turns % MESSAGE_CHECK_EVERY_TURNS === 0;
+    return this.#readyCount === 0 || this.#pollCount % MESSAGE_CHECK_EVERY_POLLS === 0;
   }
 }

@@ -33,7 +33,7 @@ export class Rtnetlink {
   readonly #buffer = new Uint8Array(new ArrayBuffer(BUFFER_BYTES));
   #state: LinksState = createLinks();
   #lastReported = "";
-  #takenFailovers = this.#state.failovers;
+  #reportedFailovers = this.#state.failovers;
 
   /** Needs no capability. Throws BerthError `os`. */
   constructor() {
@@ -87,9 +87,9 @@ export class Rtnetlink {
    * The indexes of the links that switched to another port or bond member since the last call, while keeping carrier.
    */
   takeFailovers(): readonly number[] {
-    const before = this.#takenFailovers;
-    this.#takenFailovers = this.#state.failovers;
-    return [...this.#takenFailovers].flatMap(([index, count]) => (count === before.get(index) ? [] : [index]));
+    const before = this.#reportedFailovers;
+    this.#reportedFailovers = this.#state.failovers;
+    return [...this.#reportedFailovers].flatMap(([index, count]) => (count === before.get(index) ? [] : [index]));
   }
 
   #handleDatagram(length: number): void {

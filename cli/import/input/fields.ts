@@ -60,7 +60,7 @@ export function readName(report: Report, at: InputLocation, raw: Json | undefine
 /** Notes the fields that the import does not know. A misspelt field would otherwise be dropped silently. */
 export function noteUnknownFields(
   report: Report,
-  about: string,
+  noteSubject: string,
   at: InputLocation,
   raw: JsonObject,
   known: readonly string[],
@@ -69,5 +69,5 @@ export function noteUnknownFields(
   if (unknown.length === 0) return;
   const paths = unknown.map((field) => childLocation(at, field).path).join(", ");
   const text = `Unknown field ${paths} was not imported. Check the spelling, and whether you need it`;
-  addNote(report, about, text);
+  addNote(report, noteSubject, text);
 }

@@ -54,10 +54,10 @@ const IMPORT_INSTEAD = "Import the output of `helm template`, or import from the
 
 export function findConfig(files: readonly SourceFile[], matchers: ProductMatchers, report: Report): FoundConfig {
   const search: Search = { matchers, report, objects: [], settings: [], services: [], kinds: new Set() };
-  const count = (): number =>
+  const countResults = (): number =>
     [search.objects, search.settings, search.services, report.problems].reduce((sum, { length }) => sum + length, 0);
   for (const { name, content } of files) {
-    const before = count();
+    const countBefore = countResults();
     const { text, guessedEncoding } = decodeText(content);
     if (guessedEncoding !== undefined) {
       addNote(
@@ -67,7 +67,8 @@ export function findConfig(files: readonly SourceFile[], matchers: ProductMatche
       );
     }
     searchDocuments(search, { file: name, document: 1, object: "", path: "" }, text);
-    if (count() === before) addNote(report, name, "No supported pools, settings or Services found in this file");
+    if (countResults() === countBefore)
+      addNote(report, name, "No supported pools, settings or Services found in this file");
   }
   return search;
 }

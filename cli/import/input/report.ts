@@ -38,8 +38,8 @@ export interface Report {
 const MAX_VALUE_LENGTH = 60;
 
 /** `text` is printed after `subject`. If `subject` is empty, `text` must be a complete sentence. */
-export function addNote(report: Report, about: string, text: string): void {
-  report.notes.push({ about, text });
+export function addNote(report: Report, subject: string, text: string): void {
+  report.notes.push({ about: subject, text });
 }
 
 /** `reason` is printed after the location and the value, and should end with the remedy. */

@@ -1,6 +1,6 @@
 /** Converts the address ranges of other load balancers into the form that an IPPool accepts. */
 import { formatIp } from "../../../lib/address/ip.ts";
-import { cidrRange, formatRange, isUsableRange, parseCidr } from "../../../lib/address/range.ts";
+import { checkUsableRange, cidrRange, formatRange, parseCidr } from "../../../lib/address/range.ts";
 import { type ParsedRange, parseRanges } from "../../../lib/address/user-input.ts";
 import type { Json } from "../../../lib/model/decode.ts";
 import { readList, readString } from "../input/fields.ts";
@@ -35,14 +35,14 @@ const PLACEHOLDERS: readonly { readonly pattern: RegExp; readonly reason: string
  */
 export function readRanges(
   report: Report,
-  about: string,
+  noteSubject: string,
   at: InputLocation,
   raw: Json | undefined,
   hostBits: HostBits = "whole-network",
 ): readonly ParsedRange[] {
   const isList = Array.isArray(raw);
   const found = readList(raw).flatMap((item, index) =>
-    readRange(report, about, isList ? childLocation(at, index) : at, item, hostBits),
+    readRange(report, noteSubject, isList ? childLocation(at, index) : at, item, hostBits),
   );
   if (found.length === 0 && readList(raw).length === 0) {
     addProblem(report, at, "", "required value. Add addresses, or remove the pool");
@@ -52,7 +52,7 @@ export function readRanges(
 
 function readRange(
   report: Report,
-  about: string,
+  noteSubject: string,
   at: InputLocation,
   item: Json,
   hostBits: HostBits,
@@ -67,13 +67,13 @@ function readRange(
     addProblem(report, at, text, placeholder.reason);
     return [];
   }
-  const parsed = parseRanges(text.replace(CIDR, (cidr) => withoutHostBits(report, about, cidr, hostBits)));
+  const parsed = parseRanges(text.replace(CIDR, (cidr) => withoutHostBits(report, noteSubject, cidr, hostBits)));
   if (!parsed.ok) {
     addProblem(report, at, text, parsed.reason);
     return [];
   }
   for (const { range } of parsed.value) {
-    const usable = isUsableRange(range);
+    const usable = checkUsableRange(range);
     if (!usable.ok)
       addProblem(
         report,
@@ -89,7 +89,7 @@ function readRange(
  * Rewrites a CIDR that has host bits set. An IPPool rejects such a CIDR, because load balancers disagree on what it
  * means.
  */
-function withoutHostBits(report: Report, about: string, text: string, hostBits: HostBits): string {
+function withoutHostBits(report: Report, noteSubject: string, text: string, hostBits: HostBits): string {
   const cidr = parseCidr(text);
   if (!cidr.ok) return text;
   const { address, prefixLength } = cidr.value;
@@ -98,6 +98,6 @@ function withoutHostBits(report: Report, about: string, text: string, hostBits: 
   if (hostBits === "from-here") return formatRange({ ...network, first: address.value });
   const normalised = `${formatIp({ family: network.family, value: network.first })}/${prefixLength}`;
   const hint = `${text} was converted to ${normalised}, which is how the previous load balancer interpreted it. If ${formatIp(address)} belongs to a router or host, add excluded: [${formatHostCidr(address)}]`;
-  addNote(report, about, hint);
+  addNote(report, noteSubject, hint);
   return normalised;
 }

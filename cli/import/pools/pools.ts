@@ -82,12 +82,12 @@ export function namePools(report: Report, drafts: readonly PoolDraft[]): readonl
     if (isValidName(name)) return { ...draft, newName: name };
     const newName = uniqueValidName(name, taken);
     taken.add(newName);
-    const about = `IPPool ${newName}`;
+    const noteSubject = `IPPool ${newName}`;
     // Move the notes about this pool to its new name.
     for (const [index, note] of report.notes.entries()) {
-      if (note.about === `IPPool ${name}`) report.notes[index] = { ...note, about };
+      if (note.about === `IPPool ${name}`) report.notes[index] = { ...note, about: noteSubject };
     }
-    addNote(report, about, `Renamed from ${JSON.stringify(name)}, which is not a valid Kubernetes object name`);
+    addNote(report, noteSubject, `Renamed from ${JSON.stringify(name)}, which is not a valid Kubernetes object name`);
     return { ...draft, newName };
   });
 }

@@ -4,9 +4,9 @@ import { addNote, type Report } from "../input/report.ts";
 const NO_BGP_WARNING =
   "Berth does not support BGP, so it announces them only if a node has an interface in their subnet";
 
-export function noteBgpPool(report: Report, about: string, product: string): void {
+export function noteBgpPool(report: Report, noteSubject: string, product: string): void {
   const text = `${product} announces this pool's addresses over BGP. ${NO_BGP_WARNING}. Keep Services that need BGP on ${product}`;
-  addNote(report, about, text);
+  addNote(report, noteSubject, text);
 }
 
 /** Lists only the names, because BGP peer settings can contain passwords. */

@@ -112,7 +112,7 @@ function readSettings(report: Report, { raw, at }: FoundObject): readonly PoolDr
 function readPool(report: Report, { raw, at }: FoundObject, key: string): PoolDraft | undefined {
   const namespace = RANGE_KEY.exec(key)?.[2] ?? "";
   const isGlobal = namespace === "global";
-  const about = `IPPool ${namespace}`;
+  const noteSubject = `IPPool ${namespace}`;
   const parts = (readString(raw[key]) ?? "").split(",").map((part) => part.trim());
   const ranges = parts.filter((part) => part !== "" && !DHCP_ADDRESS.test(part));
   if (ranges.length < parts.length && parts.some((part) => DHCP_ADDRESS.test(part))) {
@@ -121,17 +121,17 @@ function readPool(report: Report, { raw, at }: FoundObject, key: string): PoolDr
     if (ranges.length === 0) return undefined;
   }
   const skipsEnds = readBoolean(report, at, raw, "skip-end-ips-in-cidr") === true;
-  const found = readRanges(report, about, childLocation(at, key), ranges.join(",") as Json);
+  const found = readRanges(report, noteSubject, childLocation(at, key), ranges.join(",") as Json);
   if (!isGlobal)
     addNote(
       report,
-      about,
+      noteSubject,
       "When this pool is full, Services in its namespace get addresses from the unrestricted pools",
     );
   if (skipsEnds && found.some(({ text }) => text.includes("/"))) {
     const text =
       "The first and last address of each CIDR are omitted, because skip-end-ips-in-cidr is set. A Service that still uses one will get a new address";
-    addNote(report, about, text);
+    addNote(report, noteSubject, text);
   }
   const name = readString(raw[`interface-${namespace}`] ?? raw["interface-global"]) ?? "";
   return {
@@ -146,9 +146,9 @@ function readPool(report: Report, { raw, at }: FoundObject, key: string): PoolDr
   };
 }
 
-function withoutFirstAndLast(typed: ParsedRange): ParsedRange {
-  const { range, text } = typed;
-  if (!text.includes("/") || rangeSize(range) <= 2n) return typed;
+function withoutFirstAndLast(parsed: ParsedRange): ParsedRange {
+  const { range, text } = parsed;
+  if (!text.includes("/") || rangeSize(range) <= 2n) return parsed;
   const inner = { ...range, first: range.first + 1n, last: range.last - 1n };
   return { range: inner, text: formatRange(inner) };
 }

@@ -79,7 +79,11 @@ function readPreferred(report: Report, at: InputLocation, spec: JsonObject): rea
 const MATCH_ALL: LabelSelector = { matchLabels: {}, matchExpressions: [] };
 
 /** Merges the advertisements into one set of rules, and adds notes for whatever an IPPool cannot express. */
-export function mergeAdvertisements(report: Report, about: string, advertisements: readonly Advertisement[]): L2Rules {
+export function mergeAdvertisements(
+  report: Report,
+  noteSubject: string,
+  advertisements: readonly Advertisement[],
+): L2Rules {
   const interfaces = advertisements.some((advertisement) => advertisement.interfaces.length === 0)
     ? []
     : advertisements.flatMap((advertisement) => advertisement.interfaces);
@@ -90,11 +94,11 @@ export function mergeAdvertisements(report: Report, about: string, advertisement
   if (nodeSelector !== undefined && others.length > 0) {
     const omitted = others.map(formatSelector).join("; or ");
     const text = `Only nodes matching ${formatSelector(nodeSelector)} will announce this pool, because its nodeSelectors cannot be merged into one selector. Not imported: ${omitted}. Add a common label to all these nodes and select that label`;
-    addNote(report, about, text);
+    addNote(report, noteSubject, text);
   }
   if (hasPerNodeInterfaces(advertisements)) {
     const text = `An IPPool uses one list of interfaces for all nodes, but MetalLB used ${advertisements.map(formatInterfacesAndNodes).join(", and ")}. A node with several of these interfaces may announce on any of them`;
-    addNote(report, about, text);
+    addNote(report, noteSubject, text);
   }
   if (advertisements.some((advertisement) => advertisement.services.length > 0)) {
     const services = advertisements
@@ -102,7 +106,7 @@ export function mergeAdvertisements(report: Report, about: string, advertisement
       .map(formatSelector)
       .join("; or ");
     const text = `Berth announces every Service with an address from this pool, but MetalLB selected Services by label (${services}). To separate the other Services, create a pool with a serviceSelector`;
-    addNote(report, about, text);
+    addNote(report, noteSubject, text);
   }
   const preferred = advertisements.flatMap((advertisement) => advertisement.preferred);
   return {

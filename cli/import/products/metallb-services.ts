@@ -37,7 +37,7 @@ function fixAnnotations(report: Report, migration: ServiceMigration, pools: read
     if (current === "" || legacy === "" || current === legacy) continue;
     changes[LEGACY_PREFIX + name] = null;
     const text = `The patch removes ${LEGACY_PREFIX}${name}: ${legacy}. MetalLB uses ${CURRENT_PREFIX}${name}: ${current}, and Berth rejects conflicting values`;
-    addNote(report, migration.about, text);
+    addNote(report, migration.noteSubject, text);
   }
   for (const prefix of [CURRENT_PREFIX, LEGACY_PREFIX]) {
     const [pool, ips] = [`${prefix}address-pool`, `${prefix}loadBalancerIPs`];
@@ -49,15 +49,15 @@ function fixAnnotations(report: Report, migration: ServiceMigration, pools: read
 
 function updatePoolName(
   report: Report,
-  { service, about }: ServiceMigration,
+  { service, noteSubject }: ServiceMigration,
   annotation: string,
   pools: readonly NamedPool[],
 ): AnnotationPatch {
   const requestedPool = service.meta.annotations[annotation]?.trim() ?? "";
-  const pool = requestedPool === "" ? undefined : findRequestedPool(report, about, requestedPool, pools);
+  const pool = requestedPool === "" ? undefined : findRequestedPool(report, noteSubject, requestedPool, pools);
   if (pool === undefined || pool.newName === requestedPool) return {};
   const text = `Requests pool "${requestedPool}", which was renamed to "${pool.newName}". Update the Service's manifest too`;
-  addNote(report, about, text);
+  addNote(report, noteSubject, text);
   return { [annotation]: pool.newName };
 }
 

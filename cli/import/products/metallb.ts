@@ -163,13 +163,13 @@ function readL2Rules(
   advertisements: readonly Advertisement[],
   usesBgp: boolean,
 ): L2Rules | undefined {
-  const about = `IPPool ${name}`;
+  const noteSubject = `IPPool ${name}`;
   const matching = advertisements.filter(({ appliesTo }) => appliesTo(name, labels));
-  if (matching.length > 0) return mergeAdvertisements(report, about, matching);
+  if (matching.length > 0) return mergeAdvertisements(report, noteSubject, matching);
   if (advertisements.length > 0 && !usesBgp) {
     const text =
       "No advertisement selects this pool, so MetalLB does not announce its addresses. Berth will announce them";
-    addNote(report, about, text);
+    addNote(report, noteSubject, text);
   }
   if (advertisements.length === 0 && !usesBgp) {
     const text =

@@ -80,7 +80,7 @@ function readEip(report: Report, { raw, at }: FoundObject): PoolDraft {
   const spec = fields(raw["spec"]);
   const location = childLocation(at, "spec");
   const name = readName(report, childLocation(at, "metadata"), raw["metadata"]);
-  const about = `IPPool ${name}`;
+  const noteSubject = `IPPool ${name}`;
   noteUnknownFields(report, at.object, location, spec, FIELDS);
   const isDefault = Object.entries(readStringMap(fields(raw["metadata"])["annotations"])).some(
     ([annotation, value]) => annotation.endsWith(".kubesphere.io/is-default-eip") && value === "true",
@@ -94,28 +94,28 @@ function readEip(report: Report, { raw, at }: FoundObject): PoolDraft {
   if (isDisabled)
     addNote(
       report,
-      about,
+      noteSubject,
       "The Eip is disabled in OpenELB. Berth will not assign its addresses automatically, but Services can still request the pool by name",
     );
   if (isDefault && isNamespaceScoped)
     addNote(
       report,
-      about,
+      noteSubject,
       "The default Eip applies to all namespaces, so its namespace restrictions were not imported",
     );
   if (!isDefault && isNamespaceScoped) {
     const text =
       "Services in other namespaces cannot use this pool, even if they request it by name. When it is full, Services in its namespaces get addresses from other pools";
-    addNote(report, about, text);
+    addNote(report, noteSubject, text);
   }
   const priority = readInteger(report, location, spec, "priority") ?? 0;
   return {
     at,
     name,
-    ranges: readRanges(report, about, childLocation(location, "address"), spec["address"]),
+    ranges: readRanges(report, noteSubject, childLocation(location, "address"), spec["address"]),
     autoAssign: !isDisabled && (isDefault || isNamespaceScoped),
     ...(isDefault || !isNamespaceScoped ? {} : { ...namespaceScope, priority }),
-    l2: readInterface(report, about, spec, { raw, at }),
+    l2: readInterface(report, noteSubject, spec, { raw, at }),
   };
 }
 
@@ -124,21 +124,26 @@ function readNamespaceSelector(spec: JsonObject): LabelSelector | undefined {
   return Object.keys(matchLabels).length === 0 ? undefined : { matchLabels, matchExpressions: [] };
 }
 
-function readInterface(report: Report, about: string, spec: JsonObject, { at }: FoundObject): L2Rules | undefined {
+function readInterface(
+  report: Report,
+  noteSubject: string,
+  spec: JsonObject,
+  { at }: FoundObject,
+): L2Rules | undefined {
   const protocol = readString(spec["protocol"]) || "bgp";
   if (protocol === "bgp") {
-    noteBgpPool(report, about, "OpenELB");
+    noteBgpPool(report, noteSubject, "OpenELB");
     return undefined;
   }
   if (protocol !== "layer2" && protocol !== "vip") {
     addProblem(report, childLocation(at, "spec.protocol"), protocol, "must be one of: layer2, vip, bgp");
   }
   if (protocol === "vip")
-    addNote(report, about, "Berth announces this pool like any other, so keepalived is not needed");
+    addNote(report, noteSubject, "Berth announces this pool like any other, so keepalived is not needed");
   const name = asText(spec["interface"])?.trim() ?? "";
   if (name === "") return undefined;
   if (!name.startsWith("can_reach:")) return { interfaces: [name], nodeSelector: undefined, preferred: [] };
   const text = `${name} was not imported. Berth announces each address on the interface whose subnet contains it. To use another interface, set spec.l2.interfaces`;
-  addNote(report, about, text);
+  addNote(report, noteSubject, text);
   return undefined;
 }

@@ -89,7 +89,7 @@ function readGroup(report: Report, { raw, at }: FoundObject, l2: L2Rules | undef
   const spec = fields(raw["spec"]);
   const location = childLocation(at, "spec");
   const name = readName(report, childLocation(at, "metadata"), raw["metadata"]);
-  const about = `IPPool ${name}`;
+  const noteSubject = `IPPool ${name}`;
   noteUnknownFields(report, at.object, location, spec, SPEC_FIELDS);
   const usesBgp = spec["local"] === undefined;
   const kind = usesBgp ? "remote" : "local";
@@ -99,23 +99,23 @@ function readGroup(report: Report, { raw, at }: FoundObject, l2: L2Rules | undef
     addNote(report, at.object, text);
     return undefined;
   }
-  if (usesBgp) noteBgpPool(report, about, "PureLB");
+  if (usesBgp) noteBgpPool(report, noteSubject, "PureLB");
   const body = fields(spec[kind]);
   const bodyLocation = childLocation(location, kind);
   noteUnknownFields(report, at.object, bodyLocation, body, POOL_FIELDS);
-  noteAllocationDifferences(report, about, bodyLocation, body);
+  noteAllocationDifferences(report, noteSubject, bodyLocation, body);
   const namespaces = readStrings(spec["namespaces"]);
   const enforcesNamespaces = readBoolean(report, location, spec, "enforceNamespaces") === true;
   if (enforcesNamespaces && namespaces.length > 0) {
     const selector = `namespaceSelector: { matchExpressions: [{ key: kubernetes.io/metadata.name, operator: NotIn, values: [${namespaces.join(", ")}] }] }`;
     const text = `When this pool is full, Services in ${namespaces.join(", ")} get addresses from the unrestricted pools. To prevent that, add this to those pools: ${selector}`;
-    addNote(report, about, text);
+    addNote(report, noteSubject, text);
   }
   const isNamespaceDefault = readBoolean(report, location, spec, "namespaceDefault") === true;
   return {
     at,
     name,
-    ranges: readGroupRanges(report, about, bodyLocation, body),
+    ranges: readGroupRanges(report, noteSubject, bodyLocation, body),
     autoAssign: name === "default" || (isNamespaceDefault && namespaces.length > 0),
     namespaces,
     l2: usesBgp ? undefined : l2,
@@ -126,7 +126,12 @@ function readGroup(report: Report, { raw, at }: FoundObject, l2: L2Rules | undef
  * Ranges can be in the group itself, in one entry per IP family, or in lists of entries. In PureLB, a CIDR starts at
  * the address as written, not at the network address.
  */
-function readGroupRanges(report: Report, about: string, at: InputLocation, body: JsonObject): readonly ParsedRange[] {
+function readGroupRanges(
+  report: Report,
+  noteSubject: string,
+  at: InputLocation,
+  body: JsonObject,
+): readonly ParsedRange[] {
   const entries = ["v4pool", "v6pool", "v4pools", "v6pools"].flatMap((field) => {
     const isList = Array.isArray(body[field]);
     return readList(body[field]).map((entry, index) => ({
@@ -136,20 +141,20 @@ function readGroupRanges(report: Report, about: string, at: InputLocation, body:
   });
   if (body["pool"] !== undefined || entries.length === 0) entries.unshift({ entry: body, at });
   return entries.flatMap(({ entry, at: location }) =>
-    readRanges(report, about, childLocation(location, "pool"), entry["pool"], "from-here"),
+    readRanges(report, noteSubject, childLocation(location, "pool"), entry["pool"], "from-here"),
   );
 }
 
-function noteAllocationDifferences(report: Report, about: string, at: InputLocation, body: JsonObject): void {
+function noteAllocationDifferences(report: Report, noteSubject: string, at: InputLocation, body: JsonObject): void {
   if (readBoolean(report, at, body, "multiPool") === true) {
     const text =
       "multiPool is not supported: Berth assigns one address per IP family, not one per range. Each Service keeps the first address of each family in its status";
-    addNote(report, about, text);
+    addNote(report, noteSubject, text);
   }
   if (readBoolean(report, at, body, "balancePools") === true) {
     addNote(
       report,
-      about,
+      noteSubject,
       "balancePools is not supported: Berth assigns the lowest free address first, instead of alternating between ranges",
     );
   }

@@ -43,7 +43,7 @@ export type AnnotationPatch = Readonly<Record<string, string | null>>;
 export interface ServiceMigration {
   readonly service: Service;
   /** How the import's notes to the user refer to the Service, such as "Service shop/web". */
-  readonly about: string;
+  readonly noteSubject: string;
   /** The addresses that the Service can keep, at most one per IP family. */
   keptAddresses: readonly Ip[];
   /** The addresses that it cannot keep. */
@@ -68,10 +68,10 @@ export function statusAddresses({ ingress }: Service): readonly Ip[] {
 }
 
 export function planMigration(report: Report, service: Service, serviceRules: ServiceRules): ServiceMigration {
-  const about = describeService(service);
+  const noteSubject = describeService(service);
   const migration: ServiceMigration = {
     service,
-    about,
+    noteSubject,
     keptAddresses: [],
     lostAddresses: [],
     sharingKey: serviceRules.readRequests(service).sharingKey,
@@ -93,7 +93,7 @@ export function planMigration(report: Report, service: Service, serviceRules: Se
     const remedy = selectsInterface
       ? "Set interfaces in the IPPool's spec.l2.interfaces instead"
       : "Check whether you need it";
-    addNote(report, about, `Berth does not support the annotation ${unsupported.join(", ")}. ${remedy}`);
+    addNote(report, noteSubject, `Berth does not support the annotation ${unsupported.join(", ")}. ${remedy}`);
   }
   return migration;
 }
@@ -111,5 +111,5 @@ export function markAddressLost(
   const outcome = isReplaced
     ? "will get a new address (update DNS records and firewall rules)"
     : "will not get a replacement";
-  addNote(report, migration.about, `Cannot keep ${formatIp(ip)} and ${outcome}: ${reason}`);
+  addNote(report, migration.noteSubject, `Cannot keep ${formatIp(ip)} and ${outcome}: ${reason}`);
 }

@@ -16,14 +16,14 @@ import type { AnnotationPatch, ServiceMigration, ServiceRules } from "./migratio
  */
 export function convertAddressRequest(
   report: Report,
-  { service, about, keptAddresses, lostAddresses }: ServiceMigration,
+  { service, noteSubject, keptAddresses, lostAddresses }: ServiceMigration,
   serviceRules: ServiceRules,
 ): AnnotationPatch {
   const { ips } = serviceRules.readRequests(service);
   if (ips === undefined || ips === "") return {};
   const parsed = parseAddresses(ips);
   if (!parsed.ok) {
-    addNote(report, about, `Keeps its current address, because its address request is invalid: ${parsed.reason}`);
+    addNote(report, noteSubject, `Keeps its current address, because its address request is invalid: ${parsed.reason}`);
     return {};
   }
   const requested = parsed.value.filter((ip) => !isUnspecified(ip));
@@ -37,7 +37,7 @@ export function convertAddressRequest(
   if (ignored.length > 0) {
     addNote(
       report,
-      about,
+      noteSubject,
       `Requests ${ignored.map(formatIp).join(", ")}, which is not assigned to it. The Service keeps its current address`,
     );
   }
@@ -51,22 +51,22 @@ export function convertPoolRequest(
   pools: readonly NamedPool[],
   serviceRules: ServiceRules,
 ): AnnotationPatch {
-  const { service, about, keptAddresses } = migration;
+  const { service, noteSubject, keptAddresses } = migration;
   const { pool: requestedPool = "" } = serviceRules.readRequests(service);
   if (requestedPool === "") return {};
-  const pool = findRequestedPool(report, about, requestedPool, pools);
+  const pool = findRequestedPool(report, noteSubject, requestedPool, pools);
   if (pool === undefined) return {};
   if (keptAddresses.some((ip) => findPoolContaining([pool], ip) === undefined)) {
     addNote(
       report,
-      about,
+      noteSubject,
       `Requests pool "${requestedPool}", but its address is from another pool. The Service keeps its current address`,
     );
     return {};
   }
   if (allowsNamespace(pool, service.meta.namespace)) return { [POOL_ANNOTATION]: pool.newName };
   const text = `Keeps its address from pool "${requestedPool}", which is restricted to other namespaces. If recreated, the Service gets no address from that pool unless you add "${service.meta.namespace}" to spec.namespaces`;
-  addNote(report, about, text);
+  addNote(report, noteSubject, text);
   return {};
 }
 
@@ -76,7 +76,7 @@ export function convertPoolRequest(
  */
 export function findRequestedPool<T extends PoolDraft>(
   report: Report,
-  about: string,
+  noteSubject: string,
   requestedPool: string,
   pools: readonly T[],
 ): T | undefined {
@@ -84,7 +84,7 @@ export function findRequestedPool<T extends PoolDraft>(
   const pool = pools.find((candidate) => candidate.name === requestedPool || candidate.name === name);
   if (pool === undefined) {
     const text = `Requests pool "${requestedPool}", which was not imported. The Service keeps its address, but if recreated it stays pending until that IPPool exists`;
-    addNote(report, about, text);
+    addNote(report, noteSubject, text);
   }
   return pool;
 }

@@ -75,13 +75,13 @@ function isManagedByProduct(
   serviceRules: ServiceRules,
 ): boolean {
   const hasClass = service.loadBalancerClass !== undefined;
-  const about = describeService(service);
+  const noteSubject = describeService(service);
   if (serviceRules.isIgnored?.(service)) {
     const remedy = "Set spec.loadBalancerClass to the class of the load balancer that should handle it";
     if (!hasClass)
       addNote(
         report,
-        about,
+        noteSubject,
         `${serviceRules.product} ignores this Service, but Berth handles every Service without a class. ${remedy}`,
       );
     return false;
@@ -91,7 +91,7 @@ function isManagedByProduct(
   if (!hasClass && current.length > 0) {
     const ips = current.map(formatIp).join(", ");
     const text = `Uses ${ips}, which is not in any imported pool. Berth will assign a new address unless you add it to an IPPool first`;
-    addNote(report, about, text);
+    addNote(report, noteSubject, text);
   }
   return false;
 }
@@ -125,14 +125,14 @@ function parseUniqueServices(report: Report, found: readonly FoundObject[]): rea
  * Whether Berth can manage the Service without it being recreated. Kubernetes does not allow loadBalancerClass to be
  * edited.
  */
-function hasSupportedClass(report: Report, { about, service, keptAddresses }: ServiceMigration): boolean {
+function hasSupportedClass(report: Report, { noteSubject, service, keptAddresses }: ServiceMigration): boolean {
   const { loadBalancerClass } = service;
   if (loadBalancerClass === undefined || loadBalancerClass === LB_CLASS) return true;
   const ips = keptAddresses.map(formatIp).join(",");
   const kept = ips === "" ? "" : `. To keep its address, add the annotation berth.dev/ips: ${ips}`;
   const steps = `Recreate the Service, or change its type to ClusterIP and back, with class ${LB_CLASS} or no class${kept}`;
   const text = `Berth does not handle loadBalancerClass "${loadBalancerClass}", and the class cannot be edited. ${steps}`;
-  addNote(report, about, text);
+  addNote(report, noteSubject, text);
   return false;
 }
 
@@ -142,7 +142,7 @@ function hasSupportedClass(report: Report, { about, service, keptAddresses }: Se
  */
 function mustClearLoadBalancerIp(
   report: Report,
-  { service, about, keptAddresses, lostAddresses }: ServiceMigration,
+  { service, noteSubject, keptAddresses, lostAddresses }: ServiceMigration,
 ): boolean {
   const parsed = parseIp(service.loadBalancerIP);
   if (!parsed.ok) return false;
@@ -151,7 +151,7 @@ function mustClearLoadBalancerIp(
   if (isUnspecified(requested) || lostAddresses.some((ip) => sameIp(ip, requested))) return true;
   if (current === undefined || sameIp(current, requested)) return false;
   const text = `spec.loadBalancerIP requests ${formatIp(requested)}, but the Service uses ${formatIp(current)}. The patch removes the field, so that the Service keeps its current address`;
-  addNote(report, about, text);
+  addNote(report, noteSubject, text);
   return true;
 }
 

@@ -62,9 +62,9 @@ function selectSharers(report: Report, ip: Ip, users: readonly ServiceMigration[
 /** Returns why the two Services cannot share an address, or undefined if they can. */
 function findSharingConflict(first: ServiceMigration, second: ServiceMigration, key: string): string | undefined {
   const port = commonPort(first.service, second.service);
-  if (port !== undefined) return `${first.about} already uses port ${port.port}/${port.protocol} on that address`;
+  if (port !== undefined) return `${first.noteSubject} already uses port ${port.port}/${port.protocol} on that address`;
   if (describeIncompatibility(second.service, first.service) !== undefined)
-    return `${first.about} has a different externalTrafficPolicy, or uses Local with a different selector`;
+    return `${first.noteSubject} has a different externalTrafficPolicy, or uses Local with a different selector`;
   const hasDifferentKey = second.sharingKey !== undefined && second.sharingKey !== key;
-  return hasDifferentKey ? `${first.about} uses a different sharing key` : undefined;
+  return hasDifferentKey ? `${first.noteSubject} uses a different sharing key` : undefined;
 }

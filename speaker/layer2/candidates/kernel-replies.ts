@@ -73,12 +73,13 @@ function isAnsweredByKernel(
   vip: VirtualIP,
   { interfaces, local, localRoutes, arpIgnore }: KernelNetworkState,
 ): boolean {
-  const owners = local.get(vip.address) ?? [];
+  const linksWithAddress = local.get(vip.address) ?? [];
   // Fast path for the usual case. This runs for thousands of addresses on every update.
-  if (owners.length === 0 && localRoutes.length === 0) return false;
+  if (linksWithAddress.length === 0 && localRoutes.length === 0) return false;
   const ip = parseIp(vip.address);
-  if (!ip.ok || (owners.length === 0 && !localRoutes.some((route) => rangeContains(route, ip.value)))) return false;
+  if (!ip.ok || (linksWithAddress.length === 0 && !localRoutes.some((route) => rangeContains(route, ip.value))))
+    return false;
   const matching = interfacesForAddress(interfaces, vip.l2.interfaces, ip.value);
-  if (matching.some((iface) => owners.includes(iface.name))) return true;
+  if (matching.some((iface) => linksWithAddress.includes(iface.name))) return true;
   return ip.value.family === 4 && matching.some((iface) => (arpIgnore.get(iface.name) ?? 0) < 1);
 }

@@ -189,10 +189,10 @@ export function mustStayDrained(candidate: Candidate, ordered: readonly Candidat
 export function trafficFault(
   node: NodeObjectInfo | undefined,
   uplinkLost: ReadonlySet<string>,
-  name: string,
+  interfaceName: string,
 ): FaultReason | undefined {
   // A failed gateway probe is stronger evidence than a condition written by the network plugin.
-  if (uplinkLost.has(name)) return "hand-over-uplink-lost";
+  if (uplinkLost.has(interfaceName)) return "hand-over-uplink-lost";
   return node?.networkUnavailable === true ? "hand-over-network-unavailable" : undefined;
 }
 

@@ -58,7 +58,7 @@ export function withProxyArp(
  */
 export function findArpProxy(
   ip: Ip,
-  globs: readonly string[],
+  interfaceGlobs: readonly string[],
   ownNode: string,
   nodes: readonly ClusterNode[],
 ): ArpProxy | undefined {
@@ -66,7 +66,7 @@ export function findArpProxy(
   for (const { name, speaker } of nodes) {
     if (name === ownNode || speaker === undefined || speaker.expired) continue;
     if (speaker.interfaces.every((iface) => iface.proxyArp === undefined)) continue;
-    const proxy = interfacesForAddress(speaker.interfaces, globs, ip).find(
+    const proxy = interfacesForAddress(speaker.interfaces, interfaceGlobs, ip).find(
       (iface) => iface.carrier && iface.proxyArp?.includes(isInConnectedSubnet(iface, ip) ? "subnets" : "others"),
     );
     if (proxy !== undefined) return { node: name, interface: proxy.name };

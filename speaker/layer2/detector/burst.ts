@@ -53,11 +53,11 @@ export function sendProbe(context: TargetContext, kind: "vip" | "node", address:
   });
 }
 
-export function startBurst(context: TargetContext, suspect: string, startedByAlarm: boolean): void {
+export function startBurst(context: TargetContext, suspectVip: string, startedByAlarm: boolean): void {
   const { target, now } = context;
   target.burst = {
     startedMs: now,
-    suspect,
+    suspect: suspectVip,
     isSuspectOnly: false,
     startedByAlarm,
     lost: startedByAlarm ? 0 : 1,
@@ -80,12 +80,12 @@ export function advanceBurst(context: TargetContext, before: Burst): void {
   burst = { ...burst, dueAt: now + BURST_INTERVAL_MS };
   target.burst = burst;
   if (burst.lost + inFlight >= LOSSES_FOR_VERDICT) return;
-  const position = burst.lost + inFlight;
+  const unansweredProbes = burst.lost + inFlight;
   const isAlarm = !burst.startedByAlarm && burst.sent + 1 === ALARM_PROBE_NUMBER;
   const isBroadcast =
     !burst.isSuspectOnly &&
     mayBroadcast(target) &&
-    (isAlarm || position >= LOSSES_FOR_VERDICT - FINAL_BROADCAST_PROBES);
+    (isAlarm || unansweredProbes >= LOSSES_FOR_VERDICT - FINAL_BROADCAST_PROBES);
   const address = burst.isSuspectOnly
     ? burst.suspect
     : nextVip(
@@ -94,7 +94,7 @@ export function advanceBurst(context: TargetContext, before: Burst): void {
       );
   sendProbe(context, "vip", address ?? burst.suspect, isBroadcast);
   burst = { ...burst, sent: burst.sent + 1 };
-  target.burst = probeNodeAndWitnesses(context, burst, position);
+  target.burst = probeNodeAndWitnesses(context, burst, unansweredProbes);
 }
 
 /**
@@ -125,22 +125,25 @@ function isDeclaredFailed(target: Target, address: string): boolean {
 /**
  * Probes the witnesses and, four times per burst, the target's node address. A watcher broadcasts the last of the four.
  */
-function probeNodeAndWitnesses(context: TargetContext, before: Burst, position: number): Burst {
+function probeNodeAndWitnesses(context: TargetContext, before: Burst, unansweredProbes: number): Burst {
   const nodeIp = nodeAddress(context.target);
-  const burst = probeWitnesses(context, before, position);
-  const isDue = position >= LOSSES_FOR_VERDICT - 1 || burst.sent % (LOSSES_FOR_VERDICT / NODE_PROBES_PER_BURST) === 2;
+  const burst = probeWitnesses(context, before, unansweredProbes);
+  const isDue =
+    unansweredProbes >= LOSSES_FOR_VERDICT - 1 || burst.sent % (LOSSES_FOR_VERDICT / NODE_PROBES_PER_BURST) === 2;
   if (nodeIp === "" || burst.isSuspectOnly || burst.nodeSent >= NODE_PROBES_PER_BURST || !isDue) return burst;
   sendProbe(context, "node", nodeIp, mayBroadcast(context.target) && burst.nodeSent === NODE_PROBES_PER_BURST - 1);
   return { ...burst, nodeSent: burst.nodeSent + 1 };
 }
 
-function probeWitnesses(context: TargetContext, burst: Burst, position: number): Burst {
-  if (position < ALARM_PROBE_NUMBER - 1) return burst;
+function probeWitnesses(context: TargetContext, burst: Burst, unansweredProbes: number): Burst {
+  if (unansweredProbes < ALARM_PROBE_NUMBER - 1) return burst;
   const witnesses = burst.witnesses.length > 0 ? burst.witnesses : selectWitnesses(context.targets, context.target);
   const hasNotReplied = (key: string): boolean =>
     (context.targets.get(key)?.lastReplyMs ?? Number.NEGATIVE_INFINITY) < burst.startedMs;
   context.nodesToProbe.push(
-    ...witnesses.filter((key, index) => index % WITNESS_GROUPS === position % WITNESS_GROUPS && hasNotReplied(key)),
+    ...witnesses.filter(
+      (key, index) => index % WITNESS_GROUPS === unansweredProbes % WITNESS_GROUPS && hasNotReplied(key),
+    ),
   );
   return { ...burst, witnesses };
 }

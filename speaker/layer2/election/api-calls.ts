@@ -22,9 +22,9 @@ export function requestRead(context: ElectionContext, reason: ReadReason): void 
   if (previous === "after-withdrawal" && reason !== "after-withdrawal") return;
   // Keep `peer-announced`: clients saw the peer's announcement last, so if the read confirms this node it must announce
   // again.
-  const strictest = previous === "peer-announced" && reason !== "after-withdrawal" ? previous : reason;
+  const keptReason = previous === "peer-announced" && reason !== "after-withdrawal" ? previous : reason;
   // Discard any request in flight. It was sent before this event, so its response would prove nothing.
-  state.pendingRead = { reason: strictest, sinceMs: context.now, id: 0, failed: false };
+  state.pendingRead = { reason: keptReason, sinceMs: context.now, id: 0, failed: false };
 }
 
 /** Delays the next write or read. The first failure is retried at once; after that the delay doubles each time. */
@@ -53,14 +53,14 @@ type HolderFields = Pick<Holder, "node" | "instance" | "interface" | "mac" | "fr
 export function writeRecord(
   context: ElectionContext,
   action: "claim" | "hand-over" | "release",
-  to: HolderFields,
+  holder: HolderFields,
   reason: MoveReason,
 ): boolean {
   const { state } = context;
   if (!context.view.hasApi || state.task.kind === "write" || !isDueElseWake(context, state.retryAtMs)) return false;
   const epoch = nextEpoch(context);
-  state.seenDuringWrite = "";
-  state.task = { kind: "write", action, to: to.node, epoch, reason };
+  state.announcerDuringWrite = "";
+  state.task = { kind: "write", action, to: holder.node, epoch, reason };
   context.effects.push({
     type: "compare-and-set",
     name: state.name,
@@ -68,7 +68,7 @@ export function writeRecord(
     fromEpoch: state.record?.epoch,
     resourceVersion: state.resourceVersion,
     hasNoStatus: state.conditions.length === 0,
-    holder: { ...to, epoch, reason },
+    holder: { ...holder, epoch, reason },
   });
   return true;
 }
@@ -84,13 +84,13 @@ export function claimAddress(context: ElectionContext, iface: LocalInterface, re
  * it puts its own name in the record's `from` field, which tells the successor that both will announce for a moment.
  * Two nodes are not meant to announce together at any other time.
  */
-export function handOverTo(context: ElectionContext, to: Candidate, reason: MoveReason): boolean {
+export function handOverTo(context: ElectionContext, successor: Candidate, reason: MoveReason): boolean {
   const from = context.state.announcing === undefined ? "" : context.view.node;
-  if (from !== "" && !hasAnnounceBudget(context, to.node)) return false;
+  if (from !== "" && !hasAnnounceBudget(context, successor.node)) return false;
   return writeRecord(
     context,
     "hand-over",
-    { node: to.node, instance: to.instance, interface: to.interface, mac: to.mac, from },
+    { node: successor.node, instance: successor.instance, interface: successor.interface, mac: successor.mac, from },
     reason,
   );
 }

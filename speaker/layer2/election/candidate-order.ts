@@ -104,7 +104,7 @@ export function handOverTarget(
   now: number,
 ): string | undefined {
   if (announcing === undefined) return undefined;
-  const from = unrecorded?.from ?? (record?.node === ownNode ? record.from : "");
-  if (from !== "" && now < announcing.sinceMs + TIMES.announceBudgetMs) return ownNode;
+  const previousHolder = unrecorded?.from ?? (record?.node === ownNode ? record.from : "");
+  if (previousHolder !== "" && now < announcing.sinceMs + TIMES.announceBudgetMs) return ownNode;
   return handOver?.to ?? (task.kind === "write" && task.action === "hand-over" ? task.to : undefined);
 }

@@ -18,16 +18,16 @@ const MAX_NODES_PER_MESSAGE = 8;
 export function updateConditions(context: ElectionContext): void {
   // `acting` means that this process holds its node's Lease.
   if (!context.view.acting || !context.view.hasApi || context.state.deleting) return;
-  const announcedClaim = announcedCondition(context);
-  const claims = [
-    announcedClaim,
+  const announced = announcedCondition(context);
+  const desiredConditions = [
+    announced,
     conflictCondition(context),
-    announcedClaim?.status === "False" ? clearUnreachableCondition(context) : unreachableCondition(context),
-  ].filter((claim) => claim !== undefined);
+    announced?.status === "False" ? clearUnreachableCondition(context) : unreachableCondition(context),
+  ].filter((condition) => condition !== undefined);
   const stillTracked: { claim: DesiredCondition; atMs: number }[] = [];
-  for (const claim of claims) {
-    const posted = context.state.postedConditions.find((entry) => sameClaim(entry.claim, claim));
-    if (isConditionUpToDate(context.state.conditions, claim)) {
+  for (const condition of desiredConditions) {
+    const posted = context.state.postedConditions.find((entry) => sameCondition(entry.claim, condition));
+    if (isConditionUpToDate(context.state.conditions, condition)) {
       // Remember the last write. If another node overwrites the condition at once, the two must not fight over it as
       // fast as the API allows.
       if (posted !== undefined) stillTracked.push(posted);
@@ -37,9 +37,9 @@ export function updateConditions(context: ElectionContext): void {
       stillTracked.push(posted);
       continue;
     }
-    stillTracked.push({ claim, atMs: context.now });
+    stillTracked.push({ claim: condition, atMs: context.now });
     const { name, uid, conditions } = context.state;
-    context.effects.push({ type: "condition", name, uid, claim, conditions });
+    context.effects.push({ type: "condition", name, uid, claim: condition, conditions });
   }
   context.state.postedConditions = stillTracked;
 }
@@ -58,9 +58,9 @@ function announcedCondition(context: ElectionContext): DesiredCondition | undefi
   const noHolder = hasNoHolder(state);
   // A holder whose Service has no endpoints stays in the record, so it reports the condition itself. Without a holder,
   // one chosen node (`isReporter`) reports that there are no candidates.
-  const idle =
+  const isHolderWithoutCandidates =
     isRecordedHolder(context) && placement.ordered.length === 0 && placement.eligibility.exclusion !== undefined;
-  if ((noHolder && placement.isReporter) || idle) {
+  if ((noHolder && placement.isReporter) || isHolderWithoutCandidates) {
     return {
       type: "Announced",
       status: "False",
@@ -108,9 +108,9 @@ function conflictCondition(context: ElectionContext): DesiredCondition | undefin
     const message = `${state.foreignHost.mac}, a host outside the cluster, replies for ${state.address}${suffix}. Change that host's address`;
     return { type: "Conflict", status: "True", reason: "ForeignHost", message };
   }
-  const rivals = context.placement.kernelAnsweringNodes ?? [];
-  if (state.announcing !== undefined && rivals.length > 0) {
-    const message = `${rivals.slice(0, MAX_NODES_PER_MESSAGE).join(", ")} also replies for ${state.address}: ${exclusionText("answered-by-kernel")}`;
+  const kernelReplyingNodes = context.placement.kernelAnsweringNodes ?? [];
+  if (state.announcing !== undefined && kernelReplyingNodes.length > 0) {
+    const message = `${kernelReplyingNodes.slice(0, MAX_NODES_PER_MESSAGE).join(", ")} also replies for ${state.address}: ${exclusionText("answered-by-kernel")}`;
     return { type: "Conflict", status: "True", reason: "AnsweredByKernel", message };
   }
   // Before the first probe nothing is known, so do not clear the condition.
@@ -160,7 +160,7 @@ function clearUnreachableCondition({ state }: ElectionContext): DesiredCondition
   return { type, status: "False", reason: "NotAnnounced", message };
 }
 
-function sameClaim(left: DesiredCondition, right: DesiredCondition): boolean {
+function sameCondition(left: DesiredCondition, right: DesiredCondition): boolean {
   return (
     left.type === right.type &&
     left.status === right.status &&

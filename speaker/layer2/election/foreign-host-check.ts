@@ -45,8 +45,8 @@ export function probeForForeignHost(context: ElectionContext): void {
   // Delay the first probe. A new address (one without a holder record) waits briefly, because endpoints often appear
   // just after it. Any other waits longer: it was announced until now, so a foreign host is unlikely to have taken it
   // yet.
-  const afterMs = state.record === undefined ? TIMES.leaseRankDelayMs : TIMES.conflictRetryMaxMs;
-  state.foreignHostCheck ??= { id: 0, lastProbedMs: undefined, dueMs: context.now + afterMs };
+  const firstProbeDelayMs = state.record === undefined ? TIMES.leaseRankDelayMs : TIMES.conflictRetryMaxMs;
+  state.foreignHostCheck ??= { id: 0, lastProbedMs: undefined, dueMs: context.now + firstProbeDelayMs };
   if (state.task.kind === "write" || !isDueElseWake(context, state.foreignHostCheck.dueMs)) return;
   state.lastRequestId += 1;
   state.foreignHostCheck = {

@@ -72,15 +72,15 @@ export function takeOverFromLeavingNode(context: ElectionContext, iface: LocalIn
  */
 export function handleFrameFromLeavingNode(
   context: ElectionContext,
-  owner: string,
-  how: "announcement" | "answer",
+  senderNode: string,
+  frameKind: "announcement" | "answer",
 ): boolean {
   const { state } = context;
-  if (state.unrecorded === undefined || state.unrecorded.from !== owner) return false;
+  if (state.unrecorded === undefined || state.unrecorded.from !== senderNode) return false;
   if (context.now < state.unrecorded.sinceMs + TIMES.inFlightGraceMs) return true;
-  if (how === "answer") return false;
+  if (frameKind === "answer") return false;
   stopAnnouncing(context, "record-names-other");
-  state.skippedNodes = [...state.skippedNodes, { node: owner, untilMs: context.now + TIMES.skipNodeMs }];
+  state.skippedNodes = [...state.skippedNodes, { node: senderNode, untilMs: context.now + TIMES.skipNodeMs }];
   return true;
 }
 
@@ -88,15 +88,15 @@ export function handleFrameFromLeavingNode(
  * Whether this process is shutting down and `senderNode`, which announced the address, is a candidate. If so, that node
  * has the address even if the record does not say so yet.
  */
-export function isTakenOverDuringShutdown(context: ElectionContext, owner: string): boolean {
+export function isTakenOverDuringShutdown(context: ElectionContext, senderNode: string): boolean {
   const { view, placement, state } = context;
   const isHandingToAnother =
-    state.task.kind === "write" && state.task.action === "hand-over" && state.task.to !== owner;
+    state.task.kind === "write" && state.task.action === "hand-over" && state.task.to !== senderNode;
   return (
     view.shutdownRequested &&
     !isHandingToAnother &&
-    owner !== view.node &&
-    placement.ordered.some((candidate) => candidate.node === owner)
+    senderNode !== view.node &&
+    placement.ordered.some((candidate) => candidate.node === senderNode)
   );
 }
 
@@ -146,8 +146,12 @@ export function continueHandOver(context: ElectionContext): void {
  */
 export function declineAddress(context: ElectionContext): void {
   const { state } = context;
-  const from = state.record?.from ?? "";
-  if (from !== "" && from !== context.view.node && !isDueElseWake(context, state.recordSeenMs + TIMES.declineDelayMs))
+  const previousHolder = state.record?.from ?? "";
+  if (
+    previousHolder !== "" &&
+    previousHolder !== context.view.node &&
+    !isDueElseWake(context, state.recordSeenMs + TIMES.declineDelayMs)
+  )
     return;
   if (state.pendingRead !== undefined && state.pendingRead.reason !== "after-withdrawal") return;
   if (state.task.kind !== "none") state.task = { kind: "none" };

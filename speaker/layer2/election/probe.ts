@@ -59,13 +59,13 @@ export function onProbeResult(context: ElectionContext, result: ProbeResult): vo
     retryAfter(context, TIMES.peerRetryMs);
     return;
   }
-  const mac = foreignMacs[0];
-  if (mac !== undefined) state.foreignHost = { mac, sinceMs: context.now };
-  if ((state.record?.node ?? "") === "" && mac !== undefined) {
+  const foreignMac = foreignMacs[0];
+  if (foreignMac !== undefined) state.foreignHost = { mac: foreignMac, sinceMs: context.now };
+  if ((state.record?.node ?? "") === "" && foreignMac !== undefined) {
     retryAfter(context, nextConflictBackoffMs(context));
     return;
   }
-  if (mac === undefined) state.foreignHost = undefined;
+  if (foreignMac === undefined) state.foreignHost = undefined;
   takeOverAfterProbe(context, task.reason);
 }
 
@@ -105,16 +105,20 @@ function onResumeProbeResult(context: ElectionContext, peerMacs: readonly string
  * The address was unannounced for a while for lack of endpoints. A foreign host that took it in the meantime keeps it.
  * This node then clears its name from the record, so that peers do not mistake its missing replies for a failure.
  */
-function onIdleProbeResult(context: ElectionContext, peerMacs: readonly string[], mac: string | undefined): void {
+function onIdleProbeResult(
+  context: ElectionContext,
+  peerMacs: readonly string[],
+  foreignMac: string | undefined,
+): void {
   const { state } = context;
   if (peerMacs.some((peerMac) => couldBeHolder(context, peerMac))) {
     requestRead(context, "write-outcome");
     retryAfter(context, TIMES.peerRetryMs);
     return;
   }
-  if (mac === undefined) state.idleEndedMs = undefined;
-  state.foreignHost = mac === undefined ? undefined : { mac, sinceMs: context.now };
-  if (mac !== undefined && !releaseAddress(context, "address-in-use")) retryAfter(context, TIMES.peerRetryMs);
+  if (foreignMac === undefined) state.idleEndedMs = undefined;
+  state.foreignHost = foreignMac === undefined ? undefined : { mac: foreignMac, sinceMs: context.now };
+  if (foreignMac !== undefined && !releaseAddress(context, "address-in-use")) retryAfter(context, TIMES.peerRetryMs);
 }
 
 /**
@@ -145,18 +149,18 @@ function retryAfter(context: ElectionContext, delayMs: number): void {
  * Probes the address on the interface where this node would announce it, once any retry delay has passed. With
  * `unicastMac`, the probe is sent to that MAC only.
  */
-export function startProbe(context: ElectionContext, reason: ProbeReason, to?: string): void {
+export function startProbe(context: ElectionContext, reason: ProbeReason, unicastMac?: string): void {
   const { state } = context;
   const iface = ownCandidate(context);
   if (iface === undefined || state.task.kind === "probe" || !isDueElseWake(context, state.retryAtMs)) return;
   state.lastRequestId += 1;
-  state.task = { kind: "probe", reason, id: state.lastRequestId, sinceMs: context.now, to };
+  state.task = { kind: "probe", reason, id: state.lastRequestId, sinceMs: context.now, to: unicastMac };
   scheduleWake(context, context.now + TIMES.probeTimeoutMs);
   context.effects.push({
     type: "probe",
     id: state.lastRequestId,
     address: state.address,
     interface: iface.interface,
-    to,
+    to: unicastMac,
   });
 }

@@ -24,15 +24,15 @@ type FrameInput = Extract<Input, { type: "heard" }>;
  * was meant for the holder, from a different node). A probe is not a conflict, and says nothing about who announces the
  * address.
  */
-export function onFrameReceived(context: ElectionContext, mac: string, how: FrameInput["how"]): void {
+export function onFrameReceived(context: ElectionContext, mac: string, frameKind: FrameInput["how"]): void {
   const { state, view } = context;
-  const owner = view.macOwners.get(mac);
-  if (owner === view.node) return;
-  if (how === "probe") {
-    if (owner !== undefined) onPeerProbe(context);
+  const senderNode = view.macOwners.get(mac);
+  if (senderNode === view.node) return;
+  if (frameKind === "probe") {
+    if (senderNode !== undefined) onPeerProbe(context);
     return;
   }
-  if (how === "instead") {
+  if (frameKind === "instead") {
     // Another node replied to a probe for the unresponsive holder. That shows a take-over only if the node is a
     // candidate; otherwise its kernel may be replying by itself.
     //
@@ -40,36 +40,36 @@ export function onFrameReceived(context: ElectionContext, mac: string, how: Fram
     // If this node was paused and missed a larger take-over, it therefore takes the remaining addresses too. It
     // withdraws from them at the other node's next round of announcements, 1.1 s later.
     const hasTakenOver =
-      state.announcing === undefined && context.placement.ordered.some((candidate) => candidate.node === owner);
-    if (hasTakenOver && owner !== undefined) noteReplyFromNewHolder(context, owner);
+      state.announcing === undefined && context.placement.ordered.some((candidate) => candidate.node === senderNode);
+    if (hasTakenOver && senderNode !== undefined) noteReplyFromNewHolder(context, senderNode);
     return;
   }
-  if (owner !== undefined && how === "announcement") {
-    state.lastAnnouncer = { node: owner, atMs: context.now };
+  if (senderNode !== undefined && frameKind === "announcement") {
+    state.lastAnnouncer = { node: senderNode, atMs: context.now };
     state.idleEndedMs = undefined;
   }
   if (state.announcing === undefined) {
-    if (owner === undefined) onForeignHostSeen(context);
+    if (senderNode === undefined) onForeignHostSeen(context);
     return;
   }
-  if (owner === undefined) {
+  if (senderNode === undefined) {
     defendAddress(context, mac);
     return;
   }
   if (state.handOver !== undefined) {
-    if (owner === state.handOver.to) stopAnnouncing(context, "successor-heard");
+    if (senderNode === state.handOver.to) stopAnnouncing(context, "successor-heard");
     return;
   }
-  const isLateFromPredecessor = owner === state.record?.from && isJustAfterHandOver(context, state.announcing);
-  if (how === "announcement" && !isLateFromPredecessor && isTakenOverDuringShutdown(context, owner)) {
+  const isLateFromPredecessor = senderNode === state.record?.from && isJustAfterHandOver(context, state.announcing);
+  if (frameKind === "announcement" && !isLateFromPredecessor && isTakenOverDuringShutdown(context, senderNode)) {
     stopAnnouncing(context, "successor-heard");
     return;
   }
   // The successor may see the new record before this node gets the response to its write.
-  if (state.task.kind === "write" && state.task.action === "hand-over") state.seenDuringWrite = owner;
+  if (state.task.kind === "write" && state.task.action === "hand-over") state.announcerDuringWrite = senderNode;
   if (isLateFromPredecessor) return;
-  if (handleFrameFromLeavingNode(context, owner, how)) return;
-  if (how === "announcement" && resolveTakeOverRace(context, owner)) return;
+  if (handleFrameFromLeavingNode(context, senderNode, frameKind)) return;
+  if (frameKind === "announcement" && resolveTakeOverRace(context, senderNode)) return;
   if (state.pendingRead?.reason !== "peer-announced") requestRead(context, "peer-announced");
 }
 
@@ -101,10 +101,11 @@ function isJustAfterHandOver(context: ElectionContext, { sinceMs }: Announcing):
  * withdraw. If they disagree on their ranks and both continue, they see each other again in the next round of
  * announcements. Returns whether the announcement was handled.
  */
-function resolveTakeOverRace(context: ElectionContext, owner: string): boolean {
+function resolveTakeOverRace(context: ElectionContext, senderNode: string): boolean {
   const { state, placement, view } = context;
-  if (state.unrecorded === undefined || state.announcing === undefined || owner === state.record?.node) return false;
-  const [ownRank, otherRank] = [view.node, owner].map((node) =>
+  if (state.unrecorded === undefined || state.announcing === undefined || senderNode === state.record?.node)
+    return false;
+  const [ownRank, otherRank] = [view.node, senderNode].map((node) =>
     placement.ordered.findIndex((candidate) => candidate.node === node),
   );
   if (ownRank === undefined || otherRank === undefined || ownRank < 0 || otherRank < 0) return false;
@@ -229,11 +230,14 @@ function defendAddress(context: ElectionContext, mac: string): void {
 export function sendDefenceIfDue(context: ElectionContext): void {
   const { state } = context;
   if (state.defencePendingSinceMs === undefined) return;
-  const dueMs = Math.max(state.defendedMs + TIMES.defendIntervalMs, state.defencePendingSinceMs + TIMES.defendDelayMs);
+  const dueMs = Math.max(
+    state.lastDefenceMs + TIMES.defendIntervalMs,
+    state.defencePendingSinceMs + TIMES.defendDelayMs,
+  );
   if (state.announcing !== undefined && !isDueElseWake(context, dueMs)) return;
   state.defencePendingSinceMs = undefined;
   if (state.announcing === undefined) return;
-  state.defendedMs = context.now;
+  state.lastDefenceMs = context.now;
   const reason = (state.record?.reason ?? "first-holder") as MoveReason;
   context.effects.push({
     type: "announce",

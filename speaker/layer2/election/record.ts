@@ -134,7 +134,7 @@ function applyVirtualIP(context: ElectionContext, vip: VirtualIP, source: Addres
     untilMs: context.now + TIMES.handOverTimeoutMs,
     writtenByThisNode: false,
   };
-  if (state.seenDuringWrite === vip.holder.node) stopAnnouncing(context, "successor-heard");
+  if (state.announcerDuringWrite === vip.holder.node) stopAnnouncing(context, "successor-heard");
 }
 
 /**

@@ -184,7 +184,7 @@ interface PeerObservations {
    * The peer seen announcing during this node's hand-over write; "" if none. The successor may see the record before
    * the write returns.
    */
-  readonly seenDuringWrite: string;
+  readonly announcerDuringWrite: string;
   /** When a peer's probe last triggered a read; -Infinity if never. */
   readonly lastPeerProbeMs: number;
 }
@@ -193,7 +193,7 @@ interface PeerObservations {
 interface ForeignHostState {
   readonly foreignHost: { readonly mac: string; readonly sinceMs: number } | undefined;
   /** When this node last defended the address by announcing it against a foreign host; -Infinity if never. */
-  readonly defendedMs: number;
+  readonly lastDefenceMs: number;
   /** Since when no node could hold the address for lack of endpoints. */
   readonly idleSinceMs: number | undefined;
   /**
@@ -265,8 +265,8 @@ export function initialAddressState(vip: VirtualIP, now: number): AddressState {
     preferredCandidates: [],
     fault: undefined,
     voluntaryMoves: { count: 0, atMs: 0 },
-    seenDuringWrite: "",
-    defendedMs: Number.NEGATIVE_INFINITY,
+    announcerDuringWrite: "",
+    lastDefenceMs: Number.NEGATIVE_INFINITY,
     defencePendingSinceMs: undefined,
     lastPeerProbeMs: Number.NEGATIVE_INFINITY,
     foreignHost: undefined,

@@ -88,8 +88,8 @@ function announcingInterfaceFault(context: ElectionContext): FaultReason | undef
 function isolationFault(context: ElectionContext, own: Candidate): FaultReason | undefined {
   const { announcing } = context.state;
   if (announcing === undefined || !own.isolated || own.interface !== announcing.interface) return undefined;
-  const heardMs = context.view.connectivity.get(announcing.interface)?.lastReplyMs;
-  return heardMs !== undefined && heardMs < announcing.sinceMs ? "hand-over-isolated" : undefined;
+  const lastReplyMs = context.view.connectivity.get(announcing.interface)?.lastReplyMs;
+  return lastReplyMs !== undefined && lastReplyMs < announcing.sinceMs ? "hand-over-isolated" : undefined;
 }
 
 /**

@@ -60,7 +60,7 @@ export interface FrameHandler {
   mayReply(): boolean;
   /** False if the process has stalled since this loop iteration began. Replies already built are then discarded. */
   isInTime(): boolean;
-  onClaim(iface: OpenInterface, heard: AddressClaim): void;
+  onClaim(iface: OpenInterface, claim: AddressClaim): void;
   /**
    * Called for a broadcast request for an indexed address that this node does not announce here. From another node,
    * this is an alarm: a signal that the address has stopped getting replies.

@@ -34,8 +34,8 @@ export class FrameSender {
   }
 
   /** Cancels the scheduled announcements of addresses that this node no longer replies for. */
-  cancelUnheldAnnouncements(held: (entry: AnnounceRequest) => boolean, now: number): void {
-    this.#updateAnnouncer({ type: "keep", held }, now);
+  cancelUnheldAnnouncements(isStillHeld: (entry: AnnounceRequest) => boolean, now: number): void {
+    this.#updateAnnouncer({ type: "keep", held: isStillHeld }, now);
   }
 
   cancelAllAnnouncements(now: number): void {
@@ -82,8 +82,8 @@ export class FrameSender {
   }
 
   /** The loop is bounded: each failure ends all probes on one interface, and the interfaces are finite. */
-  #stepProber(first: ProberInput, now: number): void {
-    const inputs: ProberInput[] = [first];
+  #stepProber(firstInput: ProberInput, now: number): void {
+    const inputs: ProberInput[] = [firstInput];
     for (let input = inputs.shift(); input !== undefined; input = inputs.shift()) {
       const { state, effects, wakeAt } = stepProber(this.#prober, input, now);
       this.#prober = state;

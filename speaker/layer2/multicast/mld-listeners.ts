@@ -178,7 +178,7 @@ function reportSourceAddress(link: Link): string {
  */
 function findReportableLeaves(index: number, effects: readonly ListenerEffect[]): ReadonlySet<GroupBits> {
   const leaves = effects.flatMap(({ records }) =>
-    records.filter((record) => record.kind === "left").map((one) => one.group),
+    records.filter((record) => record.kind === "left").map((record) => record.group),
   );
   if (leaves.length === 0) return NO_GROUPS;
   try {

@@ -35,15 +35,15 @@ export function applyInputs(before: SpeakerState, inputs: readonly SpeakerInput[
     fence: undefined,
   };
   const copiedLists = new Set<keyof ObjectLists>();
-  const services = new Set<string>();
+  const changedServices = new Set<string>();
   for (const input of inputs) {
-    if (input.type === "endpoints") services.add(input.service);
+    if (input.type === "endpoints") changedServices.add(input.service);
     applyInput(batch, input, copiedLists, now);
   }
   updateKernelAddresses(batch, before);
-  if (services.size > 0) {
+  if (changedServices.size > 0) {
     for (const vip of batch.state.vips.values())
-      if (usesAnyService(vip, services)) batch.stalePlacements.add(vip.meta.name);
+      if (usesAnyService(vip, changedServices)) batch.stalePlacements.add(vip.meta.name);
   }
   // Run the timer that checks peers' Leases if it was due before or after this batch. A Lease update in the batch may
   // have postponed it, but a timer that was already due must still fire.
@@ -250,8 +250,8 @@ function onWorkerMessage(batch: Batch, message: FromWorker, now: number): void {
 function onLinks(batch: Batch, message: Extract<FromWorker, { type: "links" }>): void {
   const { state } = batch;
   const linkInfo = usableInterfaces(message.links);
-  const same = state.linksLoaded && JSON.stringify(linkInfo) === JSON.stringify(publishedInterfaces(state));
-  const interfaces = same ? state.interfaces : withParsedSubnets(linkInfo);
+  const isUnchanged = state.linksLoaded && JSON.stringify(linkInfo) === JSON.stringify(publishedInterfaces(state));
+  const interfaces = isUnchanged ? state.interfaces : withParsedSubnets(linkInfo);
   const sameSegmentPairs = retainValidPairs(state.sameSegmentPairs, state.interfaces, interfaces);
   const reachedPaths = reachedPathsWithCarrier(state.reachedPaths, interfaces);
   const verdicts = keepPathsWithCarrier(state.verdicts, interfaces);

@@ -61,22 +61,22 @@ export function runElections(
   for (const name of due) {
     const placement = state.placements.get(name);
     const vip = state.vips.get(name);
-    const known = addresses.get(name);
+    const previous = addresses.get(name);
     if (vip === undefined) {
-      if (known?.announcing !== undefined) {
+      if (previous?.announcing !== undefined) {
         announcingChanged = true;
-        effects.push({ type: "yielded", name, reason: "deleted", epoch: known.record?.epoch ?? 0 });
+        effects.push({ type: "yielded", name, reason: "deleted", epoch: previous.record?.epoch ?? 0 });
       }
       addresses.delete(name);
       wakeTimes.delete(name);
-      if (known !== undefined) vipNames.delete(known.address);
+      if (previous !== undefined) vipNames.delete(previous.address);
       continue;
     }
     if (placement === undefined) continue;
     vipNames.set(vip.address, name);
     const result = runAddressElection(
-      known ?? initialAddressState(vip, now),
-      inputsForAddress(inputs.get(name), known),
+      previous ?? initialAddressState(vip, now),
+      inputsForAddress(inputs.get(name), previous),
       sharedView,
       placement,
       now,
@@ -84,11 +84,11 @@ export function runElections(
     for (const effect of result.effects) routeEffect(effect, result.address, placement, sink);
     moveCount(
       handOversInFlight,
-      known && handOverTarget(known, state.node, now),
+      previous && handOverTarget(previous, state.node, now),
       handOverTarget(result.address, state.node, now),
     );
     announcingChanged ||= result.announcingChanged;
-    watchPlanStale ||= !hasSameWatchInputs(known, result.address);
+    watchPlanStale ||= !hasSameWatchInputs(previous, result.address);
     addresses.set(name, result.address);
     wakeTimes.set(name, result.wakeAt);
   }
@@ -99,9 +99,9 @@ export function runElections(
 }
 
 /** A new address is initialised from the latest object, so its earlier watch events in the same batch are dropped. */
-function inputsForAddress(inputs: readonly Input[] = [], known: AddressState | undefined): readonly Input[] {
-  const fresh = known === undefined ? inputs.filter((input) => input.type !== "watch-event") : inputs;
-  return fresh.length > 0 ? fresh : [{ type: "tick" }];
+function inputsForAddress(inputs: readonly Input[] = [], previous: AddressState | undefined): readonly Input[] {
+  const relevant = previous === undefined ? inputs.filter((input) => input.type !== "watch-event") : inputs;
+  return relevant.length > 0 ? relevant : [{ type: "tick" }];
 }
 
 function runAddressElection(

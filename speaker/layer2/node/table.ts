@@ -61,10 +61,10 @@ export function reannouncements(
     if (previousNames.length === 0 || previousNames[0] !== names[0]) return [];
     const added = names.filter((name) => !previousNames.includes(name));
     const usable = placementOfAddress(address)?.eligibility.usable ?? [];
-    const merged = previousNames.some(
-      (name) => !names.includes(name) && usable.some((state) => state.interface === name),
+    const segmentsMerged = previousNames.some(
+      (name) => !names.includes(name) && usable.some((usableInterface) => usableInterface.interface === name),
     );
-    return [...added, ...(merged ? names.slice(0, 1) : [])].map(
+    return [...added, ...(segmentsMerged ? names.slice(0, 1) : [])].map(
       (name): Announce => ({ type: "announce", address, interface: name, reason: "interface-changed" }),
     );
   });

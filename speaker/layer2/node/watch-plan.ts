@@ -126,20 +126,31 @@ function planSegment(state: SpeakerState, own: NodeInterface, held: readonly Hol
       const holderEntry = holdersHere.find((holder) => holder.node === node && holder.mac === peerInterface.mac);
       if (holderEntry === undefined && (!sharesSegment(own, peerInterface) || hasHostForNode(hosts, node))) continue;
       const { mac, bondMacs, address4, linkLocal } = peerInterface;
-      const kernel = kernelAddresses(own, peerInterface, interfaces, state.arpIgnore) ?? { address4, linkLocal };
-      const targets = holderEntry?.addresses ?? [];
+      const kernelProbeAddresses = kernelAddresses(own, peerInterface, interfaces, state.arpIgnore) ?? {
+        address4,
+        linkLocal,
+      };
+      const vips = holderEntry?.addresses ?? [];
       // A peer without carrier on this segment cannot reply here, so it is no voter, even if it renews its Lease over
       // another network.
       const countsForQuorum = peer.countsForQuorum && peerInterface.carrier;
       const reportedUsGone = state.brokenPaths.has(pathKey(node, own.name));
-      hosts.set(`${node} ${mac}`, { node, mac, bondMacs, ...kernel, vips: targets, countsForQuorum, reportedUsGone });
+      hosts.set(`${node} ${mac}`, {
+        node,
+        mac,
+        bondMacs,
+        ...kernelProbeAddresses,
+        vips,
+        countsForQuorum,
+        reportedUsGone,
+      });
     }
   }
   for (const { node, mac, addresses } of holdersHere) {
     // The holder's Lease is gone or now lists another MAC. Keep probing the recorded one.
     if (hosts.has(`${node} ${mac}`)) continue;
-    const unknown = { address4: "", linkLocal: "", countsForQuorum: false, reportedUsGone: false };
-    hosts.set(`${node} ${mac}`, { node, mac, ...unknown, vips: addresses });
+    const withoutLeaseInfo = { address4: "", linkLocal: "", countsForQuorum: false, reportedUsGone: false };
+    hosts.set(`${node} ${mac}`, { node, mac, ...withoutLeaseInfo, vips: addresses });
   }
   const all = [...hosts.values()];
   const voters = new Set(all.filter((host) => host.countsForQuorum).map((host) => host.node));

@@ -68,8 +68,8 @@ interface PathState {
  * Adds or extends the entries for the peers that declared this node gone and took over its addresses. Losing many
  * addresses at once counts as one event. The failure detector probes the peer as soon as it learns of a new entry.
  */
-export function onDeclaredUnreachable(state: PathState, keys: ReadonlySet<string>, now: number): BrokenPaths {
-  const probeable = [...keys].filter((key) => canProbePath(state, key));
+export function onDeclaredUnreachable(state: PathState, pathKeys: ReadonlySet<string>, now: number): BrokenPaths {
+  const probeable = [...pathKeys].filter((key) => canProbePath(state, key));
   if (probeable.length === 0) return state.brokenPaths;
   const paths = new Map(state.brokenPaths);
   for (const key of probeable) paths.set(key, extendBrokenPath(paths.get(key), peerInstanceOnPath(state, key), now));
@@ -137,7 +137,10 @@ function peerInstanceOnPath({ peers }: Pick<PathState, "peers">, key: string): s
  * The keys of the broken paths to report to the operator. Leaves out the local interfaces on which no host replies at
  * all, since the fault there is not specific to one peer.
  */
-export function reportedBrokenPaths(brokenPaths: BrokenPaths, isolatedNames: readonly string[]): readonly string[] {
+export function reportedBrokenPaths(
+  brokenPaths: BrokenPaths,
+  isolatedInterfaceNames: readonly string[],
+): readonly string[] {
   const reported = [...brokenPaths].filter(([, path]) => path.isReported).map(([key]) => key);
-  return reported.filter((key) => !isolatedNames.includes(parsePathKey(key).ownInterface)).sort();
+  return reported.filter((key) => !isolatedInterfaceNames.includes(parsePathKey(key).ownInterface)).sort();
 }

@@ -29,22 +29,22 @@ export interface ConnectivityState {
 }
 
 /** Sets the tracked interfaces. New ones start as unknown, and existing ones keep their state. */
-export function trackInterfaces(before: Connectivity, interfaces: readonly string[], now: number): Connectivity {
+export function trackInterfaces(previous: Connectivity, interfaces: readonly string[], now: number): Connectivity {
   return new Map(
-    interfaces.map((name) => [name, before.get(name) ?? { connected: undefined, sinceMs: now, lastReplyMs: NEVER }]),
+    interfaces.map((name) => [name, previous.get(name) ?? { connected: undefined, sinceMs: now, lastReplyMs: NEVER }]),
   );
 }
 
 export function onConnectivityChanged(
-  before: Connectivity,
+  previous: Connectivity,
   name: string,
   connected: boolean,
   lastReplyMs: number,
 ): Connectivity {
-  const known = before.get(name);
+  const known = previous.get(name);
   // The worker may report on an interface before it learns that it is no longer tracked.
-  if (known === undefined || known.connected === connected) return before;
-  return new Map(before).set(name, { ...known, connected, lastReplyMs });
+  if (known === undefined || known.connected === connected) return previous;
+  return new Map(previous).set(name, { ...known, connected, lastReplyMs });
 }
 
 /**

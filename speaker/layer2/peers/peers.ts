@@ -107,9 +107,9 @@ function evaluatePeerWithLease(
  * An unknown state counts as fresh. A node that is itself cut off from the API server must not declare others failed.
  */
 function leaseStatus(peerLeases: PeersState, node: string, now: number): Peer["lease"] {
-  const verdict = getLeaseStatus(peerLeases, node, now);
-  if (verdict === "absent") return "none";
-  return verdict === "unknown" ? "fresh" : verdict;
+  const status = getLeaseStatus(peerLeases, node, now);
+  if (status === "absent") return "none";
+  return status === "unknown" ? "fresh" : status;
 }
 
 function fingerprintLease(lease: SpeakerLease): string {

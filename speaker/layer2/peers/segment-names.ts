@@ -28,9 +28,9 @@ export function segmentNames(
   const names: Record<string, string> = {};
   for (const name of [...interfaces].sort()) names[name] = node;
   for (const key of reachedPaths) {
-    const { node: other, ownInterface: name } = parsePathKey(key);
+    const { node: peerNode, ownInterface: name } = parsePathKey(key);
     const first = names[name];
-    if (first !== undefined && other < first && hasLease(other)) names[name] = other;
+    if (first !== undefined && peerNode < first && hasLease(peerNode)) names[name] = peerNode;
   }
   return names;
 }

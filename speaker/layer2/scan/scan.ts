@@ -167,16 +167,16 @@ export function onScanProbeResult(
 function updateForeignHosts(scan: ScanState): ScanState {
   const hosts: Record<string, string> = {};
   const countByMac = new Map<string, number>();
-  let room = FOREIGN_HOSTS_MAX;
+  let remainingCapacity = FOREIGN_HOSTS_MAX;
   const unanswered = unansweredPools(scan);
   for (const { address, poolFamily } of scan.targets) {
     const mac = scan.results.get(address)?.mac ?? "";
     const count = countByMac.get(mac) ?? 0;
-    if (mac === "" || room === 0) continue;
+    if (mac === "" || remainingCapacity === 0) continue;
     if (count >= MAX_ADDRESSES_PER_HOST && !unanswered.includes(poolFamily)) continue;
     hosts[address] = mac;
     countByMac.set(mac, count + 1);
-    room -= 1;
+    remainingCapacity -= 1;
   }
   const isSame = JSON.stringify([hosts, unanswered]) === JSON.stringify([scan.hosts, scan.unanswered]);
   return isSame ? scan : { ...scan, hosts, unanswered };

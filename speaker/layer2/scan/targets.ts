@@ -50,7 +50,7 @@ export function findPoolInterfaces(
   const names = next.flatMap(({ l2, ranges }) =>
     ranges.flatMap(({ family, first }) => {
       const matching = interfacesForAddress(interfaces, l2.interfaces, { family, value: first });
-      return matching.filter((iface) => iface.carrier).map((one) => one.name);
+      return matching.filter((iface) => iface.carrier).map((iface) => iface.name);
     }),
   );
   return [...new Set(names)].sort();
@@ -80,9 +80,9 @@ export function selectScanTargets(
       if (own === undefined) continue;
       // Candidates are ranked by a hash of `address`. Pass the pool's name there: the first free address changes with
       // every allocation, which would keep moving the scan to another node.
-      const facts = { address: pool, ip, l2, endpoints: ANY_ENDPOINT };
+      const rankingInput = { address: pool, ip, l2, endpoints: ANY_ENDPOINT };
       if (!isScanner.has(own.name))
-        isScanner.set(own.name, isFirstOnSegment(rankCandidates(facts, nodes).ordered, topology));
+        isScanner.set(own.name, isFirstOnSegment(rankCandidates(rankingInput, nodes).ordered, topology));
       if (isScanner.get(own.name) !== true) continue;
       const limit = MAX_SCAN_TARGETS - targets.length;
       if (limit === 0) return targets;

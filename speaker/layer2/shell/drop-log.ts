@@ -18,7 +18,7 @@ export class DropLog {
     const { state, line } = stepDropLog(this.#state, counters, nowMs);
     this.#state = state;
     if (line === undefined) return;
-    const last = Object.fromEntries(Object.entries(senders).filter(([reason]) => reason in line));
-    this.#log.warn({ frames: line, lastSender: last }, "Dropped invalid frames");
+    const lastSender = Object.fromEntries(Object.entries(senders).filter(([reason]) => reason in line));
+    this.#log.warn({ frames: line, lastSender }, "Dropped invalid frames");
   }
 }

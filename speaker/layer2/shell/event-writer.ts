@@ -42,7 +42,7 @@ export class EventWriter {
     this.#write(condition.type, vip.meta.name, (stamp) => buildWarningEvents(vip, condition, stamp));
   }
 
-  #write(topic: string, vip: string, buildEvents: (stamp: EventStamp) => readonly EventToWrite[]): void {
+  #write(topic: string, vipName: string, buildEvents: (stamp: EventStamp) => readonly EventToWrite[]): void {
     const { api, clock, log, instance, limiter } = this.#options;
     this.#serial += 1;
     const serial = `${clock.wallMs().toString(16)}${this.#serial.toString(16)}`;
@@ -55,11 +55,11 @@ export class EventWriter {
       return;
     }
     for (const [index, { namespace, body }] of events.entries()) {
-      limiter.run(`event ${topic} ${vip} ${index}`, async () => {
+      limiter.run(`event ${topic} ${vipName} ${index}`, async () => {
         try {
           await api.create(apiPath("events.k8s.io/v1", "events", { namespace }), body);
         } catch (thrown) {
-          log.debug({ vip, error: BerthError.from(thrown).message }, "Failed to write event");
+          log.debug({ vip: vipName, error: BerthError.from(thrown).message }, "Failed to write event");
         }
       });
     }

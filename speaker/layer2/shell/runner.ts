@@ -5,7 +5,7 @@
  */
 import type { Clock } from "../../../lib/runtime/clock.ts";
 import { assertNever } from "../../../lib/runtime/errors.ts";
-import { Alarm, type Scheduler, systemScheduler } from "../../../lib/runtime/scheduler.ts";
+import { type Scheduler, systemScheduler, WakeTimer } from "../../../lib/runtime/scheduler.ts";
 import { initialSpeakerState } from "../node/initial-state.ts";
 import type { SpeakerEffect, SpeakerInput, SpeakerState } from "../node/state.ts";
 import { stepSpeaker } from "../node/step.ts";
@@ -34,7 +34,7 @@ export interface RunnerOptions {
 export class Runner {
   readonly #options: RunnerOptions;
   /** A timer that triggers a step at the time that the last step asked for. */
-  readonly #alarm: Alarm;
+  readonly #alarm: WakeTimer;
   /** Bounded by the inputs that arrive within one turn of the event loop. */
   #inbox: SpeakerInput[] = [];
   #state: SpeakerState;
@@ -44,7 +44,7 @@ export class Runner {
     this.#options = options;
     const { node, instance, clock, answersExcluded } = options;
     this.#state = initialSpeakerState(node, instance, clock.monotonicMs(), answersExcluded);
-    this.#alarm = new Alarm(options.scheduler ?? systemScheduler, () => this.post({ type: "tick" }));
+    this.#alarm = new WakeTimer(options.scheduler ?? systemScheduler, () => this.post({ type: "tick" }));
   }
 
   get state(): SpeakerState {

@@ -58,8 +58,8 @@ export class AddressTable {
    */
   replace(message: Extract<ToWorker, { type: "table" }>): void {
     this.#entries = message.entries;
-    const seen = message.lossSeen ?? Number.POSITIVE_INFINITY;
-    for (const [address, loss] of this.#lost) if (loss <= seen) this.#lost.delete(address);
+    const lastReadLossNumber = message.lossSeen ?? Number.POSITIVE_INFINITY;
+    for (const [address, lossNumber] of this.#lost) if (lossNumber <= lastReadLossNumber) this.#lost.delete(address);
     this.#stale = true;
   }
 

@@ -92,14 +92,14 @@ export class ConflictMonitor {
   /** Reports a claim to the main thread, as a "heard" message. Returns false if the rate limit suppressed it. */
   onClaim(
     { address, interface: interfaceName, mac }: ObservedClaim,
-    how: ClaimKind,
+    claimKind: ClaimKind,
     isPeer: boolean,
     now: number,
   ): boolean {
-    const isTakeOver = how === "announcement" && isPeer;
+    const isTakeOver = claimKind === "announcement" && isPeer;
     if (isTakeOver) this.#lostDuringStall?.set(address, { address, mac });
-    if (!this.#limiter.tryAcquire(address, how, isPeer, now)) return false;
-    this.#post({ type: "heard", address, interface: interfaceName, mac, how });
+    if (!this.#limiter.tryAcquire(address, claimKind, isPeer, now)) return false;
+    this.#post({ type: "heard", address, interface: interfaceName, mac, how: claimKind });
     const isNew = now < (this.#heldSince.get(address) ?? now) + NEW_ADDRESS_GRACE_MS;
     if (isTakeOver && this.#lostDuringStall === undefined && !isNew && !this.#unacknowledged.has(address))
       this.#unacknowledged.set(address, { mac, dueAt: now + MAIN_ACK_TIMEOUT_MS });

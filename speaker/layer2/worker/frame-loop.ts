@@ -80,7 +80,7 @@ export class FrameLoop {
     index: () => this.#table.index,
     mayReply: () => mayReply(this.#fence),
     isInTime: () => isInTime(this.#iterationAt, bootMs()),
-    onClaim: (iface, heard) => this.#onClaim(iface, heard),
+    onClaim: (iface, claim) => this.#onClaim(iface, claim),
     onSiblingFrame: (iface, from) => this.#sameSegment.onSiblingFrame(iface.name, from, this.#now),
     onMldQuery: (iface, bytes, offset, end) => this.#groups.onMldQuery(iface, bytes, offset, end, this.#now),
     onAlarm: (iface, request) => this.#detector.onAlarm({ ...request, interface: iface.name }),
@@ -208,14 +208,14 @@ export class FrameLoop {
     }
   }
 
-  #announce(announced: readonly AnnounceRequest[]): void {
-    if (announced.length === 0) return;
+  #announce(requests: readonly AnnounceRequest[]): void {
+    if (requests.length === 0) return;
     if (!mayReply(this.#fence)) {
-      this.#counters.add("announce-fenced", announced.length);
+      this.#counters.add("announce-fenced", requests.length);
       return;
     }
-    const entries = announced.filter(this.#isHeld);
-    const refused = announced.length - entries.length;
+    const entries = requests.filter(this.#isHeld);
+    const refused = requests.length - entries.length;
     if (refused > 0) this.#counters.add("announce-not-held", refused);
     this.#sender.announce(entries, this.#now);
     if (this.#redirects.startCapturing(entries, this.#now)) this.#watchSockets();

@@ -38,8 +38,8 @@ export class ReportLimiter {
   }
 
   /** Whether another frame for this address may be reported now. If so, it is counted against the limit. */
-  tryAcquire(address: string, how: ClaimKind, isPeer: boolean, now: number): boolean {
-    const window = how === "probe" ? this.#probes : isPeer ? this.#peers : this.#foreignHosts;
+  tryAcquire(address: string, claimKind: ClaimKind, isPeer: boolean, now: number): boolean {
+    const window = claimKind === "probe" ? this.#probes : isPeer ? this.#peers : this.#foreignHosts;
     return window.tryAcquire(address, now);
   }
 }

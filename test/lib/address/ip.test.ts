@@ -1,10 +1,10 @@
 import { describe, expect, test } from "@jest/globals";
 import {
+  checkUsable,
   compareIps,
   formatIp,
   ipFromBytes,
   ipToBytes,
-  isUsable,
   parseIp,
   sameIp,
   virtualIpName,
@@ -104,7 +104,7 @@ describe("isUsable", () => {
     ["ff02::1", "multicast"],
   ] as const;
   test.each(REFUSED)("%s is %s", (text, name) => {
-    expect(isUsable(ip(text))).toEqual({ ok: false, reason: expect.stringContaining(name) });
+    expect(checkUsable(ip(text))).toEqual({ ok: false, reason: expect.stringContaining(name) });
   });
 
   const TAKEN = [
@@ -121,7 +121,7 @@ describe("isUsable", () => {
     "fd99::1",
   ];
   test.each(TAKEN)("%s is usable", (text) => {
-    expect(isUsable(ip(text))).toEqual({ ok: true, value: ip(text) });
+    expect(checkUsable(ip(text))).toEqual({ ok: true, value: ip(text) });
   });
 });
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "@jest/globals";
 import {
+  checkUsableRange,
   formatRange,
-  isUsableRange,
   parseCidr,
   parseRange,
   rangeContains,
@@ -99,9 +99,9 @@ test.each([
   ["fe00::/8", "link-local"],
   ["ff00::/8", "multicast"],
 ])("%s is refused: %s", (text, name) => {
-  expect(isUsableRange(range(text))).toEqual({ ok: false, reason: expect.stringContaining(name) });
+  expect(checkUsableRange(range(text))).toEqual({ ok: false, reason: expect.stringContaining(name) });
 });
 
 test("an ordinary range is usable", () => {
-  for (const text of ["10.99.0.200-10.99.0.220", "fd99::/64"]) expect(isUsableRange(range(text)).ok).toBe(true);
+  for (const text of ["10.99.0.200-10.99.0.220", "fd99::/64"]) expect(checkUsableRange(range(text)).ok).toBe(true);
 });

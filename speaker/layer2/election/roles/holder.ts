@@ -37,14 +37,14 @@ export function runHolderRole(context: ElectionContext): void {
 
 /** Hands over at once to the node in the move-to annotation, if that node is eligible. */
 function handOverIfRequested(context: ElectionContext): boolean {
-  const to = availableSuccessors(context).find(
+  const requested = availableSuccessors(context).find(
     (candidate) =>
       candidate.node === context.state.moveTo &&
       !candidate.isolated &&
       !mustStayDrained(candidate, context.placement.ordered),
   );
-  if (to !== undefined) handOverTo(context, to, "hand-over-asked");
-  return to !== undefined;
+  if (requested !== undefined) handOverTo(context, requested, "hand-over-asked");
+  return requested !== undefined;
 }
 
 /**

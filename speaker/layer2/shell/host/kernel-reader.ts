@@ -49,21 +49,21 @@ export class KernelReader {
     this.#postIfChanged({ type: "arp-ignore", byInterface: arpIgnore }, [...arpIgnore]);
     const gateways = parseGateways(routes4, routes6);
     this.#postIfChanged({ type: "gateways", byInterface: gateways }, [...gateways]);
-    const drops = findReversePathDrops(routes4, readKernelSetting("rp_filter", interfaces), this.#links);
-    this.#postIfChanged({ type: "unheard", byInterface: drops }, drops);
+    const reversePathDrops = findReversePathDrops(routes4, readKernelSetting("rp_filter", interfaces), this.#links);
+    this.#postIfChanged({ type: "unheard", byInterface: reversePathDrops }, reversePathDrops);
     if (this.#readCount++ % READS_PER_FIB_TRIE_READ === 0) {
       const networks = parseLocalRoutes(readFibTrie(), localAddresses(this.#links));
       this.#postIfChanged({ type: "local-routes", networks }, networks);
     }
     const linksWithProxyArp = withProxyArp(this.#links, routes4, readKernelSetting("proxy_arp", interfaces));
     const links = withGateways(withRouteMetrics(linksWithProxyArp, routes4, routes6), routes4, routes6);
-    const usable = links.filter((link) => link.broadcast);
-    this.#postIfChanged({ type: "worker", message: { type: "links", links } }, usable);
+    const broadcastLinks = links.filter((link) => link.broadcast);
+    this.#postIfChanged({ type: "worker", message: { type: "links", links } }, broadcastLinks);
   }
 
   /** Posts `input` unless `comparedValue` is the same as for the last input of its type. */
-  #postIfChanged(input: SpeakerInput, value: unknown): void {
-    const text = JSON.stringify(value);
+  #postIfChanged(input: SpeakerInput, comparedValue: unknown): void {
+    const text = JSON.stringify(comparedValue);
     if (this.#lastPosted.get(input.type) === text) return;
     this.#lastPosted.set(input.type, text);
     this.#post(input);
