@@ -14,8 +14,8 @@ import { systemRandom } from "../lib/runtime/random.ts";
 import { onShutdown } from "../lib/runtime/shutdown.ts";
 import { type StartupSteps, startProgram } from "../lib/runtime/startup.ts";
 import { type ControllerFlags, readControllerFlags } from "./flags.ts";
-import { App } from "./shell/app.ts";
-import { controllerPreflight } from "./shell/preflight.ts";
+import { App } from "./io/app.ts";
+import { controllerPreflight } from "./io/preflight.ts";
 
 const flags = readControllerFlags(process.argv);
 const log = createLogger({ name: "berth-controller", level: flags.logLevel });
@@ -42,7 +42,7 @@ async function start(options: ControllerFlags, log: ProgramLogger): Promise<void
     concurrency,
     onLogLevel: createLogLevelHandler(log, options.nodeName),
     // The web UI's code is loaded only if it is enabled.
-    startPage: options.ui ? (await import("./shell/page.ts")).startPage : undefined,
+    startPage: options.ui ? (await import("./io/page.ts")).startPage : undefined,
   });
   const health = {
     port: options.healthPort,

@@ -1,7 +1,7 @@
 /**
  * The entry point of the speaker, which runs on every node and announces Service addresses by ARP and NDP. Reads the
  * flags, starts the components, and passes the node's addresses on at shutdown. The components are:
- * - `shell`: runs the main loop that decides which addresses this node announces;
+ * - `speaker`: runs the main loop that decides which addresses this node announces;
  * - `frames`: the connection to the frame worker, the thread that sends and receives the frames;
  * - `heartbeat`: acquires and renews this node's Lease, which names the active speaker process (`instance`);
  * - `watches`: the informers for the API objects.
@@ -24,8 +24,8 @@ import { uplinkTargets } from "./eligibility/uplink.ts";
 import { readSpeakerFlags, type SpeakerFlags } from "./flags.ts";
 import { type ProxyMonitor, startProxyMonitor } from "./host/proxy-monitor.ts";
 import { startUplinkMonitor } from "./host/uplink-monitor.ts";
-import { heartbeatEventToInputs } from "./layer2/shell/heartbeat-inputs.ts";
-import { SpeakerShell } from "./layer2/shell/speaker-shell.ts";
+import { heartbeatEventToInputs } from "./layer2/io/heartbeat-inputs.ts";
+import { Layer2Speaker } from "./layer2/io/layer2-speaker.ts";
 import { tryPacketSocket } from "./layer2/sockets/packet-socket.ts";
 import { FramePort } from "./layer2/worker/frame-port.ts";
 import { createHeartbeat, type Heartbeat, type HeartbeatEvent } from "./lease/heartbeat-loop.ts";
@@ -54,12 +54,12 @@ async function start(options: SpeakerFlags, log: ProgramLogger): Promise<void> {
   const heartbeat = createHeartbeat({
     ...common,
     random: systemRandom,
-    onEvent: (event) => onHeartbeatEvent(event, shell, watches),
+    onEvent: (event) => onHeartbeatEvent(event, speaker, watches),
   });
-  const shell = new SpeakerShell({
+  const speaker = new Layer2Speaker({
     node,
     instance,
-    answersExcluded: !options.strictExcludeLabel,
+    announcesDespiteExcludeLabel: !options.strictExcludeLabel,
     podName: options.podName,
     api,
     clock: systemClock,
@@ -73,45 +73,45 @@ async function start(options: SpeakerFlags, log: ProgramLogger): Promise<void> {
       },
     },
     relistIfStale: (all) => watches.relistIfStale(all),
-    onReady: () => startHeartbeat(shell, heartbeat, proxy, options.uplinkCheck, log),
+    onReady: () => startHeartbeat(speaker, heartbeat, proxy, options.uplinkCheck, log),
   });
   const watches = createWatches({
     api,
     namespace: options.namespace,
     deps: { clock: systemClock, random: systemRandom, log },
-    post: (input) => shell.post(input),
+    post: (input) => speaker.post(input),
     onLogLevel: createLogLevelHandler(log, node),
     onLease: (name: string, lease: SpeakerLease | undefined) => {
-      shell.post({ type: "lease", input: lease ? { type: "lease", lease } : { type: "gone", node: name } });
+      speaker.post({ type: "lease", input: lease ? { type: "lease", lease } : { type: "gone", node: name } });
       if (name !== node) return;
       heartbeat.observeLease(lease);
       leaseOwner.observeLease(lease);
     },
   });
-  shell.onLost(async () => {
+  speaker.onLost(async () => {
     // Another process has taken this node's Lease, or the frame worker has died or hung. Exit, so that the container is
     // restarted.
     await frames.close();
     exitImmediately(1);
   });
-  const proxy = startHostMonitors(shell, log);
-  if (options.announceEvery > 0) setInterval(() => shell.announceAgain(), options.announceEvery * 1_000);
+  const proxy = startHostMonitors(speaker, log);
+  if (options.announceEvery > 0) setInterval(() => speaker.announceAgain(), options.announceEvery * 1_000);
   onShutdown(async () => {
-    await shell.leave();
+    await speaker.leave();
     await frames.close();
   }, log);
   log.info({ node, instance, namespace: options.namespace }, "Starting speaker");
   const steps: StartupSteps = {
     preflight: () => speakerPreflight({ ...common, tryPacketSocket }),
     join: () => watches.start(),
-    notReady: () => takeOverProblem(instance, heartbeat.lease, shell.notReady()),
-    listen: () => openPorts(options, shell, api, log),
+    notReady: () => takeOverProblem(instance, heartbeat.lease, speaker.notReady()),
+    listen: () => openPorts(options, speaker, api, log),
   };
   await startProgram(options.startupSocket, steps, log);
 }
 
-async function openPorts(options: SpeakerFlags, shell: SpeakerShell, api: KubeApi, log: Logger): Promise<void> {
-  const health = { readinessProblem: () => shell.notReady(), livenessProblem: () => shell.notAlive(), log };
+async function openPorts(options: SpeakerFlags, speaker: Layer2Speaker, api: KubeApi, log: Logger): Promise<void> {
+  const health = { readinessProblem: () => speaker.notReady(), livenessProblem: () => speaker.notAlive(), log };
   await startHealthServer({ ...health, port: options.probePort, host: "127.0.0.1" });
   const { healthHost: host, healthPort: port, namespace, podName, podUid } = options;
   serveMetrics({ ...health, host, port, api, clock: systemClock, pod: { namespace, name: podName, uid: podUid } });
@@ -123,21 +123,21 @@ async function openPorts(options: SpeakerFlags, shell: SpeakerShell, api: KubeAp
  * so that the first Lease write does not report them as working.
  */
 function startHeartbeat(
-  shell: SpeakerShell,
+  speaker: Layer2Speaker,
   heartbeat: Heartbeat,
   proxy: ProxyMonitor,
   uplinkCheck: boolean,
   log: Logger,
 ): void {
-  if (wasProxyReady(shell)) proxy.assumeReady();
-  if (uplinkCheck) watchUplink(shell, log);
+  if (wasProxyReady(speaker)) proxy.assumeReady();
+  if (uplinkCheck) watchUplink(speaker, log);
   setImmediate(() => heartbeat.start());
 }
 
 /** Polls the kernel's settings and kube-proxy's health until the process exits. */
-function startHostMonitors(shell: SpeakerShell, log: Logger): ProxyMonitor {
-  const onReady = (ready: boolean): void => shell.post({ type: "proxy", ready });
-  setInterval(() => shell.readKernel(), KERNEL_POLL_MS);
+function startHostMonitors(speaker: Layer2Speaker, log: Logger): ProxyMonitor {
+  const onReady = (ready: boolean): void => speaker.post({ type: "proxy", ready });
+  setInterval(() => speaker.readKernel(), KERNEL_POLL_MS);
   return startProxyMonitor({ clock: systemClock, log, addresses: ownAddresses, onReady });
 }
 
@@ -145,22 +145,22 @@ function startHostMonitors(shell: SpeakerShell, log: Logger): ProxyMonitor {
  * Whether the previous speaker reported kube-proxy as ready. Its Lease is trusted only if it is too recent for the node
  * to have rebooted.
  */
-function wasProxyReady(shell: SpeakerShell): boolean {
-  const { node, peerLeases } = shell.state;
+function wasProxyReady(speaker: Layer2Speaker): boolean {
+  const { node, peerLeases } = speaker.state;
   const lease = peerLeases.peers.get(node)?.lease;
   if (lease === undefined || !lease.nodeInfo.proxyReady) return false;
   return Math.abs(systemClock.wallMs() - Date.parse(lease.renewTime)) < LEASE_EXPIRY_MS;
 }
 
 /** Pings the default gateways until the process exits. */
-function watchUplink(shell: SpeakerShell, log: Logger): void {
-  const { node, peerLeases } = shell.state;
+function watchUplink(speaker: Layer2Speaker, log: Logger): void {
+  const { node, peerLeases } = speaker.state;
   startUplinkMonitor({
     log,
     initiallyLost: peerLeases.peers.get(node)?.lease.nodeInfo.uplinkLost ?? [],
-    interfaces: () => shell.state.interfaces.map((iface) => iface.name),
-    targets: () => uplinkTargets(shell.state.listening.interfaces, shell.state.gateways),
-    onLost: (interfaces) => shell.post({ type: "uplink", lost: interfaces }),
+    interfaces: () => speaker.state.interfaces.map((iface) => iface.name),
+    targets: () => uplinkTargets(speaker.state.listening.interfaces, speaker.state.gateways),
+    onLost: (interfaces) => speaker.post({ type: "uplink", lost: interfaces }),
   });
 }
 
@@ -170,8 +170,8 @@ function ownAddresses(): readonly string[] {
   return all.filter((info) => !info.internal && !info.address.startsWith("fe80:")).map((info) => info.address);
 }
 
-function onHeartbeatEvent(event: HeartbeatEvent, shell: SpeakerShell, watches: Watches): void {
-  for (const input of heartbeatEventToInputs(event)) shell.post(input);
+function onHeartbeatEvent(event: HeartbeatEvent, speaker: Layer2Speaker, watches: Watches): void {
+  for (const input of heartbeatEventToInputs(event)) speaker.post(input);
   if (event.type === "api-responded" && event.restored) watches.retryNow();
   if (event.type === "rollback") watches.relist();
 }

@@ -192,11 +192,11 @@ function checkPools(snapshot: Snapshot): readonly Finding[] {
 function checkSpeakers(snapshot: Snapshot): readonly Finding[] {
   return snapshot.speakers.map(({ node, nodeInfo }) => {
     // `hearing` maps each interface to whether other hosts on its network still reply to the speaker.
-    const isolatedInterfaces = Object.entries(nodeInfo.hearing).flatMap(([name, hasConnectivity]) =>
+    const isolatedInterfaces = Object.entries(nodeInfo.connectivity).flatMap(([name, hasConnectivity]) =>
       hasConnectivity ? [] : [name],
     );
-    // `uplinkLost` lists interfaces whose gateway has stopped replying. `kernelAnswers` lists Service addresses for
-    // which the node's kernel replies by itself, even when another node announces them.
+    // `uplinkLost` lists interfaces whose gateway has stopped replying. `kernelOwnedAddresses` lists Service addresses
+    // for which the node's kernel replies by itself, even when another node announces them.
     const problems = [
       ...(nodeInfo.proxyReady ? [] : [PROXY_NOT_READY]),
       ...(isolatedInterfaces.length === 0
@@ -205,10 +205,10 @@ function checkSpeakers(snapshot: Snapshot): readonly Finding[] {
       ...(nodeInfo.uplinkLost.length === 0
         ? []
         : [`the gateway on ${nodeInfo.uplinkLost.join(", ")} is not responding`]),
-      ...(nodeInfo.kernelAnswers.length === 0
+      ...(nodeInfo.kernelOwnedAddresses.length === 0
         ? []
         : [
-            `the kernel replies to ARP or NDP for ${joinWithLimit(nodeInfo.kernelAnswers, MAX_NAMES_PER_MESSAGE)} (to find the interface, run on the node: ip -br address)`,
+            `the kernel replies to ARP or NDP for ${joinWithLimit(nodeInfo.kernelOwnedAddresses, MAX_NAMES_PER_MESSAGE)} (to find the interface, run on the node: ip -br address)`,
           ]),
     ];
     return {

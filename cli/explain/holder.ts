@@ -10,7 +10,7 @@ import { isDrained } from "../../lib/model/node.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { addressEndpoints, mergeServiceSlices } from "../../speaker/eligibility/endpoints.ts";
-import { mustStayDrained, rankCandidates } from "../../speaker/layer2/candidates/order.ts";
+import { isDrainedAndReplaceable, rankCandidates } from "../../speaker/layer2/candidates/order.ts";
 import { type ExclusionReason, exclusionText } from "../../speaker/layer2/reasons.ts";
 import { type Snapshot, speakerViewOfNodes } from "../snapshot.ts";
 import type { Link } from "./chain.ts";
@@ -99,7 +99,7 @@ export function hasHandOverTarget(snapshot: Snapshot, vip: VirtualIP): boolean {
 export function ineligibilityMessage(snapshot: Snapshot, vip: VirtualIP, node: string): string | undefined {
   const { ordered, excluded } = rankNodes(snapshot, vip);
   const target = ordered.find((candidate) => candidate.node === node);
-  if (target !== undefined && mustStayDrained(target, ordered))
+  if (target !== undefined && isDrainedAndReplaceable(target, ordered))
     return `cannot move ${vip.address} to node "${node}": the node is drained. First run: kubectl berth undrain ${node}`;
   if (target !== undefined) return undefined;
   const exclusion = excluded.find((exclusion) => exclusion.node === node);

@@ -1,5 +1,5 @@
 /**
- * The result of planning one Service: a list of "effects", the API calls and events that shell/executor.ts performs in
+ * The result of planning one Service: a list of "effects", the API calls and events that io/executor.ts performs in
  * order. A VirtualIP ("vip") is the custom resource for one allocated address. The "snapshot" is the cached state that
  * the plan was made from.
  */

@@ -8,7 +8,7 @@
  * address. But if the Service is deleted at the same time, another Service may get the address while a speaker that is
  * cut off from the API server still announces it.
  */
-import { HELD_FINALIZER } from "../../lib/model/meta.ts";
+import { VIRTUAL_IP_FINALIZER } from "../../lib/model/meta.ts";
 import { LEASE_EXPIRY_MS } from "../../lib/model/speaker-lease.ts";
 import type { Quarantine, VirtualIP } from "../../lib/model/virtual-ip.ts";
 
@@ -49,7 +49,7 @@ export type ReleaseDecision =
 
 export function evaluateRelease(vip: VirtualIP): ReleaseDecision {
   const { meta, services, quarantine } = vip;
-  const hasOldFinalizer = meta.finalizers.includes(HELD_FINALIZER);
+  const hasOldFinalizer = meta.finalizers.includes(VIRTUAL_IP_FINALIZER);
   if (meta.deletionTimestamp !== undefined) return { type: hasOldFinalizer ? "released" : "stays" };
   if (isReleased(vip)) return { type: "released" };
   if (hasOldFinalizer) return { type: "remove-finalizer" };

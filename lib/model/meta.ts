@@ -39,5 +39,5 @@ export const LB_CLASS = "berth.dev/l2";
  * has stopped announcing the address, and only then deletes the VirtualIP that reserves it.
  */
 export const SERVICE_FINALIZER = "service.kubernetes.io/load-balancer-cleanup";
-export const HELD_FINALIZER = "berth.dev/held";
+export const VIRTUAL_IP_FINALIZER = "berth.dev/held";
 export const POOL_FINALIZER = "berth.dev/in-use";

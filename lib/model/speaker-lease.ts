@@ -52,10 +52,10 @@ export const SEGMENTS_ANNOTATION = "berth.dev/segments";
  * downgrade. A change is costly: every node recomputes which nodes should announce each address, which takes 80 ms for
  * 500 addresses and 300 nodes.
  */
-export const HEARING_ANNOTATION = "berth.dev/hearing";
+export const CONNECTIVITY_ANNOTATION = "berth.dev/hearing";
 /** A JSON object; see ForeignHosts. Older speakers omit it, which means that no foreign host was found. */
 export const FOREIGN_HOSTS_ANNOTATION = "berth.dev/foreign-hosts";
-/** `SpeakerNodeInfo.answersExcluded` as "true" or "false". Older speakers omit it, which means false. */
+/** `SpeakerNodeInfo.announcesDespiteExcludeLabel` as "true" or "false". Older speakers omit it, which means false. */
 export const ANSWERS_EXCLUDED_ANNOTATION = "berth.dev/answers-excluded";
 /** This and the next two annotations store the SpeakerLease fields `leaving`, `nextInstance` and `previousInstance`. */
 export const LEAVING_ANNOTATION = "berth.dev/leaving";
@@ -113,7 +113,7 @@ export interface SpeakerNodeInfo {
    * Virtual IPs for which the node's kernel replies by itself, even when another node is elected to announce them.
    * Sorted.
    */
-  readonly kernelAnswers: readonly string[];
+  readonly kernelOwnedAddresses: readonly string[];
   /** Interfaces whose default gateway has stopped replying to pings, sorted. Always empty without --uplink-check. */
   readonly uplinkLost: readonly string[];
   /**
@@ -126,12 +126,12 @@ export interface SpeakerNodeInfo {
    * Connectivity by interface: true if another host replies to this process's probes, false if all the hosts that used
    * to reply have stopped. An interface on which no host has ever replied is not listed.
    */
-  readonly hearing: Readonly<Record<string, boolean>>;
+  readonly connectivity: Readonly<Record<string, boolean>>;
   /**
    * Whether the node may still announce addresses, as a last resort, while its Node has the label
    * node.kubernetes.io/exclude-from-external-load-balancers. If false, it never announces while it has the label.
    */
-  readonly answersExcluded: boolean;
+  readonly announcesDespiteExcludeLabel: boolean;
   /** Read only by the controller, through `parseRawNodeNetworks`, and never by speakers. Absent if there are none. */
   readonly foreignHosts?: ForeignHosts | undefined;
 }
@@ -204,11 +204,14 @@ export function parseSpeakerLease(raw: Json): SpeakerLease | undefined {
     nodeInfo: {
       interfaces: parseInterfaces(annotations[INTERFACES_ANNOTATION] ?? "[]"),
       proxyReady: annotations[PROXY_READY_ANNOTATION] !== "false",
-      kernelAnswers: parseStringList(annotations[KERNEL_ANSWERS_ANNOTATION] ?? "[]").slice(0, KERNEL_ANSWERS_MAX),
+      kernelOwnedAddresses: parseStringList(annotations[KERNEL_ANSWERS_ANNOTATION] ?? "[]").slice(
+        0,
+        KERNEL_ANSWERS_MAX,
+      ),
       uplinkLost: parseStringList(annotations[UPLINK_LOST_ANNOTATION] ?? "[]").slice(0, INTERFACES_MAX),
       segments: textMap(parseJson(annotations[SEGMENTS_ANNOTATION] ?? "{}")),
-      hearing: parseConnectivity(annotations[HEARING_ANNOTATION] ?? "{}"),
-      answersExcluded: annotations[ANSWERS_EXCLUDED_ANNOTATION] === "true",
+      connectivity: parseConnectivity(annotations[CONNECTIVITY_ANNOTATION] ?? "{}"),
+      announcesDespiteExcludeLabel: annotations[ANSWERS_EXCLUDED_ANNOTATION] === "true",
     },
     leaving: annotations[LEAVING_ANNOTATION] === "true",
     nextInstance: annotations[NEXT_INSTANCE_ANNOTATION] ?? "",
@@ -224,11 +227,11 @@ export function nodeInfoAnnotations(nodeInfo: SpeakerNodeInfo): Readonly<Record<
   return {
     [INTERFACES_ANNOTATION]: serializeInterfaces(nodeInfo),
     [PROXY_READY_ANNOTATION]: String(nodeInfo.proxyReady),
-    [KERNEL_ANSWERS_ANNOTATION]: JSON.stringify(nodeInfo.kernelAnswers.slice(0, KERNEL_ANSWERS_MAX)),
+    [KERNEL_ANSWERS_ANNOTATION]: JSON.stringify(nodeInfo.kernelOwnedAddresses.slice(0, KERNEL_ANSWERS_MAX)),
     [UPLINK_LOST_ANNOTATION]: JSON.stringify(nodeInfo.uplinkLost),
     [SEGMENTS_ANNOTATION]: JSON.stringify(Object.fromEntries(Object.entries(nodeInfo.segments).sort())),
-    [HEARING_ANNOTATION]: JSON.stringify(Object.fromEntries(Object.entries(nodeInfo.hearing).sort())),
-    [ANSWERS_EXCLUDED_ANNOTATION]: String(nodeInfo.answersExcluded),
+    [CONNECTIVITY_ANNOTATION]: JSON.stringify(Object.fromEntries(Object.entries(nodeInfo.connectivity).sort())),
+    [ANSWERS_EXCLUDED_ANNOTATION]: String(nodeInfo.announcesDespiteExcludeLabel),
     [FOREIGN_HOSTS_ANNOTATION]: JSON.stringify(nodeInfo.foreignHosts ?? {}),
   };
 }

@@ -92,7 +92,7 @@ class HeartbeatLoop implements Heartbeat {
     this.#inbox.enqueue({ type: "observed", lease });
   }
   setNodeInfo(nodeInfo: SpeakerNodeInfo): void {
-    this.#inbox.enqueue({ type: "facts", nodeInfo });
+    this.#inbox.enqueue({ type: "node-info", nodeInfo });
   }
   shutdown(): void {
     this.#inbox.enqueue({ type: "shutdown" });

@@ -53,19 +53,19 @@ export function nodeInfoToWrite(state: HeartbeatState): SpeakerNodeInfo | undefi
 
 /**
  * Whether changed node info must be published before the next regular renewal. Every change is urgent except losing or
- * regaining connectivity (`hearing`: by interface, whether other hosts reply). The node acts on that by itself in the
+ * regaining connectivity (by interface, whether other hosts reply). The node acts on that by itself in the
  * meantime, and a flapping port must not cause extra writes. The first report of connectivity on an interface is still
  * urgent, because other nodes wait for it.
  */
 export function hasUrgentNodeInfo(state: HeartbeatState): boolean {
   const { nodeInfo, lease } = state;
   if (nodeInfo === undefined) return false;
-  const published = lease?.nodeInfo.hearing ?? {};
-  const isFirstConnectivity = Object.entries(nodeInfo.hearing).some(
+  const published = lease?.nodeInfo.connectivity ?? {};
+  const isFirstConnectivity = Object.entries(nodeInfo.connectivity).some(
     ([name, hasConnectivity]) => hasConnectivity && published[name] === undefined,
   );
-  const hearing = isFirstConnectivity ? nodeInfo.hearing : published;
-  return nodeInfoToWrite({ ...state, nodeInfo: { ...nodeInfo, hearing } }) !== undefined;
+  const connectivity = isFirstConnectivity ? nodeInfo.connectivity : published;
+  return nodeInfoToWrite({ ...state, nodeInfo: { ...nodeInfo, connectivity } }) !== undefined;
 }
 
 /**
@@ -98,11 +98,11 @@ function nextCallWhileActing(state: HeartbeatState, now: number): LeaseCall | "e
   const nodeInfo = state.nodeInfo ?? {
     interfaces: [],
     proxyReady: true,
-    kernelAnswers: [],
+    kernelOwnedAddresses: [],
     uplinkLost: [],
     segments: {},
-    hearing: {},
-    answersExcluded: false,
+    connectivity: {},
+    announcesDespiteExcludeLabel: false,
   };
   if (state.mustRead) return { type: "read" };
   // We released the Lease, but the response was lost. Taking the Lease again would undo the release.

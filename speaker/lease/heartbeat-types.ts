@@ -104,7 +104,7 @@ export type HeartbeatInput =
   /** There was no response, so it is not known whether the call took effect. */
   | { readonly type: "failed"; readonly request: number }
   /** The node info has changed. */
-  | { readonly type: "facts"; readonly nodeInfo: SpeakerNodeInfo }
+  | { readonly type: "node-info"; readonly nodeInfo: SpeakerNodeInfo }
   /** SIGTERM: hand the Lease to the next instance, or mark the node as leaving. */
   | { readonly type: "shutdown" }
   /** All addresses have been handed over to other nodes: release the Lease. */

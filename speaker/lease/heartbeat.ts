@@ -84,7 +84,7 @@ export function stepHeartbeat(state: HeartbeatState, input: HeartbeatInput, now:
         : sendDueCall(state, [], now);
     case "failed":
       return state.inFlight?.request === input.request ? onFailed(state, now) : sendDueCall(state, [], now);
-    case "facts":
+    case "node-info":
       return onNodeInfo(state, input.nodeInfo, now);
     case "shutdown":
       if (state.shutdown !== "no") return sendDueCall(state, [], now);

@@ -1,5 +1,5 @@
 /** Fixtures for a small cluster: raw API objects, loaded with the CLI's own reader. */
-import { readCluster, readSlices } from "../../cli/shell/cluster.ts";
+import { readCluster, readSlices } from "../../cli/io/cluster.ts";
 import type { Snapshot } from "../../cli/snapshot.ts";
 import { parseSubject, relatedServices } from "../../cli/subject.ts";
 import { parseIp, virtualIpName } from "../../lib/address/ip.ts";

@@ -1,8 +1,8 @@
 /** Tests the problems that `doctor` finds and the remedies that it suggests. */
 import { expect, test } from "@jest/globals";
 import { type ClusterEnvironment, runChecks, unreachableRemedy } from "../../cli/doctor/checks.ts";
-import { readCluster } from "../../cli/shell/cluster.ts";
-import { readClusterEnvironment } from "../../cli/shell/environment.ts";
+import { readCluster } from "../../cli/io/cluster.ts";
+import { readClusterEnvironment } from "../../cli/io/environment.ts";
 import { KubeError } from "../../lib/kube/errors.ts";
 import type { Json } from "../../lib/model/decode.ts";
 import { controller, fakeApiFor, HEALTHY_CLUSTER, type Lists, node, pool, service, speaker } from "./cluster.ts";

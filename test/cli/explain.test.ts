@@ -4,7 +4,7 @@ import { explainAddress } from "../../cli/explain/address.ts";
 import type { Chain } from "../../cli/explain/chain.ts";
 import { ineligibilityMessage } from "../../cli/explain/holder.ts";
 import { explainService } from "../../cli/explain/service.ts";
-import { readCluster } from "../../cli/shell/cluster.ts";
+import { readCluster } from "../../cli/io/cluster.ts";
 import {
   controller,
   fakeApiFor,

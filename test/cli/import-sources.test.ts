@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "@jest/globals";
 import { importFrom } from "../../cli/import/import.ts";
-import { readFiles, readProductConfig } from "../../cli/shell/import-sources.ts";
+import { readFiles, readProductConfig } from "../../cli/io/import-sources.ts";
 import type { Json } from "../../lib/model/decode.ts";
 import { fakeApiFor, service } from "./cluster.ts";
 

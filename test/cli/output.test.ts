@@ -1,8 +1,8 @@
 /** Tests the CLI's output. */
 import { describe, expect, test } from "@jest/globals";
+import { watchMoves } from "../../cli/io/watch.ts";
 import { renderChain, renderStatus } from "../../cli/output/render.ts";
 import { formatTable, formatUsageBar } from "../../cli/output/text.ts";
-import { watchMoves } from "../../cli/shell/watch.ts";
 import { parseSubject } from "../../cli/subject.ts";
 import { detectMove, formatMove } from "../../controller/view/moves.ts";
 import { buildStatus } from "../../controller/view/status.ts";

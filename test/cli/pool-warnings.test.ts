@@ -3,7 +3,7 @@ import { expect, test } from "@jest/globals";
 import { runChecks } from "../../cli/doctor/checks.ts";
 import { explainAddress } from "../../cli/explain/address.ts";
 import { explainService } from "../../cli/explain/service.ts";
-import { readCluster } from "../../cli/shell/cluster.ts";
+import { readCluster } from "../../cli/io/cluster.ts";
 import { fields } from "../../lib/model/decode.ts";
 import { fakeApiFor, HEALTHY_CLUSTER, type Lists, loadSubject, node, pool, service, vip } from "./cluster.ts";
 

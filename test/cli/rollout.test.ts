@@ -1,6 +1,6 @@
 /** How `doctor` names the cause of a stalled update. */
 import { expect, test } from "@jest/globals";
-import { checkWorkloads } from "../../cli/shell/workloads.ts";
+import { checkWorkloads } from "../../cli/io/workloads.ts";
 import { errorFromStatus } from "../../lib/kube/errors.ts";
 import type { Json, JsonObject } from "../../lib/model/decode.ts";
 import { fakeApiFor, type Lists } from "./cluster.ts";

@@ -1,7 +1,7 @@
 /** Tests what move, drain, undrain, pin and renumber write to the cluster and print. */
 import { describe, expect, test } from "@jest/globals";
-import type { Session } from "../../cli/shell/session.ts";
-import { drainNode, moveAddresses, pinAddresses, renumberPool, undrainNode } from "../../cli/shell/write-commands.ts";
+import type { Session } from "../../cli/io/session.ts";
+import { drainNode, moveAddresses, pinAddresses, renumberPool, undrainNode } from "../../cli/io/write-commands.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { asObject, fields, type Json } from "../../lib/model/decode.ts";
 import {

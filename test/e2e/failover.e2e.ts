@@ -144,7 +144,7 @@ describe("failover", () => {
 
   /** Whether the node has L2 connectivity, according to its speaker's Lease. */
   async function hasConnectivity(node: string): Promise<boolean | undefined> {
-    return (await berth.speakerLease(node))?.nodeInfo.hearing["eth0"];
+    return (await berth.speakerLease(node))?.nodeInfo.connectivity["eth0"];
   }
 
   /**

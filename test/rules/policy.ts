@@ -45,13 +45,13 @@ export const owners: Readonly<Record<string, Owner>> = {
   koffi: sockets,
   "raw-socket": sockets,
   "node:net": {
-    files: [...sockets.files, "cli/shell/{reachability,ui}.ts"],
+    files: [...sockets.files, "cli/io/{reachability,ui}.ts"],
     reason: `${sockets.reason}; the CLI checks whether an address is reachable, and forwards a port`,
   },
   "node:dgram": sockets,
   "node:tls": apiConnections,
   "node:http": {
-    files: ["lib/runtime/**", ...apiConnections.files, "controller/shell/page.ts"],
+    files: ["lib/runtime/**", ...apiConnections.files, "controller/io/page.ts"],
     reason: "the programs use HTTP only for the API server, health checks and the web UI",
   },
   "node:https": apiConnections,
@@ -74,11 +74,11 @@ export const owners: Readonly<Record<string, Owner>> = {
  */
 export const shells: readonly string[] = [
   "*/{main,flags,metrics}.ts",
-  "controller/shell/**",
+  "controller/io/**",
   "controller/leader/leader-loop.ts",
   "controller/view/browser.ts",
-  "speaker/layer2/shell/**",
-  "cli/shell/**",
+  "speaker/layer2/io/**",
+  "cli/io/**",
   "lib/runtime/**",
   "lib/kube/{client,informer,kubeconfig,log-level,open-watch,port-forward,reconcile-loop,transport}.ts",
   "speaker/lease/{heartbeat-loop,lease-owner}.ts",

@@ -40,7 +40,7 @@ export interface SpeakerStatus {
   /** kube-proxy on the node is healthy, or is not installed. */
   readonly proxyReady: boolean;
   /** Addresses for which the node's kernel replies by itself, with or without a speaker. */
-  readonly kernelAnswers: ReadonlySet<string>;
+  readonly kernelOwnedAddresses: ReadonlySet<string>;
   /** Interfaces whose gateway has stopped replying. */
   readonly uplinkLost: ReadonlySet<string>;
   /** By interface, whether any other host replies to the node there. */
@@ -50,7 +50,7 @@ export interface SpeakerStatus {
    * node.kubernetes.io/exclude-from-external-load-balancers (the "exclude label"). Each node publishes its own setting.
    * Otherwise two nodes with different flags would compute different orders.
    */
-  readonly answersExcluded: boolean;
+  readonly announcesDespiteExcludeLabel: boolean;
 }
 
 export interface Candidate {
@@ -153,7 +153,7 @@ function evaluateNode(address: AddressInfo, clusterNode: ClusterNode): Candidate
   if (speaker === undefined) return "no-speaker";
   if (speaker.expired) return "speaker-lease-expired";
   if (speaker.leaving) return "speaker-leaving";
-  const excludedByKernel = kernelExclusion(speaker.kernelAnswers, address.address);
+  const excludedByKernel = kernelExclusion(speaker.kernelOwnedAddresses, address.address);
   if (excludedByKernel !== undefined) return excludedByKernel;
   const usable = interfacesForAddress(speaker.interfaces, address.l2.interfaces, address.ip);
   const chosen = usable.find((iface) => iface.carrier);
@@ -178,7 +178,7 @@ function evaluateNode(address: AddressInfo, clusterNode: ClusterNode): Candidate
  * Whether the node is drained while another candidate is not. Even a user's request (berth.dev/move-to) does not move
  * an address to it then.
  */
-export function mustStayDrained(candidate: Candidate, ordered: readonly Candidate[]): boolean {
+export function isDrainedAndReplaceable(candidate: Candidate, ordered: readonly Candidate[]): boolean {
   return candidate.lastResort === 2 && ordered.some((other) => other.lastResort < 2);
 }
 
@@ -209,7 +209,10 @@ export function clusterExclusion(
 ): ExclusionReason | undefined {
   if (!address.endpoints.hasServices) return "no-service";
   // If the node has no speaker, a later rule reports that instead of the label.
-  const rules = { nodeSelector: address.l2.nodeSelector, strictExcludeLabel: speaker?.answersExcluded === false };
+  const rules = {
+    nodeSelector: address.l2.nodeSelector,
+    strictExcludeLabel: speaker?.announcesDespiteExcludeLabel === false,
+  };
   return nodeExclusion(node, rules) ?? endpointExclusion(address.endpoints, name);
 }
 
@@ -217,8 +220,11 @@ export function clusterExclusion(
  * A kernel that has the address as its own replies with the node's MAC whichever node is the holder. Such a node can
  * neither take the address over nor give it up.
  */
-export function kernelExclusion(kernelAnswers: ReadonlySet<string>, address: string): ExclusionReason | undefined {
-  return kernelAnswers.has(address) ? "answered-by-kernel" : undefined;
+export function kernelExclusion(
+  kernelOwnedAddresses: ReadonlySet<string>,
+  address: string,
+): ExclusionReason | undefined {
+  return kernelOwnedAddresses.has(address) ? "answered-by-kernel" : undefined;
 }
 
 function compare(left: string, right: string): number {

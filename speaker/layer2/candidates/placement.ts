@@ -39,7 +39,7 @@ export interface ClusterSnapshot {
   /** kube-proxy on this node is healthy, or is not installed. */
   readonly proxyReady: boolean;
   /** Addresses for which this node's kernel replies by itself. */
-  readonly kernelAnswers: ReadonlySet<string>;
+  readonly kernelOwnedAddresses: ReadonlySet<string>;
   /** Interfaces of this node whose gateway has stopped replying. */
   readonly uplinkLost: ReadonlySet<string>;
   /** By interface, the clients whose packets this node's reverse path filter drops. */
@@ -50,7 +50,7 @@ export interface ClusterSnapshot {
    * Whether this node may announce as a last resort while it has the label
    * node.kubernetes.io/exclude-from-external-load-balancers.
    */
-  readonly answersExcluded: boolean;
+  readonly announcesDespiteExcludeLabel: boolean;
   /** Endpoints by `namespace/name` of the Service. */
   readonly endpoints: ReadonlyMap<string, ServiceEndpoints>;
 }
@@ -122,10 +122,10 @@ function ownClusterNode(cluster: ClusterSnapshot): ClusterNode {
     leaving: false,
     interfaces: cluster.interfaces,
     proxyReady: cluster.proxyReady,
-    kernelAnswers: cluster.kernelAnswers,
+    kernelOwnedAddresses: cluster.kernelOwnedAddresses,
     uplinkLost: cluster.uplinkLost,
     connectivity: cluster.connectivity,
-    answersExcluded: cluster.answersExcluded,
+    announcesDespiteExcludeLabel: cluster.announcesDespiteExcludeLabel,
   };
   return { name: cluster.node, node: cluster.nodes.get(cluster.node), speaker };
 }
@@ -146,7 +146,7 @@ export function computePlacement(
     eligibility: ownEligibility(addressInfo, cluster),
     isReporter: candidates.ordered.length === 0 && isReportingNode(addressInfo, cluster.node, nodes),
     kernelAnsweringNodes: nodes
-      .filter(({ speaker }) => speaker?.expired === false && speaker.kernelAnswers.has(vip.address))
+      .filter(({ speaker }) => speaker?.expired === false && speaker.kernelOwnedAddresses.has(vip.address))
       .map(({ name }) => name),
     arpProxy: findArpProxy(ip.value, vip.l2.interfaces, cluster.node, nodes),
   };
@@ -190,7 +190,7 @@ function ownEligibility(addressInfo: AddressInfo, cluster: ClusterSnapshot): Eli
     }),
   );
   return {
-    exclusion: clusterExclusion(addressInfo, own) ?? kernelExclusion(cluster.kernelAnswers, addressInfo.address),
+    exclusion: clusterExclusion(addressInfo, own) ?? kernelExclusion(cluster.kernelOwnedAddresses, addressInfo.address),
     usable,
     segments: groupBySegment(withCarrier, addressInfo.ip, cluster.sameSegmentPairs),
     isLocal: addressInfo.endpoints.readyNodes !== undefined,

@@ -91,7 +91,7 @@ export function startAnnouncing(
   state.idleEndedMs = undefined;
   context.effects.push({ type: "announce", address: state.address, interface: iface.interface, reason });
   if (epoch > state.reportedEpoch)
-    context.effects.push({ type: "moved", name: state.name, reason, epoch, interface: iface.interface });
+    context.effects.push({ type: "started-announcing", name: state.name, reason, epoch, interface: iface.interface });
   state.reportedEpoch = Math.max(state.reportedEpoch, epoch);
 }
 
@@ -102,7 +102,7 @@ export function stopAnnouncing(context: ElectionContext, reason: WithdrawalReaso
   state.handOver = undefined;
   state.unrecorded = undefined;
   state.withdrawnGeneration = context.view.nextGeneration;
-  context.effects.push({ type: "yielded", name: state.name, reason, epoch: state.record?.epoch ?? 0 });
+  context.effects.push({ type: "stopped-announcing", name: state.name, reason, epoch: state.record?.epoch ?? 0 });
 }
 
 /**

@@ -88,14 +88,19 @@ export type Effect =
   | { readonly type: "declared-unreachable"; readonly by: string; readonly interface: string }
   /** This node started announcing the address. Emitted once per epoch. */
   | {
-      readonly type: "moved";
+      readonly type: "started-announcing";
       readonly name: string;
       readonly reason: MoveReason;
       readonly epoch: number;
       readonly interface: string;
     }
   /** This node stopped announcing the address. */
-  | { readonly type: "yielded"; readonly name: string; readonly reason: WithdrawalReason; readonly epoch: number };
+  | {
+      readonly type: "stopped-announcing";
+      readonly name: string;
+      readonly reason: WithdrawalReason;
+      readonly epoch: number;
+    };
 
 export interface SpeakerView {
   readonly node: string;

@@ -6,7 +6,7 @@
  * Every move breaks open connections, so the delay before a voluntary move doubles each time. This backoff never delays
  * the take-over of an address that is not being announced.
  */
-import { type Candidate, mustStayDrained } from "../candidates/order.ts";
+import { type Candidate, isDrainedAndReplaceable } from "../candidates/order.ts";
 import { type FaultReason, isVoluntary } from "../reasons.ts";
 import { TIMES } from "../times.ts";
 import { handOverTo } from "./api-calls.ts";
@@ -110,7 +110,7 @@ function faultDelayMs(fault: FaultReason): number {
  */
 function handOverIfOtherPreferred(context: ElectionContext, own: Candidate, candidates: readonly Candidate[]): void {
   const { state } = context;
-  if (state.record?.reason === "hand-over-asked" && !mustStayDrained(own, context.placement.ordered)) return;
+  if (state.record?.reason === "hand-over-asked" && !isDrainedAndReplaceable(own, context.placement.ordered)) return;
   const preferred = candidates.filter((candidate) => isPreferred(candidate, own)).slice(0, MAX_PREFERRED_CANDIDATES);
   state.preferredCandidates = preferred.map((candidate): PreferredCandidate => {
     const known = state.preferredCandidates.find(

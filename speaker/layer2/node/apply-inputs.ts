@@ -101,7 +101,7 @@ function applyInput(batch: Batch, input: SpeakerInput, copiedLists: Set<keyof Ob
     case "local-routes":
       batch.state = { ...batch.state, localRoutes: parseNetworkRanges(input.networks) };
       break;
-    case "unheard":
+    case "reverse-path-drops":
       batch.state = { ...batch.state, reversePathDrops: input.byInterface };
       break;
     case "worker":
@@ -299,8 +299,8 @@ function updateKernelAddresses(batch: Batch, before: SpeakerState): void {
   const isSame = (["local", "localRoutes", "arpIgnore"] as const).every((field) => state[field] === before[field]);
   if (batch.stalePlacements.size === 0 && isSame) return;
   const addresses = findKernelAnsweredAddresses([...state.vips.values()], state);
-  if (addresses.join(" ") === [...before.kernelAnswers].join(" ")) return;
-  batch.state = { ...state, kernelAnswers: new Set(addresses) };
+  if (addresses.join(" ") === [...before.kernelOwnedAddresses].join(" ")) return;
+  batch.state = { ...state, kernelOwnedAddresses: new Set(addresses) };
 }
 
 /**

@@ -23,10 +23,10 @@ export function routeEffect(effect: Effect, current: AddressState, placement: Pl
   const { effects, probeRegistry } = sink;
   switch (effect.type) {
     case "announce":
-    case "moved":
+    case "started-announcing":
       // Announcing started and stopped within one batch, so there is nothing to send or report.
       if (current.announcing === undefined) return;
-      if (effect.type === "moved") effects.push(effect);
+      if (effect.type === "started-announcing") effects.push(effect);
       else
         for (const interfaceName of announcingInterfaces(current, placement))
           effects.push({ type: "worker", message: { ...effect, interface: interfaceName } });

@@ -11,14 +11,19 @@ import { initialView } from "./view.ts";
 
 /**
  * @param instance the ID of this speaker process
- * @param answersExcluded whether this node may announce addresses as a last resort while it has the
+ * @param announcesDespiteExcludeLabel whether this node may announce addresses as a last resort while it has the
  * exclude-from-external-load-balancers label
  */
-export function initialSpeakerState(node: string, instance: string, now: number, answersExcluded = true): SpeakerState {
+export function initialSpeakerState(
+  node: string,
+  instance: string,
+  now: number,
+  announcesDespiteExcludeLabel = true,
+): SpeakerState {
   return {
     node,
     instance,
-    answersExcluded,
+    announcesDespiteExcludeLabel,
     ownLease: { phase: "waiting" },
     apiUp: true,
     synced: false,
@@ -36,7 +41,7 @@ export function initialSpeakerState(node: string, instance: string, now: number,
     localRoutes: [],
     arpIgnore: new Map(),
     reversePathDrops: {},
-    kernelAnswers: new Set(),
+    kernelOwnedAddresses: new Set(),
     uplinkLost: new Set(),
     peerLeases: initialPeers(node, now),
     peerLeasesWakeAt: Number.POSITIVE_INFINITY,

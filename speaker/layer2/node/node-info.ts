@@ -20,7 +20,7 @@ export function changedNodeInfo(before: SpeakerState, state: SpeakerState): Spea
   const isSame =
     state.interfaces === before.interfaces &&
     state.proxyReady === before.proxyReady &&
-    state.kernelAnswers === before.kernelAnswers &&
+    state.kernelOwnedAddresses === before.kernelOwnedAddresses &&
     state.uplinkLost === before.uplinkLost &&
     state.segments === before.segments &&
     state.scan.hosts === before.scan.hosts &&
@@ -32,11 +32,11 @@ export function changedNodeInfo(before: SpeakerState, state: SpeakerState): Spea
   return {
     interfaces: publishedInterfaces(state),
     proxyReady: state.proxyReady,
-    kernelAnswers: [...state.kernelAnswers],
+    kernelOwnedAddresses: [...state.kernelOwnedAddresses],
     uplinkLost: [...state.uplinkLost],
     segments: state.segments,
-    hearing: connectivity,
-    answersExcluded: state.answersExcluded,
+    connectivity,
+    announcesDespiteExcludeLabel: state.announcesDespiteExcludeLabel,
     foreignHosts: hasScanFindings(state) ? { instance: state.instance, macs, unanswered } : undefined,
   };
 }

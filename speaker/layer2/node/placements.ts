@@ -63,7 +63,7 @@ function clusterChanged(before: SpeakerState, state: SpeakerState): boolean {
     state.interfaces !== before.interfaces ||
     state.sameSegmentPairs !== before.sameSegmentPairs ||
     state.proxyReady !== before.proxyReady ||
-    state.kernelAnswers !== before.kernelAnswers ||
+    state.kernelOwnedAddresses !== before.kernelOwnedAddresses ||
     state.uplinkLost !== before.uplinkLost ||
     state.reversePathDrops !== before.reversePathDrops ||
     state.connectivity !== before.connectivity ||

@@ -65,7 +65,7 @@ export function runElections(
     if (vip === undefined) {
       if (previous?.announcing !== undefined) {
         announcingChanged = true;
-        effects.push({ type: "yielded", name, reason: "deleted", epoch: previous.record?.epoch ?? 0 });
+        effects.push({ type: "stopped-announcing", name, reason: "deleted", epoch: previous.record?.epoch ?? 0 });
       }
       addresses.delete(name);
       wakeTimes.delete(name);

@@ -8,7 +8,7 @@
  */
 
 import type { IpRange } from "../../../lib/address/range.ts";
-import type { SpeakerNodeInfo as LeaseFacts } from "../../../lib/model/speaker-lease.ts";
+import type { SpeakerNodeInfo } from "../../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { ServiceEndpoints } from "../../eligibility/endpoints.ts";
 import type { NodeObjectInfo } from "../../eligibility/node.ts";
@@ -34,7 +34,7 @@ export interface SpeakerState {
   /** The ID of this speaker process. */
   readonly instance: string;
   /** Even with the label exclude-from-external-load-balancers, this node announces addresses that no other node can. */
-  readonly answersExcluded: boolean;
+  readonly announcesDespiteExcludeLabel: boolean;
   readonly ownLease: OwnLease;
   readonly apiUp: boolean;
   /** The initial lists of all watches have arrived. */
@@ -65,7 +65,7 @@ export interface SpeakerState {
   /** By interface, the sources whose packets the kernel's reverse path filter drops. */
   readonly reversePathDrops: Readonly<Record<string, ReversePathDrop>>;
   /** VirtualIP addresses for which the kernel replies by itself. */
-  readonly kernelAnswers: ReadonlySet<string>;
+  readonly kernelOwnedAddresses: ReadonlySet<string>;
   /** Interfaces whose gateway has stopped replying to pings. Empty unless --uplink-check is set. */
   readonly uplinkLost: ReadonlySet<string>;
   readonly peerLeases: PeersState;
@@ -151,7 +151,7 @@ export type SpeakerInput =
   | { readonly type: "arp-ignore"; readonly byInterface: ReadonlyMap<string, number> }
   | { readonly type: "local-routes"; readonly networks: readonly string[] }
   /** The clients whose packets the kernel's reverse path filter drops. */
-  | { readonly type: "unheard"; readonly byInterface: Readonly<Record<string, ReversePathDrop>> }
+  | { readonly type: "reverse-path-drops"; readonly byInterface: Readonly<Record<string, ReversePathDrop>> }
   | { readonly type: "proxy"; readonly ready: boolean }
   /** The interfaces whose gateway has stopped replying, sorted. */
   | { readonly type: "uplink"; readonly lost: readonly string[] }
@@ -170,7 +170,7 @@ export type SpeakerEffect =
   | Exclude<Effect, { type: "probe" | "announce" | "declared-unreachable" }>
   | { readonly type: "worker"; readonly message: ToWorker }
   /** The node info to publish in this node's Lease. */
-  | { readonly type: "facts"; readonly facts: LeaseFacts }
+  | { readonly type: "node-info"; readonly nodeInfo: SpeakerNodeInfo }
   /**
    * The Lease watch is stale, so relist Leases. With `all`, relist everything, because the other watches may be stale
    * too.

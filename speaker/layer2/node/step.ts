@@ -85,7 +85,7 @@ function updatePlacements({ before, batch, now, effects }: Step, state: SpeakerS
 
 function publishNodeInfo({ before, effects }: Step, state: SpeakerState): void {
   const nodeInfo = changedNodeInfo(before, state);
-  if (nodeInfo !== undefined) effects.unshift({ type: "facts", facts: nodeInfo });
+  if (nodeInfo !== undefined) effects.unshift({ type: "node-info", nodeInfo });
 }
 
 /** Runs the election of each affected address, and sends the worker the table of addresses to announce. */

@@ -82,9 +82,9 @@ function falseIfPublishedIsolated(published: ConnectivityFlags, name: string): f
   return published[name] === false ? false : undefined;
 }
 
-/** The flags in this node's Lease (the field `hearing`), as the other nodes see them. */
+/** The flags in this node's Lease, as the other nodes see them. */
 function publishedConnectivity(peerLeases: PeersState): ConnectivityFlags {
-  return peerLeases.peers.get(peerLeases.self)?.lease.nodeInfo.hearing ?? {};
+  return peerLeases.peers.get(peerLeases.self)?.lease.nodeInfo.connectivity ?? {};
 }
 
 export function sameConnectivity(left: ConnectivityFlags, right: ConnectivityFlags): boolean {

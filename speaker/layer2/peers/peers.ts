@@ -124,10 +124,10 @@ export function speakerFromLease(lease: SpeakerLease, expired: boolean, known?: 
     leaving: isLeaving(lease),
     interfaces: known?.interfaces ?? withParsedSubnets(lease.nodeInfo.interfaces),
     proxyReady: lease.nodeInfo.proxyReady,
-    kernelAnswers: known?.kernelAnswers ?? new Set(lease.nodeInfo.kernelAnswers),
+    kernelOwnedAddresses: known?.kernelOwnedAddresses ?? new Set(lease.nodeInfo.kernelOwnedAddresses),
     uplinkLost: known?.uplinkLost ?? new Set(lease.nodeInfo.uplinkLost),
-    connectivity: lease.nodeInfo.hearing,
-    answersExcluded: lease.nodeInfo.answersExcluded,
+    connectivity: lease.nodeInfo.connectivity,
+    announcesDespiteExcludeLabel: lease.nodeInfo.announcesDespiteExcludeLabel,
   };
 }
 

@@ -4,9 +4,9 @@
  * two.
  */
 import { setImmediate as settled } from "node:timers/promises";
+import { Controller } from "../../../controller/io/controller.ts";
 import type { Warning } from "../../../controller/plan/events.ts";
-import { parseNarrowService } from "../../../controller/rules/narrow-service.ts";
-import { Controller } from "../../../controller/shell/controller.ts";
+import { parseServiceWithRelevantAnnotations } from "../../../controller/rules/relevant-annotations.ts";
 import type { KubeApi } from "../../../lib/kube/api.ts";
 import { KubeError } from "../../../lib/kube/errors.ts";
 import { WorkQueue } from "../../../lib/kube/workqueue.ts";
@@ -35,7 +35,7 @@ interface PendingCall {
 const DEAF_STEPS_MAX = 2_000;
 
 const parsers: Readonly<Record<string, (raw: Json) => unknown>> = {
-  services: parseNarrowService,
+  services: parseServiceWithRelevantAnnotations,
   virtualips: parseVirtualIP,
   ippools: parseIPPool,
   namespaces: parseNamespace,

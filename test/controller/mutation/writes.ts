@@ -2,14 +2,14 @@
 import type { Effect } from "../../../controller/plan/effects.ts";
 import { defineMutation, type Mutation } from "./mutation.ts";
 
-type Executing = typeof import("../../../controller/shell/executor.ts");
+type Executing = typeof import("../../../controller/io/executor.ts");
 type Release = typeof import("../../../controller/plan/vip-release.ts");
 type LedgerRules = typeof import("../../../controller/allocation/allocations.ts");
 type Planning = typeof import("../../../controller/plan/plan.ts");
 type OwnWrites = typeof import("../../../controller/allocation/assume-cache.ts");
 type Turning = typeof import("../../../controller/queue/vip-locks.ts");
 type Waits = typeof import("../../../controller/queue/pending-queue.ts");
-type Writes = typeof import("../../../controller/shell/writes.ts");
+type Writes = typeof import("../../../controller/io/writes.ts");
 
 /** A mutation that transforms the effects of every plan. */
 function planned(change: (effects: readonly Effect[]) => readonly Effect[]): (real: Planning) => Partial<Planning> {
@@ -37,7 +37,7 @@ export const WRITE_MUTATIONS: readonly Mutation[] = [
   ),
   defineMutation<Executing>(
     "a reconcile is aborted when etcd is restored",
-    "shell/executor",
+    "io/executor",
     ({ executePlan }) => ({
       executePlan: (deps, ...rest) => executePlan({ ...deps, isOutdated: () => false }, ...rest),
     }),
@@ -121,7 +121,7 @@ export const WRITE_MUTATIONS: readonly Mutation[] = [
     "plan/plan",
     () => ({ isStatusRepair: () => false }),
     {
-      by: "shell/shell",
+      by: "io/controller",
     },
   ),
   defineMutation<LedgerRules>(
@@ -148,7 +148,7 @@ export const WRITE_MUTATIONS: readonly Mutation[] = [
     "plan/vip-release",
     () => ({ evaluateHolder: () => "lease-expired" }),
     {
-      by: "shell/shell",
+      by: "io/controller",
     },
   ),
   defineMutation<Release>(
@@ -159,24 +159,24 @@ export const WRITE_MUTATIONS: readonly Mutation[] = [
   ),
   defineMutation<Writes>(
     "a VirtualIP that has changed is not overwritten",
-    "shell/writes",
+    "io/writes",
     ({ updateVip, readVip }) => ({
       updateVip: async (api, version, spec) => {
         const now = await readVip(api, version.name);
         return updateVip(api, { ...version, ...now?.meta }, spec);
       },
     }),
-    { by: "shell/executor" },
+    { by: "io/executor" },
   ),
   defineMutation<Writes>(
     "a VirtualIP that has changed is not deleted",
-    "shell/writes",
+    "io/writes",
     ({ deleteVip, readVip }) => ({
       deleteVip: async (api, version) => {
         const now = await readVip(api, version.name);
         return deleteVip(api, { ...version, ...now?.meta });
       },
     }),
-    { by: "shell/executor" },
+    { by: "io/executor" },
   ),
 ];

@@ -1,7 +1,7 @@
 /** Serves the status page as a controller does, with real watches on an in-memory API server. */
 import type { AddressInfo } from "node:net";
-import { startPage } from "../../../controller/shell/page.ts";
-import { createWatches } from "../../../controller/shell/watches.ts";
+import { startPage } from "../../../controller/io/page.ts";
+import { createWatches } from "../../../controller/io/watches.ts";
 import type { WatchHandlers } from "../../../lib/kube/api.ts";
 import { fields, type Json } from "../../../lib/model/decode.ts";
 import { systemClock } from "../../../lib/runtime/clock.ts";

@@ -55,11 +55,11 @@ describe("the Lease of a speaker", () => {
       nodeInfo: {
         interfaces: [eth0],
         proxyReady: false,
-        kernelAnswers: ["10.0.0.9"],
+        kernelOwnedAddresses: ["10.0.0.9"],
         uplinkLost: ["eth0"],
         segments: { eth0: "n1" },
-        hearing: { eth0: false, eth1: true },
-        answersExcluded: true,
+        connectivity: { eth0: false, eth1: true },
+        announcesDespiteExcludeLabel: true,
       },
       leaving: true,
       nextInstance: "pod/2",
@@ -79,11 +79,11 @@ describe("the Lease of a speaker", () => {
       nodeInfo: {
         interfaces: [],
         proxyReady: true,
-        kernelAnswers: [],
+        kernelOwnedAddresses: [],
         uplinkLost: [],
         segments: {},
-        hearing: {},
-        answersExcluded: false,
+        connectivity: {},
+        announcesDespiteExcludeLabel: false,
       },
     });
     const written = serializeSpeakerLease(released as SpeakerLease) as { metadata: Json; spec: Json };
@@ -213,14 +213,15 @@ describe("the Lease of a speaker", () => {
     const written = nodeInfoAnnotations({
       interfaces: [],
       proxyReady: true,
-      kernelAnswers: many,
+      kernelOwnedAddresses: many,
       uplinkLost: [],
       segments: {},
-      hearing: {},
-      answersExcluded: true,
+      connectivity: {},
+      announcesDespiteExcludeLabel: true,
     });
     expect(JSON.parse(written["berth.dev/kernel-answers"] ?? "")).toEqual(many.slice(0, 1_000));
-    const read = (text: string) => parseSpeakerLease(raw({ "berth.dev/kernel-answers": text }))?.nodeInfo.kernelAnswers;
+    const read = (text: string) =>
+      parseSpeakerLease(raw({ "berth.dev/kernel-answers": text }))?.nodeInfo.kernelOwnedAddresses;
     expect([read(JSON.stringify(many))?.length, read("{"), read('["a",1]')]).toEqual([1_000, [], ["a"]]);
   });
 

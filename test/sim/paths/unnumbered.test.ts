@@ -73,5 +73,7 @@ test("raising arp_ignore under running speakers moves nothing and isolates no no
   for (const process of [...cluster.processes.values()].flat()) process.post({ type: "arp-ignore", byInterface });
   cluster.run(30_000);
   expect(cluster.moves).toEqual([]);
-  expect([...cluster.api.leases.values()].filter(({ nodeInfo }) => nodeInfo.hearing["eth0"] === false)).toEqual([]);
+  expect([...cluster.api.leases.values()].filter(({ nodeInfo }) => nodeInfo.connectivity["eth0"] === false)).toEqual(
+    [],
+  );
 });

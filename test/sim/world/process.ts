@@ -1,10 +1,10 @@
 /** One speaker process: the real speaker loop and heartbeat, with a simulated worker, API server and network. */
 import type { Random } from "../../../lib/runtime/random.ts";
 import type { FromWorker } from "../../../speaker/layer2/frames/messages.ts";
+import { heartbeatEventToInputs } from "../../../speaker/layer2/io/heartbeat-inputs.ts";
 import { initialSpeakerState } from "../../../speaker/layer2/node/initial-state.ts";
 import type { SpeakerEffect, SpeakerInput, SpeakerState } from "../../../speaker/layer2/node/state.ts";
 import { stepSpeaker } from "../../../speaker/layer2/node/step.ts";
-import { heartbeatEventToInputs } from "../../../speaker/layer2/shell/heartbeat-inputs.ts";
 import type { HeartbeatEffect } from "../../../speaker/lease/heartbeat-types.ts";
 import type { Link } from "../../../speaker/sockets/link.ts";
 import { checkAnnounceStarts } from "../invariants/announce-start.ts";
@@ -262,13 +262,13 @@ export class SimProcess {
           effect.message.type === "table" ? { ...effect.message, lossSeen: this.#lossSeen } : effect.message,
         );
         break;
-      case "facts":
-        this.#heartbeat.input({ type: "facts", nodeInfo: effect.facts });
+      case "node-info":
+        this.#heartbeat.input({ type: "node-info", nodeInfo: effect.nodeInfo });
         break;
       case "heartbeat":
         this.#heartbeat.input({ type: effect.input });
         break;
-      case "moved":
+      case "started-announcing":
         this.#options.onMove(node, effect.name, effect.reason, effect.epoch);
         break;
       case "exit":
@@ -278,7 +278,7 @@ export class SimProcess {
       case "relist":
         this.#informers.relistIfStale(effect.all);
         break;
-      case "yielded":
+      case "stopped-announcing":
         break;
       default:
         throw new Error(`unknown effect of ${instance}`);

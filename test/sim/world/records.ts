@@ -1,6 +1,6 @@
 import type { HolderIntent } from "../../../speaker/layer2/election/types.ts";
+import { CONCURRENT_RECORD_CALLS_MAX } from "../../../speaker/layer2/io/concurrency-limiter.ts";
 import type { SpeakerEffect } from "../../../speaker/layer2/node/state.ts";
-import { CONCURRENT_RECORD_CALLS_MAX } from "../../../speaker/layer2/shell/concurrency-limiter.ts";
 import type { SimApi } from "./api.ts";
 import type { SimProcess } from "./process.ts";
 

@@ -39,11 +39,11 @@ describe("the heartbeat's shell", () => {
     heartbeat.setNodeInfo({
       interfaces: [],
       proxyReady: true,
-      kernelAnswers: [],
+      kernelOwnedAddresses: [],
       uplinkLost: [],
       segments: {},
-      hearing: {},
-      answersExcluded: true,
+      connectivity: {},
+      announcesDespiteExcludeLabel: true,
     });
     heartbeat.start();
     return { heartbeat, news };

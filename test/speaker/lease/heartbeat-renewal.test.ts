@@ -99,12 +99,12 @@ describe("node info and annotations", () => {
   test("writes changed node info at once, but at most every 200 ms for a flapping link", () => {
     const { world, old } = withActiveProcess();
     world.run(1_000);
-    world.input(old, { type: "facts", nodeInfo: nodeInfo(false) });
+    world.input(old, { type: "node-info", nodeInfo: nodeInfo(false) });
     world.run(20);
     expect(world.lease().nodeInfo).toEqual(nodeInfo(false));
     const before = old.sent.length;
     for (let flap = 0; flap < 100; flap++) {
-      world.input(old, { type: "facts", nodeInfo: nodeInfo(flap % 2 === 0) });
+      world.input(old, { type: "node-info", nodeInfo: nodeInfo(flap % 2 === 0) });
       world.run(10);
     }
     expect(old.sent.length - before).toBeLessThanOrEqual(6);
@@ -115,25 +115,25 @@ describe("node info and annotations", () => {
   test("writes first connectivity at once, and later changes with the next renewal", () => {
     const { world, old } = withActiveProcess();
     world.run(1_000);
-    const hears = (eth0: boolean): SpeakerNodeInfo => ({ ...nodeInfo(), hearing: { eth0 } });
-    world.input(old, { type: "facts", nodeInfo: hears(true) });
+    const hears = (eth0: boolean): SpeakerNodeInfo => ({ ...nodeInfo(), connectivity: { eth0 } });
+    world.input(old, { type: "node-info", nodeInfo: hears(true) });
     world.run(20);
-    expect(world.lease().nodeInfo.hearing).toEqual({ eth0: true });
+    expect(world.lease().nodeInfo.connectivity).toEqual({ eth0: true });
     world.run(1_000);
     for (let flap = 0; flap < 10; flap++) {
       const before = old.sent.length;
-      world.input(old, { type: "facts", nodeInfo: hears(flap % 2 === 1) });
+      world.input(old, { type: "node-info", nodeInfo: hears(flap % 2 === 1) });
       world.run(20);
       expect(old.sent.length).toBe(before);
       world.run(4_000);
-      expect(world.lease().nodeInfo.hearing).toEqual({ eth0: flap % 2 === 1 });
+      expect(world.lease().nodeInfo.connectivity).toEqual({ eth0: flap % 2 === 1 });
     }
   });
 
   test("does not write unchanged node info", () => {
     const { world, old } = withActiveProcess();
     const before = old.sent.length;
-    world.input(old, { type: "facts", nodeInfo: nodeInfo() });
+    world.input(old, { type: "node-info", nodeInfo: nodeInfo() });
     world.run(100);
     expect(old.sent.length).toBe(before);
   });

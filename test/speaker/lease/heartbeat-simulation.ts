@@ -31,11 +31,11 @@ export const nodeInfo = (carrier = true): SpeakerNodeInfo => ({
     },
   ],
   proxyReady: true,
-  kernelAnswers: [],
+  kernelOwnedAddresses: [],
   uplinkLost: [],
   segments: {},
-  hearing: {},
-  answersExcluded: true,
+  connectivity: {},
+  announcesDespiteExcludeLabel: true,
 });
 
 export interface Process {
@@ -73,7 +73,7 @@ export class HeartbeatSimulation {
       pending: undefined,
     };
     this.processes.push(process);
-    this.input(process, { type: "facts", nodeInfo: nodeInfo() });
+    this.input(process, { type: "node-info", nodeInfo: nodeInfo() });
     this.input(process, { type: "start" });
     return process;
   }

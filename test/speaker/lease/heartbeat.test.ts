@@ -33,7 +33,7 @@ describe("which process is active on a node", () => {
     world.run(10_000);
     expect([role(process), new Set(process.sent)]).toEqual(["waiting", new Set(["read"])]);
     expect(process.sent.length).toBeLessThan(15);
-    world.input(process, { type: "facts", nodeInfo: nodeInfo() });
+    world.input(process, { type: "node-info", nodeInfo: nodeInfo() });
     world.run(100);
     expect(role(process)).toBe("acting");
   });

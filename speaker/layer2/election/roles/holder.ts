@@ -3,7 +3,7 @@
  * continues, or hands the address over to a successor. Successors come from the candidates: the nodes that may announce
  * the address, best first. An isolated candidate is one to which no host replies.
  */
-import { mustStayDrained } from "../../candidates/order.ts";
+import { isDrainedAndReplaceable } from "../../candidates/order.ts";
 import type { ExclusionReason } from "../../reasons.ts";
 import { TIMES } from "../../times.ts";
 import { claimAddress, handOverTo } from "../api-calls.ts";
@@ -41,7 +41,7 @@ function handOverIfRequested(context: ElectionContext): boolean {
     (candidate) =>
       candidate.node === context.state.moveTo &&
       !candidate.isolated &&
-      !mustStayDrained(candidate, context.placement.ordered),
+      !isDrainedAndReplaceable(candidate, context.placement.ordered),
   );
   if (requested !== undefined) handOverTo(context, requested, "hand-over-asked");
   return requested !== undefined;

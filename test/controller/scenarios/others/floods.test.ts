@@ -1,6 +1,6 @@
 /** A tenant that floods the API server with Services must delay only its own Services. See SECURITY.md. */
 import { describe, expect, test } from "@jest/globals";
-import { parseNarrowService } from "../../../../controller/rules/narrow-service.ts";
+import { parseServiceWithRelevantAnnotations } from "../../../../controller/rules/relevant-annotations.ts";
 import { IS_FULL } from "../../../scale.ts";
 import { TestCluster } from "../test-cluster.ts";
 
@@ -74,7 +74,7 @@ describe("very large annotations", () => {
     scene.pool("first", ["10.0.0.0/24"]);
     scene.service("web", { annotations });
     await scene.settle();
-    const kept = parseNarrowService(scene.api.get("services", "default/web") ?? null);
+    const kept = parseServiceWithRelevantAnnotations(scene.api.get("services", "default/web") ?? null);
     expect(JSON.stringify(kept?.meta.annotations).length).toBeLessThan(5_000);
     const isOthers = "example.com/notes" in annotations;
     const told = scene.warnings.map(({ reason }) => reason);

@@ -39,11 +39,11 @@ function broadcastProbe(effect: SpeakerEffect): SpeakerEffect {
 }
 
 function withoutSegments(effect: SpeakerEffect): SpeakerEffect {
-  return effect.type === "facts" ? { ...effect, facts: { ...effect.facts, segments: {} } } : effect;
+  return effect.type === "node-info" ? { ...effect, nodeInfo: { ...effect.nodeInfo, segments: {} } } : effect;
 }
 
 function withoutConnectivity(effect: SpeakerEffect): SpeakerEffect {
-  return effect.type === "facts" ? { ...effect, facts: { ...effect.facts, hearing: {} } } : effect;
+  return effect.type === "node-info" ? { ...effect, nodeInfo: { ...effect.nodeInfo, connectivity: {} } } : effect;
 }
 
 /** Changes a node's view of itself as a candidate. */
@@ -75,8 +75,8 @@ function assumeConnectivity(state: SpeakerState): SpeakerState {
 
 /** Makes it look as if the node had just received a reply. */
 function assumeRecentReply(state: SpeakerState, now: number): SpeakerState {
-  const hearing = [...state.connectivity].map(([name, entry]) => [name, { ...entry, lastReplyMs: now }] as const);
-  return { ...state, connectivity: new Map(hearing) };
+  const connectivity = [...state.connectivity].map(([name, entry]) => [name, { ...entry, lastReplyMs: now }] as const);
+  return { ...state, connectivity: new Map(connectivity) };
 }
 
 export const NETWORK_MUTATIONS: readonly MutationCase[] = [

@@ -134,9 +134,9 @@ export const RECORD_MUTATIONS: readonly MutationCase[] = [
     mutation: {
       effects: (effects) =>
         effects.map((effect) => {
-          if (effect.type !== "facts") return effect;
-          const interfaces = effect.facts.interfaces.map((iface) => ({ ...iface, carrier: true }));
-          return { ...effect, facts: { ...effect.facts, interfaces } };
+          if (effect.type !== "node-info") return effect;
+          const interfaces = effect.nodeInfo.interfaces.map((iface) => ({ ...iface, carrier: true }));
+          return { ...effect, nodeInfo: { ...effect.nodeInfo, interfaces } };
         }),
     },
     scenario: records.unplugged,

@@ -57,10 +57,10 @@ function node(name: string, changes: Changes = {}): ClusterNode {
     leaving: false,
     interfaces,
     proxyReady: true,
-    kernelAnswers: new Set(),
+    kernelOwnedAddresses: new Set(),
     uplinkLost: new Set(),
     connectivity: {},
-    answersExcluded: true,
+    announcesDespiteExcludeLabel: true,
   };
   return {
     name,
@@ -86,7 +86,7 @@ describe("hard rules report the reason for each exclusion", () => {
     ["out of service", { node: { outOfService: true } }, {}, "out-of-service"],
     [
       "exclude label, strictly applied",
-      { node: { excluded: true }, speaker: { answersExcluded: false } },
+      { node: { excluded: true }, speaker: { announcesDespiteExcludeLabel: false } },
       {},
       "exclude-label",
     ],
@@ -104,13 +104,13 @@ describe("hard rules report the reason for each exclusion", () => {
     ["leaving", { speaker: { leaving: true } }, {}, "speaker-leaving"],
     [
       "its kernel replies for the address",
-      { speaker: { kernelAnswers: new Set(["10.0.0.100"]) } },
+      { speaker: { kernelOwnedAddresses: new Set(["10.0.0.100"]) } },
       {},
       "answered-by-kernel",
     ],
     [
       "its kernel replies for a different address",
-      { speaker: { kernelAnswers: new Set(["10.0.0.101"]) } },
+      { speaker: { kernelOwnedAddresses: new Set(["10.0.0.101"]) } },
       {},
       "candidate",
     ],

@@ -193,11 +193,11 @@ describe("the placement of an address", () => {
     nodes: new Map([["n1", nodeObject()]]),
     interfaces: withParsedSubnets(usableInterfaces([link("eth0", 1)])),
     proxyReady: true,
-    kernelAnswers: new Set(),
+    kernelOwnedAddresses: new Set(),
     uplinkLost: new Set(),
     reversePathDrops: {},
     connectivity: {},
-    answersExcluded: true,
+    announcesDespiteExcludeLabel: true,
     sameSegmentPairs: new Set(),
     endpoints: new Map([
       ["default/web", endpoints(["n1"])],
@@ -216,7 +216,10 @@ describe("the placement of an address", () => {
     "a node whose kernel has the address is reported as a conflict when it is excluded as %s",
     (reason, policy, outOfService) => {
       const nodes = new Map([["n2", { ...nodeObject(), outOfService }]]);
-      const others = listClusterNodes(cluster({ node: "n2", nodes, kernelAnswers: new Set(["10.0.1.100"]) }), []);
+      const others = listClusterNodes(
+        cluster({ node: "n2", nodes, kernelOwnedAddresses: new Set(["10.0.1.100"]) }),
+        [],
+      );
       expect(at(vip(policy), {}, others)).toMatchObject({
         excluded: [{ node: "n2", reason }],
         kernelAnsweringNodes: ["n2"],
@@ -247,10 +250,10 @@ describe("the placement of an address", () => {
       expired: false,
       leaving: false,
       proxyReady: true,
-      kernelAnswers: new Set<string>(),
+      kernelOwnedAddresses: new Set<string>(),
       uplinkLost: new Set<string>(),
       connectivity: {},
-      answersExcluded: true,
+      announcesDespiteExcludeLabel: true,
       interfaces: withParsedSubnets(lease?.nodeInfo.interfaces ?? []),
     };
     const chosen = at(vip("Cluster"), { interfaces: withParsedSubnets(own) })?.ordered[0]?.interface;

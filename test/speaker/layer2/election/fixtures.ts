@@ -30,10 +30,10 @@ function neighbour(name: string, { instance = `i${name}`, leaving = false, ...ch
     leaving,
     interfaces: [],
     proxyReady: true,
-    kernelAnswers: new Set<string>(),
+    kernelOwnedAddresses: new Set<string>(),
     uplinkLost: new Set<string>(),
     connectivity: {},
-    answersExcluded: true,
+    announcesDespiteExcludeLabel: true,
   };
   return {
     name,
@@ -213,8 +213,8 @@ function effectText(effect: Effect): string {
     }
     case "condition":
       return `${effect.claim.type}=${effect.claim.status} ${effect.claim.reason}`;
-    case "moved":
-    case "yielded":
+    case "started-announcing":
+    case "stopped-announcing":
       return `${effect.type} ${effect.reason}`;
     case "declared-unreachable":
       return `missed by ${effect.by}`;

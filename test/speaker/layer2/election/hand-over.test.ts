@@ -41,7 +41,7 @@ describe("hand-over", () => {
     const named = vip(holder("b", 4, { from: "a" }));
     const written = { type: "written", epoch: 4, result: { kind: "ok", vip: named } } as const;
     expect(summarise(next(early, { ...leaving, input: written }))).toBe(
-      "silent, reads (peer-announced) | yielded successor-heard, read",
+      "silent, reads (peer-announced) | stopped-announcing successor-heard, read",
     );
     const other = next(passing, { ...leaving, input: { type: "heard", mac: MACS["c"] ?? "", how: "announcement" } });
     expect(summarise(next(other, { ...leaving, input: written }))).toMatch(/^answers.* handing to b/);
@@ -49,10 +49,10 @@ describe("hand-over", () => {
 
   test("if the successor never announces, skips it for 30 s and reclaims the address, or tries the next when shutting down", () => {
     expect(summarise(next(handed, { ...leaving, afterMs: 1_000 }))).toBe(
-      "silent, hand-over 5 | yielded hand-over-timeout, write c@5 hand-over-shutdown",
+      "silent, hand-over 5 | stopped-announcing hand-over-timeout, write c@5 hand-over-shutdown",
     );
     const back = next(handed, { afterMs: 1_000 });
-    expect(summarise(back)).toBe("silent, claim 5 | yielded hand-over-timeout, write a@5 taken-back");
+    expect(summarise(back)).toBe("silent, claim 5 | stopped-announcing hand-over-timeout, write a@5 taken-back");
     expect(back.state.skippedNodes).toEqual([{ node: "b", untilMs: back.now + 30_000 }]);
   });
 
@@ -67,16 +67,16 @@ describe("hand-over", () => {
     const named = next(passing, { ...only, input: written });
     expect(summarise(named)).toBe("answers, handing to b | ");
     const back = next(named, { ...only, afterMs: 1_000 });
-    expect(summarise(back)).toBe("silent, claim 5 | yielded hand-over-timeout, write a@5 taken-back");
+    expect(summarise(back)).toBe("silent, claim 5 | stopped-announcing hand-over-timeout, write a@5 taken-back");
     const own = vip(holder("a", 5, { reason: "taken-back" }));
     const won = next(back, { ...only, input: { type: "written", epoch: 5, result: { kind: "ok", vip: own } } });
-    expect(summarise(won)).toBe("answers | announce, moved taken-back");
+    expect(summarise(won)).toBe("answers | announce, started-announcing taken-back");
     expect(summarise(next(won, { ...only, afterMs: 9_000 }))).toMatch(/^answers \|/);
   });
 
   test("does not reclaim from a successor that recorded itself, since that node is running", () => {
     const took = next(HOLDING, { ...only, input: { type: "watch-event", vip: vip(holder("b", 4, { from: "a" })) } });
-    expect(summarise(next(took, { ...only, afterMs: 1_000 }))).toBe("silent | yielded hand-over-timeout");
+    expect(summarise(next(took, { ...only, afterMs: 1_000 }))).toBe("silent | stopped-announcing hand-over-timeout");
   });
 
   test("keeps announcing until exit when there is no successor", () => {
@@ -85,7 +85,9 @@ describe("hand-over", () => {
 
   test("the successor starts at once or, if it cannot, gives the previous holder time to reclaim the address", () => {
     const named: TestStep = { input: { type: "watch-event", vip: vip(holder("a", 4, { from: "b" })) } };
-    expect(summarise(runSteps(vip(holder("b", 3)), {}, named))).toBe("answers | announce, moved first-holder");
+    expect(summarise(runSteps(vip(holder("b", 3)), {}, named))).toBe(
+      "answers | announce, started-announcing first-holder",
+    );
     const unable = runSteps(vip(holder("b", 3)), { place: place("c") }, { ...named, place: place("c") });
     expect(summarise(unable)).toBe("silent | ");
     expect(unable.wakeAt).toBe(NOW + 1_500);
@@ -99,11 +101,11 @@ describe("no longer a candidate", () => {
   test.each([
     ["exclude-label", "bc", "answers, hand-over 4 | write b@4 from a hand-over-not-candidate"],
     ["out-of-service", "bc", "answers, hand-over 4 | write b@4 from a hand-over-not-candidate"],
-    ["node-selector", "", "silent | yielded not-candidate"],
+    ["node-selector", "", "silent | stopped-announcing not-candidate"],
     ["local-endpoint-terminating", "b", "answers, hand-over 4 | write b@4 from a hand-over-no-endpoint"],
     ["local-endpoint-terminating", "", "answers | "],
-    ["no-local-endpoint", "b", "silent | yielded no-endpoint"],
-    ["no-endpoint", "", "silent | yielded no-endpoint"],
+    ["no-local-endpoint", "b", "silent | stopped-announcing no-endpoint"],
+    ["no-endpoint", "", "silent | stopped-announcing no-endpoint"],
   ] as const)("%s with candidates %j", (rule, order, outcome) => {
     const served = next(HOLDING, { world: { appliedGeneration: 7 }, place: place(order, { exclusion: rule }) });
     expect(summarise(served).replace(/, Announced=False \w+/, "")).toBe(outcome);
@@ -166,12 +168,12 @@ describe("no longer a candidate", () => {
     const mac = "02:00:00:00:00:99";
     const changed: TestStep = { place: place("abc", { usable: [{ interface: "eth0", mac }] }) };
     const silent = next(HOLDING, changed);
-    expect(summarise(silent)).toBe("silent, reads (after-withdrawal) | yielded interface-unusable, read");
+    expect(summarise(silent)).toBe("silent, reads (after-withdrawal) | stopped-announcing interface-unusable, read");
     const claiming = next(silent, { ...changed, input: readResponse(silent, vip(holder("a", 3))) });
     expect(summarise(claiming)).toBe("silent, claim 4 | write a@4 interface-changed");
     const won = vip(holder("a", 4, { mac, reason: "interface-changed" }));
     const told = next(claiming, { ...changed, input: { type: "written", epoch: 4, result: { kind: "ok", vip: won } } });
-    expect(summarise(told)).toBe("answers | announce, moved interface-changed");
+    expect(summarise(told)).toBe("answers | announce, started-announcing interface-changed");
     expect(told.state.announcing?.mac).toBe(mac);
   });
 
@@ -218,7 +220,7 @@ describe("deletion of the VirtualIP", () => {
 
   test("the holder withdraws, waits for confirmation, then releases the record; other nodes do nothing", () => {
     const silent = next(HOLDING, { input: { type: "watch-event", vip: deleted } });
-    expect(summarise(silent)).toBe("silent | yielded deleted");
+    expect(summarise(silent)).toBe("silent | stopped-announcing deleted");
     expect(summarise(next(silent, { world: { appliedGeneration: 8 } }))).toBe(
       "silent, release 4 | write nobody@4 holder-released",
     );
@@ -232,7 +234,7 @@ describe("deletion of the VirtualIP", () => {
     const lower = next(HOLDING, { input: { type: "watch-event", vip: vip(holder("b", 2)) } });
     const id = lower.state.pendingRead?.id ?? -1;
     expect(summarise(next(lower, { input: { type: "read", id, result: { kind: "gone" } } }))).toBe(
-      "silent | yielded deleted",
+      "silent | stopped-announcing deleted",
     );
   });
 });

@@ -26,7 +26,7 @@ const written = (record: Holder): Input => ({
   result: { kind: "ok", vip: vip(record) },
 });
 const heard = (mac: string, how: "announcement" | "answer" = "announcement"): Input => ({ type: "heard", mac, how });
-const TAKEN = "answers, claim 4 | announce, moved holder-unreachable, write a@4 holder-unreachable";
+const TAKEN = "answers, claim 4 | announce, started-announcing holder-unreachable, write a@4 holder-unreachable";
 
 describe("the detector declares the holder gone", () => {
   test("the first candidate announces at once and writes the record afterwards", () => {
@@ -125,7 +125,7 @@ describe("other verdicts", () => {
     expect(summarise(silent)).toBe("silent | ");
     expect(silent.wakeAt).toBe(NOW + RECORD_AGE_MS + 2_000);
     const over = next(silent, { afterMs: 2_000, world: verdict({ kind: "silent" }) });
-    expect(summarise(over)).toContain("moved holder-speaker-silent");
+    expect(summarise(over)).toContain("started-announcing holder-speaker-silent");
     expect(summarise(next(silent, { afterMs: 2_000 }))).toBe("silent | ");
     // The verdict covers addresses that b has since lost. It got this one later.
     const others = { kind: "silent", addresses: new Set(["10.0.0.7"]) } as const;
@@ -178,7 +178,7 @@ describe("announcing before the record is written", () => {
 
   test("keeps announcing during an API outage and writes the record afterwards", () => {
     const down = start(...holderFails("abc", { hasApi: false }));
-    expect(summarise(down)).toBe("answers | announce, moved holder-unreachable");
+    expect(summarise(down)).toBe("answers | announce, started-announcing holder-unreachable");
     expect(summarise(next(down, { afterMs: 60_000 }))).toContain("claim 4");
   });
 
@@ -198,7 +198,9 @@ describe("announcing before the record is written", () => {
     expect(summarise(next(taken, hears))).toBe("answers, claim 4 | ");
     const second = start(...holderFails("cab"), { afterMs: 100, world: verdict(), place: place("cab") });
     expect(summarise(second)).toMatch(/^answers/);
-    expect(summarise(next(second, { ...hears, place: place("cab") }))).toMatch(/^silent.*yielded first-in-line-heard/);
+    expect(summarise(next(second, { ...hears, place: place("cab") }))).toMatch(
+      /^silent.*stopped-announcing first-in-line-heard/,
+    );
     // Both think they are first. They see each other's next round of announcements, and then the record decides.
     const refused = next(taken, {
       input: { type: "written", epoch: 4, result: { kind: "refused" } },

@@ -119,7 +119,7 @@ describe("an isolated holder", () => {
     expect(summarise(passing)).toBe("answers, hand-over 5 | write c@5 from a hand-over-isolated");
     const record = vip(holder("c", 5, { from: "a", reason: "hand-over-isolated" }));
     const handing = next(passing, { ...beat, input: { type: "watch-event", vip: record } });
-    expect(summarise(next(handing, { ...beat, afterMs: 1_000 }))).toBe("silent | yielded hand-over-timeout");
+    expect(summarise(next(handing, { ...beat, afterMs: 1_000 }))).toBe("silent | stopped-announcing hand-over-timeout");
   });
 
   test("keeps the address if a host has replied before, since its peers can then detect a failure", () => {

@@ -51,7 +51,7 @@ describe("an adopted record", () => {
   const record = vip(holder("a", 3, { instance: "old" }));
   test("is announced when it resumes after a withdrawal, since clients may have learned another MAC", () => {
     const silent = next(runSteps(record, adopted), { ...adopted, input: { type: "lost", mac: MAC_B } });
-    expect(summarise(silent)).toBe("silent, reads (after-withdrawal) | yielded peer-announced-in-gap, read");
+    expect(summarise(silent)).toBe("silent, reads (after-withdrawal) | stopped-announcing peer-announced-in-gap, read");
     expect(summarise(next(silent, { ...adopted, input: readResponse(silent, record) }))).toBe("answers | announce");
   });
 
@@ -66,7 +66,9 @@ describe("an adopted record", () => {
   test("is announced if it was written after this process started, since its writer may have died before announcing", () => {
     const start = runSteps(vip(holder("b", 3)), adopted);
     const late: Input = { type: "watch-event", vip: vip(holder("a", 4, { instance: "old" })) };
-    expect(summarise(next(start, { ...adopted, input: late }))).toBe("answers | announce, moved first-holder");
+    expect(summarise(next(start, { ...adopted, input: late }))).toBe(
+      "answers | announce, started-announcing first-holder",
+    );
   });
 });
 

@@ -179,7 +179,9 @@ describe("write results", () => {
 
   test("announces at once when the write succeeds", () => {
     const won = vip(holder("a", 4, { reason: "holder-released" }));
-    expect(summarise(next(start, written({ kind: "ok", vip: won })))).toBe("answers | announce, moved holder-released");
+    expect(summarise(next(start, written({ kind: "ok", vip: won })))).toBe(
+      "answers | announce, started-announcing holder-released",
+    );
   });
 
   test.each(["refused", "unknown"] as const)("%s: the intent is dropped and the record read", (kind) => {
@@ -188,7 +190,7 @@ describe("write results", () => {
     expect(summarise(next(after, { input: readResponse(after, vip(holder("b", 4))) }))).toBe("silent | ");
     // The write succeeded, but its response was lost.
     expect(summarise(next(after, { input: readResponse(after, vip(holder("a", 4))) }))).toBe(
-      "answers | announce, moved first-holder",
+      "answers | announce, started-announcing first-holder",
     );
   });
 
@@ -217,7 +219,7 @@ describe("the epoch decreases", () => {
 
   test("withdraws if the record restored from a backup names another node", () => {
     expect(summarise(next(lower, { input: readResponse(lower, vip(holder("b", 2))) }))).toBe(
-      "silent | yielded record-names-other",
+      "silent | stopped-announcing record-names-other",
     );
   });
 
@@ -255,21 +257,21 @@ describe("a peer announces an address that this node announces", () => {
 
   test("withdraws if the record names the peer", () => {
     expect(summarise(next(heard, { input: readResponse(heard, vip(holder("b", 4))) }))).toBe(
-      "silent | yielded record-names-other",
+      "silent | stopped-announcing record-names-other",
     );
   });
 
   test("withdraws if the read takes over 200 ms, and resumes when the response confirms it", () => {
     expect(heard.wakeAt).toBe(heard.now + 200);
     const silent = next(heard, { afterMs: 200 });
-    expect(summarise(silent)).toBe("silent, reads (after-withdrawal) | yielded peer-heard-without-api");
+    expect(summarise(silent)).toBe("silent, reads (after-withdrawal) | stopped-announcing peer-heard-without-api");
     expect(summarise(next(silent, { input: readResponse(silent, vip(holder("a", 3))) }))).toBe("answers | announce");
   });
 
   test("without the API, withdraws at once and resumes after its rank delay, a jitter and an unanswered probe", () => {
     const cut = { world: { hasApi: false } };
     const silent = next(HOLDING, { ...cut, input: { type: "heard", mac: MAC_B, how: "announcement" }, afterMs: 5_000 });
-    expect(summarise(silent)).toBe("silent, reads (after-withdrawal) | yielded peer-heard-without-api");
+    expect(summarise(silent)).toBe("silent, reads (after-withdrawal) | stopped-announcing peer-heard-without-api");
     expect(silent.wakeAt - silent.now).toBeGreaterThanOrEqual(100);
     expect(silent.wakeAt - silent.now).toBeLessThan(150);
     const asks = next(silent, { ...cut, afterMs: 150 });
@@ -307,7 +309,9 @@ describe("a peer announces an address that this node announces", () => {
     const asks = next(silent, { ...cut, afterMs: 150 });
     const back = next(asks, { ...cut, input: probeResult(asks, []), afterMs: 300 });
     expect(summarise(back)).toBe("answers, reads (write-outcome) | announce");
-    expect(summarise(next(back, heard))).toBe("silent, reads (after-withdrawal) | yielded peer-heard-without-api");
+    expect(summarise(next(back, heard))).toBe(
+      "silent, reads (after-withdrawal) | stopped-announcing peer-heard-without-api",
+    );
   });
 
   test("never withdraws for a foreign host, defends once in ten seconds, and forgets it after a minute", () => {

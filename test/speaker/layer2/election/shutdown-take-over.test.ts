@@ -25,7 +25,7 @@ describe("the holder's Lease says that it is shutting down", () => {
 
   test("the first candidate announces at once, and its record names the previous holder", () => {
     expect(summarise(runSteps(held, marked))).toBe(
-      "answers, claim 4 | announce, moved hand-over-shutdown, write a@4 from b hand-over-shutdown",
+      "answers, claim 4 | announce, started-announcing hand-over-shutdown, write a@4 from b hand-over-shutdown",
     );
   });
 
@@ -63,7 +63,7 @@ describe("the holder's Lease says that it is shutting down", () => {
     // yet.
     expect(summarise(next(taken, { ...round, afterMs: 250 }))).toBe("answers, claim 4 | ");
     const late = next(taken, { ...round, afterMs: 400 });
-    expect(summarise(late)).toBe("silent, claim 4 | yielded record-names-other");
+    expect(summarise(late)).toBe("silent, claim 4 | stopped-announcing record-names-other");
     // The Lease may be out of date, so it does not justify a second takeover.
     const refused: TestStep = { ...marked, input: { type: "written", epoch: 4, result: { kind: "refused" } } };
     const before = next(late, refused);
@@ -88,7 +88,7 @@ describe("the holder's Lease says that it is shutting down", () => {
   test("the old holder withdraws when a candidate announces, and gives it 5 s to write the record", () => {
     const heard: TestStep = { ...ending, input: { type: "heard", mac: MACS["c"] ?? "", how: "announcement" } };
     const silent = next(HOLDING, heard);
-    expect(summarise(silent)).toBe("silent | yielded successor-heard");
+    expect(summarise(silent)).toBe("silent | stopped-announcing successor-heard");
     const later: TestStep = { world: { ...ending.world, appliedGeneration: 8 } };
     expect(summarise(next(silent, later))).toBe("silent | ");
     expect(summarise(next(silent, { ...later, afterMs: 5_000 }))).toBe(
@@ -101,6 +101,6 @@ describe("the holder's Lease says that it is shutting down", () => {
     const heard: TestStep = { ...ending, input: { type: "heard", mac: MACS["c"] ?? "", how: "announcement" } };
     const got = runSteps(vip(holder("a", 3, { from: "c" })), {});
     expect(summarise(next(got, { ...heard, afterMs: 1_499 }))).toMatch(/^answers/);
-    expect(summarise(next(got, { ...heard, afterMs: 1_500 }))).toBe("silent | yielded successor-heard");
+    expect(summarise(next(got, { ...heard, afterMs: 1_500 }))).toBe("silent | stopped-announcing successor-heard");
   });
 });

@@ -26,7 +26,7 @@ describe("a peer announced, and reading the record takes over 200 ms", () => {
     const back = next(asks, { input: probeResult(asks, []), afterMs: 300 });
     expect(summarise(back)).toBe("answers, reads (write-outcome) | announce, read");
     expect(summarise(next(back, { input: readResponse(back, vip(holder("b", 4))) }))).toBe(
-      "silent | yielded record-names-other",
+      "silent | stopped-announcing record-names-other",
     );
   });
 

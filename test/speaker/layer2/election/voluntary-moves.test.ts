@@ -110,7 +110,7 @@ describe("the pool prefers another node", () => {
     const due = next(waiting, { place: PREFER_B, afterMs: 30_000 });
     const handing = moved(due, 4, "b", "hand-over-preferred", { place: PREFER_B });
     const back = next(handing, { place: PREFER_B, afterMs: 1_000 });
-    expect(summarise(back)).toBe("silent, claim 5 | yielded hand-over-timeout, write a@5 taken-back");
+    expect(summarise(back)).toBe("silent, claim 5 | stopped-announcing hand-over-timeout, write a@5 taken-back");
     const record = holder("a", 5, { reason: "taken-back" });
     const held = next(back, { place: PREFER_B, input: { type: "watch-event", vip: vip(record) } });
     // It is skipped for 30 s and then needs 60 s without interruption. No other input may arrive in that time.

@@ -6,9 +6,9 @@ import { buildIndex } from "../../../../speaker/layer2/frames/address-index.ts";
 import { isMalformed } from "../../../../speaker/layer2/frames/drops.ts";
 import { createMacSet } from "../../../../speaker/layer2/frames/mac-set.ts";
 import { MAX_REPLY_BYTES, type ResponderDrop, respond } from "../../../../speaker/layer2/frames/responder.ts";
+import { DropLog } from "../../../../speaker/layer2/io/drop-log.ts";
+import { FrameCounters } from "../../../../speaker/layer2/io/metrics.ts";
 import { writeChecksum } from "../../../../speaker/layer2/packet/ndp.ts";
-import { DropLog } from "../../../../speaker/layer2/shell/drop-log.ts";
-import { FrameCounters } from "../../../../speaker/layer2/shell/metrics.ts";
 import { frame, hex } from "../packet/fixtures.ts";
 
 const index = buildIndex({

@@ -24,11 +24,11 @@ export const nodeInfo = (node: string) => ({
       },
     ],
     proxyReady: true,
-    kernelAnswers: [],
+    kernelOwnedAddresses: [],
     uplinkLost: [],
     segments: {},
-    hearing: {},
-    answersExcluded: true,
+    connectivity: {},
+    announcesDespiteExcludeLabel: true,
   },
 });
 export const record = (node: string, epoch: number, from = "") => ({

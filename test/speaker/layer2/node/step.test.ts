@@ -36,7 +36,7 @@ describe("messages to the worker", () => {
   });
 
   test("sends the interfaces to listen on, then the table, then the announcements", () => {
-    expect(names(HOLDING.effects)).toEqual(["facts", "listen", "table", "announce", "moved", "watch"]);
+    expect(names(HOLDING.effects)).toEqual(["node-info", "listen", "table", "announce", "started-announcing", "watch"]);
     expect(HOLDING.effects[2]).toMatchObject({
       message: { generation: 1, entries: [{ address: ADDRESS, interface: "eth0" }] },
     });
@@ -75,7 +75,7 @@ describe("messages to the worker", () => {
     expect(gone.effects).toMatchObject([
       { type: "worker", message: { type: "listen", interfaces: [] } },
       { type: "worker", message: { type: "table", generation: 2, entries: [] } },
-      { type: "yielded", reason: "deleted" },
+      { type: "stopped-announcing", reason: "deleted" },
       { type: "worker", message: { type: "watch", plan: { segments: [] } } },
     ]);
     expect([gone.state.addresses.size, gone.state.placements.size, gone.state.vipNames.size]).toEqual([0, 0, 0]);
@@ -86,7 +86,7 @@ describe("messages to the worker", () => {
       [...STARTUP_INPUTS, vipEvent(record("n2", 3))],
       [vipEvent(record("n1", 4)), vipEvent(record("n2", 5))],
     );
-    expect(names(both.effects)).toEqual(["table", "yielded"]);
+    expect(names(both.effects)).toEqual(["table", "stopped-announcing"]);
     expect(both.state.table).toEqual([]);
   });
 
@@ -101,7 +101,7 @@ describe("messages to the worker", () => {
       HOLDING.now + 1,
       worker({ type: "fenced", fence: 7, reason: "loop-gap", gapMs: 200 }),
     );
-    expect(names(fenced.effects)).toEqual(["table", "resume", "yielded", "read"]);
+    expect(names(fenced.effects)).toEqual(["table", "resume", "stopped-announcing", "read"]);
     expect(fenced.effects[0]).toMatchObject({ message: { entries: [] } });
     const id = fenced.state.addresses.get(ADDRESS)?.pendingRead?.id ?? -1;
     const read: SpeakerInput = { type: "read", name: ADDRESS, id, result: { kind: "found", vip: record("n1", 3) } };
@@ -157,7 +157,7 @@ describe("shutdown", () => {
       HOLDING.now + 1_008,
       worker({ type: "heard", address: ADDRESS, interface: "eth0", mac: macOf("n2"), how: "announcement" }),
     );
-    expect(names(heard.effects)).toEqual(["table", "yielded", "watch"]);
+    expect(names(heard.effects)).toEqual(["table", "stopped-announcing", "watch"]);
     const silent = on(
       heard.state,
       HOLDING.now + 1_009,
@@ -175,7 +175,7 @@ describe("shutdown", () => {
       HOLDING.now + 30,
       worker({ type: "heard", address: ADDRESS, interface: "eth0", mac: macOf("n2"), how: "announcement" }),
     );
-    expect(names(heard.effects)).toEqual(["table", "yielded"]);
+    expect(names(heard.effects)).toEqual(["table", "stopped-announcing"]);
     const silent = on(heard.state, HOLDING.now + 31, worker({ type: "applied", generation: heard.state.generation }));
     expect(silent.effects).toEqual([{ type: "heartbeat", input: "release" }]);
   });
@@ -222,7 +222,7 @@ describe("shutdown", () => {
 
   test("withdraws and exits when the Lease names another instance", () => {
     const lost = on(HOLDING.state, HOLDING.now + 1, { type: "own-lease", phase: "lost", adopted: false });
-    expect(names(lost.effects)).toEqual(["exit", "table", "yielded"]);
+    expect(names(lost.effects)).toEqual(["exit", "table", "stopped-announcing"]);
     expect(lost.state.table).toEqual([]);
   });
 
@@ -244,6 +244,6 @@ describe("after a stall", () => {
     const late = on(idle.state, idle.now + 20_000, vipEvent(record("n1", 4, "n2")));
     expect(names(late.effects)).toEqual(["read"]);
     const prompt = on(idle.state, idle.now + 900, vipEvent(record("n1", 4, "n2")));
-    expect(names(prompt.effects)).toEqual(["table", "announce", "moved"]);
+    expect(names(prompt.effects)).toEqual(["table", "announce", "started-announcing"]);
   });
 });

@@ -52,10 +52,10 @@ function stateOf(brokenPaths: BrokenPaths, changes: Changes = {}, now = NOW): Sp
     leaving: false,
     interfaces: withParsedSubnets(usableInterfaces([link("n2", true)]).map((one) => ({ ...one, ...peerInterface }))),
     proxyReady: true,
-    kernelAnswers: new Set<string>(),
+    kernelOwnedAddresses: new Set<string>(),
     uplinkLost: new Set<string>(),
     connectivity: {},
-    answersExcluded: true,
+    announcesDespiteExcludeLabel: true,
   };
   return {
     ...initialSpeakerState("n1", "i-n1", NOW),

@@ -13,15 +13,18 @@ import { endpointsOn, link, nodeObject, SERVICE, speakerLease, virtualIP } from 
 const ADDRESS = "10.0.0.100";
 const worker = (message: FromWorker): SpeakerInput => ({ type: "worker", message });
 const linked = (carrier: boolean): SpeakerInput => worker({ type: "links", links: [link("n1", carrier)] });
-const hears = (hearing: boolean, quietMs = 0): SpeakerInput =>
-  worker({ type: "hearing", interface: "eth0", hears: hearing, quietMs });
+const hears = (connectivity: boolean, quietMs = 0): SpeakerInput =>
+  worker({ type: "hearing", interface: "eth0", hears: connectivity, quietMs });
 
 let revision = 10;
 /** The Lease of this node as the watch shows it. */
-function ownLease(hearing: Readonly<Record<string, boolean>>): SpeakerInput {
+function ownLease(connectivity: Readonly<Record<string, boolean>>): SpeakerInput {
   revision += 1;
   const lease = speakerLease("n1", "i-n1", revision);
-  return { type: "lease", input: { type: "lease", lease: { ...lease, nodeInfo: { ...lease.nodeInfo, hearing } } } };
+  return {
+    type: "lease",
+    input: { type: "lease", lease: { ...lease, nodeInfo: { ...lease.nodeInfo, connectivity } } },
+  };
 }
 
 const KNOWN: readonly SpeakerInput[] = [
@@ -44,7 +47,7 @@ function once(...inputs: readonly SpeakerInput[]): {
     now += 100;
     const step = stepSpeaker(state, [input], now);
     state = step.state;
-    for (const effect of step.effects) if (effect.type === "facts") told.push(effect.facts.hearing);
+    for (const effect of step.effects) if (effect.type === "node-info") told.push(effect.nodeInfo.connectivity);
   }
   return { state, told };
 }

@@ -46,10 +46,10 @@ function stateOf({ kind = "gone", seen, stations, lease = "fresh", ...rest }: Ca
     leaving: false,
     interfaces: [],
     proxyReady: true,
-    kernelAnswers: new Set<string>(),
+    kernelOwnedAddresses: new Set<string>(),
     uplinkLost: new Set<string>(),
     connectivity: {},
-    answersExcluded: true,
+    announcesDespiteExcludeLabel: true,
   };
   return {
     ...initialSpeakerState("n1", "i-n1", NOW),

@@ -41,7 +41,12 @@ function targetsByNode(
   const nodes = NAMES.map((name): ClusterNode => {
     const speaker = {
       ...{ instance: name, expired: false, leaving: false, interfaces: interfacesOf(name), proxyReady: true },
-      ...{ kernelAnswers: new Set<string>(), uplinkLost: new Set<string>(), connectivity: {}, answersExcluded: true },
+      ...{
+        kernelOwnedAddresses: new Set<string>(),
+        uplinkLost: new Set<string>(),
+        connectivity: {},
+        announcesDespiteExcludeLabel: true,
+      },
     };
     const usual = { labels: { rack: name }, ready: true, networkUnavailable: false, excluded: false, drained: false };
     return { name, node: { ...usual, outOfService: false, ...cluster.objects?.[name] }, speaker };

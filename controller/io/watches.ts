@@ -17,7 +17,7 @@ import {
   type SpeakerLease,
 } from "../../lib/model/speaker-lease.ts";
 import { parseVirtualIP, type VirtualIP } from "../../lib/model/virtual-ip.ts";
-import { parseNarrowService } from "../rules/narrow-service.ts";
+import { parseServiceWithRelevantAnnotations } from "../rules/relevant-annotations.ts";
 
 /** The part of an Informer that the controller reads from. */
 export interface Cache<T> {
@@ -83,7 +83,9 @@ export function createWatches(
   ): Informer<T> {
     return createInformer<T>(api, { ...options, path, parse, onChange, onSynced }, deps);
   }
-  const services = informer(apiPath("v1", "services"), parseNarrowService, (key) => handlers.onService(key));
+  const services = informer(apiPath("v1", "services"), parseServiceWithRelevantAnnotations, (key) =>
+    handlers.onService(key),
+  );
   const vips = informer(apiPath(API_VERSION, "virtualips"), parseVirtualIP, (key) => handlers.onVip(key));
   const pools = informer(apiPath(API_VERSION, "ippools"), parseIPPool, (key) => handlers.onPool(key));
   const namespaces = informer(apiPath("v1", "namespaces"), parseNamespace, (key) => handlers.onNamespace(key));

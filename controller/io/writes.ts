@@ -9,10 +9,10 @@ import type { Json } from "../../lib/model/decode.ts";
 import type { IPPool } from "../../lib/model/ip-pool.ts";
 import {
   API_VERSION,
-  HELD_FINALIZER,
   type ObjectMeta,
   POOL_FINALIZER,
   SERVICE_FINALIZER,
+  VIRTUAL_IP_FINALIZER,
 } from "../../lib/model/meta.ts";
 import type { Ingress, Service } from "../../lib/model/service.ts";
 import {
@@ -25,8 +25,8 @@ import {
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { ASSIGNED_CONDITION } from "../allocation/published.ts";
 import type { ObjectVersion, ServiceWrite } from "../plan/effects.ts";
-import { parseNarrowService } from "../rules/narrow-service.ts";
 import { FIELD_MANAGER } from "../rules/other-writers.ts";
+import { parseServiceWithRelevantAnnotations } from "../rules/relevant-annotations.ts";
 
 const WRITE_OPTIONS = { query: { fieldManager: FIELD_MANAGER } };
 
@@ -44,7 +44,10 @@ export async function readService(
   meta: { readonly namespace: string; readonly name: string },
 ): Promise<Service | undefined> {
   const { namespace, name } = meta;
-  return parseIfPresent(await ignoreNotFound(api.get(servicePath({ namespace, name }))), parseNarrowService);
+  return parseIfPresent(
+    await ignoreNotFound(api.get(servicePath({ namespace, name }))),
+    parseServiceWithRelevantAnnotations,
+  );
 }
 
 /** Returns undefined on 404. */
@@ -93,7 +96,7 @@ export async function removePoolFinalizer(api: KubeApi, { meta }: IPPool): Promi
 /** The same for a VirtualIP. If it was being deleted, this completes the deletion. */
 export async function removeVipFinalizer(api: KubeApi, { meta }: VirtualIP): Promise<void> {
   await ignoreNotFound(
-    api.patch(vipPath(meta.name), "merge", finalizerRemovalPatch(meta, HELD_FINALIZER), WRITE_OPTIONS),
+    api.patch(vipPath(meta.name), "merge", finalizerRemovalPatch(meta, VIRTUAL_IP_FINALIZER), WRITE_OPTIONS),
   );
 }
 
@@ -139,7 +142,7 @@ export async function writeService(
   const finalizers = write.removeFinalizer ? { finalizers: others } : {};
   const body = { metadata: { uid, resourceVersion, ...finalizers }, status: statusPatch(service, write, nowText) };
   const path = `${servicePath({ namespace: service.meta.namespace, name: service.meta.name })}/status`;
-  return parseOrThrow(await api.patch(path, "merge", body, WRITE_OPTIONS), parseNarrowService);
+  return parseOrThrow(await api.patch(path, "merge", body, WRITE_OPTIONS), parseServiceWithRelevantAnnotations);
 }
 
 function statusPatch(service: Service, write: ServiceWrite, nowText: string): Json {

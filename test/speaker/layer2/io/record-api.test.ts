@@ -7,7 +7,7 @@ import {
   readRecord,
   writeCondition,
   writeRecord,
-} from "../../../../speaker/layer2/shell/record-api.ts";
+} from "../../../../speaker/layer2/io/record-api.ts";
 import { holder, vip } from "../election/fixtures.ts";
 
 type Effect = Parameters<typeof compareAndSetPatch>[0];

@@ -1,8 +1,8 @@
 /** Tests which keys each change enqueues. */
 import { describe, expect, test } from "@jest/globals";
 import { beginCreation } from "../../../controller/allocation/allocations.ts";
+import { ClusterState } from "../../../controller/io/cluster-state.ts";
 import { planPoolStatus } from "../../../controller/plan/pool-status.ts";
-import { ClusterState } from "../../../controller/shell/cluster-state.ts";
 import { type Ip, parseIp } from "../../../lib/address/ip.ts";
 import { parseConditions } from "../../../lib/model/conditions.ts";
 import type { IPPool } from "../../../lib/model/ip-pool.ts";

@@ -1,8 +1,8 @@
 /** Every write is conditional on the resource version that the plan was based on. */
 import { describe, expect, test } from "@jest/globals";
+import { type ExecutorDeps, executePlan, type Observation } from "../../../controller/io/executor.ts";
+import { deleteVip } from "../../../controller/io/writes.ts";
 import type { Effect } from "../../../controller/plan/effects.ts";
-import { type ExecutorDeps, executePlan, type Observation } from "../../../controller/shell/executor.ts";
-import { deleteVip } from "../../../controller/shell/writes.ts";
 import { parseVirtualIP, virtualIPJson } from "../../../lib/model/virtual-ip.ts";
 import { must, serviceOf } from "../objects.ts";
 import { clientOf, ScriptedApi } from "../scripted-api.ts";

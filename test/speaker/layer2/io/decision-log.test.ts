@@ -5,8 +5,8 @@ import { fields, items, type Json } from "../../../../lib/model/decode.ts";
 import { virtualIPJson } from "../../../../lib/model/virtual-ip.ts";
 import { createLogger, type LogLevel } from "../../../../lib/runtime/log.ts";
 import type { FromWorker, ToWorker } from "../../../../speaker/layer2/frames/messages.ts";
+import { Layer2Speaker } from "../../../../speaker/layer2/io/layer2-speaker.ts";
 import type { SpeakerInput } from "../../../../speaker/layer2/node/state.ts";
-import { SpeakerShell } from "../../../../speaker/layer2/shell/speaker-shell.ts";
 import { clientOf } from "../../../controller/scripted-api.ts";
 import { FakeTime } from "../../../lib/kube/fakes.ts";
 import { macOf, nodeObject, virtualIP } from "../../../sim/world/objects.ts";
@@ -31,13 +31,13 @@ class Speaker {
   readonly log;
   readonly #lines: Readonly<Record<string, unknown>>[] = [];
   readonly #toWorker: ToWorker[] = [];
-  readonly #shell: SpeakerShell;
+  readonly #shell: Layer2Speaker;
   #fromWorker: (message: FromWorker) => void = () => {};
 
   constructor(level: LogLevel) {
     this.log = createLogger({ name: "s", level, sink: { write: (line) => this.#lines.push(JSON.parse(line)) } });
-    this.#shell = new SpeakerShell({
-      ...{ node: "n1", instance: "i-n1", answersExcluded: true, podName: "pod" },
+    this.#shell = new Layer2Speaker({
+      ...{ node: "n1", instance: "i-n1", announcesDespiteExcludeLabel: true, podName: "pod" },
       ...{ api: writes(), clock: this.time, scheduler: this.time, log: this.log },
       frames: {
         send: (message) => void this.#toWorker.push(message),

@@ -2,9 +2,9 @@
 import { setImmediate as settled } from "node:timers/promises";
 import { describe, expect, test } from "@jest/globals";
 import { controllerCommand, readControllerFlags } from "../../../controller/flags.ts";
-import { Controller } from "../../../controller/shell/controller.ts";
-import { createHolderChecker } from "../../../controller/shell/holder-checker.ts";
-import { createWarningSender } from "../../../controller/shell/warnings.ts";
+import { Controller } from "../../../controller/io/controller.ts";
+import { createHolderChecker } from "../../../controller/io/holder-checker.ts";
+import { createWarningSender } from "../../../controller/io/warnings.ts";
 import type { KubeApi } from "../../../lib/kube/api.ts";
 import { KubeError } from "../../../lib/kube/errors.ts";
 import { asText, fields, type Json } from "../../../lib/model/decode.ts";

@@ -23,7 +23,7 @@ export interface RunnerOptions {
    * Whether this node may announce addresses as a last resort while it has the exclude-from-external-load-balancers
    * label.
    */
-  readonly answersExcluded: boolean;
+  readonly announcesDespiteExcludeLabel: boolean;
   readonly clock: Clock;
   readonly executors: Executors;
   /** Called after each step. */
@@ -42,8 +42,8 @@ export class Runner {
 
   constructor(options: RunnerOptions) {
     this.#options = options;
-    const { node, instance, clock, answersExcluded } = options;
-    this.#state = initialSpeakerState(node, instance, clock.monotonicMs(), answersExcluded);
+    const { node, instance, clock, announcesDespiteExcludeLabel } = options;
+    this.#state = initialSpeakerState(node, instance, clock.monotonicMs(), announcesDespiteExcludeLabel);
     this.#alarm = new WakeTimer(options.scheduler ?? systemScheduler, () => this.post({ type: "tick" }));
   }
 
@@ -83,17 +83,17 @@ export class Runner {
       case "condition":
         executors.condition(effect, state);
         break;
-      case "moved":
-        executors.moved(effect, state);
+      case "started-announcing":
+        executors["started-announcing"](effect, state);
         break;
-      case "yielded":
-        executors.yielded(effect, state);
+      case "stopped-announcing":
+        executors["stopped-announcing"](effect, state);
         break;
       case "worker":
         executors.worker(effect, state);
         break;
-      case "facts":
-        executors.facts(effect, state);
+      case "node-info":
+        executors["node-info"](effect, state);
         break;
       case "heartbeat":
         executors.heartbeat(effect, state);

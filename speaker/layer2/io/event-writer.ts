@@ -34,7 +34,7 @@ export class EventWriter {
 
   /** Reports that this node has started announcing an address. */
   emitMove(event: MoveEvent): void {
-    this.#write("moved", event.vip.meta.name, (stamp) => buildMoveEvents(event, stamp));
+    this.#write("started-announcing", event.vip.meta.name, (stamp) => buildMoveEvents(event, stamp));
   }
 
   /** Called after a condition was written. Emits warnings if it needs the user's attention. */

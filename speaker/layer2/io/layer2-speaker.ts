@@ -1,5 +1,5 @@
 /**
- * The I/O layer ("shell") around the speaker's pure main loop. It connects the loop to the watches, the heartbeat
+ * The I/O layer around the speaker's pure main loop. It connects the loop to the watches, the heartbeat
  * (which renews this node's Lease) and the frame worker (the thread that sends and receives ARP and NDP frames), and
  * executes the actions ("effects") that the loop returns.
  *
@@ -39,12 +39,12 @@ export interface HeartbeatPort {
   send(input: "shutdown" | "release"): void;
 }
 
-export interface SpeakerShellOptions {
+export interface Layer2SpeakerOptions {
   readonly node: string;
   /** The ID of this speaker process. */
   readonly instance: string;
   /** Whether this node may announce as a last resort while it has the exclude-from-external-load-balancers label. */
-  readonly answersExcluded: boolean;
+  readonly announcesDespiteExcludeLabel: boolean;
   readonly podName: string;
   readonly api: KubeApi;
   readonly clock: Clock;
@@ -65,8 +65,8 @@ export interface SpeakerShellOptions {
 /** Writes of conditions and events have their own, lower concurrency limit, separate from that of holder records. */
 const CONCURRENT_OTHER_CALLS_MAX = 4;
 
-export class SpeakerShell {
-  readonly #options: SpeakerShellOptions;
+export class Layer2Speaker {
+  readonly #options: Layer2SpeakerOptions;
   readonly #runner: Runner;
   readonly #recordLimiter = new ConcurrencyLimiter(CONCURRENT_RECORD_CALLS_MAX);
   readonly #otherLimiter = new ConcurrencyLimiter(CONCURRENT_OTHER_CALLS_MAX);
@@ -86,7 +86,7 @@ export class SpeakerShell {
   #leaving = false;
   #exitReason: string | undefined;
 
-  constructor(options: SpeakerShellOptions) {
+  constructor(options: Layer2SpeakerOptions) {
     this.#options = options;
     this.#stateReporter = new StateReporter(options.log);
     this.#wireless = new WirelessWarning(options.log);
@@ -97,7 +97,7 @@ export class SpeakerShell {
     this.#runner = new Runner({
       node: options.node,
       instance: options.instance,
-      answersExcluded: options.answersExcluded,
+      announcesDespiteExcludeLabel: options.announcesDespiteExcludeLabel,
       clock: options.clock,
       ...(options.scheduler === undefined ? {} : { scheduler: options.scheduler }),
       onStep: (state) => this.#afterStep(state),
@@ -105,8 +105,8 @@ export class SpeakerShell {
         "compare-and-set": (effect) => this.#compareAndSet(effect),
         read: (effect) => this.#readRecord(effect.name, effect.id),
         condition: (effect) => this.#writeCondition(effect),
-        moved: (effect, state) => this.#reportMove(effect, state),
-        yielded: (effect) => {
+        "started-announcing": (effect, state) => this.#reportMove(effect, state),
+        "stopped-announcing": (effect) => {
           withdrawals.inc({ reason: effect.reason });
           options.log.info(
             { vip: effect.name, reason: effect.reason, epoch: effect.epoch },
@@ -114,7 +114,7 @@ export class SpeakerShell {
           );
         },
         worker: (effect) => options.frames.send(effect.message),
-        facts: (effect) => options.heartbeat.setNodeInfo(effect.facts),
+        "node-info": (effect) => options.heartbeat.setNodeInfo(effect.nodeInfo),
         heartbeat: (effect) => options.heartbeat.send(effect.input),
         relist: (effect) => options.relistIfStale(effect.all),
         exit: (effect) => this.#exit(effect),
@@ -274,7 +274,7 @@ export class SpeakerShell {
     });
   }
 
-  #reportMove(effect: Extract<Effect, { type: "moved" }>, state: SpeakerState): void {
+  #reportMove(effect: Extract<Effect, { type: "started-announcing" }>, state: SpeakerState): void {
     const { log, node } = this.#options;
     const { name, reason, epoch } = effect;
     moves.inc({ reason });

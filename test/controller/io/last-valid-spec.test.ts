@@ -3,7 +3,7 @@
  * handled.
  */
 import { expect, test } from "@jest/globals";
-import { Controller } from "../../../controller/shell/controller.ts";
+import { Controller } from "../../../controller/io/controller.ts";
 import { fields } from "../../../lib/model/decode.ts";
 import { type IPPool, parseIPPool } from "../../../lib/model/ip-pool.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";

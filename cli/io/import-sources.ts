@@ -1,6 +1,6 @@
 /** Reads another load balancer's configuration from files, standard input or the cluster. */
 import { readFileSync } from "node:fs";
-import { ignoreNotFound } from "../../controller/shell/writes.ts";
+import { ignoreNotFound } from "../../controller/io/writes.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { fields, items } from "../../lib/model/decode.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";

@@ -3,10 +3,10 @@ import { expect, test } from "@jest/globals";
 import { type Logger, silentLogger } from "../../../../lib/runtime/log.ts";
 import { renderMetrics } from "../../../../lib/runtime/metrics.ts";
 import { initialAddressState } from "../../../../speaker/layer2/election/state.ts";
+import { failoverDurationMs, StateReporter } from "../../../../speaker/layer2/io/state-reporter.ts";
 import { initialSpeakerState } from "../../../../speaker/layer2/node/initial-state.ts";
 import type { BrokenPath } from "../../../../speaker/layer2/peers/broken-paths.ts";
 import { onVerdict } from "../../../../speaker/layer2/peers/verdicts.ts";
-import { failoverDurationMs, StateReporter } from "../../../../speaker/layer2/shell/state-reporter.ts";
 import { vipOf } from "../../../controller/objects.ts";
 
 const BROKEN: BrokenPath = { instance: "i-n2", sinceMs: 0, untilMs: 30_000, count: 0, isReported: false };

@@ -1,14 +1,11 @@
 import { describe, expect, test } from "@jest/globals";
-import {
-  CONCURRENT_RECORD_CALLS_MAX,
-  ConcurrencyLimiter,
-} from "../../../../speaker/layer2/shell/concurrency-limiter.ts";
+import { CONCURRENT_RECORD_CALLS_MAX, ConcurrencyLimiter } from "../../../../speaker/layer2/io/concurrency-limiter.ts";
 import {
   buildMoveEvents,
   buildWarningEvents,
   initialEventBudget,
   spendEventBudget,
-} from "../../../../speaker/layer2/shell/events.ts";
+} from "../../../../speaker/layer2/io/events.ts";
 import { vip } from "../election/fixtures.ts";
 
 describe("the concurrency limiter", () => {

@@ -50,7 +50,7 @@ export class KernelReader {
     const gateways = parseGateways(routes4, routes6);
     this.#postIfChanged({ type: "gateways", byInterface: gateways }, [...gateways]);
     const reversePathDrops = findReversePathDrops(routes4, readKernelSetting("rp_filter", interfaces), this.#links);
-    this.#postIfChanged({ type: "unheard", byInterface: reversePathDrops }, reversePathDrops);
+    this.#postIfChanged({ type: "reverse-path-drops", byInterface: reversePathDrops }, reversePathDrops);
     if (this.#readCount++ % READS_PER_FIB_TRIE_READ === 0) {
       const networks = parseLocalRoutes(readFibTrie(), localAddresses(this.#links));
       this.#postIfChanged({ type: "local-routes", networks }, networks);

@@ -4,9 +4,9 @@
  * are the Leases of Berth's per-node pods.
  */
 
+import { buildPlanContext } from "../../controller/io/cluster-state.ts";
+import type { Cache } from "../../controller/io/watches.ts";
 import { LEADER_LEASE, parseLeaderLease } from "../../controller/leader/leader-loop.ts";
-import { buildPlanContext } from "../../controller/shell/cluster-state.ts";
-import type { Cache } from "../../controller/shell/watches.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { isForbidden, isMissingOrForbidden } from "../../lib/kube/errors.ts";
 import { apiPath, objectKey } from "../../lib/kube/path.ts";

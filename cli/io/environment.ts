@@ -1,6 +1,6 @@
 /** Reads the Kubernetes version, kube-proxy's settings and all DaemonSets for `kubectl berth doctor`. */
 import { load } from "js-yaml";
-import { ignoreNotFound } from "../../controller/shell/writes.ts";
+import { ignoreNotFound } from "../../controller/io/writes.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { isForbidden } from "../../lib/kube/errors.ts";
 import { apiPath, objectKey } from "../../lib/kube/path.ts";

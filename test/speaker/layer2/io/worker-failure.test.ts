@@ -4,14 +4,14 @@ import type { KubeApi } from "../../../../lib/kube/api.ts";
 import { systemClock } from "../../../../lib/runtime/clock.ts";
 import { createLogger } from "../../../../lib/runtime/log.ts";
 import type { FromWorker } from "../../../../speaker/layer2/frames/messages.ts";
-import { SpeakerShell } from "../../../../speaker/layer2/shell/speaker-shell.ts";
+import { Layer2Speaker } from "../../../../speaker/layer2/io/layer2-speaker.ts";
 
 function shell() {
   let tell: (message: FromWorker) => void = () => {};
-  const made = new SpeakerShell({
+  const made = new Layer2Speaker({
     node: "a",
     instance: "ia",
-    answersExcluded: true,
+    announcesDespiteExcludeLabel: true,
     podName: "",
     // The API is never called, because the speaker has no addresses.
     api: {} as KubeApi,

@@ -18,7 +18,7 @@ const MAX_UNSUPPORTED_ANNOTATIONS = 4;
  */
 const MAX_TOTAL_VALUE_BYTES = 4_096;
 
-export function parseNarrowService(raw: Json): Service | undefined {
+export function parseServiceWithRelevantAnnotations(raw: Json): Service | undefined {
   const object = fields(raw);
   const metadata = fields(object["metadata"]);
   const annotations = filterAnnotations(fields(metadata["annotations"]));
