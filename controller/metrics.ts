@@ -15,7 +15,7 @@ export const addressCollisions = counter(
 );
 export const addressesReleased = counter(
   "berth_addresses_released_total",
-  "Addresses released for reuse, by the evidence that their node had stopped announcing them",
+  "Addresses released for reuse, by how announcing ended: released (by the holder), node-gone or lease-expired",
   ["because"],
 );
 export const eventsDropped = counter("berth_events_dropped_total", "Events dropped as duplicates or by the rate limit");

@@ -53,7 +53,7 @@ export function speakerCommand(): Command {
     .addOption(
       new Option(
         "--announce-every <seconds>",
-        "Interval for repeating the gratuitous ARP or unsolicited NA of each held address, for switches and routers that forget it. If 0, send only when the address moves",
+        "Interval for repeating the gratuitous ARP or unsolicited NA of each held address, for switches and routers whose entries expire. If 0, send only when the address moves",
       )
         .env("BERTH_ANNOUNCE_EVERY")
         .default(0)

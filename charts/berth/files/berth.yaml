@@ -327,8 +327,8 @@ spec:
                       type: array
                       description: >-
                         Node preferences. The eligible node with the highest sum of matching weights is preferred. An
-                        address moves to it once it has been continuously eligible for 30 seconds. Each such move within
-                        two hours doubles this delay, up to one hour.
+                        address moves to it once it has been continuously eligible for 30 seconds. Each such move doubles
+                        this delay, up to one hour. It resets after two hours without such a move.
                       maxItems: 32
                       x-kubernetes-list-type: atomic
                       items:
@@ -719,8 +719,8 @@ spec:
                       type: array
                       description: >-
                         Node preferences. The eligible node with the highest sum of matching weights is preferred. An
-                        address moves to it once it has been continuously eligible for 30 seconds. Each such move within
-                        two hours doubles this delay, up to one hour.
+                        address moves to it once it has been continuously eligible for 30 seconds. Each such move doubles
+                        this delay, up to one hour. It resets after two hours without such a move.
                       maxItems: 32
                       x-kubernetes-list-type: atomic
                       items:

@@ -49,7 +49,7 @@ export const isolated = gauge(
 );
 export const brokenPathsGauge = gauge(
   "berth_speaker_broken_paths",
-  "Other nodes that wrongly consider this node down and do not reply to it, which indicates a broken network path between the two",
+  "Other nodes to which the network path seems broken: they wrongly declared this node down, and do not reply to its probes",
 );
 export const wirelessInterfaces = gauge(
   "berth_speaker_wireless_interfaces",

@@ -49,19 +49,19 @@ const LOSSY: Bound = {
   name: "with losses",
   // An announcement is two frames. The chance that two whole rounds are lost is one in six hundred.
   ms: 2 * ROUND_MS,
-  docsQuote: "If frames are being lost | 2.2 s more",
+  docsQuote: "If frames are being lost | Add 2.2 s",
 };
 const LATE: Bound = {
   name: "with late watches",
   // Replaced by the actual watch lag.
   ms: 0,
-  docsQuote: "If watches lag, or etcd was restored from a backup | Longer by the lag",
+  docsQuote: "If API watches lag, or etcd was restored from a backup | Add the time that the watches are behind",
 };
 const STUCK: Bound = {
   name: "with a stalled main thread",
   // Capped at the length of the stall, because the main thread then acts on its queued messages.
   ms: WORKER_MS + NEW_MS + ROUND_MS,
-  docsQuote: "If either node's main thread is stalled | 2.65 s more",
+  docsQuote: "If either node's main thread is stalled | Add 2.65 s",
 };
 
 export const OVERLAP_BOUNDS: readonly Bound[] = [HEALTHY, OVERLAP, LOSSY, LATE, STUCK];

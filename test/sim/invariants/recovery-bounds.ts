@@ -52,13 +52,13 @@ const CASES: readonly BoundCase<RecoveryConditions>[] = [
     applies: ({ isHolderRunning }) => isHolderRunning,
     // It withdrew because another node replied to its probe, and now probes again.
     ms: PROBE_RETRY_MS + PROBE_MS,
-    docsQuote: "The recorded process is running | 2.3 s",
+    docsQuote: "The holder's speaker process is still running | 2.3 s",
   },
   {
     name: "another announcer trusted",
     applies: ({ isWatched, wasAnnounced }) => isWatched && wasAnnounced,
     ms: TRUST_ANNOUNCEMENT_MS + PROBE_MS,
-    docsQuote: "after another node announced the address | 5.3 s",
+    docsQuote: "another node had recently announced the address | 5.3 s",
   },
   {
     name: "speaker unresponsive",
@@ -70,7 +70,7 @@ const CASES: readonly BoundCase<RecoveryConditions>[] = [
     name: "Lease expiry",
     applies: () => true,
     ms: CALL_MS + LEASE_MS + PROBE_MS,
-    docsQuote: "Only the Lease shows the failure | 12.3 s, plus 1 s per higher-ranked candidate",
+    docsQuote: "the holder's Lease must expire | 12.3 s, plus 1 s per higher-ranked candidate",
   },
 ];
 
