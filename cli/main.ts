@@ -89,6 +89,7 @@ program
   .action(async ({ output }: OutputOptions) => {
     const { api } = openSession();
     const [cluster, environment, workloads] = await Promise.all([
+      /** `true` allows a cluster in which Berth is not installed yet. */
       readCluster(api, true),
       readClusterEnvironment(api),
       checkWorkloads(api),
@@ -111,6 +112,7 @@ program
     moveAddresses(openSession(), subjectText, to, printLine),
   );
 
+/** A drained node is a "last resort": it announces an address only if no other node can. */
 program
   .command("drain")
   .argument("<node>")

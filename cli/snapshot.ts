@@ -39,6 +39,7 @@ export function speakerViewOfNodes(snapshot: Snapshot): readonly ClusterNode[] {
  */
 export function isStatusOverwritten({ context }: Snapshot, service: Service): boolean {
   const { ingress, ingressWriter = FIELD_MANAGER, meta } = service;
+  // `true`: Services without a loadBalancerClass count as managed too.
   if (!isManagedByBerth(service, true) || ingressWriter === FIELD_MANAGER) return false;
   const allocated = vipsOfService(context.allocations, serviceKey(meta)).map(({ address }) => address);
   return ingress.length !== allocated.length || ingress.some(({ ip }) => !allocated.includes(ip));

@@ -1,4 +1,7 @@
-/** The controller's command-line flags. Each can also be set by an environment variable. */
+/**
+ * The controller's command-line flags. Each can also be set by an environment variable. The "speakers" in the help text
+ * are Berth's agents on the nodes.
+ */
 import { Command, Option } from "commander";
 import { addCommonFlags, type CommonFlags, parseBoolean, parseIntegerInRange } from "../lib/runtime/flags.ts";
 

@@ -27,6 +27,7 @@ start(flags, log).catch((thrown) => {
 async function start(options: ControllerFlags, log: ProgramLogger): Promise<void> {
   const config = loadKubeConfig(options.kubeconfig);
   const api = createKubeApi({ config, userAgent: "berth-controller" });
+  // `classLess`: whether Berth also manages Services that have no loadBalancerClass.
   const { namespace, podName, classLess, concurrency } = options;
   const identity = instanceId(options.podUid, randomUUID());
   const app = new App({
@@ -38,6 +39,7 @@ async function start(options: ControllerFlags, log: ProgramLogger): Promise<void
     identity,
     podName,
     classLess,
+    /** Whether Berth's node agents probe free pool addresses to find other hosts that use them. */
     probeFreeAddresses: options.probeFreeAddresses,
     concurrency,
     onLogLevel: createLogLevelHandler(log, options.nodeName),
@@ -54,6 +56,7 @@ async function start(options: ControllerFlags, log: ProgramLogger): Promise<void
   onShutdown(() => app.stop(), log);
   const steps: StartupSteps = {
     preflight: () => controllerPreflight(api, namespace),
+    /** Starts the watches and joins the leader election. */
     join: () => app.start(),
     notReady: health.readinessProblem,
     listen: async () => void (await startHealthServer(health)),

@@ -7,6 +7,7 @@ import { root } from "./image/names.ts";
 import { parsePlatforms, platformNames } from "./image/platform.ts";
 import { buildPackage } from "./package/build.ts";
 
+/** An empty platform list selects this machine's platform. */
 const platforms = process.platform === "linux" ? parsePlatforms("") : undefined;
 if (platforms === undefined) {
   console.error(`Unsupported platform "${process.platform}/${process.arch}". Supported: ${platformNames.join(", ")}`);

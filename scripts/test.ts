@@ -33,7 +33,8 @@ function runCommand(stage: Stage): Promise<number | null> {
   const child = spawn(program, args, {
     cwd: root,
     // Jest writes its progress to stderr. The stdout of a Jest stage, such as the test cluster's progress, is sent
-    // there too (descriptor 2), so that the lines stay in order.
+    // there too (descriptor 2), so that the lines stay in order. Only Jest stages have `report`, the path of Jest's
+    // result file.
     stdio: ["ignore", stage.report === undefined ? "inherit" : 2, "inherit"],
     env: { ...process.env, FORCE_COLOR: process.stderr.isTTY ? "1" : "0" },
   });
@@ -85,6 +86,7 @@ function selectStages(suite: string, slice: Slice | undefined): readonly Stage[]
   const defaultTests = Object.keys(DEFAULT_TESTS);
   if (suite === "check") return checkStages();
   if (suite === "test") return allStages([...defaultTests, ...(slice?.names ?? [])]);
+  // RELEASE_TESTS are the most expensive end-to-end tests, which belong to no slice.
   if (suite === "all") return allStages([...defaultTests, ...Object.keys(EXTENDED_TESTS), ...RELEASE_TESTS]);
   return undefined;
 }

@@ -1,4 +1,4 @@
-/** Builds a Kubernetes Event (events.k8s.io/v1) that the speaker reports. */
+/** Builds a Kubernetes Event (events.k8s.io/v1) that the speaker, Berth's agent on each node, reports. */
 import type { Json } from "../lib/model/decode.ts";
 import { microTime, NOTE_MAX_BYTES, truncateToBytes } from "../lib/model/text.ts";
 

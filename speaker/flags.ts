@@ -69,6 +69,7 @@ export function speakerCommand(): Command {
         .argParser(parseBoolean),
     );
   const podUid = "used by a restarted container to recognise its previous instance";
+  // `healthPort` is the default for --health-port, which serves /metrics as well as the health endpoints.
   return addCommonFlags(command, { podUidHelp: podUid, healthPort: 7473 });
 }
 

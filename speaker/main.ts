@@ -50,6 +50,7 @@ async function start(options: SpeakerFlags, log: ProgramLogger): Promise<void> {
   const api = createKubeApi({ config, userAgent: "berth-speaker" });
   const frames = new FramePort();
   const common = { api, namespace: options.namespace, node, instance, clock: systemClock, log };
+  // Sets the ownerReference of this node's Lease, so that the Lease is deleted with the Node.
   const leaseOwner = new LeaseOwner(common);
   const heartbeat = createHeartbeat({
     ...common,
@@ -72,6 +73,7 @@ async function start(options: SpeakerFlags, log: ProgramLogger): Promise<void> {
         else heartbeat.release();
       },
     },
+    /** Relists the Leases when their watch seems dead, and with `all` the other resources too. */
     relistIfStale: (all) => watches.relistIfStale(all),
     onReady: () => startHeartbeat(speaker, heartbeat, proxy, options.uplinkCheck, log),
   });
@@ -101,6 +103,8 @@ async function start(options: SpeakerFlags, log: ProgramLogger): Promise<void> {
     await frames.close();
   }, log);
   log.info({ node, instance, namespace: options.namespace }, "Starting speaker");
+  // `join` starts the real work. `notReady` returns why this process cannot yet replace the previous one on this node.
+  // The pod's startup probe, which uses the socket `startupSocket`, passes only after the last step.
   const steps: StartupSteps = {
     preflight: () => speakerPreflight({ ...common, tryPacketSocket }),
     join: () => watches.start(),
@@ -173,5 +177,6 @@ function ownAddresses(): readonly string[] {
 function onHeartbeatEvent(event: HeartbeatEvent, speaker: Layer2Speaker, watches: Watches): void {
   for (const input of heartbeatEventToInputs(event)) speaker.post(input);
   if (event.type === "api-responded" && event.restored) watches.retryNow();
+  // A rollback means that etcd was restored from a backup.
   if (event.type === "rollback") watches.relist();
 }

@@ -45,8 +45,8 @@ export interface Watches {
   /** Relists everything, after etcd was restored from a backup. */
   relist(): void;
   /**
-   * Relists the Leases, or everything if `all` is set, because a watch has stopped delivering. Skips informers that are
-   * already listing.
+   * Call it when the Lease watch has stopped delivering events. Relists the Leases, or all resources if `all` is set.
+   * Skips informers that are already listing.
    */
   relistIfStale(all: boolean): void;
   /** Ends any back-off, because the API server is responding again. */

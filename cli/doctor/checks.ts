@@ -107,6 +107,7 @@ export function runChecks(snapshot: Snapshot, environment: ClusterEnvironment): 
     return [...generalFindings, { isGood: true, message }];
   }
   const toFailure = (message: string): Finding => ({ isGood: false, message });
+  // Assigned addresses that are no longer in their IPPool's ranges. They are listed before the other problems.
   const outsidePool = outsidePoolProblems(snapshot, snapshot.vips);
   const problems = buildStatus(snapshot)
     .problems.filter((message) => !outsidePool.includes(message))
@@ -167,6 +168,7 @@ function checkStatusWriters(snapshot: Snapshot, { isInstalled }: ClusterEnvironm
     const preInstallMessage = `"${writer}" writes the addresses in the Service status. When you switch to Berth: ${otherWriterRemedy(writer)}`;
     return {
       isGood: false,
+      /** `true` selects the warning for repeated overwrites, which is given even if the program is not a known one. */
       message: `${names}: ${isInstalled ? otherWriterMessage(writer, true) : preInstallMessage}`,
     };
   });
@@ -174,8 +176,10 @@ function checkStatusWriters(snapshot: Snapshot, { isInstalled }: ClusterEnvironm
 
 /** Reports pools with ranges that no node has an interface for. Addresses in those ranges are never announced. */
 function checkPools(snapshot: Snapshot): readonly Finding[] {
+  // The interfaces of all nodes, as their speakers publish them.
   const nodeInterfaces = speakerViewOfNodes(snapshot).flatMap(({ speaker }) => speaker?.interfaces ?? []);
   return snapshot.context.allocations.allocator.pools.map(({ name, owned, l2, problems }) => {
+    // `owned` is the set of all addresses in the pool, and `runs` splits a set into contiguous ranges.
     const ranges = ([4, 6] as const).flatMap((family) => runs(owned[family]).map((range) => ({ family, ...range })));
     const withoutInterface = ranges.filter(
       ({ family, first }) => interfacesForAddress(nodeInterfaces, l2.interfaces, { family, value: first }).length === 0,
@@ -191,7 +195,7 @@ function checkPools(snapshot: Snapshot): readonly Finding[] {
 /** Reports the node problems that each speaker publishes in its Lease. */
 function checkSpeakers(snapshot: Snapshot): readonly Finding[] {
   return snapshot.speakers.map(({ node, nodeInfo }) => {
-    // `hearing` maps each interface to whether other hosts on its network still reply to the speaker.
+    // `connectivity` maps each interface to whether other hosts on its network still reply to the speaker.
     const isolatedInterfaces = Object.entries(nodeInfo.connectivity).flatMap(([name, hasConnectivity]) =>
       hasConnectivity ? [] : [name],
     );

@@ -14,7 +14,10 @@ export interface Workloads {
 const COMPONENT_LABEL = "app.kubernetes.io/component";
 const MAX_OUTPUT_CHARACTERS = 500;
 
-/** A pod that is still starting and has shown no fault yet is not reported. */
+/**
+ * Returns one finding (a line of `doctor`'s output) per problem. A pod that is still starting and has shown no fault
+ * yet is not reported.
+ */
 export function checkRollouts({ daemonSets, deployments, pods, warnings }: Workloads): readonly Finding[] {
   const check = (kind: "daemonset" | "deployment", workload: Json): readonly Finding[] => {
     const meta = parseMeta(workload);

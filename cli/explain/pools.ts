@@ -30,10 +30,12 @@ function describeAvailability(
   if (requestedPools.length > 0 && !requestedPools.includes(name))
     return `the Service requests ${requestedPools.join(" or ")}`;
   if (requestedPools.length === 0 && !poolSpace.pool.autoAssign) return "must be requested by name (autoAssign: false)";
-  // Set if the pool is being deleted, or does not allow the Service's namespace or labels.
+  // `ruleProblem` checks the pool's access rules: it returns a problem if the pool is being deleted, or does not allow
+  // the Service's namespace or labels.
   const restriction = ruleProblem(context, service, poolSpace.pool);
   if (restriction !== undefined) return restriction.message;
   const perFamily = familiesOf(service).map((family: Family) => {
+    // `owned` is all of the pool's addresses, free or not, except those that an overlapping pool takes.
     if (poolSpace.pool.owned[family] === undefined) return `no IPv${family} addresses`;
     const free = size(poolSpace.free[family]);
     return free === 0n

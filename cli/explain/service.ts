@@ -130,9 +130,11 @@ function sharingLinks({ context }: Snapshot, vips: readonly VirtualIP[]): readon
   return messages.map((message) => ({ what: "Sharing", state: "open", lines: [message], wayOut: message }));
 }
 
+/** Reports that another program, the field manager `ingressWriter`, overwrote the addresses in the Service's status. */
 function statusLink({ ingress, ingressWriter }: Service): Link {
   const addresses = ingress.map(({ ip, hostname }) => ip || hostname);
   const line = `"${ingressWriter}" set the address to ${joinWithLimit(addresses, 8)}`;
+  // Passing true treats the overwrite as repeated, so that even an unrecognised program gets a remedy.
   return { what: "Status", state: "broken", lines: [line], wayOut: otherWriterMessage(ingressWriter, true) ?? line };
 }
 
@@ -141,6 +143,7 @@ function endpointsLink({ slices }: Snapshot, service: Service): Link {
   const { namespace, name } = service.meta;
   const endpoints = mergeServiceSlices(slices.filter((slice) => slice.service === serviceKey(service.meta)));
   const families = familiesOf(service);
+  // `hasAny` means that some endpoint accepts traffic: it is ready, or terminating but still serving.
   const lines = families.map((family) => {
     const nodes = [...endpoints[family].ready].sort();
     return endpoints[family].hasAny

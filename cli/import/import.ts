@@ -48,7 +48,9 @@ export interface ImportResult {
 }
 
 interface ProductImporter {
+  /** How to recognise the product's objects and settings in the input. */
   readonly matchers: ProductMatchers;
+  /** How the product selects Services and interprets their annotations. */
   readonly serviceRules: ServiceRules;
   readonly readPools: (report: Report, found: FoundConfig) => readonly PoolDraft[];
   /** The command that prints this product's configuration from a cluster. */
@@ -100,6 +102,7 @@ export function importFrom(product: Product, files: readonly SourceFile[]): Impo
     serviceRules,
   );
   const objects = [...pools, ...createPoolsForUnpooled(report, unpooledAddresses, pools)].map((pool) =>
+    /** A pool allows sharing across namespaces if one of its addresses is already shared that way. */
     buildPoolObject(
       pool,
       sharedAcrossNamespaces.some((ip) => findPoolContaining([pool], ip) !== undefined),
@@ -167,6 +170,7 @@ function createPoolsForUnpooled(
   for (let from = 0; from < ranges.length; from += MAX_RANGES_PER_POOL) {
     const name = uniqueValidName(UNPOOLED_POOL_NAME, taken);
     taken.add(name);
+    // `at` and `name` are a pool's location and name in the input, which this pool lacks. `newName` names the IPPool.
     const at = { file: "", document: 1, object: "", path: "" };
     created.push({
       at,

@@ -20,7 +20,10 @@ const TIMEOUT_MS = 2_000;
 const OFFER_FILES = ":0";
 const OFFER_NO_FILES = ":4";
 
-/** How to look up completions in the cluster, keyed by the value's placeholder in the help. */
+/**
+ * How to look up the completions of an argument or flag value in the cluster. The key is the placeholder that the help
+ * text shows for it, such as "node".
+ */
 const CLUSTER_LOOKUPS: Readonly<Record<string, (session: Session) => Promise<readonly Choice[]>>> = {
   node: ({ api }) => listNames(api, apiPath("v1", "nodes")),
   namespace: ({ api }) => listNames(api, apiPath("v1", "namespaces")),
@@ -77,6 +80,7 @@ function serviceChoice(raw: Json): readonly Choice[] {
   return [{ text: `svc/${service.meta.name}`, description: service.ingress.map(({ ip }) => ip).join(" and ") }];
 }
 
+/** Turns a VirtualIP, Berth's custom resource for one allocated address, into a completion. */
 function addressChoice(raw: Json): readonly Choice[] {
   const vip = parseVirtualIP(raw);
   return vip === undefined ? [] : [{ text: vip.address, description: usedByText(vip.services) }];

@@ -1,4 +1,7 @@
-/** Reads the Kubernetes version, kube-proxy's settings and all DaemonSets for `kubectl berth doctor`. */
+/**
+ * Reads the Kubernetes version, kube-proxy's settings and all DaemonSets for `kubectl berth doctor`. `fields` and
+ * `items` read a JSON value as an object or a list, which is empty if the value has another type.
+ */
 import { load } from "js-yaml";
 import { ignoreNotFound } from "../../controller/io/writes.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";

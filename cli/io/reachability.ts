@@ -10,7 +10,10 @@ const TIMEOUT_MS = 2_000;
  */
 const MAX_SERVICES_TESTED = 5;
 
-/** Connects to the first TCP port of the first few Services that have an address from Berth. */
+/**
+ * Connects to the first TCP port of the first few Services that have an address from Berth. Returns one result per
+ * Service. `remedy` is the advice that is appended to each failure message.
+ */
 export function checkReachability(services: readonly Service[], remedy: string): Promise<readonly Finding[]> {
   const targets = services.flatMap((service) => {
     const port = service.ports.find((servicePort) => servicePort.protocol === "TCP")?.port;

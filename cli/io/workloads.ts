@@ -16,6 +16,7 @@ export async function checkWorkloads(api: KubeApi): Promise<readonly Finding[]> 
     if (!isForbidden(thrown)) throw thrown;
     const message =
       "Berth's pods were not checked: you need permission to list DaemonSets, Deployments, pods and events";
+    // A skipped check is not a problem, so it counts as good.
     return [{ isGood: true, message }];
   }
 }

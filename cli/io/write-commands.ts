@@ -5,7 +5,8 @@
  * - pin: makes Services request their current addresses explicitly.
  * - renumber: gives new addresses to Services whose address is no longer in its pool.
  *
- * A `vip` is the VirtualIP object that records an assigned address.
+ * A `vip` is the VirtualIP object that records an assigned address. A "subject" is the Service or IP address that a
+ * command acts on. The speaker is Berth's agent on each node.
  */
 import { vipsOfPool, vipsOfService } from "../../controller/allocation/allocations.ts";
 import { ASSIGNED_CONDITION } from "../../controller/allocation/published.ts";

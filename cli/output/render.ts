@@ -52,6 +52,7 @@ export function renderStatus(
       ? [[name, "", "no usable addresses", ranges]]
       : usageByFamily.map((usage, index) => [
           index === 0 ? name : "",
+          /** `share` is the fraction of the addresses that is in use. */
           formatUsageBar(usage.share),
           formatUsage(usage),
           index === 0 ? ranges : "",
@@ -63,8 +64,10 @@ export function renderStatus(
     row.node || "<none>",
     row.interface,
     row.since,
+    /** `reason` is why the address last changed nodes. */
     ...(isWide ? [row.mac, row.pool, row.reason] : []),
   ]);
+  // `speaker` is the state of Berth's agent on the node, and `holds` is how many addresses the node announces.
   const nodeRows = nodes.map(({ name, speaker, holds: addressCount, notes }) => [
     name,
     speaker,

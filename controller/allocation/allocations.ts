@@ -24,6 +24,7 @@ import { claimedIps, publishedAddresses } from "./published.ts";
 import { familyOfVipName, ipOfVipName } from "./vip-names.ts";
 
 export interface Allocations {
+  /** The pools and their free addresses. It is immutable, so each change replaces it. */
   allocator: Allocator;
   /** Like `allocator`, but an address also counts as used if a Service requests that specific address. */
   unrequested: Allocator;
@@ -144,7 +145,7 @@ export function createAllocations(): Allocations {
   };
 }
 
-/** Replaces the pools. Addresses in use stay in use. */
+/** Replaces the pools, given as the IPPools that have a usable configuration. Addresses in use stay in use. */
 export function setPools(allocations: Allocations, pools: readonly ActivePool[]): void {
   const names = new Set([...allocations.vips.keys(), ...allocations.claims.keys(), ...allocations.creating.keys()]);
   allocations.allocator = buildAllocator(
@@ -232,7 +233,7 @@ export function isSharedAddressBeingCreated(allocations: Allocations, sharingKey
   return false;
 }
 
-/** Marks an address as in use from the decision until its VirtualIP exists or the creation has failed. */
+/** Marks an address as in use from when it is chosen until its VirtualIP exists or the creation has failed. */
 export function beginCreation(allocations: Allocations, ip: Ip, key: string, sharingKey = ""): void {
   const name = virtualIpName(ip);
   allocations.creating.set(name, { key, sharingKey });

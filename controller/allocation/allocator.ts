@@ -2,6 +2,10 @@
  * Tracks the free addresses and chooses one for a Service: the lowest address of the first pool that has one. Finding
  * the pool of an address, allocating and releasing are O(log n) in the number of address ranges, whatever the size of
  * the pools.
+ *
+ * An `ActivePool` is an IPPool with overlaps resolved: `owned` is its addresses that no earlier pool has. Its
+ * `allocatable` set also leaves out Service CIDRs and reserved addresses, such as those of nodes. An empty
+ * `IntervalSet` is `undefined`.
  */
 import type { Family, Ip } from "../../lib/address/ip.ts";
 import { add, contains, type IntervalSet, lowest, remove, runs } from "../pools/interval-set.ts";
@@ -32,9 +36,9 @@ export interface Allocator {
 
 /** The pools to try for a Service, as indexes into `Allocator.pools`. */
 export interface PoolOrder {
-  /** The pools in the order in which the user listed them. */
+  /** The pools that the Service lists and may use, in its order. Empty if it lists none. */
   readonly indexes: readonly number[];
-  /** The pools to try in the order of `Allocator.pools`. If set, it is used instead of `indexes`. */
+  /** For a Service that lists no pools: those to try, in the order of `Allocator.pools`. Replaces `indexes`. */
   readonly indexSet: BitSet | undefined;
   /** The Service lists the pools itself, so each family uses the first of them that has a free address. */
   readonly isUserOrder: boolean;

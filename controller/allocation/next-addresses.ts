@@ -32,6 +32,7 @@ export function formatNextAddresses({ allocator, poolUsage }: Pick<Allocations, 
   const all = allocator.pools.flatMap((pool): readonly NextAddresses[] => {
     if (pool.deleting) return [];
     const free = findPoolSpace(allocator, pool.name)?.free;
+    // Reserved addresses are never allocated. One has a MAC if it is reserved because a foreign host replied for it.
     const foreign = pool.reserved.filter(({ mac }) => mac !== undefined).map(({ ip }) => ip);
     const quarantined = [...(poolUsage.get(pool.name)?.quarantined ?? [])].flatMap((name) => ipOfVipName(name) ?? []);
     const rangesOf = (family: Family) => {

@@ -20,7 +20,7 @@ import { ASSIGNED_CONDITION, listedIps, publishedIps, withPublished } from "./pu
  * distinguished from later ones.
  */
 const MAX_NOTE_BYTES = 2_048;
-/** The space for the rest of the message, so that a long message never truncates the note. */
+/** The space left for the text that explains why the Service has no address, so that the note after it always fits. */
 export const MAX_PROBLEM_BYTES = MESSAGE_MAX_BYTES - MAX_NOTE_BYTES;
 const MANY = "many";
 /** Matches what `formatNote` appends to the message. */
@@ -30,8 +30,9 @@ const NOTE_PATTERN = / \(before: ([^()]+)\)$/;
 export function priorEntries(service: Service): readonly Ingress[] {
   const condition = findCondition(service.conditions, ASSIGNED_CONDITION);
   if (condition === undefined) return service.ingress;
-  // True means that Berth has written its own addresses, which replaced all prior entries. If the message names no
-  // address, it has been edited, so proceed as if there were no condition.
+  // True means that Berth has written its own addresses, which replaced all prior entries. It also lists them in the
+  // condition's message (`publishedIps`). A message without any has been edited, so proceed as if there were no
+  // condition.
   if (condition.status === "True") return publishedIps(service).length === 0 ? service.ingress : [];
   const noted = NOTE_PATTERN.exec(condition.message)?.[1];
   if (noted === undefined) return [];

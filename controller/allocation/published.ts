@@ -49,8 +49,8 @@ function formatPublishedAddress({ ip, pool, renumber, hasSharingConflict }: Publ
 
 /**
  * Explains why a `berth.dev/renumber` request is not fulfilled yet. The text follows the addresses in the message,
- * where `isRenumberPending` looks for it. The request thus stays pending even if the VirtualIP is edited to say
- * otherwise.
+ * where `isRenumberPending` looks for it. The request thus stays pending even if the address's VirtualIP object is
+ * edited to record it as fulfilled.
  */
 export function formatRenumberPending(renumber: string, cause: string): string {
   return `berth.dev/renumber ${encodeNote(renumber)} waits: ${cause}`;
@@ -67,7 +67,9 @@ function encodeNote(text: string): string {
   return encoded.replaceAll("(", "%28").replaceAll(")", "%29");
 }
 
-/** Returns "" for text that Berth cannot have written or that would not fit into a VirtualIP. */
+/**
+ * Returns "" for text that Berth cannot have written, or that is longer than the VirtualIP CRD allows for this value.
+ */
 function decodeNote(encoded: string): string {
   try {
     const text = decodeURIComponent(encoded);

@@ -1,4 +1,7 @@
-/** Parses VirtualIP names. A VirtualIP is named after its address, with dashes instead of colons for IPv6. */
+/**
+ * Parses the names of VirtualIPs, Berth's custom resources for allocated addresses. Each is named after its address,
+ * with dashes instead of colons for IPv6.
+ */
 import { type Family, type Ip, parseIp } from "../../lib/address/ip.ts";
 
 const EXPANDED_IPV6_NAME = /^([0-9a-f]{4}-){7}[0-9a-f]{4}$/;

@@ -33,7 +33,7 @@ export interface AppOptions {
   /** Called on every Node change with its berth.dev/log-level annotation, or undefined if it has none. */
   readonly onLogLevel: (node: string, value: string | undefined) => void;
   readonly scheduler?: Scheduler;
-  /** Absent unless the web UI is enabled. */
+  /** Starts the web UI (the "page"), which shows data from `source`. Absent unless the web UI is enabled. */
   readonly startPage?: ((source: PageSource) => Page) | undefined;
 }
 
@@ -56,6 +56,7 @@ export class App {
     const { api, clock, random, log } = options;
     const handlers = {
       onService: (key: string) => this.#controller.onService(key),
+      /** A "vip" is a VirtualIP, the custom resource for one allocated address. */
       onVip: (name: string) => {
         this.#controller.onVip(name);
         this.#page?.onVip(name);
@@ -157,7 +158,8 @@ export class App {
         // server restart can fail too.
         this.#watches.retryNow();
         return;
-      // A Lease request got no response. The leader election has already closed the connections and will retry.
+      // Neither event needs action. "pulse-lost": a Lease request got no response, and the leader election has already
+      // closed the connections and will retry. "ended": the leader election has finished shutting down.
       case "pulse-lost":
       case "ended":
         return;

@@ -3,6 +3,8 @@
  * objects that each change affects. A VirtualIP is the custom resource for one allocated address. A "claim" is an
  * address in a Service's status, and a "sharer" is a Service that may share its address. The Leases are those of
  * Berth's node agents, which publish their node's subnets and the foreign (non-cluster) hosts that they found.
+ * "Reserved" addresses, such as those of nodes and foreign hosts, are never allocated. An `AssumeCache` shows the
+ * controller's own writes until the watch delivers (confirms) them.
  */
 
 import { type Ip, parseIp } from "../../lib/address/ip.ts";
@@ -146,8 +148,8 @@ export class ClusterState {
     const inVip = [...(before?.services ?? []), ...(this.allocations.vips.get(name)?.services ?? [])].map(serviceKey);
     const claimed = this.allocations.claims.get(name)?.keys() ?? [];
     const affected = new Set([...inVip, ...claimed]);
-    // Skip the Service if it is alone on the address and this event only reflects its own reconcile's write, unless a
-    // foreign host uses the address.
+    // Skip the Service if it is alone on the address and this event only reflects its own reconcile's write (`creator`
+    // is the Service whose reconcile is creating the VirtualIP), unless a foreign host uses the address.
     const creator = this.allocations.creating.get(name)?.key;
     const hasNoConflict = knownForeignMac(this.allocations.vips.get(name)) === "";
     if (hasNoConflict && affected.size === 1 && (isEcho || (creator !== undefined && affected.has(creator)))) return;
@@ -239,6 +241,9 @@ export class ClusterState {
   #rebuildAllocator(): void {
     this.#isAllocatorStale = false;
     const before = vipsWithoutPool(this.allocations);
+    /**
+     * If a probe for a free address got no reply, the pool is not behind proxy ARP, so other replies are real hosts.
+     */
     this.allocations.poolsWithUnansweredProbe = this.#reservedSource.poolsWithUnansweredProbe();
     const { reserved, unknownSubnets } = this.#reservedSource.read((ip) =>
       isProxyRuledOut(this.allocations, this.pools, ip),
@@ -337,6 +342,7 @@ export class ClusterState {
     if (freed || mayUnblockPending(before, vip)) this.#deps.enqueue("freed");
     // Enqueue the remaining Services here, since `onVip` may skip the watch event as an echo of our own write.
     if (hasServiceLeft(before, vip)) this.#enqueueServicesOf(name);
+    // If one MAC now replies for enough addresses to suggest proxy ARP, the conflicts on all of them are re-evaluated.
     for (const other of vipsToReevaluate(this.allocations, before, vip)) this.#enqueueServicesOf(other);
     if (freed || before === undefined) this.enqueuePoolOf(name);
     if (before === undefined || servicesChanged(before, vip)) this.#enqueueRequesters(name);
@@ -352,6 +358,7 @@ export function buildPlanContext(caches: Caches): PlanContext {
 }
 
 function requestedIps(service: Service | undefined): readonly Ip[] {
+  // `true`: Services without a loadBalancerClass count as managed too.
   if (service === undefined || !isManagedByBerth(service, true)) return [];
   const request = parseRequest(service);
   return request.ok ? [...request.value.ips.values()] : [];

@@ -53,8 +53,8 @@ const MIN_REPAIR_INTERVAL_MS = 1_000;
 /** How long a repair is remembered. A second overwrite within this time suggests another program, not a manual edit. */
 const REPAIR_MEMORY_MS = 600_000;
 /**
- * If no speaker's Lease changes for this long, none is assumed to be running. It spans several renewals, and is longer
- * than a speaker takes to restart, in case the cluster has only one.
+ * If no speaker's Lease changes for this long, no speaker is assumed to be running. This period spans several Lease
+ * renewals, and is longer than a speaker takes to restart, in case the cluster has only one speaker.
  */
 const NO_SPEAKER_MS = 30_000;
 
@@ -81,6 +81,7 @@ export class Controller {
     this.#deps = deps;
     this.#poolWriter = new PoolWriter(deps);
     const enqueue = (key: string): void => {
+      // Skip the key of a pool for which a delayed reconcile is already scheduled.
       if (!this.#poolWriter.isQueued(key)) deps.enqueue(key);
     };
     this.#cluster = new ClusterState({ ...deps, enqueue }, (name) => this.#pending.requestersOf(name));
@@ -114,7 +115,8 @@ export class Controller {
   }
 
   /**
-   * Call it on losing leadership. Forgets everything but the pools. The caches belong to the caller and are unaffected.
+   * Call it on losing leadership. Forgets everything but the pools: a standby keeps tracking them, so that it knows
+   * each pool's last valid spec. The informer caches belong to the caller and are unaffected.
    */
   end(): void {
     this.#active = false;
@@ -174,6 +176,7 @@ export class Controller {
   /** etcd was restored from a backup, so this process's own writes may have been lost. */
   onEtcdRestored(): void {
     this.#restoreCount += 1;
+    // Sweeping at time Infinity discards all of this process's writes that the watch has not confirmed yet.
     if (this.#active) this.#cluster.sweep(Number.POSITIVE_INFINITY);
   }
 
@@ -191,6 +194,7 @@ export class Controller {
       for (const name of this.#cluster.allocations.vips.keys())
         this.#updateVipReminders(name, this.#cluster.vips.get(name));
     }
+    /** "address:" reminders are about the allocation of an address, and "vip:" reminders about announcing it. */
     this.#reminders.replaceAll("address:", addressReminders(this.#cluster.planContext(), now));
     for (const { key, reminder } of this.#reminders.takeDue(now)) this.#emitReminder(key, reminder);
   }
@@ -217,6 +221,10 @@ export class Controller {
     }
   }
 
+  /**
+   * Besides the keys of objects there are two signals: "freed" (an address or quota may have become available) retries
+   * pending Services a few at a time, and "waiting" (pools or namespace labels changed) retries all of them.
+   */
   async reconcile(key: string): Promise<Outcome> {
     if (!this.#executorDeps.isLeader()) return DONE;
     const colon = key.indexOf(":");
@@ -261,16 +269,19 @@ export class Controller {
       ? { key, createdAt: service?.meta.creationTimestamp ?? "", requestFingerprint, requestedVips }
       : undefined;
     for (const name of this.#pending.update(key, pending)) {
-      // A Service that has this address may itself be waiting for a specific address. If the two want each other's,
-      // they are deadlocked, so reconcile that Service to put the remedy into its condition message.
+      // This Service has started or stopped requesting the address `name`, whose current user may be waiting for an
+      // address too. If the two want each other's, they are deadlocked, so reconcile that user to put the remedy into
+      // its condition.
       const users = (allocations.vips.get(name)?.services ?? []).map(serviceKey);
       this.#enqueueServices(users.filter((sharerKey) => sharerKey !== key && this.#pending.requestsAddress(sharerKey)));
     }
+    /** If this Service was retried after a "freed" signal, the next pending Service gets its turn. */
     this.#enqueueServices(this.#pending.onReconciled(key, plan.isPending && plan.effects.length === 0));
     if (pendingBefore !== this.#pending.size) metrics.pendingServices.set({}, this.#pending.size);
     if (plan.effects.length === 0) return DONE;
     const written = vipWrites(plan.effects);
     const names = written.map((write) => write.name);
+    // If another reconcile is writing one of these VirtualIPs, this Service is queued again when the lock is released.
     if (!this.#vipLocks.tryAcquire(key, names)) return DONE;
     if (service !== undefined && isStatusRepair(service, plan)) {
       const due = (this.#lastRepairMs.get(key) ?? Number.NEGATIVE_INFINITY) + MIN_REPAIR_INTERVAL_MS;

@@ -116,7 +116,7 @@ async function replanIfVipExists(deps: ExecutorDeps, name: string, create: () =>
 }
 
 /**
- * If the VirtualIP changed or was deleted since the snapshot, reads it again and discards the plan. The API server
+ * If the VirtualIP changed or was deleted since the plan was made, reads it again and discards the plan. The API server
  * returns 422 both for a failed JSON patch test and for an invalid spec. The resourceVersion shows which it was.
  */
 async function replanIfVipChanged(
@@ -137,7 +137,7 @@ async function replanIfVipChanged(
   }
 }
 
-/** If the Service changed or was deleted since the snapshot, reads it again and discards the plan. */
+/** If the Service changed or was deleted since the plan was made, reads it again and discards the plan. */
 async function replanIfServiceChanged(
   deps: ExecutorDeps,
   key: string,
@@ -153,6 +153,10 @@ async function replanIfServiceChanged(
   }
 }
 
+/**
+ * Reads the Service from the API server and discards the plan if it has changed, so that a stale cache cannot cause an
+ * address to be released.
+ */
 async function confirmService(deps: ExecutorDeps, key: string, expected: Service | undefined): Promise<EffectResult> {
   const found = await readService(deps.api, splitKey(key));
   if (found?.meta.resourceVersion === expected?.meta.resourceVersion) return "done";

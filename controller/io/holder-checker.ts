@@ -1,7 +1,7 @@
 /**
  * The VirtualIP object of a released address is deleted only once its holder, the node that announces the address, has
- * stopped. This file checks whether such a holder is still alive, by reading its Node and the Lease of its speaker
- * (Berth's agent on that node). Each node is checked at most once every two seconds.
+ * stopped announcing it. This file checks whether such a holder is still alive, by reading its Node and the Lease of
+ * its speaker (Berth's agent on that node). Each node is checked at most once every two seconds.
  */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
@@ -17,7 +17,10 @@ import {
 import { ignoreNotFound } from "./writes.ts";
 
 export interface HolderChecker {
-  /** The holder's status. Queries the API server if the cached result is older than HOLDER_CHECK_MS. */
+  /**
+   * Whether the holder is alive, its Node is gone or its Lease has expired. Queries the API server if the cached result
+   * is older than HOLDER_CHECK_MS.
+   */
   check(node: string, now: number): Promise<HolderStatus>;
   /** Forgets nodes that have not been checked for a minute. */
   expire(now: number): void;
@@ -26,6 +29,7 @@ export interface HolderChecker {
 const CACHE_TTL_MS = 60_000;
 
 interface CachedCheck {
+  /** How long successive reads have found the Lease unchanged, which shows when it has expired. */
   readonly reads: LeaseReads | undefined;
   readonly checkedMs: number;
   readonly status: Promise<HolderStatus>;

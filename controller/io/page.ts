@@ -18,6 +18,7 @@ import type { Watches } from "./watches.ts";
 
 export interface PageSource {
   readonly watches: Watches;
+  /** The controller's leader election Lease as last seen, and when it last changed (`changedMs`). */
   readonly observedLease: () => Leader["observed"];
   readonly clock: Clock;
   readonly log: Logger;
@@ -26,6 +27,7 @@ export interface PageSource {
 }
 
 export interface Page {
+  /** Called when the VirtualIP (the custom resource for one allocated address) with this name changes. */
   onVip(name: string): void;
   /** Called once all caches have synced. */
   onSynced(): void;
@@ -36,6 +38,7 @@ export interface Page {
 const FILES: Readonly<Record<string, readonly [type: string, text: string]>> = {
   "/": ["text/html", DOCUMENT],
   "/style.css": ["text/css", STYLE],
+  /** Interpolating the class gives its source code, which then runs in the user's browser. */
   "/browser.js": ["text/javascript", `new (${Browser})().start();`],
 };
 /** Forbids scripts, styles and connections from other origins, and embedding in another page. */
@@ -98,6 +101,7 @@ function currentPageState(
     services: services.list(),
     vips: vips.list(),
     pools: pools.list(),
+    /** These caches store a summary of each object, and the whole object (`full`) only if the web UI is enabled. */
     nodes: nodes.list().flatMap(({ full }) => full ?? []),
     speakers: leases.list().flatMap(({ full }) => full ?? []),
     controller: lease,

@@ -66,6 +66,7 @@ export class PoolWriter {
       return DONE;
     }
     const hasOldFinalizer = entry.pool.meta.finalizers.includes(POOL_FINALIZER);
+    // `apply` is the body for a server-side apply of the status, or undefined if the status is up to date.
     const { status, apply, warning } = planPoolStatus(entry, allocations, nowText);
     this.#setPoolMetrics(name, status, allocations.poolUsage.get(name)?.quarantined.size ?? 0);
     if (!hasOldFinalizer && apply === undefined) return DONE;
@@ -84,6 +85,7 @@ export class PoolWriter {
     return DONE;
   }
 
+  /** `quarantined` counts the addresses that are withheld for a time because a host outside the cluster used them. */
   #setPoolMetrics(pool: string, status: IPPoolStatus, quarantined: number): void {
     this.#poolsWithMetrics.add(pool);
     metrics.quarantined.set({ pool }, quarantined);

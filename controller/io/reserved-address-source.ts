@@ -48,7 +48,10 @@ export class ReservedAddressSource {
     this.#caches = caches;
   }
 
-  /** Computes the reserved addresses from the caches. */
+  /**
+   * Computes the reserved addresses from the caches. `unknownSubnets` is set while some speaker has yet to report its
+   * node's subnets, so the list may be incomplete.
+   */
   read(isProxyRuledOut: (ip: Ip) => boolean): {
     readonly reserved: readonly ReservedAddress[];
     readonly unknownSubnets: UnknownSubnets | undefined;

@@ -1,8 +1,8 @@
 /**
- * Reconciles VirtualIPs, the custom resources for allocated addresses. It maintains their InPool condition, and deletes
- * one without Services once its holder (the node whose speaker, Berth's agent, announces the address) has stopped. A
- * quarantined VirtualIP withholds an address that a host outside the cluster uses, and is deleted when that period
- * ends.
+ * Reconciles VirtualIPs, the custom resources for allocated addresses. It maintains their InPool condition (whether the
+ * pool still contains the address), and deletes one without Services once its holder (the node whose speaker, Berth's
+ * agent, announces the address) has stopped announcing. A quarantined VirtualIP withholds an address for a limited time
+ * because a host outside the cluster uses it, and is deleted when that time is up.
  */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import type { Outcome } from "../../lib/kube/reconcile-loop.ts";
@@ -62,6 +62,7 @@ export class VipReconciler {
   async reconcile(vip: VirtualIP): Promise<Outcome> {
     const decision = evaluateRelease(vip);
     switch (decision.type) {
+      // The VirtualIP is in use, or waits only for another program's finalizer.
       case "stays":
         return vip.meta.deletionTimestamp === undefined ? this.#updateInPoolCondition(vip) : DONE;
       case "remove-finalizer":
@@ -78,6 +79,7 @@ export class VipReconciler {
         }
         return { type: "requeue", afterMs: Math.min(remainingMs, QUARANTINE_RECHECK_MS) };
       }
+      // The VirtualIP has no Services left, or is being deleted.
       case "released":
         return this.#isStillClaimed(vip) ? { type: "requeue", afterMs: CLAIMED_RECHECK_MS } : this.#release(vip);
       default:
@@ -109,6 +111,7 @@ export class VipReconciler {
     // A Service of another class got the address elsewhere and never joins the VirtualIP.
     const claims = listed.filter((service) => isManagedByBerth(service, this.#deps.classLess));
     this.#deps.enqueueServices(claims.map((service) => serviceKey(service.meta)));
+    // `creating` has the addresses for which a Service's reconcile is creating a VirtualIP right now.
     return claims.length > 0 || allocations.creating.has(meta.name);
   }
 

@@ -46,6 +46,9 @@ export interface Watches {
   readonly pools: Informer<IPPool>;
   readonly namespaces: Informer<Namespace>;
   readonly nodes: Informer<WithFullObject<NodeAddressList, Node>>;
+  /**
+   * The Leases of Berth's node agents. `RawNodeNetworks` is the unparsed annotations that describe a node's networks.
+   */
   readonly leases: Informer<WithFullObject<RawNodeNetworks, SpeakerLease>>;
   readonly serviceCidrs: Informer<ServiceCidr>;
   /** The resources whose first list has not arrived yet. */

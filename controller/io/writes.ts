@@ -116,6 +116,7 @@ export async function writeVipCondition(
   nowText: string,
 ): Promise<void> {
   const { name, uid } = vip.meta;
+  // Stamping adds lastTransitionTime, which changes only when the condition's status does.
   const condition = stampCondition(vip.conditions, desired, { nowText, observedGeneration: undefined });
   // With the uid, a newer object of the same name refuses the write (422, since a uid is immutable), and a deleted one
   // is not recreated.
@@ -152,6 +153,7 @@ function statusPatch(service: Service, write: ServiceWrite, nowText: string): Js
   };
 }
 
+/** The Service's conditions with Berth's AddressAssigned condition set to `desired`, or removed if that is null. */
 function conditionsAfter(
   service: Service,
   desired: NonNullable<ServiceWrite["condition"]> | null,

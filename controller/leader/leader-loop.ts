@@ -39,8 +39,11 @@ const callsCounter = counter("berth_leader_calls_total", "API requests for the l
 const leaderGauge = gauge("berth_leader", "1 if this controller is the leader, 0 otherwise.");
 
 /**
- * The events that the program receives. `pulse-lost` means that a Lease request got no response. All connections to the
- * API server have been closed by the time it is delivered.
+ * The events that the program receives, besides `leading` and `not-leading`:
+ * - `api-responded`: a Lease request got a response.
+ * - `pulse-lost`: a Lease request got no response. All connections to the API server have already been closed.
+ * - `rollback`: etcd was restored from a backup.
+ * - `ended`: the election has finished shutting down.
  */
 export type LeaderEvent = Exclude<LeaderEffect, { type: "request" }>;
 
@@ -143,6 +146,7 @@ class LeaderLoop implements Leader {
     this.#inbox.enqueue(outcome);
   }
 
+  /** The outcome is "answered" on success, "refused" on an error response, and "failed" if there was no response. */
   async #call(request: number, call: LeaderCall, timeoutMs: number): Promise<LeaderInput> {
     try {
       return { type: "answered", request, lease: parseLeaderLease(await this.#request(call, timeoutMs)) };

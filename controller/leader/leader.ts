@@ -53,7 +53,10 @@ export interface LeaderLease {
 export type LeaderCall =
   | { readonly type: "read" }
   | { readonly type: "create" }
-  /** Refused if the Lease has changed since it was read, even if it has the same resourceVersion again. */
+  /**
+   * Refused unless the Lease still has the resourceVersion and the renewal time of `from`. Both are needed, because a
+   * restored etcd can reuse a resourceVersion.
+   */
   | { readonly type: "take"; readonly from: LeaderLease }
   /** Refused if another replica holds the Lease. */
   | { readonly type: "renew" }
@@ -118,7 +121,7 @@ export type LeaderEffect =
   | { readonly type: "leading" }
   | { readonly type: "not-leading"; readonly reason: LeaderLoss }
   | { readonly type: "api-responded" }
-  /** The API server did not respond: close every connection. */
+  /** A Lease request got no response from the API server: close every connection to that server. */
   | { readonly type: "pulse-lost" }
   /** etcd was restored from a backup: relist everything. */
   | { readonly type: "rollback" }

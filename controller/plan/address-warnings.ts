@@ -16,6 +16,7 @@ import type { PlanContext } from "./problems.ts";
 /** The address is no longer in its pool. Berth never renumbers by itself, since clients may still use the address. */
 export function outsidePoolWarning(vip: VirtualIP, context: PlanContext): Notice | undefined {
   const { allocations, pools, serviceOf = () => undefined } = context;
+  // No warning is needed if the next reconcile will reassign the VirtualIP, with the same address, to another pool.
   if (vip.services.length === 0 || !isOutsidePool(vip, context) || isMovingToOtherPool(vip, serviceOf, allocations))
     return undefined;
   const deleted = pools.has(vip.pool) ? "" : ", which was deleted";

@@ -44,7 +44,10 @@ import type { PlanContext, Problem } from "./problems.ts";
 /** An address of a Service, and what must happen to its VirtualIP. */
 export type CurrentAddress =
   | { readonly type: "keep"; readonly ip: Ip; readonly vip: VirtualIP }
-  /** The VirtualIP must be created: the address is new, or it is in the status and its VirtualIP was lost. */
+  /**
+   * The VirtualIP must be created: the address is new, or it is in the status and has no VirtualIP (`inUseBefore`).
+   * `pool` has the settings that the VirtualIP copies from its pool.
+   */
   | { readonly type: "create"; readonly ip: Ip; readonly pool: PoolSource; readonly inUseBefore?: true }
   /**
    * The VirtualIP exists, and the Service must be added to it: it shares the address, or was removed from the
@@ -135,6 +138,7 @@ function listCandidates(
     const recovered = reclaim(context, service, record.ip, record, sharingKey);
     return recovered === undefined ? [] : [recovered];
   });
+  // Source 3: the addresses that another load balancer wrote to the status.
   const listed = priorIps(service).filter((ip) => ip.family === family);
   const isListed = (ip: Ip) => listed.some((listedIp) => sameIp(listedIp, ip));
   const active = own.filter(
@@ -192,10 +196,11 @@ function reclaim(
   sharingKey: string | undefined,
 ): CurrentAddress | undefined {
   const owner = ownerOf(context.allocations, ip);
+  // The address has been assigned to a Service whose VirtualIP is still being created.
   if (owner.type === "creating") return undefined;
   if (owner.type === "claim" && owner.claim.uid !== service.meta.uid) {
     // Of several Services that shared the address, the first to be reconciled creates the VirtualIP and the others join
-    // it.
+    // it. `sharers` holds the Services that have a sharing key or still share an address.
     const other = context.allocations.sharers.get(owner.claim.key);
     const isShared = record !== undefined && (sharingKey ?? "") !== "" && other?.sharingKey === sharingKey;
     const hadSharingConflict = record?.hasSharingConflict === true && owner.claim.hasSharingConflict;
@@ -255,9 +260,9 @@ function isRejoinRefused(
 }
 
 /**
- * The L2 rules of the named pool. A pool with an invalid spec is missing from the allocator, unless an earlier valid
- * spec is known. Only address ranges can make a spec invalid, so its L2 rules are still used. Falling back to the
- * defaults could announce the address on nodes or interfaces that the user excluded.
+ * The L2 rules of the named pool. The allocator's copy of the pool (`findPoolSpace`) is missing if the spec is invalid
+ * and no earlier valid spec is known. Only address ranges can make a spec invalid, so its L2 rules are still used.
+ * Falling back to the defaults could announce the address on nodes or interfaces that the user excluded.
  */
 function l2RulesOf(context: PlanContext, pool: string): L2Rules {
   return (
@@ -323,8 +328,9 @@ export function fulfilledRenumber(
   request: AddressRequest | undefined,
 ): string {
   const renumber = request?.renumber ?? "";
-  // A value prefixed with the other family (such as "only-IPv6:") counts as fulfilled for this address. It is stored
-  // too, so that after a downgrade a controller that does not know the prefix leaves this address alone.
+  // A prefix such as "only-IPv6:" limits the value to one IP family, so an address of the other family fulfils it
+  // already. The value is stored for that address too, so that after a downgrade a controller that does not know the
+  // prefix leaves the address alone.
   if (renumber.startsWith(renumberPrefix(ip.family === 4 ? 6 : 4))) return renumber;
   const requested = request?.ips.get(ip.family);
   if (renumber !== "" && requested !== undefined && sameIp(requested, ip)) return renumber;

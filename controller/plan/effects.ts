@@ -20,8 +20,8 @@ export type Effect =
   | { readonly type: "create-vip"; readonly name: string; readonly spec: VirtualIPSpec }
   /**
    * Refused if the object has changed since the plan was made, because two Services may write to it at once. An update
-   * that removes the Service follows a `write-service` or `confirm-service`, so that a stale cache cannot release an
-   * address.
+   * that removes the Service from the VirtualIP always comes after a `write-service` or `confirm-service`. Both fail if
+   * the cached Service is stale, so a stale cache cannot release an address.
    */
   | (ObjectVersion & { readonly type: "update-vip"; readonly spec: VirtualIPSpec })
   /**
@@ -56,6 +56,10 @@ export interface ServiceWrite {
   readonly condition: DesiredCondition | null | undefined;
 }
 
+/**
+ * "not-ours": Berth does not manage the Service and has nothing to clean up. "partly-assigned": the Service has an
+ * address, but not everything that it requested.
+ */
 export type ReconcileOutcome = "not-ours" | "released" | "assigned" | "partly-assigned" | "not-assigned";
 
 export interface Plan {
@@ -79,7 +83,10 @@ export interface Plan {
   readonly requestedVips?: readonly string[];
 }
 
-/** The addresses whose VirtualIP the plan creates. They must be marked as in use before the first API call. */
+/**
+ * The addresses whose VirtualIP the plan creates, each with its sharing key (Services with the same key can share an
+ * address). They must be marked as in use before the first API call.
+ */
 export function plannedCreations(effects: readonly Effect[]) {
   return effects.flatMap((effect) => {
     const ip = effect.type === "create-vip" ? parseIp(effect.spec.address) : undefined;

@@ -49,7 +49,7 @@ export const initialEventLimiter: EventLimiter = {
   namespaceBuckets: new Map(),
 };
 
-/** Whether this warning may be sent now, and the state after it. */
+/** Returns whether this warning may be sent now (`admitted`), and the limiter's new state (`limit`). */
 export function admitEvent(
   limit: EventLimiter,
   warning: Warning,

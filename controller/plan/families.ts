@@ -3,7 +3,8 @@
  *
  * Each allocated address has a VirtualIP object that lists its Services. A decision is to `keep` that object, `create`
  * it, `join` it (add this Service to it), `await` the end of its deletion, or `none` if there is no address. Services
- * with the same "sharing key" annotation can use one address. A "renumber" request asks for a different address.
+ * with the same "sharing key" annotation ("sharers") can use one address. A "renumber" request is a new value of the
+ * berth.dev/renumber annotation, and asks for a different address.
  */
 import { type Family, formatIp, type Ip } from "../../lib/address/ip.ts";
 import type { Service } from "../../lib/model/service.ts";
@@ -46,6 +47,7 @@ export function decideFamilies(
   const allocated: ReadonlyMap<Family, AllocationResult> =
     unmet.length === 0 ? new Map() : allocate(context, service, unmet, request, current);
   const combined = families.map((family) => toDecision(family, current.get(family), allocated.get(family)));
+  // If a requested address is unavailable, the Service keeps its current address in the other family too.
   const decisions = keepFamiliesTogether(context, service, request, combined).map((decision) =>
     withConflictProblem(context, service, withRenumberPending(service, decision, request), request.sharingKey),
   );
@@ -119,6 +121,7 @@ function uncountedAllocations(
     const { name } = resolvePool(decision.vip, service, allocations);
     if (name === decision.vip.pool) {
       const namespaceHasAddress = decision.vip.services.some(({ namespace }) => namespace === service.meta.namespace);
+      // A shared address that the namespace already has counts towards no pool's quota.
       return decision.type === "keep" ? [] : [{ family, pool: namespaceHasAddress ? undefined : name }];
     }
     return [{ family, pool: name }];
@@ -132,6 +135,7 @@ function allocateRequested(context: PlanContext, service: Service, ip: Ip, reque
   if (owner.type === "vip" && owner.vip.services.length > 0 && !isDeleting(owner.vip)) {
     const { vip } = owner;
     const shares = shareRefusal(context, service, sharingKey, vip) === undefined;
+    // `true` says that the Service requests this exact address, so the pool need not have autoAssign.
     if (shares && poolRefusal(context, service, vip, pools, true) === undefined) return { type: "join", ip, vip };
   }
   const previous = owner.type === "vip" ? findPreviousAddress(context, service, ip.family, request) : undefined;
@@ -152,6 +156,7 @@ function withRenumberPending(service: Service, decision: FamilyDecision, request
   const isRenumberRequested = request.renumber !== "" && !request.ips.has(family);
   if (problem === undefined || decision.type === "none" || !isRenumberRequested) return decision;
   const entry = decision.type === "create" ? undefined : findServiceEntry(decision.vip, service);
+  // The current address already satisfies this value of the annotation, so nothing is pending.
   if (fulfilledRenumber(service, decision.ip, entry, request) === request.renumber) return decision;
   return { ...decision, problem: { ...problem, message: formatRenumberPending(request.renumber, problem.message) } };
 }
@@ -202,6 +207,7 @@ function toDecision(
 function mustWithholdAll(service: Service, decisions: readonly FamilyDecision[]): boolean {
   if (service.ipFamilyPolicy !== "RequireDualStack" || !decisions.some((decision) => decision.type === "none"))
     return false;
+  // The addresses in the Service's status that Berth, or an earlier load balancer, assigned.
   const existingIps = publishedAndPriorIps(service);
   return !decisions.every(({ family }) => existingIps.some((ip) => ip.family === family));
 }

@@ -26,11 +26,13 @@ export function keepFamiliesTogether(
   if (unmet?.problem === undefined || ip === undefined) return decisions;
   const { reason } = unmet.problem;
   return decisions.map((decision): FamilyDecision => {
+    // A decision of type "none" gives the Service no address in that family.
     if (decision.family === unmet.family || decision.type === "none") return decision;
     // Pass no request, to get the address that clients use now. With the request, the lookup could return a new address
     // that an interrupted reconcile allocated but never wrote to the status.
     const current = findCurrentAddress(context, service, decision.family, undefined);
     if (current === undefined || sameIp(current.ip, decision.ip)) return decision;
+    // "keep": the VirtualIP object exists and lists the Service. The conflict is with a host outside the cluster.
     if (current.type === "keep" && evaluateConflict(context.allocations, current.vip) === "quarantine") return decision;
     const message = `${formatIp(current.ip)} is kept until ${formatIp(ip)} is also available`;
     return { ...current, family: decision.family, problem: { reason, message } };

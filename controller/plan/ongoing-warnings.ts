@@ -30,7 +30,10 @@ const SPEAKER_EVENT_REPEAT_MS = 3_480_000;
 const TRANSIENT_GRACE_MS = 300_000;
 const TRANSIENT_REASONS: ReadonlySet<string> = new Set(["NoService", "NoEndpoint"]);
 
-/** The reminders for a Service that Berth manages, given the plan that was just made for it. */
+/**
+ * The reminders for a Service that Berth manages, given the plan that was just made for it: why it is still pending, if
+ * it is, and the plan's `notices` (warnings that do not prevent an assignment).
+ */
 export function serviceReminders(service: Service, plan: Plan, nowMs: number): readonly Reminder[] {
   const unknownAnnotations = describeUnknownAnnotations(service);
   // NotShared (the Service asked to share an address but got its own) was already emitted when the address was
@@ -45,6 +48,7 @@ export function serviceReminders(service: Service, plan: Plan, nowMs: number): r
       : [...notices, { reason: "UnknownAnnotation", message: unknownAnnotations, dueMs: nowMs }];
   if (!plan.isPending) return advice;
   const written = plan.effects.find((effect) => effect.type === "write-service")?.condition;
+  // The "prior note" is a suffix of the condition's message that lists addresses from a previous load balancer.
   const existing = findCondition(withoutPriorNote(service.conditions), ASSIGNED_CONDITION);
   const reason = written?.reason ?? existing?.reason ?? "Assigned";
   if (reason === "Assigned") return advice;
@@ -72,6 +76,8 @@ export function vipReminders(vip: Pick<VirtualIP, "conditions">, nowMs: number, 
  * them periodically instead of on each change.
  */
 export function addressReminders(context: PlanContext, nowMs: number): ReadonlyMap<string, readonly Reminder[]> {
+  // A split is a sharing key (an annotation that asks Services to share one address) whose Services ended up on several
+  // addresses. `isReported` means that a Service's own reconcile already warns about it.
   const splits = findSplitKeys(context);
   const reminders = new Map<string, readonly Reminder[]>();
   for (const [name, vip] of context.allocations.vips) {

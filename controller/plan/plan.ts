@@ -108,6 +108,8 @@ function planAssignment(service: Service, stale: readonly VirtualIP[], { context
   if (joinsSoon || isVipBeingCreatedByOther(context, service)) {
     return { effects: [], outcome: "not-assigned", isPending: true };
   }
+  // One decision per IP family: "keep" the Service's VirtualIP, "create" one, "join" an existing one, "await" the end
+  // of its deletion and then recreate it, or assign no address ("none").
   const decisions = request.ok
     ? decideFamilies(context, service, request.value)
     : keepCurrentAddresses(context, service, { reason: "BadRequest", message: request.reason });
@@ -129,17 +131,20 @@ function planAssignment(service: Service, stale: readonly VirtualIP[], { context
     ),
     ...toQuarantine.flatMap((vip) => planQuarantine(vip, key, context, wallMs)),
   ];
+  // The "prior note" is a suffix of the condition's message that lists addresses left by another load balancer.
   const warn = condition.reason !== "Assigned" && !isConditionUpToDate(withoutPriorNote(service.conditions), condition);
   const effects: Effect[] = [
     ...decisions.flatMap((decision) => planVipWrite(decision, service, validRequest, context)),
     ...(write === undefined ? [] : [write]),
     ...(write === undefined ? withConfirmation(removals) : removals),
     ...(warn ? [{ type: "warn" as const, reason: condition.reason, message: condition.message }] : []),
+    /** "Not shared" means that the Service has a sharing key but could not join another Service's address. */
     ...(request.ok ? notSharedWarnings(decisions, service, request.value, context) : []),
     ...lostAddressWarnings(decisions, service, sharingKey, context),
   ];
   const isPending = decisions.some((decision) => decision.problem !== undefined || decision.type === "await");
   const outcome = outcomeOf(condition);
+  // Notices warn about lasting behaviour that is intended but may surprise the user.
   const notices = request.ok
     ? [
         ...notSharedNotices(decisions, service, request.value, context),
@@ -178,7 +183,10 @@ function outcomeOf(condition: DesiredCondition): ReconcileOutcome {
   return condition.reason === "Assigned" ? "assigned" : "partly-assigned";
 }
 
-/** The single patch that publishes both the addresses and the condition. Undefined if both are up to date. */
+/**
+ * The single patch that publishes both the addresses and the condition. Undefined if both are up to date. If Berth has
+ * no address for the Service, a note in the condition's message lists the entries that stay from a prior load balancer.
+ */
 function planStatusWrite(
   service: Service,
   ingress: readonly Ingress[],
@@ -209,6 +217,7 @@ function ingressWithoutAddress(service: Service, context: PlanContext): readonly
     const ip = parseIp(entry.ip);
     if (!ip.ok) return true;
     const owner = ownerOf(context.allocations, ip.value);
+    // The owner is "creating" if the address has been assigned but its VirtualIP does not exist yet.
     if (owner.type !== "claim" || owner.claim.uid === service.meta.uid)
       return owner.type !== "vip" && owner.type !== "creating";
     return canShareWith(context, service, sharingKeyOf(service) ?? "", owner.claim.key, ip.value);
@@ -247,6 +256,7 @@ function planRelease(service: Service, stale: readonly VirtualIP[], { key, conte
     type: "write-service",
     ingress: undefined,
     removeFinalizer: service.meta.finalizers.includes(SERVICE_FINALIZER),
+    /** null removes the condition, and undefined leaves it unchanged. */
     condition: hasBerthCondition(service) ? null : undefined,
   };
   const effects = [
@@ -291,6 +301,7 @@ function conditionOf(
   const message = formatAssignedMessage(assigned, [...new Set(problems.map((problem) => problem.message))]);
   const type = ASSIGNED_CONDITION;
   if (assigned.length === 0) {
+    // OtherFamilyMissing only says that RequireDualStack holds this family back, so report the other family's problem.
     const reason = problems.find((problem) => problem.reason !== "OtherFamilyMissing")?.reason ?? "BadRequest";
     return { type, status: "False", reason, message: truncateToBytes(message, MAX_PROBLEM_BYTES) };
   }

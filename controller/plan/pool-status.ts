@@ -1,6 +1,9 @@
 /**
  * Plans the status of an IPPool: its address counts and the conditions Ready, Retained and Quarantined. An address is
  * quarantined when it is withheld from Services for a while because a foreign host (one outside the cluster) uses it.
+ *
+ * A `PoolEntry` is an IPPool with its compiled spec. An `ActivePool` is the allocator's view of it: `owned` is its
+ * addresses that no earlier pool has, and `reserved` is those of them that nodes, routers or foreign hosts use.
  */
 
 import { type Family, formatIp, virtualIpName } from "../../lib/address/ip.ts";

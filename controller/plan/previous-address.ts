@@ -16,7 +16,10 @@ import { type CurrentAddress, isDeleting } from "./current-address.ts";
 import { explainRequestedIp, type PlanContext } from "./problems.ts";
 import { isReleased } from "./vip-release.ts";
 
-/** Returns undefined if there is no previous address or the Service may no longer have it. */
+/**
+ * Returns the previous address, and whether its VirtualIP must be created ("create") or still exists ("join"). Returns
+ * undefined if there is no previous address or the Service may no longer have it.
+ */
 export function findPreviousAddress(
   context: PlanContext,
   service: Service,
@@ -37,6 +40,7 @@ export function findPreviousAddress(
   if (ip === undefined) return undefined;
   const owner = ownerOf(context.allocations, ip);
   if (owner.type === "vip") {
+    // `poolRefusal` returns the reason why the address's pool does not accept the Service, if there is one.
     const canRejoin =
       hasNoOtherUser(owner.vip, key) &&
       poolRefusal(context, service, owner.vip, pools, requested !== undefined) === undefined;
@@ -45,6 +49,7 @@ export function findPreviousAddress(
   const pool = poolOf(context.allocations.allocator, ip);
   if (pool === undefined || !isFree(context.allocations.allocator, ip)) return undefined;
   const isPoolSelectable = pools !== undefined || requested !== undefined || pool.autoAssign;
+  // `explainRequestedIp` returns why the address cannot be assigned, if it cannot. "" means no sharing key.
   return isPoolSelectable && explainRequestedIp(context, service, ip, pools, "") === undefined
     ? { type: "create", ip, pool }
     : undefined;

@@ -2,7 +2,8 @@
  * Explains why a Service has no address, in messages that the user can act on.
  *
  * A VirtualIP is the custom resource for one allocated address. A "claim" is an address that a Service's status lists.
- * An address is "quarantined" when it is withheld for a while because a host outside the cluster uses it.
+ * An address is "quarantined" when it is withheld for a while because a host outside the cluster uses it. A pool's
+ * `effectiveConfig` is its spec or, if that is invalid, its last valid spec.
  */
 
 import { type Family, formatIp, type Ip } from "../../lib/address/ip.ts";
@@ -34,8 +35,10 @@ export type NoAddressReason =
   | "AddressNotInPool"
   | "AddressReserved"
   | "SharingConflict"
+  /** A host outside the cluster uses the address. */
   | "AddressConflict"
   | "ProxyARP"
+  /** The Service requires dual stack, and the other IP family has no address for it. */
   | "OtherFamilyMissing";
 
 export interface Problem {
@@ -150,10 +153,12 @@ function swapDeadlockHint({ allocations, serviceOf }: PlanContext, service: Serv
 /** Explains why the address is reserved, or why the pool's rules or quota refuse this Service. */
 function explainRules(context: PlanContext, service: Service, ip: Ip, pool: ActivePool): Problem | undefined {
   const reserved = findReservedAddress(pool, ip);
+  // A reservation has a MAC if a host outside the cluster was found using the address.
   if (reserved?.mac !== undefined) {
     const message = `${formatIp(ip)} is ${reserved.description}. Change that host's address, or request a different one`;
     return { reason: "AddressConflict", message };
   }
+  // An address that is reserved only as a precaution (`isGuess`) is given to a Service that requests it.
   if (reserved !== undefined && reserved.isGuess !== true)
     return reservedProblem(ip, reserved.description, reserved.isNodeAddress);
   return explainRulesOrQuota(context, service, ip.family, pool);
@@ -220,7 +225,10 @@ function specHasFamily({ text }: PoolConfig, family: Family): boolean {
   return text.split(",").some((range) => range.includes(":") === (family === 6));
 }
 
-/** Describes the pools that take precedence over this one and contain some of its addresses. */
+/**
+ * Describes the pools that take precedence over this one and contain some of its addresses. Where pools overlap, only
+ * the one that takes precedence has the address in `owned`.
+ */
 function overlapCauses(context: PlanContext, config: PoolConfig, pool: ActivePool, family: Family): readonly string[] {
   const all = runs(config.allocatable[family]);
   const winners = context.allocations.allocator.pools.filter(

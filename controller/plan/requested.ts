@@ -23,6 +23,7 @@ export function chooseRequestedLast(
 ): ReadonlyMap<Family, Choice> {
   const { allocator, unrequested } = context.allocations;
   const order = poolOrderFor(context, service, request.pools);
+  // The Service's current addresses in `replacedFamilies` are about to be replaced, so they use up no quota.
   const quotaIn = (space: PoolSpace, replacedFamilies: readonly Family[]) =>
     remainingQuota(context, service, space, replacedFamilies);
   const preferred = chooseAddresses(unrequested, order, families, quotaIn);
@@ -39,7 +40,8 @@ export function chooseRequestedLast(
 
 /**
  * Finds a free address that a compatible Service with the same sharing key requests. This Service should take it, since
- * otherwise the two would end up on different addresses.
+ * otherwise the two would end up on different addresses. Type "create" means that the address's VirtualIP object
+ * (Berth's record of an allocated address) has yet to be created.
  */
 export function findRequestedBySharer(
   context: PlanContext,
@@ -54,6 +56,7 @@ export function findRequestedBySharer(
     if (ip === undefined || !canShareWith(context, service, sharingKey, other, ip) || !isFree(allocator, ip)) continue;
     const pool = poolOf(allocator, ip);
     if (pool === undefined || (pools === undefined && !pool.autoAssign)) continue;
+    // `explainRequestedIp` returns why the address cannot be assigned to this Service, if it cannot.
     if (explainRequestedIp(context, service, ip, pools, sharingKey) === undefined) return { type: "create", ip, pool };
   }
   return undefined;

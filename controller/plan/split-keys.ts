@@ -12,6 +12,7 @@ import { joinRefusal, MAX_SERVICES_PER_ADDRESS } from "../rules/sharing.ts";
 import { formatServices } from "./pool-status.ts";
 import type { PlanContext } from "./problems.ts";
 
+/** Describes two addresses whose Services have the same sharing key. */
 export interface SplitKey {
   readonly message: string;
   /**

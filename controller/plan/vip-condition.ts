@@ -20,6 +20,7 @@ export function planVipCondition(vip: VirtualIP, allocations: Allocations): Desi
 
 function inPoolCondition(vip: VirtualIP, allocations: Allocations): DesiredCondition {
   const type = IN_POOL_CONDITION;
+  // The allocator's copy of the pool. Undefined if the IPPool does not exist, or no valid spec of it is known.
   const pool = findPoolSpace(allocations.allocator, vip.pool)?.pool;
   const ip = ipOfVipName(vip.meta.name);
   const keptHint =

@@ -1,6 +1,10 @@
 /**
  * Turns the decisions about one Service into "effects": warnings, and writes to VirtualIPs (the custom resource for one
- * allocated address, which lists its Services). Services with the same "sharing key" annotation can use one address.
+ * allocated address, which lists its Services). Services with the same "sharing key" annotation can use one address. A
+ * Service "claims" the addresses in its status, even if no VirtualIP records them.
+ *
+ * There is one decision per IP family: "create" a VirtualIP, "keep" the current one, "join" an existing one that does
+ * not list the Service yet, "await" the end of its deletion before recreating it, or "none" (no address).
  */
 import { formatIp, parseIp, sameIp, virtualIpName } from "../../lib/address/ip.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
@@ -18,7 +22,10 @@ import type { PlanContext } from "./problems.ts";
 import { holderOf } from "./vip-release.ts";
 import { buildServiceEntry, buildVipSpec, withoutService } from "./vip-spec.ts";
 
-/** Creates the decision's VirtualIP, or updates its copy of the Service's and the pool's settings. */
+/**
+ * Creates the decision's VirtualIP, or updates its copy of the Service's and the pool's settings. The copy includes
+ * `fulfilledRenumber`: the last value of the Service's renumber annotation (a request for a new address) that was met.
+ */
 export function planVipWrite(
   decision: FamilyDecision,
   service: Service,
@@ -28,6 +35,7 @@ export function planVipWrite(
   const sharingKey = sharingKeyOf(service);
   switch (decision.type) {
     case "create": {
+      // `inUseBefore` is set if the Service already had the address, so that clients may be using it.
       const { ip, pool, inUseBefore } = decision;
       const services = [buildServiceEntry(service, fulfilledRenumber(service, ip, undefined, request))];
       const spec = { address: formatIp(ip), pool: pool.name, services, l2: pool.l2, sharingKey, inUseBefore };

@@ -45,6 +45,7 @@ export type ReleaseDecision =
   | { readonly type: "remove-finalizer" }
   /** The address is withheld because a host outside the cluster uses it. It is released when the quarantine ends. */
   | { readonly type: "quarantined"; readonly quarantine: Quarantine }
+  /** It has no Services left, or is being deleted. It may be removed once its holder has stopped announcing. */
   | { readonly type: "released" };
 
 export function evaluateRelease(vip: VirtualIP): ReleaseDecision {
@@ -56,7 +57,7 @@ export function evaluateRelease(vip: VirtualIP): ReleaseDecision {
   return services.length > 0 || quarantine === undefined ? { type: "stays" } : { type: "quarantined", quarantine };
 }
 
-/** Whether no Service has the address any more, so that the VirtualIP is deleted once its holder has withdrawn. */
+/** Whether no Service has the address any more, so that the VirtualIP is deleted once its holder stops announcing. */
 export function isReleased({ meta, services, quarantine }: VirtualIP): boolean {
   return meta.deletionTimestamp !== undefined || (services.length === 0 && quarantine === undefined);
 }

@@ -9,8 +9,8 @@ import { effectiveSharingKey } from "../rules/sharing.ts";
 import type { PlanContext } from "./problems.ts";
 
 /**
- * `renumber` is the value of the `berth.dev/renumber` annotation (a request for a new address) that is fulfilled, or
- * "".
+ * Builds the Service's entry in `spec.services`. A user requests a new address by changing the `berth.dev/renumber`
+ * annotation. `renumber` is the value of that annotation which this address already satisfies, or "" for none.
  */
 export function buildServiceEntry(service: Service, renumber: string): VirtualIPService {
   const { namespace, name, uid } = service.meta;
@@ -20,9 +20,13 @@ export function buildServiceEntry(service: Service, renumber: string): VirtualIP
 }
 
 /**
- * The desired spec, with this Service's entry replaced or appended. The sharing key is the annotation value that other
- * Services need in order to use the same address. A Service that is alone on its address sets it (undefined leaves it
- * unchanged). With several Services, the stored key stays until all of them have changed to the same new one.
+ * The desired spec, with this Service's entry replaced or appended.
+ *
+ * Services may share an address only if they have the same sharing key (an annotation). If the Service is alone on its
+ * address, `sharingKey` replaces the key in the spec, unless it is undefined. With several Services, the key in the
+ * spec stays until all of them have changed to the same new key.
+ *
+ * `inUseBefore`, which is copied unchanged, means that a Service had the address before this VirtualIP was created.
  */
 export function buildVipSpec(
   vip: VirtualIP,

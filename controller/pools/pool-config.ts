@@ -6,7 +6,7 @@ import type { IPPoolSpec, PoolAccess, Sharing } from "../../lib/model/ip-pool.ts
 import type { L2Rules } from "../../lib/model/selector.ts";
 import { addAll, type IntervalSet, type Run, removeAll, runs, size } from "./interval-set.ts";
 
-/** A set of addresses for each IP family. */
+/** A set of addresses for each IP family. An `IntervalSet` consists of runs (ranges), and is undefined if empty. */
 export interface AddressSets {
   readonly 4: IntervalSet;
   readonly 6: IntervalSet;
@@ -28,8 +28,8 @@ export interface PoolConfig {
   /** `spec.addresses` without the addresses that are never allocated. */
   readonly allocatable: AddressSets;
   /**
-   * Describes the subnet-router anycast addresses that `allocatable` omits. A few are listed, and many are only
-   * counted.
+   * Describes the subnet-router anycast addresses that `allocatable` omits: one text for each, or a single text with
+   * their count if there are more than MAX_ANYCAST_PER_MESSAGE.
    */
   readonly omittedDescriptions: readonly string[];
   /** spec.addresses in canonical text, for the status. */

@@ -1,6 +1,9 @@
 /**
  * Combines all IPPools. It decides the order in which they are tried for a new address, which pool owns addresses that
  * are in several, and which earlier configuration to use for a pool whose spec has become invalid.
+ *
+ * "Reserved" addresses, such as those of nodes and gateways, are not allocated even if a pool contains them. A "run" is
+ * a contiguous range within a set of addresses.
  */
 import { type Family, formatIp, type Ip, sameIp } from "../../lib/address/ip.ts";
 import { formatRange, rangeContains } from "../../lib/address/range.ts";
@@ -50,9 +53,9 @@ export interface ActivePool extends PoolConfig {
  * Returns the pools after one was added, changed or deleted. After an invalid edit, the previous configuration stays in
  * effect. It comes from memory or, in a process that started later, from `status.lastValidSpec`.
  *
- * Few invalid edits get past the CRD's validation: an IPv6 range that ends before it starts, unusable addresses in the
- * middle of a range, `avoidBuggyIPs` on more than a /8, and objects stored under an older schema. If such an edit is
- * made while no controller is running, the pool has no effective configuration.
+ * The CRD's validation rejects most invalid edits. It misses an IPv6 range that ends before it starts, unusable
+ * addresses in the middle of a range, `avoidBuggyIPs` (skip .0 and .255) on more than a /8, and objects stored under an
+ * older schema. If such an edit is made while no controller is running, the pool has no effective configuration.
  */
 export function setPool(pools: Pools, name: string, pool: IPPool | undefined): Pools {
   const next = new Map(pools);
@@ -109,6 +112,7 @@ export function activePools(
     );
     const { owned, problems } = collides ? removeOverlaps(entry, earlier) : { owned: config.allocatable, problems: [] };
     const known = reservedAddresses.filter(({ ip }) => hasAddress({ owned }, ip));
+    // While some nodes have not reported their subnets, also reserve likely network and broadcast addresses.
     const guessed = unknownSubnets === undefined ? [] : guessSubnetEnds(runs(owned[4]), unknownSubnets);
     const reserved = [...known, ...guessed.filter(({ ip }) => !known.some((address) => sameIp(address.ip, ip)))];
     const overlaps = overlappingRanges(ranges, owned);
@@ -256,8 +260,8 @@ function reservedAddressProblems({
   omittedDescriptions,
   reserved,
 }: Pick<ActivePool, "omittedDescriptions" | "reserved">): readonly PoolProblem[] {
-  // Leave out subnet-router anycast addresses, since `omittedDescriptions` always has them. They are also in `reserved`
-  // if a node is connected to their subnet, and would then be listed twice.
+  // `omittedDescriptions` is the text for the pool's IPv6 subnet-router anycast addresses, which are never allocated.
+  // They are also in `reserved` if a node is connected to their subnet, so filter them out to avoid listing them twice.
   const others = reserved.filter(({ ip }) => !isSubnetRouterAnycast(ip));
   if (omittedDescriptions.length + others.length === 0) return [];
   const named = others

@@ -79,7 +79,7 @@ export interface NodeNetworks {
 
 export function parseNodeNetworks({ node, interfacesJson }: RawNodeNetworks): NodeNetworks {
   const interfaces = parseInterfaces(interfacesJson);
-  // Older speakers report only one address.
+  // Older speakers leave `addresses` empty and report only `address4`, the interface's main IPv4 address.
   const addresses = interfaces.flatMap(({ address4, addresses }) =>
     address4 === "" ? addresses : [address4, ...addresses],
   );
@@ -143,7 +143,7 @@ export function allReservedAddresses({ reserved, recentlyRemoved }: ReservedHist
 }
 
 /**
- * A host that replies for at least this many addresses is assumed to do proxy ARP. That is ruled out if probes for
+ * A host that replies for at least this many addresses is assumed to do proxy ARP. Proxy ARP is ruled out if probes for
  * other addresses in the pool get no reply, since a proxy would reply to them all.
  */
 export const PROXY_ARP_THRESHOLD = 3;

@@ -1,7 +1,7 @@
 /**
- * The "pending" Services: those that lack an address or part of their request. When an address becomes free, they are
- * woken (handed back for another reconcile) oldest first and round-robin across namespaces, so that thousands of
- * pending Services in one namespace cannot starve the others.
+ * The "pending" Services: those that lack an address, or a particular address or IP family that they request. When an
+ * address becomes free, they are woken (handed back for another reconcile) oldest first and round-robin across
+ * namespaces, so that thousands of pending Services in one namespace cannot starve the others.
  *
  * Waking all of them would cost thousands of reconciles per address. Once one Service makes no progress, those with an
  * identical request are therefore skipped. Their condition messages may then be out of date until a change to a pool or
@@ -124,8 +124,8 @@ export class PendingQueue {
   }
 
   /**
-   * Call it after planning any Service. `madeNoProgress` means that it is still pending and nothing is to be written.
-   * Returns the Services to wake next.
+   * Call it on every reconcile of a Service. `madeNoProgress` means that the Service is still pending and the reconcile
+   * found nothing to write to the API server. Returns the Services to wake next.
    */
   onReconciled(key: string, madeNoProgress: boolean): readonly string[] {
     const requestFingerprint = this.#byKey.get(key)?.requestFingerprint ?? "";

@@ -13,8 +13,9 @@ import { reportedForeignMac } from "../allocation/foreign-host.ts";
  * can share this address.
  */
 export function mayUnblockPending(before: VirtualIP | undefined, after: VirtualIP | undefined): boolean {
-  // The VirtualIP has no Services left, so it will soon be deleted, and that triggers the retries. A Service retried
-  // now would still find the address taken, and a Service behind it in the queue could then get it first.
+  // The VirtualIP has no Services left and is not in quarantine (kept to withhold an address that a host outside the
+  // cluster uses). It will therefore soon be deleted, and the deletion triggers the retries. A Service retried now
+  // would still find the address taken, and a Service behind it in the queue could then get it first.
   if (after?.services.length === 0 && after.quarantine === undefined) return false;
   const remainingQuotas = new Set(quotaKeysOf(after));
   return (
@@ -56,8 +57,8 @@ function quotaKeysOf(vip: VirtualIP | undefined): readonly string[] {
 }
 
 /**
- * Serialises what decides which Services can share the address. "" if it has no sharing key, the annotation value that
- * Services must have in common to share it.
+ * Serialises what decides which Services can share the address, including the MAC of any host outside the cluster that
+ * uses it. "" if it has no sharing key, the annotation value that Services must have in common to share it.
  */
 function sharingFingerprint(vip: VirtualIP | undefined): string {
   if (vip === undefined || (vip.sharingKey ?? "") === "") return "";

@@ -56,7 +56,10 @@ export function ruleProblem(context: RuleContext, service: Service, pool: Active
   return { reason: "PoolNotAllowed", message };
 }
 
-/** Returns a problem if the namespace's quota leaves no room for an address of this family. */
+/**
+ * Returns a problem if the namespace's quota leaves no room for an address of this family. `space` is a pool together
+ * with its free addresses.
+ */
 export function quotaProblem(
   context: RuleContext,
   service: Service,
@@ -71,6 +74,8 @@ export function quotaProblem(
 
 /**
  * The pools to try for a Service: those that it requests, in that order, or else all autoAssign pools that it may use.
+ * Pools are identified by their index in `allocator.pools`. Requested pools are returned in the list `indexes` (with
+ * `isUserOrder` set), and autoAssign pools in the bit set `indexSet`.
  */
 export function poolOrderFor(
   context: RuleContext,
@@ -119,6 +124,7 @@ function filterByLabels({ pools }: Allocator, order: PoolOrder, labels: Labels):
   const cacheKey = JSON.stringify(relevantLabels.sort(([left], [right]) => (left < right ? -1 : 1)));
   const cached = byLabels.cache.get(cacheKey);
   if (cached !== undefined) return cached;
+  // Intersecting the bit set with itself enumerates its members.
   const indexes = [...intersection(indexSet, indexSet)].filter((index) =>
     matchesSelector(pools[index]?.access.serviceSelector, labels),
   );
@@ -168,6 +174,7 @@ export function isPoolRequestedByAny(
   service: Service,
   others: readonly string[],
 ): boolean {
+  // `allocations.sharers` holds the Services that can share an address, each with the pools that it requests.
   const sharers = others.map((key) => allocations.sharers.get(key)).filter((sharer) => sharer !== undefined);
   return [requestedPoolsOf(service), ...sharers.map((sharer) => sharer.pools)].some(
     (pools) => pools?.includes(pool) !== false,

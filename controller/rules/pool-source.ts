@@ -31,6 +31,7 @@ export interface PoolSource {
  */
 export function resolvePool(vip: VirtualIP, service: Service, allocations: Allocations): PoolSource {
   const { allocator } = allocations;
+  // The allocator keeps each pool together with its free addresses (its "space").
   const currentPool = findPoolSpace(allocator, vip.pool)?.pool;
   const ip = ipOfVipName(vip.meta.name);
   if (ip === undefined) return { name: vip.pool, l2: vip.l2 };

@@ -25,7 +25,7 @@ const POOL_SIZE_DIVISOR = 20n;
 
 /**
  * Whether the address has been removed from its pool and is in no other. It cannot be allocated then, so it needs no
- * quarantine. False if the pool itself is missing or invalid.
+ * quarantine. False if the allocator has no entry for the pool (`findPoolSpace`), because it is missing or invalid.
  */
 export function isInNoPool({ allocator }: Allocations, vip: VirtualIP): boolean {
   const ip = ipOfVipName(vip.meta.name);
@@ -45,6 +45,7 @@ export function vipsToReevaluate(
   before: VirtualIP | undefined,
   after: VirtualIP | undefined,
 ): Iterable<string> {
+  // `knownForeignMac` reads the MAC from the VirtualIP's quarantine, or else from its Conflict condition.
   const names = allocations.vipsByForeignMac.get(knownForeignMac(after));
   return names?.size === PROXY_ARP_THRESHOLD && knownForeignMac(before) !== knownForeignMac(after) ? names : [];
 }
@@ -77,8 +78,10 @@ export type ConflictDecision =
   | "proxy-arp";
 
 export function evaluateConflict(allocations: Allocations, vip: VirtualIP): ConflictDecision | undefined {
+  // The MAC in the VirtualIP's Conflict condition, or "unknown" if the condition names none.
   const mac = reportedForeignMac(vip);
   if (mac === undefined) return undefined;
+  // `holder` records the node elected to announce the address. It is undefined until there has been one.
   if (vip.holder !== undefined || vip.inUseBefore === true) return "in-use";
   const family = familyOfVipName(vip.meta.name);
   const hostUsesManyAddresses =

@@ -1,8 +1,7 @@
 /**
  * Counts the addresses that a namespace has in a pool. Each allocated address has a VirtualIP object that names its
- * pool and Services. A planned write to one counts from the moment it is planned until the VirtualIP reflects it or it
- * fails. This covers allocating an address, adding a Service to a shared address, and moving an address to another
- * pool.
+ * pool and Services. A planned write to a VirtualIP counts too, until the object reflects the write or the write fails.
+ * This covers allocating an address, adding a Service to a shared address, and moving an address to another pool.
  */
 import type { VirtualIPSpec } from "../../lib/model/virtual-ip.ts";
 import type { Allocations, PendingVip } from "../allocation/allocations.ts";

@@ -9,6 +9,7 @@ import { byteLength, truncateToBytes } from "../../lib/model/text.ts";
 import { IPS_ANNOTATIONS, POOL_ANNOTATIONS, RENUMBER_ANNOTATION, SHARING_ANNOTATIONS } from "./requests.ts";
 import { mayBeMeantForBerth } from "./unknown-annotations.ts";
 
+/** These request pools, specific addresses, a change to a different address ("renumber"), and address sharing. */
 const SUPPORTED_ANNOTATIONS = [...POOL_ANNOTATIONS, ...IPS_ANNOTATIONS, RENUMBER_ANNOTATION, ...SHARING_ANNOTATIONS];
 /** The warning about unknown annotations lists at most this many, so more need not be kept. */
 const MAX_UNSUPPORTED_ANNOTATIONS = 4;

@@ -9,7 +9,10 @@ import type { Service } from "../../lib/model/service.ts";
 import { RENUMBER_MAX_LENGTH } from "../../lib/model/virtual-ip.ts";
 import { fail, ok, type Result } from "../../lib/runtime/result.ts";
 
-/** One or more pool names, in order of preference. The pools need not have autoAssign. */
+/**
+ * One or more pool names, in order of preference. A pool can be requested even if its `autoAssign` is false, which only
+ * excludes it for Services that name no pool.
+ */
 export const POOL_ANNOTATION = "berth.dev/pool";
 /** Addresses, at most one per family. */
 export const IPS_ANNOTATION = "berth.dev/ips";

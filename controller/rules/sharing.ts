@@ -74,8 +74,8 @@ export function shareRefusal(
 }
 
 /**
- * The sharing key that applies to the VirtualIP: `sharingKey`, that of the Service `uid`, if all other Services on the
- * address have it too, or else the key stored in the VirtualIP.
+ * The sharing key that applies to the VirtualIP. `uid` and `sharingKey` are those of one Service. Returns that
+ * Service's key if all other Services on the address have it too, and otherwise the key stored in the VirtualIP.
  */
 export function effectiveSharingKey(allocations: Allocations, uid: string, sharingKey: string, vip: VirtualIP): string {
   const others = vip.services
@@ -151,9 +151,10 @@ export function joinRefusal(
 }
 
 /**
- * Why the VirtualIP's pool (see `resolvePool`) refuses this Service, or undefined if it does not. An address that the
- * namespace already has does not count towards the quota again. If `isRequestedByIp` is set, the Service requests this
- * exact address, so the pool need not have autoAssign or still contain the address.
+ * Why the VirtualIP's pool refuses this Service, or undefined if it does not. If the address has moved to another pool,
+ * the pool that will be written into the VirtualIP is checked. An address that the namespace already has does not count
+ * towards the quota again. If `isRequestedByIp` is set, the Service requests this exact address, so the pool need not
+ * have autoAssign or still contain the address.
  */
 export function poolRefusal(
   context: RuleContext,
@@ -176,6 +177,7 @@ export function poolRefusal(
   if (!isRequestedByIp && (ip === undefined || !hasAddress(space.pool, ip))) {
     return `it is no longer in IPPool "${name}", so only Services that request it explicitly (berth.dev/ips) can share it`;
   }
+  // The cluster itself may use the address, for example as a ClusterIP or a gateway.
   const clusterUse = clusterUseOf(context.allocations.allocator, ip);
   if (clusterUse !== undefined) return `it is ${clusterUse}`;
   if (pools === undefined && !isRequestedByIp && !space.pool.autoAssign) {

@@ -15,8 +15,8 @@ import {
 } from "./requests.ts";
 
 /**
- * For each kind of request: the supported annotation names, Berth's own first, and other suffixes that users commonly
- * try.
+ * For each kind of request, `sources` are the supported annotation names, Berth's own first. `aliases` are unsupported
+ * suffixes (the part after the domain) that users commonly try.
  */
 const SUPPORTED: readonly { readonly sources: readonly string[]; readonly aliases: readonly string[] }[] = [
   { sources: IPS_ANNOTATIONS, aliases: ["ip", "address", "addresses", "ip-address", "loadBalancerIP"] },

@@ -52,6 +52,7 @@ export class Browser {
   }
 
   async #refresh(): Promise<void> {
+    // The element "late" is the banner that says why the page is not up to date.
     const banner = document.getElementById("late");
     try {
       const response = await fetch("state", { signal: AbortSignal.timeout(5_000) });
@@ -69,6 +70,7 @@ export class Browser {
 
   #render({ problems, pools, nodes, moves, addresses }: PageState): void {
     const count = problems.length;
+    // The element "verdict" is the headline with the number of problems.
     const summary = document.getElementById("verdict");
     const text = count === 0 ? "No problems" : count === 1 ? "1 problem" : `${count} problems`;
     // Screen readers read this element aloud whenever it is written, so write it only if the text differs.
@@ -129,6 +131,7 @@ export class Browser {
     return this.#element("li", "", ...head, this.#element("div", "", what), this.#element("small", "", services));
   }
 
+  /** `node` announces the address, and has done so `since` that time. `moved` highlights a move in the last minute. */
   #renderAddress({ address, services, node, interface: name, pool, since, moved }: PageAddress): DomElement {
     const holder = this.#element("td", node === "" ? "node bad" : "node", node || "<none>");
     if (moved) holder.append(" ", this.#element("mark", "", "moved"));

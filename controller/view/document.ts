@@ -1,4 +1,7 @@
-/** The web UI's HTML, before the script fills it with data from the cluster. */
+/**
+ * The web UI's HTML, before the script fills it with data from the cluster. `#verdict` shows the number of problems,
+ * and `#late` is the banner that appears when the data could not be refreshed.
+ */
 export const DOCUMENT = `<!doctype html>
 <html lang="en">
 <head>

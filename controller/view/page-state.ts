@@ -28,7 +28,7 @@ export interface PageState {
 export interface PagePool {
   readonly name: string;
   readonly addresses: string;
-  /** One entry per IP family: its usage as text, and as a fraction from 0 to 1. */
+  /** The pool's usage, one entry per IP family. `share` is the fraction of the addresses in use, from 0 to 1. */
   readonly use: readonly { readonly text: string; readonly share: number }[];
 }
 

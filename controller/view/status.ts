@@ -115,7 +115,9 @@ export function outsidePoolProblems(view: ClusterView, vips: ClusterView["vips"]
 }
 
 function serviceProblem(service: Service): readonly string[] {
+  // Passing true includes Services that have no loadBalancerClass.
   if (!isManagedByBerth(service, true)) return [];
+  // The message may end in a note with addresses from an earlier load balancer, "(before: …)". Leave that note out.
   const condition = findCondition(withoutPriorNote(service.conditions), ASSIGNED_CONDITION);
   const subject = `svc/${service.meta.name} in ${service.meta.namespace}`;
   if (condition !== undefined) return condition.reason === "Assigned" ? [] : [`${subject}: ${condition.message}`];

@@ -1,6 +1,7 @@
 /**
  * The web UI's style sheet. It follows the system's light or dark mode and uses one or two columns depending on the
- * width.
+ * width. `#verdict` is the one-line health summary, `#late` the banner shown when a refresh fails, `.use` a pool's
+ * usage bar, and `.none` the hint shown in an empty section.
  */
 export const STYLE = `:root {
   --ground: #f6f7f8; --sheet: #fff; --line: #dfe3e7; --text: #1b2127; --quiet: #56616c;

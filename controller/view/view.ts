@@ -15,6 +15,7 @@ export const PAGE_PORT = 7474;
 
 export interface ClusterView {
   readonly services: readonly Service[];
+  /** The custom resources for allocated addresses, one for each address. */
   readonly vips: readonly VirtualIP[];
   readonly pools: readonly IPPool[];
   readonly nodes: readonly Node[];

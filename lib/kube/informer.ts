@@ -88,6 +88,7 @@ class ReflectorInformer<T> implements Informer<T> {
   relist(): void {
     this.#inbox.enqueue({ type: "relist" });
   }
+  /** For a watch that appears to be lagging or dead. Unlike `relist`, it lets a list in progress continue. */
   relistIfStale(): void {
     this.#inbox.enqueue({ type: "relist-if-stale" });
   }
@@ -212,6 +213,7 @@ class ReflectorInformer<T> implements Informer<T> {
       this.#log.warn({ key }, "Failed to decode object, keeping its last valid version");
     }
     const isListComplete = delivery.type === "page" && delivery.last;
+    // `rolledBack`: the list's resourceVersion went backwards, as it does when etcd is restored from a backup.
     if (isListComplete && delivery.rolledBack) {
       this.#log.warn({}, "API server state was rolled back, relisted all objects");
     }

@@ -56,7 +56,9 @@ export interface ReflectorState {
   readonly failures: number;
   /** The number of objects requested per page. */
   readonly pageSize: number;
-  /** The last list succeeded within FAST_LIST_MS. A list caused by "relist-if-stale" then gets a shorter timeout. */
+  /**
+   * The last list succeeded within 5 s (FAST_LIST_MS). A list caused by "relist-if-stale" then gets a shorter timeout.
+   */
   readonly lastListWasFast: boolean;
   /** A watch failed with 410 Gone and caused a new list, and no event has arrived since. */
   readonly expired: boolean;

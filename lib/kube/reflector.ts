@@ -41,10 +41,10 @@ const PAGE_SIZE_DIVISOR = 8;
  */
 export const LIST_TIMEOUT_MS = 30_000;
 /**
- * A shorter timeout for the list that the input "relist-if-stale" starts. Whatever stalled the watch may also stall the
- * connection that this list uses. A timeout closes that connection, so the retry gets a different one. It applies only
- * if the last list took less than FAST_LIST_MS. Otherwise a merely slow server would hit the timeout and have to serve
- * each list twice.
+ * A shorter timeout for the list that the input "relist-if-stale" starts when the caller suspects a stalled watch.
+ * Whatever stalled the watch may also stall the connection that this list uses. A timeout closes that connection, so
+ * the retry gets a different one. The shorter timeout applies only if the last list took less than FAST_LIST_MS.
+ * Otherwise a merely slow server would hit it and have to serve each list twice.
  */
 export const STALE_RELIST_TIMEOUT_MS = 10_000;
 export const FAST_LIST_MS = 5_000;
@@ -88,6 +88,7 @@ export function initialReflector(seed: number): ReflectorState {
     failures: 0,
     pageSize: DEFAULT_PAGE_SIZE,
     lastListWasFast: false,
+    /** True from a watch's 410 Gone until the next event. */
     expired: false,
     random: seed,
   };
@@ -233,10 +234,12 @@ function onWatchFailed(state: ReflectorState, failure: ReflectorFailure, now: nu
     const effects: ReflectorEffect[] = [{ type: "restarted", reason: "expired", delayMs: 0 }];
     return prependEffects(effects, startList({ ...state, failures: state.failures + 1, expired: true }, true, now));
   }
+  // "refused" is an error response with no more specific kind, such as 403 or 500. It is not a refused connection.
   const isStuck = failure.kind === "refused" && state.failures + 1 >= REJECTIONS_BEFORE_RELIST;
   return backOff(state, isStuck ? "list" : "watch", restartReason(failure), failure, now);
 }
 
+/** Lists again at the caller's request (the reason "commanded"), but not before the server's Retry-After has passed. */
 function onRelist(state: ReflectorState, now: number, timeoutMs: number): ReflectorStep {
   const { phase } = state;
   if (phase.type === "stopped") return unchanged(state);

@@ -64,7 +64,9 @@ export interface StreamHandlers {
 export class Transport {
   readonly #secure: boolean;
   readonly #server: { readonly host: string; readonly port: string; readonly prefix: string };
-  /** The current connection pool. `material` is the TLS settings it was created with, joined to detect a change. */
+  /**
+   * The current connection pool. `material` is its TLS settings as one string, which is compared to detect a change.
+   */
   #agent: { readonly agent: Agent; readonly material: string } | undefined;
   /** Bounded by the callers: the work queue's concurrency, one watch per informer, and the Lease requests. */
   readonly #inFlight = new Set<PendingRequest>();

@@ -30,7 +30,7 @@ export const API_VERSION = "berth.dev/v1alpha1";
 /** The `spec.loadBalancerClass` that selects Berth. */
 export const LB_CLASS = "berth.dev/l2";
 /**
- * The finalizers that earlier versions of Berth put on Services, VirtualIPs and IPPools, in that order. They are now
+ * The three finalizers below were put on Services, VirtualIPs and IPPools by earlier versions of Berth. They are now
  * only removed, never added. Removing one needs a running controller, but `kubectl delete -f` on the manifest deletes
  * the controller first. The leftover finalizers would then block deletion of the CRDs, and of any namespace with a
  * Service that had an address.

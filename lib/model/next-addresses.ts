@@ -34,6 +34,7 @@ export function serializeNextAddresses(pools: readonly NextAddresses[], bytesMax
   for (const { pool, l2, ranges } of pools.slice(0, POOLS_MAX)) {
     const text = JSON.stringify({
       pool,
+      /** `preferred` ranks the nodes that may announce an address. It is not published. */
       l2: l2RulesJson({ ...l2, preferred: [] }),
       ranges: ranges.slice(0, RANGES_MAX).map(formatRange),
     });

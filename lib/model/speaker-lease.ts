@@ -154,7 +154,7 @@ export interface SpeakerLease {
   readonly nextInstance: string;
   /**
    * The process that handed the Lease over to `instance` in a rolling update; "" if there was none. `instance` may keep
-   * announcing the addresses that are recorded as that process's, so they need not move to another node.
+   * announcing the addresses whose VirtualIP status still names that process, so they need not move to another node.
    */
   readonly previousInstance: string;
 }

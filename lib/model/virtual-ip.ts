@@ -47,7 +47,7 @@ export interface Quarantine {
  * is changed only by compare-and-set.
  */
 export interface Holder {
-  /** Node name; "" when the address was released. */
+  /** Node name; "" if the last holder gave up the address and no node has taken it over. */
   readonly node: string;
   /**
    * The ID of the speaker process (Berth's agent on the node) that won the election. After a rolling update another
@@ -80,6 +80,7 @@ export interface VirtualIP {
   readonly address: string;
   readonly pool: string;
   readonly services: readonly VirtualIPService[];
+  /** The nodes and interfaces that may announce the address, copied from the pool. */
   readonly l2: L2Rules;
   /**
    * The value of the `berth.dev/sharing-key` annotation, which Services must have in common to share an address. Absent

@@ -1,6 +1,7 @@
 /**
- * The startup sequence of the controller and the speaker. The startup probe passes only after the last step, so in a
- * rolling update a pod that cannot work never replaces one that does.
+ * The startup sequence of the controller and the speaker (Berth's agent on each node). In a rolling update, the new pod
+ * starts while the old pod still runs. The startup probe passes only after the last step, so a pod that cannot work
+ * never replaces one that does.
  */
 import { BerthError } from "./errors.ts";
 import type { Logger } from "./log.ts";
@@ -30,8 +31,8 @@ const PREFLIGHT_RETRY_MS = 2_000;
 const POLL_MS = 250;
 /**
  * The program must stay ready this long before the startup probe passes, which catches a crash soon after the start.
- * minReadySeconds would do the same, but if a second update follows within seconds, Kubernetes loses track of that
- * waiting period and leaves the old pod running.
+ * minReadySeconds would do the same, but if another rolling update begins within seconds, Kubernetes loses track of
+ * that waiting period and leaves the old pod running.
  */
 const STABLE_MS = 5_000;
 

@@ -18,7 +18,7 @@ import { emulatorPrefix, run } from "./tools.ts";
 const libraryPackages = ["libc6", "libgcc-s1", "libstdc++6", "libatomic1", "gcc-12-base", "gcc-14-base"];
 
 /**
- * Writes the base into the platform's root file system.
+ * Writes the base into the platform's root file system. Files are installed as "program" (mode 755) or "data" (644).
  * @param addons Native addons whose shared libraries must be included too.
  */
 export function installBase(platform: Platform, addons: readonly string[]): void {

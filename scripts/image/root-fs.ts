@@ -16,6 +16,7 @@ export async function buildRootFs(platform: Platform, version?: string): Promise
   prepareCrossBuild(platform);
   rmSync(platform.rootFs, { recursive: true, force: true });
   mkdirSync(platform.rootFs, { recursive: true });
+  /** The base is the Node runtime, the shared libraries and the user accounts. */
   installBase(platform, nativeAddonPaths(platform));
   const packages = await installApp(platform, version);
   await installCliInImage(platform.rootFs, version);

@@ -49,6 +49,7 @@ export async function buildRelease(
   const { digest } = writeArchive(platforms, { name, version, createdAt, path });
   const write = (file: string, text: string): void => writeFileSync(join(directory, file), text);
   write("berth.yaml", buildReleaseManifest(version, name));
+  /** The same manifest with the image pinned by digest, for users who push the image to a registry. */
   write("berth-registry.yaml", buildReleaseManifest(version, `${image}@${digest}`));
   const billOfMaterials = buildSbom(release, { digest, createdAt }, contents, readFileSync("/etc/os-release", "utf8"));
   write(`berth-${version}.cdx.json`, `${JSON.stringify(billOfMaterials, null, 2)}\n`);

@@ -38,6 +38,7 @@ export function packChart(
     [/^version: .*$/m, `version: ${version}`],
     [/^appVersion: .*$/m, `appVersion: "${version}"`],
   ]);
+  // values.yaml names the local development image (`imageName`). Replace its repository with the release's.
   const [repository = ""] = imageName.split(":");
   replaceInFile(join(chart, "values.yaml"), [[new RegExp(`(?<=^  repository: )${repository}$`, "m"), image]]);
   writeFileSync(archivePath, gzipSync(createTar(workDirectory, ["berth"]), { level: 9 }));

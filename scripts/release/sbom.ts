@@ -5,11 +5,11 @@ import type { ReleaseOptions } from "./options.ts";
 
 /** The contents of one platform's image. */
 export interface ImageContents {
-  /** The architecture name used by image-spec. */
+  /** The architecture as named by the OCI image specification, such as "amd64". */
   readonly architecture: string;
   /** Directories of npm packages. */
   readonly packages: readonly string[];
-  /** The Debian packages, as returned by `listLibraryPackages`. */
+  /** The Debian packages that provide the shared libraries, one per line: the name, a tab and the version. */
   readonly libraries: string;
 }
 

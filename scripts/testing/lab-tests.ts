@@ -3,6 +3,8 @@
  * run in the lab, the test cluster in test/lab. Every new test must be added here. The names have these forms:
  * - `NAME`: the file test/e2e/NAME.e2e.ts.
  * - `matrix/ROW`: one row of the fault matrix (test/e2e/matrix.e2e.ts), a table of faults to inject into the cluster.
+ *   The rows are defined in test/bench/matrix/rows.ts. For example, `calm` injects no fault, `split` partitions the
+ *   network, and in `foreign` a host outside the cluster claims an address.
  * - `iptables/…`, `flannel/…`, `1.31/…`: a test that runs in a separate lab with that kube-proxy mode, pod network or
  *   Kubernetes version.
  * - `tests/FOLDER`: the tests in test/FOLDER. They do not use the lab, but are listed because they are too slow for

@@ -24,8 +24,9 @@ export interface Stage {
 }
 
 /**
- * Simulation tests that `make check` leaves out. They try faults exhaustively, take longer than all other tests
- * together, and rarely find anything that the hand-written scenario tests miss.
+ * The simulation tests (which run Berth against a simulated cluster and network) that `make check` leaves out. They try
+ * faults exhaustively, take longer than all other tests together, and rarely find anything that the hand-written
+ * scenario tests miss.
  */
 const SLOW_SIMULATIONS = [
   "test/sim/{detector,mutation,paths,random,voluntary-moves}/**",
@@ -78,6 +79,7 @@ function localStages(excludedFolders: readonly string[]): readonly Stage[] {
   return [
     ...checkStages("full", excludedFolders),
     { ...jestStage("network", idle, ["--maxWorkers=2", TIMEOUT_OPTION], 30), rootFiles: idle },
+    /** The tests that need the whole machine, and so run one at a time. */
     { ...jestStage("busy", busy, serialOptions, 30), rootFiles: busy },
     { name: "image", command: image, limitMinutes: 10 },
     ...(guest.length > 0
@@ -100,7 +102,10 @@ const FOLDER_PREFIX = "tests/";
 const TIMEOUT_OPTION = "--testTimeout=120000";
 const serialOptions = ["--runInBand", TIMEOUT_OPTION];
 
-/** Returns the slow folders below test/ that are not among the selected tests. */
+/**
+ * Returns the slow folders below test/ that are not among the selected tests. EXTENDED_TESTS lists the tests that `make
+ * test-all` adds to `make test`.
+ */
 export function unselectedFolders(tests: readonly string[]): readonly string[] {
   const folders = Object.keys(EXTENDED_TESTS).filter((test) => test.startsWith(FOLDER_PREFIX) && !tests.includes(test));
   return folders.map((test) => test.slice(FOLDER_PREFIX.length));

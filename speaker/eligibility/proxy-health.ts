@@ -14,10 +14,10 @@ export const PROXY_TIMEOUT_MS = 1_000;
 /** The port of kube-proxy's `healthzBindAddress`, which by default listens on every address of the node. */
 export const PROXY_PORT = 10_256;
 /**
- * If connections are refused for this long after the speaker starts, assume that the node has no kube-proxy (Cilium and
- * others replace it) and count it as ready. The wait is long because a new node may pull the speaker's image well
- * before kube-proxy's. It does no harm in a cluster without kube-proxy, where all nodes are demoted alike in the
- * meantime.
+ * If connections are refused for this long after the speaker (this process, Berth's node agent) starts, assume that the
+ * node has no kube-proxy (Cilium and others replace it) and count it as ready. The wait is long because a new node may
+ * pull the speaker's image well before kube-proxy's. It does no harm in a cluster without kube-proxy, where all nodes
+ * are demoted alike in the meantime.
  */
 const ABSENT_AFTER_MS = 60_000;
 /**

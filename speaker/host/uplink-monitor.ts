@@ -1,6 +1,7 @@
 /**
  * Pings the default gateways and reports which interfaces have lost their uplink, meaning that the gateway used to
- * reply and has stopped. `stepUplink` interprets the results.
+ * reply and has stopped. `stepUplink` interprets the results. The speaker (Berth's agent on this node) publishes them,
+ * so that other nodes are preferred as holders, the nodes that announce Service addresses.
  */
 import { type Ip, parseIp } from "../../lib/address/ip.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
@@ -68,6 +69,7 @@ export function startUplinkMonitor(options: UplinkMonitorOptions): () => void {
     const targets = options.targets();
     const checked = await Promise.all(targets.map(checkTarget));
     if (stopped) return;
+    /** A lost uplink whose gateway has left the routing table cannot be pinged, and stays lost. */
     uplinks = new Map([...lostWithoutTarget(uplinks, targets, options.interfaces()), ...checked]);
     report();
     cancel = scheduler.after(UPLINK_PERIOD_MS, () => void poll());

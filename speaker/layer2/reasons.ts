@@ -10,6 +10,7 @@ import type { NodeExclusion } from "../eligibility/node.ts";
 
 /** Faults of a node that is still announcing. The holder hands over to a healthy node, if there is one. */
 const FAULT_REASONS = [
+  /** The Node has the NetworkUnavailable condition. */
   "hand-over-network-unavailable",
   /** The optional uplink check found that the gateway has stopped replying. */
   "hand-over-uplink-lost",
@@ -23,6 +24,7 @@ export type FaultReason = (typeof FAULT_REASONS)[number];
  * the log.
  */
 export const MOVE_REASONS = [
+  /** The address has never had a holder. */
   "first-holder",
   /** Failure detector: neither the held addresses nor the node's own address replied. */
   "holder-unreachable",
@@ -33,6 +35,7 @@ export const MOVE_REASONS = [
   "holder-lease-expired",
   /** The holder's Node object or Lease no longer exists. */
   "holder-node-gone",
+  /** The previous holder cleared the holder record or released its Lease. */
   "holder-released",
   "holder-not-candidate",
   /** Released, because a host outside the cluster took the address while no node could announce it. */
@@ -58,13 +61,14 @@ export const MOVE_REASONS = [
   /** A node reasserted an address that it held, for example after a failed hand-over or after etcd was restored. */
   "taken-back",
   "interface-changed",
+  /** A new speaker process took the address from an earlier one on the same node. */
   "same-node-restart",
 ] as const;
 export type MoveReason = (typeof MOVE_REASONS)[number];
 
 /**
- * Whether the holder could have kept the address. Such moves are delayed, for longer each time. The take-over of an
- * unannounced address is never delayed in this way.
+ * Whether the holder could have kept the address. Such moves are delayed, and the delay grows with the number of recent
+ * ones. The take-over of an unannounced address is never delayed in this way.
  */
 export function isVoluntary(reason: string): boolean {
   return VOLUNTARY_REASONS.has(reason);
@@ -78,7 +82,9 @@ export type WithdrawalReason =
   | "successor-heard"
   | "hand-over-timeout"
   | "record-names-other"
+  /** The holder record names no node. */
   | "released"
+  /** The VirtualIP was deleted and recreated. */
   | "uid-changed"
   | "deleted"
   | "interface-unusable"
@@ -92,6 +98,7 @@ export type WithdrawalReason =
   | "peer-announced-in-gap"
   /** This process stalled, and must read the record again before it resumes. */
   | "fenced"
+  /** This process no longer holds its node's Lease. */
   | "lease-lost";
 
 /** Why a node is not a candidate for an address. Appears in the `Announced` condition when there are no candidates. */

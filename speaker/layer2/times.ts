@@ -14,8 +14,9 @@ export const TIMES = {
    */
   handOverTimeoutMs: 1_000,
   /**
-   * A successor is handed no more addresses at once than it can announce in this time at the rate limit, so that each
-   * one is seen within the hand-over timeout. Addresses that must wait retry after half this time.
+   * A successor is handed no more addresses at once than it can announce in this time, at its limit of 1,000 frames a
+   * second, so that each announcement is seen within the hand-over timeout. Addresses that must wait retry after half
+   * this time.
    */
   announceBudgetMs: 200,
   /**
@@ -59,7 +60,10 @@ export const TIMES = {
    * share them.
    */
   startupSettleMs: 2_000,
-  /** The timeout of the GET that confirms a holder after a peer announced its address. */
+  /**
+   * When a peer announces an address that this node holds, this node rereads the record. It withdraws unless the read
+   * shows within this time that it is still the holder.
+   */
   confirmReadMs: 200,
   /** Without the API server, a holder that withdrew probes and resumes after (rank + 1) times this delay. */
   resumeRankDelayMs: 100,
@@ -109,17 +113,18 @@ export const TIMES = {
   /** For this long after this process has stalled, watch events are treated as possibly out of date. */
   stallBacklogMs: 1_000,
   /**
-   * The delay before a voluntary move: a hand-over to a preferred node, or away from a node with a fault. It doubles
-   * with each recent move up to the maximum, and resets after a period without one. That period exceeds the maximum.
-   * Otherwise the delay would keep resetting for a preferred node that fails once an hour, and its addresses would move
-   * away and back every hour forever.
+   * The delay before a voluntary move, in which a holder that could keep the address hands it over: because the pool
+   * prefers another node, or because its own node has a network fault. The delay doubles with each recent move up to
+   * the maximum, and resets after a period without one. That period exceeds the maximum. Otherwise the delay would keep
+   * resetting for a preferred node that fails once an hour, and its addresses would move away and back every hour
+   * forever.
    */
   voluntaryBackoffMs: 30_000,
   voluntaryBackoffMaxMs: 3_600_000,
   voluntaryBackoffResetMs: 7_200_000,
   /**
-   * The delay before a holder hands over because of a fault. A lost uplink may affect all nodes, which their Leases
-   * show a moment later, and a move would then be pointless.
+   * The delay before a holder hands over because of a network fault, such as a gateway that stops replying. The fault
+   * may affect all nodes, which their Leases show a moment later, and a move would then be pointless.
    */
   faultSettleMs: 3_000,
   /** A successor that cannot hold the address waits this long, so that the previous holder can take it back. */

@@ -49,7 +49,10 @@ export interface Heartbeat {
   observeLease(lease: SpeakerLease | undefined): void;
   /** Sets the node's interfaces and health, to be published in the Lease's annotations. */
   setNodeInfo(nodeInfo: SpeakerNodeInfo): void;
-  /** Begins shutdown: passes the Lease to a waiting process on this node, or else marks it as leaving. */
+  /**
+   * Begins shutdown: passes the Lease to a waiting process on this node, or else marks the Lease to tell other nodes
+   * that this speaker is shutting down.
+   */
   shutdown(): void;
   /** Ends shutdown by clearing the Lease's holderIdentity, once the node's addresses have moved to other nodes. */
   release(): void;

@@ -31,8 +31,10 @@ export function nextCall(state: HeartbeatState, now: number): LeaseCall | "end" 
       return state.shutdown === "no" ? nextCallWhileWaiting(state, now) : nextCallToStopWaiting(state);
     case "acting":
       return nextCallWhileActing(state, now);
+    // This process has passed the Lease on, and waits to see its successor renew it.
     case "handed":
       return { type: "read" };
+    // Another process took the Lease ("lost"), or this one has finished shutting down ("ended").
     case "lost":
     case "ended":
       return "end";
@@ -53,9 +55,9 @@ export function nodeInfoToWrite(state: HeartbeatState): SpeakerNodeInfo | undefi
 
 /**
  * Whether changed node info must be published before the next regular renewal. Every change is urgent except losing or
- * regaining connectivity (by interface, whether other hosts reply). The node acts on that by itself in the
- * meantime, and a flapping port must not cause extra writes. The first report of connectivity on an interface is still
- * urgent, because other nodes wait for it.
+ * regaining connectivity (by interface, whether other hosts reply). A node without connectivity refrains from taking
+ * addresses whether or not it has published that, and a flapping port must not cause extra writes. The first report of
+ * connectivity on an interface is still urgent, because other nodes wait for it.
  */
 export function hasUrgentNodeInfo(state: HeartbeatState): boolean {
   const { nodeInfo, lease } = state;
@@ -93,6 +95,10 @@ function nextCallToStopWaiting(state: HeartbeatState): LeaseCall | "end" {
   return lease !== undefined && lease.nextInstance === state.instance ? { type: "unqueue", from: lease } : "end";
 }
 
+/**
+ * `state.shutdown` is "no", then "requested" while the addresses move to other nodes, then "release" once the Lease can
+ * be given up. `state.mustRead` means that the cached Lease may be wrong, for example after a rejected call.
+ */
 function nextCallWhileActing(state: HeartbeatState, now: number): LeaseCall | "end" {
   const { lease } = state;
   const nodeInfo = state.nodeInfo ?? {

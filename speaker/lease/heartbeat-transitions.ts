@@ -62,6 +62,7 @@ function updateRole(state: HeartbeatState, lease: SpeakerLease, rolledBack: bool
       // annotations may be out of date.
       return {
         state: { ...state, role: { type: "acting" }, dueMs: now },
+        /** `adopt` names the process whose addresses this one inherits, or is "" if the Lease was not handed over. */
         effects: [{ type: "acting", adopt: lease.previousInstance }],
       };
     case "acting":

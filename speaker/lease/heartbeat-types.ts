@@ -18,6 +18,7 @@ export type HeartbeatRole =
   | { readonly type: "handed"; readonly to: string; readonly atRenewTime: string }
   /** Another instance has taken the Lease. This process must stop announcing and exit, and never acts again. */
   | { readonly type: "lost"; readonly by: string }
+  /** Shutdown is complete, and no more requests are sent. */
   | { readonly type: "ended" };
 
 /**
@@ -127,7 +128,7 @@ export type HeartbeatEffect =
    * their back-off.
    */
   | { readonly type: "api-responded"; readonly restored: boolean }
-  /** The API server did not respond: close every connection and restart the watches. */
+  /** A Lease request (the heartbeat's "pulse") got no response: close every connection and restart the watches. */
   | { readonly type: "pulse-lost" }
   /** This node's Lease was renewed. If this version does not then arrive through the Lease watch, the watch is dead. */
   | { readonly type: "renewed"; readonly resourceVersion: string }

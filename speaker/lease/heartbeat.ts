@@ -1,10 +1,13 @@
 /**
- * The speaker's heartbeat: a pure state machine that acquires and renews this node's Lease, and publishes the node's
- * interfaces and health ("node info") in it. It decides which speaker process ("instance") acts for the node, that is,
- * may announce addresses, and detects whether the API server is reachable. heartbeat-loop.ts executes its effects. In a
- * rolling update, the new process registers in the Lease as the "next instance", and the old one hands the Lease over
- * to it. Without a next instance, a process that shuts down marks the Lease as "leaving" and releases it once its
- * addresses have moved. The roles of a process, with the causes of each change:
+ * The heartbeat of the speaker (Berth's per-node process): a pure state machine that acquires and renews this node's
+ * Lease, and publishes the node's interfaces and health ("node info") in it. It decides which speaker process
+ * ("instance") acts for the node, that is, may announce addresses, and detects whether the API server is reachable.
+ * heartbeat-loop.ts executes its effects.
+ *
+ * In a rolling update, the new process registers in the Lease as the "next instance" (the "queue" call, which "unqueue"
+ * undoes), and the old one hands the Lease over to it. Without a next instance, a process that shuts down marks the
+ * Lease as "leaving", and releases it (clears its holder) once its addresses have moved. The roles of a process, with
+ * the causes of each change:
  *
  *     waiting ──absent, released, not renewed for 10 s, own pod's dead process, or handed over──▶ acting
  *     acting ──another instance in the Lease──▶ lost        acting ──SIGTERM and a next instance──▶ handed ──▶ ended
@@ -126,7 +129,8 @@ function onAnswered(state: HeartbeatState, input: AnsweredInput, now: number): H
   const version = input.lease.meta.resourceVersion;
   const isWrite = sent !== undefined && sent.call.type !== "read";
   const isRenewal = isWrite && sent.call.type !== "queue" && sent.call.type !== "unqueue";
-  // A renewal always produces a new resourceVersion, so even an unchanged one means that etcd was restored.
+  // A renewal always produces a new resourceVersion, so even an unchanged one means that etcd was restored from a
+  // backup (a "rollback").
   const rolledBack = indicatesEtcdRestore(version, sent?.highestVersion ?? "", isRenewal);
   if (rolledBack) effects.push({ type: "rollback" });
   if (isRenewal) effects.push({ type: "renewed", resourceVersion: version });

@@ -1,5 +1,6 @@
 /**
- * Tracks the Leases of all speakers ("peers"), to decide which are alive and which node each MAC belongs to.
+ * Tracks the Leases of all speakers (Berth's per-node processes, here called "peers"), to decide which are alive and
+ * which node each MAC belongs to. A Lease's `instance` is its holderIdentity: the ID of the process that holds it.
  *
  * A Lease has expired when the process that it names has not renewed it for 10 s on this node's monotonic clock. Writes
  * by other processes are no sign of life.

@@ -45,6 +45,7 @@ function emitPortTakenEvent({ api, clock, log, pod }: MetricsServerOptions, note
   const wallMs = clock.wallMs();
   const regarding = { kind: "Pod", apiVersion: "v1", namespace, name, uid };
   const content = { type: "Warning", reason: "MetricsPortTaken", action: "Listen", note } as const;
+  // The event's time, its reporting instance, and a suffix (`serial`) that makes its name unique.
   const stamp = { nowText: new Date(wallMs).toISOString(), instance: name, serial: wallMs.toString(16) };
   const event = buildEvent(`${name}.${stamp.serial}`, { namespace, regarding }, content, stamp);
   api.create(apiPath("events.k8s.io/v1", "events", { namespace }), event.body).catch((thrown) => {

@@ -46,8 +46,8 @@ export async function speakerPreflight(options: PreflightOptions): Promise<reado
 
 /**
  * Why this process could not take over now; undefined if it could. It must be ready, and registered in the node's Lease
- * as `nextInstance`. The registration proves that its writes pass admission control, and that the old speaker will pass
- * the Lease to it.
+ * as `nextInstance`, the process that waits to replace the current one (`lease.instance`). The registration proves that
+ * its writes pass admission control, and that the old speaker will pass the Lease to it.
  *
  * A process that already holds the Lease always passes, since there is no working speaker to protect. A fault such as
  * one failed interface is then left to the readiness probe, which unlike a failed start-up does not restart the

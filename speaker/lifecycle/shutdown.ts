@@ -52,8 +52,11 @@ export type ShutdownState =
   | { readonly kind: "done" };
 
 /**
- * Shutdown progress reported by the heartbeat: the Lease was marked as leaving, it was passed to the next process on
- * this node ("handed-over"), that process has renewed it, or the heartbeat has nothing left to do.
+ * Shutdown progress reported by the heartbeat:
+ * - "leaving": the Lease was marked as leaving.
+ * - "handed-over": the Lease was passed to the next process on this node. Unlike in ExitReason, no address has moved.
+ * - "successor-acting": that process has renewed the Lease.
+ * - "ended": the heartbeat has nothing left to do.
  */
 export type LeaseEvent = "leaving" | "handed-over" | "successor-acting" | "ended";
 

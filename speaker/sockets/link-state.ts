@@ -111,7 +111,8 @@ export function stepLinks(state: LinksState, input: LinksInput): LinksStep {
 
 /**
  * Returns `rejoins` updated for this link message. It is a count and not a flag, so that a carrier flap is noticed even
- * if it is over before the state is next read.
+ * if it is over before the state is next read. `hasPathChanged` means that the link may now lead to another switch
+ * port.
  */
 function rejoinsAfter(state: LinksState, { index, flags, hasPathChanged }: LinkMessage): ReadonlyMap<number, number> {
   const before = state.links.get(index)?.value.flags;

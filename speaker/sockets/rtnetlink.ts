@@ -35,7 +35,7 @@ export class Rtnetlink {
   #lastReported = "";
   #reportedFailovers = this.#state.failovers;
 
-  /** Needs no capability. Throws BerthError `os`. */
+  /** Needs no capability. Throws a BerthError with the code "os" if a system call fails. */
   constructor() {
     const type = SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC;
     this.fd = checkSyscall("socket(AF_NETLINK)", libc.socket(AF_NETLINK, type, NETLINK_ROUTE));
@@ -78,7 +78,10 @@ export class Rtnetlink {
     return links;
   }
 
-  /** By link index, how often the link regained carrier or moved to another switch port. */
+  /**
+   * By link index, how often the link regained carrier or moved to another switch port. Each time, it must rejoin its
+   * multicast groups.
+   */
   get rejoins(): ReadonlyMap<number, number> {
     return this.#state.rejoins;
   }

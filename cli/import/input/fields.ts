@@ -1,6 +1,9 @@
 /**
- * Lenient readers for values as people and Helm charts write them: "true" in quotes, a numeric name, or a single item
- * in place of a list.
+ * Lenient readers for another load balancer's configuration, as people and Helm charts write it: "true" in quotes, a
+ * numeric name, or a single item in place of a list.
+ *
+ * The `Report` collects messages for the user: problems, which prevent part of the import, and notes, which only
+ * inform.
  */
 import { fields, type Json, type JsonObject } from "../../../lib/model/decode.ts";
 import { addNote, addProblem, childLocation, type InputLocation, type Report } from "./report.ts";
@@ -50,14 +53,17 @@ export function readInteger(report: Report, at: InputLocation, raw: JsonObject, 
   return undefined;
 }
 
-/** Reads the name of an object or list item. A missing name is a problem, because the pool could not be identified. */
+/** Reads the name of an address pool, given as an object or a list item. A missing name is reported as a problem. */
 export function readName(report: Report, at: InputLocation, raw: Json | undefined): string {
   const name = readString(fields(raw)["name"]) ?? "";
   if (name === "") addProblem(report, childLocation(at, "name"), "", "required value. Give the pool a name");
   return name;
 }
 
-/** Notes the fields that the import does not know. A misspelt field would otherwise be dropped silently. */
+/**
+ * Adds a note about the fields that the import does not know. A misspelt field would otherwise be dropped silently.
+ * `noteSubject` names the object that the note is about.
+ */
 export function noteUnknownFields(
   report: Report,
   noteSubject: string,

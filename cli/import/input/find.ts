@@ -52,6 +52,7 @@ interface Search {
 const ENCRYPTED = /^ENC\[/;
 const IMPORT_INSTEAD = "Import the output of `helm template`, or import from the cluster";
 
+/** Adds errors (`problems`) and remarks for the user (`notes`) to `report`. */
 export function findConfig(files: readonly SourceFile[], matchers: ProductMatchers, report: Report): FoundConfig {
   const search: Search = { matchers, report, objects: [], settings: [], services: [], kinds: new Set() };
   const countResults = (): number =>
@@ -175,6 +176,7 @@ function visitText(search: Search, at: InputLocation, text: string): void {
       "the value is encrypted with SOPS. Import the output of `sops -d`, or import from the cluster",
     );
   } else if (matchers.textPattern.test(text)) {
+    /** An empty path stands for a whole file, so embedded YAML that has no path gets a placeholder. */
     searchDocuments(search, at.path === "" ? { ...at, path: "text" } : at, text);
   }
 }

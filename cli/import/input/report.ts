@@ -1,6 +1,6 @@
 /**
- * Collects what an import reports besides the objects: notes on how Berth behaves differently, and problems that
- * prevent part of the conversion.
+ * Collects the messages of an import, which converts another load balancer's configuration into Berth's resources:
+ * notes on how Berth behaves differently, and problems that prevent part of the conversion.
  */
 
 /** A location in the input. */

@@ -30,8 +30,10 @@ const PLACEHOLDERS: readonly { readonly pattern: RegExp; readonly reason: string
 ];
 
 /**
- * Reads the ranges of one pool, and reports each invalid range as a problem. The caller must leave out a pool with such
- * a problem, because importing it without that range would take the range's addresses away from their Services.
+ * Reads the ranges of one pool, and adds a problem (an error for the user) to `report` for each invalid range. The
+ * caller must leave out a pool with such a problem, because importing it without that range would take the range's
+ * addresses away from their Services.
+ * @param noteSubject what any informational note in the report is about, such as "IPPool main"
  */
 export function readRanges(
   report: Report,

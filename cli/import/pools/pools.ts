@@ -22,6 +22,7 @@ export interface PoolDraft {
   readonly namespaces?: readonly string[] | undefined;
   readonly namespaceSelector?: LabelSelector | undefined;
   readonly serviceSelector?: LabelSelector | undefined;
+  /** The nodes and interfaces that may announce the pool's addresses, and which nodes are `preferred`. */
   readonly l2?: L2Rules | undefined;
 }
 
@@ -105,6 +106,7 @@ function isDuplicate(report: Report, draft: PoolDraft, drafts: readonly PoolDraf
   return true;
 }
 
+/** @param isSharedAcrossNamespaces whether Services in different namespaces may share one address of the pool */
 export function buildPoolObject(pool: NamedPool, isSharedAcrossNamespaces: boolean): PoolObject {
   const spec = { ...buildSpec(pool), ...(isSharedAcrossNamespaces ? { sharing: "AcrossNamespaces" } : {}) };
   return { apiVersion: API_VERSION, kind: "IPPool", metadata: { name: pool.newName }, spec };

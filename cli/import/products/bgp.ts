@@ -1,4 +1,7 @@
-/** Notes for pools and settings that use BGP, which Berth does not support. */
+/**
+ * Adds notes to the import's report for pools and settings that use BGP, which Berth does not support. A note is
+ * printed after its subject, such as "IPPool main". A general note has the subject "".
+ */
 import { addNote, type Report } from "../input/report.ts";
 
 const NO_BGP_WARNING =

@@ -1,6 +1,8 @@
 /**
- * Imports from kube-vip. The ConfigMap of its cloud provider holds the ranges for each namespace. The control plane's
- * address is not imported and stays with kube-vip.
+ * Imports from kube-vip. The ConfigMap of its cloud provider (the "settings") holds the ranges for each namespace. The
+ * control plane's address is not imported and stays with kube-vip.
+ *
+ * `at` is a location in the input, and `at.object` is the kind and name of the object there, or "" outside an object.
  */
 import { formatIp, parseIp } from "../../../lib/address/ip.ts";
 import { formatRange, rangeSize } from "../../../lib/address/range.ts";
@@ -23,6 +25,7 @@ export const kubeVipMatchers: ProductMatchers = {
   // kube-vip's DaemonSet or static Pod contains the control plane's address.
   isProductObject: (_apiVersion, kind) => kind === "DaemonSet" || kind === "Pod",
   isSettings: (raw) => Object.keys(raw).some((key) => RANGE_KEY.test(key)),
+  /** Recognises a string that contains the settings as embedded YAML. */
   textPattern: /^\s*["']?(cidr|range)-[a-z0-9-]+["']?\s*:/m,
 };
 
@@ -38,13 +41,14 @@ export const kubeVipServiceRules: ServiceRules = {
     Object.keys(meta.annotations).some((name) => name.startsWith("kube-vip.io/")),
   isIgnored: ({ meta }) => meta.annotations["kube-vip.io/ignore"] === "true",
   readRequests,
+  /** An annotation that matches `all` but not `known` is reported to the user as unsupported. */
   annotations: { all: /^kube-vip\.io\//, known: new RegExp(`/(${KNOWN_ANNOTATIONS})$`) },
 };
 
 /**
  * Returns the addresses to request through Berth's annotation. There are none if spec.loadBalancerIP holds a real
- * address, because Berth reads that field itself. If kube-vip's annotation is set as well, it is not a user's request:
- * the cloud provider writes the allocated address to both, whereas a user sets only one of them.
+ * address, because Berth reads that field itself. kube-vip's annotation is then ignored: a user sets only one of the
+ * two, so if both are set, the cloud provider wrote the address that it allocated.
  */
 function readRequests({ meta, loadBalancerIP }: Service): ServiceRequests {
   const ips = meta.annotations["kube-vip.io/loadbalancerIPs"];

@@ -78,7 +78,10 @@ function readPreferred(report: Report, at: InputLocation, spec: JsonObject): rea
 
 const MATCH_ALL: LabelSelector = { matchLabels: {}, matchExpressions: [] };
 
-/** Merges the advertisements into one set of rules, and adds notes for whatever an IPPool cannot express. */
+/**
+ * Merges the advertisements of one pool into one set of rules. Whatever an IPPool cannot express is reported to the
+ * user in a note, which refers to the pool as `noteSubject`.
+ */
 export function mergeAdvertisements(
   report: Report,
   noteSubject: string,

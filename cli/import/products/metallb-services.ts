@@ -21,8 +21,8 @@ export const metallbServiceRules: ServiceRules = {
   readRequests: () => ({}),
   hasCompatibleAnnotations: true,
   fixAnnotations,
-  // These patterns match no annotation, so the import adds no notes about unsupported ones. Berth's controller reports
-  // misspelt MetalLB annotations itself.
+  // The import reports an annotation as unsupported if it matches `all` but not `known`. These patterns match nothing,
+  // because Berth's controller reports misspelt MetalLB annotations itself.
   annotations: { all: /^$/, known: /^$/ },
 };
 

@@ -1,6 +1,8 @@
 /**
  * Imports from MetalLB: IPAddressPools with their advertisements, the older AddressPools, and the original ConfigMap
- * format.
+ * format. "Settings" are the content of that ConfigMap, or Helm values.
+ *
+ * `at` is a location in the input, and `at.object` is the kind and name of the object there, or "" outside an object.
  */
 import { fields, type Json, type JsonObject } from "../../../lib/model/decode.ts";
 import type { L2Rules } from "../../../lib/model/selector.ts";
@@ -32,6 +34,7 @@ export const metallbMatchers: ProductMatchers = {
   isProductObject: (apiVersion) => apiVersion.startsWith("metallb.io/"),
   isSettings: (raw) =>
     "address-pools" in raw || ("loadBalancerClass" in raw && ("speaker" in raw || "configInline" in raw)),
+  /** Recognises a string that contains MetalLB's configuration, such as embedded YAML or a Kustomize patch. */
   textPattern:
     /address-pools["']?\s*:|kind["']?\s*:\s*["']?(IPAddressPool|AddressPool|L2Advertisement|BGPAdvertisement)\b/,
   helmParameterPrefix: "configInline.",
@@ -79,6 +82,7 @@ export function readMetallbPools(report: Report, found: FoundConfig): readonly P
     );
   const ignoredNote = "address-pools was not imported: MetalLB ignores it when IPAddressPools exist";
   for (const { at } of configMaps) addNote(report, at.object || at.file, ignoredNote);
+  // Priorities are shifted so that none is below 1, the minimum for an IPPool.
   return noteSubnetRequirement(report, normalisePriorities(drafts));
 }
 

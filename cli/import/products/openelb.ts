@@ -17,6 +17,10 @@ import { normalisePriorities, type PoolDraft, readValidItems } from "../pools/po
 import type { ServiceRules } from "../services/migration.ts";
 import { noteBgpPool, noteBgpSettings } from "./bgp.ts";
 
+/**
+ * How to recognise OpenELB's configuration in the input. It has only objects, and no settings in ConfigMaps or Helm
+ * values. Strings that match `textPattern` are parsed as embedded YAML.
+ */
 export const openelbMatchers: ProductMatchers = {
   isProductObject: (apiVersion, kind) =>
     apiVersion.startsWith("network.kubesphere.io/") && ["Eip", "BgpConf", "BgpPeer"].includes(kind),
@@ -44,6 +48,7 @@ export const openelbServiceRules: ServiceRules = {
     ips: readAnnotation(meta.annotations, "eip", "v1alpha1"),
     pool: readAnnotation(meta.annotations, "eip", "v1alpha2"),
   }),
+  /** `all` matches OpenELB's annotations. Those that do not also match `known` are reported as unsupported. */
   annotations: { all: ANNOTATION_DOMAIN, known: /^(eip|protocol|layer2)\./ },
 };
 

@@ -49,6 +49,7 @@ export const purelbServiceRules: ServiceRules = {
     pool: annotations["purelb.io/service-group"],
     sharingKey: annotations["purelb.io/allow-shared-ip"],
   }),
+  /** The annotations that match `all` but not `known` are reported as unsupported. */
   annotations: {
     all: /^purelb\.io\//,
     known: new RegExp(`/(${STATUS_ANNOTATIONS}|${CONVERTED_ANNOTATIONS}|skip-ipv6-dad|re-evaluate)$`),
@@ -124,7 +125,7 @@ function readGroup(report: Report, { raw, at }: FoundObject, l2: L2Rules | undef
 
 /**
  * Ranges can be in the group itself, in one entry per IP family, or in lists of entries. In PureLB, a CIDR starts at
- * the address as written, not at the network address.
+ * the address as written ("from-here"), not at the network address.
  */
 function readGroupRanges(
   report: Report,

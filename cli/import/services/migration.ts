@@ -5,7 +5,7 @@ import { type Service, serviceKey } from "../../../lib/model/service.ts";
 import { addNote, type Report } from "../input/report.ts";
 import type { NamedPool } from "../pools/pools.ts";
 
-/** What a Service requests through the other load balancer's annotations, which Berth does not read. */
+/** What a Service requests through those annotations of the other load balancer that Berth does not read. */
 export interface ServiceRequests {
   /** The requested addresses. 0.0.0.0 stands for the Service's current addresses. */
   readonly ips?: string | undefined;
@@ -24,7 +24,10 @@ export interface ServiceRules {
   readonly readRequests: (service: Service) => ServiceRequests;
   /** True if Berth reads this product's annotations, so that Services which share an address continue to share it. */
   readonly hasCompatibleAnnotations?: boolean;
-  /** Returns the changes needed in the annotations that Berth reads. */
+  /**
+   * Returns the changes needed in the annotations that Berth reads. `pools` are the imported pools with their new
+   * names.
+   */
   readonly fixAnnotations?: (
     report: Report,
     migration: ServiceMigration,

@@ -1,6 +1,10 @@
 /**
  * Computes the patches that Services need before Berth's controller starts, so that each keeps the addresses that the
  * previous load balancer (the product) gave it.
+ *
+ * `ServiceRules` describes how the product selects Services and reads their annotations. A `ServiceMigration` divides
+ * one Service's current addresses into those that it can keep and those that it will lose. Notes are messages to the
+ * user.
  */
 import { isUnspecified, SHARING_ANNOTATION } from "../../../controller/rules/requests.ts";
 import { formatIp, type Ip, parseIp, sameIp } from "../../../lib/address/ip.ts";
@@ -66,7 +70,8 @@ export function migrateServices(
 }
 
 /**
- * Whether the other load balancer manages the Service: it is marked as such, or has an address from one of the pools.
+ * Whether the product manages the Service: its annotations or spec select that product, or it has an address from one
+ * of the imported pools.
  */
 function isManagedByProduct(
   report: Report,

@@ -17,6 +17,7 @@ export function resolveSharing(
   serviceRules: ServiceRules,
 ): readonly Ip[] {
   return groupBySharedAddress(migrations).flatMap(([ip, users]) => {
+    // If Berth reads the other load balancer's sharing annotations, all users keep the address without changes.
     const sharers = serviceRules.hasCompatibleAnnotations ? users : selectSharers(report, ip, users);
     return new Set(sharers.map(({ service }) => service.meta.namespace)).size > 1 ? [ip] : [];
   });

@@ -205,9 +205,9 @@ export function hasCarrier(interfaces: readonly InterfaceInfo[], name: string): 
  * their subnets. If neither has a subnet, the pool must list interfaces by name, so we assume that the nodes are cabled
  * alike and compare names.
  *
- * If nodes without subnets name their interfaces differently, they do not match. The speaker then knows only of the
- * peers that announce an address on that segment, and every node probes all of those for failure instead of sharing the
- * work.
+ * If nodes without subnets name their interfaces differently, they do not match. That only costs extra traffic. Nodes
+ * on a segment normally divide up the work of probing each other to detect failures. Without a match, every node probes
+ * every peer that announces an address there.
  */
 export function sharesSegment(own: NodeInterface, peer: NodeInterface): boolean {
   if (own.subnets.some((subnet) => peer.subnets.includes(subnet))) return true;

@@ -1,6 +1,7 @@
 /**
  * Decides which nodes are candidates to be the holder of an address (the one node that announces it by ARP or NDP), and
- * ranks them. The functions are pure, so the same input gives the same order on every node.
+ * ranks them. The functions are pure, so the same input gives the same order on every node. Each node runs a speaker
+ * (Berth's agent), which publishes its state in a Lease. Each address has a VirtualIP object, which names its holder.
  *
  * The order ignores how many addresses a node already holds, and addresses are never rebalanced. A fast failover needs
  * all nodes to agree on the order without communicating. They would not agree on the load, because it is counted from
@@ -183,8 +184,9 @@ export function isDrainedAndReplaceable(candidate: Candidate, ordered: readonly 
 }
 
 /**
- * The fault, if any, that breaks traffic for an address announced on this interface. A NotReady Node and an
- * unresponsive kube-proxy are not faults, because both come and go while traffic still flows.
+ * The fault, if any, that breaks traffic for an address announced on this interface. It is named after the move that it
+ * causes, a hand-over to another node. A NotReady Node and an unresponsive kube-proxy are not faults, because both come
+ * and go while traffic still flows.
  */
 export function trafficFault(
   node: NodeObjectInfo | undefined,

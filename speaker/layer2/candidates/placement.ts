@@ -32,7 +32,7 @@ export interface ClusterSnapshot {
   readonly instance: string;
   /** Node objects by name. */
   readonly nodes: ReadonlyMap<string, NodeObjectInfo>;
-  /** This node's interfaces, from rtnetlink, best first. */
+  /** This node's interfaces, from rtnetlink, best first: by lowest route metric, then by lowest index. */
   readonly interfaces: readonly NodeInterface[];
   /** The pairs of this node's interfaces that were found to be on the same L2 segment. */
   readonly sameSegmentPairs: SameSegmentPairs;
@@ -47,7 +47,7 @@ export interface ClusterSnapshot {
   /** By interface of this node, whether any other host replies there. */
   readonly connectivity: Readonly<Record<string, boolean>>;
   /**
-   * Whether this node may announce as a last resort while it has the label
+   * Whether this node may announce addresses that no other node can, even while it has the label
    * node.kubernetes.io/exclude-from-external-load-balancers.
    */
   readonly announcesDespiteExcludeLabel: boolean;
@@ -93,6 +93,7 @@ export interface Eligibility {
   readonly unusable: "no-interface" | "no-carrier" | undefined;
 }
 
+/** `Candidates` adds `ordered`, the nodes that may hold the address (best first), and `excluded`, all other nodes. */
 export interface Placement extends Candidates {
   readonly eligibility: Eligibility;
   /** No node can hold the address, and this node is the one that reports that in the VirtualIP's conditions. */
@@ -116,6 +117,7 @@ export function listClusterNodes(cluster: ClusterSnapshot, others: Iterable<Clus
 }
 
 function ownClusterNode(cluster: ClusterSnapshot): ClusterNode {
+  // `expired` means that a speaker's Lease was not renewed in time, and `leaving` that it is shutting down.
   const speaker: SpeakerStatus = {
     instance: cluster.instance,
     expired: false,

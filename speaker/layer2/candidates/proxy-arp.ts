@@ -64,6 +64,8 @@ export function findArpProxy(
 ): ArpProxy | undefined {
   if (ip.family !== 4) return undefined;
   for (const { name, speaker } of nodes) {
+    // `speaker` is what Berth's agent on the node publishes in its Lease, and `expired` means that the Lease has
+    // expired.
     if (name === ownNode || speaker === undefined || speaker.expired) continue;
     if (speaker.interfaces.every((iface) => iface.proxyArp === undefined)) continue;
     const proxy = interfacesForAddress(speaker.interfaces, interfaceGlobs, ip).find(

@@ -13,9 +13,9 @@ const RTF_GATEWAY = 0x2;
 const ALL_ONES_4 = 0xffff_ffffn;
 
 /**
- * Returns the links with the route metric filled in for each address that has none. The speaker prefers to announce on
- * the interface with the lowest metric. An address without a route gets the highest metric: tools that add routes
- * themselves do so after adding the address, and the interface must not be preferred during that moment.
+ * Returns the links with the route metric filled in for each address that has none. Berth prefers to announce Service
+ * addresses on the interface with the lowest metric. An address without a route gets the highest metric: tools that add
+ * routes themselves do so after adding the address, and the interface must not be preferred during that moment.
  * @param routes4 the contents of /proc/net/route
  * @param routes6 the contents of /proc/net/ipv6_route
  */

@@ -38,8 +38,8 @@ export function retainValidPairs(
 }
 
 /**
- * Groups the usable interfaces by segment, keeping them best first. The first of each group announces the address on
- * that segment.
+ * Groups interfaces by segment. `usable` lists those that may announce the address, in order of preference, and each
+ * group keeps that order. The first of each group announces the address on that segment.
  */
 export function groupBySegment(
   usable: readonly NodeInterface[],

@@ -1,7 +1,7 @@
 /**
  * Probe bursts of the failure detector, which checks with ARP and NDP that other nodes (targets) still reply for the
  * Service addresses (VIPs) that they announce. A burst probes one target every 10 ms, until it replies or sixteen
- * probes in a row are lost and it is declared failed.
+ * probes in a row are lost. The target is then declared failed, which is called a verdict.
  *
  * Each target is probed continuously by three nodes, its watchers. A watcher starts a burst when a probe is lost, and
  * broadcasts the fifth probe. That broadcast is the alarm: it makes the nodes that receive it start a burst too.
@@ -53,6 +53,7 @@ export function sendProbe(context: TargetContext, kind: "vip" | "node", address:
   });
 }
 
+/** `suspectVip` is the VIP whose probe was lost, or that the alarm was about. */
 export function startBurst(context: TargetContext, suspectVip: string, startedByAlarm: boolean): void {
   const { target, now } = context;
   target.burst = {
@@ -98,10 +99,11 @@ export function advanceBurst(context: TargetContext, before: Burst): void {
 }
 
 /**
- * Only the target's three watchers may broadcast, because all other nodes may run a burst at the same time. Each would
- * broadcast four probes, so one failure among 300 nodes would send every node 1,200 broadcasts in a second. Broadcasts
- * are there to reach a target whose port a switch has wrong. The watchers' broadcasts are enough for that: a live
- * target replies to them, and the switches relearn its port from those replies.
+ * Only the target's three watchers may broadcast (`plan.watched` means that this node is one), because all other nodes
+ * may run a burst at the same time. Each would broadcast four probes, so one failure among 300 nodes would send every
+ * node 1,200 broadcasts in a second. Broadcasts reach the target even if a switch has learned its MAC on the wrong
+ * port. The watchers' broadcasts are enough for that: a live target replies to them, and the switches relearn its port
+ * from those replies.
  */
 function mayBroadcast(target: Target): boolean {
   return target.plan.watched;

@@ -52,6 +52,7 @@ const UNKNOWN: InterfaceConnectivity = { hears: undefined, lost: new Map(), sinc
 /**
  * Records a reply, which proves connectivity in both directions. An isolated interface recovers only when one target
  * has replied to two probes in a row, because a port that passes an occasional frame is not fit to hold addresses.
+ * `lossStreak` counts the target's consecutive lost probes before this reply.
  */
 export function recordReply(connectivity: ConnectivityMap, { segment, lossStreak }: Target): ConnectivityMap {
   const before = connectivity.get(segment.interface);
@@ -77,8 +78,8 @@ export function recordLosses(
 }
 
 /**
- * Whether enough probes were lost to targets that ought to reply. These are gateways and nodes with a fresh Lease
- * (`countsForQuorum`) whose own address can be probed.
+ * Whether enough probes were lost to targets that ought to reply. Such a target is a gateway or a node whose Berth
+ * agent is renewing its Lease (both have `countsForQuorum` set), and has an address of its own that can be probed.
  *
  * A target is left out as switched off if it stopped replying a minute or more before the interface's last reply from
  * any host. Measuring from the current time instead would leave out every target after this node was paused for a

@@ -2,7 +2,8 @@
  * The failure detector, a pure state machine that runs in a worker thread. Each step takes one input and returns
  * effects: probes to send and reports for the main thread.
  *
- * - Targets are the peer nodes and the gateway, as listed in the watch plan. They are probed with ARP and NDP.
+ * - Targets are the peer nodes and the gateway, which are probed with ARP and NDP. The main thread lists them in the
+ *   "watch plan", where the gateway's `node` is "".
  * - A VIP is a Service address. The target that announces it is its holder, whose speaker process replies for it.
  * - Three nodes, a target's watchers, probe it continuously. A lost probe starts a burst of rapid probes. One of these
  *   is broadcast as an alarm, which makes the other nodes run a burst too.
@@ -57,6 +58,7 @@ import { isProbedContinuously } from "./verdict.ts";
 export interface DetectorState {
   /** Keyed by interface, node and MAC. Bounded by the watch plan. */
   readonly targets: ReadonlyMap<string, Target>;
+  /** For each interface, whether any host replies to this node's probes. */
   readonly connectivity: ConnectivityMap;
   /** The wake-up time that the last step requested. */
   readonly dueMs: number;
@@ -212,10 +214,13 @@ function updateTarget(before: Target, segment: SegmentPlan, plan: TargetPlan, no
     nextVipIndex: vips.length === 0 ? 0 : before.nextVipIndex % vips.length,
     burst: before.burst !== undefined && vips.includes(before.burst.suspect) ? before.burst : undefined,
     verdict: remainingVerdict(before.verdict, vips, plan),
+    /**
+     * Probe at once if the target has just declared this node gone, to see whether frames pass in only one direction.
+     */
     keepaliveAt: plan.reportedUsGone && !before.plan.reportedUsGone ? now : before.keepaliveAt,
   };
   if (!isProbedContinuously(target)) {
-    // A verdict that was reported only once still has to expire. Nothing else is scheduled.
+    // This node is not a watcher, so it does not repeat its verdict. It only needs a tick for the verdict to expire.
     return target.verdict === undefined ? { ...target, dueAt: Number.POSITIVE_INFINITY } : target;
   }
   return target.dueAt > now + STEADY_INTERVAL_MS ? { ...target, dueAt: now } : target;
@@ -313,6 +318,7 @@ function onAlarm(step: StepContext, alarm: Alarm): void {
     if (isFromTarget(target, alarm.mac) || !target.vips.includes(alarm.address)) continue;
     const isBusy = target.burst !== undefined || target.verdict !== undefined;
     if (isBusy || !canBeDeclaredFailed(target) || now < target.lastBurstMs + REPEAT_INTERVAL_MS) continue;
+    /** `true` marks the burst as started by an alarm. */
     modifyTarget(step, target, (context) => startBurst(context, alarm.address, true));
   }
 }
@@ -329,6 +335,7 @@ function extendDeadlines(step: StepContext, stallMs: number): void {
       updated.pending = updated.pending.map((probe) =>
         probe.isLost ? probe : { ...probe, sentMs: probe.sentMs + stallMs },
       );
+    // A stale verdict is repeated only after another probe is lost, since the target may have recovered unnoticed.
     if (updated.verdict !== undefined && stallMs > STEADY_INTERVAL_MS)
       updated.verdict = { ...updated.verdict, isStale: true };
     storeTarget(step, updated);
@@ -340,6 +347,7 @@ function discardAllPendingProbes(step: StepContext): void {
   for (const target of step.targets.values()) {
     const updated: MutableTarget = { ...target };
     discardPendingProbes(updated);
+    // Count the discarded probes for the node's own address as never sent, so that the burst does not wait for them.
     if (updated.burst !== undefined)
       updated.burst = { ...updated.burst, nodeSent: updated.burst.nodeLost, dueAt: Math.max(updated.burst.dueAt, now) };
     if (updated.verdict !== undefined) updated.verdict = { ...updated.verdict, isStale: true };

@@ -7,7 +7,11 @@
  * lead to a verdict, which is reported repeatedly while it lasts: `gone` (nothing replies), `silent` (only the kernel
  * replies) or `addresses` (only some VIPs get no reply).
  *
+ * A burst's `suspect` is the VIP that started it. Once the target replies for another VIP, only the suspect is probed
+ * (`isSuspectOnly`). A target's `reported` is the last verdict reported, which is kept until its recovery is reported.
+ *
  * The functions modify a copy of the target, and append effects (probes to send, reports to make) to the context.
+ * `context.isLate` means that this thread has just been stalled.
  */
 import { advanceBurst, applyReplyToBurst, burstWakeAt, sendProbe, startBurst, type TargetContext } from "./burst.ts";
 import {
@@ -81,6 +85,7 @@ function tickSteady(context: TargetContext): void {
   // Schedule from the previous due time, so that the nodes that probe this target stay staggered. If this thread has
   // fallen behind, schedule from now.
   target.dueAt = target.dueAt + STEADY_INTERVAL_MS > now ? target.dueAt + STEADY_INTERVAL_MS : now + STEADY_INTERVAL_MS;
+  // `false` makes the probe unicast.
   if (address !== undefined) sendProbe(context, "vip", address, false);
 }
 
@@ -104,6 +109,7 @@ function onLoss(context: TargetContext, kind: "vip" | "node", address: string): 
   if (!target.vips.includes(address) || !canBeDeclaredFailed(target)) return;
   // If the target has never replied for a VIP, the network may be filtering such replies, so this loss proves nothing.
   // Probe its node address instead, and start a burst only once sixteen probes in a row, of either kind, are lost.
+  // `false` means that the burst was not prompted by another node.
   if (target.hasSpeakerReplied || target.lossStreak.count >= LOSSES_FOR_VERDICT) startBurst(context, address, false);
   else context.nodesToProbe.push(target.key);
 }

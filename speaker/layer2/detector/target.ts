@@ -1,6 +1,7 @@
 /**
  * The failure detector's state for one target (a peer node or gateway that it probes with ARP or NDP), and basic
- * operations on it. Times are monotonic milliseconds.
+ * operations on it. The detector runs in a worker thread and reports to the main thread, which decides which addresses
+ * to take over. Times are monotonic milliseconds.
  *
  * - A VIP is a Service address that the target announces. Its speaker process replies for VIPs, and its kernel for the
  *   node's own address.
@@ -33,6 +34,7 @@ export const LOSSES_FOR_VERDICT = 16;
 export const ALARM_PROBE_NUMBER = 5;
 /** This many probes at the end of a burst are broadcast, for different addresses. */
 export const FINAL_BROADCAST_PROBES = 3;
+/** The most probes that one burst sends for the target's own address, in addition to those for its VIPs. */
 export const NODE_PROBES_PER_BURST = 4;
 /** Alarms start at most one burst per target in this interval. Verdicts are repeated at the same interval. */
 export const REPEAT_INTERVAL_MS = 1_000;
@@ -41,8 +43,8 @@ const KEEP_LOST_PROBES_MS = 1_000;
 /** How often each target's own address is probed. A target must have replied once before it can be declared failed. */
 export const KEEPALIVE_INTERVAL_MS = 3_000;
 /**
- * A target that was unresponsive for this long, and for this many probes, may have been paused and missed
- * announcements.
+ * A target that replies after being unresponsive for this long, and for this many probes, is reported as recovered even
+ * if there was no verdict. It may have been frozen, like a paused VM, and missed gratuitous ARPs in the meantime.
  */
 export const ABSENCE_MIN_MS = 1_500;
 export const ABSENCE_MIN_LOSSES = 4;

@@ -101,8 +101,8 @@ export type DetectorInput =
   /** The replies and alarms received in one iteration of the worker thread's loop. Comes before `tick`. */
   | { readonly type: "heard"; readonly replies: readonly LivenessReply[]; readonly alarms: readonly Alarm[] }
   /**
-   * Received frames may have been missed, because the worker thread suspended itself after a stall or a receive queue
-   * overflowed. Pending probes prove nothing and must not count as lost.
+   * Received frames may have been missed, because a receive queue overflowed, or because this process did not run for a
+   * while and its worker thread then stopped replying. Pending probes prove nothing and must not count as lost.
    */
   | { readonly type: "gap" }
   /** A timer is due, and every frame that has arrived has been read. */
@@ -133,12 +133,13 @@ export interface Verdict {
    */
   readonly seen: number;
   /**
-   * The total that `seen` is out of: the probed hosts that count for the quorum, this node and the unresponsive target.
+   * The number of hosts ("stations") that `seen` is out of: the probed hosts that count for the quorum, this node and
+   * the unresponsive target.
    */
   readonly stations: number;
   /**
-   * The number of further hosts that replied but do not count for the quorum. They only prove that this node has
-   * connectivity.
+   * The number of hosts that replied besides those in `seen`. They do not count for the quorum, and only prove that
+   * this node has connectivity.
    */
   readonly beside: number;
   /** The time since the target's last reply. */
@@ -153,7 +154,10 @@ export type DetectorEffect =
    * gateway.
    */
   | { readonly type: "back"; readonly node: string; readonly interface: string }
-  /** A different node replied for a VIP instead of the unresponsive target, so it has already taken the VIP over. */
+  /**
+   * A probe for a VIP was meant for the unresponsive target, but a different node replied instead, so that node has
+   * already taken the VIP over.
+   */
   | ({ readonly type: "heard"; readonly how: "instead" } & LivenessReply)
   /**
    * Reports the interface's connectivity: `hears` is whether any host replies on it, and `quietMs` is the time since

@@ -26,8 +26,8 @@ import type { VerdictKind } from "./types.ts";
 import { countWitnessReplies, selectWitnesses } from "./witnesses.ts";
 
 /**
- * The main thread acts on a reported verdict for this long. A verdict on a target that this node does not watch expires
- * after the same time.
+ * The main thread, to which the detector's worker thread reports, acts on a verdict for this long. A verdict on a
+ * target that this node does not watch expires after the same time.
  */
 const VERDICT_TTL_MS = 3_000;
 /**
@@ -55,8 +55,10 @@ export function declareFailed(
     witnessesProbedMs: burst.startedMs,
     reportAt: Number.POSITIVE_INFINITY,
     untilMs: isWatcher ? Number.POSITIVE_INFINITY : now + VERDICT_TTL_MS,
+    /** Consecutive lost probes for the node's own address. Enough of them turn `silent` into `gone`. */
     nodeLost: 0,
     alarmAt: now + REPEAT_INTERVAL_MS,
+    /** Set after this process has stalled, since the target may have recovered unnoticed. */
     isStale: false,
   };
   if (isWatcher) target.dueAt = now;
@@ -80,6 +82,7 @@ export function reportVerdict(context: TargetContext, verdict: ActiveVerdict): v
   };
   context.effects.push({
     type: "verdict",
+    /** If the target's kernel cannot be probed, `silent` may also mean that one of the two nodes is disconnected. */
     verdict: canProbeKernel(target) ? report : { ...report, isKernelUnknown: true },
   });
   target.reported = { kind, addresses, untilMs: now + VERDICT_TTL_MS };

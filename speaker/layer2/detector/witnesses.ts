@@ -1,7 +1,8 @@
 /**
  * Chooses and counts witnesses for the failure detector. When a probed host (a target) stops replying, it becomes the
  * suspect, and other hosts on the segment are probed as witnesses. Their replies prove that this node's own port works,
- * and show whether it is on the majority side of a network partition.
+ * and show whether it is on the majority side of a network partition. A target's `plan` describes the host (`plan.node`
+ * is "" for a gateway), and its `segment` describes the local interface through which it is probed.
  *
  * The majority is taken among the hosts that count for the quorum: gateways, and nodes with a fresh Lease. Both sides
  * of a partition see the same Leases. If only hosts that reply were counted, each side would forget the other and find
@@ -68,16 +69,18 @@ export function selectWitnesses(targets: ReadonlyMap<string, Target>, suspect: T
 }
 
 /**
- * A node whose own address cannot be probed still qualifies if this node continuously probes the Service addresses that
- * it announces, and has had a reply.
+ * Whether the target's own node address can be probed (`canProbeKernel`). If not, it still qualifies if this node
+ * continuously probes (`watched`) the Service addresses that it announces (`vips`), and has had a reply for one of them
+ * (`hasSpeakerReplied`).
  */
 function isExpectedToReply(target: Target): boolean {
   return canProbeKernel(target) || (target.plan.watched && target.hasSpeakerReplied && target.vips.length > 0);
 }
 
 /**
- * The group that this node belongs to, by a hash of its address. A group has more nodes than a sample has witnesses, so
- * with several groups there are enough hosts that count for the quorum to fill every sample.
+ * The group that this node belongs to, by a hash of the suspect's key and this node's addresses on the segment. A group
+ * has more nodes than a sample has witnesses, so with several groups there are enough hosts that count for the quorum
+ * to fill every sample.
  */
 function groupIndex({ key, segment }: Target, quorumNodeCount: number): number {
   const groupCount = Math.max(1, Math.floor(quorumNodeCount / NODES_PER_GROUP));
@@ -85,7 +88,7 @@ function groupIndex({ key, segment }: Target, quorumNodeCount: number): number {
 }
 
 /**
- * Counts the witnesses that have replied since `sinceMs`.
+ * Counts the witnesses that have replied since `sinceMs`, for the verdict (the detector's finding about the suspect).
  * - `seen`: those that count for the quorum and replied, plus this node.
  * - `stations`: all that count for the quorum, plus this node and the suspect.
  * - `beside`: those that replied but do not count for the quorum.

@@ -23,7 +23,8 @@ export function requestRead(context: ElectionContext, reason: ReadReason): void 
   // Keep `peer-announced`: clients saw the peer's announcement last, so if the read confirms this node it must announce
   // again.
   const keptReason = previous === "peer-announced" && reason !== "after-withdrawal" ? previous : reason;
-  // Discard any request in flight. It was sent before this event, so its response would prove nothing.
+  // Discard any request in flight (id 0 means not sent yet). It was sent before this event, so its response would prove
+  // nothing.
   state.pendingRead = { reason: keptReason, sinceMs: context.now, id: 0, failed: false };
 }
 
@@ -44,11 +45,13 @@ export function nextEpoch(context: ElectionContext): number {
   return Math.max(context.state.record?.epoch ?? 0, context.state.highestEpoch) + 1;
 }
 
+/** `instance` is the ID of the Berth process on that node. */
 type HolderFields = Pick<Holder, "node" | "instance" | "interface" | "mac" | "from">;
 
 /**
  * Emits a compare-and-set that replaces the holder record with `holder`. Returns false if the API server is
- * unavailable, a write is in flight, or the retry delay has not passed.
+ * unavailable, a write is in flight, or the retry delay has not passed. In the last case, `isDueElseWake` schedules the
+ * election to run again when the delay ends.
  */
 export function writeRecord(
   context: ElectionContext,
@@ -59,6 +62,7 @@ export function writeRecord(
   const { state } = context;
   if (!context.view.hasApi || state.task.kind === "write" || !isDueElseWake(context, state.retryAtMs)) return false;
   const epoch = nextEpoch(context);
+  /** This field notes any other node that is seen announcing the address before the write returns. */
   state.announcerDuringWrite = "";
   state.task = { kind: "write", action, to: holder.node, epoch, reason };
   context.effects.push({
@@ -86,6 +90,7 @@ export function claimAddress(context: ElectionContext, iface: LocalInterface, re
  */
 export function handOverTo(context: ElectionContext, successor: Candidate, reason: MoveReason): boolean {
   const from = context.state.announcing === undefined ? "" : context.view.node;
+  // Announcements are rate-limited, so wait while too many other addresses are moving to the same successor.
   if (from !== "" && !hasAnnounceBudget(context, successor.node)) return false;
   return writeRecord(
     context,
@@ -132,9 +137,9 @@ export function advancePendingRead(context: ElectionContext): void {
   if (context.view.hasApi && !pendingRead.failed && !isDueElseWake(context, pendingRead.sinceMs + TIMES.confirmReadMs))
     return;
   stopAnnouncing(context, "peer-heard-without-api");
-  // Mark the overdue read as failed, so that this node may probe the address and resume before the response arrives. Do
-  // not if this process stalled during the read: the API server may not be slow at all, and another node may have taken
-  // the address in the meantime.
+  // Mark the overdue read as failed. This node may then send ARP or NDP probes for the address without waiting for the
+  // response, and announce again if no peer replies. Do not mark it if this process stalled during the read: the API
+  // server may not be slow at all, and another node may have taken the address in the meantime.
   const failed = pendingRead.failed || pendingRead.sinceMs > context.view.stalledMs;
   state.pendingRead = {
     ...(state.pendingRead ?? pendingRead),

@@ -1,6 +1,7 @@
 /**
  * Queries on the candidates for an address: the nodes that may announce it, ordered best first. A node's rank is its
- * position in that order, and the holder is the node that announces the address now.
+ * position in that order, and the holder is the node that announces the address now. `context.placement` has that order
+ * and the local interfaces that can announce the address. `context.view` is this node's state, shared by all addresses.
  *
  * Two things take a candidate out of consideration. It is skipped for a while after a planned move (hand-over) to or
  * from it went wrong. It is unresponsive if the failure detector, which probes the other nodes, has a verdict (a
@@ -37,6 +38,8 @@ export function responsiveCandidates(context: ElectionContext, exceptNode: strin
     return ordered.filter((candidate) => candidate.node !== exceptNode);
   return ordered.filter((candidate) => {
     const verdict = context.view.verdicts.get(pathKey(candidate.node, interfaceName));
+    // A verdict is `actionable` if enough other hosts reply to rule out a fault on this node. The kind "addresses"
+    // means that the candidate is up and only some of its addresses get no reply.
     const isUnresponsive = verdict?.actionable === true && verdict.kind !== "addresses";
     return candidate.node !== exceptNode && !isUnresponsive;
   });
@@ -104,6 +107,7 @@ export function handOverTarget(
   now: number,
 ): string | undefined {
   if (announcing === undefined) return undefined;
+  // `record` is `VirtualIP.status.holder`, and `unrecorded` is a take-over that has not been written there yet.
   const previousHolder = unrecorded?.from ?? (record?.node === ownNode ? record.from : "");
   if (previousHolder !== "" && now < announcing.sinceMs + TIMES.announceBudgetMs) return ownNode;
   return handOver?.to ?? (task.kind === "write" && task.action === "hand-over" ? task.to : undefined);

@@ -2,7 +2,9 @@
  * Computes the VirtualIP conditions `Announced`, `Conflict` and `Unreachable`, and writes them only when they change.
  *
  * The holder is the node that announces the address, as named in the record (`status.holder`). Candidates are the nodes
- * that may become the holder. A foreign host is a host outside the cluster.
+ * that may become the holder. A foreign host is a host outside the cluster. In the context, `view` is this process's
+ * state that all addresses share. `placement` has this address's candidates (`ordered`), the `excluded` nodes, and
+ * whether and where this node may announce it (`eligibility`).
  */
 import { type DesiredCondition, findCondition, isConditionUpToDate } from "../../../lib/model/conditions.ts";
 import { arpProxyMessage } from "../candidates/proxy-arp.ts";
@@ -16,7 +18,7 @@ import { type ElectionContext, isDueElseWake, isRecordedHolder } from "./context
 const MAX_NODES_PER_MESSAGE = 8;
 
 export function updateConditions(context: ElectionContext): void {
-  // `acting` means that this process holds its node's Lease.
+  // Each node has a Lease that names the one Berth process that may act for it. `acting` means that it is this one.
   if (!context.view.acting || !context.view.hasApi || context.state.deleting) return;
   const announced = announcedCondition(context);
   const desiredConditions = [
@@ -24,6 +26,7 @@ export function updateConditions(context: ElectionContext): void {
     conflictCondition(context),
     announced?.status === "False" ? clearUnreachableCondition(context) : unreachableCondition(context),
   ].filter((condition) => condition !== undefined);
+  // `claim` is a condition that this node has asked to be written, and `atMs` is when it asked.
   const stillTracked: { claim: DesiredCondition; atMs: number }[] = [];
   for (const condition of desiredConditions) {
     const posted = context.state.postedConditions.find((entry) => sameCondition(entry.claim, condition));
@@ -33,6 +36,7 @@ export function updateConditions(context: ElectionContext): void {
       if (posted !== undefined) stillTracked.push(posted);
       continue;
     }
+    // Wait before repeating a write. If the time has not come, `isDueElseWake` schedules another step for it.
     if (posted !== undefined && !isDueElseWake(context, posted.atMs + TIMES.conditionRewriteMs)) {
       stillTracked.push(posted);
       continue;

@@ -77,7 +77,8 @@ export function startAnnouncing(
   epoch: number,
 ): void {
   const { state } = context;
-  // Non-zero if this node is drained or has the exclude label. It is stored so that a later change can be noticed.
+  // Non-zero if the Node has the annotation berth.dev/drained or the label exclude-from-external-load-balancers, and so
+  // should announce only if no other node can. It is stored so that a later change can be noticed.
   const lastResort =
     context.placement.ordered.find((candidate) => candidate.node === context.view.node)?.lastResort ?? 0;
   state.announcing = {
@@ -87,9 +88,14 @@ export function startAnnouncing(
     generation: context.view.nextGeneration,
     lastResort,
   };
+  /**
+   * End any wait, probe or write (`task`), and drop the check for other hosts that follows a long time without
+   * endpoints.
+   */
   state.task = { kind: "none" };
   state.idleEndedMs = undefined;
   context.effects.push({ type: "announce", address: state.address, interface: iface.interface, reason });
+  // Report each move once: `reportedEpoch` is the last epoch for which a move was reported.
   if (epoch > state.reportedEpoch)
     context.effects.push({ type: "started-announcing", name: state.name, reason, epoch, interface: iface.interface });
   state.reportedEpoch = Math.max(state.reportedEpoch, epoch);

@@ -1,7 +1,7 @@
 /**
  * Decides what this node does about one address. The action depends on the node's role, which follows from whether it
- * is announcing the address and from the holder record (`VirtualIP.status.holder`), which names the node that should
- * be:
+ * is announcing the address and from the holder record (`VirtualIP.status.holder`). The record names the holder, the
+ * node that should announce the address. The roles are:
  *
  * - holder (roles/holder.ts): the record names this node and it is announcing. It continues, or hands the address over
  *   to another node.
@@ -53,8 +53,12 @@ export function decide(context: ElectionContext): void {
   if (context.view.acting) {
     processTimers(context);
     withdrawIfRequired(context);
+    /**
+     * While an address has no endpoints nobody announces it, and a foreign host (one outside the cluster) may take it.
+     */
     trackIdleTime(context);
     probeForForeignHost(context);
+    // Continue any requested read of the record from the API server.
     if (context.state.handOver === undefined) advancePendingRead(context);
   }
   const role = currentRole(context);
@@ -87,7 +91,9 @@ export function decide(context: ElectionContext): void {
   }
 }
 
-/** The first matching role wins. */
+/**
+ * The first matching role wins. `state.task` is the operation in progress, such as a probe or a write of the record.
+ */
 function currentRole(context: ElectionContext): Role {
   const { state, view } = context;
   if (!view.acting) return "not-acting";
@@ -109,6 +115,7 @@ function deactivate(context: ElectionContext): void {
   if (state.task.kind !== "write") state.task = { kind: "none" };
 }
 
+/** `isDueElseWake` returns whether a time has been reached, and if not schedules another run for that time. */
 function processTimers(context: ElectionContext): void {
   const { state } = context;
   // A node is skipped for a while after a move to or from it went wrong. Run again when that ends, even if nothing else
@@ -124,11 +131,16 @@ function processTimers(context: ElectionContext): void {
     isDueElseWake(context, state.foreignHost.sinceMs + TIMES.conflictExpiryMs)
   )
     state.foreignHost = undefined;
+  /** A defence is an announcement sent in response to a foreign host that uses the address (RFC 5227). */
   sendDefenceIfDue(context);
+  /** In a take-over race, two nodes took over from the same failed holder at once. */
   reannounceAfterTakeOverRace(context);
 }
 
-/** Stops announcing in the cases that cannot wait for a successor. */
+/**
+ * Stops announcing in the cases that cannot wait for a successor. `placement.eligibility` says on which interfaces this
+ * node may announce the address (`usable`), or why it may not (`exclusion`).
+ */
 function withdrawIfRequired(context: ElectionContext): void {
   const { state, placement } = context;
   if (state.announcing === undefined) return;
@@ -143,7 +155,10 @@ function withdrawIfRequired(context: ElectionContext): void {
     stopAnnouncing(context, withdrawalReasonFor(placement.eligibility.exclusion));
 }
 
-/** `exclusion` is the reason why this node may not announce the address. */
+/**
+ * `exclusion` is the reason why this node may not announce the address. If no Service uses the address, no node is a
+ * candidate to hold it.
+ */
 function withdrawalReasonFor(exclusion: ExclusionReason | undefined): WithdrawalReason {
   return exclusion === "no-service" ? "not-candidate" : "no-endpoint";
 }

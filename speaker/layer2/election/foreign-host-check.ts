@@ -5,6 +5,9 @@
  * that may announce it), for example because its Service has no endpoints. One speaker (`isReporter`) is chosen to
  * report that in a condition, and it also probes the address: soon after its creation, then periodically, and whenever
  * a foreign host announces it.
+ *
+ * `placement` says which nodes may announce the address: `ordered` lists the candidates, best first, and `eligibility`
+ * has this node's usable interfaces and the reason, if any, why it is not a candidate (`exclusion`).
  */
 import { lacksEndpoint } from "../reasons.ts";
 import { TIMES } from "../times.ts";
@@ -42,11 +45,12 @@ export function probeForForeignHost(context: ElectionContext): void {
     state.foreignHostCheck = undefined;
     return;
   }
-  // Delay the first probe. A new address (one without a holder record) waits briefly, because endpoints often appear
-  // just after it. Any other waits longer: it was announced until now, so a foreign host is unlikely to have taken it
-  // yet.
+  // Delay the first probe. A new address, whose VirtualIP has never recorded a holder, waits 1 s, because endpoints
+  // often appear just after it. Any other waits 60 s: it was announced until now, so a foreign host is unlikely to have
+  // taken it yet. Both delays reuse constants that are named after other purposes.
   const firstProbeDelayMs = state.record === undefined ? TIMES.leaseRankDelayMs : TIMES.conflictRetryMaxMs;
   state.foreignHostCheck ??= { id: 0, lastProbedMs: undefined, dueMs: context.now + firstProbeDelayMs };
+  // Wait while a write to the VirtualIP is in flight. If the probe is not due yet, `isDueElseWake` sets a timer for it.
   if (state.task.kind === "write" || !isDueElseWake(context, state.foreignHostCheck.dueMs)) return;
   state.lastRequestId += 1;
   state.foreignHostCheck = {
@@ -66,6 +70,7 @@ export function handleForeignHostProbeResult(
   if (state.foreignHostCheck === undefined || state.foreignHostCheck.id !== id) return false;
   const mac = replies.find((replyMac) => !context.view.macOwners.has(replyMac) && replyMac !== state.record?.mac);
   if (sent) state.foreignHost = mac === undefined ? undefined : { mac, sinceMs: now };
+  // Probe again in 2 s if the probe could not be sent, or in 60 s if a foreign host replied.
   const delayMs = !sent
     ? TIMES.peerRetryMs
     : mac === undefined

@@ -1,12 +1,17 @@
 /**
  * Planned moves (hand-overs) of an address from its holder, the node that announces it, to a successor. The holder
  * writes the successor into the record (`VirtualIP.status.holder`), and keeps announcing until it sees the successor's
- * announcement. Successors come from the candidates: the nodes that may announce the address, best first.
+ * announcement. Successors come from the candidates (`placement.ordered`): the nodes that may announce the address,
+ * best first.
  *
  * A node that is shutting down instead marks its Lease as leaving, which is one write for all its addresses. The first
  * candidate for each address announces it at once, the leaving node withdraws (stops announcing) when it sees that, and
  * the records are written afterwards. With a slow API server, writing each record first would be too late for most
  * addresses.
+ *
+ * `view` is the state of this node's speaker (Berth's agent). Its `shutdownRequested` is set during any shutdown, and
+ * `handingOverAll` only if no new process replaces it on this node. `isDueElseWake` returns whether a time has been
+ * reached, and otherwise schedules another step for that time.
  */
 import type { Placement } from "../candidates/placement.ts";
 import { type ExclusionReason, lacksEndpoint, type MoveReason } from "../reasons.ts";
@@ -51,7 +56,8 @@ export function takeOverFromLeavingNode(context: ElectionContext, iface: LocalIn
   const isTaken =
     lastAnnouncer !== undefined && lastAnnouncer.node !== record.node && lastAnnouncer.atMs >= state.recordSeenMs;
   if (isTaken && !isDueElseWake(context, lastAnnouncer.atMs + TIMES.trustAnnouncementMs)) return false;
-  // After this process has stalled, the watch delivers old events: the holder may have left and returned long ago.
+  // After this process has stalled (at `stalledMs`), the watch delivers old events: the holder may have left and
+  // returned long ago. Also wait for a write in progress, and for room under the announcement rate limit (the budget).
   if (
     !isDueElseWake(context, view.stalledMs + TIMES.stallBacklogMs) ||
     state.task.kind === "write" ||
@@ -76,6 +82,7 @@ export function handleFrameFromLeavingNode(
   frameKind: "announcement" | "answer",
 ): boolean {
   const { state } = context;
+  // `unrecorded` describes a take-over by this node that has not been written to the record yet.
   if (state.unrecorded === undefined || state.unrecorded.from !== senderNode) return false;
   if (context.now < state.unrecorded.sinceMs + TIMES.inFlightGraceMs) return true;
   if (frameKind === "answer") return false;

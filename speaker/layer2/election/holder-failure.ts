@@ -4,8 +4,8 @@
  * (position in an order that all nodes compute).
  *
  * The failure detector probes the holder and reports a verdict: `gone` (nothing on the node replies), `silent` (its
- * kernel replies but its speaker does not) or `addresses` (only certain addresses get no reply). Where probing cannot
- * tell, the holder's Lease decides.
+ * kernel replies but its speaker, Berth's process on the node, does not) or `addresses` (only certain addresses get no
+ * reply). Where probing cannot tell, the holder's Lease decides.
  */
 import type { Holder } from "../../../lib/model/virtual-ip.ts";
 import { assertNever } from "../../../lib/runtime/errors.ts";
@@ -21,7 +21,8 @@ export interface DetectedFailure {
   /** Until this time, higher-ranked candidates may take over or the holder's speaker may restart. */
   readonly notBeforeMs: number;
   /**
-   * Probe before taking over, because another node has announced the address or this node withdrew in favour of one.
+   * Probe before taking over, because another node has announced the address, or this node withdrew (stopped announcing
+   * it) in favour of another node.
    */
   readonly probeFirst: boolean;
 }
@@ -41,6 +42,8 @@ export function detectedHolderFailure(context: ElectionContext, iface: LocalInte
     state.deleting
   )
     return undefined;
+  // Verdicts are kept per path: a peer as reached through one local interface. A verdict is `actionable` if enough
+  // other hosts reply to this node to rule out a local fault.
   const verdict = view.verdicts.get(pathKey(record.node, iface.interface));
   if (verdict === undefined || !verdict.actionable || ownRankWithout(context, record.node) < 0) return undefined;
   if (shouldDeferOnBrokenPath(context, iface, record.node, verdict)) return undefined;
@@ -91,6 +94,7 @@ function shouldDeferOnBrokenPath(
   { kind, brokenPath }: EvaluatedVerdict,
 ): boolean {
   if (kind !== "gone" || brokenPath === undefined || context.view.peers.get(node)?.lease !== "fresh") return false;
+  // `isDueElseWake` returns whether the time has come, and otherwise schedules another step for then.
   return (
     hasOtherCandidateOnSegment(context, iface, node) ||
     (brokenPath.isRenewingLease && !isDueElseWake(context, brokenPath.untilMs))
@@ -158,6 +162,7 @@ export function shouldDeferToHolderSegment(context: ElectionContext, record: Hol
   const holderSegment = peers.get(record.node)?.segments[record.interface];
   const ownSegment = segments[ownCandidate(context)?.interface ?? ""];
   if (holderSegment === undefined || ownSegment === undefined || holderSegment === ownSegment) return false;
+  // `placement.ordered` is the address's candidates in rank order.
   return context.placement.ordered.some(
     (candidate) =>
       !candidate.isolated &&

@@ -4,7 +4,9 @@
  *
  * A reply can come from the holder (the node named in the record, `VirtualIP.status.holder`), from another peer (any
  * other node), or from a foreign host (one outside the cluster). To claim an address is to write this node into the
- * record.
+ * record before announcing it, whereas `takeOverNow` announces first. `ownCandidate` returns the interface on which
+ * this node would announce the address, if it is eligible.
+ * The read reason "write-outcome" only refreshes this node's copy of the record, even if no write preceded the read.
  */
 import type { MoveReason } from "../reasons.ts";
 import { TIMES } from "../times.ts";
@@ -22,11 +24,13 @@ type ProbeResult = Extract<Input, { type: "probed" }>;
 
 export function onProbeResult(context: ElectionContext, result: ProbeResult): void {
   const { state } = context;
+  // The periodic check for foreign hosts sends probes of its own, and handles their results.
   if (handleForeignHostProbeResult(context, result)) return;
   const task = state.task;
   if (task.kind !== "probe" || task.id !== result.id) return;
   state.task = { kind: "none" };
   if (!result.sent) {
+    /** Reuses the 1 s by which successive nodes stagger their attempts to take an address. */
     retryAfter(context, TIMES.leaseRankDelayMs);
     return;
   }
@@ -44,7 +48,8 @@ export function onProbeResult(context: ElectionContext, result: ProbeResult): vo
   }
   const holderMac = findHolderReply(context, result.replies);
   if (holderMac !== undefined) {
-    // The holder's speaker is alive and has only lost the API server. Do not move the address while its Node is Ready.
+    // The holder's speaker is alive and is only cut off from the API server. Do not move the address while its Node is
+    // Ready, but probe it again every `cutOffRetryMs`.
     const peer = context.view.peers.get(state.record?.node ?? "");
     if (peer?.node?.ready === true) {
       // A switch may reply to broadcasts on the holder's behalf, as EVPN fabrics and access points do. They forward

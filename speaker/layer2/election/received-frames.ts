@@ -4,8 +4,10 @@
  * forward it the replies between other hosts.
  *
  * The holder is the node that announces the address, and the record (`VirtualIP.status.holder`) names it. Candidates
- * are the nodes that may become the holder, ranked best first. A hand-over is a planned move to a successor. To
- * withdraw is to stop announcing. Each announcement is sent in five rounds, 1.1 s apart.
+ * are the nodes that may become the holder, and `placement.ordered` ranks them best first. A hand-over is a planned
+ * move to a successor. To withdraw is to stop announcing. Each announcement is sent in five rounds, 1.1 s apart.
+ * `state.unrecorded` is set while this node has taken the address over but the record does not name it yet.
+ * `isDueElseWake` returns whether a time has been reached, and if not schedules another run for that time.
  */
 import { FRAMES_PER_SECOND } from "../frames/announcer.ts";
 import type { MoveReason } from "../reasons.ts";
@@ -36,9 +38,9 @@ export function onFrameReceived(context: ElectionContext, mac: string, frameKind
     // Another node replied to a probe for the unresponsive holder. That shows a take-over only if the node is a
     // candidate; otherwise its kernel may be replying by itself.
     //
-    // Only broadcast probes reach that node, and the check of a suspect holder broadcasts for at most four addresses.
-    // If this node was paused and missed a larger take-over, it therefore takes the remaining addresses too. It
-    // withdraws from them at the other node's next round of announcements, 1.1 s later.
+    // Only broadcast probes reach that node, and when a holder stops replying, this node broadcasts probes for at most
+    // four of its addresses. If this node was paused and missed a take-over of more than four, it therefore takes the
+    // remaining addresses too. It withdraws from them at the other node's next round of announcements, 1.1 s later.
     const hasTakenOver =
       state.announcing === undefined && context.placement.ordered.some((candidate) => candidate.node === senderNode);
     if (hasTakenOver && senderNode !== undefined) noteReplyFromNewHolder(context, senderNode);
@@ -46,6 +48,7 @@ export function onFrameReceived(context: ElectionContext, mac: string, frameKind
   }
   if (senderNode !== undefined && frameKind === "announcement") {
     state.lastAnnouncer = { node: senderNode, atMs: context.now };
+    /** The address is in use again, so drop the reminder to probe for a foreign host that took it while it was idle. */
     state.idleEndedMs = undefined;
   }
   if (state.announcing === undefined) {
@@ -74,9 +77,9 @@ export function onFrameReceived(context: ElectionContext, mac: string, frameKind
 }
 
 /**
- * Standby nodes leave a new holder alone for `TIMES.trustAnnouncementMs` after `lastAnnouncer.atMs`. Further replies
- * restart that time only if the node was also seen announcing. Otherwise the time runs out and this node probes it,
- * which makes it announce (see onPeerProbe).
+ * The other candidates leave a new holder alone for `TIMES.trustAnnouncementMs` after `lastAnnouncer.atMs`. Further
+ * replies restart that time only if the new holder was also seen announcing. Otherwise the time runs out and this node
+ * probes it, which makes it announce (see onPeerProbe).
  */
 function noteReplyFromNewHolder({ state, now }: ElectionContext, node: string): void {
   const known = state.lastAnnouncer;
@@ -88,7 +91,8 @@ function noteReplyFromNewHolder({ state, now }: ElectionContext, node: string): 
 /**
  * Just after a hand-over, the previous holder's announcements may still be in flight and are ignored. This needs a time
  * limit, because the record names the previous holder (in `from`) until it is next written. If that node announces much
- * later, it must be treated like any other peer, or both would keep announcing.
+ * later, it must be treated like any other peer, or both would keep announcing. The limit is `declineDelayMs`, the time
+ * that a successor allows the previous holder for taking the address back.
  */
 function isJustAfterHandOver(context: ElectionContext, { sinceMs }: Announcing): boolean {
   return context.now < Math.min(context.state.recordSeenMs, sinceMs) + TIMES.declineDelayMs;
@@ -120,7 +124,7 @@ function resolveTakeOverRace(context: ElectionContext, senderNode: string): bool
 
 /**
  * For how long after a take-over a competing node may not yet have seen this node's announcement. Announcements are
- * rate-limited, and each address that was taken over needs two frames (hence 2 × 1,000 ms).
+ * rate-limited, and each of the `unrecordedCount` addresses just taken over needs two frames (hence 2 × 1,000 ms).
  */
 function takeOverGraceMs({ view }: ElectionContext): number {
   return Math.min(TIMES.handOverTimeoutMs, TIMES.inFlightGraceMs + (view.unrecordedCount * 2_000) / FRAMES_PER_SECOND);
@@ -169,7 +173,8 @@ function onPeerProbe(context: ElectionContext): void {
   state.lastPeerProbeMs = now;
   requestRead(context, "peer-probed");
   // The peer will get a reply and leave the address to this node. Without the API server, this node cannot know whether
-  // another node held the address meanwhile and clients still use that node's MAC, so it announces again.
+  // another node held the address meanwhile and clients still use that node's MAC, so it announces again. The reason
+  // "taken-back" stands for any such reassertion of an address.
   if (context.view.hasApi) return;
   context.effects.push({
     type: "announce",
@@ -248,6 +253,7 @@ export function sendDefenceIfDue(context: ElectionContext): void {
   });
 }
 
+/** Counts one more probe that found a foreign host on the address, and returns the delay before the next probe. */
 export function nextConflictBackoffMs(context: ElectionContext): number {
   context.state.failures = Math.min(context.state.failures + 1, 10);
   return Math.min(TIMES.conflictRetryMs * 2 ** (context.state.failures - 1), TIMES.conflictRetryMaxMs);

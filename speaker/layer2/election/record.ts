@@ -108,11 +108,12 @@ function applyVirtualIP(context: ElectionContext, vip: VirtualIP, source: Addres
   // Earlier failures concerned the old record, and must not delay the take-over of an unannounced address.
   state.failures = 0;
   state.handOver = undefined;
-  // This node took over before the record named it, and its repeated announcements have ended since. Another node may
-  // have attracted clients in the meantime without this node noticing.
+  // `unrecorded` is set if this node began announcing before the record named it. If that was long ago, its series of
+  // gratuitous ARP or NA frames is over, and another node may since have attracted the clients unnoticed.
   if (state.unrecorded !== undefined && context.now >= state.unrecorded.sinceMs + TIMES.trustAnnouncementMs)
     announceAgain(context);
   state.unrecorded = undefined;
+  /** Restart the timers for voluntary moves: those to a preferred node, or away from a holder that has a fault. */
   state.preferredCandidates = [];
   state.fault = undefined;
   countVoluntaryMove(context);
@@ -139,7 +140,9 @@ function applyVirtualIP(context: ElectionContext, vip: VirtualIP, source: Addres
 
 /**
  * Reports that a peer took the address because it found this node unreachable, although this node was running. If this
- * process has just stalled, the peer was right, so nothing is reported.
+ * process stalled within the last `stallBacklogMs`, the peer was right, so nothing is reported. `view.acting` means
+ * that this process holds the node's Lease, and `view.adopted` that it inherited the addresses of the previous process
+ * (instance) on this node.
  */
 function reportIfDeclaredUnreachable(context: ElectionContext, previous: AddressState["record"]): void {
   const { record } = context.state;
@@ -159,6 +162,7 @@ function reportIfDeclaredUnreachable(context: ElectionContext, previous: Address
 /** The VirtualIP was recreated, possibly for another Service. Stop announcing and discard the old object's state. */
 function resetForRecreatedObject(context: ElectionContext, vip: VirtualIP): void {
   stopAnnouncing(context, "uid-changed");
+  // Keep the version of the ARP and NDP reply table that drops the address. Once it is applied, replies have stopped.
   const { withdrawnGeneration } = context.state;
   Object.assign(context.state, initialAddressState(vip, context.now), {
     withdrawnGeneration,
@@ -173,7 +177,7 @@ function onObjectGone(context: ElectionContext): void {
   context.state.deleting = true;
 }
 
-/** The record confirms this node as the holder. Announce again, in case clients have learned a peer's MAC. */
+/** Announces again if the record names this node, to take back any clients that have learned a peer's MAC. */
 function announceAgain(context: ElectionContext): void {
   const { state } = context;
   if (state.announcing === undefined || !isRecordedHolder(context) || state.record === undefined) return;

@@ -23,8 +23,9 @@ export interface Announcing {
   /** The generation of the first worker table that contains the address. */
   readonly generation: number;
   /**
-   * 1 if the Node has the exclude-from-external-load-balancers label, 2 if it is drained, otherwise 0. A change is
-   * copied here only if it caused no hand-over, so that it is acted on once.
+   * How strongly this node should be avoided as holder: 1 if the Node has the exclude-from-external-load-balancers
+   * label, 2 if it is drained, otherwise 0. When the node's current value exceeds this one, it hands over if a better
+   * node exists. Otherwise this field is updated, so that the change is not considered again.
    */
   readonly lastResort: LastResortRank;
 }
@@ -36,7 +37,9 @@ interface UnrecordedTakeOver {
   readonly from: string;
   readonly reason: MoveReason;
   readonly sinceMs: number;
-  /** A lower-ranked node also announced the address and was ignored, so one more announcement is due. */
+  /**
+   * A lower-ranked node also took over the address. Clients may have learnt its MAC, so this node must announce again.
+   */
   readonly contested?: boolean;
 }
 
@@ -89,7 +92,10 @@ export type Task =
     };
 
 /**
- * Why the address is probed: before a move, before resuming without the API server, or after a time without endpoints.
+ * Why the address is probed:
+ * - a MoveReason: before this node takes the address;
+ * - "resume-without-api": before it announces again although the API server cannot confirm that it is still the holder;
+ * - "after-idle": after a time without endpoints.
  */
 export type ProbeReason = MoveReason | "resume-without-api" | "after-idle";
 
@@ -144,7 +150,7 @@ interface AnnounceState {
    * The first worker table generation without the address. The withdrawal is confirmed once the worker has applied it.
    */
   readonly withdrawnGeneration: number;
-  /** The last epoch for which a move was reported. */
+  /** The last epoch for which this node emitted "started-announcing", so that each move is logged and counted once. */
   readonly reportedEpoch: number;
   readonly unrecorded: UnrecordedTakeOver | undefined;
   readonly handOver: HandOver | undefined;
@@ -233,8 +239,9 @@ export interface AddressState
     ForeignHostState,
     VoluntaryMoveState {
   /**
-   * The conditions that this node last wrote, at most one of each of the three types. None is rewritten too soon,
-   * whether or not it shows on the object.
+   * The conditions that this node last wrote, at most one each of Announced, Conflict and Unreachable. The same
+   * condition is not written again for a while, even if the VirtualIP lacks it, so that two nodes cannot overwrite each
+   * other in a tight loop.
    */
   readonly postedConditions: readonly { readonly claim: DesiredCondition; readonly atMs: number }[];
 }

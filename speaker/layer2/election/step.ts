@@ -27,7 +27,7 @@ export interface ElectionStep {
 }
 
 /**
- * `view` is the speaker's state that all addresses share, and `placement` lists the nodes that may announce this
+ * `view` is the state of this process that all addresses share, and `placement` lists the nodes that may announce this
  * address. `now` is in monotonic milliseconds.
  */
 export function stepElection(
@@ -87,18 +87,22 @@ function applyInput(context: ElectionContext, input: Input): void {
     case "read":
       onReadResult(context, input.id, input.result);
       return;
+    // A write of the record has finished. Its epoch, a counter that rises with each change of holder, identifies it.
     case "written":
       onWriteResult(context, input.epoch, input.result);
       return;
+    // An ARP or NDP probe for other hosts that use the address has finished.
     case "probed":
       onProbeResult(context, input);
       return;
     case "heard":
       onFrameReceived(context, input.mac, input.how);
       return;
+    // The thread that replies to ARP and NDP dropped the address, because another node announced it during a stall.
     case "lost":
       onDroppedByWorker(context);
       return;
+    // Another node that was unresponsive is replying again.
     case "back":
       onPeerReturned(context);
       return;

@@ -21,6 +21,7 @@ export function announceBeforeRecord(
 ): void {
   const { record } = context.state;
   if (record === undefined) return;
+  /** `unrecorded` marks the take-over as not yet written to the record. The epoch is the record's change counter. */
   context.state.unrecorded = { epoch: record.epoch, from, reason, sinceMs: context.now };
   startAnnouncing(context, iface, reason, nextEpoch(context));
 }
@@ -34,8 +35,9 @@ export function takeOverNow(context: ElectionContext, iface: LocalInterface, rea
     claimAddress(context, iface, reason);
     return;
   }
-  // The pending read was to decide whether this node may announce again, which it now does anyway. Replace it with one
-  // that only refreshes the record once the API server responds.
+  // An unfinished read of the record was to decide whether this node may announce again, which it now does anyway.
+  // Replace it with the kind of read that follows a failed write ("write-outcome"), which only refreshes the record
+  // once the API server responds.
   if (context.state.pendingRead !== undefined) {
     context.state.pendingRead = undefined;
     requestRead(context, "write-outcome");
@@ -58,7 +60,8 @@ export function recordTakeOver(context: ElectionContext): void {
     state.task.kind === "write"
   )
     return;
-  // If the recorded holder has announced since the take-over, it is alive after all, and keeps the address.
+  // If the recorded holder has announced since the take-over, it is alive after all, and keeps the address. A holder
+  // that is shutting down gets a grace period, since it announces until it sees this node do so.
   const holderAliveAfterMs = unrecorded.from === "" ? unrecorded.sinceMs : unrecorded.sinceMs + TIMES.inFlightGraceMs;
   if (lastAnnouncer !== undefined && lastAnnouncer.node === record?.node && lastAnnouncer.atMs >= holderAliveAfterMs) {
     stopAnnouncing(context, "record-names-other");

@@ -79,7 +79,7 @@ export type Effect =
       readonly type: "condition";
       readonly name: string;
       readonly uid: string;
-      /** The condition to set. */
+      /** The status condition to set on the VirtualIP. Unrelated to claiming an address. */
       readonly claim: DesiredCondition;
       /** The object's current conditions. */
       readonly conditions: readonly Condition[];
@@ -109,7 +109,10 @@ export interface SpeakerView {
   /** The node's Lease names this instance and the initial state has loaded. Only then may it act for the node. */
   readonly acting: boolean;
   readonly actingSinceMs: number;
-  /** The previous speaker on this node handed over its Lease, so this process inherits its records unchanged. */
+  /**
+   * The previous speaker on this node handed over its Lease, so this process keeps announcing the addresses whose
+   * records name that speaker, without rewriting the records.
+   */
   readonly adopted: boolean;
   /** The API server is reachable and this process may use it. False once it is passing the Lease to its replacement. */
   readonly hasApi: boolean;
@@ -119,8 +122,8 @@ export interface SpeakerView {
    */
   readonly stalledMs: number;
   /**
-   * Shutdown has begun, with or without a replacement process on this node. This process stops taking over, and stops
-   * announcing an address when a candidate announces it.
+   * Shutdown has begun, with or without a replacement process on this node. This process takes over no more addresses,
+   * and stops announcing an address when another candidate announces it.
    */
   readonly shutdownRequested: boolean;
   /** Shutting down with no replacement process on this node, so all addresses are handed over to other nodes. */
@@ -128,7 +131,10 @@ export interface SpeakerView {
   /** When the node's Lease was marked to tell peers that it is shutting down; -Infinity if it has not been. */
   readonly leavingPublishedMs: number;
   readonly peers: Peers;
-  /** The L2 segment name of each interface of this node, as published in its Lease. */
+  /**
+   * By local interface, the name of its L2 segment, as published in this node's Lease. Nodes that reach each other on a
+   * segment derive the same name for it.
+   */
   readonly segments: Readonly<Record<string, string>>;
   /** By local interface, whether any other host replies there. */
   readonly connectivity: Connectivity;

@@ -21,15 +21,18 @@ const MAX_PREFERRED_CANDIDATES = 3;
 export function considerVoluntaryMove(context: ElectionContext): void {
   const own = ownCandidate(context);
   if (own === undefined) return;
+  // A demoted candidate may announce but is unhealthy, for example not Ready or without a working kube-proxy.
   const healthy = availableSuccessors(context).filter((candidate) => !candidate.demoted);
   if (healthy[0] !== undefined && isAboutToLoseEndpoints(context)) {
     handOverTo(context, healthy[0], "hand-over-node-not-ready");
     return;
   }
-  // `lastResort` is higher for a node that is drained or has the exclude-from-external-load-balancers label. Do not
-  // move to a node with a higher value, unless this node is isolated (no host replies to it).
+  // `lastResort` is higher for a Node with the annotation berth.dev/drained or the label
+  // exclude-from-external-load-balancers. Do not move to a node with a higher value, unless this node is isolated (no
+  // host replies to it).
   const eligible = own.isolated ? healthy : healthy.filter((candidate) => candidate.lastResort <= own.lastResort);
   handOverIfFaultPersists(context, announcingInterfaceFault(context) ?? isolationFault(context, own), eligible[0]);
+  // Only if no operation is in progress, such as the write for a hand-over that was just started.
   if (context.state.task.kind === "none") handOverIfOtherPreferred(context, own, eligible);
 }
 
@@ -105,8 +108,9 @@ function faultDelayMs(fault: FaultReason): number {
  * restart.
  *
  * A holder that the user chose with the move-to annotation stays until the record changes or the node is drained. The
- * user's choice is recognised by the record's reason, so it is forgotten if a crash rewrites the record. The annotation
- * would outlast a crash, but it would also pin an address that happens to return to that node months later.
+ * user's choice is recognised by the record's reason, "hand-over-asked", so it is forgotten if the record is rewritten
+ * after a speaker crash. Checking the annotation instead would survive a crash, but would also pin an address that
+ * happens to return to that node months later.
  */
 function handOverIfOtherPreferred(context: ElectionContext, own: Candidate, candidates: readonly Candidate[]): void {
   const { state } = context;
@@ -135,9 +139,9 @@ function isPreferred(candidate: Candidate, own: Candidate): boolean {
 }
 
 /**
- * Counts the move in the new record if it was voluntary. Every speaker sees every record, so the next holder has the
- * count too. A restarted speaker starts from zero, so one move may come early. Storing the count in the record would
- * survive restarts, but would add a field that means nothing to users.
+ * Increments the count of voluntary moves if the reason in a newly received record is a voluntary one. Every speaker
+ * sees every record, so the next holder has the count too. A restarted speaker starts from zero, so one move may come
+ * early. Storing the count in the record would survive restarts, but would add a field that means nothing to users.
  */
 export function countVoluntaryMove(context: ElectionContext): void {
   if (isVoluntary(context.state.record?.reason ?? ""))

@@ -41,8 +41,8 @@ export interface IndexInput {
   /** Addresses that this node is probing, whose replies must be recognised. */
   readonly probed: readonly string[];
   /**
-   * Addresses in `entries` that get no replies for now, because another node announced them while this process was
-   * stalled.
+   * Addresses in `entries` that this node may have lost: another node announced them while this process was stalled.
+   * They get no replies for now.
    */
   readonly lost: ReadonlySet<string>;
   readonly peers?: MacSet;

@@ -56,7 +56,8 @@ export type AnnouncerInput =
    */
   | { readonly type: "keep"; readonly held: (entry: AnnounceRequest) => boolean }
   /**
-   * Cancels everything. Used when replies are suspended after a stall, since the addresses may have moved meanwhile.
+   * Cancels everything. Used when this process was paused for so long that other nodes may have taken over its
+   * addresses.
    */
   | { readonly type: "clear" }
   | { readonly type: "tick" };

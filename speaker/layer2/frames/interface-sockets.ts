@@ -50,8 +50,9 @@ export interface OpenInterface extends ReceivingInterface {
 }
 
 /**
- * The state and callbacks that the worker thread's loop provides while frames are read. A claim is a frame in which
- * another host announces, replies for or probes an address in the index.
+ * The state and callbacks that the worker thread's loop provides while frames are read. The address index is a lookup
+ * table of the addresses that this node announces, listens for or probes. A claim is a frame in which another host
+ * announces, replies for or probes one of those addresses.
  */
 export interface FrameHandler {
   /** The addresses to look frames up in. Called once per batch, so that all replies in a batch use the same index. */
@@ -75,11 +76,14 @@ export interface FrameHandler {
 export interface ReconcileResult {
   /** The interfaces whose sockets could not be opened, and why. The caller retries. */
   readonly failures: readonly { readonly name: string; readonly message: string }[];
-  /** Interfaces that were recreated with the same name and index. */
+  /** Interfaces that were deleted and created again with the same name and ifindex, and so got new sockets. */
   readonly recreated: readonly OpenInterface[];
 }
 
-/** The counters for frames that are not replies. */
+/**
+ * The counters for frames that are not replies. A correction is a neighbour advertisement that fixes an outdated MAC in
+ * an ICMPv6 redirect from this node's kernel. Liveness frames are the probes that check whether other nodes are up.
+ */
 export type SentCounter = "announcements-sent" | "corrections-sent" | "probes-sent" | "liveness-sent";
 
 /** Writes one frame at `offset` and returns its end offset. */

@@ -55,8 +55,8 @@ export type ToWorker =
   /** Replaces the list of hosts that the failure detector probes. */
   | { readonly type: "watch"; readonly plan: WatchPlan }
   /**
-   * The main thread is alive. The worker stops replying after 3 s without one. Also sent at once in response to a
-   * `heard` announcement, to show that the main thread is dealing with it.
+   * The main thread is alive. The worker stops replying to ARP and NDP if this message does not arrive for 3 s. It is
+   * also sent at once when a `heard` message reports an announcement, to show that the main thread is dealing with it.
    */
   | { readonly type: "main-alive" }
   /**

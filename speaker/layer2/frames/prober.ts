@@ -18,7 +18,10 @@ export const UNICAST_PROBES = 6;
 export const PROBE_INTERVAL_MS = 100;
 export const PROBE_FRAMES_PER_SECOND = 500;
 const BURST_FRAMES = 10;
-/** More concurrent probes than the largest node has addresses. Further requests are refused, not queued. */
+/**
+ * Higher than the number of addresses that one node is expected to announce, so that all can be probed at once. Further
+ * requests are refused, not queued.
+ */
 export const MAX_CONCURRENT_PROBES = 16_384;
 /** MACs kept per address. A segment on which more hosts than this claim one address is broken anyway. */
 const MAX_REPLIES = 16;

@@ -90,9 +90,10 @@ export class RedirectCorrector {
   }
 
   /**
-   * Sends an advertisement to every client that the kernel has redirected. `index` holds the addresses that this node
-   * announces, and is undefined while sending is suspended after a stall. The sockets are drained even then, or every
-   * poll would return at once and the caller's loop would spin.
+   * Sends an advertisement to every client that the kernel has redirected. `announced` holds the addresses that this
+   * node announces. It is undefined while this node must send nothing, because the process has stalled and other nodes
+   * may have taken its addresses over. The sockets are drained even then, or every poll would return at once and the
+   * caller's loop would spin.
    */
   correctRedirects(index: AddressIndex | undefined, poller: Poller): void {
     if (this.#captures.size === 0) return;

@@ -2,8 +2,9 @@
  * Decides how to respond to a received ARP or NDP frame, and returns the kind of reply or a drop reason. It runs for
  * every frame, so it writes the reply into the caller's buffer and does not allocate.
  *
- * The index lists the addresses that this node holds (announces) and those that it only observes. The holder of an
- * address is the node that announces it. A speaker is the Berth process on each node, and a peer is another node.
+ * The index lists the addresses that this node holds (announces), and others for which it only observes which hosts use
+ * them. The holder of an address is the node that announces it. A speaker is the Berth process on each node, and a peer
+ * is another node.
  *
  *     request for a held address, on its interface  → reply
  *     anything else                                 → drop, with a reason
@@ -64,8 +65,8 @@ export type ResponderDrop =
   | "announcement"
   | "unknown-address"
   /**
-   * The address is in the index but not announced here: it is only observed, is held on another interface, or is
-   * suspended because a peer announced it.
+   * The address is in the index but not announced here: it is only observed, it is held on another interface, or this
+   * node has paused its replies because a peer announced the address.
    */
   | "not-held-here"
   /**
@@ -157,9 +158,9 @@ function respondNd(
 }
 
 /**
- * Whether the solicitation comes from a kernel. Another node's kernel resolves the address when it forwards a packet
- * that belongs to no known connection. It would cache the reply and, once that node became the holder, redirect clients
- * to the previous holder (RFC 4861 section 8.1).
+ * Whether the solicitation comes from a kernel. A peer's kernel resolves the address when it forwards a packet that
+ * belongs to no known connection. If it got a reply, it would cache this node's MAC. Should that peer later become the
+ * holder, its kernel would send clients ICMPv6 redirects to this node (RFC 4861 section 8.1).
  *
  * A kernel sends to the solicited-node group, or to the address itself to confirm a cache entry (sections 7.2.2 and
  * 7.3.3). Speakers send to a link-local address or to all nodes, and duplicate address detection has no source address.

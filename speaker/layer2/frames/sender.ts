@@ -69,6 +69,7 @@ export class FrameSender {
     const { state, effects, wakeAt } = stepAnnouncer(this.#announcer, { type: "tick" }, now);
     this.#announcer = state;
     this.#sockets.send(
+      /** `form` is the kind of frame: an ARP request, an ARP reply or a neighbour advertisement. */
       effects.map(({ address, interface: name, form }): OutgoingFrame => {
         const write = (mac: string, out: Uint8Array, offset: number) =>
           writeAnnouncement(form, address, mac, out, offset);

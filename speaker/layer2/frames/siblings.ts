@@ -1,7 +1,7 @@
 /**
- * Recognises frames sent by a sibling, which is another interface of this node. Receiving one means that both
- * interfaces are on the same L2 segment. The BPF filters pass such frames between interfaces that are in use. They are
- * never replied to.
+ * Recognises frames sent by a sibling, which is another interface of this node on which Berth has packet sockets open
+ * (an interface "in use"). Receiving such a frame means that both interfaces are on the same L2 segment. The sockets'
+ * BPF filters let these frames through, but Berth never replies to them.
  */
 import { macBytes, read16, read32 } from "../../sockets/bytes.ts";
 import { ETHERNET_SOURCE_OFFSET } from "../packet/ethernet.ts";

@@ -15,6 +15,7 @@ export class DropLog {
   }
 
   update({ counters, senders }: Extract<FromWorker, { type: "counters" }>, nowMs: number): void {
+    // `line` has the counts to log by drop reason. It is undefined if there is nothing to log yet.
     const { state, line } = stepDropLog(this.#state, counters, nowMs);
     this.#state = state;
     if (line === undefined) return;

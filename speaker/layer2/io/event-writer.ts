@@ -48,6 +48,7 @@ export class EventWriter {
     const serial = `${clock.wallMs().toString(16)}${this.#serial.toString(16)}`;
     const events = buildEvents({ nowText: new Date(clock.wallMs()).toISOString(), instance, serial });
     if (events.length === 0) return;
+    // The rate limit counts Services. One of the events is about the VirtualIP itself, and the rest about its Services.
     const spent = spendEventBudget(this.#budget, clock.monotonicMs(), Math.max(1, events.length - 1));
     this.#budget = spent.budget;
     if (!spent.admitted) {

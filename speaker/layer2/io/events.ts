@@ -61,6 +61,7 @@ function eventSubjects(vip: VirtualIP): readonly EventSubject[] {
   return subjects;
 }
 
+/** `stamp` gives the time, the reporting pod, and a suffix that makes the events' names unique. */
 export function buildMoveEvents(event: MoveEvent, stamp: EventStamp): readonly EventToWrite[] {
   const note = `${event.vip.address} is announced by node ${event.node} on ${event.interface} (${event.reason}, epoch ${event.epoch})`;
   const vip = { ...event.vip, services: event.vip.services.slice(0, 1) };

@@ -4,11 +4,15 @@ import type { SpeakerInput } from "../node/state.ts";
 
 /**
  * Translates an event from the heartbeat (the state machine that acquires and renews this node's Lease) into inputs for
- * the speaker's main loop. The events are documented on HeartbeatEffect. The main ones:
+ * the main loop of the speaker, Berth's per-node process. The less obvious events:
  * - "acting": the Lease now names this process, so it may announce addresses. `adopt` is the ID of the previous process
  *   if this one inherits its addresses, and otherwise "".
  * - "lost": another process has taken the Lease.
  * - "pulse-lost": a Lease request got no response from the API server.
+ * - "leaving": the Lease now tells other nodes that this process is shutting down.
+ * - "queued", "handed-over", "successor-acting": the steps of a rolling update. The new process waits for the Lease,
+ *   the old one passes the Lease to it, and the old one sees it renew the Lease.
+ * - "rollback": etcd was restored from a backup.
  *
  * Some events also require the watches to be restarted, which is left to the caller.
  */

@@ -1,7 +1,7 @@
 /**
- * The I/O layer around the speaker's pure main loop. It connects the loop to the watches, the heartbeat
- * (which renews this node's Lease) and the frame worker (the thread that sends and receives ARP and NDP frames), and
- * executes the actions ("effects") that the loop returns.
+ * The I/O layer around the pure main loop of the speaker, Berth's agent on each node. It connects the loop to the
+ * watches, the heartbeat (which renews this node's Lease) and the frame worker (the thread that sends and receives ARP
+ * and NDP frames), and executes the actions ("effects") that the loop returns.
  *
  * A "holder record" is `VirtualIP.status.holder`. It names the node that announces the address, and its "epoch" rises
  * with each change of holder.
@@ -36,6 +36,7 @@ export interface FramePortLike {
 /** What the main loop needs from the heartbeat, which manages this node's Lease. */
 export interface HeartbeatPort {
   setNodeInfo(nodeInfo: SpeakerNodeInfo): void;
+  /** "shutdown" passes the Lease to the next process or marks the node as leaving. "release" gives the Lease up. */
   send(input: "shutdown" | "release"): void;
 }
 
@@ -74,6 +75,7 @@ export class Layer2Speaker {
   readonly #events: EventWriter;
   readonly #kernel = new KernelReader((input) => this.post(input));
   readonly #stateReporter: StateReporter;
+  /** These three only report: use of a Wi-Fi interface, dropped frames, and which nodes may announce each address. */
   readonly #wireless: WirelessWarning;
   readonly #dropLog: DropLog;
   readonly #candidateLog: CandidateLog;
@@ -194,6 +196,7 @@ export class Layer2Speaker {
       case "recovered":
         this.#interfaceFailure = undefined;
         return;
+      // The worker has stopped all replies, because it or the main thread stalled and other nodes may have taken over.
       case "fenced":
         fences.inc({ reason: message.reason });
         log.warn(
@@ -253,6 +256,7 @@ export class Layer2Speaker {
     });
   }
 
+  /** Writes `effect.claim`, the desired condition, to the VirtualIP's status. */
   #writeCondition(effect: Extract<Effect, { type: "condition" }>): void {
     const { api, clock, log } = this.#options;
     this.#otherLimiter.run(`condition ${effect.name} ${effect.claim.type}`, async () => {

@@ -47,6 +47,7 @@ export const isolated = gauge(
   "berth_speaker_isolated_interfaces",
   "Interfaces on which other hosts have stopped replying to this node, which suggests a dead cable or switch port. This node does not take over addresses on them",
 );
+/** Counts the peers that declared this running node dead, took over its addresses, and have not replied to it since. */
 export const brokenPathsGauge = gauge(
   "berth_speaker_broken_paths",
   "Other nodes to which the network path seems broken: they wrongly declared this node down, and do not reply to its probes",

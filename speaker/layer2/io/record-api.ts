@@ -89,8 +89,8 @@ export async function writeRecord(
 }
 
 /**
- * Uses server-side apply with one field manager per condition type, so that writers do not erase each other's
- * conditions.
+ * Sets the condition `effect.claim` on the VirtualIP. Uses server-side apply with one field manager per condition type,
+ * so that writers do not erase each other's conditions.
  */
 export async function writeCondition(api: KubeApi, effect: ConditionEffect, nowText: string): Promise<void> {
   const { name, uid, claim } = effect;

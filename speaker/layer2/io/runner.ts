@@ -10,7 +10,13 @@ import { initialSpeakerState } from "../node/initial-state.ts";
 import type { SpeakerEffect, SpeakerInput, SpeakerState } from "../node/state.ts";
 import { stepSpeaker } from "../node/step.ts";
 
-/** One executor per effect type. The result of an effect comes back later as an input. */
+/**
+ * One executor per effect type. The result of an effect comes back later as an input.
+ * - "compare-and-set" and "read" access the holder in a VirtualIP's status, and "condition" writes a condition there.
+ * - "worker" sends a message to the thread that replies to ARP and NDP.
+ * - "node-info" publishes this node's interfaces and health in its Lease.
+ * - "heartbeat" tells the code that renews the Lease that shutdown has begun, or to release the Lease.
+ */
 export type Executors = {
   readonly [K in SpeakerEffect["type"]]: (effect: Extract<SpeakerEffect, { type: K }>, state: SpeakerState) => void;
 };

@@ -26,7 +26,10 @@ import { type GroupBits, RECORDS_PER_REPORT } from "../packet/mld.ts";
 import { groupBitsOfKey, interfaceIndexOfKey, MEMBERSHIP_BYTES, planGroups, writeMembership } from "./group-plan.ts";
 import { MldListeners } from "./mld-listeners.ts";
 
-/** As many as fit in one MLD report. The rest wait for the next loop iteration. */
+/**
+ * As many joins and leaves as fit in one MLD report. The rest wait for the next iteration of the worker thread's poll
+ * loop, which calls `step`.
+ */
 const CHANGES_PER_ITERATION = RECORDS_PER_REPORT;
 const RETRY_MS = 1000;
 

@@ -1,9 +1,10 @@
 /**
- * Runs the MLD listeners of all interfaces: passes them queries and group changes, and sends their reports.
+ * Runs the MLD listeners of all interfaces: passes them queries and group changes, and sends their reports. Berth joins
+ * only solicited-node groups, and identifies each by its low 24 bits (`GroupBits`).
  *
- * No leave is reported for a group that the device still accepts, because something else on this node needs it: either
- * the kernel, for one of its own addresses, or the new Berth process that replaces this one during an update. A switch
- * with fast leave would stop forwarding the group to them at once.
+ * No leave is reported for a group that is still in the network device's multicast filter, because something else on
+ * this node needs it: either the kernel, for one of its own addresses, or the new Berth process that replaces this one
+ * during an update. A switch with fast leave would stop forwarding the group to this node at once.
  *
  * The reverse case cannot be prevented, because the kernel does not know about Berth's groups. An address of the
  * kernel's with the same last 24 bits shares a group with one of Berth's, and the kernel reports a leave when that
@@ -98,6 +99,7 @@ export class MldListeners {
     else this.#sockets.malformedSenders.record(query.reason, bytes, offset, end);
   }
 
+  /** Tells every listener that received frames were dropped, so it may have missed a query. */
   onFramesLost(now: number): void {
     for (const index of this.#listeners.keys()) {
       const iface = this.#findInterface(index);

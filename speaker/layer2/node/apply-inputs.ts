@@ -28,10 +28,13 @@ export function applyInputs(before: SpeakerState, inputs: readonly SpeakerInput[
     state: before,
     effects: [],
     inputs: new Map(),
+    /** The VirtualIPs whose placement (the nodes and interfaces that may announce the address) must be recomputed. */
     stalePlacements: new Set(),
+    /** The VirtualIPs whose election must run. */
     due: new Set(),
     shutdownRequested: false,
     events: [],
+    /** Set if the worker "fenced" itself (stopped replying after a stall). The number identifies that stop. */
     fence: undefined,
   };
   const copiedLists = new Set<keyof ObjectLists>();
@@ -57,6 +60,10 @@ type ObjectLists = Pick<SpeakerState, "vips" | "endpoints" | "nodes">;
 /**
  * `copiedLists` names the maps that this batch has already copied. They are copied on first write, because they hold
  * thousands of objects and most batches change none.
+ *
+ * "next-addresses" lists the addresses that each pool will allocate next. The `scan` probes them to find hosts outside
+ * the cluster that use them. "read" and "written" are the results of API calls for a VirtualIP's `status.holder`, and
+ * `epoch` is that record's change counter.
  */
 function applyInput(batch: Batch, input: SpeakerInput, copiedLists: Set<keyof ObjectLists>, now: number): void {
   switch (input.type) {
@@ -177,6 +184,13 @@ function onOwnLease(batch: Batch, input: Extract<SpeakerInput, { type: "own-leas
   }
 }
 
+/**
+ * The less obvious messages are:
+ * - "heard": another host announced, replied for or probed an address. `how` says which.
+ * - "announced": other hosts announced addresses that this node does not hold.
+ * - "lost": the worker stopped replying for addresses that a peer announced while this process was stalled.
+ * - "hearing": whether any host replies on an interface (`hears`), and the time since the last reply (`quietMs`).
+ */
 function onWorkerMessage(batch: Batch, message: FromWorker, now: number): void {
   const { state } = batch;
   switch (message.type) {
@@ -210,7 +224,7 @@ function onWorkerMessage(batch: Batch, message: FromWorker, now: number): void {
       batch.fence = message.fence;
       for (const name of state.addresses.keys()) queueInput(batch, name, { type: "fenced" });
       // The worker stopped replying ("fenced" itself) after a stall. After a long one we may have missed peers' Lease
-      // renewals, so restart the age of their Leases.
+      // renewals, so restart the age of their Leases, as when our own renewal gets no response ("pulse-lost").
       if (message.gapMs > 1_000) onLease(batch, { type: "pulse-lost" }, now);
       return;
     case "announced":
@@ -255,6 +269,7 @@ function onLinks(batch: Batch, message: Extract<FromWorker, { type: "links" }>):
   const sameSegmentPairs = retainValidPairs(state.sameSegmentPairs, state.interfaces, interfaces);
   const reachedPaths = reachedPathsWithCarrier(state.reachedPaths, interfaces);
   const verdicts = keepPathsWithCarrier(state.verdicts, interfaces);
+  // A path is suspected to be broken if the peer took over this node's addresses and has not replied since.
   const brokenPaths = keepPathsWithCarrier(state.brokenPaths, interfaces);
   const local = localAddresses(message.links);
   batch.state = {

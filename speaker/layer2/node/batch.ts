@@ -9,7 +9,9 @@ import type { SpeakerEffect, SpeakerState } from "./state.ts";
 export interface Batch {
   state: SpeakerState;
   readonly effects: SpeakerEffect[];
-  /** The inputs for each VirtualIP, in arrival order. Bounded by the size of the batch. */
+  /**
+   * The events to pass to each VirtualIP's election (see `due`), in arrival order. Bounded by the size of the batch.
+   */
   readonly inputs: Map<string, Input[]>;
   /** VirtualIPs whose placement (the nodes and interfaces that may announce the address) must be recomputed. */
   readonly stalePlacements: Set<string>;

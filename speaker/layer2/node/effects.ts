@@ -14,11 +14,17 @@ import { announcingInterfaces } from "./table.ts";
 export interface EffectSink {
   readonly effects: SpeakerEffect[];
   readonly probeRegistry: ProbeRegistry;
-  /** The peers that declared this node unreachable, each with the local interface concerned, encoded by `pathKey`. */
+  /**
+   * The peers that considered this node unreachable and took over one of its addresses. Each entry (a `pathKey`)
+   * combines the peer's name with the local interface on which the address was announced.
+   */
   readonly declaredUnreachableBy: Set<string>;
 }
 
-/** Converts one election effect into speaker effects, and adds them to `sink`. */
+/**
+ * Converts one election effect into speaker effects, and adds them to `sink`. `placement` says which nodes and
+ * interfaces may announce the address.
+ */
 export function routeEffect(effect: Effect, current: AddressState, placement: Placement, sink: EffectSink): void {
   const { effects, probeRegistry } = sink;
   switch (effect.type) {

@@ -22,9 +22,12 @@ export function probeFreeAddresses(state: SpeakerState, now: number, effects: Sp
   const firstId = state.lastProbeId + 1;
   const isAllocated = (name: string): boolean => {
     const vip = state.vips.get(name);
+    // A quarantined VirtualIP only blocks an address that a foreign host was found to use, so that address is still
+    // scanned.
     return vip !== undefined && vip.quarantine === undefined;
   };
   const { scan, probes } = startScanBatch(state.scan, firstId, isAllocated, now);
+  // `from` is the local address to send the probe from, if there is one.
   for (const [index, { address, interface: name, from }] of probes.entries())
     effects.push({ type: "worker", message: { type: "probe", id: firstId + index, address, interface: name, from } });
   return { ...state, scan, lastProbeId: state.lastProbeId + probes.length };
@@ -37,6 +40,7 @@ export function probeFreeAddresses(state: SpeakerState, now: number, effects: Sp
 export function updateScanTargets(state: SpeakerState, now: number): SpeakerState {
   const { node, interfaces, segments, peers, scan } = state;
   if (scan.areTargetsCurrent || now < nextScanAt(state) || state.probes.size > 0) return state;
+  // The name of the L2 segment that a node's interface is on.
   const segmentOf = (nodeName: string, name: string) =>
     (nodeName === node ? segments : peers.get(nodeName)?.segments)?.[name];
   const nodes = listClusterNodes({ ...state, connectivity: connectivityForElection(state) }, peers.values());

@@ -34,9 +34,11 @@ export function initialSpeakerState(
     endpoints: new Map(),
     interfaces: [],
     sameSegmentPairs: NO_SAME_SEGMENT_PAIRS,
+    /** The pairs of another node and a local interface on which that node has replied. */
     reachedPaths: new Set(),
     // Assume that kube-proxy is healthy until the health monitor reports.
     proxyReady: true,
+    /** The addresses configured on this node. */
     local: new Map(),
     localRoutes: [],
     arpIgnore: new Map(),
@@ -51,11 +53,16 @@ export function initialSpeakerState(
     macOwners: new Map(),
     connectivity: new Map(),
     segments: {},
+    /**
+     * The findings that another node is unresponsive, and the pairs of node and interface that may work one way only.
+     */
     verdicts: new Map(),
     brokenPaths: new Map(),
     scan: INITIAL_SCAN,
     gateways: new Map(),
+    /** The list of hosts to probe that was last sent to the failure detector. */
     sentWatchPlan: { text: "", wakeAt: Number.POSITIVE_INFINITY },
+    /** The node-wide state that is used to decide, for each address, whether this node announces it. */
     view: initialView(node, instance),
     addresses: new Map(),
     placements: new Map(),
@@ -63,6 +70,9 @@ export function initialSpeakerState(
     vipNames: new Map(),
     nextStepMs: Number.POSITIVE_INFINITY,
     stalledMs: Number.NEGATIVE_INFINITY,
+    /**
+     * `table` lists the addresses that the ARP and NDP thread replies for, and the generations are its version numbers.
+     */
     generation: 0,
     appliedGeneration: 0,
     table: [],

@@ -16,6 +16,7 @@ import type { SpeakerState } from "./state.ts";
  * yet.
  */
 export function changedNodeInfo(before: SpeakerState, state: SpeakerState): SpeakerNodeInfo | undefined {
+  // For each interface, whether other hosts reply to probes on it.
   const connectivity = connectivityToPublish(state);
   const isSame =
     state.interfaces === before.interfaces &&
@@ -36,6 +37,7 @@ export function changedNodeInfo(before: SpeakerState, state: SpeakerState): Spea
     uplinkLost: [...state.uplinkLost],
     segments: state.segments,
     connectivity,
+    /** The label is node.kubernetes.io/exclude-from-external-load-balancers. */
     announcesDespiteExcludeLabel: state.announcesDespiteExcludeLabel,
     foreignHosts: hasScanFindings(state) ? { instance: state.instance, macs, unanswered } : undefined,
   };
@@ -60,8 +62,9 @@ export function publishedInterfaces(state: SpeakerState): readonly InterfaceInfo
 
 /**
  * Names the L2 segment of each interface after the alphabetically first node known on it, so that nodes which reach
- * each other publish the same name. Also forgets peers that no longer have a Lease. If the names are unchanged,
- * `segments` stays the same object, because callers detect changes by reference.
+ * each other publish the same name. `reachedPaths` records which peers have replied on which local interface, and peers
+ * that no longer have a Lease are removed from it. If the names are unchanged, `segments` stays the same object,
+ * because callers detect changes by reference.
  */
 export function updateSegmentNames(before: SpeakerState, state: SpeakerState): SpeakerState {
   const { node, interfaces, peerLeases } = state;

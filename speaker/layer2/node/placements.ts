@@ -53,7 +53,12 @@ function retargetScan({ scan, interfaces }: SpeakerState, nextAddressesChanged: 
   return invalidateScanTargets(scan, findPoolInterfaces(scan.next, interfaces), nextAddressesChanged, now);
 }
 
-/** Whether anything changed that affects which nodes may announce an address, or their order. */
+/**
+ * Whether anything changed that affects which nodes may announce an address, or their order. The less obvious inputs:
+ * - `sameSegmentPairs`: the pairs of local interfaces that share an L2 segment.
+ * - `kernelOwnedAddresses`: Service addresses for which this node's kernel replies by itself.
+ * - `connectivity`: by interface, whether any other host replies to this node.
+ */
 function clusterChanged(before: SpeakerState, state: SpeakerState): boolean {
   return (
     state.synced !== before.synced ||
@@ -72,6 +77,7 @@ function clusterChanged(before: SpeakerState, state: SpeakerState): boolean {
   );
 }
 
+/** `eligibility.segments` lists the local interfaces that can announce the address, grouped by L2 segment. */
 function hasSameInterfaces(before: Placement | undefined, after: Placement | undefined): boolean {
   return JSON.stringify(before?.eligibility.segments) === JSON.stringify(after?.eligibility.segments);
 }
@@ -88,5 +94,6 @@ function updateListenInterfaces(state: SpeakerState, now: number): SpeakerState 
   const interfaces = [...new Set([...used, ...state.scan.interfaces])].sort();
   if (interfaces.join(" ") === state.listening.interfaces.join(" ")) return state;
   const connectivity = trackInterfaces(state.connectivity, interfaces, now);
+  // `listening` records what the worker was last sent. `isStale` would mean that it has to be sent again.
   return { ...state, connectivity, listening: { interfaces, isStale: false, sentMs: now } };
 }

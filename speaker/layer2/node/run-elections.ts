@@ -3,6 +3,8 @@
  * whether this node announces the address, and keeps the holder record (`VirtualIP.status.holder`, which names the
  * announcing node) up to date. If needed, this file then rebuilds the table of addresses that the worker thread replies
  * for.
+ *
+ * An address's `Placement` lists the nodes that may announce it, best first, and this node's usable interfaces for it.
  */
 import type { Placement } from "../candidates/placement.ts";
 import type { AddressState } from "../election/state.ts";
@@ -92,6 +94,7 @@ export function runElections(
     addresses.set(name, result.address);
     wakeTimes.set(name, result.wakeAt);
   }
+  // If a peer took addresses from this node because it got no replies, the path to it may work in one direction only.
   const brokenPaths = onDeclaredUnreachable(state, sink.declaredUnreachableBy, now);
   const { lastId: lastProbeId, probes } = probeRegistry;
   const updated = { ...state, addresses, wakeTimes, vipNames, brokenPaths, lastProbeId, probes };
@@ -111,6 +114,7 @@ function runAddressElection(
   placement: Placement,
   now: number,
 ): AddressResult {
+  // Apply received ARP and NDP frames first, so that no decision overlooks an announcement later in the same batch.
   let address = applyFramesFirst(before, inputs, view, placement, now);
   let wakeAt = Number.POSITIVE_INFINITY;
   let announcingChanged = false;

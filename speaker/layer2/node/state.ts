@@ -33,7 +33,10 @@ export interface SpeakerState {
   readonly node: string;
   /** The ID of this speaker process. */
   readonly instance: string;
-  /** Even with the label exclude-from-external-load-balancers, this node announces addresses that no other node can. */
+  /**
+   * Whether this node may announce an address that no other node can, even while it has the label
+   * exclude-from-external-load-balancers.
+   */
   readonly announcesDespiteExcludeLabel: boolean;
   readonly ownLease: OwnLease;
   readonly apiUp: boolean;
@@ -84,7 +87,10 @@ export interface SpeakerState {
   readonly macOwners: ReadonlyMap<string, string>;
   /** By interface, whether any host replies to this node. */
   readonly connectivity: Connectivity;
-  /** The L2 segment name of each interface of this node, as published in its Lease. */
+  /**
+   * By local interface, the name of its L2 segment, as published in this node's Lease. Nodes that reach each other on a
+   * segment derive the same name for it.
+   */
   readonly segments: Readonly<Record<string, string>>;
   /** The failure detector's current findings that a peer is unresponsive, by path. */
   readonly verdicts: Verdicts;
@@ -143,6 +149,7 @@ interface ListenSet {
 
 export type SpeakerInput =
   | WatchEvent
+  /** An input for the state machine that tracks which peers still renew their Leases. */
   | { readonly type: "lease"; readonly input: PeersInput }
   /** This process's relation to its node's Lease. `adopted`: it inherited the addresses of the previous process. */
   | { readonly type: "own-lease"; readonly phase: OwnLease["phase"]; readonly adopted: boolean }
@@ -162,6 +169,7 @@ export type SpeakerInput =
    * The result of writing `status.holder`. `epoch` is the counter in that write; it rises with each change of holder.
    */
   | { readonly type: "written"; readonly name: string; readonly epoch: number; readonly result: WriteResult }
+  /** The progress of shutdown, as reported by the code that renews this node's own Lease. */
   | { readonly type: "lease-event"; readonly event: LeaseEvent }
   | { readonly type: "shutdown" }
   | { readonly type: "tick" };
@@ -169,7 +177,7 @@ export type SpeakerInput =
 export type SpeakerEffect =
   | Exclude<Effect, { type: "probe" | "announce" | "declared-unreachable" }>
   | { readonly type: "worker"; readonly message: ToWorker }
-  /** The node info to publish in this node's Lease. */
+  /** This node's interfaces and health, to publish in its Lease. */
   | { readonly type: "node-info"; readonly nodeInfo: SpeakerNodeInfo }
   /**
    * The Lease watch is stale, so relist Leases. With `all`, relist everything, because the other watches may be stale

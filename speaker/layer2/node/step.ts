@@ -29,6 +29,7 @@ export function stepSpeaker(before: SpeakerState, inputs: readonly SpeakerInput[
   let state = continueShutdown(step, batch.state, batch);
   state = evaluatePeerState(before, state, now);
   const placed = updatePlacements(step, state);
+  /** Each L2 segment is named after a node on it, so that nodes can tell which of them share a segment. */
   state = updateSegmentNames(before, placed.state);
   state = updateScanTargets(state, now);
   publishNodeInfo(step, state);
@@ -83,12 +84,16 @@ function updatePlacements({ before, batch, now, effects }: Step, state: SpeakerS
   return { ...update, watchPlanStale: update.names.length > 0 || listenSetChanged };
 }
 
+/** Updates the information about this node in its Lease, such as its interfaces and health, if that has changed. */
 function publishNodeInfo({ before, effects }: Step, state: SpeakerState): void {
   const nodeInfo = changedNodeInfo(before, state);
   if (nodeInfo !== undefined) effects.unshift({ type: "node-info", nodeInfo });
 }
 
-/** Runs the election of each affected address, and sends the worker the table of addresses to announce. */
+/**
+ * Runs the election of each affected address, and sends the worker the table of addresses to announce. `view` is the
+ * node-wide state that all elections read, and `generation` is the table's version number.
+ */
 function electHolders(
   { before, batch, now, effects }: Step,
   state: SpeakerState,
@@ -115,6 +120,7 @@ const STALL_THRESHOLD_MS = 500;
  * first, against the old `peers`, so a Lease that arrives in the same batch affects them only in the next step.
  */
 function evaluatePeerState(before: SpeakerState, state: SpeakerState, now: number): SpeakerState {
+  // A path (a peer on one interface) is broken if the peer declared this node dead and has not replied since.
   const brokenPaths = refreshBrokenPaths(state, now);
   const verdicts = evaluateVerdicts({ ...state, brokenPaths }, now);
   const canEvaluateLeases = !isWatchOutage(state.peerLeases, now);

@@ -4,7 +4,8 @@
  * interfaces change.
  *
  * The holder record (`VirtualIP.status.holder`) names the announcing node and one interface, called the "recorded"
- * interface here.
+ * interface here. An address's `Placement` says where it may be announced. Its `eligibility` lists this node's suitable
+ * interfaces (`usable`) and groups them by L2 segment (`segments`).
  */
 import type { Placement } from "../candidates/placement.ts";
 import type { AddressState } from "../election/state.ts";
@@ -72,7 +73,7 @@ export function reannouncements(
 
 /**
  * One more round of announcements for each address whose record names this node. Addresses that are moving to or from
- * another node are skipped, so as not to compete with that node.
+ * another node (a hand-over or a write of the record is in progress) are skipped, so as not to compete with that node.
  */
 export function announceHeldAddressesOnce(
   { node, table }: { readonly node: string; readonly table: readonly TableEntry[] },

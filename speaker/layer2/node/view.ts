@@ -13,19 +13,25 @@ export function initialView(node: string, instance: string): SpeakerView {
     instance,
     acting: false,
     actingSinceMs: 0,
+    /** Whether this process inherited the addresses of the previous speaker process on this node. */
     adopted: false,
     hasApi: true,
+    /** When this process last noticed that it had stalled. */
     stalledMs: Number.NEGATIVE_INFINITY,
     shutdownRequested: false,
     handingOverAll: false,
+    /** When the node's Lease was marked to tell the other nodes (peers) that this speaker is shutting down. */
     leavingPublishedMs: Number.NEGATIVE_INFINITY,
     peers: new Map(),
     segments: {},
     connectivity: new Map(),
     macOwners: new Map(),
+    /** The peers that probes have found unresponsive. */
     verdicts: new Map(),
     handOversInFlight: new Map(),
+    /** The number of addresses that this node has taken over, but whose VirtualIP status does not name it yet. */
     unrecordedCount: 0,
+    /** A generation is a version of the address table that is sent to the thread that replies to ARP and NDP. */
     nextGeneration: 1,
     appliedGeneration: 0,
   };

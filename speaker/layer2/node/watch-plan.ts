@@ -53,6 +53,7 @@ export function buildWatchPlan(state: SpeakerState, now: number): TimedPlan {
   const held = new Map<string, HolderAddresses>();
   for (const name of [...state.addresses.keys()].sort()) {
     const address = state.addresses.get(name);
+    // The best local interface for announcing the address is also the one on which its holder is probed.
     const interfaceName = state.placements.get(name)?.eligibility.usable[0]?.interface;
     if (address === undefined || interfaceName === undefined) continue;
     const target = expectedHolder(state, address);
@@ -134,6 +135,7 @@ function planSegment(state: SpeakerState, own: NodeInterface, held: readonly Hol
       // A peer without carrier on this segment cannot reply here, so it is no voter, even if it renews its Lease over
       // another network.
       const countsForQuorum = peer.countsForQuorum && peerInterface.carrier;
+      // The peer wrongly declared this node dead, and has not replied on this interface since.
       const reportedUsGone = state.brokenPaths.has(pathKey(node, own.name));
       hosts.set(`${node} ${mac}`, {
         node,

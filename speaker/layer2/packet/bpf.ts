@@ -165,6 +165,7 @@ function requireForThisHost(interfaceIndex: number): BpfLine[] {
   return [
     ...requireField(INTERFACE_INDEX_OFFSET, 4, [interfaceIndex], "interface"),
     { op: "load", bytes: 1, offset: PACKET_TYPE_OFFSET },
+    /** Jump over the drop, to the label "station", if the packet type is host, broadcast or multicast. */
     { op: "greater", value: PACKET_MULTICAST, no: "station" },
     { op: "return", bytes: 0 },
     { op: "label", name: "station" },

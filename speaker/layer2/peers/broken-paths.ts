@@ -14,8 +14,8 @@
  *   is really dead. If there are none, it waits for a delay that doubles each time (election/holder-failure.ts).
  *
  * The cost is a slower failover if the peer really dies while the entry exists. Nodes take over in a fixed order, 100
- * ms apart, so it is 100 ms slower if this node was first in that order. With only two nodes and a gateway it takes up
- * to 7 s, because this node waits for the peer to miss a Lease renewal.
+ * ms apart, so the failover is 100 ms slower if this node was first in that order. With only two nodes and a gateway it
+ * takes up to 7 s, because this node waits for the peer to miss a Lease renewal.
  *
  * A path that is broken for only one IP family is not covered, and still moves addresses back and forth. The peer then
  * gets replies over the other family, so it takes single addresses without declaring this node gone.
@@ -39,7 +39,7 @@ import { type Peers, peerInstance } from "./peers.ts";
 
 /** A peer declared this node gone and has not replied to a probe since. */
 export interface BrokenPath {
-  /** The ID of the peer's speaker process. The entry does not apply to a later process. */
+  /** The ID of the peer's speaker (Berth's per-node process). The entry does not apply to a later process. */
   readonly instance: string;
   /** When the path was first suspected. */
   readonly sinceMs: number;
@@ -109,8 +109,8 @@ export function withoutPath<T>(paths: ReadonlyMap<string, T>, key: string): Read
 }
 
 /**
- * Whether a working path would produce a reply: both ends have carrier, the peer's Lease is fresh, and there is an
- * address to probe.
+ * Whether a working path would produce a reply: both ends have carrier, the peer has renewed its Lease recently
+ * ("fresh"), and there is an address to probe.
  */
 function canProbePath(
   { peers, interfaces, listening, arpIgnore }: Omit<PathState, "brokenPaths">,

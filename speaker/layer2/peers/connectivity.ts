@@ -48,8 +48,9 @@ export function onConnectivityChanged(
 }
 
 /**
- * The flags for the Lease. While connectivity is unknown, an isolated state published by the previous process or before
- * a carrier loss is kept, because a restart does not fix a port. A connected state is never inherited.
+ * The flags for the Lease. While an interface's connectivity is unknown, after a restart of this program or a carrier
+ * loss, it stays isolated if the Lease already says so, because a restart does not fix a port. A connected state is
+ * never carried over.
  */
 export function connectivityToPublish(state: ConnectivityState): ConnectivityFlags {
   const published = publishedConnectivity(state.peerLeases);

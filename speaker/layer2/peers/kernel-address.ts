@@ -5,8 +5,8 @@ type Addresses = Pick<NodeInterface, "address4" | "linkLocal">;
 
 /**
  * The addresses for which a peer's (another node's) kernel replies by itself on the L2 segment of the local interface
- * `own`; undefined if there are none. Probing them shows whether the node is up even if its speaker is not. The second
- * argument is the peer's interface on that segment, with "" for an address that it lacks.
+ * `own`; undefined if there are none. Probing them shows whether the node is up even if its speaker (Berth's agent on
+ * that node) is not. The second argument is the peer's interface on that segment, with "" for an address that it lacks.
  *
  * If that interface has no usable address, an IPv4 address of another of the peer's interfaces is used (`isBorrowed`):
  * with arp_ignore=0 Linux replies for those on every interface. The peer is assumed to have the same arp_ignore as this

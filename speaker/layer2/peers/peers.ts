@@ -17,7 +17,10 @@ export interface Peer extends ClusterNode {
    * for a Lease that had already expired. That peer does not count until it renews its Lease.
    */
   readonly countsForQuorum: boolean;
-  /** The L2 segment name of each of its interfaces, where known. */
+  /**
+   * The L2 segment of each of its interfaces, where known. A segment is named after the alphabetically first node on
+   * it.
+   */
   readonly segments: Readonly<Record<string, string>>;
   /** The Lease's content as one string, to detect cheaply that a renewal changed nothing. */
   readonly leaseFingerprint: string;
@@ -116,7 +119,12 @@ function fingerprintLease(lease: SpeakerLease): string {
   return `${lease.instance} ${isLeaving(lease)} ${JSON.stringify(nodeInfoAnnotations(lease.nodeInfo))}`;
 }
 
-/** `known` is the result for an earlier Lease with the same content, whose parsed fields are reused. */
+/**
+ * Extracts the state that a speaker publishes in its Lease. This includes the addresses for which the node's kernel
+ * replies by itself (`kernelOwnedAddresses`), the interfaces whose gateway has stopped replying (`uplinkLost`), and
+ * whether any host replies on each interface (`connectivity`).
+ * @param known the result for an earlier Lease with the same content, whose parsed fields are reused
+ */
 export function speakerFromLease(lease: SpeakerLease, expired: boolean, known?: SpeakerStatus): SpeakerStatus {
   return {
     instance: lease.instance,

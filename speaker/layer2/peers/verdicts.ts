@@ -6,7 +6,8 @@
  * no reply). A node with a dead port sees every peer as gone, and must not take over their addresses. So the detector
  * also probes witnesses: other hosts whose replies show that this node is still connected.
  *
- * Voting hosts are the gateway and the nodes with a fresh Lease. A verdict carries three counts:
+ * Each node's speaker (Berth's agent) renews a Lease, which is "fresh" until it expires. Voting hosts are the gateway
+ * and the nodes with a fresh Lease. A verdict carries three counts:
  * - `stations`: the voting hosts that were probed, plus this node and the unresponsive peer.
  * - `seen`: those of them that replied, plus this node.
  * - `beside`: the non-voting hosts that replied.
@@ -41,7 +42,7 @@ export interface EvaluatedVerdict extends Omit<Verdict, "addresses" | "quietMs">
   readonly actionable: boolean;
   /**
    * Set if the peer wrongly declared this node gone and has not replied since. The network path between the two is then
-   * probably broken, so missing replies do not show that the peer is dead.
+   * probably broken, so missing replies do not show that the peer is dead. `brokenPathDelay` explains the fields.
    */
   readonly brokenPath: { readonly untilMs: number; readonly isRenewingLease: boolean } | undefined;
 }

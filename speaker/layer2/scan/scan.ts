@@ -48,7 +48,7 @@ interface ScanResult {
 export interface ScanState {
   /** The addresses that the controller will allocate next, as it last published them. */
   readonly next: readonly NextAddresses[];
-  /** The addresses that this node probes. Bounded by MAX_SCAN_TARGETS, as are the maps. */
+  /** The addresses that this node probes. MAX_SCAN_TARGETS limits their number, and so the size of the maps below. */
   readonly targets: readonly ScanTarget[];
   /**
    * False if the pools or the cluster have changed since `targets` was computed. Recomputing takes milliseconds, so it
@@ -108,8 +108,8 @@ export function setScanTargets(scan: ScanState, targets: readonly ScanTarget[]):
 }
 
 /**
- * Starts the next batch of probes if it is due. They are numbered from `firstId`. Addresses for which `isAllocated` is
- * true are skipped.
+ * Starts the next batch of probes if it is due. The probes are numbered from `firstId`. Allocated addresses are
+ * skipped: `isAllocated` tells whether a VirtualIP (the object for an allocated address) with that name exists.
  */
 export function startScanBatch(
   scan: ScanState,

@@ -1,7 +1,8 @@
 /**
- * Chooses which free pool addresses this node probes, to find those in use by hosts outside the cluster before the
- * controller allocates them. All nodes rank the candidates (the nodes that could announce a pool's addresses) in the
- * same way, and on each L2 segment only the first candidate probes.
+ * Chooses which free pool addresses this node probes (the "scan"), to find those in use by hosts outside the cluster
+ * before the controller allocates them. `next` lists, by pool, the address ranges that the controller will allocate
+ * next. All nodes rank the candidates (the nodes that could announce a pool's addresses) in the same way, and on each
+ * L2 segment only the first candidate probes.
  */
 import { type Family, formatIp, type Ip, parseIp, virtualIpName } from "../../../lib/address/ip.ts";
 import { type IpRange, rangeContains } from "../../../lib/address/range.ts";
@@ -40,8 +41,8 @@ const MAX_RANGE_LENGTH = 1_024n;
 /**
  * The interfaces on which this node could announce the pools' addresses, whether or not it is the node that scans them.
  * Every node opens its sockets there before the first address is allocated, so that it can confirm early that other
- * hosts reply on them. Otherwise the first node to confirm that would be preferred for all addresses of the first
- * Services.
+ * hosts reply on them. Nodes that have confirmed this are preferred for new addresses, so otherwise the fastest node
+ * would get all addresses of the first Services.
  */
 export function findPoolInterfaces(
   next: readonly NextAddresses[],

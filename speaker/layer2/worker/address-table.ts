@@ -36,8 +36,8 @@ export class AddressTable {
   readonly #lingering = new Map<number, { readonly entry: TableEntry; readonly untilMs: number }>();
   /**
    * Held addresses that get no replies for now, because another node announced them. Each maps to the sequence number
-   * of the `lost` message that told the main thread. Bounded: an entry is removed by the first table that the main
-   * thread builds after reading that message.
+   * of the `lost` message that reported this to the main thread. Bounded: an entry is removed by the first table that
+   * the main thread builds after reading that message.
    */
   readonly #lost = new Map<string, number>();
   #lossCount = 0;
@@ -72,6 +72,7 @@ export class AddressTable {
   addProbes(requests: readonly ProbeRequest[]): void {
     for (const { id, address, interface: name, from } of requests) {
       const entry = { address, interface: name };
+      // A probe without a sender address (`from`) is duplicate address detection.
       if (from === undefined) this.#dadProbes.set(id, entry);
       else this.#plainProbes.set(id, entry);
     }
@@ -105,8 +106,8 @@ export class AddressTable {
 
   /**
    * The keys of the solicited-node groups to join. Probed addresses come first, because their groups must be joined
-   * before the first probe (RFC 4862 section 5.4.2). Held addresses follow, including suspended ones, since most of
-   * those are resumed.
+   * before the first probe (RFC 4862 section 5.4.2). Held addresses follow, including those in `#lost`, since this node
+   * usually starts replying for those again.
    */
   groupKeys(sockets: { getInterface(name: string): { readonly index: number } | undefined }): ReadonlySet<number> {
     const keys = new Set<number>();

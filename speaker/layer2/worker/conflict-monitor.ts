@@ -20,8 +20,8 @@ import { HELD_LIMITS, ReportLimiter } from "./report-limiter.ts";
  */
 export const MAIN_ACK_TIMEOUT_MS = 50;
 /**
- * For this long after an address has moved here, the previous node's remaining announcements may still arrive. The main
- * thread's acknowledgement of them is not timed.
+ * For this long after an address has moved here, the previous node's remaining announcements may still arrive. They are
+ * reported, but MAIN_ACK_TIMEOUT_MS does not apply, so a slow main thread causes no withdrawal.
  */
 export const NEW_ADDRESS_GRACE_MS = 1_500;
 
@@ -36,8 +36,8 @@ export class ConflictMonitor {
   readonly #post: (message: FromWorker) => void;
   readonly #limiter = new ReportLimiter(HELD_LIMITS);
   /**
-   * Reports that the main thread has not acknowledged yet, with their deadlines. Bounded by HELD_LIMITS, since each
-   * expires after MAIN_ACK_TIMEOUT_MS.
+   * Reports that the main thread has not acknowledged yet, with their deadlines. Bounded by the rate limit on reports,
+   * since each expires after MAIN_ACK_TIMEOUT_MS.
    */
   readonly #unacknowledged = new Map<string, { readonly mac: string; readonly dueAt: number }>();
   /**
@@ -117,6 +117,7 @@ export class ConflictMonitor {
     const overdue = [...this.#unacknowledged].filter(([, { dueAt }]) => dueAt <= now);
     const addresses = overdue.map(([address, { mac }]) => ({ address, mac }));
     for (const { address } of addresses) this.#unacknowledged.delete(address);
+    /** `loss` is the sequence number of this withdrawal. */
     this.#post({ type: "lost", loss: this.#table.markLost(addresses), addresses });
     return true;
   }

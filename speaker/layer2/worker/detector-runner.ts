@@ -26,6 +26,7 @@ export class DetectorRunner {
   readonly #sockets: InterfaceSockets;
   readonly #counters: Counters;
   readonly #post: (message: FromWorker) => void;
+  /** Limits the reports about addresses that other nodes announce. */
   readonly #limiter = new ReportLimiter(ANNOUNCED_LIMITS);
   #detector = createDetector();
   #wakeAt = Number.POSITIVE_INFINITY;
@@ -59,7 +60,7 @@ export class DetectorRunner {
     return this.#peers.has(mac);
   }
 
-  /** Sets the targets to probe. */
+  /** Sets the targets to probe. The plan lists them for each local interface (L2 segment). */
   setPlan(plan: WatchPlan, now: number): void {
     const targets = plan.segments.flatMap((segment) => segment.targets);
     const addresses = targets.flatMap((target) => [target.address4, target.linkLocal, ...target.vips]);
@@ -83,8 +84,8 @@ export class DetectorRunner {
   }
 
   /**
-   * Discards pending probes. Their replies may have been missed, because frames were dropped or the worker suspended
-   * itself after a stall.
+   * Discards pending probes, by telling the detector of a "gap" in reception. Their replies may have been missed,
+   * because frames were dropped, or because this thread or the main thread stalled.
    */
   discardPending(now: number): void {
     this.#replies = [];

@@ -44,6 +44,7 @@ const MAX_POLL_MS = 50;
 /** Further messages wait for the next iteration. */
 const MESSAGES_PER_ITERATION = 4096;
 const HOUSEKEEPING_MS = 1000;
+/** Tells the fence that an iteration ("turn") of the loop begins. */
 const ITERATION_INPUT: FenceInput = { type: "turn" };
 
 export class FrameLoop {
@@ -53,6 +54,7 @@ export class FrameLoop {
   readonly #sender = new FrameSender(this.#sockets, (result) => this.#onProbeResult(result));
   readonly #detector = new DetectorRunner(this.#sockets, this.#counters, (message) => this.#post(message));
   readonly #sameSegment = new SameSegmentDetector(this.#sockets, (message) => this.#post(message));
+  /** Corrects the ICMPv6 redirects in which this node's kernel gives clients the MAC of an address's previous node. */
   readonly #redirects = new RedirectCorrector(this.#sockets, this.#counters);
   readonly #announcements = new ObservedAnnouncements(this.#counters);
   readonly #groups = new GroupMembership(this.#sockets, this.#counters);
@@ -79,10 +81,12 @@ export class FrameLoop {
   readonly #frameHandler: FrameHandler = {
     index: () => this.#table.index,
     mayReply: () => mayReply(this.#fence),
+    /** Replies are dropped if this iteration has taken so long that it counts as a stall. */
     isInTime: () => isInTime(this.#iterationAt, bootMs()),
     onClaim: (iface, claim) => this.#onClaim(iface, claim),
     onSiblingFrame: (iface, from) => this.#sameSegment.onSiblingFrame(iface.name, from, this.#now),
     onMldQuery: (iface, bytes, offset, end) => this.#groups.onMldQuery(iface, bytes, offset, end, this.#now),
+    /** An alarm is a peer's broadcast probe, which signals that its unicast probes for an address got no reply. */
     onAlarm: (iface, request) => this.#detector.onAlarm({ ...request, interface: iface.name }),
   };
   readonly #post = (message: FromWorker): void => this.#port.postMessage(message);
@@ -131,6 +135,7 @@ export class FrameLoop {
       case "drain":
         this.#readBacklog();
         return;
+      // Peers announced these held addresses during a stall. `loss` is the sequence number of this report.
       case "lost":
         this.#post({ type: "lost", loss: this.#table.markLost(effect.addresses), addresses: effect.addresses });
         this.#sender.cancelUnheldAnnouncements(this.#isHeld, this.#now);
@@ -138,7 +143,8 @@ export class FrameLoop {
       case "fenced":
         this.#sender.cancelAllAnnouncements(this.#now);
         this.#detector.discardPending(this.#now);
-        // Frames were lost, possibly including the replies to our probes.
+        // Frames were lost, possibly including replies to our probes, unless the only cause is an unresponsive main
+        // thread.
         if (effect.reason !== "main-silent") this.#sender.failProbes(this.#now);
         this.#post(effect);
         return;
@@ -186,8 +192,10 @@ export class FrameLoop {
     if (inbox === undefined) return;
     this.#stepFence({ type: "main-alive" });
     this.#conflicts.onMainThreadAlive();
+    // The main thread lifts a fence, identified by its number, once it has checked which addresses are still held.
     for (const fence of inbox.resumedFences) this.#stepFence({ type: "resume", fence });
     this.#stopping = inbox.stop;
+    // `listen` names the interfaces and addresses on which to observe other hosts' announcements.
     if (inbox.listen !== undefined) this.#table.listen(inbox.listen.interfaces, inbox.listen.addresses);
     if (inbox.table !== undefined) {
       this.#table.replace(inbox.table);
@@ -198,6 +206,7 @@ export class FrameLoop {
       this.#table.setDetectorAddresses(this.#detector.addresses, this.#detector.peers);
     }
     if (inbox.listen !== undefined || inbox.table !== undefined) this.#reconcile();
+    // Confirm each version (generation) of the table to the main thread.
     for (const generation of inbox.generations) this.#post({ type: "applied", generation });
     this.#announce(inbox.announceRequests);
     if (inbox.probes.length > 0) {
@@ -263,9 +272,9 @@ export class FrameLoop {
   }
 
   /**
-   * Handles a frame in which another host announces, replies for ("answer") or probes an address in the index. `how`
-   * says which. The counter "heard" counts such frames for held addresses, and "heard-not-told" those of them that a
-   * rate limit kept from the main thread.
+   * Handles a frame in which another host announces, replies for ("answer") or probes an address that this worker
+   * tracks (`#table.index`). `how` says which. The counter "heard" counts such frames for held addresses, and
+   * "heard-not-told" those of them that a rate limit kept from the main thread.
    */
   #onClaim(iface: OpenInterface, claim: AddressClaim): void {
     const { indexed, mac, how, isLivenessReply } = claim;

@@ -60,7 +60,8 @@ export class FramePort {
   }
 
   /**
-   * Sets the only message callback. Messages arrive in the order they were sent. Call this before the first `await`.
+   * Sets the only message callback. Messages arrive in the order they were sent. Call this right after the constructor,
+   * with no `await` in between, because messages that arrive earlier are dropped.
    */
   onMessage(callback: (message: FromWorker) => void): void {
     this.#callback = callback;
@@ -97,8 +98,8 @@ export class FramePort {
     if (message.type === "worker-alive") return;
     if (message.type === "ready") this.#wakeFd = message.wakeFd;
     if (message.type === "lost") this.#lossSeen = message.loss;
-    // Another host announced an address. Acknowledge at once: if this thread seems stalled, the worker stops replying
-    // for the address by itself.
+    // Another host announced an address, and the worker now checks that the main thread is running, so confirm that at
+    // once. Otherwise the worker assumes that the main thread has stalled, and stops replying for the address.
     if (message.type === "heard" && message.how === "announcement") this.send({ type: "main-alive" });
     this.#callback(message);
   }

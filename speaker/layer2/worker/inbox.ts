@@ -11,7 +11,7 @@ import type { ProbeRequest } from "../frames/prober.ts";
 type Message<Type extends ToWorker["type"]> = Extract<ToWorker, { type: Type }>;
 
 export class Inbox {
-  /** The addresses to announce. */
+  /** The table of addresses to reply for, each with its interface. */
   table: Message<"table"> | undefined;
   /** The interfaces and addresses on which to observe other hosts' announcements. */
   listen: Message<"listen"> | undefined;
@@ -61,6 +61,7 @@ export class Inbox {
       case "resume":
         this.resumedFences.push(message.fence);
         return;
+      // Only shows that the main thread has not stalled, so there is nothing to store.
       case "main-alive":
         return;
       case "stop":

@@ -25,6 +25,7 @@ export class ObservedAnnouncements {
     this.#counters = counters;
   }
 
+  /** `isPeer` says whether the sender is another node of the cluster. */
   add(entry: Announcement, isPeer: boolean, now: number): void {
     const key = `${entry.interface} ${entry.address}`;
     const last = this.#lastReported.get(key);

@@ -37,7 +37,10 @@ export class ReportLimiter {
     this.#probes = new RateWindow(limits);
   }
 
-  /** Whether another frame for this address may be reported now. If so, it is counted against the limit. */
+  /**
+   * Whether another frame for this address may be reported now. If so, it is counted against the limit. `ClaimKind` is
+   * the way in which the frame uses the address, such as an announcement, a reply or a duplicate address probe.
+   */
   tryAcquire(address: string, claimKind: ClaimKind, isPeer: boolean, now: number): boolean {
     const window = claimKind === "probe" ? this.#probes : isPeer ? this.#peers : this.#foreignHosts;
     return window.tryAcquire(address, now);

@@ -1,7 +1,9 @@
 /**
  * The holder role: the record (`VirtualIP.status.holder`) names this node and it is announcing the address. It
- * continues, or hands the address over to a successor. Successors come from the candidates: the nodes that may announce
- * the address, best first. An isolated candidate is one to which no host replies.
+ * continues, or hands the address over to a successor. The "placement" lists the candidates for that, which are the
+ * nodes that may announce the address, best first, and says whether this node is one. An isolated candidate gets no ARP
+ * or NDP replies from any host. A drained node has been annotated by an operator to give up its addresses. A move is
+ * voluntary if this node could keep the address, but another node is preferred or healthier.
  */
 import { isDrainedAndReplaceable } from "../../candidates/order.ts";
 import type { ExclusionReason } from "../../reasons.ts";
@@ -29,13 +31,16 @@ export function runHolderRole(context: ElectionContext): void {
   } else if (state.highestEpoch > state.record.epoch && state.announcing !== undefined) {
     /**
      * The record's epoch (write counter) went backwards, so etcd was restored. Rewrite the record with a new highest
-     * epoch.
+     * epoch. The reason "taken-back" says that this node reasserts an address that it already had.
      */
     claimAddress(context, state.announcing, "taken-back");
   } else if (!handOverIfExcludedOrDrained(context) && !handOverIfRequested(context)) considerVoluntaryMove(context);
 }
 
-/** Hands over at once to the node in the move-to annotation, if that node is eligible. */
+/**
+ * Hands over at once to the candidate that a user named in the move-to annotation, unless it is isolated, or is drained
+ * while another candidate is not.
+ */
 function handOverIfRequested(context: ElectionContext): boolean {
   const requested = availableSuccessors(context).find(
     (candidate) =>
@@ -72,8 +77,9 @@ function handOverIfExcludedOrDrained(context: ElectionContext): boolean {
 
 /**
  * Whether to stop announcing although no other node can take over. An operator's decision about the node is always
- * obeyed. A mere fault is no reason to stop while traffic may still flow. If the kernel replies for the address by
- * itself, stopping costs nothing and lets the record show that no speaker announces it.
+ * obeyed. A mere fault is no reason to stop while traffic may still flow. If the address is configured on this node,
+ * its kernel replies to ARP and NDP anyway, so stopping costs nothing and lets the record show that Berth does not
+ * announce it.
  */
 function shouldWithdrawWithoutSuccessor(exclusion: ExclusionReason): boolean {
   return (

@@ -17,21 +17,26 @@ import { startProbe } from "../probe.ts";
 export function runNamedRole(context: ElectionContext): void {
   const { state, placement } = context;
   const { record } = state;
+  // During shutdown, do nothing if another node has just taken the address over. That node will write the record.
   if (record === undefined || shouldLetNewHolderWrite(context)) return;
   const iface = ownCandidate(context);
   if (iface === undefined) {
     declineAddress(context);
     return;
   }
+  // `handingOverAll`: this speaker is shutting down, and no new process replaces it on this node.
   if (context.view.handingOverAll && bestSuccessor(context) !== undefined) {
     declineAddress(context);
     return;
   }
+  // Wait while the record is being read from the API server. "after-withdrawal" marks a read that checks for changes
+  // missed while this node was not announcing.
   if (state.pendingRead !== undefined) {
     if (state.pendingRead.reason === "after-withdrawal") resumeWithoutApi(context);
     return;
   }
-  // The epoch went backwards, so etcd was restored. Probe, and then rewrite the record with a new highest epoch.
+  // The epoch went backwards, so etcd was restored. Probe the address by ARP or NDP, and then rewrite the record with a
+  // new highest epoch and the reason "taken-back".
   if (state.highestEpoch > record.epoch) {
     startProbe(context, "taken-back");
     return;
@@ -40,6 +45,7 @@ export function runNamedRole(context: ElectionContext): void {
     (usable) => usable.interface === record.interface && usable.mac === record.mac,
   );
   if (recordedInterface === undefined) {
+    /** Rewrite the record with an interface that is still usable. */
     claimAddress(context, iface, "interface-changed");
     return;
   }
@@ -58,8 +64,9 @@ export function runNamedRole(context: ElectionContext): void {
     startProbe(context, "after-idle");
     return;
   }
-  // A record inherited from the previous speaker process on this node is not reported as a move. The address is
-  // announced anyway, because that process may have stopped announcing it.
+  // A record that was already there when this process started ("start") is inherited from the previous speaker on this
+  // node. Mark its epoch as reported, so that it causes no event about a move. The address is announced anyway, because
+  // the previous speaker may have stopped announcing it.
   if (record.instance !== context.view.instance && state.recordSource === "start")
     state.reportedEpoch = Math.max(state.reportedEpoch, record.epoch);
   announceAsHolder(context, recordedInterface);

@@ -1,8 +1,13 @@
 /**
- * The standby role: the record (`VirtualIP.status.holder`) names another speaker as the holder that announces the
- * address, or names none. If the address has no working holder, this node claims it by writing itself into the record.
- * The candidates (nodes that may announce the address) take turns: each waits for a time that grows with its rank, its
- * position in an order that all nodes compute.
+ * The standby role: the record (`VirtualIP.status.holder`) names another speaker (Berth's process on each node) as the
+ * holder that announces the address, or names none. If the address has no working holder, this node claims it by
+ * writing itself into the record. The candidates (nodes that may announce the address) take turns: each waits for a
+ * time that grows with its rank, its position in an order that all nodes compute (`placement.ordered`).
+ *
+ * - `state.task` is the wait, probe or write in progress, and `state.pendingRead` an unfinished read of the record.
+ * - `view.handingOverAll` means that this speaker is shutting down and passing all its addresses to other nodes.
+ * - `view.actingSinceMs` is when this speaker, having acquired its node's Lease, began to take part.
+ * - `isDueElseWake` returns whether a time has come, and otherwise schedules another step for then.
  */
 import { findCondition } from "../../../../lib/model/conditions.ts";
 import type { MoveReason } from "../../reasons.ts";
@@ -96,6 +101,7 @@ function planClaim(context: ElectionContext, sinceMs: number): ClaimPlan | undef
   // The record names a previous speaker on this node. The kernel still forwards and connections are intact, so this
   // node is the best choice.
   if (record.node === context.view.node) return { reason: "same-node-restart", notBeforeMs: sinceMs, probeFirst: true };
+  // No other host replies to this node, so its own link may be broken.
   if (isIsolated(context)) return undefined;
   const reason = holderFailureByLease(context, record.node);
   if (reason === "holder-lease-expired" && shouldDeferToHolderSegment(context, record)) return undefined;
@@ -134,6 +140,7 @@ function connectivityKnownAtMs(context: ElectionContext): number {
 function giveUpPreviousInstanceRecord(context: ElectionContext): void {
   const { state } = context;
   if (state.task.kind !== "none") state.task = { kind: "none" };
+  // Wait until the thread that replies to ARP and NDP has confirmed that it no longer does so for this address.
   if (state.pendingRead !== undefined || !isWithdrawalConfirmed(context)) return;
   const next = bestSuccessor(context);
   if (next !== undefined)

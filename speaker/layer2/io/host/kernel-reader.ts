@@ -1,6 +1,6 @@
 /**
  * Polls the kernel state that is read from files without change notifications: arp_ignore, proxy_arp, rp_filter and the
- * routes. Changes are posted as inputs to the speaker's main loop.
+ * routes. Changes are posted as inputs to the main loop of the speaker, Berth's per-node process.
  */
 
 import { parseGateways, readFibTrie, readRoutes4, readRoutes6, withGateways } from "../../../host/gateways.ts";
@@ -32,7 +32,7 @@ export class KernelReader {
 
   /**
    * Takes a new list of network links from the worker thread, which gets them from rtnetlink. Adds route metrics,
-   * gateways and proxy ARP settings, and posts the result as that thread's "links" message.
+   * gateways and proxy ARP settings, and posts the result in place of the worker's original "links" message.
    */
   setLinks(links: readonly Link[]): void {
     this.#links = links;
@@ -49,6 +49,7 @@ export class KernelReader {
     this.#postIfChanged({ type: "arp-ignore", byInterface: arpIgnore }, [...arpIgnore]);
     const gateways = parseGateways(routes4, routes6);
     this.#postIfChanged({ type: "gateways", byInterface: gateways }, [...gateways]);
+    // For each interface, the clients whose packets the kernel drops because of rp_filter.
     const reversePathDrops = findReversePathDrops(routes4, readKernelSetting("rp_filter", interfaces), this.#links);
     this.#postIfChanged({ type: "reverse-path-drops", byInterface: reversePathDrops }, reversePathDrops);
     if (this.#readCount++ % READS_PER_FIB_TRIE_READ === 0) {

@@ -1,7 +1,8 @@
 /**
- * Warns when addresses may be announced on a wireless interface. The speaker uses it like any other, but moving an
- * address between nodes is unreliable there. An access point may drop frames for a MAC that has not associated with it,
- * or reply to ARP and NDP from its own table. Many also deliver broadcasts to sleeping clients late or never.
+ * Warns when Service addresses may be announced on a wireless interface. Berth uses such an interface like any other,
+ * but moving an address between nodes is unreliable there. An access point may drop frames for a MAC that has not
+ * associated with it, or reply to ARP and NDP from its own table. Many also deliver broadcasts to sleeping clients late
+ * or never.
  */
 import { existsSync } from "node:fs";
 import type { Logger } from "../../../../lib/runtime/log.ts";
