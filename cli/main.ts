@@ -21,10 +21,10 @@ import { checkReachability } from "./io/reachability.ts";
 import { type ConnectionOptions, connect, resolveSubject, type Session } from "./io/session.ts";
 import { serveUi } from "./io/ui.ts";
 import { watchMoves } from "./io/watch.ts";
-import { checkWorkloads } from "./io/workloads.ts";
+import { checkBerthRollouts } from "./io/workloads.ts";
 import { drainNode, moveAddresses, pinAddresses, renumberPool, undrainNode } from "./io/write-commands.ts";
 import { formatError } from "./output/errors.ts";
-import { type Colourise, renderChain, renderFindings, renderStatus } from "./output/render.ts";
+import { type Colourise, renderExplanation, renderFindings, renderStatus } from "./output/render.ts";
 import { escapeControlCharacters } from "./output/text.ts";
 
 const EXIT_FAILED = 1;
@@ -79,7 +79,7 @@ program
     const { snapshot, subject } = await resolveSubject(openSession(), subjectText);
     const explanation =
       "ip" in subject ? explainAddress(snapshot, subject.ip) : explainService(snapshot, subject.service);
-    printResult(output, explanation, () => renderChain(explanation, colourise));
+    printResult(output, explanation, () => renderExplanation(explanation, colourise));
   });
 
 program
@@ -92,7 +92,7 @@ program
       /** `true` allows a cluster in which Berth is not installed yet. */
       readCluster(api, true),
       readClusterEnvironment(api),
-      checkWorkloads(api),
+      checkBerthRollouts(api),
     ]);
     const findings = [
       ...runChecks(cluster, environment),

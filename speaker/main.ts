@@ -90,7 +90,7 @@ async function start(options: SpeakerFlags, log: ProgramLogger): Promise<void> {
       leaseOwner.observeLease(lease);
     },
   });
-  speaker.onLost(async () => {
+  speaker.onForcedExit(async () => {
     // Another process has taken this node's Lease, or the frame worker has died or hung. Exit, so that the container is
     // restarted.
     await frames.close();

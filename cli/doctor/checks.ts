@@ -108,13 +108,13 @@ export function runChecks(snapshot: Snapshot, environment: ClusterEnvironment): 
   }
   const toFailure = (message: string): Finding => ({ isGood: false, message });
   // Assigned addresses that are no longer in their IPPool's ranges. They are listed before the other problems.
-  const outsidePool = outsidePoolProblems(snapshot, snapshot.vips);
+  const addressesOutsidePool = outsidePoolProblems(snapshot, snapshot.vips);
   const problems = buildStatus(snapshot)
-    .problems.filter((message) => !outsidePool.includes(message))
+    .problems.filter((message) => !addressesOutsidePool.includes(message))
     .map(toFailure);
   return [
     ...generalFindings,
-    ...outsidePool.map(toFailure),
+    ...addressesOutsidePool.map(toFailure),
     ...checkPools(snapshot),
     ...checkSpeakers(snapshot),
     ...problems,

@@ -109,12 +109,17 @@ export function importFrom(product: Product, files: readonly SourceFile[]): Impo
     ),
   );
   if (objects.length + patches.length + report.problems.length === 0) {
-    const at = { file: files.map(({ name }) => name).join(", ") || "the input", document: 1, object: "", path: "" };
+    const wholeInputLocation = {
+      file: files.map(({ name }) => name).join(", ") || "the input",
+      document: 1,
+      object: "",
+      path: "",
+    };
     const foundKinds = joinWithLimit([...found.kinds], MAX_KINDS_PER_MESSAGE);
     const foundSuffix = foundKinds === "" ? "" : ` (the input contains ${foundKinds})`;
     addProblem(
       report,
-      at,
+      wholeInputLocation,
       "",
       `no ${serviceRules.product} pools found${foundSuffix}. Import the output of \`${command}\``,
     );

@@ -21,12 +21,12 @@ export function watchMoves(api: KubeApi, printLine: (line: string) => void): () 
       path: apiPath(API_VERSION, "virtualips"),
       parse: parseVirtualIP,
       onChange: (name) => {
-        const move = moves.next(name, vips.get(name));
+        const move = moves.recordChange(name, vips.get(name));
         if (move === undefined) return;
         printLine(`${new Date(systemClock.wallMs()).toLocaleTimeString("en-GB")}  ${formatMove(move)}`);
       },
       onSynced: () => {
-        moves.begin(vips.list());
+        moves.setInitialList(vips.list());
         printLine(`Watching ${vips.list().length} address(es) for moves. Press Ctrl+C to stop`);
       },
     },

@@ -9,7 +9,7 @@ import { listItems } from "./cluster.ts";
 
 const BERTH_SELECTOR = { labelSelector: "app.kubernetes.io/name=berth" };
 
-export async function checkWorkloads(api: KubeApi): Promise<readonly Finding[]> {
+export async function checkBerthRollouts(api: KubeApi): Promise<readonly Finding[]> {
   try {
     return checkRollouts(await readWorkloads(api));
   } catch (thrown) {

@@ -18,7 +18,7 @@ const STATE_SYMBOLS = {
  * Renders the result of `explain`: a chain of checks (links), each with its label (`what`) and findings, then a
  * conclusion.
  */
-export function renderChain({ subject, links, conclusion }: Chain, colourise: Colourise): string {
+export function renderExplanation({ subject, links, conclusion }: Chain, colourise: Colourise): string {
   const width = Math.max(...links.map((link) => link.what.length));
   const renderLink = ({ what, state, lines }: Link): string => {
     const [colour, symbol] = STATE_SYMBOLS[state];

@@ -188,7 +188,7 @@ export function setVip(allocations: Allocations, name: string, vip: VirtualIP | 
 export function setService(allocations: Allocations, key: string, service: Service | undefined): boolean {
   const before = allocations.claimsByService.get(key) ?? [];
   const ips = service === undefined ? [] : claimedIps(service);
-  const records = service === undefined ? [] : publishedAddresses(service);
+  const addressesInCondition = service === undefined ? [] : publishedAddresses(service);
   const names = ips.map(virtualIpName);
   for (const name of before) {
     const claims = allocations.claims.get(name);
@@ -197,7 +197,7 @@ export function setService(allocations: Allocations, key: string, service: Servi
   }
   for (const ip of ips) {
     const { uid = "", creationTimestamp = "" } = service?.meta ?? {};
-    const { hasSharingConflict = false } = records.find((record) => sameIp(record.ip, ip)) ?? {};
+    const { hasSharingConflict = false } = addressesInCondition.find((record) => sameIp(record.ip, ip)) ?? {};
     const name = virtualIpName(ip);
     const claim: StatusClaim = { key, uid, creationTimestamp, hasSharingConflict };
     allocations.claims.set(name, (allocations.claims.get(name) ?? new Map()).set(key, claim));

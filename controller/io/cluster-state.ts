@@ -199,12 +199,12 @@ export class ClusterState {
 
   onLease(key: string): void {
     const lease = this.#deps.leases.get(key);
-    const hasResumed = lease !== undefined && this.#reservedSource.recordRenewal(lease);
+    const wasLeaseExpired = lease !== undefined && this.#reservedSource.recordRenewal(lease);
     const leaseChanged = this.#updateFingerprint(
       `lease/${key.slice(key.lastIndexOf("/") + 1)}`,
       lease && leaseFingerprint(lease),
     );
-    if (leaseChanged || hasResumed) this.#invalidateAllocator();
+    if (leaseChanged || wasLeaseExpired) this.#invalidateAllocator();
   }
 
   /** Applies the result of our own write or read before the watch delivers it. */

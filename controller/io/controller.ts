@@ -300,10 +300,10 @@ export class Controller {
     } finally {
       for (const { ip } of creations) this.#cluster.enqueuePoolOf(virtualIpName(ip));
       const freed = creations.map(({ ip }) => endCreation(allocations, ip)).includes(true);
-      const isAwaited = creations.some(
+      const mayOtherServiceBeWaiting = creations.some(
         ({ ip, sharingKey }) => sharingKey !== "" || isClaimedByOtherService(allocations, ip, key),
       );
-      if (endPendingWrites(allocations, key) || freed || isAwaited) this.#deps.enqueue("freed");
+      if (endPendingWrites(allocations, key) || freed || mayOtherServiceBeWaiting) this.#deps.enqueue("freed");
       metrics.reconcileSeconds.observe({}, (this.#deps.clock.monotonicMs() - started) / 1000);
     }
   }

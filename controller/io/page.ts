@@ -77,10 +77,10 @@ export function startPage(source: PageSource): Page {
   server.listen(port, "127.0.0.1", () => log.info({ listens: server.address() }, "Serving status page"));
   return {
     onVip: (name) => {
-      const move = moveFinder.next(name, watches.vips.get(name));
+      const move = moveFinder.recordChange(name, watches.vips.get(name));
       if (move !== undefined) moves = [{ ...move, atMs: clock.wallMs() }, ...moves].slice(0, MAX_MOVES);
     },
-    onSynced: () => moveFinder.begin(watches.vips.list()),
+    onSynced: () => moveFinder.setInitialList(watches.vips.list()),
     close: () => {
       server.close();
       server.closeAllConnections();

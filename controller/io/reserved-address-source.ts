@@ -52,7 +52,7 @@ export class ReservedAddressSource {
    * Computes the reserved addresses from the caches. `unknownSubnets` is set while some speaker has yet to report its
    * node's subnets, so the list may be incomplete.
    */
-  read(isProxyRuledOut: (ip: Ip) => boolean): {
+  read(isProxyArpRuledOut: (ip: Ip) => boolean): {
     readonly reserved: readonly ReservedAddress[];
     readonly unknownSubnets: UnknownSubnets | undefined;
   } {
@@ -65,7 +65,7 @@ export class ReservedAddressSource {
     const reports = this.#probeReports();
     this.#reportingNodes = new Set(reports.map(({ node }) => node));
     const reserved = collectReservedAddresses(allNodes, networks, [
-      ...reservedForeignAddresses(reports, isProxyRuledOut),
+      ...reservedForeignAddresses(reports, isProxyArpRuledOut),
       ...likelyGateways(allNodes, networks),
     ]);
     this.#history = updateReservedHistory(this.#history, reserved, nodeExists, clock.monotonicMs());

@@ -140,22 +140,27 @@ class LeaderLoop implements Leader {
     this.#options.onEvent(event);
   }
 
-  async #send(request: number, call: LeaderCall, timeoutMs: number): Promise<void> {
-    const outcome = await this.#call(request, call, timeoutMs);
+  async #send(requestId: number, call: LeaderCall, timeoutMs: number): Promise<void> {
+    const outcome = await this.#call(requestId, call, timeoutMs);
     callsCounter.inc({ call: call.type, outcome: outcome.type });
     this.#inbox.enqueue(outcome);
   }
 
   /** The outcome is "answered" on success, "refused" on an error response, and "failed" if there was no response. */
-  async #call(request: number, call: LeaderCall, timeoutMs: number): Promise<LeaderInput> {
+  async #call(requestId: number, call: LeaderCall, timeoutMs: number): Promise<LeaderInput> {
     try {
-      return { type: "answered", request, lease: parseLeaderLease(await this.#request(call, timeoutMs)) };
+      return { type: "answered", request: requestId, lease: parseLeaderLease(await this.#request(call, timeoutMs)) };
     } catch (thrown) {
       const error = BerthError.from(thrown);
-      if (call.type === "read" && error.code === "not-found") return { type: "answered", request, lease: undefined };
+      if (call.type === "read" && error.code === "not-found")
+        return { type: "answered", request: requestId, lease: undefined };
       this.#options.log.warn({ call: call.type, error }, "Leader Lease request failed");
-      if (isNoResponse(error)) return { type: "failed", request };
-      return { type: "refused", request, retryAfterMs: error instanceof KubeError ? error.retryAfterMs : undefined };
+      if (isNoResponse(error)) return { type: "failed", request: requestId };
+      return {
+        type: "refused",
+        request: requestId,
+        retryAfterMs: error instanceof KubeError ? error.retryAfterMs : undefined,
+      };
     }
   }
 

@@ -35,7 +35,7 @@ import {
 } from "../allocation/published.ts";
 import { findReservedAddress } from "../pools/pools.ts";
 import { isPoolRequestedByAny } from "../rules/pool-rules.ts";
-import type { PoolSource } from "../rules/pool-source.ts";
+import type { InheritedPoolSettings } from "../rules/pool-source.ts";
 import { evaluateConflict } from "../rules/quarantine.ts";
 import { type AddressRequest, renumberPrefix, sharingKeyOf } from "../rules/requests.ts";
 import { canShareWith, describeSharingConflict, shareRefusal } from "../rules/sharing.ts";
@@ -48,7 +48,7 @@ export type CurrentAddress =
    * The VirtualIP must be created: the address is new, or it is in the status and has no VirtualIP (`inUseBefore`).
    * `pool` has the settings that the VirtualIP copies from its pool.
    */
-  | { readonly type: "create"; readonly ip: Ip; readonly pool: PoolSource; readonly inUseBefore?: true }
+  | { readonly type: "create"; readonly ip: Ip; readonly pool: InheritedPoolSettings; readonly inUseBefore?: true }
   /**
    * The VirtualIP exists, and the Service must be added to it: it shares the address, or was removed from the
    * VirtualIP.

@@ -51,26 +51,26 @@ export const initialEventLimiter: EventLimiter = {
 
 /** Returns whether this warning may be sent now (`admitted`), and the limiter's new state (`limit`). */
 export function admitEvent(
-  limit: EventLimiter,
+  limiter: EventLimiter,
   warning: Warning,
   now: number,
 ): { readonly limit: EventLimiter; readonly admitted: boolean } {
   const { namespace, uid } = warning.meta;
-  const globalBucket = refill(limit.globalBucket, GLOBAL_BURST, now);
+  const globalBucket = refill(limiter.globalBucket, GLOBAL_BURST, now);
   const namespaceBucket = refill(
-    limit.namespaceBuckets.get(namespace) ?? { tokens: NAMESPACE_BURST, atMs: now },
+    limiter.namespaceBuckets.get(namespace) ?? { tokens: NAMESPACE_BURST, atMs: now },
     NAMESPACE_BURST,
     now,
   );
   // Use the truncated message, as it is sent: the full one can be as long as a Service's annotations.
   const key = `${uid} ${warning.reason} ${truncateToBytes(warning.message, NOTE_MAX_BYTES)}`;
-  const last = limit.sent.get(key);
+  const last = limiter.sent.get(key);
   const repeated = last !== undefined && now - last < MIN_REPEAT_INTERVAL_MS;
-  if (repeated || globalBucket.tokens < 1 || namespaceBucket.tokens < 1) return { limit, admitted: false };
-  const kept = [...limit.sent]
+  if (repeated || globalBucket.tokens < 1 || namespaceBucket.tokens < 1) return { limit: limiter, admitted: false };
+  const kept = [...limiter.sent]
     .filter(([other, sentMs]) => other !== key && now - sentMs < MIN_REPEAT_INTERVAL_MS)
     .slice(1 - MAX_REMEMBERED_EVENTS);
-  const partlyDrained = [...limit.namespaceBuckets].filter(
+  const partlyDrained = [...limiter.namespaceBuckets].filter(
     ([, bucket]) => refill(bucket, NAMESPACE_BURST, now).tokens < NAMESPACE_BURST,
   );
   return {

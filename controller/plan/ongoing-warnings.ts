@@ -42,20 +42,21 @@ export function serviceReminders(service: Service, plan: Plan, nowMs: number): r
     ...notice,
     dueMs: notice.reason === "NotShared" ? nowMs + REMINDER_INTERVAL_MS : nowMs,
   }));
-  const advice =
+  const otherReminders =
     unknownAnnotations === undefined
       ? notices
       : [...notices, { reason: "UnknownAnnotation", message: unknownAnnotations, dueMs: nowMs }];
-  if (!plan.isPending) return advice;
+  if (!plan.isPending) return otherReminders;
   const written = plan.effects.find((effect) => effect.type === "write-service")?.condition;
   // The "prior note" is a suffix of the condition's message that lists addresses from a previous load balancer.
   const existing = findCondition(withoutPriorNote(service.conditions), ASSIGNED_CONDITION);
   const reason = written?.reason ?? existing?.reason ?? "Assigned";
-  if (reason === "Assigned") return advice;
+  if (reason === "Assigned") return otherReminders;
   const warned = plan.effects.find((effect) => effect.type === "warn" && effect.reason === reason);
-  if (warned?.type === "warn") return [{ ...truncateNotice(warned), dueMs: nowMs + REMINDER_INTERVAL_MS }, ...advice];
+  if (warned?.type === "warn")
+    return [{ ...truncateNotice(warned), dueMs: nowMs + REMINDER_INTERVAL_MS }, ...otherReminders];
   // A previous leader may have reported this some time ago, so it is due now.
-  return existing === undefined ? advice : [{ ...truncateNotice(existing), dueMs: nowMs }, ...advice];
+  return existing === undefined ? otherReminders : [{ ...truncateNotice(existing), dueMs: nowMs }, ...otherReminders];
 }
 
 /**

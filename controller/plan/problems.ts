@@ -175,8 +175,11 @@ function explainRulesOrQuota(
   family: Family,
   pool: ActivePool,
 ): Problem | undefined {
-  const space = findPoolSpace(context.allocations.allocator, pool.name);
-  return ruleProblem(context, service, pool) ?? (space && quotaProblem(context, service, family, space));
+  const poolWithFreeAddresses = findPoolSpace(context.allocations.allocator, pool.name);
+  return (
+    ruleProblem(context, service, pool) ??
+    (poolWithFreeAddresses && quotaProblem(context, service, family, poolWithFreeAddresses))
+  );
 }
 
 function explainNamedPool(context: PlanContext, service: Service, family: Family, name: string): Problem {
@@ -230,9 +233,9 @@ function specHasFamily({ text }: PoolConfig, family: Family): boolean {
  * the one that takes precedence has the address in `owned`.
  */
 function overlapCauses(context: PlanContext, config: PoolConfig, pool: ActivePool, family: Family): readonly string[] {
-  const all = runs(config.allocatable[family]);
+  const ranges = runs(config.allocatable[family]);
   const winners = context.allocations.allocator.pools.filter(
-    (other) => other !== pool && all.some((run) => overlap(other.owned[family], run).length > 0),
+    (other) => other !== pool && ranges.some((run) => overlap(other.owned[family], run).length > 0),
   );
   const hasAll = winners.length === 1 && pool.owned[family] === undefined;
   return winners.map(

@@ -13,7 +13,7 @@ import { hasAddress, type Pools } from "../pools/pools.ts";
 import { isPoolRequestedByAny } from "./pool-rules.ts";
 
 /** The settings that a VirtualIP copies from its pool. */
-export interface PoolSource {
+export interface InheritedPoolSettings {
   readonly name: string;
   readonly l2: L2Rules;
 }
@@ -29,7 +29,7 @@ export interface PoolSource {
  * `service` has the address or is about to share it. Reconciling it writes the returned pool into the VirtualIP, so
  * that is also the pool whose access rules and quota the Service must meet.
  */
-export function resolvePool(vip: VirtualIP, service: Service, allocations: Allocations): PoolSource {
+export function resolvePool(vip: VirtualIP, service: Service, allocations: Allocations): InheritedPoolSettings {
   const { allocator } = allocations;
   // The allocator keeps each pool together with its free addresses (its "space").
   const currentPool = findPoolSpace(allocator, vip.pool)?.pool;

@@ -44,12 +44,12 @@ export class MoveFinder {
   #lastSeen: Map<string, VirtualIP> | undefined;
 
   /** Call it with the informer's initial list. */
-  begin(vips: readonly VirtualIP[]): void {
+  setInitialList(vips: readonly VirtualIP[]): void {
     this.#lastSeen = new Map(vips.map((vip) => [vip.meta.name, vip]));
   }
 
   /** Call it for each VirtualIP that is added, changed or deleted. */
-  next(name: string, after: VirtualIP | undefined): Move | undefined {
+  recordChange(name: string, after: VirtualIP | undefined): Move | undefined {
     const lastSeen = this.#lastSeen;
     if (lastSeen === undefined) return undefined;
     const move = detectMove(lastSeen.get(name), after);

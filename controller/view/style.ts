@@ -44,7 +44,7 @@ nav a { color: var(--accent); padding: .25rem 0; }
 #main { display: grid; gap: 1rem; }
 #side { display: grid; gap: 1rem; align-content: start; }
 #side section, #addresses-part { background: var(--sheet); border: 1px solid var(--line); border-radius: 6px; padding: 1rem; min-width: 0; }
-/* What to do next where there is nothing yet, and no frame around nothing. */
+/* Show hints only in empty sections. Hide an empty problem list, and an empty table with its search box. */
 section:has(li, td) .none, #problems-part:not(:has(li)), section:not(:has(td)) :is(input, table) { display: none; }
 .none { color: var(--quiet); }
 pre { margin-top: .5rem; padding: .75rem; background: var(--ground); color: var(--text); font-size: .8rem; white-space: pre-wrap; }
@@ -70,7 +70,7 @@ mark { color: var(--accent); background: none; font-size: .85rem; }
 
 @media (min-width: 60rem) {
   #main { grid-template-columns: 22rem 1fr; align-items: start; }
-  /* However many there are, all three parts are in sight. */
+  /* Limit the height of each list, so that Pools, Nodes and Recent moves all stay visible. */
   #side :is(ul, ol) { max-height: 24rem; overflow: auto; }
   .service { min-width: 9rem; }
   .node { min-width: 13rem; }

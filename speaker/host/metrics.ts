@@ -8,7 +8,7 @@ export const uplinkLostInterfaces = gauge(
   "berth_speaker_uplink_lost_interfaces",
   "Interfaces whose default gateway has stopped replying (--uplink-check). Their addresses move to other nodes",
 );
-export const uplinksKnown = gauge(
+export const gatewaysEverRepliedGauge = gauge(
   "berth_speaker_uplinks_known",
   "Interfaces whose default gateway has replied to a ping from this process (--uplink-check). Only these can be reported as having lost their gateway",
 );

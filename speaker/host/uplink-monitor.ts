@@ -18,7 +18,7 @@ import {
   type UplinkTarget,
 } from "../eligibility/uplink.ts";
 import { type PingFailure, type Pong, ping } from "../sockets/ping.ts";
-import { uplinkLostInterfaces, uplinksKnown } from "./metrics.ts";
+import { gatewaysEverRepliedGauge, uplinkLostInterfaces } from "./metrics.ts";
 
 export interface UplinkMonitorOptions {
   readonly log: Logger;
@@ -54,7 +54,7 @@ export function startUplinkMonitor(options: UplinkMonitorOptions): () => void {
     return [name, stepUplink(before, gateway, pong.ok)];
   };
   const report = (): void => {
-    uplinksKnown.set({}, [...uplinks.values()].filter((uplink) => uplink.hasReplied).length);
+    gatewaysEverRepliedGauge.set({}, [...uplinks.values()].filter((uplink) => uplink.hasReplied).length);
     const lost = [...uplinks].filter(([, uplink]) => uplink.isLost).map(([name]) => name);
     lost.sort();
     if (lost.join() === lastReported) return;

@@ -14,7 +14,7 @@ import { assertNever } from "../../lib/runtime/errors.ts";
  * How long to wait for the heartbeat to report that it has passed the Lease on or marked it as leaving. After that,
  * addresses are handed over without the mark.
  */
-export const SHUTDOWN_MODE_TIMEOUT_MS = 1_500;
+export const HEARTBEAT_REPORT_TIMEOUT_MS = 1_500;
 /**
  * Once the next process is acting, both reply to ARP and NDP (with the same MAC) for this long before this one exits.
  */
@@ -106,7 +106,7 @@ export function advanceShutdown<State extends Lifecycle>(
     case "requested":
       if (inputs.events.includes("handed-over")) return startLeaseTransfer(state, shutdown.sinceMs, inputs, now);
       if (inputs.events.includes("ended")) return exit(state, "handed-over", effects);
-      if (!inputs.events.includes("leaving") && now - shutdown.sinceMs < SHUTDOWN_MODE_TIMEOUT_MS) return state;
+      if (!inputs.events.includes("leaving") && now - shutdown.sinceMs < HEARTBEAT_REPORT_TIMEOUT_MS) return state;
       // A process that never acted holds nothing, and may not even have started renewing the Lease.
       if (state.ownLease.phase === "waiting") return exit(state, "handed-over", effects);
       return {

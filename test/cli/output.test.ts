@@ -1,7 +1,7 @@
 /** Tests the CLI's output. */
 import { describe, expect, test } from "@jest/globals";
 import { watchMoves } from "../../cli/io/watch.ts";
-import { renderChain, renderStatus } from "../../cli/output/render.ts";
+import { renderExplanation, renderStatus } from "../../cli/output/render.ts";
 import { formatTable, formatUsageBar } from "../../cli/output/text.ts";
 import { parseSubject } from "../../cli/subject.ts";
 import { detectMove, formatMove } from "../../controller/view/moves.ts";
@@ -73,7 +73,7 @@ test("status: marks a drained node in every output format", async () => {
 
 test("keeps control characters in user-supplied text from reaching the terminal", () => {
   const links = [{ what: "Service", state: "broken", lines: ["\u001b[2Jgone"] }] as const;
-  const text = renderChain({ subject: "web\u0007", links, conclusion: "a\nb" }, unpainted);
+  const text = renderExplanation({ subject: "web\u0007", links, conclusion: "a\nb" }, unpainted);
   expect(text).toBe("web\\x07\n  ✗ Service  \\x1b[2Jgone\n\n→ a\\x0ab");
   expect(formatTable(["A"], [["\u009b1m"]])).toEqual(["A", "\\x9b1m"]);
 });

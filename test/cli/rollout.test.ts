@@ -1,6 +1,6 @@
 /** How `doctor` names the cause of a stalled update. */
 import { expect, test } from "@jest/globals";
-import { checkWorkloads } from "../../cli/io/workloads.ts";
+import { checkBerthRollouts } from "../../cli/io/workloads.ts";
 import { errorFromStatus } from "../../lib/kube/errors.ts";
 import type { Json, JsonObject } from "../../lib/model/decode.ts";
 import { fakeApiFor, type Lists } from "./cluster.ts";
@@ -23,7 +23,7 @@ const warning = (uid: string, message: string, second = 1): Json => ({
 
 async function faults(lists: Lists): Promise<readonly string[]> {
   const api = fakeApiFor({ daemonsets: [daemonSet(0)], deployments: [], pods: [], events: [], ...lists });
-  return (await checkWorkloads(api)).filter(({ isGood }) => !isGood).map(({ message }) => message);
+  return (await checkBerthRollouts(api)).filter(({ isGood }) => !isGood).map(({ message }) => message);
 }
 
 const crashLoop = (terminated: JsonObject): JsonObject => ({
@@ -77,5 +77,5 @@ test.each<readonly [string, Lists]>([
 
 test("reports when the account may not list pods", async () => {
   const api = { ...fakeApiFor({}), get: () => Promise.reject(errorFromStatus(403, undefined)) };
-  expect(await checkWorkloads(api)).toEqual([{ isGood: true, message: expect.stringContaining("not checked") }]);
+  expect(await checkBerthRollouts(api)).toEqual([{ isGood: true, message: expect.stringContaining("not checked") }]);
 });

@@ -133,7 +133,7 @@ function buildSpec({ ranges, excluded = [], autoAssign, avoidBuggyIPs, priority,
  * Shifts the priorities so that none is below 1, the minimum for an IPPool. The order is preserved, and pools without a
  * priority still come last.
  */
-export function normalisePriorities(drafts: readonly PoolDraft[]): readonly PoolDraft[] {
+export function shiftPrioritiesAboveZero(drafts: readonly PoolDraft[]): readonly PoolDraft[] {
   const lowest = Math.min(...drafts.map(({ priority = 1 }) => priority));
   if (lowest >= 1) return drafts;
   return drafts.map((draft) =>

@@ -19,7 +19,7 @@ import {
 import { type FoundConfig, type FoundObject, noteUnknownKinds, type ProductMatchers } from "../input/find.ts";
 import { addNote, addProblem, childLocation, type Report } from "../input/report.ts";
 import { readRanges } from "../pools/addresses.ts";
-import { normalisePriorities, type PoolDraft, readValidItems } from "../pools/pools.ts";
+import { type PoolDraft, readValidItems, shiftPrioritiesAboveZero } from "../pools/pools.ts";
 import { formatSelector, mergeSelectors, readSelectors } from "../pools/selectors.ts";
 import { noteBgpPool, noteBgpSettings } from "./bgp.ts";
 import {
@@ -83,7 +83,7 @@ export function readMetallbPools(report: Report, found: FoundConfig): readonly P
   const ignoredNote = "address-pools was not imported: MetalLB ignores it when IPAddressPools exist";
   for (const { at } of configMaps) addNote(report, at.object || at.file, ignoredNote);
   // Priorities are shifted so that none is below 1, the minimum for an IPPool.
-  return noteSubnetRequirement(report, normalisePriorities(drafts));
+  return noteSubnetRequirement(report, shiftPrioritiesAboveZero(drafts));
 }
 
 /**
@@ -109,11 +109,12 @@ function keepMetallbNamespace(report: Report, objects: readonly FoundObject[]): 
     ...new Set(subset.map(namespaceOf).filter((name) => name !== "")),
   ];
   const poolNamespaces = namespacesOf(objects.filter(isPool));
-  const advertised = poolNamespaces.filter((name) =>
+  const withOtherObjects = poolNamespaces.filter((name) =>
     objects.some((object) => !isPool(object) && namespaceOf(object) === name),
   );
   const defaultNamespace = poolNamespaces.filter((name) => name === "metallb-system");
-  const [metallbNamespace] = [poolNamespaces, advertised, defaultNamespace].find(({ length }) => length === 1) ?? [];
+  const [metallbNamespace] =
+    [poolNamespaces, withOtherObjects, defaultNamespace].find(({ length }) => length === 1) ?? [];
   const others = objects.filter(
     (object) => poolNamespaces.length > 0 && !["", metallbNamespace].includes(namespaceOf(object)),
   );

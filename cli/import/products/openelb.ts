@@ -13,7 +13,7 @@ import {
 import type { FoundConfig, FoundObject, ProductMatchers } from "../input/find.ts";
 import { addNote, addProblem, childLocation, type Report } from "../input/report.ts";
 import { readRanges } from "../pools/addresses.ts";
-import { normalisePriorities, type PoolDraft, readValidItems } from "../pools/pools.ts";
+import { type PoolDraft, readValidItems, shiftPrioritiesAboveZero } from "../pools/pools.ts";
 import type { ServiceRules } from "../services/migration.ts";
 import { noteBgpPool, noteBgpSettings } from "./bgp.ts";
 
@@ -77,7 +77,7 @@ export function readOpenelbPools(report: Report, { objects }: FoundConfig): read
   const ranked = drafts.filter(({ priority }) => priority !== undefined);
   // Priorities that are all equal have no effect, so they are dropped.
   const isOrdered = new Set(ranked.map(({ priority }) => priority)).size > 1;
-  return isOrdered ? normalisePriorities(drafts) : drafts.map((draft) => ({ ...draft, priority: undefined }));
+  return isOrdered ? shiftPrioritiesAboveZero(drafts) : drafts.map((draft) => ({ ...draft, priority: undefined }));
 }
 
 /** Only the default Eip and Eips for specific namespaces assign addresses automatically. */

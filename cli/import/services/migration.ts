@@ -107,11 +107,11 @@ export function markAddressLost(
   migration: ServiceMigration,
   ip: Ip,
   reason: string,
-  isReplaced = true,
+  getsNewAddress = true,
 ): void {
   migration.lostAddresses.push(ip);
   migration.keptAddresses = migration.keptAddresses.filter((kept) => !sameIp(kept, ip));
-  const outcome = isReplaced
+  const outcome = getsNewAddress
     ? "will get a new address (update DNS records and firewall rules)"
     : "will not get a replacement";
   addNote(report, migration.noteSubject, `Cannot keep ${formatIp(ip)} and ${outcome}: ${reason}`);

@@ -27,9 +27,9 @@ export function updateConditions(context: ElectionContext): void {
     announced?.status === "False" ? clearUnreachableCondition(context) : unreachableCondition(context),
   ].filter((condition) => condition !== undefined);
   // `claim` is a condition that this node has asked to be written, and `atMs` is when it asked.
-  const stillTracked: { claim: DesiredCondition; atMs: number }[] = [];
+  const stillTracked: { condition: DesiredCondition; atMs: number }[] = [];
   for (const condition of desiredConditions) {
-    const posted = context.state.postedConditions.find((entry) => sameCondition(entry.claim, condition));
+    const posted = context.state.postedConditions.find((entry) => sameCondition(entry.condition, condition));
     if (isConditionUpToDate(context.state.conditions, condition)) {
       // Remember the last write. If another node overwrites the condition at once, the two must not fight over it as
       // fast as the API allows.
@@ -41,7 +41,7 @@ export function updateConditions(context: ElectionContext): void {
       stillTracked.push(posted);
       continue;
     }
-    stillTracked.push({ claim: condition, atMs: context.now });
+    stillTracked.push({ condition, atMs: context.now });
     const { name, uid, conditions } = context.state;
     context.effects.push({ type: "condition", name, uid, claim: condition, conditions });
   }

@@ -62,7 +62,7 @@ export function probeForForeignHost(context: ElectionContext): void {
 }
 
 /** Stores the result and schedules the next probe. Returns false if the result belongs to a different probe. */
-export function handleForeignHostProbeResult(
+export function handlePeriodicCheckResult(
   context: ElectionContext,
   { id, sent, replies }: Extract<Input, { type: "probed" }>,
 ): boolean {

@@ -13,7 +13,7 @@ import { TIMES } from "../times.ts";
 import { claimAddress, releaseAddress, requestRead } from "./api-calls.ts";
 import { ownCandidate } from "./candidate-order.ts";
 import { announceAsHolder, type ElectionContext, isDueElseWake, isRecordedHolder, scheduleWake } from "./context.ts";
-import { handleForeignHostProbeResult } from "./foreign-host-check.ts";
+import { handlePeriodicCheckResult } from "./foreign-host-check.ts";
 import { detectedHolderFailure } from "./holder-failure.ts";
 import { nextConflictBackoffMs } from "./received-frames.ts";
 import type { ProbeReason } from "./state.ts";
@@ -25,7 +25,7 @@ type ProbeResult = Extract<Input, { type: "probed" }>;
 export function onProbeResult(context: ElectionContext, result: ProbeResult): void {
   const { state } = context;
   // The periodic check for foreign hosts sends probes of its own, and handles their results.
-  if (handleForeignHostProbeResult(context, result)) return;
+  if (handlePeriodicCheckResult(context, result)) return;
   const task = state.task;
   if (task.kind !== "probe" || task.id !== result.id) return;
   state.task = { kind: "none" };

@@ -243,7 +243,7 @@ export interface AddressState
    * condition is not written again for a while, even if the VirtualIP lacks it, so that two nodes cannot overwrite each
    * other in a tight loop.
    */
-  readonly postedConditions: readonly { readonly claim: DesiredCondition; readonly atMs: number }[];
+  readonly postedConditions: readonly { readonly condition: DesiredCondition; readonly atMs: number }[];
 }
 
 export function initialAddressState(vip: VirtualIP, now: number): AddressState {

@@ -95,27 +95,27 @@ export class RedirectCorrector {
    * may have taken its addresses over. The sockets are drained even then, or every poll would return at once and the
    * caller's loop would spin.
    */
-  correctRedirects(index: AddressIndex | undefined, poller: Poller): void {
+  correctRedirects(announced: AddressIndex | undefined, poller: Poller): void {
     if (this.#captures.size === 0) return;
     const frames: OutgoingFrame[] = [];
     for (const [name, { socket }] of this.#captures) {
       if (!poller.isReady(socket.fd)) continue;
       const count = socket.receive(this.#received);
-      for (let slot = 0; index !== undefined && slot < count; slot++) {
-        const frame = this.#buildCorrection(index, name, slot);
+      for (let slot = 0; announced !== undefined && slot < count; slot++) {
+        const frame = this.#buildCorrection(announced, name, slot);
         if (frame !== undefined) frames.push(frame);
       }
     }
     if (frames.length > 0) this.#sockets.send(frames, "corrections-sent");
   }
 
-  #buildCorrection(index: AddressIndex, name: string, slot: number): OutgoingFrame | undefined {
+  #buildCorrection(announced: AddressIndex, name: string, slot: number): OutgoingFrame | undefined {
     const { frames, slotBytes } = this.#received;
     const offset = slot * slotBytes;
     const redirect = readRedirect(frames, offset, offset + Math.min(slotBytes, this.#received.receivedLength(slot)));
     if (redirect === undefined) return undefined;
     const { targetOffset, mac, address } = redirect;
-    const indexed = findV6(index, frames, targetOffset);
+    const indexed = findV6(announced, frames, targetOffset);
     if (indexed?.interfaces.includes(name) !== true) return undefined;
     const write: OutgoingFrame["write"] = (ownMac, out, outOffset) =>
       writeAdvertisementTo({ mac, address }, indexed.address, ownMac, out, outOffset);

@@ -11,7 +11,7 @@ import { writeProbe } from "./outgoing-frames.ts";
  * would have to be on both segments.
  */
 export class SameSegmentDetector {
-  readonly #post: (message: FromWorker) => void;
+  readonly #postToMainThread: (message: FromWorker) => void;
   readonly #sockets: Pick<InterfaceSockets, "send">;
   /** Bounded by the pairs of interfaces in use. */
   readonly #reportedPairs = new Set<string>();
@@ -20,9 +20,9 @@ export class SameSegmentDetector {
    */
   readonly #receivedAt = new Map<string, number>();
 
-  constructor(sockets: Pick<InterfaceSockets, "send">, post: (message: FromWorker) => void) {
+  constructor(sockets: Pick<InterfaceSockets, "send">, postToMainThread: (message: FromWorker) => void) {
     this.#sockets = sockets;
-    this.#post = post;
+    this.#postToMainThread = postToMainThread;
   }
 
   /** Interface `receiver` got a frame with the MAC of interface `sender`. `now` is in monotonic milliseconds. */
@@ -32,7 +32,7 @@ export class SameSegmentDetector {
     if (this.#reportedPairs.has(pair)) return;
     if (this.#wasReceivedRecently(`${sender} ${receiver}`, now)) {
       this.#reportedPairs.add(pair);
-      this.#post({ type: "one-segment", interfaces });
+      this.#postToMainThread({ type: "one-segment", interfaces });
       return;
     }
     // Send at most one probe per timeout, so that a flood of forged frames does not cause a flood of probes.

@@ -42,7 +42,7 @@ export class EventWriter {
     this.#write(condition.type, vip.meta.name, (stamp) => buildWarningEvents(vip, condition, stamp));
   }
 
-  #write(topic: string, vipName: string, buildEvents: (stamp: EventStamp) => readonly EventToWrite[]): void {
+  #write(eventKind: string, vipName: string, buildEvents: (stamp: EventStamp) => readonly EventToWrite[]): void {
     const { api, clock, log, instance, limiter } = this.#options;
     this.#serial += 1;
     const serial = `${clock.wallMs().toString(16)}${this.#serial.toString(16)}`;
@@ -56,7 +56,7 @@ export class EventWriter {
       return;
     }
     for (const [index, { namespace, body }] of events.entries()) {
-      limiter.run(`event ${topic} ${vipName} ${index}`, async () => {
+      limiter.run(`event ${eventKind} ${vipName} ${index}`, async () => {
         try {
           await api.create(apiPath("events.k8s.io/v1", "events", { namespace }), body);
         } catch (thrown) {

@@ -84,7 +84,7 @@ export class Layer2Speaker {
   /** Set while an interface has no sockets. The worker carries on without it. */
   #interfaceFailure: string | undefined;
   #onExit: ((reason: string) => void) | undefined;
-  #onLost: () => Promise<void> = async () => {};
+  #onForcedExit: () => Promise<void> = async () => {};
   #leaving = false;
   #exitReason: string | undefined;
 
@@ -164,8 +164,8 @@ export class Layer2Speaker {
    * Sets the handler for when the process must exit without a shutdown request: another speaker process has taken this
    * node's Lease, or the frame worker has failed.
    */
-  onLost(handler: () => Promise<void>): void {
-    this.#onLost = handler;
+  onForcedExit(handler: () => Promise<void>): void {
+    this.#onForcedExit = handler;
   }
 
   /**
@@ -230,7 +230,7 @@ export class Layer2Speaker {
    */
   #onWorkerFailure(message: string): void {
     this.#workerFailure = `the frame worker failed: ${message}`;
-    if (!this.#leaving) void this.#onLost();
+    if (!this.#leaving) void this.#onForcedExit();
   }
 
   #compareAndSet(effect: Extract<Effect, { type: "compare-and-set" }>): void {
@@ -295,7 +295,7 @@ export class Layer2Speaker {
       "Speaker finished, exiting",
     );
     this.#exitReason = effect.reason;
-    if (!this.#leaving) void this.#onLost();
+    if (!this.#leaving) void this.#onForcedExit();
     this.#onExit?.(effect.reason);
   }
 

@@ -15,7 +15,7 @@ import { sharesSegment } from "../candidates/interfaces.ts";
 import { rendezvousOrder } from "../candidates/rendezvous.ts";
 import type { SegmentPlan, TargetPlan, WatchPlan } from "../detector/types.ts";
 import type { AddressState } from "../election/state.ts";
-import { kernelAddresses } from "../peers/kernel-address.ts";
+import { probeablePeerAddresses } from "../peers/kernel-address.ts";
 import { pathKey } from "../peers/path.ts";
 import { TIMES } from "../times.ts";
 import type { SpeakerState } from "./state.ts";
@@ -127,7 +127,7 @@ function planSegment(state: SpeakerState, own: NodeInterface, held: readonly Hol
       const holderEntry = holdersHere.find((holder) => holder.node === node && holder.mac === peerInterface.mac);
       if (holderEntry === undefined && (!sharesSegment(own, peerInterface) || hasHostForNode(hosts, node))) continue;
       const { mac, bondMacs, address4, linkLocal } = peerInterface;
-      const kernelProbeAddresses = kernelAddresses(own, peerInterface, interfaces, state.arpIgnore) ?? {
+      const kernelProbeAddresses = probeablePeerAddresses(own, peerInterface, interfaces, state.arpIgnore) ?? {
         address4,
         linkLocal,
       };

@@ -33,7 +33,7 @@
 import { hasMissedRenewal, type PeersState } from "../../lease/peer-leases.ts";
 import { type NodeInterface, sharesSegment } from "../candidates/interfaces.ts";
 import { TIMES } from "../times.ts";
-import { kernelAddresses } from "./kernel-address.ts";
+import { probeablePeerAddresses } from "./kernel-address.ts";
 import { parsePathKey } from "./path.ts";
 import { type Peers, peerInstance } from "./peers.ts";
 
@@ -125,7 +125,7 @@ function canProbePath(
     (remote) =>
       remote.carrier &&
       sharesSegment(own, remote) &&
-      kernelAddresses(own, remote, peerInterfaces, arpIgnore) !== undefined,
+      probeablePeerAddresses(own, remote, peerInterfaces, arpIgnore) !== undefined,
   );
 }
 

@@ -12,7 +12,7 @@ type Addresses = Pick<NodeInterface, "address4" | "linkLocal">;
  * with arp_ignore=0 Linux replies for those on every interface. The peer is assumed to have the same arp_ignore as this
  * node. Since that may be wrong, a missing reply for a borrowed address counts only if there has been a reply before.
  */
-export function kernelAddresses(
+export function probeablePeerAddresses(
   own: NodeInterface,
   { address4, linkLocal }: Addresses,
   peerInterfaces: readonly Addresses[],

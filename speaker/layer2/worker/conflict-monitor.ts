@@ -12,7 +12,7 @@
 import type { ClaimKind, FromWorker, TableEntry } from "../frames/messages.ts";
 import type { AddressTable } from "./address-table.ts";
 import type { LostAddress } from "./fence.ts";
-import { HELD_LIMITS, ReportLimiter } from "./report-limiter.ts";
+import { OWN_ADDRESS_REPORT_LIMITS, ReportLimiter } from "./report-limiter.ts";
 
 /**
  * The main thread acknowledges a reported announcement as soon as it reads it, so this only has to allow for that
@@ -34,7 +34,7 @@ interface ObservedClaim {
 export class ConflictMonitor {
   readonly #table: AddressTable;
   readonly #post: (message: FromWorker) => void;
-  readonly #limiter = new ReportLimiter(HELD_LIMITS);
+  readonly #limiter = new ReportLimiter(OWN_ADDRESS_REPORT_LIMITS);
   /**
    * Reports that the main thread has not acknowledged yet, with their deadlines. Bounded by the rate limit on reports,
    * since each expires after MAIN_ACK_TIMEOUT_MS.

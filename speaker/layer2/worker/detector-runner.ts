@@ -17,7 +17,7 @@ import type { Counters } from "../frames/counters.ts";
 import type { InterfaceSockets, OutgoingFrame } from "../frames/interface-sockets.ts";
 import type { FromWorker } from "../frames/messages.ts";
 import { writeLivenessProbe } from "../frames/outgoing-frames.ts";
-import { ANNOUNCED_LIMITS, ReportLimiter } from "./report-limiter.ts";
+import { OTHER_ADDRESS_REPORT_LIMITS, ReportLimiter } from "./report-limiter.ts";
 
 /** Further alarms in the same loop iteration add no information. */
 const MAX_ALARMS_PER_ITERATION = 256;
@@ -27,7 +27,7 @@ export class DetectorRunner {
   readonly #counters: Counters;
   readonly #post: (message: FromWorker) => void;
   /** Limits the reports about addresses that other nodes announce. */
-  readonly #limiter = new ReportLimiter(ANNOUNCED_LIMITS);
+  readonly #limiter = new ReportLimiter(OTHER_ADDRESS_REPORT_LIMITS);
   #detector = createDetector();
   #wakeAt = Number.POSITIVE_INFINITY;
   #addresses: readonly string[] = [];

@@ -4,7 +4,7 @@
  */
 import type { Counters } from "../frames/counters.ts";
 import type { Announcement } from "../frames/messages.ts";
-import { ANNOUNCED_LIMITS, ReportLimiter } from "./report-limiter.ts";
+import { OTHER_ADDRESS_REPORT_LIMITS, ReportLimiter } from "./report-limiter.ts";
 
 /** A repeated announcement from the same MAC within this time is not reported again. */
 const DEDUPLICATE_MS = 1_000;
@@ -16,7 +16,7 @@ const MAX_REMEMBERED = 16_384;
 
 export class ObservedAnnouncements {
   readonly #counters: Counters;
-  readonly #limiter = new ReportLimiter(ANNOUNCED_LIMITS);
+  readonly #limiter = new ReportLimiter(OTHER_ADDRESS_REPORT_LIMITS);
   /** Bounded by MAX_REMEMBERED. */
   #lastReported = new Map<string, { readonly mac: string; readonly atMs: number }>();
   #entries: Announcement[] = [];

@@ -13,12 +13,12 @@ export interface ReportLimits {
  * For frames about addresses that this node announces. The limit has a cost: if another node has taken the same
  * address, the reply that would confirm which of the two has it may go unreported.
  */
-export const HELD_LIMITS: ReportLimits = { perAddress: 10, total: 1000 };
+export const OWN_ADDRESS_REPORT_LIMITS: ReportLimits = { perAddress: 10, total: 1000 };
 /**
  * For announcements of addresses that this node does not announce. The total allows for two nodes that take over from
  * dead nodes and each send their maximum of 1,000 announcements a second.
  */
-export const ANNOUNCED_LIMITS: ReportLimits = { perAddress: 10, total: 2000 };
+export const OTHER_ADDRESS_REPORT_LIMITS: ReportLimits = { perAddress: 10, total: 2000 };
 const WINDOW_MS = 1000;
 
 /**
@@ -41,8 +41,8 @@ export class ReportLimiter {
    * Whether another frame for this address may be reported now. If so, it is counted against the limit. `ClaimKind` is
    * the way in which the frame uses the address, such as an announcement, a reply or a duplicate address probe.
    */
-  tryAcquire(address: string, claimKind: ClaimKind, isPeer: boolean, now: number): boolean {
-    const window = claimKind === "probe" ? this.#probes : isPeer ? this.#peers : this.#foreignHosts;
+  tryAcquire(address: string, frameKind: ClaimKind, isPeer: boolean, now: number): boolean {
+    const window = frameKind === "probe" ? this.#probes : isPeer ? this.#peers : this.#foreignHosts;
     return window.tryAcquire(address, now);
   }
 }

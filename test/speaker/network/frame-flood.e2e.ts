@@ -1,7 +1,10 @@
 /** The frame worker under a flood of malformed and forged frames; see frame-worker.e2e.ts. Needs root. */
 import { afterAll, beforeAll, expect, jest, test } from "@jest/globals";
 import { LOG_INTERVAL_MS } from "../../../speaker/layer2/frames/drops.ts";
-import { ANNOUNCED_LIMITS, HELD_LIMITS } from "../../../speaker/layer2/worker/report-limiter.ts";
+import {
+  OTHER_ADDRESS_REPORT_LIMITS,
+  OWN_ADDRESS_REPORT_LIMITS,
+} from "../../../speaker/layer2/worker/report-limiter.ts";
 import { medianOf } from "../../bench/figures.ts";
 import { ensurePackages } from "../../lab/toolchain/packages.ts";
 import type { AgentMessage } from "./agent.ts";
@@ -137,9 +140,9 @@ test("under a flood, keeps replying, keeps the main thread responsive, limits re
   const windows = Math.ceil(seconds) + 2;
   const [heard, announced] = [reportCounts(from, "heard"), reportCounts(from, "announced")];
   expect([...heard.keys()].sort()).toEqual([VIP4, VIP6]);
-  expect(Math.max(...heard.values())).toBeLessThanOrEqual(windows * HELD_LIMITS.perAddress);
+  expect(Math.max(...heard.values())).toBeLessThanOrEqual(windows * OWN_ADDRESS_REPORT_LIMITS.perAddress);
   expect(announced.get("203.0.113.7")).toBeGreaterThan(0);
-  expect(Math.max(...announced.values())).toBeLessThanOrEqual(windows * ANNOUNCED_LIMITS.perAddress);
+  expect(Math.max(...announced.values())).toBeLessThanOrEqual(windows * OTHER_ADDRESS_REPORT_LIMITS.perAddress);
 
   // Valid requests in the flood get replies too, if they fit into the queue.
   await agent.waitFor(

@@ -28,7 +28,7 @@ function shell() {
     onReady: () => {},
   });
   const lost: string[] = [];
-  made.onLost(async () => {
+  made.onForcedExit(async () => {
     lost.push("lost");
   });
   return { made, lost, tell: (message: FromWorker) => tell(message) };

@@ -12,7 +12,7 @@ import {
 import { AddressTable } from "../../../../speaker/layer2/worker/address-table.ts";
 import { Inbox } from "../../../../speaker/layer2/worker/inbox.ts";
 import { ObservedAnnouncements } from "../../../../speaker/layer2/worker/observed-announcements.ts";
-import { HELD_LIMITS, ReportLimiter } from "../../../../speaker/layer2/worker/report-limiter.ts";
+import { OWN_ADDRESS_REPORT_LIMITS, ReportLimiter } from "../../../../speaker/layer2/worker/report-limiter.ts";
 import { hex, toHex } from "../packet/fixtures.ts";
 
 const entry = (address: string) => ({ address, interface: "eth0" });
@@ -193,7 +193,7 @@ test("reports a host again after another host announced, since the last announce
 
 describe("the rate limit on reports of received frames", () => {
   test("allows ten a second per address, and a thousand in total", () => {
-    const limit = new ReportLimiter(HELD_LIMITS);
+    const limit = new ReportLimiter(OWN_ADDRESS_REPORT_LIMITS);
     const tell = (key: string, now: number) => limit.tryAcquire(key, "announcement", false, now);
     expect(tell(A, 0)).toBe(true);
     expect(Array.from({ length: 15 }, () => tell(A, 1)).filter(Boolean)).toHaveLength(9);
