@@ -36,6 +36,7 @@ export function drawTimeline({ address, from, to, pulledMs, announcedMs, connect
   const ticks = Array.from({ length: (END_MS - START_MS) / 100 + 1 }, (_, index) => START_MS + index * 100);
   return `${[
     '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 870 230" font-family="sans-serif" font-size="14">',
+    "<title>Timeline of a failover</title>",
     rect(0, 0, 870, 230, "#fff"),
     text(pulled, 24, `Cable of ${from} is pulled`, "end"),
     text(announced, 24, `Gratuitous ARP from ${to} after ${Math.round(announcedMs - pulledMs)} ms`),

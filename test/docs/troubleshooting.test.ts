@@ -5,11 +5,12 @@ import { expect, test } from "@jest/globals";
 import { MOVE_REASONS } from "../../speaker/layer2/reasons.ts";
 import { readPage } from "./tables.ts";
 
+const COMMENT_LINES = /^ *(\/\/|\/?\*).*$/gm;
 const root = fileURLToPath(new URL("../../", import.meta.url));
 const page = readPage("troubleshooting.md");
 // The page's own words are no reasons.
 const sources = globSync("{controller,speaker}/**/*.ts", { cwd: root, exclude: ["controller/view/**"] }).map((path) =>
-  readFileSync(`${root}${path}`, "utf8"),
+  readFileSync(`${root}${path}`, "utf8").replace(COMMENT_LINES, ""),
 );
 
 /**
@@ -21,7 +22,7 @@ const OTHERS: ReadonlySet<string> = new Set(
     /\s+/,
   ),
 );
-/** They reach the text of a message, and no reason. */
+/** These appear only in the text of a message, never as a reason. */
 const IN_MESSAGES: ReadonlySet<string> = new Set(["Duplicate", "OverlapWon", "Skipped", "OtherFamilyMissing"]);
 
 function wordsOf(text: string, pattern: RegExp): readonly string[] {

@@ -252,7 +252,7 @@ describe("a peer announces an address that this node announces", () => {
       "answers, reads (peer-announced) | ",
     );
     expect(summarise(next(lower, { input: readResponse(lower, vip(holder("a", 3))) }))).toBe("answers | announce");
-    expect(summarise(next(lower, { afterMs: 200 }))).toMatch(/yielded peer-heard-without-api$/);
+    expect(summarise(next(lower, { afterMs: 200 }))).toMatch(/stopped-announcing peer-heard-without-api$/);
   });
 
   test("withdraws if the record names the peer", () => {
