@@ -70,7 +70,7 @@ const CASES: readonly BoundCase<RecoveryConditions>[] = [
     name: "Lease expiry",
     applies: () => true,
     ms: CALL_MS + LEASE_MS + PROBE_MS,
-    docsQuote: "the holder's Lease must expire | 12.3 s, plus 1 s per higher-ranked candidate",
+    docsQuote: "the holder's Lease must expire | 12.3 s, plus 1 s per candidate ranked above the new holder",
   },
 ];
 
