@@ -5,7 +5,7 @@
 import { counter, gauge, histogram } from "../lib/runtime/metrics.ts";
 
 export const reconciles = counter("berth_service_passes_total", "Service reconciles, by outcome", ["outcome"]);
-export const writes = counter("berth_writes_total", "Writes to the API server, by kind and result", [
+export const writes = counter("berth_writes_total", "Writes to the API server, by operation and result", [
   "write",
   "result",
 ]);
@@ -15,13 +15,14 @@ export const addressCollisions = counter(
 );
 export const addressesReleased = counter(
   "berth_addresses_released_total",
-  "Addresses released for reuse, by how announcing ended: released (by the holder), node-gone or lease-expired",
+  "Addresses freed for reuse, by cause: released (the holder confirmed that it stopped announcing), node-gone (its Node was deleted) or lease-expired (its Lease expired)",
   ["because"],
 );
-export const eventsDropped = counter("berth_events_dropped_total", "Events dropped as duplicates or by the rate limit");
-export const addressesInUse = gauge("berth_addresses_in_use", "Number of VirtualIPs, including those being released", [
-  "family",
-]);
+export const eventsDropped = counter(
+  "berth_events_dropped_total",
+  "Kubernetes Events dropped by deduplication or rate limit",
+);
+export const addressesInUse = gauge("berth_addresses_in_use", "VirtualIPs, including those being deleted", ["family"]);
 export const pendingServices = gauge(
   "berth_services_waiting",
   "Services that have no address, or lack an address that they request",
@@ -38,7 +39,7 @@ export const poolAddressesInUse = gauge("berth_pool_addresses_in_use", "Addresse
 ]);
 export const quarantined = gauge(
   "berth_addresses_quarantined",
-  "Addresses quarantined because a host outside the cluster uses them",
+  "Addresses temporarily not allocated because a host outside the cluster uses them",
   ["pool"],
 );
 export const reconcileSeconds = histogram(

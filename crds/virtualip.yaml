@@ -248,9 +248,10 @@ spec:
                     preferred:
                       type: array
                       description: >-
-                        Node preferences. The eligible node with the highest sum of matching weights is preferred. An
-                        address moves to it once it has been continuously eligible for 30 seconds. Each such move doubles
-                        this delay, up to one hour. It resets after two hours without such a move.
+                        Node selectors, each with a weight. A node scores the sum of the weights whose selectors match
+                        it. An address moves to the highest-scoring node once that node has been able to announce it for
+                        30 seconds without interruption. Each such move doubles that address's wait, up to one hour. The
+                        wait resets after two hours without such a move.
                       maxItems: 32
                       x-kubernetes-list-type: atomic
                       items:

@@ -166,9 +166,10 @@ spec:
                 priority:
                   type: integer
                   description: >-
-                    Order in which pools are used: lowest value first, unset last. Ties go to a pool with autoAssign
-                    false that lies inside a larger pool, then to pools restricted to certain namespaces or Services,
-                    then by name.
+                    Order in which pools are tried: lowest value first, unset last. The first pool also owns any
+                    overlapping addresses. At equal priority, a pool with autoAssign false precedes a larger pool
+                    containing it, so its addresses are not assigned automatically. Remaining ties go to pools
+                    restricted to certain namespaces or Services, then by name.
                   format: int32
                   minimum: 1
                 namespaces:
@@ -326,9 +327,10 @@ spec:
                     preferred:
                       type: array
                       description: >-
-                        Node preferences. The eligible node with the highest sum of matching weights is preferred. An
-                        address moves to it once it has been continuously eligible for 30 seconds. Each such move doubles
-                        this delay, up to one hour. It resets after two hours without such a move.
+                        Node selectors, each with a weight. A node scores the sum of the weights whose selectors match
+                        it. An address moves to the highest-scoring node once that node has been able to announce it for
+                        30 seconds without interruption. Each such move doubles that address's wait, up to one hour. The
+                        wait resets after two hours without such a move.
                       maxItems: 32
                       x-kubernetes-list-type: atomic
                       items:
@@ -718,9 +720,10 @@ spec:
                     preferred:
                       type: array
                       description: >-
-                        Node preferences. The eligible node with the highest sum of matching weights is preferred. An
-                        address moves to it once it has been continuously eligible for 30 seconds. Each such move doubles
-                        this delay, up to one hour. It resets after two hours without such a move.
+                        Node selectors, each with a weight. A node scores the sum of the weights whose selectors match
+                        it. An address moves to the highest-scoring node once that node has been able to announce it for
+                        30 seconds without interruption. Each such move doubles that address's wait, up to one hour. The
+                        wait resets after two hours without such a move.
                       maxItems: 32
                       x-kubernetes-list-type: atomic
                       items:

@@ -44,7 +44,7 @@ export function speakerCommand(): Command {
     .addOption(
       new Option(
         "--uplink-check <true|false>",
-        "If true, ping each interface's default gateway every second. A node whose gateway stops replying hands its addresses over to a node whose gateway replies",
+        "If true, ping each interface's default gateway every second. A node whose gateway stops replying hands its Service addresses to a node whose gateway replies",
       )
         .env("BERTH_UPLINK_CHECK")
         .default(false)
@@ -53,7 +53,7 @@ export function speakerCommand(): Command {
     .addOption(
       new Option(
         "--announce-every <seconds>",
-        "Interval for repeating the gratuitous ARP or unsolicited NA of each held address, for switches and routers whose entries expire. If 0, send only when the address moves",
+        "Interval for repeating the gratuitous ARP or unsolicited NA of each announced address, for switches and routers whose entries expire. If 0, send only when the address moves",
       )
         .env("BERTH_ANNOUNCE_EVERY")
         .default(0)

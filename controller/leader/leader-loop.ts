@@ -32,7 +32,7 @@ import {
 export const LEADER_LEASE = "berth-controller";
 
 const LEASE_API_VERSION = "coordination.k8s.io/v1";
-const callsCounter = counter("berth_leader_calls_total", "API requests for the leader Lease, by purpose and outcome.", [
+const callsCounter = counter("berth_leader_calls_total", "API requests for leader election, by purpose and outcome.", [
   "call",
   "outcome",
 ]);

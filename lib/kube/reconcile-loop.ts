@@ -43,12 +43,14 @@ export interface Loop {
   readonly size: number;
 }
 
-const outcomeCounter = counter("berth_reconcile_total", "Reconciles, by queue and outcome.", ["queue", "outcome"]);
+const outcomeCounter = counter("berth_reconcile_total", "Reconciles, by work queue and outcome.", ["queue", "outcome"]);
 const reconcileDuration = histogram("berth_reconcile_seconds", "Duration of one reconcile.", ["queue"]);
-const queueWaitDuration = histogram("berth_queue_wait_seconds", "Time a key waited in the queue after it became due.", [
-  "queue",
-]);
-const depthGauge = gauge("berth_queue_depth", "Keys waiting for a worker.", ["queue"]);
+const queueWaitDuration = histogram(
+  "berth_queue_wait_seconds",
+  "Time a reconcile was queued, excluding scheduled delay.",
+  ["queue"],
+);
+const depthGauge = gauge("berth_queue_depth", "Reconciles waiting for a worker.", ["queue"]);
 
 export function createLoop(options: LoopOptions): Loop {
   return new ReconcileLoop(options);

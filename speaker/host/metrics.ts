@@ -6,7 +6,7 @@ import { gauge } from "../../lib/runtime/metrics.ts";
 
 export const uplinkLostInterfaces = gauge(
   "berth_speaker_uplink_lost_interfaces",
-  "Interfaces whose default gateway has stopped replying (--uplink-check). Their addresses move to other nodes",
+  "Interfaces whose default gateway has stopped replying (--uplink-check). Service addresses on them move to other nodes",
 );
 export const gatewaysEverRepliedGauge = gauge(
   "berth_speaker_uplinks_known",

@@ -15,12 +15,12 @@ export const addressesContested = gauge(
 );
 export const highestEpoch = gauge(
   "berth_speaker_epoch_max",
-  "Highest status.holder.epoch among the addresses announced by this node. An address's epoch increases each time it is claimed, moved or released",
+  "Highest status.holder.epoch among the addresses announced by this node. An address's epoch increases whenever a node claims it or gives it up",
 );
 export const moves = counter("berth_speaker_moves_total", "Addresses that moved to this node, by reason", ["reason"]);
 export const failoverSeconds = histogram(
   "berth_speaker_failover_seconds",
-  "Time from a failed node's last reply until this node announces one of its addresses",
+  "Time from a failed node's last ARP or NDP reply until this node announces one of its addresses",
   [],
   [0.1, 0.2, 0.3, 0.4, 0.5, 0.75, 1, 2.5, 5, 10, 30],
 );
@@ -36,7 +36,7 @@ export const recordCalls = counter(
 );
 export const fences = counter(
   "berth_speaker_fences_total",
-  "Times this speaker stopped replying to ARP and NDP as a precaution after a stall (self-fencing), by reason",
+  "Times this speaker stopped replying to ARP and NDP because one of its threads stalled and its addresses might have moved, by reason",
   ["reason"],
 );
 export const actingGauge = gauge(
@@ -50,17 +50,17 @@ export const isolated = gauge(
 /** Counts the peers that declared this running node dead, took over its addresses, and have not replied to it since. */
 export const brokenPathsGauge = gauge(
   "berth_speaker_broken_paths",
-  "Other nodes to which the network path seems broken: they wrongly declared this node down, and do not reply to its probes",
+  "Other nodes to which the network path seems broken: they mistook this node for dead, and do not reply to its ARP or NDP probes",
 );
 export const wirelessInterfaces = gauge(
   "berth_speaker_wireless_interfaces",
-  "Wireless interfaces on which this node announces or would announce addresses. Announcements on them may not reach all clients",
+  "Wireless interfaces on which this node may announce addresses. Such announcements may not reach all clients",
 );
 export const unresponsivePeers = gauge(
   "berth_speaker_silent_peers",
   "Other nodes and gateways that have stopped replying to this node's ARP or NDP probes",
 );
-export const eventsDropped = counter("berth_speaker_events_dropped_total", "Events dropped by the rate limit");
+export const eventsDropped = counter("berth_speaker_events_dropped_total", "Kubernetes Events dropped by rate limit");
 /** The label `what` is the name of one of the frame worker's counters: an outcome, or a reason for dropping a frame. */
 export const frames = counter(
   "berth_speaker_frames_total",
