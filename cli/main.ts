@@ -97,6 +97,9 @@ program
     const findings = [
       ...runChecks(cluster, environment),
       ...workloads,
+      /**
+       * Tries a TCP connection to a few Services from this machine. Failures get advice that suits the cluster's CNI.
+       */
       ...(await checkReachability(cluster.services, unreachableRemedy(environment))),
     ];
     printResult(output, findings, () => renderFindings(findings, colourise));

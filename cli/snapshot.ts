@@ -41,6 +41,7 @@ export function isStatusOverwritten({ context }: Snapshot, service: Service): bo
   const { ingress, ingressWriter = FIELD_MANAGER, meta } = service;
   // `true`: Services without a loadBalancerClass count as managed too.
   if (!isManagedByBerth(service, true) || ingressWriter === FIELD_MANAGER) return false;
+  // The addresses that Berth has assigned to the Service. Each is recorded in a VirtualIP object ("vip").
   const allocated = vipsOfService(context.allocations, serviceKey(meta)).map(({ address }) => address);
   return ingress.length !== allocated.length || ingress.some(({ ip }) => !allocated.includes(ip));
 }

@@ -1,6 +1,6 @@
 /**
- * The controller's command-line flags. Each can also be set by an environment variable. The "speakers" in the help text
- * are Berth's agents on the nodes.
+ * The controller's command-line flags. Each can also be set by an environment variable. In the help text, "speakers"
+ * are Berth's agents on the nodes, and a VirtualIP is the custom resource for one allocated address.
  */
 import { Command, Option } from "commander";
 import { addCommonFlags, type CommonFlags, parseBoolean, parseIntegerInRange } from "../lib/runtime/flags.ts";

@@ -61,5 +61,6 @@ async function start(options: ControllerFlags, log: ProgramLogger): Promise<void
     notReady: health.readinessProblem,
     listen: async () => void (await startHealthServer(health)),
   };
+  // `startupSocket` names the Unix socket on which the program answers its Kubernetes startup probe.
   await startProgram(options.startupSocket, steps, log);
 }

@@ -91,7 +91,10 @@ function selectStages(suite: string, slice: Slice | undefined): readonly Stage[]
   return undefined;
 }
 
-/** The last test of a run, which checks that the run left the machine unchanged. */
+/**
+ * The last test of a run. It checks that the test clusters left this machine's kernel settings, packages and modules
+ * unchanged, and left no directories, network namespaces or interfaces behind.
+ */
 function checkHostUnchanged(before: HostState): Tally {
   const name = "host unchanged";
   const changes = hostChanges(before, readHostState());

@@ -103,8 +103,9 @@ async function start(options: SpeakerFlags, log: ProgramLogger): Promise<void> {
     await frames.close();
   }, log);
   log.info({ node, instance, namespace: options.namespace }, "Starting speaker");
-  // `join` starts the real work. `notReady` returns why this process cannot yet replace the previous one on this node.
-  // The pod's startup probe, which uses the socket `startupSocket`, passes only after the last step.
+  // `join` starts the watches, and with them the elections. `notReady` returns why this process cannot yet replace the
+  // previous one on this node. The pod's startup probe asks for the progress on the socket named `startupSocket`, and
+  // passes only after the last step.
   const steps: StartupSteps = {
     preflight: () => speakerPreflight({ ...common, tryPacketSocket }),
     join: () => watches.start(),
@@ -163,6 +164,7 @@ function watchUplink(speaker: Layer2Speaker, log: Logger): void {
     log,
     initiallyLost: peerLeases.peers.get(node)?.lease.nodeInfo.uplinkLost ?? [],
     interfaces: () => speaker.state.interfaces.map((iface) => iface.name),
+    /** `listening.interfaces` are the interfaces on which the speaker receives ARP and NDP. */
     targets: () => uplinkTargets(speaker.state.listening.interfaces, speaker.state.gateways),
     onLost: (interfaces) => speaker.post({ type: "uplink", lost: interfaces }),
   });
@@ -176,6 +178,7 @@ function ownAddresses(): readonly string[] {
 
 function onHeartbeatEvent(event: HeartbeatEvent, speaker: Layer2Speaker, watches: Watches): void {
   for (const input of heartbeatEventToInputs(event)) speaker.post(input);
+  // `restored` means that the API server is reachable again.
   if (event.type === "api-responded" && event.restored) watches.retryNow();
   // A rollback means that etcd was restored from a backup.
   if (event.type === "rollback") watches.relist();

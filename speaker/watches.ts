@@ -1,6 +1,6 @@
 /**
- * Watches VirtualIPs, Nodes, Leases and EndpointSlices, parses them as they arrive, and reports each change as a
- * WatchEvent.
+ * The API watches of the speaker, Berth's agent on each node. It watches VirtualIPs (one per allocated address), Nodes,
+ * Leases and EndpointSlices, parses them as they arrive, and reports each change as a WatchEvent.
  */
 import type { Informer, KubeApi } from "../lib/kube/api.ts";
 import { createInformer, type InformerDeps } from "../lib/kube/informer.ts";
@@ -22,6 +22,7 @@ import { type NodeObjectInfo, toNodeObjectInfo } from "./eligibility/node.ts";
  */
 export type WatchEvent =
   | { readonly type: "virtual-ip"; readonly name: string; readonly vip: VirtualIP | undefined }
+  /** `NodeObjectInfo` is the parts of a Node object that affect announcing, such as its labels and readiness. */
   | { readonly type: "node"; readonly name: string; readonly node: NodeObjectInfo | undefined }
   | { readonly type: "endpoints"; readonly service: string; readonly endpoints: ServiceEndpoints | undefined }
   | { readonly type: "next-addresses"; readonly next: readonly NextAddresses[] }

@@ -168,7 +168,7 @@ function checkStatusWriters(snapshot: Snapshot, { isInstalled }: ClusterEnvironm
     const preInstallMessage = `"${writer}" writes the addresses in the Service status. When you switch to Berth: ${otherWriterRemedy(writer)}`;
     return {
       isGood: false,
-      /** `true` selects the warning for repeated overwrites, which is given even if the program is not a known one. */
+      /** Passing `true` (isRepeated) forces a warning. Without it, a writer that Berth does not recognise gets none. */
       message: `${names}: ${isInstalled ? otherWriterMessage(writer, true) : preInstallMessage}`,
     };
   });
@@ -202,6 +202,7 @@ function checkSpeakers(snapshot: Snapshot): readonly Finding[] {
     // `uplinkLost` lists interfaces whose gateway has stopped replying. `kernelOwnedAddresses` lists Service addresses
     // for which the node's kernel replies by itself, even when another node announces them.
     const problems = [
+      /** `proxyReady` is false while kube-proxy on the node fails its health check. */
       ...(nodeInfo.proxyReady ? [] : [PROXY_NOT_READY]),
       ...(isolatedInterfaces.length === 0
         ? []

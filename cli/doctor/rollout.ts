@@ -1,4 +1,7 @@
-/** Finds out why Berth's pods do not start, which is what stalls a rolling update. */
+/**
+ * Finds out why Berth's pods do not start, which is what stalls a rolling update. The objects are unparsed JSON:
+ * `fields` reads a value as an object and `items` as a list, and both return an empty one for any other value.
+ */
 import { asInteger, asText, fields, items, type Json, parseMeta } from "../../lib/model/decode.ts";
 import type { Finding } from "./checks.ts";
 

@@ -16,6 +16,7 @@ import { holderLink } from "./holder.ts";
 import { controllerLink, warningLink } from "./service.ts";
 
 export function explainAddress(snapshot: Snapshot, ip: Ip): Chain {
+  // The controller's allocation state (the pools, and which addresses are in use), rebuilt from the cluster's objects.
   const { allocations } = snapshot.context;
   const owner = ownerOf(allocations, ip);
   const warning = owner.type === "vip" ? warningLink(snapshot, owner.vip) : undefined;

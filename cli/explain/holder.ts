@@ -31,15 +31,15 @@ const REMEDIES: Partial<Record<ExclusionReason, string>> = {
 };
 
 /**
- * Returns one check (a link) of the `explain` output. `what` is its label and `wayOut` its remedy. The state "open"
- * means a warning.
+ * Returns the check of `explain` that says whether the address is announced. A `Link` is one check in the chain that
+ * the command prints: `what` is its label and `wayOut` its remedy. The state "open" means a warning.
  */
 export function holderLink(snapshot: Snapshot, vip: VirtualIP): Link {
   const address = vip.address;
   const problems = vip.conditions.filter(isProblemCondition).map((condition) => condition.message);
   const { ordered, excluded } = rankNodes(snapshot, vip);
   const { holder } = vip;
-  // An empty node name means that no node holds the address.
+  // An empty node name means that no node holds the address. `holder.reason` is why the address last changed nodes.
   const currentHolder = holder === undefined || holder.node === "" ? undefined : holder;
   const drained = new Set(snapshot.nodes.filter(isDrained).map(({ meta }) => meta.name));
   const labelNode = (node: string): string => (drained.has(node) ? `${node} (drained)` : node);
@@ -117,7 +117,8 @@ export function unknownNodeMessage({ nodes }: Pick<Snapshot, "nodes">, node: str
 }
 
 /**
- * Returns the eligible nodes, most preferred first (`ordered`), and the other nodes with a reason each (`excluded`).
+ * Returns the eligible nodes, most preferred first (`ordered`), and the other nodes with a reason each (`excluded`). It
+ * ranks them as the speakers do, using the pool's node and interface restrictions (`vip.l2`).
  */
 function rankNodes(snapshot: Snapshot, vip: VirtualIP): ReturnType<typeof rankCandidates> {
   const ip = parseIp(vip.address);

@@ -3,7 +3,8 @@
  *
  * The result is a chain of checks. Each check is a link with a label (`what`), a state ("open" means a warning or
  * information) and possibly a remedy (`wayOut`). A `vip` is the VirtualIP object that records an assigned address, and
- * its holder is the node that announces it.
+ * its holder is the node that announces it. The `snapshot` holds the objects read from the cluster, and its `context`
+ * has the pools and allocated addresses in the form that the controller's code uses.
  */
 
 import { vipsOfService } from "../../controller/allocation/allocations.ts";

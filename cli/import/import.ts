@@ -1,5 +1,8 @@
 /**
  * The core of `kubectl berth import`: converts another load balancer's configuration into IPPools and Service patches.
+ *
+ * Messages for the user are collected in a `Report`. `addNote` takes the note's subject ("" for the whole import), and
+ * `addProblem` takes a location in the input and the offending value ("" for none).
  */
 import { nextAnycastAddress } from "../../controller/pools/pool-config.ts";
 import { compareIps, formatIp, type Ip } from "../../lib/address/ip.ts";
@@ -52,6 +55,7 @@ interface ProductImporter {
   readonly matchers: ProductMatchers;
   /** How the product selects Services and interprets their annotations. */
   readonly serviceRules: ServiceRules;
+  /** Reads the product's pools under their original names. `namePools` later adds a valid IPPool name to each. */
   readonly readPools: (report: Report, found: FoundConfig) => readonly PoolDraft[];
   /** The command that prints this product's configuration from a cluster. */
   readonly command: string;

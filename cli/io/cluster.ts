@@ -56,6 +56,7 @@ export async function readCluster(api: KubeApi, allowNotInstalled = false): Prom
   };
   const cacheByObjectKey = <T extends { readonly meta: ObjectMeta }>(objects: readonly T[]) =>
     createCache(objects, ({ meta }) => objectKey(meta.namespace, meta.name));
+  // Each speaker publishes its node's interfaces, and the outside hosts that it found, in annotations of its Lease.
   const networks = leases.flatMap((raw) => parseRawNodeNetworks(raw) ?? []);
   const planContext = buildPlanContext({
     services: cacheByObjectKey(parsed.services),

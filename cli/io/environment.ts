@@ -24,6 +24,7 @@ export async function readClusterEnvironment(api: KubeApi): Promise<ClusterEnvir
     version: asText(fields(version)["gitVersion"]) ?? "",
     proxy: proxy === undefined ? undefined : parseKubeProxyConfig(proxy),
     daemonSets: daemonSets === undefined ? undefined : items(fields(daemonSets)["items"]).flatMap(parseDaemonSet),
+    /** Berth counts as installed if the API server knows its IPPool CRD. */
     isInstalled: pools !== undefined,
   };
 }

@@ -1,4 +1,4 @@
-/** Reads another load balancer's configuration from files, standard input or the cluster. */
+/** Reads the configuration of another load balancer (a "product") from files, standard input or the cluster. */
 import { readFileSync } from "node:fs";
 import { ignoreNotFound } from "../../controller/io/writes.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";

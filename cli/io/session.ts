@@ -19,6 +19,7 @@ export interface Session {
   readonly api: KubeApi;
   /** The namespace in which Service names are looked up. */
   readonly namespace: string;
+  /** Connects to a pod's port through the API server, like `kubectl port-forward`. */
   readonly forward: PortForwarder;
   /** Waits between polls of the cluster. */
   readonly sleep: (ms: number) => Promise<void>;
@@ -32,8 +33,8 @@ export function connect({ kubeconfig, context, namespace }: ConnectionOptions): 
 }
 
 /**
- * Reads the cluster, including the endpoints of the Service or address that `text` names (the subject of the command).
- * Throws "not-found" if `text` is neither an existing Service nor a valid address.
+ * Reads the cluster's objects into a snapshot, including the EndpointSlices for the Service or address that `text`
+ * names (the subject of the command). Throws "not-found" if `text` is neither an existing Service nor a valid address.
  */
 export async function resolveSubject(
   { api, namespace }: Session,

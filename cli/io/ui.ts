@@ -1,6 +1,6 @@
 /**
- * `kubectl berth ui`: forwards a local port to the controller's web UI. Each connection goes to a controller pod that
- * is ready at that moment.
+ * `kubectl berth ui`: forwards a local port to the controller's web UI, which messages call the status page. Each
+ * connection goes to a controller pod that is ready at that moment.
  */
 import { createServer, type Socket } from "node:net";
 import { PAGE_PORT } from "../../controller/view/view.ts";

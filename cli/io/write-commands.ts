@@ -6,7 +6,8 @@
  * - renumber: gives new addresses to Services whose address is no longer in its pool.
  *
  * A `vip` is the VirtualIP object that records an assigned address. A "subject" is the Service or IP address that a
- * command acts on. The speaker is Berth's agent on each node.
+ * command acts on. The speaker is Berth's agent on each node. A `Snapshot` is the cluster's objects as read once, and
+ * its `context` has the pools and allocated addresses as the controller would compute them.
  */
 import { vipsOfPool, vipsOfService } from "../../controller/allocation/allocations.ts";
 import { ASSIGNED_CONDITION } from "../../controller/allocation/published.ts";

@@ -47,6 +47,7 @@ export function renderStatus(
   colourise: Colourise,
 ): string {
   const problemLines = problems.map((problem) => `${colourise("red", "✗")} ${escapeControlCharacters(problem)}`);
+  // One row for each pool and IP family, showing how many of the addresses are in use.
   const poolRows = pools.flatMap(({ name, use: usageByFamily, addresses: ranges }) =>
     usageByFamily.length === 0
       ? [[name, "", "no usable addresses", ranges]]
@@ -64,7 +65,7 @@ export function renderStatus(
     row.node || "<none>",
     row.interface,
     row.since,
-    /** `reason` is why the address last changed nodes. */
+    /** `since` is when the address last changed nodes, and `reason` is why. */
     ...(isWide ? [row.mac, row.pool, row.reason] : []),
   ]);
   // `speaker` is the state of Berth's agent on the node, and `holds` is how many addresses the node announces.

@@ -54,7 +54,10 @@ export interface Allocations {
   readonly pendingWrites: Map<string, readonly PendingVip[]>;
   /** VirtualIP names by sharing key. */
   readonly vipsBySharingKey: NameIndex;
-  /** VirtualIP names by the MAC of the foreign host that was found using the address. */
+  /**
+   * VirtualIP names by the MAC of the foreign host that uses the address, as recorded in the VirtualIP's quarantine
+   * entry or Conflict condition (`knownForeignMac`).
+   */
   readonly vipsByForeignMac: NameIndex;
   /**
    * The pools and families (as `pool/IPv4` or `pool/IPv6`) in which a speaker, Berth's agent on each node, probed a
@@ -91,7 +94,7 @@ export interface StatusClaim {
   readonly key: string;
   readonly uid: string;
   readonly creationTimestamp: string;
-  /** The Service's condition records that the address is shared by Services that have since become incompatible. */
+  /** The Service's AddressAssigned condition says that the Services sharing the address are no longer compatible. */
   readonly hasSharingConflict: boolean;
 }
 
@@ -188,6 +191,7 @@ export function setVip(allocations: Allocations, name: string, vip: VirtualIP | 
 export function setService(allocations: Allocations, key: string, service: Service | undefined): boolean {
   const before = allocations.claimsByService.get(key) ?? [];
   const ips = service === undefined ? [] : claimedIps(service);
+  // Berth lists the addresses that it wrote to the status in the message of the Service's AddressAssigned condition.
   const addressesInCondition = service === undefined ? [] : publishedAddresses(service);
   const names = ips.map(virtualIpName);
   for (const name of before) {
@@ -334,6 +338,7 @@ function syncAllocators(allocations: Allocations, name: string): boolean {
 
 function trackIfOutsidePool(allocations: Allocations, vip: VirtualIP): void {
   const ip = ipOfVipName(vip.meta.name);
+  // A pool's "space" is the allocator's entry for it: the pool and its free addresses.
   const pool = findPoolSpace(allocations.allocator, vip.pool)?.pool;
   if (ip === undefined || pool === undefined) return;
   if (!hasAddress(pool, ip)) allocations.poolUsage.get(vip.pool)?.outsidePool.add(vip.meta.name);

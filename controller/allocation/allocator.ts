@@ -13,6 +13,7 @@ import { type ActivePool, findReservedAddress } from "../pools/pools.ts";
 import { type BitSet, createBitSet, intersection, withBitFlipped } from "./bit-set.ts";
 import { createPersistentList, entryAt, type PersistentList, withEntry } from "./persistent-list.ts";
 
+/** A pool together with its free addresses, by IP family. */
 export interface PoolSpace {
   readonly pool: ActivePool;
   readonly free: { readonly 4: IntervalSet; readonly 6: IntervalSet };
@@ -38,7 +39,9 @@ export interface Allocator {
 export interface PoolOrder {
   /** The pools that the Service lists and may use, in its order. Empty if it lists none. */
   readonly indexes: readonly number[];
-  /** For a Service that lists no pools: those to try, in the order of `Allocator.pools`. Replaces `indexes`. */
+  /**
+   * For a Service that lists no pools: those to try, in the order of `Allocator.pools`. If set, `indexes` is ignored.
+   */
   readonly indexSet: BitSet | undefined;
   /** The Service lists the pools itself, so each family uses the first of them that has a free address. */
   readonly isUserOrder: boolean;
@@ -67,6 +70,7 @@ export interface Choice {
 /** Builds an allocator in which everything but `inUse` is free. O(n log n) in the pools and the addresses in use. */
 export function buildAllocator(pools: readonly ActivePool[], inUse: Iterable<Ip>): Allocator {
   const rangesOf = (family: Family): readonly PoolRange[] => {
+    // `runs` lists a set's contiguous address ranges.
     const all = pools.flatMap((pool, poolIndex) => runs(pool.owned[family]).map((run) => ({ ...run, poolIndex })));
     return all.sort((left, right) => (left.first < right.first ? -1 : 1));
   };

@@ -1,4 +1,7 @@
-/** Maps a key to a set of names. Mutated in place. A key is removed with its last name. */
+/**
+ * A one-to-many lookup table, for example from a MAC to the names of the objects that mention it. Mutated in place. A
+ * key is removed with its last name.
+ */
 export type NameIndex = Map<string, Set<string>>;
 
 /** An empty key is ignored. */

@@ -38,9 +38,11 @@ export function formatNextAddresses({ allocator, poolUsage }: Pick<Allocations, 
     const rangesOf = (family: Family) => {
       const used = [...foreign, ...quarantined].filter((ip) => ip.family === family);
       const toProbe = used.reduce((set, { value }) => add(set, { first: value, last: value }), free?.[family]);
+      // A "run" is a range of consecutive addresses.
       return lowestRuns(toProbe, MAX_ADDRESSES, MAX_RANGES).map((run) => ({ family, ...run }));
     };
     const ranges = [...rangesOf(4), ...rangesOf(6)];
+    // `l2` has the pool's rules for which nodes and interfaces may announce its addresses, and therefore probe them.
     return ranges.length === 0 ? [] : [{ pool: pool.name, l2: pool.l2, ranges }];
   });
   return serializeNextAddresses(all, MAX_ANNOTATION_BYTES);

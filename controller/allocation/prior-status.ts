@@ -55,8 +55,8 @@ export function publishedAndPriorIps(service: Service): readonly Ip[] {
 }
 
 /**
- * Appends the note that lists the remaining status entries to the condition of a Service that has no address from
- * Berth.
+ * Appends the "(before: …)" note to the condition of a Service that has no address from Berth. `keptEntries` are the
+ * prior entries that stay in its status.
  */
 export function withPriorNote(condition: DesiredCondition, remaining: readonly Ingress[]): DesiredCondition {
   if (remaining.length === 0) return condition;

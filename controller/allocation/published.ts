@@ -26,9 +26,9 @@ export interface PublishedAddress {
   readonly renumber: string;
   /**
    * The address is shared by Services that have since become incompatible, for example by using the same port. If the
-   * address's VirtualIP object is deleted, this flag lets all of them keep the address when it is recreated. The
-   * message shows it as "(shared)". Compatible sharing is not recorded, because that would cost another status write
-   * for the first Service when the second joins.
+   * address's VirtualIP object is deleted and recreated, this flag lets all those Services keep the address. The
+   * message shows the flag as "(shared)". Compatible sharing is not recorded, because that would cost another status
+   * write for the first Service when the second joins.
    */
   readonly hasSharingConflict: boolean;
 }
@@ -49,8 +49,8 @@ function formatPublishedAddress({ ip, pool, renumber, hasSharingConflict }: Publ
 
 /**
  * Explains why a `berth.dev/renumber` request is not fulfilled yet. The text follows the addresses in the message,
- * where `isRenumberPending` looks for it. The request thus stays pending even if the address's VirtualIP object is
- * edited to record it as fulfilled.
+ * where `isRenumberPending` looks for it. The address's VirtualIP object also stores the last fulfilled value of the
+ * annotation, but this text takes precedence, so editing that object cannot cancel a pending request.
  */
 export function formatRenumberPending(renumber: string, cause: string): string {
   return `berth.dev/renumber ${encodeNote(renumber)} waits: ${cause}`;

@@ -90,6 +90,7 @@ export class App {
       name: LEADER_LEASE,
       identity: options.identity,
       onEvent: (event) => this.#onLeaderEvent(event),
+      /** The leader's Lease lists the free addresses that the node agents should probe. */
       annotations: () => this.#controller.leaseAnnotations(options.probeFreeAddresses),
       clock,
       random,
@@ -131,7 +132,7 @@ export class App {
     this.#page?.close();
   }
 
-  /** Why this process could not take over now, or undefined if it could. */
+  /** Returns why this process is not ready to work as the leader, or undefined if it is ready. */
   notReady(): string | undefined {
     const missing = this.#watches.missing();
     return missing.length === 0 ? undefined : `waiting for caches to sync: ${missing.join(", ")}`;
@@ -175,6 +176,7 @@ export class App {
       { services: this.#watches.services.list().length, virtualips: this.#watches.vips.list().length },
       "active",
     );
+    /** Builds the allocation state from the caches and starts reconciling. `end` discards that state. */
     this.#controller.begin();
   }
 

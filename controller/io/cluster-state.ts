@@ -74,7 +74,7 @@ export class ClusterState {
 
   /** The externalIPs of the Services that have any, by `namespace/name`. Bounded by the number of Services. */
   readonly #externalIps = new Map<string, readonly string[]>();
-  /** The same for ClusterIPs. */
+  /** The ClusterIPs of the Services that have any, by `namespace/name`. Bounded by the number of Services. */
   readonly #clusterIps = new Map<string, readonly string[]>();
 
   /** `requestersOf` returns the pending Services (`namespace/name`) that request a VirtualIP's address. */
@@ -156,7 +156,7 @@ export class ClusterState {
     for (const key of affected) this.#deps.enqueue(`service:${key}`);
   }
 
-  /** Also called on a standby, so that it knows each pool's last valid spec if it becomes leader. */
+  /** Also called while another replica is the leader, so that this one knows each pool's last valid spec later. */
   rememberPool(name: string): void {
     this.pools = setPool(this.pools, name, this.#deps.pools.get(name));
   }
@@ -241,9 +241,7 @@ export class ClusterState {
   #rebuildAllocator(): void {
     this.#isAllocatorStale = false;
     const before = vipsWithoutPool(this.allocations);
-    /**
-     * If a probe for a free address got no reply, the pool is not behind proxy ARP, so other replies are real hosts.
-     */
+    /** Node agents ARP-probe free addresses. Proxy ARP would reply to all, so one unanswered probe rules it out. */
     this.allocations.poolsWithUnansweredProbe = this.#reservedSource.poolsWithUnansweredProbe();
     const { reserved, unknownSubnets } = this.#reservedSource.read((ip) =>
       isProxyRuledOut(this.allocations, this.pools, ip),
@@ -257,8 +255,8 @@ export class ClusterState {
     setPools(this.allocations, activePools(this.pools, all, unknownSubnets, ranges));
     const after = vipsWithoutPool(this.allocations);
     for (const name of after.keys()) if (!before.has(name)) this.#enqueueServicesOf(name);
-    // Enqueue the VirtualIPs whose InPool condition may change: they left or re-entered their pool, or the cause
-    // changed, for example because the pool is now deleted.
+    // Enqueue the VirtualIPs whose InPool condition may change: a pool edit removed or restored their address, or the
+    // cause changed, for example because the pool is now deleted.
     for (const name of new Set([...before.keys(), ...after.keys()])) {
       if (before.get(name) !== after.get(name)) this.#deps.enqueue(`vip:${name}`);
     }

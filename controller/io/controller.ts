@@ -48,7 +48,10 @@ export interface ControllerDeps extends ClusterStateDeps {
 }
 
 const DONE: Outcome = { type: "done" };
-/** If another controller keeps overwriting a status, repair it at most this often to avoid a write storm. */
+/**
+ * A status repair rewrites a Service's status after another program has overwritten it. It happens at most this often
+ * per Service, to avoid a write storm.
+ */
 const MIN_REPAIR_INTERVAL_MS = 1_000;
 /** How long a repair is remembered. A second overwrite within this time suggests another program, not a manual edit. */
 const REPAIR_MEMORY_MS = 600_000;
@@ -70,6 +73,7 @@ export class Controller {
   readonly #vipLocks = new VipLocks();
   /** When each Service's status was last repaired. Bounded because the sweep removes old entries. */
   readonly #lastRepairMs = new Map<string, number>();
+  /** True between `begin` and `end`: this process is the leader and has loaded the cluster's state. */
   #active = false;
   /** When any speaker's Lease last changed, or when this process became leader. */
   #speakerSeenMs = 0;
@@ -289,8 +293,8 @@ export class Controller {
       this.#warnAboutOtherWriter(service, this.#lastRepairMs.has(key));
       this.#lastRepairMs.set(key, started);
     }
-    // There is no `await` between planning and these reservations, so no other reconcile can take the same address or
-    // use up the quota in between.
+    // Reserve the addresses and the namespace quota that the writes will use. There is no `await` between planning and
+    // these reservations, so no other reconcile can take the same address or use up the quota in between.
     const creations = plannedCreations(plan.effects);
     for (const { ip, sharingKey } of creations) beginCreation(allocations, ip, key, sharingKey);
     beginPendingWrites(allocations, key, written);
@@ -300,6 +304,7 @@ export class Controller {
     } finally {
       for (const { ip } of creations) this.#cluster.enqueuePoolOf(virtualIpName(ip));
       const freed = creations.map(({ ip }) => endCreation(allocations, ip)).includes(true);
+      // Another Service may want to share the new address (same sharing key), or already list it in its status.
       const mayOtherServiceBeWaiting = creations.some(
         ({ ip, sharingKey }) => sharingKey !== "" || isClaimedByOtherService(allocations, ip, key),
       );
@@ -322,7 +327,7 @@ export class Controller {
 
   /**
    * Warns about another program that writes to the Service's status, since each of its writes briefly removes the
-   * addresses.
+   * addresses. `ingressWriter` is the field manager that last wrote `status.loadBalancer.ingress`.
    */
   #warnAboutOtherWriter(service: Service, isRepeated: boolean): void {
     const { meta, ingress, ingressWriter } = service;

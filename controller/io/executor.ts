@@ -22,7 +22,7 @@ export interface ExecutorDeps {
    * writes, so an address that they assigned may have another owner by now.
    */
   isOutdated(): boolean;
-  /** Reports the result of a write or read, so that it applies before the watch delivers it. */
+  /** Stores an object that a write or read returned in the controller's cache, without waiting for its watch event. */
   observe(object: Observation): void;
   warn(service: Service, reason: string, message: string): void;
   onStatusWritten(service: Service): void;
@@ -30,6 +30,10 @@ export interface ExecutorDeps {
   onAddressReleased(address: string): void;
 }
 
+/**
+ * The latest state of a Service (`key` is `namespace/name`) or a VirtualIP. The object is undefined if it does not
+ * exist.
+ */
 export type Observation =
   | { readonly type: "service"; readonly key: string; readonly service: Service | undefined }
   | { readonly type: "vip"; readonly name: string; readonly vip: VirtualIP | undefined };
@@ -59,6 +63,7 @@ export async function executePlan(
   return "done";
 }
 
+/** A write to the Service returns the updated Service instead of "done", for use by the remaining effects. */
 type EffectResult = "done" | "replan" | Service;
 
 async function executeEffect(

@@ -38,7 +38,10 @@ export interface Page {
 const FILES: Readonly<Record<string, readonly [type: string, text: string]>> = {
   "/": ["text/html", DOCUMENT],
   "/style.css": ["text/css", STYLE],
-  /** Interpolating the class gives its source code, which then runs in the user's browser. */
+  /**
+   * `Browser` is the class with the page's client-side code. Interpolating it gives its source, which runs in the
+   * user's browser.
+   */
   "/browser.js": ["text/javascript", `new (${Browser})().start();`],
 };
 /** Forbids scripts, styles and connections from other origins, and embedding in another page. */
@@ -105,6 +108,7 @@ function currentPageState(
     nodes: nodes.list().flatMap(({ full }) => full ?? []),
     speakers: leases.list().flatMap(({ full }) => full ?? []),
     controller: lease,
+    /** The pools and allocated addresses, in the form that the controller's allocation code uses. */
     context: buildPlanContext({ ...watches, clock }),
     wallMs: clock.wallMs(),
   };

@@ -48,6 +48,7 @@ export class PoolWriter {
     for (const pool of this.#poolsWithMetrics) this.#removePoolMetrics(pool);
   }
 
+  /** Brings one pool's status and metrics up to date. `nowText` is the current time in RFC 3339 format. */
   async reconcile(name: string, { allocations, pools }: PlanContext, nowText: string): Promise<Outcome> {
     const entry = pools.get(name);
     const now = this.#deps.clock.monotonicMs();
@@ -57,6 +58,7 @@ export class PoolWriter {
       return { type: "requeue", afterMs: due - now };
     }
     this.#queued.delete(`pool:${name}`);
+    // Each allocated address has one VirtualIP object ("vip"), so their count is the number of addresses in use.
     for (const family of [4, 6] as const)
       metrics.addressesInUse.set({ family: `IPv${family}` }, countVips(allocations, family));
     metrics.poolsInvalid.set({}, [...pools.values()].filter(isInvalid).length);
@@ -80,6 +82,7 @@ export class PoolWriter {
     if (warning !== undefined) {
       const { reason, message } = warning;
       const { meta } = entry.pool;
+      /** The events API requires an `action`: what Berth was doing when it found the problem. */
       this.#deps.warn({ kind: "IPPool", apiVersion: API_VERSION, meta, reason, action: "ReadPool", message });
     }
     return DONE;

@@ -24,7 +24,7 @@ import type { Cache } from "./watches.ts";
 
 export interface ReservedAddressCaches {
   readonly nodes: Cache<NodeAddressList>;
-  /** The speakers' Leases, by `namespace/name`. */
+  /** The network annotations of the speakers' Leases, as unparsed JSON, by the Lease's `namespace/name`. */
   readonly leases: Cache<RawNodeNetworks>;
   readonly clock: Pick<Clock, "monotonicMs">;
 }
@@ -50,7 +50,8 @@ export class ReservedAddressSource {
 
   /**
    * Computes the reserved addresses from the caches. `unknownSubnets` is set while some speaker has yet to report its
-   * node's subnets, so the list may be incomplete.
+   * node's subnets, so the list may be incomplete. A host that replies for many addresses may only be doing proxy ARP,
+   * so such an address is reserved only if `isProxyArpRuledOut` for it.
    */
   read(isProxyArpRuledOut: (ip: Ip) => boolean): {
     readonly reserved: readonly ReservedAddress[];

@@ -92,7 +92,8 @@ export class VipReconciler {
     const condition = planVipCondition(vip, allocations);
     if (condition === undefined) return DONE;
     // A Service's reconcile is about to move the VirtualIP to another pool, which would make the condition out of date.
-    // If that does not happen, a later reconcile writes the condition.
+    // If that does not happen, a later reconcile writes the condition. HOLDER_CHECK_MS, the interval for polling a
+    // holder, also serves as this file's general retry delay.
     const isAboutToMove = isMovingToOtherPool(vip, (key) => this.#cluster.services.get(key), allocations);
     if (isAboutToMove) return { type: "requeue", afterMs: HOLDER_CHECK_MS };
     await this.#requeueOnConflict(writeVipCondition(this.#deps.api, vip, condition, this.#deps.nowText()));
@@ -132,6 +133,7 @@ export class VipReconciler {
   async #release(vip: VirtualIP): Promise<Outcome> {
     const { api, clock } = this.#deps;
     const node = holderOf(vip);
+    // Here "released" means that no node holds the address, and "holding" that the holder may still be announcing it.
     const releaseReason = node === undefined ? "released" : await this.#holderChecker.check(node, clock.monotonicMs());
     if (releaseReason === "holding") return { type: "requeue", afterMs: HOLDER_CHECK_MS };
     if (!this.#deps.isLeader()) return DONE;

@@ -30,6 +30,7 @@ export type WithFullObject<Summary, Full> = Summary & { readonly full?: Full | u
 
 export interface WatchHandlers {
   onService(key: string): void;
+  /** A VirtualIP, the custom resource for one allocated address, was added, changed or deleted. */
   onVip(name: string): void;
   onPool(name: string): void;
   onNamespace(name: string): void;

@@ -1,6 +1,6 @@
 /**
  * The controller's API calls. Each is one request with its preconditions, and none makes a decision. A VirtualIP is the
- * custom resource for one allocated address and is named after it.
+ * custom resource for one allocated address and is named after it. `nowText` is the current time in RFC 3339 format.
  */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
@@ -93,7 +93,10 @@ export async function removePoolFinalizer(api: KubeApi, { meta }: IPPool): Promi
   );
 }
 
-/** The same for a VirtualIP. If it was being deleted, this completes the deletion. */
+/**
+ * Removes the finalizer that an earlier version of Berth added to a VirtualIP, which may complete its deletion. Rejects
+ * with "conflict" if the VirtualIP has changed.
+ */
 export async function removeVipFinalizer(api: KubeApi, { meta }: VirtualIP): Promise<void> {
   await ignoreNotFound(
     api.patch(vipPath(meta.name), "merge", finalizerRemovalPatch(meta, VIRTUAL_IP_FINALIZER), WRITE_OPTIONS),

@@ -199,6 +199,7 @@ export function buildLeaseWrite(
           leaseTransitions: 0,
         },
       };
+    // Acquires a Lease that was released or has expired. `call.from` is the Lease as it was last read.
     case "take":
       return [
         { op: "test", path: "/metadata/resourceVersion", value: call.from.resourceVersion },

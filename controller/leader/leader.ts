@@ -45,6 +45,7 @@ export interface LeaderLease {
   readonly resourceVersion: string;
   /** "" when it was released. */
   readonly holder: string;
+  /** The Lease's `spec.leaseTransitions`: how often its holder has changed. */
   readonly transitions: number;
   /** Kept as text. It only distinguishes one renewal from the next and is never compared with a clock. */
   readonly renewTime: string;
@@ -89,6 +90,7 @@ export interface LeaderState {
   readonly inFlight: { readonly request: number; readonly call: LeaderCall; readonly sentMs: number } | undefined;
   /** When to send the next request. */
   readonly dueMs: number;
+  /** "requested" after the `stop` input, and "ended" once the shutdown is complete. */
   readonly stopping: "no" | "requested" | "ended";
   /** The state of the pseudo-random generator that is used for jitter. */
   readonly random: number;
@@ -287,7 +289,10 @@ function scheduleNextCall(state: LeaderState, now: number): LeaderState {
   return { ...next, dueMs: Math.min(next.dueMs, Math.max(now, takeAt)) };
 }
 
-/** Whether no other process can be leading: the Lease is released, ours, or held by a dead process of this same pod. */
+/**
+ * Whether no other process can be leading: the Lease is released, ours, or held by an earlier process of this pod. That
+ * process is dead, because the kubelet restarts a container only after it has exited.
+ */
 function canTakeImmediately(state: LeaderState, lease: LeaderLease): boolean {
   if (state.isLeaseSuspect) return false;
   return lease.holder === "" || lease.holder === state.identity || isSamePod(lease.holder, state.identity);

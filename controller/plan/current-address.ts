@@ -45,8 +45,8 @@ import type { PlanContext, Problem } from "./problems.ts";
 export type CurrentAddress =
   | { readonly type: "keep"; readonly ip: Ip; readonly vip: VirtualIP }
   /**
-   * The VirtualIP must be created: the address is new, or it is in the status and has no VirtualIP (`inUseBefore`).
-   * `pool` has the settings that the VirtualIP copies from its pool.
+   * The VirtualIP must be created. `inUseBefore` is set if the address is not new but already in the Service's status,
+   * so that clients may be using it. `pool` has the settings that the VirtualIP copies from its pool.
    */
   | { readonly type: "create"; readonly ip: Ip; readonly pool: InheritedPoolSettings; readonly inUseBefore?: true }
   /**
@@ -90,8 +90,8 @@ export function isDeleting(object: { readonly meta: { readonly deletionTimestamp
 }
 
 /**
- * The Service's address in this family: the first candidate that satisfies the request, or else simply the first. There
- * can be several candidates if a change of address was interrupted halfway.
+ * The Service's address in this family. Of the addresses found in the three sources, it is the first that satisfies the
+ * request, or else simply the first. There can be several if a change of address was interrupted halfway.
  *
  * Among those that satisfy the request, one that is explicitly recorded as fulfilling the `berth.dev/renumber` value
  * wins. This matters if etcd is restored in the middle of a change: the status can still list the old address while its
@@ -198,6 +198,7 @@ function reclaim(
   const owner = ownerOf(context.allocations, ip);
   // The address has been assigned to a Service whose VirtualIP is still being created.
   if (owner.type === "creating") return undefined;
+  // A "claim" owner means that there is no VirtualIP, but the status of a Service lists the address.
   if (owner.type === "claim" && owner.claim.uid !== service.meta.uid) {
     // Of several Services that shared the address, the first to be reconciled creates the VirtualIP and the others join
     // it. `sharers` holds the Services that have a sharing key or still share an address.
@@ -208,6 +209,7 @@ function reclaim(
       return undefined;
   }
   if (owner.type === "vip") {
+    // A quarantined address is withheld from all Services, because a host outside the cluster uses it.
     if (owner.vip.quarantine !== undefined || isRejoinRefused(context, service, ip, record, owner.vip, sharingKey)) {
       return undefined;
     }

@@ -39,6 +39,7 @@ export type Effect =
    * none).
    */
   | { readonly type: "confirm-service" }
+  /** Emits a Warning event on the Service. */
   | { readonly type: "warn"; readonly reason: string; readonly message: string };
 
 export interface Notice {
@@ -57,8 +58,9 @@ export interface ServiceWrite {
 }
 
 /**
- * "not-ours": Berth does not manage the Service and has nothing to clean up. "partly-assigned": the Service has an
- * address, but not everything that it requested.
+ * "not-ours": Berth does not manage the Service and has nothing to clean up. "released": the Service was deleted or is
+ * no longer Berth's, and its addresses are freed. "partly-assigned": the Service has an address, but not everything
+ * that it requested.
  */
 export type ReconcileOutcome = "not-ours" | "released" | "assigned" | "partly-assigned" | "not-assigned";
 

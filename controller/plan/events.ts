@@ -104,6 +104,7 @@ export function seriesJson(event: Json, nowText: string): Json {
   return { series: { count: count + 1, lastObservedTime: microTime(Date.parse(nowText)) } };
 }
 
+/** Builds a new event. `nowText` is the time in RFC 3339 format, and `instance` identifies this controller process. */
 export function eventJson(
   warning: Warning,
   options: { readonly name: string; readonly nowText: string; readonly instance: string },

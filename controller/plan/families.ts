@@ -77,7 +77,10 @@ function allocate(
 ): ReadonlyMap<Family, AllocationResult> {
   const result = new Map<Family, AllocationResult>();
   const kept = [...current].filter(([family]) => !families.includes(family));
-  /** Quotas must include the decisions already made in this reconcile. */
+  /**
+   * A pool's quota limits the addresses per namespace. `decided` adds the addresses already chosen in this reconcile to
+   * that count.
+   */
   const currentContext = (): PlanContext => ({
     ...context,
     decided: uncountedAllocations(context, service, [...kept, ...result]),
@@ -90,6 +93,8 @@ function allocate(
     const { vip } = findJoinable(currentContext(), service, family, request.sharingKey, request.pools);
     const ip = vip && ipOfVipName(vip.meta.name);
     const joined = vip !== undefined && ip !== undefined ? ({ type: "join", ip, vip } as const) : undefined;
+    // Prefer an address that a sharer already has, then a free one that a sharer requests, then the one that this
+    // Service had before it was recreated or stopped being a LoadBalancer.
     const found =
       joined ??
       findRequestedBySharer(currentContext(), service, family, request) ??
@@ -121,7 +126,7 @@ function uncountedAllocations(
     const { name } = resolvePool(decision.vip, service, allocations);
     if (name === decision.vip.pool) {
       const namespaceHasAddress = decision.vip.services.some(({ namespace }) => namespace === service.meta.namespace);
-      // A shared address that the namespace already has counts towards no pool's quota.
+      // A shared address that the namespace already has does not count again towards the namespace's quota.
       return decision.type === "keep" ? [] : [{ family, pool: namespaceHasAddress ? undefined : name }];
     }
     return [{ family, pool: name }];
@@ -172,6 +177,7 @@ function withConflictProblem(
   sharingKey: string,
 ): FamilyDecision {
   if (decision.type !== "keep" && decision.type !== "join") return decision;
+  // "proxy-arp" means that the outside host seems to do proxy ARP, and so would reply for any other address too.
   const conflictDecision = evaluateConflict(context.allocations, decision.vip);
   const foreignHostMessage = describeConflict(conflictDecision, decision.vip);
   if (foreignHostMessage !== undefined) {

@@ -26,7 +26,7 @@ export function keepFamiliesTogether(
   if (unmet?.problem === undefined || ip === undefined) return decisions;
   const { reason } = unmet.problem;
   return decisions.map((decision): FamilyDecision => {
-    // A decision of type "none" gives the Service no address in that family.
+    // A decision says which address the Service gets in one family. Type "none" gives it no address.
     if (decision.family === unmet.family || decision.type === "none") return decision;
     // Pass no request, to get the address that clients use now. With the request, the lookup could return a new address
     // that an interrupted reconcile allocated but never wrote to the status.
@@ -35,6 +35,7 @@ export function keepFamiliesTogether(
     // "keep": the VirtualIP object exists and lists the Service. The conflict is with a host outside the cluster.
     if (current.type === "keep" && evaluateConflict(context.allocations, current.vip) === "quarantine") return decision;
     const message = `${formatIp(current.ip)} is kept until ${formatIp(ip)} is also available`;
+    // Replace the decision with one for the current address, and report why the change is held back.
     return { ...current, family: decision.family, problem: { reason, message } };
   });
 }

@@ -55,7 +55,8 @@ export function serviceReminders(service: Service, plan: Plan, nowMs: number): r
   const warned = plan.effects.find((effect) => effect.type === "warn" && effect.reason === reason);
   if (warned?.type === "warn")
     return [{ ...truncateNotice(warned), dueMs: nowMs + REMINDER_INTERVAL_MS }, ...otherReminders];
-  // A previous leader may have reported this some time ago, so it is due now.
+  // The plan sends no event for the problem. A previous leader's event may be about to expire, so the reminder is due
+  // now.
   return existing === undefined ? otherReminders : [{ ...truncateNotice(existing), dueMs: nowMs }, ...otherReminders];
 }
 
@@ -84,6 +85,7 @@ export function addressReminders(context: PlanContext, nowMs: number): ReadonlyM
   for (const [name, vip] of context.allocations.vips) {
     const split = splits.get(name);
     const notShared = split?.isReported === false ? { reason: "NotShared", message: split.message } : undefined;
+    // `addressWarning` applies if the address is no longer in its pool, or if the cluster itself uses it.
     const warnings = [addressWarning(vip, context), notShared].filter((warning) => warning !== undefined);
     if (warnings.length > 0)
       reminders.set(

@@ -59,6 +59,10 @@ export interface PlanInput {
   readonly wallMs: number;
 }
 
+/**
+ * Besides the effects, a plan has an `outcome`. "released" means that the Service gives up its addresses, and
+ * "not-ours" that Berth does not manage the Service and has nothing to clean up.
+ */
 export function planService(input: PlanInput): Plan {
   const { service } = input;
   const stale = staleVips(input);
@@ -122,6 +126,7 @@ function planAssignment(service: Service, stale: readonly VirtualIP[], { context
   const condition = conditionOf(decisions, service, validRequest, context);
   const write = planStatusWrite(service, ingress, condition, context);
   const leftover = [...surplus, ...stale].filter((vip) => !kept.has(vip.meta.name));
+  // An address that turns out to be used by a host outside the cluster may have to be quarantined.
   const toQuarantine = leftover.filter((vip) => evaluateConflict(context.allocations, vip) === "quarantine");
   const key = serviceKey(service.meta);
   const removals = [
@@ -225,8 +230,9 @@ function ingressWithoutAddress(service: Service, context: PlanContext): readonly
 }
 
 /**
- * The ingress entries that are in neither Berth's condition nor a VirtualIP. If the Service has moved to another load
- * balancer, that one may already have written its own entries.
+ * The ingress entries that Berth did not write: those whose address is neither listed in the message of Berth's
+ * condition nor held by one of the Service's VirtualIPs. If the Service has moved to another load balancer, that one
+ * may already have written its own entries.
  */
 function ingressOfOthers(service: Service, context: PlanContext): readonly Ingress[] {
   const own = new Set([...publishedIps(service).map(formatIp), ...ownVips(context, service).map((vip) => vip.address)]);
@@ -279,7 +285,10 @@ function hasOldFinalizer(service: Service): boolean {
   return hasBerthCondition(service) && service.meta.finalizers.includes(SERVICE_FINALIZER);
 }
 
-/** Problems with an address that is assigned and satisfies the request. */
+/**
+ * Problems with an address that is assigned and satisfies the request: a host outside the cluster uses it, such a host
+ * seems to reply for every address (proxy ARP), or the Services on it are not compatible for sharing.
+ */
 const INFORMATIONAL_REASONS: ReadonlySet<string> = new Set(["AddressConflict", "ProxyARP", "SharingConflict"]);
 
 function conditionOf(
@@ -293,6 +302,7 @@ function conditionOf(
     const vip = decision.type === "create" ? undefined : decision.vip;
     const pool =
       decision.type === "create" ? decision.pool.name : resolvePool(decision.vip, service, context.allocations).name;
+    // The last value of the renumber annotation (a request for a different address) that has been met.
     const renumber = fulfilledRenumber(service, decision.ip, vip && findServiceEntry(vip, service), request);
     const hasSharingConflict = detectSharingConflict(context, service, decision.ip, vip, sharingKeyOf(service) ?? "");
     return [{ ip: decision.ip, pool, renumber, hasSharingConflict }];

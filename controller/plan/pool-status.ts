@@ -2,8 +2,11 @@
  * Plans the status of an IPPool: its address counts and the conditions Ready, Retained and Quarantined. An address is
  * quarantined when it is withheld from Services for a while because a foreign host (one outside the cluster) uses it.
  *
- * A `PoolEntry` is an IPPool with its compiled spec. An `ActivePool` is the allocator's view of it: `owned` is its
- * addresses that no earlier pool has, and `reserved` is those of them that nodes, routers or foreign hosts use.
+ * A `PoolEntry` is an IPPool with its compiled spec. While that spec is invalid, `fallbackSpec` is the last valid one,
+ * and `effectiveConfig` is compiled from that instead. A "pool space" is the allocator's entry for a pool: its free
+ * addresses and an `ActivePool`. There, `owned` is the pool's addresses minus those that an overlapping pool takes
+ * precedence for, `reserved` is the owned addresses that nodes, routers or foreign hosts use, and `serviceCidrs` is the
+ * ClusterIP ranges that the pool overlaps.
  */
 
 import { type Family, formatIp, virtualIpName } from "../../lib/address/ip.ts";
@@ -146,8 +149,9 @@ function clusterProblems(active: ActivePool | undefined, allocations: Allocation
   const clashes = [...active.reserved, ...usedInServiceCidrs(active, allocations)].flatMap(
     ({ ip, description, isGuess, mac }) => {
       const vip = allocations.vips.get(virtualIpName(ip));
-      // Skip addresses that are reserved only as a precaution (`isGuess`). Also skip those of foreign hosts (`mac`),
-      // which are reported in the conditions of the address's VirtualIP.
+      // Skip addresses that are reserved only as a precaution (`isGuess`), such as a possible gateway, since a Service
+      // may request those. Also skip those of foreign hosts (`mac`), which are reported in the conditions of their
+      // VirtualIPs.
       return vip === undefined || vip.services.length === 0 || isGuess === true || mac !== undefined
         ? []
         : [`${formatIp(ip)} (assigned to ${formatServices(vip)}) is ${description}`];

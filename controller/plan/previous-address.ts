@@ -48,6 +48,7 @@ export function findPreviousAddress(
   }
   const pool = poolOf(context.allocations.allocator, ip);
   if (pool === undefined || !isFree(context.allocations.allocator, ip)) return undefined;
+  // A pool whose `autoAssign` is false is used only for a Service that requests a pool or an address.
   const isPoolSelectable = pools !== undefined || requested !== undefined || pool.autoAssign;
   // `explainRequestedIp` returns why the address cannot be assigned, if it cannot. "" means no sharing key.
   return isPoolSelectable && explainRequestedIp(context, service, ip, pools, "") === undefined

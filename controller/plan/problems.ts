@@ -3,7 +3,8 @@
  *
  * A VirtualIP is the custom resource for one allocated address. A "claim" is an address that a Service's status lists.
  * An address is "quarantined" when it is withheld for a while because a host outside the cluster uses it. A pool's
- * `effectiveConfig` is its spec or, if that is invalid, its last valid spec.
+ * `effectiveConfig` is its spec or, if that is invalid, its last valid spec. A "sharing key" is an annotation value
+ * that Services must have in common to share an address.
  */
 
 import { type Family, formatIp, type Ip } from "../../lib/address/ip.ts";
@@ -37,6 +38,7 @@ export type NoAddressReason =
   | "SharingConflict"
   /** A host outside the cluster uses the address. */
   | "AddressConflict"
+  /** A host replies for this address and several others, so it is probably doing proxy ARP. */
   | "ProxyARP"
   /** The Service requires dual stack, and the other IP family has no address for it. */
   | "OtherFamilyMissing";
@@ -299,5 +301,6 @@ function poolNotReadyProblem(name: string, entry: PoolEntry): Problem {
 
 /** Describes why a pool without a valid spec is unusable. The text completes the sentence "NAME …". */
 export function describeInvalidPool({ compiled }: PoolEntry): string {
+  // `compiled` is the result of parsing and validating the pool's current spec.
   return `cannot be used: ${compiled.problems[0]?.message ?? "spec.addresses is invalid"}`;
 }

@@ -23,11 +23,13 @@ export function chooseRequestedLast(
 ): ReadonlyMap<Family, Choice> {
   const { allocator, unrequested } = context.allocations;
   const order = poolOrderFor(context, service, request.pools);
-  // The Service's current addresses in `replacedFamilies` are about to be replaced, so they use up no quota.
+  // A `PoolSpace` is a pool with its free addresses. The Service's current addresses in `replacedFamilies` are about to
+  // be replaced, so they use up no quota.
   const quotaIn = (space: PoolSpace, replacedFamilies: readonly Family[]) =>
     remainingQuota(context, service, space, replacedFamilies);
   const preferred = chooseAddresses(unrequested, order, families, quotaIn);
   if (preferred.size === families.length) return preferred;
+  // Try again, and this time allow requested addresses in each family for which no other address was found.
   const v4 = preferred.has(4) ? unrequested : allocator;
   const v6 = preferred.has(6) ? unrequested : allocator;
   const mixed = {

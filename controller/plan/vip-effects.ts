@@ -38,6 +38,7 @@ export function planVipWrite(
       // `inUseBefore` is set if the Service already had the address, so that clients may be using it.
       const { ip, pool, inUseBefore } = decision;
       const services = [buildServiceEntry(service, fulfilledRenumber(service, ip, undefined, request))];
+      // `l2` says on which nodes and interfaces the pool's addresses may be announced.
       const spec = { address: formatIp(ip), pool: pool.name, services, l2: pool.l2, sharingKey, inUseBefore };
       return [{ type: "create-vip", name: virtualIpName(ip), spec }];
     }
@@ -72,8 +73,8 @@ export function notSharedWarnings(
 }
 
 /**
- * The same NotShared warning for an address that the Service already has. It is repeated for as long as the Service
- * cannot share.
+ * The NotShared warning for an address that the Service already has. Unlike a "warn" effect, which is sent once, a
+ * `Notice` is a warning that is repeated for as long as it applies.
  */
 export function notSharedNotices(
   decisions: readonly FamilyDecision[],

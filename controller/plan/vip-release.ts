@@ -26,6 +26,7 @@ export interface LeaseReads {
   readonly version: string;
   /** When this version was first read, with no long gap between reads since. Both times are monotonic milliseconds. */
   readonly sinceMs: number;
+  /** When the Lease was last read. */
   readonly lastMs: number;
 }
 
@@ -41,11 +42,13 @@ export function isExpired(reads: LeaseReads): boolean {
 export type ReleaseDecision =
   /** In use, or being deleted and waiting only for another program's finalizer. */
   | { readonly type: "stays" }
-  /** It has a finalizer from an earlier version of Berth, which would block uninstalling Berth. */
+  /** The VirtualIP has a finalizer from an earlier version of Berth, which would block uninstalling Berth. */
   | { readonly type: "remove-finalizer" }
   /** The address is withheld because a host outside the cluster uses it. It is released when the quarantine ends. */
   | { readonly type: "quarantined"; readonly quarantine: Quarantine }
-  /** It has no Services left, or is being deleted. It may be removed once its holder has stopped announcing. */
+  /**
+   * The VirtualIP has no Services left, or is being deleted. It may be removed once its holder has stopped announcing.
+   */
   | { readonly type: "released" };
 
 export function evaluateRelease(vip: VirtualIP): ReleaseDecision {

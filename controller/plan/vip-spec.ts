@@ -35,6 +35,7 @@ export function buildVipSpec(
   sharingKey: string | undefined,
   context: PlanContext,
 ): VirtualIPSpec {
+  // The pool that the address now belongs to, and its rules for which nodes and interfaces may announce it (`l2`).
   const { name, l2 } = resolvePool(vip, service, context.allocations);
   const index = vip.services.findIndex((other) => serviceKey(other) === serviceKey(entry));
   const services = index < 0 ? [...vip.services, entry] : vip.services.with(index, entry);

@@ -15,7 +15,7 @@ export interface AddressSets {
 export interface PoolConfig {
   readonly name: string;
   readonly autoAssign: boolean;
-  /** Lower values come first, and undefined comes last. */
+  /** The order in which pools are tried for allocation: lower values first, and undefined last. */
   readonly priority: number | undefined;
   /** Which namespaces and Services may use the pool. */
   readonly access: PoolAccess;
@@ -38,10 +38,14 @@ export interface PoolConfig {
 
 export type PoolProblemReason =
   | "InvalidRange"
+  /** A range includes addresses that no Service can use, such as loopback, link-local or multicast ones. */
   | "UnusableAddresses"
+  /** The pool is too large for `spec.avoidBuggyIPs`. */
   | "TooLarge"
   | "Empty"
+  /** Two ranges of this pool overlap. */
   | "Duplicate"
+  /** The pool overlaps another pool, which takes precedence. */
   | "Overlap"
   /** An overlap, as reported by the pool that takes precedence and allocates the addresses. */
   | "OverlapWon"

@@ -27,6 +27,7 @@ const MAX_RESERVED_PER_MESSAGE = 16;
 
 export interface PoolEntry {
   readonly pool: IPPool;
+  /** The result of parsing and validating the current spec: its configuration, if valid, and its problems. */
   readonly compiled: CompiledPool;
   /** The configuration in use: that of the spec if it is valid, or else the last known valid one of this object. */
   readonly effectiveConfig: PoolConfig | undefined;
@@ -102,6 +103,7 @@ export function activePools(
   unknownSubnets?: UnknownSubnets,
   ranges: ClusterRanges = { services: [], pods: [] },
 ): readonly ActivePool[] {
+  // `overlapsWon` collects a pool's reports of the addresses that it owns although a later pool lists them too.
   const earlier: { readonly entry: RankedPool; readonly overlapsWon: PoolProblem[] }[] = [];
   let taken: AddressSets = { 4: undefined, 6: undefined };
   const active: { readonly pool: ActivePool; readonly overlapsWon: readonly PoolProblem[] }[] = [];
@@ -145,6 +147,7 @@ export function hasAddress({ owned }: Pick<ActivePool, "owned">, ip: Ip): boolea
 /** Returns why the pool does not allocate this address, if it is reserved or in a Service CIDR. */
 export function findReservedAddress(pool: ActivePool, ip: Ip): ReservedAddress | undefined {
   const cidr = pool.serviceCidrs.find((cidr) => rangeContains(cidr, ip));
+  // `isUsedByCluster` means that assigning the address to a Service would divert traffic that the cluster needs.
   if (cidr !== undefined) return { ip, description: `in ${cidr.description}`, isUsedByCluster: true };
   return pool.reserved.find((address) => sameIp(address.ip, ip));
 }

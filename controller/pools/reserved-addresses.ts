@@ -51,7 +51,7 @@ export function reservedExternalIps(byService: ReadonlyMap<string, readonly stri
   );
 }
 
-/** The reserved addresses at the last read, and those that were recently removed from a Node that still exists. */
+/** The reserved addresses as last computed, and those that were recently removed from a Node that still exists. */
 export interface ReservedHistory {
   readonly reserved: readonly ReservedAddress[];
   readonly recentlyRemoved: readonly { readonly address: ReservedAddress; readonly untilMs: number }[];
@@ -89,7 +89,7 @@ export function parseNodeNetworks({ node, interfacesJson }: RawNodeNetworks): No
 
 /**
  * Sorted by address, without duplicates. If an address has several sources, the first of these wins: Node object,
- * interface, gateway, subnet, foreign host.
+ * interface, gateway, subnet, `additional` (foreign hosts and guessed gateways).
  */
 export function collectReservedAddresses(
   nodes: readonly NodeAddresses[],

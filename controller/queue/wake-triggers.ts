@@ -14,8 +14,8 @@ import { reportedForeignMac } from "../allocation/foreign-host.ts";
  */
 export function mayUnblockPending(before: VirtualIP | undefined, after: VirtualIP | undefined): boolean {
   // The VirtualIP has no Services left and is not in quarantine (kept to withhold an address that a host outside the
-  // cluster uses). It will therefore soon be deleted, and the deletion triggers the retries. A Service retried now
-  // would still find the address taken, and a Service behind it in the queue could then get it first.
+  // cluster uses). It will therefore soon be deleted, and the deletion retries the waiting Services in order. A Service
+  // retried now would still find the address taken, and one that is later in that order could then get it first.
   if (after?.services.length === 0 && after.quarantine === undefined) return false;
   const remainingQuotas = new Set(quotaKeysOf(after));
   return (
@@ -36,8 +36,8 @@ export function servicesChanged(before: VirtualIP, after: VirtualIP | undefined)
 }
 
 /**
- * The VirtualIPs whose pool does not contain their address ("outside"), is being deleted ("leaving") or is missing
- * ("gone").
+ * The names of the VirtualIPs that have lost their pool, each with the cause: the pool does not contain the address
+ * ("outside"), the pool is being deleted ("leaving"), or the pool is missing ("gone").
  */
 export function vipsWithoutPool({
   allocator,

@@ -105,10 +105,11 @@ function autoAssignOrderFor(context: RuleContext, namespace: string): PoolOrder 
     pool.autoAssign && !pool.deleting && allowsNamespace(context, pool, namespace) ? [index] : [],
   );
   const names = new Set(indexes.flatMap((index) => labelNames(pools[index]?.access.serviceSelector)));
+  // `byLabels` serves `filterByLabels`: the label names that the pools' selectors use, and a cache of its results.
   return { ...defaultOrder(indexes, pools.length), byLabels: { names, cache: new Map() } };
 }
 
-/** The pools at these indexes, in the default allocation order. */
+/** The pools at these indexes, in the order of `allocator.pools`, which is sorted by priority. */
 function defaultOrder(indexes: Iterable<number>, poolCount: number): PoolOrder {
   return { indexes: [], indexSet: createBitSet(indexes, poolCount), isUserOrder: false };
 }

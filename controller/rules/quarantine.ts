@@ -52,7 +52,7 @@ export function vipsToReevaluate(
 
 /**
  * Whether proxy ARP is ruled out for this address: ARP or NDP probes for other addresses in its pool got no reply,
- * whereas a proxy would reply to them all.
+ * whereas a proxy would reply to them all. A pool's `effectiveConfig` is compiled from its last valid spec.
  */
 export function isProxyRuledOut(allocations: Allocations, pools: Pools, { family, value }: Ip): boolean {
   return pools
@@ -81,7 +81,8 @@ export function evaluateConflict(allocations: Allocations, vip: VirtualIP): Conf
   // The MAC in the VirtualIP's Conflict condition, or "unknown" if the condition names none.
   const mac = reportedForeignMac(vip);
   if (mac === undefined) return undefined;
-  // `holder` records the node elected to announce the address. It is undefined until there has been one.
+  // `holder` records the node elected to announce the address. It is undefined until there has been one. `inUseBefore`
+  // means that a Service already had the address when this VirtualIP was created.
   if (vip.holder !== undefined || vip.inUseBefore === true) return "in-use";
   const family = familyOfVipName(vip.meta.name);
   const hostUsesManyAddresses =

@@ -14,8 +14,8 @@ const SUPPORTED_ANNOTATIONS = [...POOL_ANNOTATIONS, ...IPS_ANNOTATIONS, RENUMBER
 /** The warning about unknown annotations lists at most this many, so more need not be kept. */
 const MAX_UNSUPPORTED_ANNOTATIONS = 4;
 /**
- * The limit for all values together. They use it up in the order of SUPPORTED_ANNOTATIONS, and the rest is truncated.
- * Enough for about thirty pool names and the addresses.
+ * The size limit for all annotation values together, enough for about thirty pool names and the addresses. Values are
+ * counted in the order of SUPPORTED_ANNOTATIONS, and whatever exceeds the limit is cut off.
  */
 const MAX_TOTAL_VALUE_BYTES = 4_096;
 

@@ -56,6 +56,7 @@ export function shareRefusal(
     return `${users}; to share an address, all Services need the same berth.dev/sharing-key annotation`;
   }
   if (vipKey !== sharingKey) return `${users} with sharing key "${vipKey}", not "${sharingKey}"`;
+  // The pool that the VirtualIP names or, if the address has since moved to another pool, usually that other pool.
   const pool = resolvePool(vip, service, context.allocations).name;
   const allowsOtherNamespaces = findPoolSpace(context.allocations.allocator, pool)?.pool.sharing === "AcrossNamespaces";
   const inOtherNamespace = others.find((entry) => entry.namespace !== service.meta.namespace);
@@ -107,7 +108,10 @@ export interface Joinable {
   readonly refusal: string | undefined;
 }
 
-/** Finds the lowest address of this family that the Service can share. */
+/**
+ * Finds the lowest address of this family that the Service can share. Here and below, `pools` are the pools that the
+ * Service requests by name, or undefined if it requests none.
+ */
 export function findJoinable(
   context: RuleContext,
   service: Service,

@@ -15,13 +15,14 @@ import {
 } from "./requests.ts";
 
 /**
- * For each kind of request, `sources` are the supported annotation names, Berth's own first. `aliases` are unsupported
- * suffixes (the part after the domain) that users commonly try.
+ * For each kind of request, `sources` are the supported annotation names, Berth's own first and then MetalLB's.
+ * `aliases` are unsupported suffixes (the part after the domain) that users commonly try.
  */
 const SUPPORTED: readonly { readonly sources: readonly string[]; readonly aliases: readonly string[] }[] = [
   { sources: IPS_ANNOTATIONS, aliases: ["ip", "address", "addresses", "ip-address", "loadBalancerIP"] },
   { sources: POOL_ANNOTATIONS, aliases: ["pools", "ip-pool", "address-pools"] },
   { sources: SHARING_ANNOTATIONS, aliases: ["share", "shared-ip", "allow-shared"] },
+  /** berth.dev/renumber asks for the Service's address to be replaced with a different one. */
   { sources: [RENUMBER_ANNOTATION], aliases: [] },
 ];
 const DOMAINS = ["berth.dev", "metallb.io", "metallb.universe.tf"];

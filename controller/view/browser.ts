@@ -114,8 +114,9 @@ export class Browser {
   }
 
   /**
-   * `speaker` is the state of Berth's agent on the node, and `holds` is the number of addresses that the node
-   * announces.
+   * `speaker` is the state of Berth's agent on the node: "runs", "silent" (its Lease has expired) or "missing" (it has
+   * no Lease). `holds` is the number of addresses that the node announces, and `notes` are remarks such as "kube-proxy
+   * is not ready".
    */
   #renderNode({ name, speaker, holds, notes }: NodeRow): DomElement {
     const held = holds === 1 ? "1 address" : `${holds} addresses`;

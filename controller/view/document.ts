@@ -1,6 +1,7 @@
 /**
  * The web UI's HTML, before the script fills it with data from the cluster. `#verdict` shows the number of problems,
- * and `#late` is the banner that appears when the data could not be refreshed.
+ * and `#late` is the banner that appears when the data could not be refreshed. A "move" is a change of the node that
+ * announces an address.
  */
 export const DOCUMENT = `<!doctype html>
 <html lang="en">

@@ -6,6 +6,7 @@ import { usedByText, type VirtualIP } from "../../lib/model/virtual-ip.ts";
 
 export interface Move {
   readonly address: string;
+  /** The Services that use the address, as comma-separated "namespace/name". */
   readonly services: string;
   /** The change in words, such as "was released" or "node-a → node-b (reason)". */
   readonly what: string;

@@ -27,12 +27,14 @@ export interface PageState {
 
 export interface PagePool {
   readonly name: string;
+  /** The pool's address ranges, separated by commas. */
   readonly addresses: string;
   /** The pool's usage, one entry per IP family. `share` is the fraction of the addresses in use, from 0 to 1. */
   readonly use: readonly { readonly text: string; readonly share: number }[];
 }
 
 export interface PageAddress extends AddressRow {
+  /** The address had a move within MOVE_HIGHLIGHT_MS, so its row is highlighted. */
   readonly moved: boolean;
 }
 

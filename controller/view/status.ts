@@ -1,4 +1,7 @@
-/** Builds the one-screen overview for `kubectl berth status` and the web UI, with the problems first. */
+/**
+ * Builds the one-screen overview for `kubectl berth status` and the web UI, with the problems first. A `vip` is a
+ * VirtualIP, the custom resource for one allocated address, and its `holder` is the node that announces the address.
+ */
 
 import type { Family } from "../../lib/address/ip.ts";
 import { findCondition, isProblemCondition } from "../../lib/model/conditions.ts";
@@ -89,7 +92,8 @@ function listProblems(view: ClusterView, nodes: readonly NodeRow[]): readonly st
     ...(view.pools.length === 0 ? ["No IPPool found. Create one with free addresses from your network"] : []),
     ...(hasActiveController(view) ? [] : [NO_CONTROLLER_MESSAGE]),
     ...speakers,
-    // An address that left its pool but still works is reported only by `kubectl berth doctor`.
+    // After a pool is edited or deleted, an assigned address may no longer be in it. That is reported here only if the
+    // VirtualIP also has a problem condition. If the address still works, only `kubectl berth doctor` reports it.
     ...outsidePoolProblems(
       view,
       view.vips.filter(({ conditions }) => conditions.some(isProblemCondition)),
@@ -152,6 +156,7 @@ function nodeNotes(node: Node): readonly string[] {
   return [
     ...(node.ready ? [] : ["not Ready"]),
     ...(isExcluded(node) ? ["excluded by label: announces only if no other node can"] : []),
+    /** "Drained" refers to the annotation set by `kubectl berth drain`, not to `kubectl drain`. */
     ...(isDrained(node) ? ["drained: announces only if no other node can (undo with kubectl berth undrain)"] : []),
     ...(isOutOfService(node) ? ["out of service"] : []),
   ];

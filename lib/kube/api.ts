@@ -61,8 +61,8 @@ export interface Informer<T> {
    */
   relist(): void;
   /**
-   * Lists again because the watch appears to be lagging or dead. Unlike `relist`, this lets a list in progress
-   * continue.
+   * Call this when the watch appears to be lagging or dead. It lists again like `relist`, except that a list in
+   * progress is allowed to continue.
    */
   relistIfStale(): void;
   /**

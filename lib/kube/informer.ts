@@ -165,6 +165,7 @@ class ReflectorInformer<T> implements Informer<T> {
     this.#inbox.enqueue({
       type: "list-failed",
       request,
+      /** "refused" stands for an error response from the API server, not for a refused connection. */
       failure: { kind: "refused", retryAfterMs: UNAVAILABLE_RETRY_MS },
     });
     if (this.#synced) return;

@@ -16,6 +16,7 @@ export class OpenWatch implements WatchHandle {
   #ended = false;
   #disconnect: () => void = () => {};
 
+  /** `unregister` removes this watch from the API client's set of open watches. It is called when the watch ends. */
   constructor(handlers: WatchHandlers, onClosed: () => void) {
     this.#handlers = handlers;
     this.#onClosed = onClosed;

@@ -159,6 +159,7 @@ export type ReflectorEffect =
   | { readonly type: "open-watch"; readonly watch: number; readonly query: Readonly<Record<string, string>> }
   | { readonly type: "close-watch"; readonly watch: number }
   | { readonly type: "deliver"; readonly delivery: Delivery }
+  /** For logs and metrics only: the list or watch starts again after `delayMs`. */
   | { readonly type: "restarted"; readonly reason: ReflectorReason; readonly delayMs: number };
 
 export interface ReflectorStep {

@@ -83,6 +83,7 @@ type WatchEvent = Extract<ReflectorInput, { type: "event" }>;
 export function initialReflector(seed: number): ReflectorState {
   return {
     phase: { type: "stopped" },
+    /** Numbers the list requests and watches, so that late results of earlier ones can be ignored. */
     sequence: 0,
     resourceVersion: "",
     failures: 0,
@@ -143,6 +144,7 @@ export function stepReflector(state: ReflectorState, input: ReflectorInput, now:
  * heap.
  */
 function onListed(state: ReflectorState, phase: Listing, input: Listed, now: number): ReflectorStep {
+  // `versionOnly` marks the one-item list of `startVersionCheck`, whose items are not delivered.
   if (phase.versionOnly) {
     return indicatesEtcdRestore(input.resourceVersion, state.resourceVersion)
       ? startList(state, true, now)
@@ -175,6 +177,7 @@ function onListFailed(state: ReflectorState, phase: Listing, failure: ReflectorF
   if (failure.kind === "expired" && phase.continueToken !== "") {
     return prependEffects([{ type: "restarted", reason: "expired", delayMs: 0 }], startList(state, false, now));
   }
+  // "too-long" means that the response exceeded the size limit.
   if (failure.kind === "too-long" && (state.pageSize > 1 || !phase.paged)) {
     const pageSize = Math.ceil(state.pageSize / PAGE_SIZE_DIVISOR);
     return prependEffects(

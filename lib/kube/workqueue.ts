@@ -117,7 +117,7 @@ export class WorkQueue {
 
   /**
    * Queues a failed key after its back-off, or after `minDelayMs` if that is longer. The back-off doubles from minMs to
-   * maxMs, and the delay is a random 50% to 100% of it. Returns the delay.
+   * maxMs, and `random` (0 to 1) scales it to between 50% and 100%. Returns the delay.
    */
   retry(key: string, now: number, random: number, minDelayMs = 0): number {
     const failures = this.#failures.get(key) ?? 0;

@@ -35,8 +35,8 @@ export const LB_CLASS = "berth.dev/l2";
  * the controller first. The leftover finalizers would then block deletion of the CRDs, and of any namespace with a
  * Service that had an address.
  *
- * The controller needs no finalizer to release an address safely. It clears the Service's status, waits until the node
- * has stopped announcing the address, and only then deletes the VirtualIP that reserves it.
+ * The controller needs no finalizer to release an address safely. It clears the Service's status, waits until no node
+ * replies to ARP or NDP for the address, and only then deletes the VirtualIP, the custom resource that reserves it.
  */
 export const SERVICE_FINALIZER = "service.kubernetes.io/load-balancer-cleanup";
 export const VIRTUAL_IP_FINALIZER = "berth.dev/held";

@@ -34,6 +34,7 @@ export const LEASE_SELECTOR = `${COMPONENT_LABEL} in (${SPEAKER_COMPONENT},${CON
  */
 export const LEASE_EXPIRY_MS = 10_000;
 
+/** The node's network interfaces (`SpeakerNodeInfo.interfaces`), as JSON. */
 export const INTERFACES_ANNOTATION = "berth.dev/interfaces";
 /** Whether kube-proxy is ready on the node: "true" or "false". Older speakers omit it, which means true. */
 export const PROXY_READY_ANNOTATION = "berth.dev/proxy-ready";

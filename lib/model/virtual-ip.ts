@@ -50,8 +50,9 @@ export interface Holder {
   /** Node name; "" if the last holder gave up the address and no node has taken it over. */
   readonly node: string;
   /**
-   * The ID of the speaker process (Berth's agent on the node) that won the election. After a rolling update another
-   * process on that node announces the address; the node's Lease says which.
+   * The ID of the speaker process (Berth's agent on the node) that won the election. A rolling update does not change
+   * this field, although a new process then announces the address. Each node has a Lease that names its current
+   * process.
    */
   readonly instance: string;
   /** A counter that rises with each change of the record. */

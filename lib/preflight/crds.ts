@@ -14,6 +14,16 @@ export interface RequiredCrd {
   readonly fields: Readonly<Record<string, readonly string[]>>;
 }
 
+/**
+ * The custom resource for one allocated address. Only the presence of the fields is checked. The less obvious ones:
+ * - `usedBy`: the address's Services as one string, for a kubectl column.
+ * - `sharingKey`: the annotation value that lets several Services share the address.
+ * - `quarantine`: set while the address is withheld because a host outside the cluster uses it.
+ * - `inUseBefore`: a Service already had the address when the object was created.
+ * - `l2`: which nodes and interfaces may announce the address, and which nodes are preferred.
+ * - `holder`: the node that announces it. `instance` is the ID of Berth's process there, `epoch` counts the changes of
+ *   holder, and `from` is the previous holder during a planned move.
+ */
 export const VIRTUAL_IP_CRD: RequiredCrd = {
   kind: "VirtualIP",
   plural: "virtualips",

@@ -24,7 +24,8 @@ export interface HealthServer {
 /**
  * Listens with SO_REUSEPORT, because during a rolling update the surge pod shares the host's network, and so the port,
  * with the pod that it replaces. The kernel spreads connections over both, so a probe meant for one pod may reach the
- * other, and nothing may depend on which one responded. Rejects with "os" if the port cannot be opened.
+ * other, and nothing may depend on which one responded. If the port cannot be opened, rejects with a BerthError whose
+ * code is "os" (operating system error).
  */
 export async function startHealthServer(options: HealthOptions): Promise<HealthServer> {
   const server = createServer((request, response) => {

@@ -27,8 +27,8 @@ export interface LogSink {
 
 /**
  * Serialises an error as its code, message and cause. Other fields are dropped, because a DOMException (thrown on a
- * timeout) has thirty irrelevant ones. An error is expected, and logged without its stack, if it has a code other than
- * "internal" (a refused connection, for example) or is the cause of an expected error.
+ * timeout) has thirty irrelevant ones. The stack is logged only for unexpected errors. An error counts as expected if
+ * it has a code other than "internal" (a refused connection, for example) or is the cause of an expected error.
  */
 function serialiseError(thrown: unknown, isParentExpected = false): unknown {
   // Check the shape and not `instanceof`, because a DOMException may be an Error from another realm.

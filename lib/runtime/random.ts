@@ -1,6 +1,6 @@
 /**
- * A source of random numbers in [0, 1). Pure code receives it as a parameter, so that a seed fully determines a
- * simulation.
+ * A source of random numbers in [0, 1). Pure code receives it as a parameter, so that tests can reproduce a run from a
+ * seed.
  */
 export type Random = () => number;
 

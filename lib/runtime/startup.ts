@@ -38,7 +38,7 @@ const STABLE_MS = 5_000;
 
 /**
  * Runs the steps, and reports their progress to the startup probe on the socket `socketName`. That name is "" if the
- * manifest has no startup probe. The checks are then skipped, and the ports are opened before `join`.
+ * manifest has no startup probe. The checks are then skipped, and the ports are opened before `startWork`.
  */
 export async function startProgram(socketName: string, steps: StartupSteps, log: Logger): Promise<void> {
   if (socketName === "") {

@@ -52,7 +52,9 @@ export interface ArchiveOptions {
 export interface ArchiveSummary {
   /** The digest of the manifest or, for several platforms, of their index. */
   readonly digest: string;
+  /** The size of the archive file, in bytes. */
   readonly sizePacked: number;
+  /** For each platform (`name`, such as "linux/arm64"), the size of its layers with and without compression. */
   readonly images: readonly { readonly name: string; readonly sizePacked: number; readonly sizeUnpacked: number }[];
 }
 

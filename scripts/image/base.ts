@@ -22,6 +22,7 @@ const libraryPackages = ["libc6", "libgcc-s1", "libstdc++6", "libatomic1", "gcc-
  * @param addons Native addons whose shared libraries must be included too.
  */
 export function installBase(platform: Platform, addons: readonly string[]): void {
+  // `nodeHome` has Node for this platform, `sysroot` has its shared libraries, and `rootFs` becomes the image.
   const { nodeHome, sysroot, rootFs } = platform;
   const node = join(nodeHome, "bin/node");
   installNode(platform, node);
@@ -43,7 +44,10 @@ export function installBase(platform: Platform, addons: readonly string[]): void
   }
 }
 
-/** Stripping the symbol table makes Node 33 MB smaller. Addons link against the dynamic symbol table, which is kept. */
+/**
+ * Stripping the symbol table makes Node 33 MB smaller. Addons link against the dynamic symbol table, which is kept. A
+ * platform other than this machine's (`native`) needs the cross tool, whose name starts with the GNU target triplet.
+ */
 function installNode({ native, rootFs, triplet }: Platform, node: string): void {
   const tempDirectory = mkdtempSync(join(tmpdir(), "berth-image-"));
   const stripped = join(tempDirectory, "node");
@@ -60,7 +64,7 @@ function installNode({ native, rootFs, triplet }: Platform, node: string): void 
 /** Returns the sorted absolute paths of the programs' shared libraries, including the loader. */
 function findSharedLibraries(platform: Platform, programs: readonly string[]): string[] {
   const { loader, sysroot } = platform;
-  // This is what ldd(1) does, but ldd only knows the loaders for this machine's architecture.
+  // This is what ldd(1) does, but ldd only knows the loaders for this machine's architecture. Others run under QEMU.
   const lists = programs.map((program) =>
     run([...emulatorPrefix(platform, sysroot), join(sysroot, loader), "--list", program]),
   );

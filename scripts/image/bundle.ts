@@ -72,6 +72,7 @@ const stubImportsPlugin = (stubs: readonly StubbedImport[]): Plugin => ({
       const match = stubs[index];
       if (match === undefined) return undefined;
       used.add(match);
+      // "absent" is an arbitrary esbuild namespace, which routes the import to the `onLoad` callback below.
       return { path: `${index}:${path}`, namespace: "absent" };
     });
     onLoad({ filter: /./, namespace: "absent" }, ({ path }) => ({

@@ -17,7 +17,7 @@ interface Lock {
   readonly packages: Readonly<Record<string, { readonly version: string; readonly integrity?: string }>>;
 }
 
-/** Fetches and builds the platform's dependencies. Does nothing for this machine's own platform. */
+/** Fetches and builds the platform's dependencies. Does nothing for this machine's own (`native`) platform. */
 export function prepareCrossBuild(platform: Platform): void {
   if (platform.native) return;
   const lock = readFileSync(join(root, "package-lock.json"), "utf8");
@@ -64,7 +64,10 @@ function fetchPackage({ directory }: Platform, name: string, version: string | u
   }
 }
 
-/** Cross-compiles the addon with npm's own node-gyp, as scripts/compile-addon.mjs does for this machine. */
+/**
+ * Cross-compiles the addon with npm's own node-gyp, as scripts/compile-addon.mjs does for this machine. `nodeHome` is
+ * the directory of the target platform's Node package, and `triplet` is the prefix of the GNU cross tools.
+ */
 function compileAddon({ directory, nodeArch, nodeHome, triplet }: Platform, name: string): void {
   const copy = join(directory, "node_modules", name);
   cpSync(join(root, "node_modules", name), copy, { recursive: true });

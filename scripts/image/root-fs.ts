@@ -18,6 +18,7 @@ export async function buildRootFs(platform: Platform, version?: string): Promise
   mkdirSync(platform.rootFs, { recursive: true });
   /** The base is the Node runtime, the shared libraries and the user accounts. */
   installBase(platform, nativeAddonPaths(platform));
+  // The app is the bundled controller and speaker programs, with their licences.
   const packages = await installApp(platform, version);
   await installCliInImage(platform.rootFs, version);
   normaliseDirectoryModes(platform.rootFs);

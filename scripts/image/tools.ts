@@ -24,6 +24,7 @@ function findOnPath(...names: readonly string[]): string | undefined {
 
 /** Finds QEMU for the platform. The binary has one of two names, depending on the package version. */
 const findQemu = ({ triplet }: Platform): string | undefined => {
+  // A GNU target triplet, such as aarch64-linux-gnu, starts with the processor.
   const [processor] = triplet.split("-");
   return findOnPath(`qemu-${processor}-static`, `qemu-${processor}`);
 };

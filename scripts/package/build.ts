@@ -30,6 +30,7 @@ export async function buildPackage(directory: string, platforms: readonly Platfo
 export function writeLauncher(directory: string, program: (typeof programs)[number]): void {
   const define = { PROGRAM: JSON.stringify(program), NODE_BUILT_WITH: JSON.stringify(process.versions.node) };
   const source = readFileSync(launcherPath, "utf8");
+  // The old target lets the launcher run on an outdated Node, where it reports that Node is older than NODE_BUILT_WITH.
   const { code } = transformSync(source, { loader: "ts", format: "cjs", target: "node12", define });
   const path = join(directory, `berth-${program}.cjs`);
   installText(`#!/usr/bin/env node\n${code}`, path);

@@ -5,7 +5,7 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 
-/** Both are defined at build time, separately for each command. */
+/** The build substitutes these two constants, separately for each command. */
 declare const PROGRAM: "controller" | "speaker";
 declare const NODE_BUILT_WITH: string;
 

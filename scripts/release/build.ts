@@ -62,8 +62,8 @@ export async function buildRelease(
 }
 
 /**
- * Packs the npm package for all platforms, with the release's version. A plain `npm pack` covers only this machine's
- * platform.
+ * Packs Berth's programs as one npm package for all platforms, with the release's version. A plain `npm pack` covers
+ * only this machine's platform.
  */
 async function packPackage(
   { version }: ReleaseOptions,

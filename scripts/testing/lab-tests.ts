@@ -19,6 +19,7 @@ export const DEFAULT_TESTS: Readonly<Record<string, number>> = {
   smoke: 90,
   crds: 30,
   allocation: 115,
+  /** Unplugs a node's network cable. */
   "matrix/cable": 20,
   "matrix/sigterm": 20,
   "matrix/split": 30,
@@ -42,6 +43,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
    */
   helm: 330,
   interfaces: 60,
+  /** Tests the lab itself, including its ways of injecting faults. */
   lab: 90,
   "address-retention": 120,
   nodes: 90,
@@ -50,6 +52,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "raw-socket": 5,
   /** Half of this time is spent building the release. */
   release: 240,
+  /** Pools that overlap addresses which the cluster or its network uses. */
   "safe-pools": 90,
   ui: 90,
   uninstall: 130,

@@ -34,7 +34,8 @@ const SLOW_SIMULATIONS = [
 ];
 
 /**
- * Returns the stages of `make check`, which need no root. By default they run only part of the simulation tests.
+ * Returns the stages of `make check`, which need no root.
+ * @param simulation "part" leaves out SLOW_SIMULATIONS, and "full" includes them.
  * @param excludedFolders Folders under test/ to leave out. Used only if `simulation` is "full".
  */
 export function checkStages(
@@ -88,7 +89,10 @@ function localStages(excludedFolders: readonly string[]): readonly Stage[] {
   ];
 }
 
-/** Tests with one of these prefixes run in a separate lab with the given setting. All other tests share one lab. */
+/**
+ * A test named `KEY/NAME`, such as "flannel/NAME", runs in a separate lab that is started with that key's environment
+ * variable. All other tests share one lab.
+ */
 const LAB_VARIANTS: Readonly<Record<string, string>> = {
   iptables: "BERTH_LAB_PROXY=iptables",
   flannel: "BERTH_LAB_NETWORK=flannel",

@@ -1,4 +1,7 @@
-/** Counts the results of a test run. Each stage produces a tally, and their sum gives the summary line. */
+/**
+ * Counts the results of a test run. Each stage of the run, such as the type check or the unit tests, produces a tally,
+ * and their sum gives the summary line.
+ */
 
 /** The test counts of one or more stages. */
 export interface Tally {

@@ -73,6 +73,7 @@ export function mergeServiceSlices(slices: readonly SliceSummary[]): ServiceEndp
  * each of those Services that has externalTrafficPolicy Local.
  */
 export interface AddressEndpoints {
+  /** At least one Service uses the address. */
   readonly hasServices: boolean;
   /**
    * At least one of the Services has a ready or serving endpoint somewhere. A Service without endpoints must not take

@@ -30,6 +30,10 @@ export function toNodeObjectInfo(node: Node): NodeObjectInfo {
   };
 }
 
+/**
+ * Why a node may not announce: no Node object is known for it, it has the out-of-service taint or the exclude label, or
+ * the IPPool's node selector does not match it.
+ */
 export type NodeExclusion = "node-unknown" | "out-of-service" | "exclude-label" | "node-selector";
 
 export interface NodeRules {

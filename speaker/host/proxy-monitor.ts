@@ -34,8 +34,8 @@ const ADDRESSES_MAX = 8;
 
 export interface ProxyMonitor {
   /**
-   * Skips the start-up wait, during which a closed health port counts as not ready. Call this if the previous speaker
-   * process on this node reported kube-proxy as ready a moment ago.
+   * Skips the start-up wait, during which a closed health port means "not ready yet" rather than "kube-proxy is not
+   * installed". Call this if the previous Berth process on this node reported kube-proxy as ready a moment ago.
    */
   assumeReady(): void;
   stop(): void;

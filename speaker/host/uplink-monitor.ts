@@ -22,7 +22,7 @@ import { gatewaysEverRepliedGauge, uplinkLostInterfaces } from "./metrics.ts";
 
 export interface UplinkMonitorOptions {
   readonly log: Logger;
-  /** Called for each round, because the targets can change. */
+  /** The gateways to ping, each with its interface. Called for each round, because they can change. */
   readonly targets: () => readonly UplinkTarget[];
   /** All of the node's interfaces, whether or not their gateway is pinged. */
   readonly interfaces: () => readonly string[];

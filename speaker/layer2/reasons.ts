@@ -37,11 +37,14 @@ export const MOVE_REASONS = [
   "holder-node-gone",
   /** The previous holder cleared the holder record or released its Lease. */
   "holder-released",
+  /** The holder is no longer a candidate, and did not hand the address over. */
   "holder-not-candidate",
   /** Released, because a host outside the cluster took the address while no node could announce it. */
   "address-in-use",
   "hand-over-shutdown",
+  /** The holder handed over because it is no longer a candidate, or was labelled to be excluded from load balancers. */
   "hand-over-not-candidate",
+  /** The holder handed over because it has no ready endpoint left to forward traffic to. */
   "hand-over-no-endpoint",
   /**
    * externalTrafficPolicy Local: the holder's Node is not Ready, so the node controller is about to remove its
@@ -60,6 +63,7 @@ export const MOVE_REASONS = [
   ...FAULT_REASONS,
   /** A node reasserted an address that it held, for example after a failed hand-over or after etcd was restored. */
   "taken-back",
+  /** The holder is the same node, but announces on another interface. */
   "interface-changed",
   /** A new speaker process took the address from an earlier one on the same node. */
   "same-node-restart",
@@ -80,7 +84,9 @@ const VOLUNTARY_REASONS: ReadonlySet<string> = new Set<MoveReason>(["hand-over-p
 export type WithdrawalReason =
   /** The successor in a hand-over was seen announcing. */
   | "successor-heard"
+  /** The successor in a hand-over was not seen announcing in time. */
   | "hand-over-timeout"
+  /** The holder record names another node. */
   | "record-names-other"
   /** The holder record names no node. */
   | "released"
@@ -109,8 +115,13 @@ export type ExclusionReason =
   | "no-speaker"
   | "speaker-lease-expired"
   | "speaker-leaving"
+  /**
+   * The address is configured on the node, so its kernel replies to ARP or NDP for it, whichever node is the holder.
+   */
   | "answered-by-kernel"
+  /** No interface is in the address's subnet. */
   | "no-interface"
+  /** The node has none of the interfaces that the pool lists. */
   | "no-such-interface"
   | "no-carrier";
 

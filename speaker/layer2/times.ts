@@ -6,6 +6,7 @@
  * - Hand-over: a planned move from the holder to a successor. To withdraw is to stop announcing.
  * - Leaving: a node that is shutting down, and has marked its Lease to say so.
  * - Failure detector: probes the peers (other nodes) by ARP and NDP, and declares failed those that do not reply.
+ * - Speaker: Berth's process on each node.
  * - Foreign host: a host outside the cluster.
  */
 export const TIMES = {
@@ -25,10 +26,10 @@ export const TIMES = {
    */
   leavingGraceMs: 1_000,
   /**
-   * How long a leaving node's announcements are ignored after a successor has started. The successor may send its
-   * announcement up to `announceBudgetMs` later, and the leaving node continues until it sees it. With a shorter time,
-   * each would withdraw for the other. When two nodes take over from the same failed holder, the higher-ranked one
-   * ignores the other for this long, plus the time needed to send its own announcements.
+   * How long a successor that has taken over ignores the leaving node's announcements. The successor's own announcement
+   * may go out up to `announceBudgetMs` later, and the leaving node keeps announcing until it sees that. With a shorter
+   * time, both nodes would see the other's announcement and withdraw. When two nodes take over from the same failed
+   * holder, the higher-ranked one ignores the other for this long, plus the time needed to send its own announcements.
    */
   inFlightGraceMs: 400,
   /** How long a successor that failed to announce is skipped. */
@@ -39,7 +40,10 @@ export const TIMES = {
   detectorRankDelayMs: 100,
   /** Time for an unresponsive speaker to recover if its node still replies. The kernel keeps forwarding meanwhile. */
   speakerRestartGraceMs: 2_000,
-  /** The failure detector ignores a new record for this long, unless its holder has been seen announcing. */
+  /**
+   * A new holder has this long to start announcing. The failure detector does not probe it for the address before then,
+   * unless it has been seen announcing.
+   */
   newRecordGraceMs: 1_000,
   /**
    * How long a node that announced the address is assumed to hold it, although the record does not name it. After that
@@ -67,7 +71,7 @@ export const TIMES = {
   confirmReadMs: 200,
   /** Without the API server, a holder that withdrew probes and resumes after (rank + 1) times this delay. */
   resumeRankDelayMs: 100,
-  /** The interval between probes of a holder that still replies but has lost its API connection. */
+  /** The interval between probes of a holder that still replies although it has stopped renewing its Lease. */
   cutOffRetryMs: 3_000,
   /** The retry delay when a peer that the record does not name replies for the address. */
   peerRetryMs: 2_000,

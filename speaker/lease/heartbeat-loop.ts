@@ -56,6 +56,9 @@ export interface Heartbeat {
   shutdown(): void;
   /** Ends shutdown by clearing the Lease's holderIdentity, once the node's addresses have moved to other nodes. */
   release(): void;
+  /**
+   * Whether this process is waiting for the Lease, holds it ("acting"), has handed it over, has lost it, or has ended.
+   */
   readonly role: HeartbeatRole["type"];
   /** Whether the API server responded to the last request. */
   readonly apiStatus: HeartbeatState["apiStatus"];

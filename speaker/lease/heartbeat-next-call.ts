@@ -123,6 +123,7 @@ function nextCallWhileActing(state: HeartbeatState, now: number): LeaseCall | "e
     type: "renew",
     from: lease,
     nodeInfo: nodeInfoToWrite(state),
+    /** Tells the other nodes that this speaker is shutting down, so that they take over its addresses. */
     leaving: state.shutdown === "requested",
     removesNextInstance: next !== "" && now - state.nextInstanceSinceMs >= NEXT_EXPIRY_MS,
   };

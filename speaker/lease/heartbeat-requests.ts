@@ -1,7 +1,7 @@
 /**
- * Builds the API requests with which a speaker acquires, renews and gives up its node's Lease. Writes are JSON patches
- * (RFC 6902) that test the fields they rely on and touch nothing else, so an annotation written by another process
- * survives every renewal. The API server returns 422 if a test fails.
+ * Builds the API requests with which a speaker (Berth's agent on a node) acquires, renews and gives up its node's
+ * Lease. Writes are JSON patches (RFC 6902) that test the fields they rely on and touch nothing else, so an annotation
+ * written by another process survives every renewal. The API server returns 422 if a test fails.
  *
  * An "instance" is the ID of one speaker process. Besides the node's interfaces and health ("node info"), the
  * annotations hold `next-instance` (a process queued to get the Lease in a rolling update), `previous-instance` (the
@@ -43,6 +43,10 @@ const LEASE_API_VERSION = "coordination.k8s.io/v1";
 /** One operation of a JSON patch. It is a type alias because an interface would not be assignable to Json. */
 type PatchOperation = { readonly op: "test" | "add" | "remove"; readonly path: string; readonly value?: Json };
 
+/**
+ * `call` is the operation to perform, and `call.from` the version of the Lease that it is based on. "queue" registers
+ * this process as `next-instance`, and "unqueue" withdraws that registration.
+ */
 export function buildLeaseRequest(call: LeaseCall, context: LeaseContext): LeaseRequest {
   const { namespace, node } = context;
   const path = apiPath(LEASE_API_VERSION, "leases", { namespace, name: speakerLeaseName(node) });

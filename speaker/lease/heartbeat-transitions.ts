@@ -3,7 +3,8 @@
  * heartbeat, the pure state machine that acquires and renews that Lease.
  *
  * The roles are "waiting" (for the Lease), "acting" (the Lease names this process), "handed" (it passed the Lease to
- * the next process on this node), "lost" (another process took it) and "ended".
+ * the next process on this node), "lost" (another process took it) and "ended". In the Lease, `instance` is the process
+ * that holds it, `nextInstance` the one that waits for it, and `previousInstance` the one that passed it on.
  */
 import { compareResourceVersions, higherResourceVersion } from "../../lib/kube/resource-version.ts";
 import { isRenewed, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
@@ -24,6 +25,7 @@ export function applyCallSuccess(state: HeartbeatState, callType: string | undef
   if (callType === "release" || callType === "unqueue")
     return { state: { ...state, role: { type: "ended" } }, effects: [{ type: "ended" }] };
   if (callType === "queue")
+    // `queuedOnce`: from now on, do not displace another waiting process. `behind` is the process that has the Lease.
     return { state: { ...state, queuedOnce: true }, effects: [{ type: "queued", behind: lease.instance }] };
   if (callType === "renew" && lease.leaving && !state.leavingEmitted && lease.nextInstance === "") {
     return { state: { ...state, leavingEmitted: true }, effects: [{ type: "leaving" }] };

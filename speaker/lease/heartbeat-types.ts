@@ -47,7 +47,9 @@ export type LeaseCall =
   /** Registers this process as the next instance. "unqueue" withdraws the registration. */
   | { readonly type: "queue"; readonly from: SpeakerLease }
   | { readonly type: "unqueue"; readonly from: SpeakerLease }
+  /** On shutdown, makes the next instance (`to`) the holder of the Lease. */
   | { readonly type: "hand-over"; readonly from: SpeakerLease; readonly to: string }
+  /** On shutdown without a next instance, leaves the Lease without a holder. */
   | { readonly type: "release"; readonly from: SpeakerLease };
 
 export interface HeartbeatState {
@@ -69,7 +71,10 @@ export interface HeartbeatState {
   readonly nodeInfo: SpeakerNodeInfo | undefined;
   /** The ID of the last request sent. */
   readonly request: number;
-  /** Only one request is in flight at a time. */
+  /**
+   * Only one request is in flight at a time. `request` is its ID, and `highestVersion` is the highest resourceVersion
+   * that had been seen when it was sent.
+   */
   readonly inFlight:
     | { readonly request: number; readonly call: LeaseCall; readonly sentMs: number; readonly highestVersion: string }
     | undefined;

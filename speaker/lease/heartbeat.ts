@@ -66,7 +66,9 @@ export function initialHeartbeat(node: string, instance: string, seed: number): 
     refusals: 0,
     apiStatus: "unknown",
     shutdown: "no",
+    /** Whether the speaker has been told that the Lease is marked as leaving. */
     leavingEmitted: false,
+    /** Whether this process has registered as the next instance before. */
     queuedOnce: false,
     nextInstanceSinceMs: 0,
     random: seed,
@@ -118,6 +120,7 @@ function onObserved(state: HeartbeatState, lease: SpeakerLease | undefined, now:
 
 function onAnswered(state: HeartbeatState, input: AnsweredInput, now: number): HeartbeatStep {
   const sent = state.inFlight;
+  // `restored` means that the API server is reachable again after a request got no response.
   const effects: HeartbeatEffect[] = [{ type: "api-responded", restored: state.apiStatus === "lost" }];
   const answered: HeartbeatState = { ...state, inFlight: undefined, apiStatus: "reachable" };
   if (input.lease === undefined) {
@@ -227,6 +230,7 @@ function onNodeInfo(state: HeartbeatState, nodeInfo: SpeakerNodeInfo, now: numbe
   return sendDueCall(isFirst ? { ...next, dueMs: Math.min(state.dueMs, now) } : advanceForNodeInfo(next, now), [], now);
 }
 
+/** Moves the next call forward if the node info has changed in a way that should not wait for the regular renewal. */
 function advanceForNodeInfo(state: HeartbeatState, now: number): HeartbeatState {
   if (state.role.type !== "acting" || !hasUrgentNodeInfo(state)) return state;
   return { ...state, dueMs: Math.min(state.dueMs, Math.max(now, state.lastWriteMs + MIN_WRITE_INTERVAL_MS)) };

@@ -95,7 +95,7 @@ export type LeaseStatus =
   | "released"
   /** No Lease of that node was seen in the last hour. */
   | "absent"
-  /** The observer's own watch is not working, or has not been working for long enough to decide. */
+  /** This node's watch is not working, or has not been working for long enough to decide. */
   | "unknown";
 
 export function initialPeers(self: string, now: number): PeersState {
@@ -147,7 +147,7 @@ export function getLeaseStatus(state: PeersState, node: string, now: number): Le
   return peer.present && now - peer.changedMs < LEASE_EXPIRY_MS ? "fresh" : "unknown";
 }
 
-/** Whether the node has missed at least one renewal. False if this observer cannot know. */
+/** Whether the node has missed at least one renewal. False if its Lease is unknown or our watch is not working. */
 export function hasMissedRenewal(state: PeersState, node: string, now: number): boolean {
   return (msSinceRenewal(state, node, now) ?? 0) >= LEASE_MISSED_MS;
 }

@@ -1,7 +1,7 @@
 /**
  * Serves /metrics on a host port that another program may already use (for example MetalLB's speaker in FRR mode).
- * Announcing addresses does not depend on the port. So if it is taken, the speaker carries on, reports the problem in
- * its log and in an event on its pod, and retries.
+ * Announcing addresses does not depend on the port. So if it is taken, Berth's speaker (its process on each node)
+ * carries on, reports the problem in its log and in an event on its pod, and retries.
  */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";

@@ -1,6 +1,6 @@
 /**
- * Start-up checks that show whether a new speaker process could take over from the one that is running on its node, as
- * it must in a rolling update.
+ * Start-up checks for the speaker, Berth's per-node process that announces Service addresses. They show whether a new
+ * speaker process could take over from the one that is running on its node, as it must in a rolling update.
  */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { isForbidden } from "../../lib/kube/errors.ts";

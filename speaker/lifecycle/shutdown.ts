@@ -54,7 +54,7 @@ export type ShutdownState =
 /**
  * Shutdown progress reported by the heartbeat:
  * - "leaving": the Lease was marked as leaving.
- * - "handed-over": the Lease was passed to the next process on this node. Unlike in ExitReason, no address has moved.
+ * - "handed-over": the Lease was passed to the next process on this node. No address has moved to another node.
  * - "successor-acting": that process has renewed the Lease.
  * - "ended": the heartbeat has nothing left to do.
  */

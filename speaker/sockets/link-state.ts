@@ -102,6 +102,7 @@ export function stepLinks(state: LinksState, input: LinksInput): LinksStep {
     case "error":
       // Retry a rejected dump request. Other errors do not belong to the current request.
       return input.sequence === currentSequence(state) && input.errno !== 0 ? resync(state) : { state, effects: [] };
+    // A netlink message of a type that is not tracked.
     case "other":
       return { state, effects: [] };
     default:

@@ -68,6 +68,7 @@ export interface LinkMessage {
   readonly permanentMac: string;
   /** Index of the owning device, 0 for none. */
   readonly master: number;
+  /** IFLA_INFO_KIND, such as "veth" or "bridge"; "" for a physical device. */
   readonly kind: string;
   /** ARPHRD_*. */
   readonly deviceType: number;

@@ -37,7 +37,7 @@ export class Poller {
     this.#slots = new Map(all.map((fd, slot) => [fd, slot]));
   }
 
-  /** Waits until a descriptor is ready or the timeout expires. Throws BerthError `os`. */
+  /** Waits until a descriptor is ready or the timeout expires. Throws if poll(2) fails, except with EINTR. */
   wait(timeoutMs: number): void {
     this.#readyCount = libc.poll(this.#pollfds, this.#slots.size, timeoutMs);
     this.#pollCount++;

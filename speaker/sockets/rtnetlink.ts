@@ -70,7 +70,7 @@ export class Rtnetlink {
     if (links === undefined) return undefined;
     // A link can be deleted and recreated with identical properties, which breaks the sockets bound to it. So the
     // fingerprint includes the numbers of removals and of dumps (a dump follows lost events), and a change in either
-    // makes the caller check its sockets.
+    // makes the caller check its sockets. `rejoins` and `takeFailovers` below explain the other two counters.
     const { dump, removals, rejoins, failovers } = this.#state;
     const fingerprint = JSON.stringify([dump, removals, [...rejoins], [...failovers], links]);
     if (fingerprint === this.#lastReported) return undefined;

@@ -1,4 +1,4 @@
-/** Who reads a reason in a condition, an event or a record finds it in docs/troubleshooting.md. */
+/** Checks that docs/troubleshooting.md explains every reason of a condition, an event or a move. */
 import { globSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "@jest/globals";
@@ -8,7 +8,7 @@ import { readPage } from "./tables.ts";
 const COMMENT_LINES = /^ *(\/\/|\/?\*).*$/gm;
 const root = fileURLToPath(new URL("../../", import.meta.url));
 const page = readPage("troubleshooting.md");
-// The page's own words are no reasons.
+// The status page has capitalised words that are not reasons.
 const sources = globSync("{controller,speaker}/**/*.ts", { cwd: root, exclude: ["controller/view/**"] }).map((path) =>
   readFileSync(`${root}${path}`, "utf8").replace(COMMENT_LINES, ""),
 );

@@ -3,7 +3,8 @@
  * numeric name, or a single item in place of a list.
  *
  * The `Report` collects messages for the user: problems, which prevent part of the import, and notes, which only
- * inform.
+ * inform. `at` is where `raw` is in the input. `fields(value)` returns a JSON value as an object, or `{}` if it is not
+ * one.
  */
 import { fields, type Json, type JsonObject } from "../../../lib/model/decode.ts";
 import { addNote, addProblem, childLocation, type InputLocation, type Report } from "./report.ts";

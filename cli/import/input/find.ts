@@ -17,6 +17,7 @@ export interface SourceFile {
 
 export interface FoundObject {
   readonly raw: JsonObject;
+  /** The file, the YAML document's number in it, the enclosing object's kind and name, and the field path. */
   readonly at: InputLocation;
 }
 
@@ -52,7 +53,10 @@ interface Search {
 const ENCRYPTED = /^ENC\[/;
 const IMPORT_INSTEAD = "Import the output of `helm template`, or import from the cluster";
 
-/** Adds errors (`problems`) and remarks for the user (`notes`) to `report`. */
+/**
+ * Adds errors (`problems`) and remarks for the user (`notes`) to `report`. The "" that this file passes to `addProblem`
+ * means that the message quotes no offending value.
+ */
 export function findConfig(files: readonly SourceFile[], matchers: ProductMatchers, report: Report): FoundConfig {
   const search: Search = { matchers, report, objects: [], settings: [], services: [], kinds: new Set() };
   const countResults = (): number =>

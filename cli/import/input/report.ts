@@ -23,6 +23,7 @@ export interface Note {
 export interface Problem {
   readonly file: string;
   readonly document: number;
+  /** The field path, as in `InputLocation.path`. */
   readonly field: string;
   /** The value as written in the input. Empty if it could be a secret or is not a single value. */
   readonly value: string;

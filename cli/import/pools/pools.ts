@@ -84,7 +84,7 @@ export function namePools(report: Report, drafts: readonly PoolDraft[]): readonl
     const newName = uniqueValidName(name, taken);
     taken.add(newName);
     const noteSubject = `IPPool ${newName}`;
-    // Move the notes about this pool to its new name.
+    // Notes are the report's informational messages, and `about` is their heading. Update it to the pool's new name.
     for (const [index, note] of report.notes.entries()) {
       if (note.about === `IPPool ${name}`) report.notes[index] = { ...note, about: noteSubject };
     }

@@ -21,6 +21,7 @@ export function readSelectors(report: Report, at: InputLocation, raw: Json | und
   return readList(raw).flatMap((item, index) => readSelector(report, childLocation(at, index), item) ?? []);
 }
 
+/** Returns undefined if the selector is invalid, and adds an error to `report` for the input location `at`. */
 export function readSelector(report: Report, at: InputLocation, raw: Json): LabelSelector | undefined {
   const { matchLabels, matchExpressions, ...unknown } = fields(raw);
   const [unknownField] = Object.keys(unknown);

@@ -47,8 +47,8 @@ export const kubeVipServiceRules: ServiceRules = {
 
 /**
  * Returns the addresses to request through Berth's annotation. There are none if spec.loadBalancerIP holds a real
- * address, because Berth reads that field itself. kube-vip's annotation is then ignored: a user sets only one of the
- * two, so if both are set, the cloud provider wrote the address that it allocated.
+ * address, because Berth reads that field itself. kube-vip's annotation is then ignored. A user sets either the field
+ * or the annotation, so if both are set, the cloud provider has filled in the other with the address that it allocated.
  */
 function readRequests({ meta, loadBalancerIP }: Service): ServiceRequests {
   const ips = meta.annotations["kube-vip.io/loadbalancerIPs"];

@@ -19,6 +19,7 @@ export interface Advertisement {
   readonly interfaces: readonly string[];
   /** A node must match at least one selector. Empty means every node. */
   readonly nodes: readonly LabelSelector[];
+  /** Weighted node selectors. Among the allowed nodes, those with the highest total weight are preferred. */
   readonly preferred: readonly PreferredNodes[];
   /** Empty means every Service. */
   readonly services: readonly LabelSelector[];
@@ -33,6 +34,7 @@ const FIELDS = [
   "preferredNodeSelectors",
 ];
 
+/** `raw` is the L2Advertisement's JSON. `at` is its location in the input, and `at.object` its kind and name. */
 export function readAdvertisement(report: Report, { raw, at }: FoundObject): Advertisement {
   const spec = fields(raw["spec"]);
   const location = childLocation(at, "spec");

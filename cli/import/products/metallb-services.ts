@@ -15,9 +15,13 @@ const LEGACY_PREFIX = "metallb.universe.tf/";
 
 export const metallbServiceRules: ServiceRules = {
   product: "MetalLB",
+  /** Whether the Service is marked as managed by MetalLB. */
   isManaged: ({ meta }) =>
     Object.keys(meta.annotations).some((name) => name.startsWith(CURRENT_PREFIX) || name.startsWith(LEGACY_PREFIX)),
-  /** Nothing needs converting, because Berth reads MetalLB's annotations directly. */
+  /**
+   * The Service's requests (pool, addresses, sharing key) need no converting, because Berth reads MetalLB's annotations
+   * directly.
+   */
   readRequests: () => ({}),
   hasCompatibleAnnotations: true,
   fixAnnotations,

@@ -2,7 +2,8 @@
  * Imports from MetalLB: IPAddressPools with their advertisements, the older AddressPools, and the original ConfigMap
  * format. "Settings" are the content of that ConfigMap, or Helm values.
  *
- * `at` is a location in the input, and `at.object` is the kind and name of the object there, or "" outside an object.
+ * `at` is a location in the input, and `at.object` is the kind and name of the object there, or "" outside an object. A
+ * `PoolDraft` is an imported pool, expressed in the fields of Berth's IPPool but still under its original name.
  */
 import { fields, type Json, type JsonObject } from "../../../lib/model/decode.ts";
 import type { L2Rules } from "../../../lib/model/selector.ts";
@@ -37,6 +38,7 @@ export const metallbMatchers: ProductMatchers = {
   /** Recognises a string that contains MetalLB's configuration, such as embedded YAML or a Kustomize patch. */
   textPattern:
     /address-pools["']?\s*:|kind["']?\s*:\s*["']?(IPAddressPool|AddressPool|L2Advertisement|BGPAdvertisement)\b/,
+  /** The prefix of the settings when they are passed to Helm as individual parameters. */
   helmParameterPrefix: "configInline.",
 };
 

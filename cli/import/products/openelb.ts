@@ -1,4 +1,8 @@
-/** Imports from OpenELB (formerly Porter). Each Eip object is a pool with one range. */
+/**
+ * Imports from OpenELB (formerly Porter). Each Eip object is a pool with one range, and becomes a `PoolDraft`: the same
+ * pool in the fields of Berth's IPPool. `at` is a location in the input, and `at.object` is the kind and name of the
+ * object there.
+ */
 import { asText, fields, type JsonObject } from "../../../lib/model/decode.ts";
 import type { L2Rules, LabelSelector } from "../../../lib/model/selector.ts";
 import {
@@ -41,6 +45,7 @@ const FIELDS = [
   "namespaceSelector",
 ];
 
+/** Which Services OpenELB manages, and how they request an address or a pool from it. */
 export const openelbServiceRules: ServiceRules = {
   product: "OpenELB",
   isManaged: ({ meta }) => OPT_IN_ANNOTATION in meta.annotations,
@@ -147,6 +152,7 @@ function readInterface(
     addNote(report, noteSubject, "Berth announces this pool like any other, so keepalived is not needed");
   const name = asText(spec["interface"])?.trim() ?? "";
   if (name === "") return undefined;
+  // `preferred` lists the nodes to prefer for announcing the pool's addresses. An Eip names none.
   if (!name.startsWith("can_reach:")) return { interfaces: [name], nodeSelector: undefined, preferred: [] };
   const text = `${name} was not imported. Berth announces each address on the interface whose subnet contains it. To use another interface, set spec.l2.interfaces`;
   addNote(report, noteSubject, text);

@@ -10,6 +10,10 @@ import { type PoolDraft, readValidItems } from "../pools/pools.ts";
 import type { ServiceRules } from "../services/migration.ts";
 import { noteBgpPool, noteBgpSettings } from "./bgp.ts";
 
+/**
+ * How to find PureLB's configuration in the input: as Kubernetes objects, as Helm values (the "settings"), or as YAML
+ * embedded in a string (`textPattern`).
+ */
 export const purelbMatchers: ProductMatchers = {
   isProductObject: (apiVersion) => /^(bgp\.)?purelb\.io\//.test(apiVersion),
   isSettings: (raw) => "serviceGroup" in raw,

@@ -7,7 +7,10 @@ import type { NamedPool } from "../pools/pools.ts";
 
 /** What a Service requests through those annotations of the other load balancer that Berth does not read. */
 export interface ServiceRequests {
-  /** The requested addresses. 0.0.0.0 stands for the Service's current addresses. */
+  /**
+   * The requested addresses, as a list in one string. If it contains 0.0.0.0 or ::, the import requests the addresses
+   * that the Service already has.
+   */
   readonly ips?: string | undefined;
   readonly pool?: string | undefined;
   /** Services with the same key may share an address. */
@@ -25,8 +28,8 @@ export interface ServiceRules {
   /** True if Berth reads this product's annotations, so that Services which share an address continue to share it. */
   readonly hasCompatibleAnnotations?: boolean;
   /**
-   * Returns the changes needed in the annotations that Berth reads. `pools` are the imported pools with their new
-   * names.
+   * Berth reads some annotations of other load balancers directly. Returns the changes that those need, for example
+   * because a pool was renamed. `pools` are the imported pools with their new names.
    */
   readonly fixAnnotations?: (
     report: Report,

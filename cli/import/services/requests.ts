@@ -2,8 +2,9 @@
  * Converts the address and pool requests in another load balancer's annotations into Berth's annotations. A request
  * that cannot be converted gets a note for the user, headed by `noteSubject`, such as "Service shop/web".
  *
- * `ServiceRules` describes how that load balancer reads a Service's annotations. A `PoolDraft` is one of its pools,
- * under the original `name`. A `NamedPool` also has `newName`, the name of the IPPool that it becomes.
+ * A `ServiceMigration` is one Service with the addresses that it keeps or loses in the move to Berth. `ServiceRules`
+ * describes how the other load balancer reads a Service's annotations. A `PoolDraft` is one of its pools, under the
+ * original `name`. A `NamedPool` also has `newName`, the name of the IPPool that it becomes.
  */
 import { IPS_ANNOTATION, isUnspecified, POOL_ANNOTATION } from "../../../controller/rules/requests.ts";
 import { formatIp, sameIp } from "../../../lib/address/ip.ts";

@@ -142,8 +142,9 @@ function hasSupportedClass(report: Report, { noteSubject, service, keptAddresses
 }
 
 /**
- * Whether spec.loadBalancerIP must be removed. Berth would otherwise move the Service to that address, or wait for an
- * address that it never allocates.
+ * Whether spec.loadBalancerIP must be removed, because Berth treats it as a request. If it differs from the current
+ * address, Berth would move the Service. If it is unspecified (0.0.0.0) or an address that the Service cannot keep, the
+ * Service would wait for it for ever.
  */
 function mustClearLoadBalancerIp(
   report: Report,

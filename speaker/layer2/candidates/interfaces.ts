@@ -1,7 +1,7 @@
 /**
  * Decides which interfaces of a node can announce addresses (reply to ARP and NDP for them), and which of them suit a
- * given address. The same interface info is published in the speaker's Lease, so that other nodes know on which
- * interface and with which MAC this node would announce.
+ * given address. The speaker, Berth's process on each node, publishes the same interface info in its Lease, so that
+ * other nodes know on which interface and with which MAC this node would announce.
  */
 import { formatIp, type Ip, parseIp } from "../../../lib/address/ip.ts";
 import { cidrRange, type IpRange, parseCidr, rangeContains } from "../../../lib/address/range.ts";

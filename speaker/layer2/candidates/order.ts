@@ -72,8 +72,9 @@ export interface Candidate {
    */
   readonly isolated: boolean;
   /**
-   * 1 if the Node has the exclude label, 2 if it has the annotation berth.dev/drained, otherwise 0. A node comes after
-   * all nodes with a lower value, even demoted ones, and announces only if none of them can.
+   * 1 if the Node has the exclude label, 2 if it has the annotation berth.dev/drained (an operator wants its addresses
+   * moved away), otherwise 0. A node comes after all nodes with a lower value, even unhealthy ones, and announces only
+   * if none of them can.
    *
    * It is listed even while better candidates exist. A dead node stays on the list until its Lease expires, so a
    * last-resort node that was added only to an empty list would take over ten seconds late.
@@ -109,6 +110,7 @@ export interface Candidates {
 export interface AddressInfo {
   readonly address: string;
   readonly ip: Ip;
+  /** The pool's rules on which nodes and interfaces may announce the address, and which nodes are preferred. */
   readonly l2: L2Rules;
   readonly endpoints: AddressEndpoints;
 }
@@ -184,9 +186,9 @@ export function isDrainedAndReplaceable(candidate: Candidate, ordered: readonly 
 }
 
 /**
- * The fault, if any, that breaks traffic for an address announced on this interface. It is named after the move that it
- * causes, a hand-over to another node. A NotReady Node and an unresponsive kube-proxy are not faults, because both come
- * and go while traffic still flows.
+ * The fault, if any, that breaks traffic for an address announced on this interface. Fault names start with
+ * "hand-over", because they also serve as the reason for the resulting move to another node. A NotReady Node and an
+ * unresponsive kube-proxy are not faults, because both come and go while traffic still flows.
  */
 export function trafficFault(
   node: NodeObjectInfo | undefined,

@@ -1,6 +1,7 @@
 /**
  * Computes the placement of an address from a snapshot of the API objects and the kernel's state: which nodes may hold
- * (announce) it, whether this node may, and on which interfaces. The functions are pure, and the caller tracks changes.
+ * (announce) it, whether this node may, and on which interfaces. A speaker is Berth's agent on a node. The functions
+ * are pure, and the caller tracks changes.
  */
 import { parseIp } from "../../../lib/address/ip.ts";
 import { matchesSelector } from "../../../lib/model/selector.ts";
@@ -30,7 +31,7 @@ export interface ClusterSnapshot {
   readonly node: string;
   /** The ID of this speaker process. */
   readonly instance: string;
-  /** Node objects by name. */
+  /** The relevant fields of each Kubernetes Node, by name. */
   readonly nodes: ReadonlyMap<string, NodeObjectInfo>;
   /** This node's interfaces, from rtnetlink, best first: by lowest route metric, then by lowest index. */
   readonly interfaces: readonly NodeInterface[];
@@ -62,6 +63,7 @@ export interface ClusterSnapshot {
 export interface UsableInterface {
   readonly interface: string;
   readonly mac: string;
+  /** Set if the Node has the NetworkUnavailable condition, or this interface's gateway has stopped replying. */
   readonly fault?: FaultReason | undefined;
   /**
    * The clients whose packets the reverse path filter drops on this interface, even though the address is announced.

@@ -1,6 +1,7 @@
 /**
- * Rendezvous hashing (highest random weight; Thaler and Ravishankar 1998). Every speaker computes the same order of
- * nodes for an address without communicating, and adding or removing a node affects only that node's addresses.
+ * Rendezvous hashing (highest random weight; Thaler and Ravishankar 1998), which orders the nodes that could announce
+ * an address. Every node computes the same order without communicating, and adding or removing a node affects only that
+ * node's addresses.
  */
 
 /**

@@ -101,9 +101,9 @@ export function advanceBurst(context: TargetContext, before: Burst): void {
 /**
  * Only the target's three watchers may broadcast (`plan.watched` means that this node is one), because all other nodes
  * may run a burst at the same time. Each would broadcast four probes, so one failure among 300 nodes would send every
- * node 1,200 broadcasts in a second. Broadcasts reach the target even if a switch has learned its MAC on the wrong
- * port. The watchers' broadcasts are enough for that: a live target replies to them, and the switches relearn its port
- * from those replies.
+ * node 1,200 broadcasts in a second. Broadcasts are needed in case a switch has learned the target's MAC on the wrong
+ * port, where unicast probes are lost. The watchers' broadcasts are enough for that: a live target replies to them, and
+ * the switches relearn its port from those replies.
  */
 function mayBroadcast(target: Target): boolean {
   return target.plan.watched;

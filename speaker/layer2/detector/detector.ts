@@ -186,6 +186,9 @@ function createTarget(key: string, segment: SegmentPlan, plan: TargetPlan, targe
     hasKernelReplied: false,
     lossStreak: { count: 0, sinceMs: now },
     nextVipIndex: 0,
+    /**
+     * When the next VIP probe is due. `keepaliveAt` is the same for the keepalive, a less frequent probe of any target.
+     */
     dueAt: Number.POSITIVE_INFINITY,
     keepaliveAt: now + phase * Math.max(STEADY_INTERVAL_MS, targetCount * FIRST_PROBE_SPACING_MS),
     pending: [],
@@ -193,9 +196,11 @@ function createTarget(key: string, segment: SegmentPlan, plan: TargetPlan, targe
     lastBurstMs: Number.NEGATIVE_INFINITY,
     lastRecoveryMs: Number.NEGATIVE_INFINITY,
     verdict: undefined,
+    /** The last verdict that was sent to the main thread. */
     reported: undefined,
     rtt: { sinceMs: now, worstMs: 0, previousWorstMs: 0 },
   };
+  /** The target's VIPs, without IPv6 ones if either node lacks the link-local address needed to probe them. */
   target.vips = probeableVips(target);
   return isProbedContinuously(target) ? { ...target, dueAt: now + phase * STEADY_INTERVAL_MS } : target;
 }
@@ -212,6 +217,7 @@ function updateTarget(before: Target, segment: SegmentPlan, plan: TargetPlan, no
     ...planned,
     vips,
     nextVipIndex: vips.length === 0 ? 0 : before.nextVipIndex % vips.length,
+    /** A burst's `suspect` is the VIP whose lost probe started it. */
     burst: before.burst !== undefined && vips.includes(before.burst.suspect) ? before.burst : undefined,
     verdict: remainingVerdict(before.verdict, vips, plan),
     /**
@@ -277,6 +283,7 @@ function probeNodeAddress(step: StepContext, key: string): void {
   const nodeIp = nodeAddress(target);
   if (nodeIp === "") return;
   const updated: MutableTarget = { ...target };
+  /** The probe is broadcast if the target's MAC is unknown. */
   step.effects.push({ type: "send-probe", probe: startProbe(updated, "node", nodeIp, updated.mac === "", step.now) });
   storeTarget(step, updated);
 }
@@ -301,7 +308,7 @@ function onLivenessReply(step: StepContext, reply: LivenessReply): void {
       onReply(context, reply.address);
     });
   }
-  // A peer replied instead of the unresponsive target, to a probe that was broadcast. It has taken the VIP over.
+  // A peer replied "instead" of the unresponsive target, to a probe that was broadcast. It has taken the VIP over.
   if (isFromPeer && isForSuspectTarget) step.effects.push({ type: "heard", how: "instead", ...reply });
 }
 
@@ -335,7 +342,7 @@ function extendDeadlines(step: StepContext, stallMs: number): void {
       updated.pending = updated.pending.map((probe) =>
         probe.isLost ? probe : { ...probe, sentMs: probe.sentMs + stallMs },
       );
-    // A stale verdict is repeated only after another probe is lost, since the target may have recovered unnoticed.
+    // The target may have recovered during the stall. `isStale` has it probed again before the verdict is repeated.
     if (updated.verdict !== undefined && stallMs > STEADY_INTERVAL_MS)
       updated.verdict = { ...updated.verdict, isStale: true };
     storeTarget(step, updated);

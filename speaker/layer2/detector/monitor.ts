@@ -81,6 +81,7 @@ function mayBePaused({ reported, lossStreak }: Target, now: number): boolean {
 
 function tickSteady(context: TargetContext): void {
   const { target, now } = context;
+  // Takes the target's VIPs in turn. The callback says which to skip: none.
   const address = nextVip(target, () => false);
   // Schedule from the previous due time, so that the nodes that probe this target stay staggered. If this thread has
   // fallen behind, schedule from now.
@@ -106,6 +107,7 @@ function onLoss(context: TargetContext, kind: "vip" | "node", address: string): 
     if (!burst.isSuspectOnly || address === burst.suspect) target.burst = { ...burst, lost: burst.lost + 1 };
     return;
   }
+  // A target that has never replied cannot be declared failed, since its missing replies prove nothing.
   if (!target.vips.includes(address) || !canBeDeclaredFailed(target)) return;
   // If the target has never replied for a VIP, the network may be filtering such replies, so this loss proves nothing.
   // Probe its node address instead, and start a burst only once sixteen probes in a row, of either kind, are lost.
@@ -146,6 +148,7 @@ function tickFailedTarget(context: TargetContext, before: ActiveVerdict): void {
   if (target.verdict?.isStale === true) recheckAfterStall(target, target.verdict, now);
   let verdict = target.verdict;
   if (verdict === undefined) return;
+  // `nodeLost` counts consecutive lost "node" probes. Enough of them mean that the kernel has stopped replying too.
   if (verdict.kind === "silent" && verdict.nodeLost >= LOSSES_FOR_VERDICT && canProbeKernel(target)) {
     verdict = { ...verdict, kind: "gone" };
     reportVerdict(context, verdict);
@@ -194,6 +197,7 @@ export function onReply(context: TargetContext, address: string): void {
 function noteKernelReply(target: MutableTarget, now: number): void {
   if (target.hasKernelReplied) return;
   target.hasKernelReplied = true;
+  /** If none of the target's VIPs can be probed, its node address takes their place once the kernel has replied. */
   target.vips = probeableVips(target);
   if (isProbedContinuously(target)) target.dueAt = Math.min(target.dueAt, now + STEADY_INTERVAL_MS);
 }

@@ -36,7 +36,10 @@ export const ALARM_PROBE_NUMBER = 5;
 export const FINAL_BROADCAST_PROBES = 3;
 /** The most probes that one burst sends for the target's own address, in addition to those for its VIPs. */
 export const NODE_PROBES_PER_BURST = 4;
-/** Alarms start at most one burst per target in this interval. Verdicts are repeated at the same interval. */
+/**
+ * Alarms start at most one burst per target in this interval. A verdict that still holds is reported again at the same
+ * interval.
+ */
 export const REPEAT_INTERVAL_MS = 1_000;
 /** Lost probes are remembered for this long, so that a late reply still gives a round-trip time. */
 const KEEP_LOST_PROBES_MS = 1_000;
@@ -81,6 +84,7 @@ export interface Burst {
 
 export interface ActiveVerdict {
   readonly kind: VerdictKind;
+  /** The target's VIPs that count as unresponsive. */
   readonly addresses: readonly string[];
   /** The target keys of the witnesses. Only their replies since `witnessesProbedMs` count in the next report. */
   readonly witnesses: readonly string[];
@@ -114,6 +118,9 @@ export interface Target {
   readonly key: string;
   /** What the main thread knows about the target: its name, MAC and addresses. `plan.node` is "" for a gateway. */
   readonly plan: TargetPlan;
+  /**
+   * The local interface through which the target is probed, with this node's IPv4 and IPv6 link-local address on it.
+   */
   readonly segment: Pick<SegmentPlan, "interface" | "address4" | "linkLocal">;
   /** Those of the target's VIPs that this node can probe. */
   readonly vips: readonly string[];
@@ -157,7 +164,10 @@ export function targetKey(ownInterface: string, plan: TargetPlan): string {
   return `${ownInterface} ${plan.node} ${plan.node === "" ? plan.address4 || plan.linkLocal : plan.mac}`;
 }
 
-/** Whether a frame with this source MAC comes from the target. */
+/**
+ * Whether a frame with this source MAC comes from the target. A bond may send from the MAC of any of its members
+ * (`bondMacs`).
+ */
 export function isFromTarget({ mac, plan }: Target, sender: string): boolean {
   return mac === sender || plan.bondMacs?.includes(sender) === true;
 }

@@ -46,11 +46,14 @@ export interface TargetPlan {
   readonly isBorrowed?: boolean;
   /** The Service addresses that the target announces, sorted. */
   readonly vips: readonly string[];
-  /** This node is one of the three that probe the target's VIPs continuously. Other nodes wait for an `Alarm`. */
+  /**
+   * Each target's VIPs are probed continuously by three nodes, and this node is one of them. The other nodes start
+   * probing only when they receive an `Alarm`.
+   */
   readonly watched: boolean;
   /**
    * The target counts when deciding which side of a network partition is the majority. True for a gateway and for a
-   * node with a fresh Lease, so that nodes that are switched off cannot block a takeover.
+   * node whose speaker's Lease has not expired, so that nodes that are switched off cannot block a takeover.
    */
   readonly countsForQuorum: boolean;
   /**
@@ -138,8 +141,8 @@ export interface Verdict {
    */
   readonly stations: number;
   /**
-   * The number of hosts that replied besides those in `seen`. They do not count for the quorum, and only prove that
-   * this node has connectivity.
+   * The number of hosts that replied but do not count for the quorum, and so are not included in `seen`. They only
+   * prove that this node has connectivity.
    */
   readonly beside: number;
   /** The time since the target's last reply. */
@@ -156,7 +159,7 @@ export type DetectorEffect =
   | { readonly type: "back"; readonly node: string; readonly interface: string }
   /**
    * A probe for a VIP was meant for the unresponsive target, but a different node replied instead, so that node has
-   * already taken the VIP over.
+   * already taken the VIP over. Unlike the "heard" input, this effect reports that single reply to the caller.
    */
   | ({ readonly type: "heard"; readonly how: "instead" } & LivenessReply)
   /**

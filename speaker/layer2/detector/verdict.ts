@@ -71,6 +71,7 @@ export function reportVerdict(context: TargetContext, verdict: ActiveVerdict): v
   const { target, now } = context;
   const witnessCounts = countWitnessReplies(context.targets, target, verdict.witnesses, verdict.witnessesProbedMs);
   const { kind, addresses } = verdict;
+  // The time since the target's last reply.
   const quietMs = now - (target.lastReplyMs ?? now);
   const report = {
     node: target.plan.node,
@@ -82,7 +83,10 @@ export function reportVerdict(context: TargetContext, verdict: ActiveVerdict): v
   };
   context.effects.push({
     type: "verdict",
-    /** If the target's kernel cannot be probed, `silent` may also mean that one of the two nodes is disconnected. */
+    /**
+     * If the target's kernel cannot be probed, a failed speaker looks the same as a broken link. `silent` may then also
+     * mean that the target or this node is disconnected.
+     */
     verdict: canProbeKernel(target) ? report : { ...report, isKernelUnknown: true },
   });
   target.reported = { kind, addresses, untilMs: now + VERDICT_TTL_MS };
@@ -108,10 +112,12 @@ export function probeFailedTarget(context: TargetContext, verdict: ActiveVerdict
     return;
   }
   target.dueAt = now + STEADY_INTERVAL_MS;
+  // Takes the target's VIPs in turn. The callback says which to skip: none.
   const address = nextVip(target, () => false);
   const isAlarm = target.plan.watched && verdict.kind !== "addresses" && now >= verdict.alarmAt;
   if (isAlarm && target.verdict !== undefined)
     target.verdict = { ...target.verdict, alarmAt: now + REPEAT_INTERVAL_MS };
+  // The last argument of `sendProbe` says whether to broadcast the probe.
   if (address !== undefined) sendProbe(context, "vip", address, isAlarm);
   if (verdict.kind === "addresses") {
     // Probe a failed VIP as well. Taking all VIPs in turn may not reach it again before it is taken over.

@@ -4,9 +4,9 @@
  * and show whether it is on the majority side of a network partition. A target's `plan` describes the host (`plan.node`
  * is "" for a gateway), and its `segment` describes the local interface through which it is probed.
  *
- * The majority is taken among the hosts that count for the quorum: gateways, and nodes with a fresh Lease. Both sides
- * of a partition see the same Leases. If only hosts that reply were counted, each side would forget the other and find
- * itself in the majority.
+ * The majority is taken among the hosts that count for the quorum: gateways, and nodes whose Lease (the heartbeat of
+ * Berth's agent on the node) has not expired. Both sides of a partition see the same Leases. If only hosts that reply
+ * were counted, each side would forget the other and find itself in the majority.
  *
  * A gateway has no Lease, so one side may count it while the other does not. That is safe, because both sides can see a
  * majority only if they disagree about at least two hosts:
@@ -69,7 +69,7 @@ export function selectWitnesses(targets: ReadonlyMap<string, Target>, suspect: T
 }
 
 /**
- * Whether the target's own node address can be probed (`canProbeKernel`). If not, it still qualifies if this node
+ * Whether the target has an IP address of its own that can be probed. If not, it still qualifies if this node
  * continuously probes (`watched`) the Service addresses that it announces (`vips`), and has had a reply for one of them
  * (`hasSpeakerReplied`).
  */

@@ -2,6 +2,9 @@
  * The API calls of the election that chooses an address's holder (the node that announces it): reading the VirtualIP,
  * and writing its holder record (`status.holder`) by compare-and-set. The record's epoch is a counter that rises with
  * every write. Calls are emitted as effects, which the caller of the election carries out.
+ *
+ * `context.state` belongs to one address, and its `task` is the operation in progress. `context.view` is the node-wide
+ * state, in which `stalledMs` is the time at which this process last noticed that it had been paused.
  */
 import type { Holder } from "../../../lib/model/virtual-ip.ts";
 import type { Candidate } from "../candidates/order.ts";
@@ -71,6 +74,7 @@ export function writeRecord(
     uid: state.uid,
     fromEpoch: state.record?.epoch,
     resourceVersion: state.resourceVersion,
+    /** The patch must create `status` if the object has none yet. */
     hasNoStatus: state.conditions.length === 0,
     holder: { ...holder, epoch, reason },
   });
@@ -136,6 +140,9 @@ export function advancePendingRead(context: ElectionContext): void {
   // Unless the read confirms this node in time, leave the address to the peer, whose announcement clients have seen.
   if (context.view.hasApi && !pendingRead.failed && !isDueElseWake(context, pendingRead.sinceMs + TIMES.confirmReadMs))
     return;
+  /**
+   * The reason says that a peer's announcement was received and the API server did not confirm this node as the holder.
+   */
   stopAnnouncing(context, "peer-heard-without-api");
   // Mark the overdue read as failed. This node may then send ARP or NDP probes for the address without waiting for the
   // response, and announce again if no peer replies. Do not mark it if this process stalled during the read: the API

@@ -37,6 +37,7 @@ export function responsiveCandidates(context: ElectionContext, exceptNode: strin
   if (context.view.verdicts.size === 0 || interfaceName === undefined)
     return ordered.filter((candidate) => candidate.node !== exceptNode);
   return ordered.filter((candidate) => {
+    // A "path" is another node as reached through one local interface.
     const verdict = context.view.verdicts.get(pathKey(candidate.node, interfaceName));
     // A verdict is `actionable` if enough other hosts reply to rule out a fault on this node. The kind "addresses"
     // means that the candidate is up and only some of its addresses get no reply.
@@ -110,5 +111,6 @@ export function handOverTarget(
   // `record` is `VirtualIP.status.holder`, and `unrecorded` is a take-over that has not been written there yet.
   const previousHolder = unrecorded?.from ?? (record?.node === ownNode ? record.from : "");
   if (previousHolder !== "" && now < announcing.sinceMs + TIMES.announceBudgetMs) return ownNode;
+  // `handOver` is set once the record names the successor. Until then, `task` is the write that will name it.
   return handOver?.to ?? (task.kind === "write" && task.action === "hand-over" ? task.to : undefined);
 }

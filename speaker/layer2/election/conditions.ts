@@ -26,7 +26,7 @@ export function updateConditions(context: ElectionContext): void {
     conflictCondition(context),
     announced?.status === "False" ? clearUnreachableCondition(context) : unreachableCondition(context),
   ].filter((condition) => condition !== undefined);
-  // `claim` is a condition that this node has asked to be written, and `atMs` is when it asked.
+  // The conditions that this node has asked to be written, each with the time of the request.
   const stillTracked: { condition: DesiredCondition; atMs: number }[] = [];
   for (const condition of desiredConditions) {
     const posted = context.state.postedConditions.find((entry) => sameCondition(entry.condition, condition));
@@ -43,6 +43,7 @@ export function updateConditions(context: ElectionContext): void {
     }
     stillTracked.push({ condition, atMs: context.now });
     const { name, uid, conditions } = context.state;
+    /** This effect writes `claim`, the desired condition, into the VirtualIP's current list of `conditions`. */
     context.effects.push({ type: "condition", name, uid, claim: condition, conditions });
   }
   context.state.postedConditions = stillTracked;
@@ -105,13 +106,16 @@ function noCandidateMessage(context: ElectionContext): string {
  */
 function conflictCondition(context: ElectionContext): DesiredCondition | undefined {
   const { state } = context;
+  // `foreignHostCheck` is the state of the periodic probes for an address that has no candidates.
   const hasProbed = state.announcing !== undefined || state.foreignHostCheck?.lastProbedMs !== undefined;
+  // Rank 0 is the first candidate.
   if (!hasProbed && (!hasNoHolder(state) || ownRankForUnheldAddress(context) !== 0)) return undefined;
   if (state.foreignHost !== undefined) {
     const suffix = state.announcing === undefined ? "" : " as well";
     const message = `${state.foreignHost.mac}, a host outside the cluster, replies for ${state.address}${suffix}. Change that host's address`;
     return { type: "Conflict", status: "True", reason: "ForeignHost", message };
   }
+  // The kernels of these nodes have the address as a local address, and so reply for it without Berth.
   const kernelReplyingNodes = context.placement.kernelAnsweringNodes ?? [];
   if (state.announcing !== undefined && kernelReplyingNodes.length > 0) {
     const message = `${kernelReplyingNodes.slice(0, MAX_NODES_PER_MESSAGE).join(", ")} also replies for ${state.address}: ${exclusionText("answered-by-kernel")}`;

@@ -16,7 +16,7 @@ type Writable<T> = { -readonly [K in keyof T]: T[K] };
 
 export interface ElectionContext {
   readonly state: Writable<AddressState>;
-  /** The state of this speaker that all addresses share. */
+  /** The state that all addresses share in this speaker (Berth's process on this node). */
   readonly view: SpeakerView;
   /** The nodes that may announce the address, best first, and whether this node may. */
   readonly placement: Placement;
@@ -89,8 +89,8 @@ export function startAnnouncing(
     lastResort,
   };
   /**
-   * End any wait, probe or write (`task`), and drop the check for other hosts that follows a long time without
-   * endpoints.
+   * End any wait, probe or write (`task`). `idleEndedMs` asks for a probe before announcing, in case another host took
+   * the address while its Service had no endpoints. That probe is no longer needed.
    */
   state.task = { kind: "none" };
   state.idleEndedMs = undefined;
@@ -105,8 +105,12 @@ export function stopAnnouncing(context: ElectionContext, reason: WithdrawalReaso
   const { state } = context;
   if (state.announcing === undefined) return;
   state.announcing = undefined;
+  /** Forget any planned move to another node (`handOver`), and any take-over that is not in the record yet. */
   state.handOver = undefined;
   state.unrecorded = undefined;
+  /**
+   * The version of the next address list for the thread that replies to ARP and NDP: the first without this address.
+   */
   state.withdrawnGeneration = context.view.nextGeneration;
   context.effects.push({ type: "stopped-announcing", name: state.name, reason, epoch: state.record?.epoch ?? 0 });
 }

@@ -105,7 +105,8 @@ function currentRole(context: ElectionContext): Role {
 }
 
 /**
- * Another speaker process acts for this node, or none does yet. Stop announcing, and read the record before resuming.
+ * Another speaker (Berth's per-node process) acts for this node, or none does yet. Stop announcing. The record may
+ * change in the meantime, so request a read of it ("after-withdrawal") that must finish before this process resumes.
  */
 function deactivate(context: ElectionContext): void {
   const { state } = context;
@@ -156,8 +157,8 @@ function withdrawIfRequired(context: ElectionContext): void {
 }
 
 /**
- * `exclusion` is the reason why this node may not announce the address. If no Service uses the address, no node is a
- * candidate to hold it.
+ * Converts the reason why this node may not announce the address into the reason reported for stopping. Only two cases
+ * get here: no Service uses the address, so no node is a candidate to hold it, or an endpoint is missing.
  */
 function withdrawalReasonFor(exclusion: ExclusionReason | undefined): WithdrawalReason {
   return exclusion === "no-service" ? "not-candidate" : "no-endpoint";

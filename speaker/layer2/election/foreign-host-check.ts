@@ -1,10 +1,10 @@
 /**
  * Checks whether a foreign host (one outside the cluster) uses an address that no node announces.
  *
- * The node that announces an address (its holder) normally notices this. But an address may have no candidates (nodes
- * that may announce it), for example because its Service has no endpoints. One speaker (`isReporter`) is chosen to
- * report that in a condition, and it also probes the address: soon after its creation, then periodically, and whenever
- * a foreign host announces it.
+ * The node that announces an address (its holder) normally notices a foreign host. But an address may have no
+ * candidates (nodes that may announce it), for example because its Service has no endpoints. The speaker (Berth's
+ * agent) of one node is then chosen (`isReporter`) to report the lack of candidates in a VirtualIP condition. It also
+ * probes the address: soon after its creation, then periodically, and whenever a foreign host announces it.
  *
  * `placement` says which nodes may announce the address: `ordered` lists the candidates, best first, and `eligibility`
  * has this node's usable interfaces and the reason, if any, why it is not a candidate (`exclusion`).
@@ -45,10 +45,11 @@ export function probeForForeignHost(context: ElectionContext): void {
     state.foreignHostCheck = undefined;
     return;
   }
-  // Delay the first probe. A new address, whose VirtualIP has never recorded a holder, waits 1 s, because endpoints
-  // often appear just after it. Any other waits 60 s: it was announced until now, so a foreign host is unlikely to have
-  // taken it yet. Both delays reuse constants that are named after other purposes.
+  // Delay the first probe. A new address, whose VirtualIP has never recorded a holder (`record`), waits 1 s, because
+  // endpoints often appear just after it. Any other waits 60 s: it was announced until now, so a foreign host is
+  // unlikely to have taken it yet. Both delays reuse constants that are named after other purposes.
   const firstProbeDelayMs = state.record === undefined ? TIMES.leaseRankDelayMs : TIMES.conflictRetryMaxMs;
+  /** `id` identifies the probe in flight, and is 0 while there is none. */
   state.foreignHostCheck ??= { id: 0, lastProbedMs: undefined, dueMs: context.now + firstProbeDelayMs };
   // Wait while a write to the VirtualIP is in flight. If the probe is not due yet, `isDueElseWake` sets a timer for it.
   if (state.task.kind === "write" || !isDueElseWake(context, state.foreignHostCheck.dueMs)) return;
@@ -68,6 +69,7 @@ export function handlePeriodicCheckResult(
 ): boolean {
   const { state, now } = context;
   if (state.foreignHostCheck === undefined || state.foreignHostCheck.id !== id) return false;
+  // A MAC is foreign if it belongs to no node (`macOwners`) and is not that of the last recorded holder.
   const mac = replies.find((replyMac) => !context.view.macOwners.has(replyMac) && replyMac !== state.record?.mac);
   if (sent) state.foreignHost = mac === undefined ? undefined : { mac, sinceMs: now };
   // Probe again in 2 s if the probe could not be sent, or in 60 s if a foreign host replied.

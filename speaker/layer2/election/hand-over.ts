@@ -9,9 +9,14 @@
  * the records are written afterwards. With a slow API server, writing each record first would be too late for most
  * addresses.
  *
- * `view` is the state of this node's speaker (Berth's agent). Its `shutdownRequested` is set during any shutdown, and
- * `handingOverAll` only if no new process replaces it on this node. `isDueElseWake` returns whether a time has been
- * reached, and otherwise schedules another step for that time.
+ * - `view` is the state of this node's speaker (Berth's agent). Its `shutdownRequested` is set during any shutdown, and
+ *   `handingOverAll` only if no new process replaces it on this node.
+ * - `state.task` is the wait, probe or write in progress, and `state.pendingRead` an unfinished read of the record.
+ * - `state.lastAnnouncer` is the other node that was last seen announcing the address, and `state.recordSeenMs` is when
+ *   this node first saw the current record.
+ * - `ownCandidate` returns this node's entry among the candidates, which names its interface; undefined if it has none.
+ * - `ownRankWithout` returns this node's position among the responsive candidates, not counting the given node.
+ * - `isDueElseWake` returns whether a time has been reached, and otherwise schedules another step for that time.
  */
 import type { Placement } from "../candidates/placement.ts";
 import { type ExclusionReason, lacksEndpoint, type MoveReason } from "../reasons.ts";
@@ -33,8 +38,9 @@ import type { SpeakerView } from "./types.ts";
  * Starts announcing an address whose holder is shutting down. Returns false if this node is not the one to do so, and
  * true if it is, even if it has to wait.
  *
- * The first candidate's speaker may have died while its Lease is still fresh. The address then moves on to the next
- * candidate, and is unannounced for 30 to 60 ms, until the record names that node.
+ * The first candidate's speaker may have died before its Lease has expired ("fresh" means unexpired). The leaving
+ * node's hand-over to it then times out, and the leaving node writes the next candidate into the record. The address is
+ * unannounced for the 30 to 60 ms that this write takes to reach that candidate.
  */
 export function takeOverFromLeavingNode(context: ElectionContext, iface: LocalInterface): boolean {
   const { state, view } = context;
@@ -140,9 +146,9 @@ export function continueHandOver(context: ElectionContext): void {
   const next = bestSuccessor(context);
   if (next !== undefined && (iface === undefined || context.view.handingOverAll))
     handOverTo(context, next, context.view.handingOverAll ? "hand-over-shutdown" : "hand-over-not-candidate");
-  // Take the address back; a leaving node with no other successor keeps it until it exits. The exception is a successor
-  // that saw the leaving mark and wrote the record itself. It would take the address again each time this node took it
-  // back, and both would announce it each time.
+  // Take the address back; a leaving node with no other successor keeps it until it exits. The exception is when this
+  // node is leaving and the successor wrote the record itself. That successor is running and would take over again, so
+  // the address would move back and forth, with both nodes announcing it.
   else if (iface !== undefined && (handOver.writtenByThisNode || !context.view.handingOverAll))
     claimAddress(context, iface, "taken-back");
 }

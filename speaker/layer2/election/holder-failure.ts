@@ -45,6 +45,7 @@ export function detectedHolderFailure(context: ElectionContext, iface: LocalInte
   // Verdicts are kept per path: a peer as reached through one local interface. A verdict is `actionable` if enough
   // other hosts reply to this node to rule out a local fault.
   const verdict = view.verdicts.get(pathKey(record.node, iface.interface));
+  // `ownRankWithout` is this node's rank once the given node is left out, or -1 if this node is not a candidate.
   if (verdict === undefined || !verdict.actionable || ownRankWithout(context, record.node) < 0) return undefined;
   if (shouldDeferOnBrokenPath(context, iface, record.node, verdict)) return undefined;
   // If the node is alive, the verdict covers only the addresses that were probed. It may have acquired others since.
@@ -60,6 +61,7 @@ export function detectedHolderFailure(context: ElectionContext, iface: LocalInte
     lastAnnouncer !== undefined && lastAnnouncer.atMs >= state.recordSeenMs ? lastAnnouncer : undefined;
   const reason = moveReasonForVerdict(verdict);
   if (recentAnnouncer !== undefined && recentAnnouncer.node !== record.node) {
+    // A third node seems to have taken over. Assume for `trustAnnouncementMs` that it holds the address.
     return {
       reason,
       notBeforeMs: Math.max(turnMs, recentAnnouncer.atMs + TIMES.trustAnnouncementMs),
@@ -144,6 +146,7 @@ function jitterMs(context: ElectionContext): number {
  */
 export function holderFailureByLease(context: ElectionContext, node: string): MoveReason | undefined {
   const peer = context.view.peers.get(node);
+  // "none" means that the holder has no Lease, and an undefined `peer.node` that it has no Node object.
   if (peer === undefined || peer.lease === "none" || peer.node === undefined) return "holder-node-gone";
   if (peer.lease === "released") return "holder-released";
   return peer.lease === "expired" ? "holder-lease-expired" : undefined;

@@ -30,7 +30,10 @@ export function onProbeResult(context: ElectionContext, result: ProbeResult): vo
   if (task.kind !== "probe" || task.id !== result.id) return;
   state.task = { kind: "none" };
   if (!result.sent) {
-    /** Reuses the 1 s by which successive nodes stagger their attempts to take an address. */
+    /**
+     * The probe could not be sent. Retry in 1 s. The constant is borrowed: it is otherwise the delay between the
+     * attempts of successive nodes to take an address.
+     */
     retryAfter(context, TIMES.leaseRankDelayMs);
     return;
   }
@@ -121,15 +124,16 @@ function onIdleProbeResult(
     retryAfter(context, TIMES.peerRetryMs);
     return;
   }
+  // While `idleEndedMs` is set, the address must be probed before it is announced again.
   if (foreignMac === undefined) state.idleEndedMs = undefined;
   state.foreignHost = foreignMac === undefined ? undefined : { mac: foreignMac, sinceMs: context.now };
   if (foreignMac !== undefined && !releaseAddress(context, "address-in-use")) retryAfter(context, TIMES.peerRetryMs);
 }
 
 /**
- * An isolated node (one to which no host replies) must not claim an address for these reasons. The remaining reasons do
- * not depend on the probe alone: the failure detector has found the holder unresponsive, or the record shows that the
- * address was released or belongs to this node.
+ * The reasons for a claim that an isolated node (one to which no host replies) must not act on. The other reasons do
+ * not depend on this probe alone: the failure detector, which probes peers continuously, has found the holder
+ * unresponsive, or the record shows that the address was released or belongs to this node.
  */
 const REASONS_NEEDING_CONNECTIVITY: ReadonlySet<ProbeReason> = new Set([
   "first-holder",

@@ -64,6 +64,7 @@ export function onFrameReceived(context: ElectionContext, mac: string, frameKind
     return;
   }
   const isLateFromPredecessor = senderNode === state.record?.from && isJustAfterHandOver(context, state.announcing);
+  // If this process is shutting down, a candidate may take the address over without waiting for the record.
   if (frameKind === "announcement" && !isLateFromPredecessor && isTakenOverDuringShutdown(context, senderNode)) {
     stopAnnouncing(context, "successor-heard");
     return;
@@ -71,6 +72,7 @@ export function onFrameReceived(context: ElectionContext, mac: string, frameKind
   // The successor may see the new record before this node gets the response to its write.
   if (state.task.kind === "write" && state.task.action === "hand-over") state.announcerDuringWrite = senderNode;
   if (isLateFromPredecessor) return;
+  // The "leaving node" is a holder that was shutting down, and from which this node has just taken the address over.
   if (handleFrameFromLeavingNode(context, senderNode, frameKind)) return;
   if (frameKind === "announcement" && resolveTakeOverRace(context, senderNode)) return;
   if (state.pendingRead?.reason !== "peer-announced") requestRead(context, "peer-announced");
@@ -83,6 +85,7 @@ export function onFrameReceived(context: ElectionContext, mac: string, frameKind
  */
 function noteReplyFromNewHolder({ state, now }: ElectionContext, node: string): void {
   const known = state.lastAnnouncer;
+  // `recordSeenMs` is when this node first saw the current version of the record.
   if (known?.node !== node || known.atMs < state.recordSeenMs)
     state.lastAnnouncer = { node, atMs: now, onlyReplied: true };
   else if (known.onlyReplied !== true) state.lastAnnouncer = { node, atMs: now };
@@ -91,8 +94,8 @@ function noteReplyFromNewHolder({ state, now }: ElectionContext, node: string): 
 /**
  * Just after a hand-over, the previous holder's announcements may still be in flight and are ignored. This needs a time
  * limit, because the record names the previous holder (in `from`) until it is next written. If that node announces much
- * later, it must be treated like any other peer, or both would keep announcing. The limit is `declineDelayMs`, the time
- * that a successor allows the previous holder for taking the address back.
+ * later, it must be treated like any other peer, or both would keep announcing. The limit is `declineDelayMs`. A
+ * successor that cannot announce the address waits that long, so that the previous holder can take the address back.
  */
 function isJustAfterHandOver(context: ElectionContext, { sinceMs }: Announcing): boolean {
   return context.now < Math.min(context.state.recordSeenMs, sinceMs) + TIMES.declineDelayMs;
@@ -118,6 +121,7 @@ function resolveTakeOverRace(context: ElectionContext, senderNode: string): bool
     if (isInGracePeriod) state.unrecorded = { ...state.unrecorded, contested: true };
     return isInGracePeriod;
   }
+  /** This reason means that a higher-ranked candidate announced the address. */
   stopAnnouncing(context, "first-in-line-heard");
   return true;
 }
@@ -201,7 +205,7 @@ export function onPeerReturned(context: ElectionContext): void {
 
 /**
  * The frame worker (the thread that replies to ARP and NDP) withdrew the address by itself, because a peer announced it
- * while this process was stalled. Reading the record decides whether this node still holds it.
+ * while this process was stalled (the "gap"). Reading the record decides whether this node still holds it.
  */
 export function onDroppedByWorker(context: ElectionContext): void {
   if (context.state.announcing === undefined) return;
@@ -249,6 +253,7 @@ export function sendDefenceIfDue(context: ElectionContext): void {
     address: state.address,
     interface: state.announcing.interface,
     reason,
+    /** Send one round instead of five. */
     once: true,
   });
 }

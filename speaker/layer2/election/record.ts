@@ -99,6 +99,7 @@ function applyVirtualIP(context: ElectionContext, vip: VirtualIP, source: Addres
   state.deleting = vip.meta.deletionTimestamp !== undefined;
   state.conditions = vip.conditions;
   state.record = vip.holder;
+  /** The node to which a user has asked, by an annotation, to move the address; "" if there is none. */
   state.moveTo = requestedMoveTarget(vip);
   state.highestEpoch = Math.max(state.highestEpoch, epochOf(vip));
   if (source === "answer") state.recordSource = source;
@@ -113,7 +114,10 @@ function applyVirtualIP(context: ElectionContext, vip: VirtualIP, source: Addres
   if (state.unrecorded !== undefined && context.now >= state.unrecorded.sinceMs + TIMES.trustAnnouncementMs)
     announceAgain(context);
   state.unrecorded = undefined;
-  /** Restart the timers for voluntary moves: those to a preferred node, or away from a holder that has a fault. */
+  /**
+   * Restart the timers for voluntary moves: those to a preferred node, or away from a holder that has a fault. If the
+   * new record results from such a move, count it, because repeated moves are delayed for longer.
+   */
   state.preferredCandidates = [];
   state.fault = undefined;
   countVoluntaryMove(context);
@@ -135,14 +139,15 @@ function applyVirtualIP(context: ElectionContext, vip: VirtualIP, source: Addres
     untilMs: context.now + TIMES.handOverTimeoutMs,
     writtenByThisNode: false,
   };
+  // The successor's announcement may already have arrived while this node was writing the record.
   if (state.announcerDuringWrite === vip.holder.node) stopAnnouncing(context, "successor-heard");
 }
 
 /**
  * Reports that a peer took the address because it found this node unreachable, although this node was running. If this
- * process stalled within the last `stallBacklogMs`, the peer was right, so nothing is reported. `view.acting` means
- * that this process holds the node's Lease, and `view.adopted` that it inherited the addresses of the previous process
- * (instance) on this node.
+ * process recently stalled (`view.stalledMs` is when it noticed), the peer was right, so nothing is reported.
+ * `view.acting` means that this process holds the node's Lease, and `view.adopted` that it inherited the addresses of
+ * the previous process (instance) on this node.
  */
 function reportIfDeclaredUnreachable(context: ElectionContext, previous: AddressState["record"]): void {
   const { record } = context.state;

@@ -6,6 +6,7 @@
  * - Candidates: the nodes that may become the holder, ranked best first. A peer is any other node.
  * - Hand-over: a planned move from the holder to a successor.
  * - Leaving: a node that is shutting down, and has marked its Lease to say so.
+ * - Speaker: Berth's process on each node.
  * - Frame worker: the thread that replies to ARP and NDP. It is sent tables of addresses, numbered by generation.
  * - Foreign host: a host outside the cluster.
  */
@@ -33,7 +34,9 @@ export interface Announcing {
 /** A take-over from a holder that failed or is shutting down. The record still names that holder, at `epoch`. */
 interface UnrecordedTakeOver {
   readonly epoch: number;
-  /** The node that is shutting down and announces until it sees this node; "" if the holder failed. */
+  /**
+   * The node that is shutting down, which keeps announcing until it sees this node announce; "" if the holder failed.
+   */
   readonly from: string;
   readonly reason: MoveReason;
   readonly sinceMs: number;
@@ -56,7 +59,10 @@ interface HandOver {
   readonly writtenByThisNode: boolean;
 }
 
-/** A speaker that is preferred over the current holder. */
+/**
+ * A candidate that would be a better holder than the current one: the pool prefers it, or the holder is drained or has
+ * the exclude label.
+ */
 export interface PreferredCandidate {
   readonly node: string;
   /** The ID of the speaker process. */
@@ -200,7 +206,7 @@ interface ForeignHostState {
   readonly foreignHost: { readonly mac: string; readonly sinceMs: number } | undefined;
   /** When this node last defended the address by announcing it against a foreign host; -Infinity if never. */
   readonly lastDefenceMs: number;
-  /** Since when no node could hold the address for lack of endpoints. */
+  /** The start of the idle period, during which no node can hold the address because it has no endpoints. */
   readonly idleSinceMs: number | undefined;
   /**
    * When the idle period ended, if it was long enough for a foreign host to take the address. Cleared by a probe
@@ -225,7 +231,10 @@ interface VoluntaryMoveState {
    * without interruption.
    */
   readonly preferredCandidates: readonly PreferredCandidate[];
-  /** The fault of the holder's node, and since when it has lasted while a healthy candidate was available. */
+  /**
+   * A network fault of the holder's node, such as an unresponsive gateway, and since when it has lasted while a healthy
+   * candidate was available.
+   */
   readonly fault: { readonly reason: FaultReason; readonly sinceMs: number } | undefined;
   /** The number of recent voluntary moves by any node, and when the last one was seen. */
   readonly voluntaryMoves: { readonly count: number; readonly atMs: number };

@@ -84,6 +84,7 @@ function applyInput(context: ElectionContext, input: Input): void {
     case "watch-event":
       onVirtualIPObserved(context, input.vip);
       return;
+    // A read of the VirtualIP from the API server has finished.
     case "read":
       onReadResult(context, input.id, input.result);
       return;
@@ -95,6 +96,7 @@ function applyInput(context: ElectionContext, input: Input): void {
     case "probed":
       onProbeResult(context, input);
       return;
+    // Another host announced, replied for or probed the address. `how` says which.
     case "heard":
       onFrameReceived(context, input.mac, input.how);
       return;

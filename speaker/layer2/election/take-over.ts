@@ -28,16 +28,16 @@ export function announceBeforeRecord(
 
 /**
  * A failed node's addresses are announced first and recorded afterwards. If the holder is running and only this address
- * gets no reply ("holder-address-silent"), there is time to write the record first.
+ * gets no reply ("holder-address-silent"), there is time to write this node into the record (`claimAddress`) first.
  */
 export function takeOverNow(context: ElectionContext, iface: LocalInterface, reason: MoveReason): void {
   if (reason === "holder-address-silent" && context.view.hasApi) {
     claimAddress(context, iface, reason);
     return;
   }
-  // An unfinished read of the record was to decide whether this node may announce again, which it now does anyway.
-  // Replace it with the kind of read that follows a failed write ("write-outcome"), which only refreshes the record
-  // once the API server responds.
+  // A pending read of the record would decide whether this node may announce again. That no longer matters, because it
+  // is about to announce anyway. Replace it with the kind of read that follows a failed write ("write-outcome"), which
+  // only refreshes the record once the API server responds.
   if (context.state.pendingRead !== undefined) {
     context.state.pendingRead = undefined;
     requestRead(context, "write-outcome");

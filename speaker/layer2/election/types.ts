@@ -17,7 +17,9 @@ import type { MoveReason, WithdrawalReason } from "../reasons.ts";
 
 export type Input =
   | { readonly type: "watch-event"; readonly vip: VirtualIP }
+  /** The result of the "read" effect with this `id`. */
   | { readonly type: "read"; readonly id: number; readonly result: ReadResult }
+  /** The result of the "compare-and-set" effect that tried to write the record with this `epoch`. */
   | { readonly type: "written"; readonly epoch: number; readonly result: WriteResult }
   /** The result of a probe of the address: the MACs that replied. `sent` is false if the probe could not be sent. */
   | { readonly type: "probed"; readonly id: number; readonly replies: readonly string[]; readonly sent: boolean }
@@ -65,6 +67,7 @@ export type Effect =
       readonly hasNoStatus: boolean;
       readonly holder: HolderIntent;
     }
+  /** Gets the VirtualIP from the API server, bypassing the cache. */
   | { readonly type: "read"; readonly name: string; readonly id: number }
   | ({ readonly type: "probe" } & ProbeRequest)
   | {
@@ -106,7 +109,9 @@ export interface SpeakerView {
   readonly node: string;
   /** The ID of this speaker process. */
   readonly instance: string;
-  /** The node's Lease names this instance and the initial state has loaded. Only then may it act for the node. */
+  /**
+   * The node's Lease names this process and the initial state has loaded. Only then may the process announce addresses.
+   */
   readonly acting: boolean;
   readonly actingSinceMs: number;
   /**

@@ -21,7 +21,8 @@ const MAX_PREFERRED_CANDIDATES = 3;
 export function considerVoluntaryMove(context: ElectionContext): void {
   const own = ownCandidate(context);
   if (own === undefined) return;
-  // A demoted candidate may announce but is unhealthy, for example not Ready or without a working kube-proxy.
+  // The successors are the other responsive candidates, best first. A demoted one may announce but is unhealthy, for
+  // example not Ready or without a working kube-proxy.
   const healthy = availableSuccessors(context).filter((candidate) => !candidate.demoted);
   if (healthy[0] !== undefined && isAboutToLoseEndpoints(context)) {
     handOverTo(context, healthy[0], "hand-over-node-not-ready");
@@ -43,13 +44,14 @@ export function considerVoluntaryMove(context: ElectionContext): void {
  * NotReady, and another may become Ready before the holder's does.
  */
 function isAboutToLoseEndpoints(context: ElectionContext): boolean {
+  // `isLocal` means externalTrafficPolicy Local, and `isReady` that this node's Node object is Ready.
   return context.placement.eligibility.isLocal && !context.placement.eligibility.isReady;
 }
 
 /**
  * Handles faults that break traffic but leave the node eligible. If no other node is healthy, the holder stays, because
- * the router may be what failed. That time does not count towards the fault's delay. When the router recovers, another
- * node may notice a moment before the holder, which must not cause a move.
+ * the router may be what failed. The delay before the move starts only once another node is healthy: when the router
+ * recovers, another node may notice a moment before the holder, which must not cause a move.
  */
 function handOverIfFaultPersists(
   context: ElectionContext,
@@ -66,6 +68,7 @@ function handOverIfFaultPersists(
   // move, the backoff applies as well.
   const { count, atMs } = recentVoluntaryMoves(context);
   const notBeforeMs = count === 0 ? 0 : atMs + voluntaryBackoffMs(count - 1);
+  // `isDueElseWake` returns whether that time has come, and otherwise sets a timer for it.
   if (isDueElseWake(context, Math.max(state.fault.sinceMs + faultDelayMs(fault), notBeforeMs)))
     handOverTo(context, next, fault);
 }

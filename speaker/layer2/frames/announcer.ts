@@ -19,8 +19,8 @@ export interface AnnounceRequest {
   readonly family: 4 | 6;
   readonly interface: string;
   /**
-   * Send a single round, and none if rounds are already in progress. Used to defend an address (RFC 5227 section 2.4
-   * (c)).
+   * If true, send one round instead of five, and none if rounds are already in progress. Used to defend an address
+   * against another host that announces it (RFC 5227 section 2.4 (c)).
    */
   readonly once?: boolean;
 }
@@ -51,9 +51,7 @@ export interface AnnouncerState {
 export type AnnouncerInput =
   /** Schedules the rounds. Addresses whose rounds are in progress start again from the first. */
   | { readonly type: "plan"; readonly entries: readonly AnnounceRequest[] }
-  /**
-   * The set of addresses that this node announces has changed. Cancels the rounds of those for which `held` is false.
-   */
+  /** Keeps only the rounds of addresses that this node still announces. `held` returns true for those addresses. */
   | { readonly type: "keep"; readonly held: (entry: AnnounceRequest) => boolean }
   /**
    * Cancels everything. Used when this process was paused for so long that other nodes may have taken over its

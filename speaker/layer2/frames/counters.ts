@@ -18,6 +18,7 @@ export type CounterName =
   | "redirects-unseen"
   /** Probes that check whether an address is in use. */
   | "probes-sent"
+  /** Replies to other hosts' ARP requests and neighbour solicitations. */
   | "replies-sent"
   /** Probes sent by the failure detector, which checks that the other nodes still reply, and the replies to them. */
   | "liveness-sent"
@@ -56,6 +57,7 @@ export type CounterName =
   | "group-join-refused"
   /** Multicast listener discovery: queries from routers and switches by outcome, and the reports sent to them. */
   | "mld-query"
+  /** The reasons for dropping a received MLD packet. */
   | MldDrop
   | "mld-reports-sent";
 

@@ -6,8 +6,8 @@ import type { MldDrop } from "../packet/mld.ts";
 import type { ResponderDrop } from "./responder.ts";
 
 /**
- * No well-behaved host sends such frames. Other drops are normal traffic: requests for other addresses, replies and
- * announcements.
+ * No well-behaved host sends such frames. Each reason names the protocol and the field or check that was invalid, and
+ * "-short" means truncated. Other drops are normal traffic: requests for other addresses, replies and announcements.
  */
 const MALFORMED: ReadonlySet<string> = new Set<ResponderDrop | MldDrop | "too-long">([
   "ethernet-short",

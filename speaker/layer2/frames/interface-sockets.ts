@@ -37,7 +37,10 @@ const SEND_SLOT_BYTES = 128;
  * timers.
  */
 const BATCHES_PER_ITERATION = 8;
-/** The most batches read from one socket after a stall. This is far more than a full receive buffer holds. */
+/**
+ * The most batches read from one socket after a stall (a period in which this process did not run). This is far more
+ * than a full receive buffer holds.
+ */
 const MAX_BACKLOG_BATCHES = 256;
 
 export interface OpenInterface extends ReceivingInterface {
@@ -103,6 +106,7 @@ export class InterfaceSockets {
   /** The same interfaces as an array, so that the hot path needs no map iterator. */
   #interfaceList: readonly OpenInterface[] = [];
   #ownMacs: ReadonlySet<string> = new Set();
+  /** The MACs and links from which the sockets' BPF filters were last built, to detect when they must be rebuilt. */
   #filterKey = "";
 
   readonly #isWireless: (name: string) => boolean;
@@ -232,6 +236,7 @@ export class InterfaceSockets {
       if (bytes > 0) replies.setLength(replyCount++, bytes);
       const claim = detectClaim(index, frames, offset, end);
       if (claim !== undefined) handler.onClaim(iface, claim);
+      // The request is for an indexed address that this node does not announce on this interface.
       if (outcome === "not-held-here") {
         const alarm = detectAlarm(index, frames, offset, end);
         if (alarm !== undefined) handler.onAlarm(iface, alarm);

@@ -38,6 +38,7 @@ export type ToWorker =
       readonly type: "announce";
       readonly address: string;
       readonly interface: string;
+      /** Why this node took the address, such as "first-holder" or "holder-unreachable". */
       readonly reason: MoveReason;
       /**
        * Send a single round, and none if rounds are in progress. Used to defend the address against a host outside the
@@ -103,7 +104,10 @@ export type FromWorker =
   | { readonly type: "announced"; readonly entries: readonly Announcement[] }
   /** The failure detector has found a peer unresponsive. Repeated every second while that lasts. */
   | ({ readonly type: "verdict" } & Verdict)
-  /** A peer or gateway replies again after a `verdict` or a long absence. `node` is "" for a gateway. */
+  /**
+   * A peer or gateway replies again after a `verdict`, or after missing at least four probes in a row over 1.5 s or
+   * more. `node` is "" for a gateway.
+   */
   | { readonly type: "back"; readonly node: string; readonly interface: string }
   /**
    * The interface's connectivity: `hears` is whether any host replies on it, and `quietMs` is the time since the last

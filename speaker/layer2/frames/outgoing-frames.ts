@@ -104,6 +104,7 @@ export function writeProbe(
  * to the probed Service address, because the target's kernel would forward it.
  */
 export function writeLivenessProbe(probe: LivenessProbe, mac: string, out: Uint8Array, offset: number): number {
+  // `probe.mac` and `probe.destination` are the target's MAC and link-local address, or "" to send to all hosts.
   const { address, source } = probe;
   if (address.includes(":")) {
     const destination = probe.mac === "" ? ALL_NODES_MAC : probe.mac;

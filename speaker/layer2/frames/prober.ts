@@ -17,6 +17,7 @@ export const BROADCAST_PROBES = 3;
 export const UNICAST_PROBES = 6;
 export const PROBE_INTERVAL_MS = 100;
 export const PROBE_FRAMES_PER_SECOND = 500;
+/** The capacity of each interface's token bucket: how many frames may be sent at once. */
 const BURST_FRAMES = 10;
 /**
  * Higher than the number of addresses that one node is expected to announce, so that all can be probed at once. Further
@@ -89,7 +90,9 @@ export type ProberEffect =
       readonly type: "probed";
       readonly id: number;
       readonly address: string;
+      /** The MACs that replied. */
       readonly answers: readonly string[];
+      /** False if the probe was refused or could not be completed, so that the lack of a reply proves nothing. */
       readonly sent: boolean;
     };
 

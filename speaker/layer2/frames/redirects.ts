@@ -30,6 +30,7 @@ import { writeAdvertisementTo } from "./outgoing-frames.ts";
  * outdated neighbour entry and dropped it, so it has no MAC to put in a redirect.
  */
 const CAPTURE_MS = 120_000;
+/** The space for each frame in the receive buffer. Longer frames are truncated. */
 const SLOT_BYTES = 256;
 const ETHER_TYPE_ALL = 3;
 
@@ -84,6 +85,7 @@ export class RedirectCorrector {
     try {
       return new PacketSocket(ETHER_TYPE_ALL, index, redirectFilter(index));
     } catch {
+      /** Counts the captures that could not be started. */
       this.#counters.add("redirects-unseen");
       return undefined;
     }

@@ -57,7 +57,9 @@ export type ResponderDrop =
   | EthernetDrop
   | ArpDrop
   | NdDrop
+  /** The frame is neither ARP nor IPv6. */
   | "ethernet-type"
+  /** The source MAC is not a unicast address. */
   | "ethernet-source"
   /** An ARP reply or a neighbour advertisement. `detectClaim` decides whether it matters. */
   | "not-a-request"

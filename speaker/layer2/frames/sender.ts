@@ -29,6 +29,7 @@ export class FrameSender {
     this.#onProbeResult = onProbeResult;
   }
 
+  /** Schedules ("plans") the announcements of these addresses. `tick` sends them. */
   announce(entries: readonly AnnounceRequest[], now: number): void {
     this.#updateAnnouncer({ type: "plan", entries }, now);
   }
@@ -92,6 +93,10 @@ export class FrameSender {
       for (const effect of effects) if (effect.type === "probed") this.#onProbeResult(effect);
       const probesToSend = effects.filter((effect) => effect.type === "send-probe");
       const failed = this.#sockets.send(
+        /**
+         * `to` is the MAC for a unicast probe, and `from` is a local IP address to use as the sender. Both are
+         * optional.
+         */
         probesToSend.map(({ address, interface: name, to, from }): OutgoingFrame => {
           const write = (mac: string, out: Uint8Array, offset: number) =>
             writeProbe(address, mac, out, offset, to, from);

@@ -32,6 +32,7 @@ export class CandidateLog {
     this.#placements = placements;
     for (const name of this.#lastLogged.keys()) if (!placements.has(name)) this.#lastLogged.delete(name);
     for (const [name, { ordered, excluded }] of placements) {
+      // `fault` is a network problem of a node that can still announce, such as an unresponsive gateway.
       const candidateTexts = ordered.map(({ node, fault }) => (fault === undefined ? node : `${node} (${fault})`));
       const excludedTexts = excluded.map(({ node, reason }) => `${node}: ${reason}`);
       const [candidates, others] = [

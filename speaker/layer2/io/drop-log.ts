@@ -3,8 +3,8 @@ import { initialDropLog, stepDropLog } from "../frames/drops.ts";
 import type { FromWorker } from "../frames/messages.ts";
 
 /**
- * Logs invalid ARP and NDP frames that the speaker dropped, at most once a minute. The log line has the count and the
- * last sender's MAC for each drop reason.
+ * Logs invalid ARP and NDP frames that the speaker (Berth's per-node process) dropped, at most once a minute. The log
+ * line has the count and the last sender's MAC for each drop reason.
  */
 export class DropLog {
   readonly #log: Logger;
@@ -14,6 +14,7 @@ export class DropLog {
     this.#log = log;
   }
 
+  /** Takes a report of frame counters from the worker thread that receives the frames. */
   update({ counters, senders }: Extract<FromWorker, { type: "counters" }>, nowMs: number): void {
     // `line` has the counts to log by drop reason. It is undefined if there is nothing to log yet.
     const { state, line } = stepDropLog(this.#state, counters, nowMs);

@@ -45,6 +45,7 @@ export class EventWriter {
   #write(eventKind: string, vipName: string, buildEvents: (stamp: EventStamp) => readonly EventToWrite[]): void {
     const { api, clock, log, instance, limiter } = this.#options;
     this.#serial += 1;
+    // The suffix that makes the events' names unique.
     const serial = `${clock.wallMs().toString(16)}${this.#serial.toString(16)}`;
     const events = buildEvents({ nowText: new Date(clock.wallMs()).toISOString(), instance, serial });
     if (events.length === 0) return;

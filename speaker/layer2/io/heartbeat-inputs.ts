@@ -13,6 +13,7 @@ import type { SpeakerInput } from "../node/state.ts";
  * - "queued", "handed-over", "successor-acting": the steps of a rolling update. The new process waits for the Lease,
  *   the old one passes the Lease to it, and the old one sees it renew the Lease.
  * - "rollback": etcd was restored from a backup.
+ * - "ended": this process has given up the Lease or stopped waiting for it, so the heartbeat has stopped.
  *
  * Some events also require the watches to be restarted, which is left to the caller.
  */

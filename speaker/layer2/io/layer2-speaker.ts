@@ -35,8 +35,12 @@ export interface FramePortLike {
 
 /** What the main loop needs from the heartbeat, which manages this node's Lease. */
 export interface HeartbeatPort {
+  /** Sets the description of this node's interfaces and health that is published in the Lease. */
   setNodeInfo(nodeInfo: SpeakerNodeInfo): void;
-  /** "shutdown" passes the Lease to the next process or marks the node as leaving. "release" gives the Lease up. */
+  /**
+   * "shutdown" passes the Lease to the next process on this node. If there is none, it marks the Lease as leaving,
+   * which asks other nodes to take over this node's addresses. "release" gives the Lease up.
+   */
   send(input: "shutdown" | "release"): void;
 }
 
@@ -256,7 +260,7 @@ export class Layer2Speaker {
     });
   }
 
-  /** Writes `effect.claim`, the desired condition, to the VirtualIP's status. */
+  /** Writes a condition to the VirtualIP's status. `effect.claim` is that condition, not a claim to the address. */
   #writeCondition(effect: Extract<Effect, { type: "condition" }>): void {
     const { api, clock, log } = this.#options;
     this.#otherLimiter.run(`condition ${effect.name} ${effect.claim.type}`, async () => {

@@ -1,8 +1,8 @@
 /**
- * The speaker's layer 2 metrics. A node "announces" an address by replying to ARP and NDP for it, which is done by a
- * thread called the frame worker. The worker "fences" itself (stops replying) after a stall, since another node may
- * have taken over. An address's "epoch" is a counter that rises each time its announcing node changes. A "peer" is
- * another node.
+ * The layer 2 metrics of the speaker, Berth's process on each node. A node "announces" an address by replying to ARP
+ * and NDP for it, which is done by a thread called the frame worker. The worker "fences" itself (stops replying) after
+ * a stall, since another node may have taken over. An address's "epoch" is a counter that rises each time its
+ * announcing node changes. A "peer" is another node.
  */
 import { counter, gauge, histogram } from "../../../lib/runtime/metrics.ts";
 import { MOVE_REASONS } from "../reasons.ts";
@@ -74,6 +74,7 @@ export const frames = counter(
  */
 for (const reason of MOVE_REASONS) moves.inc({ reason }, 0);
 for (const reason of FENCE_REASONS) fences.inc({ reason }, 0);
+/** Frames that the kernel dropped because a socket's receive queue was full. */
 frames.inc({ what: "receive-dropped" }, 0);
 
 /**

@@ -12,6 +12,7 @@ import { holderJson, parseVirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { BerthError } from "../../../lib/runtime/errors.ts";
 import type { Effect, ReadResult, WriteResult } from "../election/types.ts";
 
+/** An "effect" is a request for I/O from the speaker (Berth's per-node process), whose logic does none itself. */
 type CompareAndSet = Extract<Effect, { type: "compare-and-set" }>;
 type ConditionEffect = Extract<Effect, { type: "condition" }>;
 
@@ -52,6 +53,7 @@ export async function readRecord(api: KubeApi, name: string): Promise<RecordResp
 export function compareAndSetPatch(effect: CompareAndSet, nowText: string): Json {
   const holder = holderJson({ ...effect.holder, since: nowText });
   const testUid = { op: "test", path: "/metadata/uid", value: effect.uid };
+  // `fromEpoch` is the epoch that the record must still have. It is undefined if there is no record yet.
   if (effect.fromEpoch !== undefined) {
     const testEpoch = { op: "test", path: "/status/holder/epoch", value: effect.fromEpoch };
     return [testUid, testEpoch, { op: "replace", path: "/status/holder", value: holder }];
@@ -89,8 +91,9 @@ export async function writeRecord(
 }
 
 /**
- * Sets the condition `effect.claim` on the VirtualIP. Uses server-side apply with one field manager per condition type,
- * so that writers do not erase each other's conditions.
+ * Sets a condition on the VirtualIP. `effect.claim` is the desired condition, and `effect.conditions` are the current
+ * ones. Uses server-side apply with one field manager per condition type, so that writers do not erase each other's
+ * conditions.
  */
 export async function writeCondition(api: KubeApi, effect: ConditionEffect, nowText: string): Promise<void> {
   const { name, uid, claim } = effect;

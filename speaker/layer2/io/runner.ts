@@ -1,7 +1,7 @@
 /**
- * Runs the speaker's main loop: collects inputs, calls the pure function `stepSpeaker` once per turn of the event loop,
- * and executes the effects (actions such as API calls) that it returns, in order. Inputs are only queued when they
- * arrive, so many that arrive together cost a single step.
+ * Runs the main loop of the speaker, Berth's agent on each node: collects inputs, calls the pure function `stepSpeaker`
+ * once per turn of the event loop, and executes the effects (actions such as API calls) that it returns, in order.
+ * Inputs are only queued when they arrive, so many that arrive together cost a single step.
  */
 import type { Clock } from "../../../lib/runtime/clock.ts";
 import { assertNever } from "../../../lib/runtime/errors.ts";
@@ -12,7 +12,9 @@ import { stepSpeaker } from "../node/step.ts";
 
 /**
  * One executor per effect type. The result of an effect comes back later as an input.
- * - "compare-and-set" and "read" access the holder in a VirtualIP's status, and "condition" writes a condition there.
+ * - "compare-and-set" and "read" access a VirtualIP's `status.holder`, which names the node that announces the address.
+ * - "condition" writes a condition to a VirtualIP's status.
+ * - "relist" lists watched objects again, because a watch has stopped delivering events.
  * - "worker" sends a message to the thread that replies to ARP and NDP.
  * - "node-info" publishes this node's interfaces and health in its Lease.
  * - "heartbeat" tells the code that renews the Lease that shutdown has begun, or to release the Lease.

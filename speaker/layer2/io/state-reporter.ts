@@ -1,5 +1,5 @@
 /**
- * Exports the speaker's state as gauges, and logs the changes that need attention:
+ * Exports the state of the speaker (Berth's agent on this node) as gauges, and logs the changes that need attention:
  * - verdicts: findings that a peer (another node) or a gateway no longer replies to probes;
  * - isolated interfaces, on which no other host replies;
  * - broken paths: a peer considers this running node dead and does not reply to it.
@@ -24,6 +24,9 @@ export class StateReporter {
   readonly #log: Logger;
   /** The isolated interfaces at the last update, joined by commas; "" if there were none. */
   #isolatedOn = "";
+  /**
+   * The broken paths at the last update. Each is a `pathKey`: a peer's name and the local interface that leads to it.
+   */
   #brokenPaths: readonly string[] = [];
   #verdicts: Verdicts = new Map();
 

@@ -41,7 +41,10 @@ export class GroupMembership {
    * by GROUPS_PER_SOCKET.
    */
   readonly #sockets = new Map<number, number>();
-  /** The socket number of each joined group, by group key (an interface index and a group, encoded as one number). */
+  /**
+   * The socket number of each joined group, by group key. A key is one number that encodes an interface index and the
+   * low 24 bits of the group's address (`GroupBits`).
+   */
   readonly #joined = new Map<number, number>();
   #wanted: ReadonlySet<number> = new Set();
   /** When groups next have to be joined or left. Infinity if none do. */

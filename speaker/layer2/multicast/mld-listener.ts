@@ -7,7 +7,7 @@
  *     join         → reported at once, then robustness - 1 more times, each within a second
  *     leave        → the same, but batched briefly first, since nothing waits for it
  *     query        → all groups, or the queried one, at a random time within the maximum response delay
- *     link change  → all groups again, if the link came up, changed its address or the kernel rejoined its own groups
+ *     link change  → all groups again, if the link came up, changed its address or moved to another switch port
  *
  * Changes are sent before query responses, at no more than FRAMES_PER_SECOND in total.
  */

@@ -6,10 +6,10 @@
  * this node needs it: either the kernel, for one of its own addresses, or the new Berth process that replaces this one
  * during an update. A switch with fast leave would stop forwarding the group to this node at once.
  *
- * The reverse case cannot be prevented, because the kernel does not know about Berth's groups. An address of the
- * kernel's with the same last 24 bits shares a group with one of Berth's, and the kernel reports a leave when that
- * address is removed. The switch then queries for remaining members and gets a response from here. A switch with fast
- * leave does not query, so it blocks the group until the next general query, for at most 125 s.
+ * The kernel does not know about Berth's groups, so it may report a leave for a group that Berth still needs. This
+ * happens when the kernel removes one of its own addresses that has the same last 24 bits as one of Berth's. The switch
+ * then queries for remaining members and gets a response from here. A switch with fast leave does not query, so it
+ * blocks the group until the next general query, for at most 125 s.
  */
 import { readFileSync } from "node:fs";
 import { randomSeed, systemRandom } from "../../../lib/runtime/random.ts";

@@ -33,6 +33,7 @@ export function applyInputs(before: SpeakerState, inputs: readonly SpeakerInput[
     /** The VirtualIPs whose election must run. */
     due: new Set(),
     shutdownRequested: false,
+    /** The progress of shutdown, as reported by the code that renews this node's Lease. */
     events: [],
     /** Set if the worker "fenced" itself (stopped replying after a stall). The number identifies that stop. */
     fence: undefined,
@@ -61,9 +62,14 @@ type ObjectLists = Pick<SpeakerState, "vips" | "endpoints" | "nodes">;
  * `copiedLists` names the maps that this batch has already copied. They are copied on first write, because they hold
  * thousands of objects and most batches change none.
  *
- * "next-addresses" lists the addresses that each pool will allocate next. The `scan` probes them to find hosts outside
- * the cluster that use them. "read" and "written" are the results of API calls for a VirtualIP's `status.holder`, and
- * `epoch` is that record's change counter.
+ * The less obvious inputs are:
+ * - "lease": an input for the state machine that tracks which peers still renew their Leases.
+ * - "own-lease": whether this process holds its node's Lease. "lease-event": the progress of shutdown on that Lease.
+ * - "api", "proxy": whether the API server is reachable, and whether kube-proxy is ready.
+ * - "uplink": the interfaces whose gateway has stopped replying to pings.
+ * - "next-addresses": what each pool will allocate next. The `scan` probes these addresses to find hosts outside the
+ *   cluster that use them.
+ * - "read", "written": the results of API calls for a VirtualIP's `status.holder`. `epoch` is its change counter.
  */
 function applyInput(batch: Batch, input: SpeakerInput, copiedLists: Set<keyof ObjectLists>, now: number): void {
   switch (input.type) {
@@ -154,6 +160,7 @@ function markListenSetStale(batch: Batch): void {
 function onLease(batch: Batch, input: PeersInput, now: number): void {
   const { state, effects, wakeAt } = stepPeers(batch.state.peerLeases, input, now);
   batch.state = { ...batch.state, peerLeases: state, peerLeasesWakeAt: wakeAt ?? Number.POSITIVE_INFINITY };
+  // The only effect that `stepPeers` returns is a report that the Lease watch has stopped delivering events.
   if (effects.length > 0) requestRelist(batch, now);
 }
 
@@ -190,6 +197,10 @@ function onOwnLease(batch: Batch, input: Extract<SpeakerInput, { type: "own-leas
  * - "announced": other hosts announced addresses that this node does not hold.
  * - "lost": the worker stopped replying for addresses that a peer announced while this process was stalled.
  * - "hearing": whether any host replies on an interface (`hears`), and the time since the last reply (`quietMs`).
+ * - "probed": the MACs that replied to a probe. A probe that is not in `state.probes` belongs to the scan of free
+ *   addresses, and a MAC that is not in `macOwners` belongs to a host outside the cluster.
+ * - "met": a peer replied on a path for the first time. "back": an unresponsive peer replies again.
+ * - "one-segment": two local interfaces turned out to be on the same L2 segment.
  */
 function onWorkerMessage(batch: Batch, message: FromWorker, now: number): void {
   const { state } = batch;

@@ -18,7 +18,10 @@ export interface Batch {
   /** VirtualIPs whose election (the decision whether this node announces the address) must run. */
   readonly due: Set<string>;
   shutdownRequested: boolean;
-  /** Shutdown progress reported by the code that renews this node's Lease. */
+  /**
+   * Events from the code that renews this node's Lease. They report how far shutdown has got, for example that the
+   * Lease has been passed to the process that replaces this one.
+   */
   readonly events: LeaseEvent[];
   /**
    * Set if the thread that replies to ARP and NDP has fenced itself (stopped replying after a stall). The number

@@ -1,6 +1,8 @@
 /**
- * Schedules the scan of free addresses. The controller publishes the addresses that it will allocate next, and the
- * speakers probe them by ARP or NDP, so that it can skip those used by foreign hosts (hosts outside the cluster).
+ * Schedules the scan of free addresses. The controller publishes the addresses that it will allocate next
+ * (`scan.next`). The speakers (Berth's processes on the nodes) divide them among themselves and probe them by ARP or
+ * NDP, so that the controller can skip those used by foreign hosts (hosts outside the cluster). This node's share is
+ * its scan "targets".
  */
 import { listClusterNodes } from "../candidates/placement.ts";
 import { connectivityForElection } from "../peers/connectivity.ts";
@@ -17,6 +19,7 @@ const BUSY_RETRY_MS = 1_000;
 /** Asks the worker thread to send the scan's next probes, if they are due. */
 export function probeFreeAddresses(state: SpeakerState, now: number, effects: SpeakerEffect[]): SpeakerState {
   if (now < nextScanAt(state)) return state;
+  // `state.probes` holds the pending probes for addresses about to be announced. The scan's probes are not in it.
   if (state.probes.size > 0 || !state.scan.areTargetsCurrent)
     return { ...state, scan: { ...state.scan, wakeAt: now + BUSY_RETRY_MS } };
   const firstId = state.lastProbeId + 1;
@@ -43,6 +46,7 @@ export function updateScanTargets(state: SpeakerState, now: number): SpeakerStat
   // The name of the L2 segment that a node's interface is on.
   const segmentOf = (nodeName: string, name: string) =>
     (nodeName === node ? segments : peers.get(nodeName)?.segments)?.[name];
+  // `connectivity` says on which of this node's interfaces other hosts reply.
   const nodes = listClusterNodes({ ...state, connectivity: connectivityForElection(state) }, peers.values());
   return { ...state, scan: setScanTargets(scan, selectScanTargets(scan.next, { node, interfaces, segmentOf }, nodes)) };
 }

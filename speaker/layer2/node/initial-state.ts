@@ -24,6 +24,7 @@ export function initialSpeakerState(
     node,
     instance,
     announcesDespiteExcludeLabel,
+    /** This process does not hold its node's Lease yet, so it may not announce anything. */
     ownLease: { phase: "waiting" },
     apiUp: true,
     synced: false,
@@ -38,7 +39,7 @@ export function initialSpeakerState(
     reachedPaths: new Set(),
     // Assume that kube-proxy is healthy until the health monitor reports.
     proxyReady: true,
-    /** The addresses configured on this node. */
+    /** For each IP address configured on this node, the links that have it. */
     local: new Map(),
     localRoutes: [],
     arpIgnore: new Map(),
@@ -58,6 +59,7 @@ export function initialSpeakerState(
      */
     verdicts: new Map(),
     brokenPaths: new Map(),
+    /** The probing of free pool addresses, to find hosts that already use them. */
     scan: INITIAL_SCAN,
     gateways: new Map(),
     /** The list of hosts to probe that was last sent to the failure detector. */
@@ -78,6 +80,7 @@ export function initialSpeakerState(
     table: [],
     listening: { interfaces: [], isStale: false, sentMs: Number.NEGATIVE_INFINITY },
     lastProbeId: 0,
+    /** The ARP and NDP probes in flight that check whether another host replies for a VirtualIP's address. */
     probes: new Map(),
   };
 }

@@ -28,12 +28,16 @@ export function changedNodeInfo(before: SpeakerState, state: SpeakerState): Spea
     state.scan.unanswered === before.scan.unanswered &&
     (state.vips === before.vips || hasScanFindings(state) === hasScanFindings(before)) &&
     sameConnectivity(connectivity, connectivityToPublish(before));
+  // `linksLoaded` means that the interfaces have been read from the kernel.
   if (!state.linksLoaded || (before.linksLoaded && isSame)) return undefined;
   const { hosts: macs, unanswered } = state.scan;
   return {
     interfaces: publishedInterfaces(state),
+    /** kube-proxy is healthy, or is not installed. */
     proxyReady: state.proxyReady,
+    /** The addresses for which this node's kernel replies to ARP or NDP by itself. */
     kernelOwnedAddresses: [...state.kernelOwnedAddresses],
+    /** The interfaces whose gateway has stopped replying. */
     uplinkLost: [...state.uplinkLost],
     segments: state.segments,
     connectivity,

@@ -57,7 +57,11 @@ function retargetScan({ scan, interfaces }: SpeakerState, nextAddressesChanged: 
  * Whether anything changed that affects which nodes may announce an address, or their order. The less obvious inputs:
  * - `sameSegmentPairs`: the pairs of local interfaces that share an L2 segment.
  * - `kernelOwnedAddresses`: Service addresses for which this node's kernel replies by itself.
- * - `connectivity`: by interface, whether any other host replies to this node.
+ * - `proxyReady`: whether kube-proxy is healthy on this node.
+ * - `uplinkLost`: the local interfaces whose gateway has stopped replying.
+ * - `reversePathDrops`: by interface, the clients whose packets the kernel's rp_filter drops.
+ * - `connectivity`: by interface, whether any other host replies to this node. `connectivityForElection` also counts an
+ *   interface as isolated while this node's Lease still says so, and therefore depends on `peerLeases`.
  */
 function clusterChanged(before: SpeakerState, state: SpeakerState): boolean {
   return (

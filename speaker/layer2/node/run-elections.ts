@@ -37,6 +37,8 @@ interface AddressResult {
  * generation (version number) whenever an address starts or stops being announced. That holds even if it does both in
  * one call and the table ends up the same, because an election may be waiting for the worker to confirm that
  * generation.
+ * @param state the whole state of the speaker, Berth's process on this node
+ * @param view the part of that state that every election may read
  * @param due the names of the VirtualIPs whose elections must run
  * @param interfacesChanged the table must be rebuilt even if no election changes anything
  */
@@ -53,8 +55,10 @@ export function runElections(
   const addresses = new Map(state.addresses);
   const wakeTimes = new Map(state.wakeTimes);
   const vipNames = new Map(state.vipNames);
+  // Gives each ARP or NDP probe of an election a node-wide ID, so that its result can be routed back to that election.
   const probeRegistry = { lastId: state.lastProbeId, probes: new Map(state.probes) };
   const effects: SpeakerEffect[] = [];
+  // `routeEffect` converts each election's effects (the actions that it requests) and collects them in `sink`.
   const sink: EffectSink = { effects, probeRegistry, declaredUnreachableBy: new Set() };
   const handOversInFlight = countHandOversInFlight(addresses.values(), state.node, now);
   const sharedView: SpeakerView = { ...view, handOversInFlight, unrecordedCount: countUnrecorded(addresses.values()) };
@@ -133,6 +137,7 @@ function rebuildTable(state: SpeakerState, effects: SpeakerEffect[]): SpeakerSta
   const table = buildTable(state.addresses, state.placements);
   const placementOfAddress = (address: string): Placement | undefined =>
     state.placements.get(state.vipNames.get(address) ?? "");
+  // An address that stays on this node but changes interfaces needs a new gratuitous ARP or unsolicited NA.
   for (const message of reannouncements(state.table, table, placementOfAddress))
     effects.push({ type: "worker", message });
   return { ...state, table, generation: state.generation + 1 };

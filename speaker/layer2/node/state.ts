@@ -38,6 +38,10 @@ export interface SpeakerState {
    * exclude-from-external-load-balancers.
    */
   readonly announcesDespiteExcludeLabel: boolean;
+  /**
+   * Whether this process is waiting for its node's Lease, holds it or has lost it. It may announce only while it holds
+   * it.
+   */
   readonly ownLease: OwnLease;
   readonly apiUp: boolean;
   /** The initial lists of all watches have arrived. */
@@ -71,7 +75,9 @@ export interface SpeakerState {
   readonly kernelOwnedAddresses: ReadonlySet<string>;
   /** Interfaces whose gateway has stopped replying to pings. Empty unless --uplink-check is set. */
   readonly uplinkLost: ReadonlySet<string>;
+  /** The speakers' Leases as received, and when each was last seen to be renewed. */
   readonly peerLeases: PeersState;
+  /** When the Leases must next be checked for expiry. */
   readonly peerLeasesWakeAt: number;
   /** When a stale Lease watch last caused all other resources to be relisted too. */
   readonly lastFullRelistMs: number;
@@ -80,6 +86,7 @@ export interface SpeakerState {
    * really has not been renewed.
    */
   readonly canEvaluateLeases: boolean;
+  /** What this node concludes about each node from its Lease and Node object, such as whether its speaker is alive. */
   readonly peers: Peers;
   /**
    * The node that owns each MAC, from all Leases of the last hour. Any other MAC belongs to a host outside the cluster.
@@ -133,8 +140,9 @@ export interface SpeakerState {
   readonly listening: ListenSet;
   readonly lastProbeId: number;
   /**
-   * Probes in flight at the worker, by node-wide ID, each with its VirtualIP's name and the election's own ID for it.
-   * Bounded by one per address and by MAX_PENDING_PROBES.
+   * The elections' probes in flight at the worker. Each checks whether another host replies for an address. Keyed by
+   * node-wide ID, with the VirtualIP's name and the election's own ID for the probe. Bounded by one per address and by
+   * MAX_PENDING_PROBES.
    */
   readonly probes: ReadonlyMap<number, { readonly name: string; readonly id: number }>;
 }
@@ -175,6 +183,7 @@ export type SpeakerInput =
   | { readonly type: "tick" };
 
 export type SpeakerEffect =
+  /** The elections' effects, except the three that the step handles itself or turns into worker messages. */
   | Exclude<Effect, { type: "probe" | "announce" | "declared-unreachable" }>
   | { readonly type: "worker"; readonly message: ToWorker }
   /** This node's interfaces and health, to publish in its Lease. */

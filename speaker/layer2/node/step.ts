@@ -31,6 +31,10 @@ export function stepSpeaker(before: SpeakerState, inputs: readonly SpeakerInput[
   const placed = updatePlacements(step, state);
   /** Each L2 segment is named after a node on it, so that nodes can tell which of them share a segment. */
   state = updateSegmentNames(before, placed.state);
+  /**
+   * The scan probes free pool addresses to find hosts that already use them. Choose the addresses that this node
+   * probes.
+   */
   state = updateScanTargets(state, now);
   publishNodeInfo(step, state);
   const elected = electHolders(step, state, placed);
@@ -76,7 +80,9 @@ function allHandedOver(state: SpeakerState): boolean {
   });
 }
 
-/** Recomputes which nodes may announce each address, and on which interfaces the worker must listen. */
+/**
+ * Recomputes each address's placement (which nodes may announce it), and on which interfaces the worker must listen.
+ */
 function updatePlacements({ before, batch, now, effects }: Step, state: SpeakerState): PlacementUpdate & PhaseResult {
   const update = refreshPlacements(before, state, batch.stalePlacements, now);
   const listenSetChanged = update.state.listening !== state.listening;
@@ -123,6 +129,7 @@ function evaluatePeerState(before: SpeakerState, state: SpeakerState, now: numbe
   // A path (a peer on one interface) is broken if the peer declared this node dead and has not replied since.
   const brokenPaths = refreshBrokenPaths(state, now);
   const verdicts = evaluateVerdicts({ ...state, brokenPaths }, now);
+  // Leases prove nothing while the API watch does not even deliver this node's own renewals.
   const canEvaluateLeases = !isWatchOutage(state.peerLeases, now);
   const inputsChanged =
     state.peerLeases !== before.peerLeases ||

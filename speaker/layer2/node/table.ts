@@ -82,6 +82,7 @@ export function announceHeldAddressesOnce(
   const settled = [...addresses].filter(
     ({ record, handOver, task }) => record?.node === node && handOver === undefined && task.kind !== "write",
   );
+  // Each announcement carries the reason why the address moved here. "first-holder" means that no node held it before.
   const held = new Map(settled.map((state) => [state.address, (state.record?.reason ?? "first-holder") as MoveReason]));
   return table.flatMap(({ address, interface: name }) => {
     const reason = held.get(address);

@@ -19,15 +19,21 @@ export function initialView(node: string, instance: string): SpeakerView {
     /** When this process last noticed that it had stalled. */
     stalledMs: Number.NEGATIVE_INFINITY,
     shutdownRequested: false,
+    /**
+     * Whether this speaker is shutting down without a replacement on its node, and so moves all addresses to other
+     * nodes.
+     */
     handingOverAll: false,
     /** When the node's Lease was marked to tell the other nodes (peers) that this speaker is shutting down. */
     leavingPublishedMs: Number.NEGATIVE_INFINITY,
     peers: new Map(),
     segments: {},
     connectivity: new Map(),
+    /** The node that each known MAC belongs to. */
     macOwners: new Map(),
     /** The peers that probes have found unresponsive. */
     verdicts: new Map(),
+    /** By node, how many addresses this node is handing over to it. */
     handOversInFlight: new Map(),
     /** The number of addresses that this node has taken over, but whose VirtualIP status does not name it yet. */
     unrecordedCount: 0,
@@ -41,6 +47,7 @@ export function initialView(node: string, instance: string): SpeakerView {
 export function buildView(state: SpeakerState): SpeakerView {
   const { ownLease, shutdown } = state;
   const isActing = ownLease.phase === "acting";
+  // A shutdown without a replacement process hands the addresses over to other nodes, releases the Lease, and is done.
   const isHandingOverAll =
     shutdown?.kind === "handing-over" || shutdown?.kind === "releasing" || shutdown?.kind === "done";
   return {

@@ -101,6 +101,7 @@ function expectedHolder(
  * purpose. If its kernel has the address as its own, it replies even when the speaker is dead.
  */
 function isExemptFromProbing(state: SpeakerState, address: AddressState, node: string): boolean {
+  // The address's placement lists the nodes that may not announce it (`excluded`), each with a reason.
   const reason = state.placements.get(address.name)?.excluded.find((excluded) => excluded.node === node)?.reason;
   return (
     reason === "no-service" ||
@@ -122,6 +123,7 @@ function planSegment(state: SpeakerState, own: NodeInterface, held: readonly Hol
   const holdersHere = held.filter((holder) => holder.interface === own.name);
   const hosts = new Map<string, Omit<TargetPlan, "watched">>();
   for (const [node, peer] of state.peers) {
+    // `peer.speaker` is what the peer's speaker (Berth's agent on that node) publishes in its Lease.
     const interfaces = peer.speaker?.interfaces ?? [];
     for (const peerInterface of interfaces) {
       const holderEntry = holdersHere.find((holder) => holder.node === node && holder.mac === peerInterface.mac);

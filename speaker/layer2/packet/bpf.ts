@@ -1,6 +1,6 @@
 /**
  * The socket filters of an interface as classic BPF programs (Linux Documentation/networking/filter.rst), and a small
- * assembler that resolves their labels. The ARP and NDP filters drop frames that must never reach the responder:
+ * assembler that resolves their labels. The ARP and NDP filters drop frames that Berth must never reply to:
  * - frames for other hosts, which on an untagged interface includes frames tagged for a VLAN
  * - outgoing frames
  * - frames that pass through the interface to a device on top of it, such as a VLAN, macvlan or bond (the kernel
@@ -165,7 +165,7 @@ function requireForThisHost(interfaceIndex: number): BpfLine[] {
   return [
     ...requireField(INTERFACE_INDEX_OFFSET, 4, [interfaceIndex], "interface"),
     { op: "load", bytes: 1, offset: PACKET_TYPE_OFFSET },
-    /** Jump over the drop, to the label "station", if the packet type is host, broadcast or multicast. */
+    /** Jump over the drop if the packet type is host, broadcast or multicast. */
     { op: "greater", value: PACKET_MULTICAST, no: "station" },
     { op: "return", bytes: 0 },
     { op: "label", name: "station" },

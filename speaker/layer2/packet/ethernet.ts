@@ -30,6 +30,7 @@ export interface EthernetHeader {
   readonly etherType: number;
 }
 
+/** The reason for dropping a frame: it is shorter than the header. */
 export type EthernetDrop = "ethernet-short";
 
 /** Decodes the header at `offset`. `end` is the end of the frame. */

@@ -70,6 +70,7 @@ export const MAX_MLD_FRAME_BYTES =
 const ALL_MLD2_ROUTERS = Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0x16);
 const ALL_ROUTERS = Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 2);
 
+/** Why a received query is dropped. Each value names the part of the packet that is invalid. */
 export type MldDrop =
   | "mld-short"
   | "mld-version"

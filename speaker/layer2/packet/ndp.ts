@@ -38,6 +38,10 @@ export const FLAG_ROUTER = 0x80;
 export const FLAG_SOLICITED = 0x40;
 export const FLAG_OVERRIDE = 0x20;
 
+/**
+ * The reasons for dropping an invalid packet. Each names the check that failed, and "dad" is duplicate address
+ * detection.
+ */
 export type NdDrop =
   | Ipv6Drop
   | "nd-hop-limit"

@@ -51,7 +51,10 @@ export interface BrokenPath {
   readonly isReported: boolean;
 }
 
-/** Keyed by pathKey. Bounded by the nodes with a Lease times the local interfaces. */
+/**
+ * Keyed by `pathKey`: the peer's name and the local interface through which it is reached. Bounded by the nodes with a
+ * Lease times the local interfaces.
+ */
 export type BrokenPaths = ReadonlyMap<string, BrokenPath>;
 
 interface PathState {

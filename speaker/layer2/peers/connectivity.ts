@@ -25,6 +25,7 @@ type ConnectivityFlags = Readonly<Record<string, boolean>>;
 
 export interface ConnectivityState {
   readonly connectivity: Connectivity;
+  /** The Leases of all nodes as read from the API server, including that of this node (named by `self`). */
   readonly peerLeases: PeersState;
 }
 

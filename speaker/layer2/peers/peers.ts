@@ -30,10 +30,12 @@ export interface Peer extends ClusterNode {
 export type Peers = ReadonlyMap<string, Peer>;
 
 export interface PeerSources {
+  /** The Leases of all speakers, by node name (`peers`), and the name of this node (`self`). */
   readonly peerLeases: PeersState;
   readonly nodes: ReadonlyMap<string, NodeObjectInfo>;
   /** This node's own renewals are arriving through the watch, so the age of other Leases is meaningful. */
   readonly canEvaluateLeases: boolean;
+  /** The result of the previous evaluation. */
   readonly peers: Peers;
 }
 

@@ -16,8 +16,8 @@ import { parsePathKey } from "./path.ts";
  *
  * The subnet cannot serve as the name, because nodes in one subnet may be unable to reach each other, as at two sites
  * or in a private VLAN. A full list of which node reaches which would grow quadratically. If frames are lost at
- * start-up, one segment may get two names. A take-over by a node with one name then waits for the Leases of the nodes
- * with the other to expire.
+ * start-up, one segment may get two names and be treated as two. A node that wants to take over an address from the
+ * "other" segment then waits until the Leases of the nodes there have expired.
  */
 export function segmentNames(
   node: string,

@@ -42,7 +42,8 @@ export interface EvaluatedVerdict extends Omit<Verdict, "addresses" | "quietMs">
   readonly actionable: boolean;
   /**
    * Set if the peer wrongly declared this node gone and has not replied since. The network path between the two is then
-   * probably broken, so missing replies do not show that the peer is dead. `brokenPathDelay` explains the fields.
+   * probably broken, so missing replies do not show that the peer is dead. While the peer `isRenewingLease` and no
+   * third node could take over, this node waits until `untilMs` before it takes the peer's addresses.
    */
   readonly brokenPath: { readonly untilMs: number; readonly isRenewingLease: boolean } | undefined;
 }
@@ -95,6 +96,7 @@ interface EvaluationState {
   readonly verdicts: Verdicts;
   readonly brokenPaths: BrokenPaths;
   readonly peers: Peers;
+  /** Tracks when each peer last renewed its Lease. */
   readonly peerLeases: PeersState;
   /** This node sees its own Lease renewals in its watch, so the age of other Leases is meaningful. */
   readonly canEvaluateLeases: boolean;

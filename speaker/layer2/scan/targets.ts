@@ -41,13 +41,14 @@ const MAX_RANGE_LENGTH = 1_024n;
 /**
  * The interfaces on which this node could announce the pools' addresses, whether or not it is the node that scans them.
  * Every node opens its sockets there before the first address is allocated, so that it can confirm early that other
- * hosts reply on them. Nodes that have confirmed this are preferred for new addresses, so otherwise the fastest node
- * would get all addresses of the first Services.
+ * hosts reply on them. Nodes that have confirmed this are preferred for new addresses. If the nodes only began at the
+ * first allocation, the first node to confirm it would get all addresses of the first Services.
  */
 export function findPoolInterfaces(
   next: readonly NextAddresses[],
   interfaces: readonly NodeInterface[],
 ): readonly string[] {
+  // `l2` has the pool's rules for which nodes and interfaces may announce its addresses.
   const names = next.flatMap(({ l2, ranges }) =>
     ranges.flatMap(({ family, first }) => {
       const matching = interfacesForAddress(interfaces, l2.interfaces, { family, value: first });

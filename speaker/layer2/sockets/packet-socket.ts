@@ -25,8 +25,9 @@ import { BATCH_FRAMES } from "./frame-batch.ts";
 const SOCKADDR_LL_BYTES = 20;
 /**
  * The kernel caps this at net.core.rmem_max and doubles it. With the default cap that holds about 550 frames, twice as
- * many as a socket's default buffer. It is kept small because the whole queue must be read after a stall of this
- * process, and only a limited number of frames is read then.
+ * many as a socket's default buffer. It is kept small because after a stall this process catches up on the queued
+ * frames, to see whether another node has announced its addresses. That catch-up reads a limited number of frames,
+ * which must cover the whole queue.
  */
 const RECEIVE_BUFFER_BYTES = 256 * 1024;
 
@@ -34,7 +35,7 @@ function openUnbound(): number {
   return checkSyscall("socket(AF_PACKET)", libc.socket(AF_PACKET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
 }
 
-/** Throws BerthError `os` when this process may not open packet sockets. */
+/** Throws a BerthError with code "os" (operating system error) when this process may not open packet sockets. */
 export function tryPacketSocket(): void {
   libc.close(openUnbound());
 }

@@ -1,8 +1,8 @@
 /**
  * Runs in the worker thread that handles ARP and NDP, and deals with claims: frames in which another host announces,
  * replies for or probes an address in the table (the addresses that this node announces). Claims are reported to the
- * main thread. It decides who keeps the address from the holder record, the field of the VirtualIP object that names
- * the announcing node.
+ * main thread. To decide which node keeps the address, the main thread reads the holder record, the field of the
+ * VirtualIP object that names the announcing node.
  *
  * If a peer (another node of the cluster) announces such an address and the main thread does not respond promptly, the
  * worker withdraws the address (stops replying for it) by itself. Clients have already received the peer's

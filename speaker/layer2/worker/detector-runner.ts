@@ -65,6 +65,7 @@ export class DetectorRunner {
     const targets = plan.segments.flatMap((segment) => segment.targets);
     const addresses = targets.flatMap((target) => [target.address4, target.linkLocal, ...target.vips]);
     this.#addresses = [...new Set(addresses)].filter((address) => address !== "");
+    /** A target whose `node` is "" is the gateway. */
     this.#peers = new Set(targets.flatMap((target) => (target.node === "" ? [] : interfaceMacs(target))));
     this.#step({ type: "plan", plan }, now);
   }
@@ -132,7 +133,8 @@ export class DetectorRunner {
    */
   #report(effect: DetectorEffect, now: number): void {
     if (effect.type === "send-probe") return;
-    // Replies can be forged at any rate, so these reports are rate-limited. "heard-not-told" counts those suppressed.
+    // Replies can be forged at any rate, so these reports are rate-limited. `how` is the kind of frame, and `true`
+    // selects the limit for frames from cluster nodes. "heard-not-told" counts the suppressed reports.
     if (effect.type === "heard" && !this.#limiter.tryAcquire(effect.address, effect.how, true, now)) {
       this.#counters.add("heard-not-told");
       return;

@@ -59,7 +59,9 @@ export type FenceInput =
 export type FenceEffect =
   /** Read the receive queues without replying, to find out what peers announced. Then pass `drained`. */
   | { readonly type: "drain" }
+  /** Report that all replies have stopped until `resume`. */
   | { readonly type: "fenced"; readonly fence: number; readonly reason: FenceReason; readonly gapMs: number }
+  /** Stop replying for these addresses, which peers announced during the gap, and report them to the main thread. */
   | { readonly type: "lost"; readonly addresses: readonly LostAddress[] };
 
 export interface FenceStep {

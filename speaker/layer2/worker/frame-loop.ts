@@ -68,6 +68,10 @@ export class FrameLoop {
    * does not have to allocate a new fence state.
    */
   #iterationAt = this.#fence.loopAt;
+  /**
+   * Reports other hosts' use of held addresses to the main thread, and stops replying for an address that a peer
+   * announces if that thread does not respond.
+   */
   readonly #conflicts = new ConflictMonitor(this.#table, (message) => this.#post(message));
   /** Collected while frames are read and passed to the prober in one step. Bounded by the frames of one iteration. */
   #probeReplies: ProbeReply[] = [];
@@ -79,11 +83,15 @@ export class FrameLoop {
   readonly #isHeld = (entry: AnnounceRequest): boolean => this.#table.isHeld(entry.address, entry.interface);
   readonly #nextMessage = () => (receiveMessageOnPort(this.#port) as { message: ToWorker } | undefined)?.message;
   readonly #frameHandler: FrameHandler = {
+    /** The lookup table of all addresses that the worker tracks, for matching received frames. */
     index: () => this.#table.index,
     mayReply: () => mayReply(this.#fence),
     /** Replies are dropped if this iteration has taken so long that it counts as a stall. */
     isInTime: () => isInTime(this.#iterationAt, bootMs()),
     onClaim: (iface, claim) => this.#onClaim(iface, claim),
+    /**
+     * A "sibling" frame comes from another interface of this node, which suggests that both are on the same segment.
+     */
     onSiblingFrame: (iface, from) => this.#sameSegment.onSiblingFrame(iface.name, from, this.#now),
     onMldQuery: (iface, bytes, offset, end) => this.#groups.onMldQuery(iface, bytes, offset, end, this.#now),
     /** An alarm is a peer's broadcast probe, which signals that its unicast probes for an address got no reply. */
@@ -158,6 +166,7 @@ export class FrameLoop {
    * reply.
    */
   #readBacklog(): void {
+    /** "gaps" counts the stalls. */
     this.#counters.add("gaps");
     this.#conflicts.beginBacklog();
     this.#sockets.readBacklog(this.#frameHandler);
@@ -201,6 +210,7 @@ export class FrameLoop {
       this.#table.replace(inbox.table);
       this.#conflicts.onTableChanged(inbox.table.entries, this.#now);
     }
+    // `watch` lists the hosts that the failure detector is to probe.
     if (inbox.watch !== undefined) {
       this.#detector.setPlan(inbox.watch.plan, this.#now);
       this.#table.setDetectorAddresses(this.#detector.addresses, this.#detector.peers);
@@ -277,6 +287,7 @@ export class FrameLoop {
    * "heard-not-told" those of them that a rate limit kept from the main thread.
    */
   #onClaim(iface: OpenInterface, claim: AddressClaim): void {
+    // `isLivenessReply` marks a reply to one of the failure detector's probes.
     const { indexed, mac, how, isLivenessReply } = claim;
     if (this.#sockets.isOwnMac(mac)) {
       this.#counters.add("own-frame");

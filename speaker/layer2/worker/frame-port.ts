@@ -27,6 +27,7 @@ export class FramePort {
   readonly #watchdog = new WorkerWatchdog();
   #isHung = false;
   #callback: (message: FromWorker) => void = () => {};
+  /** An eventfd that the worker polls along with its sockets. Writing to it wakes the worker to read its messages. */
   #wakeFd: number | undefined;
   /**
    * The sequence number of the last "lost" message, in which the worker lists addresses that it has stopped replying

@@ -15,12 +15,16 @@ export class Inbox {
   table: Message<"table"> | undefined;
   /** The interfaces and addresses on which to observe other hosts' announcements. */
   listen: Message<"listen"> | undefined;
-  /** The hosts to probe for liveness. */
+  /** The hosts (other nodes and gateways) that the failure detector keeps probing for liveness. */
   watch: Message<"watch"> | undefined;
   stop = false;
   /** The version numbers of all tables received. The worker confirms each, even if its table was replaced. */
   readonly generations: number[] = [];
+  /**
+   * Requests to send a gratuitous ARP or unsolicited NA. Those with the flag `once` are sent without the usual repeats.
+   */
   readonly announceRequests: AnnounceRequest[] = [];
+  /** One-off checks of whether any host, or a particular one, replies for an address. */
   readonly probes: ProbeRequest[] = [];
   /** After a stall the worker stops replying, which is called a fence. These are the numbers of the fences to lift. */
   readonly resumedFences: number[] = [];

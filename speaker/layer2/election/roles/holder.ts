@@ -1,9 +1,9 @@
 /**
  * The holder role: the record (`VirtualIP.status.holder`) names this node and it is announcing the address. It
- * continues, or hands the address over to a successor. The "placement" lists the candidates for that, which are the
- * nodes that may announce the address, best first, and says whether this node is one. An isolated candidate gets no ARP
- * or NDP replies from any host. A drained node has been annotated by an operator to give up its addresses. A move is
- * voluntary if this node could keep the address, but another node is preferred or healthier.
+ * continues, or hands the address over to a successor. The "placement" lists the candidates (the nodes that may
+ * announce the address), best first, and says whether this node is one. An isolated candidate gets no ARP or NDP
+ * replies from any host. A drained node has been annotated by an operator to give up its addresses. A move is voluntary
+ * if this node could keep the address, but another node is preferred or healthier.
  */
 import { isDrainedAndReplaceable } from "../../candidates/order.ts";
 import type { ExclusionReason } from "../../reasons.ts";
@@ -16,6 +16,7 @@ import { considerVoluntaryMove } from "../voluntary-moves.ts";
 
 export function runHolderRole(context: ElectionContext): void {
   const { state, placement } = context;
+  // Decide nothing while the VirtualIP is being read again from the API server.
   if (state.pendingRead !== undefined || state.record === undefined) return;
   // `exclusion` is set if this node is no longer a candidate, and says why.
   const { exclusion } = placement.eligibility;
@@ -76,10 +77,10 @@ function handOverIfExcludedOrDrained(context: ElectionContext): boolean {
 }
 
 /**
- * Whether to stop announcing although no other node can take over. An operator's decision about the node is always
- * obeyed. A mere fault is no reason to stop while traffic may still flow. If the address is configured on this node,
- * its kernel replies to ARP and NDP anyway, so stopping costs nothing and lets the record show that Berth does not
- * announce it.
+ * Whether to stop announcing although no other node can take over. An operator's decision about the node (a selector,
+ * label or taint) is always obeyed. A mere fault is no reason to stop while traffic may still flow.
+ * "answered-by-kernel" means that the address is configured on this node. Its kernel then replies to ARP and NDP
+ * anyway, so stopping costs nothing and lets the record show that Berth does not announce the address.
  */
 function shouldWithdrawWithoutSuccessor(exclusion: ExclusionReason): boolean {
   return (

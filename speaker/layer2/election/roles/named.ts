@@ -3,7 +3,9 @@
  * not announcing, because it was only just named or stopped temporarily. It starts, resumes, or declines by passing the
  * address to another candidate (a node that may announce it).
  *
- * The record's epoch is a counter that rises with every write, and its `instance` identifies a speaker process.
+ * The record's epoch is a counter that rises with every write, and its `instance` identifies a speaker process (Berth's
+ * agent on a node). `placement` has the address's candidates in order of preference (`ordered`) and the local
+ * interfaces that can announce it (`eligibility.usable`). `context.view` is the node-wide state.
  */
 import type { Holder } from "../../../../lib/model/virtual-ip.ts";
 import type { Candidate } from "../../candidates/order.ts";
@@ -19,6 +21,7 @@ export function runNamedRole(context: ElectionContext): void {
   const { record } = state;
   // During shutdown, do nothing if another node has just taken the address over. That node will write the record.
   if (record === undefined || shouldLetNewHolderWrite(context)) return;
+  // This node's entry among the candidates, with its preferred interface. Undefined if it may not announce the address.
   const iface = ownCandidate(context);
   if (iface === undefined) {
     declineAddress(context);
@@ -74,7 +77,8 @@ export function runNamedRole(context: ElectionContext): void {
 
 /**
  * Whether this node was newly named although it is isolated (no host replies to it) and the next candidate is not. The
- * node that wrote the record did not know that yet. Addresses that this node has already announced are kept.
+ * node that wrote the record did not know that yet. Addresses that this node has already announced are kept:
+ * `reportedEpoch` is the last epoch in which it reported that it started to announce.
  */
 function shouldDeclineAsIsolated(context: ElectionContext, iface: Candidate, record: Holder): boolean {
   const isNew = record.instance === context.view.instance && record.epoch > context.state.reportedEpoch;
@@ -82,8 +86,9 @@ function shouldDeclineAsIsolated(context: ElectionContext, iface: Candidate, rec
 }
 
 /**
- * Whether the record came from the watch just after this process stalled, and not from the response to a request
- * ("answer"). The event may have been queued during the stall, so it may be arbitrarily old.
+ * Whether the record came from the watch within `stallBacklogMs` after this process noticed a stall (at `stalledMs`),
+ * and not from the response to a request ("answer"). The event may have been queued during the stall, so it may be
+ * arbitrarily old.
  */
 function mayRecordBeStale(context: ElectionContext): boolean {
   const { recordSource, recordSeenMs } = context.state;
@@ -103,6 +108,7 @@ function resumeWithoutApi(context: ElectionContext): void {
   const rank = context.placement.ordered.findIndex((candidate) => candidate.node === context.view.node);
   // A pseudo-random delay of under 50 ms, so that two nodes do not resume together.
   const jitterMs = (state.lastRequestId * 37 + rank * 13) % 50;
+  // `isDueElseWake` returns whether the time has come, and otherwise schedules this code to run again then.
   if (isDueElseWake(context, pendingRead.sinceMs + (rank + 1) * TIMES.resumeRankDelayMs + jitterMs))
     startProbe(context, "resume-without-api");
 }

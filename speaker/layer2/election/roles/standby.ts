@@ -7,6 +7,7 @@
  * - `state.task` is the wait, probe or write in progress, and `state.pendingRead` an unfinished read of the record.
  * - `view.handingOverAll` means that this speaker is shutting down and passing all its addresses to other nodes.
  * - `view.actingSinceMs` is when this speaker, having acquired its node's Lease, began to take part.
+ * - `ownCandidate` returns this node's entry among the candidates, which names its interface; undefined if it has none.
  * - `isDueElseWake` returns whether a time has come, and otherwise schedules another step for then.
  */
 import { findCondition } from "../../../../lib/model/conditions.ts";
@@ -68,9 +69,9 @@ export function runStandbyRole(context: ElectionContext): void {
 }
 
 /**
- * During an API outage, the recorded holder may have been paused while another node announced the address and then went
- * quiet. The holder cannot learn of that when it resumes, and clients keep the other node's MAC. This sends one probe,
- * which makes the holder announce again.
+ * During an API outage, the recorded holder may have been paused while another node announced the address and then
+ * stopped. The holder cannot learn of that when it resumes, and clients keep the other node's MAC. This sends one ARP
+ * or NDP probe, because a holder without API access announces again whenever another node probes its address.
  */
 function promptResumedHolder(context: ElectionContext, iface: LocalInterface): void {
   const { state } = context;
@@ -104,6 +105,7 @@ function planClaim(context: ElectionContext, sinceMs: number): ClaimPlan | undef
   // No other host replies to this node, so its own link may be broken.
   if (isIsolated(context)) return undefined;
   const reason = holderFailureByLease(context, record.node);
+  // A node on another L2 segment cannot probe the holder, so it leaves the claim to candidates on the holder's segment.
   if (reason === "holder-lease-expired" && shouldDeferToHolderSegment(context, record)) return undefined;
   const rank = ownRankWithout(context, record.node);
   return reason && { reason, notBeforeMs: sinceMs + rank * TIMES.leaseRankDelayMs, probeFirst: true };
